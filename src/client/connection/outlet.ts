@@ -4,18 +4,23 @@
  * larger writes, not more.
  */
 import type { Socket } from 'node:net';
+import { TLSSocket } from 'node:tls';
 import { type Argument, CommandEncoder } from './command-encoder.js';
 
 const skipReply = ['CLIENT', 'REPLY', 'SKIP'];
+const NOTHING = new Uint8Array(0);
 
 export class Outlet {
   encoder = new CommandEncoder();
   #spare: CommandEncoder | undefined;
   #held: CommandEncoder | undefined;
   readonly #socket: Socket;
+  /** TLS never tells at once that the kernel took a write. */
+  readonly #holdsAll: boolean;
 
   constructor(socket: Socket) {
     this.#socket = socket;
+    this.#holdsAll = socket instanceof TLSSocket;
   }
 
   /** False: it was dropped, since more than `maxUnsentBytes` wait. */
@@ -31,10 +36,12 @@ export class Outlet {
   flush(): boolean {
     const { encoder } = this;
     if (encoder.length === 0 || this.#held !== undefined) return false;
-    this.#socket.write(encoder.view(), this.#written);
+    // A callback costs a tick, so it is asked for only when the write is held.
+    this.#socket.write(encoder.view(), this.#holdsAll ? this.#written : undefined);
     if (this.#socket.writableLength === 0) {
       encoder.clear();
     } else {
+      if (!this.#holdsAll) this.#socket.write(NOTHING, this.#written);
       this.#held = encoder;
       this.encoder = this.#spare ?? new CommandEncoder();
       this.#spare = undefined;

@@ -165,11 +165,14 @@ export class NearCache<H extends {}> {
     return true;
   }
 
-  /** Call it also when the node has acknowledged a change by this process: its push comes later. */
-  invalidate(key: string): void {
+  /**
+   * Returns whether the key had an entry. Call it also when the node has acknowledged a change by this process: its push
+   * comes later.
+   */
+  invalidate(key: string): boolean {
     this.#invalidations++;
     this.#tickets.noteKey(key);
-    this.#drop(key);
+    return this.#drop(key);
   }
 
   invalidateAll(): void {
@@ -339,9 +342,10 @@ export class NearCache<H extends {}> {
     this.#remove(slot);
   }
 
-  #drop(key: string): void {
+  #drop(key: string): boolean {
     const slot = this.#index.get(key);
     if (slot !== undefined) this.#remove(slot);
+    return slot !== undefined;
   }
 
   #remove(slot: number): void {

@@ -205,9 +205,9 @@ export class NearValues {
   }
 
   invalidate(key: string): void {
+    if (!this.#near.invalidate(key)) return;
     const counted = this.#hot?.keys.find(key);
-    if (counted !== undefined && this.has(key)) counted.changes++;
-    this.#near.invalidate(key);
+    if (counted !== undefined) counted.changes++;
   }
 
   invalidateAll(): void {

@@ -26,6 +26,7 @@ const DEADLINE_MS = 1_000;
 const MOST_KEYS = 16;
 /** 10 s. A value that is still read is read from the node again every 5 s. */
 const REST_BEATS = 40;
+const RESOLVED = Promise.resolve();
 
 export interface LeaseReports {
   /** Changes before `sentMs` are known, and near values may be served until `untilMs` on the `leaseClock`. */
@@ -107,12 +108,15 @@ export class LeaseHeartbeat {
     this.#lease.pushed();
     if (this.#isPlanned) return;
     this.#isPlanned = true;
-    queueMicrotask(() => {
-      this.#isPlanned = false;
-      // An answer would only wake this process again, while others have yet to confirm the same change.
-      if (this.#isOn) sendNow(this.#connection, ['LEASE.PUSHES', this.#earlier + this.#lease.pushes]);
-    });
+    // Cheaper than queueMicrotask, which makes an AsyncResource.
+    void RESOLVED.then(this.#confirm);
   }
+
+  readonly #confirm = (): void => {
+    this.#isPlanned = false;
+    // An answer would only wake this process again, while others have yet to confirm the same change.
+    if (this.#isOn) sendNow(this.#connection, ['LEASE.PUSHES', this.#earlier + this.#lease.pushes]);
+  };
 
   #track(): void {
     this.#isTracking = true;
