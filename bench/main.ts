@@ -14,6 +14,7 @@ const benches: Record<string, string> = {
   tags: 'what tags cost, on a Nuthatch node and on Redis',
   client: 'the client library beside ioredis, node-redis, bentocache and cacheable',
   hotkey: 'the load of each node when one key becomes hot, beside ioredis on a Redis Cluster',
+  deletes: 'how long a delete takes when other processes have the key near',
 };
 
 interface Bench {

@@ -12,7 +12,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { pathToFileURL } from 'node:url';
+import { fileURLToPath, pathToFileURL } from 'node:url';
 
 /** Whether `taskset` is installed. */
 export const pinning: boolean = spawnSync('taskset', ['--version']).status === 0;
@@ -109,6 +109,31 @@ export function answerAsChild<Question, Answer extends object>(
     const answered = await answer(question as Question);
     process.send?.(answered, () => process.disconnect());
   });
+}
+
+/** A child that answers each message with one of its own. */
+export interface RunningScript {
+  readonly child: ChildProcess;
+  /** Rejects if the child ends. */
+  ask(question: object | string): Promise<unknown>;
+}
+
+/** Runs a compiled script as a child on any core. Resolves when it has answered `task`. */
+export async function startScript(script: URL, task: object): Promise<RunningScript> {
+  const child = spawnPinned(undefined, process.execPath, [fileURLToPath(script)], {
+    stdio: ['ignore', 'inherit', 'inherit', 'ipc'],
+  });
+  const ended = once(child, 'exit').then(([code, signal]) => {
+    throw new Error(`${script.pathname} has ended (${signal ?? `code ${code}`})`);
+  });
+  ended.catch(() => {});
+  const ask = async (question: object | string): Promise<unknown> => {
+    const answer = once(child, 'message');
+    child.send(question);
+    return (await Promise.race([answer, ended]))[0];
+  };
+  await ask(task);
+  return { child, ask };
 }
 
 /** A temporary directory that is removed with the bench. */

@@ -4,7 +4,7 @@
  *   near    a hit in this process            get    one in the server            load    get-or-load, a hit in the server
  *
  * - map          `Promise.resolve(map.get(key))`, the lower limit of an awaited read
- * - nuthatch     createCache over a node; `near` and `load` use getOrLoad with a lifetime in the call
+ * - nuthatch     createCache over a node; all but `get` use getOrLoad with a lifetime in the call
  * - ioredis      auto-pipelining, commandTimeout 200 ms or none; texts, with or without parsing
  * - node-redis   commands of a tick are sent together; `near` is its client-side cache, which clones values; texts
  * - ... cluster  the same two over a Redis Cluster, with `get`
@@ -12,10 +12,10 @@
  * - cacheable    over Redis; `near` is its memory layer
  */
 import { Cluster, Redis } from 'ioredis';
-import { createCache } from 'nuthatch';
+import { type CacheOptions, createCache } from 'nuthatch';
 import { createClient, createCluster } from 'redis';
 import { importRival } from '../rival-packages.js';
-import type { ContenderName, Question } from './scenarios.js';
+import type { ContenderName, Question, ScenarioName } from './scenarios.js';
 
 export interface Reader {
   /** Reads a key, and loads it if the library can. */
@@ -29,10 +29,13 @@ export type Values = (key: string) => unknown;
 
 type Make = (question: Question, values: Values) => Reader | Promise<Reader>;
 
+type Near = NonNullable<CacheOptions['near']>;
+
 const DEADLINE_MS = 200;
 /** More than all stored values. */
-const NEAR_BYTES = '512mb';
+const ALL_NEAR = { maxBytes: '512mb', ttl: '1h' } as const;
 const NEAR_ITEMS = 1_000_000;
+const NEAR_IN: Partial<Record<ScenarioName, Near>> = { near: ALL_NEAR, hot: 'hot' };
 
 const makers: Readonly<Record<ContenderName, Make>> = {
   map: (_question, values) => {
@@ -44,18 +47,8 @@ const makers: Readonly<Record<ContenderName, Make>> = {
     };
   },
 
-  nuthatch: async ({ scenario, port }, values) => {
-    const near = scenario === 'near' ? ({ maxBytes: NEAR_BYTES, ttl: '1h' } as const) : false;
-    const cache = createCache({ url: url(port), near, deadline: DEADLINE_MS });
-    await cache.ready();
-    const load = (key: string) => cache.getOrLoad(key, () => values(key), { ttl: '1h' });
-    const isGet = scenario === 'get';
-    return {
-      read: isGet ? (key) => cache.get(key) : load,
-      store: isGet ? (key) => cache.set(key, values(key)) : load,
-      close: () => cache.close(),
-    };
-  },
+  nuthatch: (question, values) => nuthatch(question, values, NEAR_IN[question.scenario] ?? false),
+  'nuthatch without copies': (question, values) => nuthatch(question, values, ALL_NEAR),
 
   ioredis: (question, values) => ioredis(question, values, { commandTimeout: DEADLINE_MS }),
   'ioredis with parsing': (question, values) => {
@@ -142,6 +135,18 @@ const makers: Readonly<Record<ContenderName, Make>> = {
 /** Connects a library. */
 export async function makeReader(question: Question, values: Values): Promise<Reader> {
   return makers[question.contender](question, values);
+}
+
+async function nuthatch({ scenario, port }: Question, values: Values, near: Near): Promise<Reader> {
+  const cache = createCache({ url: url(port), near, deadline: DEADLINE_MS });
+  await cache.ready();
+  const load = (key: string) => cache.getOrLoad(key, () => values(key), { ttl: '1h' });
+  const isGet = scenario === 'get';
+  return {
+    read: isGet ? (key) => cache.get(key) : load,
+    store: isGet ? (key) => cache.set(key, values(key)) : load,
+    close: () => cache.close(),
+  };
 }
 
 function ioredis({ port }: Question, values: Values, deadline: { commandTimeout?: number }): Reader {

@@ -84,15 +84,15 @@ async function runScenario(
   ports: Ports,
   options: ClientBenchOptions,
 ): Promise<Figures[]> {
-  const { callers, valueBytes, contenders } = scenarios[scenario];
-  const { entries, seconds, rounds, clientCore, nodeArguments } = options;
+  const { callers, valueBytes, contenders, entries = options.entries } = scenarios[scenario];
+  const { seconds, rounds, clientCore, nodeArguments } = options;
   const takingPart = contenders.filter((name) => chosen.includes(name));
   const answers = takingPart.map((): Answer[] => []);
   for (let round = 0; round < rounds; round++) {
     for (let turn = 0; turn < takingPart.length; turn++) {
       const index = (turn + round) % takingPart.length;
       const contender = takingPart[index] as ContenderName;
-      const alone = contender === 'nuthatch' ? ports.ours : ports.theirs;
+      const alone = contender.startsWith('nuthatch') ? ports.ours : ports.theirs;
       const [port = alone, ...others] = scenario === 'cluster' ? ports.cluster : [];
       const question = {
         scenario,

@@ -28,6 +28,7 @@ export const help = `npm run bench -- client: the client library beside others
 Scenarios
   near   hits in this process, one caller: getOrLoad beside an awaited Map.get, node-redis with client-side cache,
          bentocache and cacheable with their memory layers; keys in sequence, and skewed by Zipf
+  hot    the same for 16 hot keys with default options, which give each reader a copy, and with shared values
   get    get of 64 bytes from the server, 100 callers, with a deadline of 200 ms
   load   getOrLoad of 1 KB of JSON from the server, 100 callers; ioredis with get
   cluster  the same, over a Redis Cluster of three primaries; ioredis and node-redis with get, and bentocache
@@ -36,7 +37,7 @@ Scenarios
 
 Options
   --quick               3 rounds of 1 s
-  --only near,get,load,cluster               --contenders A,B   ${contenderNames.join(', ')}
+  --only near,hot,get,load,cluster           --contenders A,B   ${contenderNames.join(', ')}
   --entries N           number of keys (default 10000)
   --rounds N            rounds (default 5)               --seconds S        length of a measurement (default 2)
   --cores SERVER,CLIENT (default 0,1)

@@ -1,7 +1,7 @@
 /** The scenarios, their libraries, and the messages between the bench and its processes. */
 import { askChild } from '../processes.js';
 
-export const scenarioNames = ['near', 'get', 'load', 'cluster'] as const;
+export const scenarioNames = ['near', 'hot', 'get', 'load', 'cluster'] as const;
 export type ScenarioName = (typeof scenarioNames)[number];
 
 export const orders = ['in sequence', 'skewed'] as const;
@@ -9,6 +9,7 @@ export type Order = (typeof orders)[number];
 
 export const contenderNames = [
   'nuthatch',
+  'nuthatch without copies',
   'map',
   'ioredis',
   'ioredis without deadline',
@@ -25,6 +26,8 @@ export interface Scenario {
   readonly title: string;
   /** Size of a stored value. */
   readonly valueBytes: number;
+  /** The number of keys, if it does not depend on the options. */
+  readonly entries?: number;
   readonly callers: number;
   readonly orders: readonly Order[];
   /** Nuthatch comes first. */
@@ -38,6 +41,14 @@ export const scenarios: Readonly<Record<ScenarioName, Scenario>> = {
     callers: 1,
     orders,
     contenders: ['nuthatch', 'map', 'node-redis', 'bentocache', 'cacheable'],
+  },
+  hot: {
+    title: 'A near hit of a hot key, as a copy',
+    valueBytes: 1024,
+    entries: 16,
+    callers: 1,
+    orders: ['in sequence'],
+    contenders: ['nuthatch', 'nuthatch without copies', 'map'],
   },
   get: {
     title: 'A remote get',

@@ -4,11 +4,10 @@
  *   clusters start -> client by client: processes connect, read evenly, then mostly one key -> table, plots
  *                                       node-loads.ts samples the nodes meanwhile
  */
-import { once } from 'node:events';
 import { writeFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { textSlot } from '#layers/base';
-import { preferChildren, spawnPinned } from '../processes.js';
+import { preferChildren, startScript } from '../processes.js';
 import { describeMachine, origin, watchSteal, writeResults, writeTable } from '../results.js';
 import { type BenchCluster, SHAPE, type Shard, shardsOf, startNuthatch, startRedis } from './clusters.js';
 import { heatOf, readRates } from './heat.js';
@@ -82,13 +81,16 @@ async function measure(way: WayName, cluster: BenchCluster, options: HotKeyBench
     hotKey,
   );
   const task = { way, ports: cluster.ports, hotKey, keys, perSecond: rate / processes };
+  const script = new URL('./reader-process.js', import.meta.url);
   const readers = await Promise.all(
-    Array.from({ length: processes }, (_, seed) => startReader({ ...task, seed })),
+    Array.from({ length: processes }, (_, seed) =>
+      startScript(script, { ...task, seed } satisfies ReaderTask),
+    ),
   );
   const startMs = nowMs() + LEAD_MS;
   const heatMs = startMs + calmSeconds * 1000;
-  const schedule = { startMs, heatMs, endMs: heatMs + heatSeconds * 1000 };
-  const results = Promise.all(readers.map((read) => read(schedule)));
+  const schedule: Schedule = { startMs, heatMs, endMs: heatMs + heatSeconds * 1000 };
+  const results = Promise.all(readers.map(({ ask }) => ask(schedule) as Promise<ReaderResult>));
   await new Promise((resolve) => setTimeout(resolve, LEAD_MS));
   await loads.watch(schedule.endMs);
   loads.close();
@@ -124,27 +126,6 @@ async function store(way: WayName, { ports }: BenchCluster, keys: readonly strin
   const reader = await ways[way].open(ports, () => {});
   for (const key of keys) await reader.store(key, VALUE);
   await reader.close();
-}
-
-/** Resolves when the process is connected, to the function that starts its reads. */
-async function startReader(task: ReaderTask): Promise<(schedule: Schedule) => Promise<ReaderResult>> {
-  const program = fileURLToPath(new URL('./reader-process.js', import.meta.url));
-  const child = spawnPinned(undefined, process.execPath, [program], {
-    stdio: ['ignore', 'inherit', 'inherit', 'ipc'],
-  });
-  const ended = once(child, 'exit').then(([code, signal]) => {
-    throw new Error(`a client process has ended (${signal ?? `code ${code}`})`);
-  });
-  ended.catch(() => {});
-  const next = async () => (await Promise.race([once(child, 'message'), ended]))[0];
-  const ready = next();
-  child.send(task);
-  await ready;
-  return (schedule) => {
-    const result = next() as Promise<ReaderResult>;
-    child.send(schedule);
-    return result;
-  };
 }
 
 function save(

@@ -3,7 +3,7 @@
  */
 import { parseArgs } from 'node:util';
 import { numberOf, optionsOf } from '../kit/command-line.js';
-import { runTorture } from './run.js';
+import { DEFAULT_PROCESSES, runTorture } from './run.js';
 import { ENGINES, type EngineName } from './server.js';
 
 // Server and workers are ended on `exit`, which a signal alone does not cause.
@@ -23,6 +23,7 @@ an older value. Exit code: 0 passed, 1 a read returned an older value.
                         iproute2. redis-cluster, valkey-cluster: slots move all the time
   --interleavings N     ends after this number of interleavings (default 1000000)
   --seconds N           ends after this time (default 600)
+  --processes N         number of processes (default ${DEFAULT_PROCESSES})
   --keys N              number of keys (default 64): fewer cause more conflicts
   --near                keeps values near. Over Redis and Valkey they may be as old as the cache reports
   --small               gives one server so little memory that it always evicts values, and empties it
@@ -42,6 +43,7 @@ const options = optionsOf(help, () => {
       interleavings: { type: 'string', default: '1000000' },
       seconds: { type: 'string', default: '600' },
       seed: { type: 'string', default: String(Date.now() % 1_000_000) },
+      processes: { type: 'string', default: String(DEFAULT_PROCESSES) },
       keys: { type: 'string', default: '64' },
       near: { type: 'boolean', default: false },
       small: { type: 'boolean', default: false },
@@ -67,6 +69,7 @@ const options = optionsOf(help, () => {
     interleavings: numberOf('interleavings', values.interleavings, 1),
     seconds: numberOf('seconds', values.seconds, 1),
     seed: numberOf('seed', values.seed, 0),
+    processes: numberOf('processes', values.processes, 1),
     keys: numberOf('keys', values.keys, 1),
     near: values.near,
     isSmall: values.small,

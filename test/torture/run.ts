@@ -26,6 +26,7 @@ export interface TortureOptions {
   readonly interleavings: number;
   readonly seconds: number;
   readonly seed: number;
+  readonly processes?: number;
   /** The number of callers per process grows with this. */
   readonly keys: number;
   readonly near: boolean;
@@ -46,7 +47,7 @@ export interface TortureVerdict {
   readonly violations: number;
 }
 
-const PROCESSES = 4;
+export const DEFAULT_PROCESSES = 4;
 /** Per process and key: enough that most operations overlap another one. */
 const CALLERS = 1.25;
 /** The same for callers that read one key repeatedly, if values are near. */
@@ -81,7 +82,7 @@ const GONE_MS = 20_000;
 
 export async function runTorture(options: TortureOptions): Promise<TortureVerdict> {
   const { killsPrimaries = false } = options;
-  const server = await startServer({ ...options, workers: PROCESSES, killsPrimaries });
+  const server = await startServer({ ...options, workers: processesOf(options), killsPrimaries });
   const torture = new Torture(options, server);
   const end = (): void => torture.end();
   // A stopped process does not notice the end of its parent.
@@ -132,7 +133,7 @@ class Torture {
     this.#options = options;
     this.#server = server;
     this.#random = new Seeded(options.seed);
-    this.#workers = Array.from({ length: PROCESSES }, (_, index) => ({
+    this.#workers = Array.from({ length: processesOf(options) }, (_, index) => ({
       index,
       starts: 0,
       process: undefined,
@@ -153,7 +154,7 @@ class Torture {
   /** In memory each process has its own keys. */
   get #keys(): number {
     const { engine, keys } = this.#options;
-    return engine === 'memory' ? keys * PROCESSES : keys;
+    return engine === 'memory' ? keys * processesOf(this.#options) : keys;
   }
 
   async run(): Promise<TortureVerdict> {
@@ -394,4 +395,8 @@ class Torture {
     const problems = [...this.#problems, ...described.map((one) => `seed ${seed}, ${one}`)];
     return { lines, problems, interleavings: counts.interleavings, violations };
   }
+}
+
+function processesOf({ processes = DEFAULT_PROCESSES }: TortureOptions): number {
+  return processes;
 }

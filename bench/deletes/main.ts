@@ -1,0 +1,145 @@
+/**
+ * `npm run bench -- deletes`: how long a delete takes when other processes have the key near.
+ *
+ *   set ──> every holder reads the key until it is near ──> pause ──> delete, timed ──> set ...
+ *
+ * No process is pinned to a core: a delete waits for all of them, so they need all cores.
+ */
+import { parseArgs } from 'node:util';
+import { type Cache, createCache } from 'nuthatch';
+import { startNuthatch } from '../hotkey/clusters.js';
+import { findContender, startServer } from '../node/servers.js';
+import { type OptionChecks, type Parsed, resolved } from '../options.js';
+import { preferChildren, sleep, startScript, stopChild } from '../processes.js';
+import { describeMachine, markdownTable, origin, writeResults, writeTable } from '../results.js';
+import { median } from '../statistics.js';
+import type { HolderTask } from './holder-process.js';
+
+export interface DeletesBenchOptions {
+  readonly processes: number;
+  readonly deletes: number;
+  /** Name of the results file; undefined: no file. */
+  readonly save: string | undefined;
+}
+
+const KEY = 'held';
+const OTHER_KEY = 'not held';
+const VALUE = { name: 'Nuthatch', price: 12 };
+/** Before a delete. In the longer pause, the code of the processes leaves the caches of the CPU. */
+const PAUSE_MS = 1;
+const LONG_PAUSE_MS = 50;
+const DELETES_AFTER_LONG_PAUSE = 200;
+const DELETES_WITH_STOP = 10;
+const MAX_MEMORY_BYTES = 64 * 1024 ** 2;
+
+export const help = `npm run bench -- deletes: how long a delete takes when other processes have the key near
+
+What runs, on a lone node and on a cluster of 2 shards with 2 replicas each; about 2 minutes
+  1. deletes of a key that no process has near, and of one that all have, each after a pause of ${PAUSE_MS} ms
+  2. the second again after pauses of ${LONG_PAUSE_MS} ms
+  3. both while one process is stopped
+
+Options
+  --processes N   processes that keep the key near (default 8)
+  --deletes N     deletes of each key in the first part (default 2000)
+  --save NAME     write bench/results/<date>-NAME.json and the table of docs/performance.md`;
+
+/** Returns the options, all problems together, or 'help'. */
+export function parseOptions(given: string[]): Parsed<DeletesBenchOptions> {
+  return resolved(() => parse(given), resolve);
+}
+
+function parse(given: string[]) {
+  const text = { type: 'string' } as const;
+  return parseArgs({
+    args: given,
+    options: { help: { type: 'boolean', short: 'h' }, processes: text, deletes: text, save: text },
+  }).values;
+}
+
+function resolve(values: ReturnType<typeof parse>, checks: OptionChecks): DeletesBenchOptions {
+  return {
+    processes: checks.number('processes', values.processes ?? '8', 1),
+    deletes: checks.number('deletes', values.deletes ?? '2000', 1),
+    save: values.save,
+  };
+}
+
+/** By what is deleted. */
+type Durations = Record<string, { readonly medianMs: number; readonly longestMs: number }>;
+
+export async function run(options: DeletesBenchOptions): Promise<number> {
+  const machine = describeMachine();
+  preferChildren(true);
+  const contender = findContender('nuthatch');
+  if (typeof contender === 'string') throw new Error(contender);
+  const server = await startServer(contender, { core: undefined, maxMemoryBytes: MAX_MEMORY_BYTES });
+  const node = await measure(server.port, options);
+  await server.stop();
+  const nodes = await startNuthatch();
+  const cluster = await measure(nodes.ports[0] as number, options);
+  await nodes.stop();
+  const table = markdownTable(
+    ['ms', 'node: median', 'longest', 'cluster: median', 'longest'],
+    Object.keys(node).map((what) => [
+      what,
+      ...[node, cluster].flatMap((one) => Object.values(one[what] ?? {}).map(msText)),
+    ]),
+  );
+  console.log(table);
+  if (options.save === undefined) return 0;
+  const file = writeResults(options.save, { machine, options, node, cluster });
+  writeTable('deletes', 'Deletes of near keys', origin('one run', file), table);
+  console.log(`Written: ${file} and docs/performance.md`);
+  return 0;
+}
+
+async function measure(port: number, { processes, deletes }: DeletesBenchOptions): Promise<Durations> {
+  const url = `redis://127.0.0.1:${port}`;
+  const cache = createCache({ url, near: false });
+  await cache.ready();
+  const script = new URL('./holder-process.js', import.meta.url);
+  const task: HolderTask = { url, key: KEY };
+  const holders = await Promise.all(Array.from({ length: processes }, () => startScript(script, task)));
+  const [stopped] = holders;
+  const hold = async (): Promise<void> => {
+    for (const key of [KEY, OTHER_KEY]) await cache.set(key, VALUE, { ttl: '1h' });
+    await Promise.all(holders.map((holder) => holder.ask('read')));
+  };
+  const samples = new Map<string, number[]>();
+  const time = async (what: string, key: string, pauseMs: number): Promise<void> => {
+    await sleep(pauseMs);
+    const ms = await deleteMs(cache, key);
+    if (samples.get(what)?.push(ms) === undefined) samples.set(what, [ms]);
+  };
+  for (let i = 0; i < deletes; i++) {
+    await hold();
+    await time('no process has the key near', OTHER_KEY, PAUSE_MS);
+    await time(`${processes} processes have it near`, KEY, PAUSE_MS);
+  }
+  for (let i = 0; i < DELETES_AFTER_LONG_PAUSE; i++) {
+    await hold();
+    await time(`and were idle for ${LONG_PAUSE_MS} ms`, KEY, LONG_PAUSE_MS);
+  }
+  for (let i = 0; i < DELETES_WITH_STOP; i++) {
+    await hold();
+    stopped?.child.kill('SIGSTOP');
+    await time('one is stopped: another key', OTHER_KEY, PAUSE_MS);
+    await time('one is stopped: a key that it has', KEY, PAUSE_MS);
+    stopped?.child.kill('SIGCONT');
+  }
+  await Promise.all([cache.close(), ...holders.map(({ child }) => stopChild(child))]);
+  return Object.fromEntries(
+    [...samples].map(([what, ms]) => [what, { medianMs: median(ms), longestMs: Math.max(...ms) }]),
+  );
+}
+
+async function deleteMs(cache: Cache, key: string): Promise<number> {
+  const startMs = performance.now();
+  await cache.delete(key);
+  return performance.now() - startMs;
+}
+
+function msText(ms: number): string {
+  return ms.toFixed(ms < 10 ? 2 : 0);
+}
