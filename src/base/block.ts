@@ -3,8 +3,9 @@
  * since each `subarray` is an object for the garbage collector.
  */
 export class Block {
-  readonly bytes: Uint8Array;
-  readonly view: DataView;
+  // With `declare` the fields are never undefined, so V8 knows their types: docs/decisions/0029.
+  declare readonly bytes: Uint8Array;
+  declare readonly view: DataView;
 
   constructor(bytes: Uint8Array) {
     this.bytes = bytes;

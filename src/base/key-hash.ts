@@ -10,8 +10,8 @@ import type { Block } from './block.js';
  * Source: J.-P. Aumasson and D. J. Bernstein, SipHash; the 32-bit variant of the Linux kernel (hsiphash).
  */
 export class KeyHash {
-  readonly #key0: number;
-  readonly #key1: number;
+  readonly #key0: number = 0;
+  readonly #key1: number = 0;
 
   constructor(key0: number, key1: number) {
     this.#key0 = key0 | 0;

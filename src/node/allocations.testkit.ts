@@ -86,6 +86,7 @@ async function measure(): Promise<Record<string, number>> {
     for (let at = length; at < block.bytes.length; at += length) {
       block.bytes.copyWithin(0, at, at + length);
       inside.intake.receive(session, block, length);
+      inside.flush();
     }
     executed += KEYS;
   };

@@ -6,8 +6,9 @@
  *                   outbox <-- limits                    +--> keyspace --> watches, tracking, leases --> outbox
  *                                                        +--> pubsub, monitors ----------------> outbox
  *
- * Each event (received bytes, a tick) is enclosed in `beginEvent`, which reads the clock, and `endEvent`, which sends
- * what the event produced for other sessions.
+ * Each event (received bytes, a tick) is enclosed in `beginEvent`, which reads the clock, and `endEvent`, which sends its
+ * output. The output for received bytes waits for the end of the turn of the event loop, as in Redis: a client that is
+ * woken once for many replies costs less than one that is woken for each.
  */
 import { randomBytes, randomInt } from 'node:crypto';
 import type { Socket } from 'node:net';
@@ -102,6 +103,7 @@ export class NodeRuntime implements CommandNode {
   logLevel = 'notice';
   readonly #resumable: CommandSession[] = [];
   #isResuming = false;
+  #turnEnd: NodeJS.Immediate | undefined = undefined;
 
   constructor(options: ResolvedNodeOptions, maxMemoryBytes: number) {
     this.options = options;
@@ -145,11 +147,20 @@ export class NodeRuntime implements CommandNode {
   }
 
   endEvent(): void {
-    this.current = undefined;
-    if (this.leases.hasWoken) this.leases.answerWoken();
-    if (this.tracking.hasBroadcasts) this.tracking.broadcast();
-    if (this.acks.isDue) this.acks.release();
-    if (this.outbox.hasPushes) this.outbox.flushPushes();
+    this.#notify();
+    this.flush();
+  }
+
+  /** `endEvent` for received bytes: other clients of this turn are served before the output is sent. */
+  endRead(session: Session): void {
+    this.#notify();
+    if (this.outbox.gathers(session)) this.#turnEnd ??= setImmediate(this.#endTurn);
+    else this.flush();
+  }
+
+  /** Sends all output, and continues with the sessions that have waited. */
+  flush(): void {
+    this.outbox.flush();
     if (this.#resumable.length > 0 && !this.#isResuming) this.#resumeAll();
   }
 
@@ -255,6 +266,19 @@ export class NodeRuntime implements CommandNode {
     Object.assign(this.store.stats, { hits: 0, misses: 0, expired: 0, evicted: 0 });
     for (const command of this.commands.list) command.resetStatistics();
   }
+
+  /** Tells other sessions what the event has changed. */
+  #notify(): void {
+    this.current = undefined;
+    if (this.leases.hasWoken) this.leases.answerWoken();
+    if (this.tracking.hasBroadcasts) this.tracking.broadcast();
+    if (this.acks.isDue) this.acks.release();
+  }
+
+  readonly #endTurn = (): void => {
+    this.#turnEnd = undefined;
+    this.flush();
+  };
 
   #resumeAll(): void {
     this.#isResuming = true;

@@ -10,9 +10,9 @@ export class CommandIndex<T> {
   readonly #starts: Int32Array;
   readonly #lengths: Int32Array;
   readonly #names: Uint8Array;
-  readonly #multiplier: number;
-  readonly #shift: number;
-  readonly #longest: number;
+  readonly #multiplier: number = 0;
+  readonly #shift: number = 0;
+  readonly #longest: number = 0;
 
   /** Names are ASCII and differ in more than case. */
   constructor(entries: Iterable<readonly [name: string, value: T]>) {

@@ -36,3 +36,4 @@ export { ReplyReader } from './reply-reader.js';
 export { type BlockSource, freshBlocks, ReplyWriter } from './reply-writer.js';
 export { MAX_TEXT_BYTES, Request, type RequestTaker } from './request.js';
 export { RequestReader } from './request-reader.js';
+export { MOST_SCANNED_ARGUMENTS, scanRequest } from './scan-request.js';

@@ -110,9 +110,10 @@ export class ReplyWriter {
 
   bulk(from: Block, fromAt: number, length: number): void {
     const at = this.bulkHeader(length);
-    copyBytes(this.block, at, from, fromAt, length);
-    this.length = at + length;
-    this.crlf();
+    const { block } = this;
+    copyBytes(block, at, from, fromAt, length);
+    block.view.setUint16(at + length, CRLF, true);
+    this.length = at + length + 2;
   }
 
   bulkText(text: string): void {
@@ -124,8 +125,7 @@ export class ReplyWriter {
 
   /** Writes `$length CRLF`, reserves room for the value and its CRLF, and returns the position of the value. */
   bulkHeader(length: number): number {
-    this.reserve(MAX_HEADER_BYTES + length + 2);
-    this.#header(DOLLAR, length);
+    this.#headerAt(this.reserve(MAX_HEADER_BYTES + length + 2), DOLLAR, length);
     return this.length;
   }
 
@@ -253,23 +253,29 @@ export class ReplyWriter {
   }
 
   #header(type: number, value: number): void {
-    const at = this.reserve(MAX_HEADER_BYTES);
+    this.#headerAt(this.reserve(MAX_HEADER_BYTES), type, value);
+  }
+
+  /** Short, so that V8 inlines it. */
+  #headerAt(at: number, type: number, value: number): void {
     const { view } = this.block;
-    view.setUint8(at, type);
-    if (value >= 0 && value < 10) {
-      view.setUint8(at + 1, ZERO + value);
-      view.setUint16(at + 2, CRLF, true);
+    if (value < 0 || value >= 100) {
+      this.#longHeaderAt(at, type, value);
+    } else if (value < 10) {
+      view.setInt32(at, type | ((ZERO + value) << 8) | (CRLF << 16), true);
       this.length = at + 4;
-      return;
-    }
-    if (value >= 10 && value < 100) {
+    } else {
       const tens = (value / 10) | 0;
       const digits = (ZERO + tens) | ((ZERO + value - 10 * tens) << 8);
       view.setInt32(at, type | (digits << 8) | (CR << 24), true);
       view.setUint8(at + 4, LF);
       this.length = at + 5;
-      return;
     }
+  }
+
+  #longHeaderAt(at: number, type: number, value: number): void {
+    const { view } = this.block;
+    view.setUint8(at, type);
     let from = at + 1;
     let rest = value;
     if (value < 0) {

@@ -31,6 +31,8 @@ export class Request {
   count = 0;
   starts: Int32Array = NO_POSITIONS;
   lengths: Int32Array = NO_POSITIONS;
+  /** The hash of argument 1, if a `RequestTaker` has computed it; else 0. */
+  keyHash = 0;
 
   /** Argument `i`, one character per byte, up to MAX_TEXT_BYTES. */
   text(i: number): string {

@@ -26,10 +26,10 @@ export class Arena {
   readonly freeCells: Int32Array;
   readonly #words: readonly Int32Array[];
   readonly #blocks: readonly Block[];
-  readonly #chunkShift: number;
-  readonly #chunkMask: number;
-  readonly #pageShift: number;
-  readonly #pageMask: number;
+  readonly #chunkShift: number = 0;
+  readonly #chunkMask: number = 0;
+  readonly #pageShift: number = 0;
+  readonly #pageMask: number = 0;
   /** First and last page of each class's list of pages with a free cell; 0: none. */
   readonly #first: Int32Array;
   readonly #last: Int32Array;
@@ -69,6 +69,16 @@ export class Arena {
 
   byteAt(ref: Ref): number {
     return (ref & this.#chunkMask) << 3;
+  }
+
+  /** Reads a word at each of these refs into the CPU's cache. The result depends on all of them. */
+  read(refs: Int32Array, count: number): number {
+    const chunks = this.#words;
+    const shift = this.#chunkShift | 0;
+    const mask = this.#chunkMask | 0;
+    let seen = 0;
+    for (let i = 0; i < count; i++) seen ^= chunks[refs[i] >>> shift][(refs[i] & mask) << 1];
+    return seen;
   }
 
   classAt(ref: Ref): number {

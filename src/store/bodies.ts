@@ -13,7 +13,6 @@ import {
   BEFORE,
   FRAGMENT,
   FRAGMENT_HEADER_BYTES,
-  HEADER_BYTES,
   HEADER_MASK,
   headerBytes,
   LARGE,
@@ -158,14 +157,12 @@ export class Bodies {
     this.#arena.wordsOf(first)[this.#arena.wordAt(first) + BEFORE] = to;
   }
 
-  keyEquals(ref: Ref, key: Block, at: number, length: number): boolean {
-    const words = this.#arena.wordsOf(ref);
-    const wordAt = this.#arena.wordAt(ref);
-    const state = words[wordAt + STATE];
-    if (state & LARGE) return words[wordAt + LENGTHS] === length && this.#largeEquals(ref, key, at, length);
-    if ((words[wordAt + LENGTHS] & 0xffff) !== length) return false;
-    const start = (wordAt << 2) + (state & HEADER_MASK ? headerBytes(state) : HEADER_BYTES);
-    return equalBytes(this.#arena.blockOf(ref), start, key, at, length);
+  /** `state`, `lengths`: these words of the entry. */
+  keyEquals(ref: Ref, state: number, lengths: number, key: Block, at: number, length: number): boolean {
+    if (state & LARGE) return lengths === length && this.#largeEquals(ref, key, at, length);
+    if ((lengths & 0xffff) !== length) return false;
+    const arena = this.#arena;
+    return equalBytes(arena.blockOf(ref), arena.byteAt(ref) + headerBytes(state), key, at, length);
   }
 
   fragmentsOf(ref: Ref): number {

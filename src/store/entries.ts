@@ -25,6 +25,7 @@ import {
   HEADER_BYTES,
   HEADER_MASK,
   LARGE,
+  LENGTHS,
   LIVE,
   lifetimeBits,
   NEXT,
@@ -39,20 +40,17 @@ import type { PagesOptions } from './pages.js';
 const LONGEST = HEADER_MASK;
 /** Pages that tables and a half-filled class may need besides one large entry. */
 const SPARE_PAGES = 4;
-/** The most hashes that `load` takes. */
-export const MOST_LOADED = 16;
 const SHAPE = HEADER_MASK | LARGE;
 
 export class Entries {
-  readonly arena: Arena;
-  readonly bodies: Bodies;
-  readonly index: KeyIndex;
-  readonly recency: LruOrder;
-  readonly lifetimes: Lifetimes;
+  declare readonly arena: Arena;
+  declare readonly bodies: Bodies;
+  declare readonly index: KeyIndex;
+  declare readonly recency: LruOrder;
+  declare readonly lifetimes: Lifetimes;
   cellsMoved = 0;
-  /** The result of the last `load`, which nobody needs. Without it V8 would remove the reads. */
-  seen = 0;
-  readonly #loaded = new Int32Array(MOST_LOADED);
+  /** STATE of the entry that `find` has just returned. */
+  foundState = 0;
   readonly #evictOldest: () => void;
   readonly #moved = (from: Ref, to: Ref): void => this.#cellMoved(from, to);
   /** Must not be evicted by a reservation. Updated when the entry is moved. 0: none. */
@@ -70,37 +68,20 @@ export class Entries {
 
   /** 0: none. `database`: as bits of STATE. */
   find(hash: number, database: number, key: Block, at: number, length: number): Ref {
-    let ref = this.index.chainOf(hash);
-    while (ref !== 0) {
-      const words = this.arena.wordsOf(ref);
-      const wordAt = this.arena.wordAt(ref);
-      if (
-        words[wordAt + HASH] === hash &&
-        (words[wordAt + STATE] & DATABASE_MASK) === database &&
-        this.bodies.keyEquals(ref, key, at, length)
-      ) {
-        return ref;
+    const { arena } = this;
+    for (let ref = this.index.chainOf(hash); ref !== 0; ) {
+      const words = arena.wordsOf(ref);
+      const wordAt = arena.wordAt(ref);
+      if (words[wordAt + HASH] === hash) {
+        const state = words[wordAt + STATE];
+        this.foundState = state;
+        const isOfDatabase = (state & DATABASE_MASK) === database;
+        if (isOfDatabase && this.bodies.keyEquals(ref, state, words[wordAt + LENGTHS], key, at, length))
+          return ref;
       }
       ref = words[wordAt + CHAIN];
     }
     return 0;
-  }
-
-  /**
-   * Reads the first entry of each chain into the CPU's cache. No read depends on another one, so the CPU waits for the
-   * memory of all entries at the same time.
-   */
-  load(hashes: Int32Array, count: number): void {
-    const { arena, index } = this;
-    const refs = this.#loaded;
-    for (let i = 0; i < count; i++) refs[i] = index.chainOf(hashes[i]);
-    let seen = 0;
-    for (let i = 0; i < count; i++) {
-      const ref = refs[i];
-      if (ref === 0) continue;
-      seen ^= arena.wordsOf(ref)[arena.wordAt(ref)];
-    }
-    this.seen = seen;
   }
 
   fits(keyLength: number, valueLength: number): boolean {

@@ -25,8 +25,8 @@ export class KeyIndex {
   /** Always 2^level + split. */
   buckets = 2 ** MIN_LEVEL;
   readonly #arena: Arena;
-  readonly #segmentShift: number;
-  readonly #segmentMask: number;
+  readonly #segmentShift: number = 0;
+  readonly #segmentMask: number = 0;
   readonly #segments: Int32Array[] = [];
   readonly #pages: number[] = [];
   #level = MIN_LEVEL;
@@ -47,6 +47,14 @@ export class KeyIndex {
   chainOf(hash: number): Ref {
     const bucket = this.#bucketOf(hash);
     return this.#segments[bucket >>> this.#segmentShift][bucket & this.#segmentMask];
+  }
+
+  /** Where the bucket of this hash is, as a ref. */
+  addressOf(hash: number): Ref {
+    const bucket = this.#bucketOf(hash);
+    const page = this.#pages[bucket >>> this.#segmentShift];
+    // A ref counts two words.
+    return (page << (this.#segmentShift - 1)) | ((bucket & this.#segmentMask) >> 1);
   }
 
   get growsBySegment(): boolean {

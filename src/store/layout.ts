@@ -74,6 +74,7 @@ export const TYPE_MASK = MAX_TYPE << TYPE_SHIFT;
 export type Ref = number;
 
 export function headerBytes(state: number): number {
+  if ((state & (HEADER_MASK | LARGE)) === 0) return HEADER_BYTES;
   return (
     attributesAt(state) + (state & ATTRIBUTED ? ATTRIBUTES_BYTES : 0) + (state & LARGE ? LARGE_BYTES : 0)
   );

@@ -14,8 +14,8 @@ import { EXPIRES, POSITION, type Ref, readExpiry, STATE, writeExpiry } from './l
 export class Lifetimes {
   count = 0;
   readonly #arena: Arena;
-  readonly #segmentShift: number;
-  readonly #segmentMask: number;
+  readonly #segmentShift: number = 0;
+  readonly #segmentMask: number = 0;
   readonly #segments: Int32Array[] = [];
   readonly #pages: number[] = [];
 

@@ -35,7 +35,7 @@ export class LiveEntries {
   now = 0;
   readonly stats = { hits: 0, misses: 0, expired: 0, evicted: 0 };
   onRemove: ((ref: Ref, reason: RemovalReason) => void) | undefined;
-  readonly entries: Entries;
+  declare readonly entries: Entries;
   readonly databases = new Databases();
   /** Grows with every change, also when an entry is removed. */
   version = 0;
@@ -78,7 +78,7 @@ export class LiveEntries {
   /** The live entry of a key in an inner database, or 0. Removes an expired one. */
   locate(hash: number, inner: number, key: Block, at: number, length: number): Ref {
     const ref = this.peek(hash, inner, key, at, length);
-    if (ref === 0 || !this.#hasEnded(ref)) return ref;
+    if (ref === 0 || !this.#hasEnded(ref, this.entries.foundState)) return ref;
     this.removeIfAllowed(ref);
     return 0;
   }
@@ -86,7 +86,7 @@ export class LiveEntries {
   /** As `locate`, but also returns an expired entry that this node may not remove, so that it can be replaced. */
   locateToReplace(hash: number, inner: number, key: Block, at: number, length: number): Ref {
     const ref = this.peek(hash, inner, key, at, length);
-    return ref !== 0 && this.#hasEnded(ref) && this.removeIfAllowed(ref) ? 0 : ref;
+    return ref !== 0 && this.#hasEnded(ref, this.entries.foundState) && this.removeIfAllowed(ref) ? 0 : ref;
   }
 
   /** As `locate`, also if it has expired. Changes nothing. */
@@ -102,7 +102,7 @@ export class LiveEntries {
   }
 
   isGone(ref: Ref): boolean {
-    return this.isFlushed(ref) || this.#hasEnded(ref);
+    return this.isFlushed(ref) || this.#hasEnded(ref, this.state(ref));
   }
 
   isFlushed(ref: Ref): boolean {
@@ -257,8 +257,8 @@ export class LiveEntries {
   }
 
   /** Expired, or deleted by a tag. */
-  #hasEnded(ref: Ref): boolean {
-    if ((this.state(ref) & EXPIRES) !== 0 && this.entries.lifetimes.expiry(ref) < this.now) return true;
+  #hasEnded(ref: Ref, state: number): boolean {
+    if ((state & EXPIRES) !== 0 && this.entries.lifetimes.expiry(ref) < this.now) return true;
     return this.isOutdated?.(ref) === true;
   }
 

@@ -121,9 +121,9 @@ export class LoadLeases {
   }
 
   /** The first half of `ask`, which suffices unless `needsLease`. */
-  read(db: number, key: Block, at: number, length: number): LeaseAnswer {
+  read(db: number, key: Block, at: number, length: number, hash?: number): LeaseAnswer {
     const answer = this.#answer;
-    const ref = this.#store.read(db, key, at, length);
+    const ref = this.#store.read(db, key, at, length, hash);
     answer.ref = ref;
     answer.token = undefined;
     answer.leaseMs = 0;

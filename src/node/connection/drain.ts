@@ -48,7 +48,7 @@ function endQuiet(node: DrainNode, quietClients: QuietClients, isTimeUp: boolean
   for (const session of quiet) {
     if (!areAllQuiet && receivesPushes(session)) continue;
     node.sessions.closeAfterReply(session);
-    node.outbox.end(session);
+    node.outbox.release(session);
   }
 }
 

@@ -1,16 +1,15 @@
 /**
  * Executes the requests in received bytes.
  *
- *   receive(bytes) --> feed --> [ fast path | next --> dispatch ]* --> keep the rest --> one write
+ *   receive(bytes) --> feed --> [ batch | next --> dispatch ]* --> keep the rest --> outbox
  *
- * Stops when the session is held (`Hold`), until `resume`. Each call is one event: it reads the clock once, and writes
- * once.
+ * Stops when the session is held (`Hold`), until `resume`. Each call is one event, which reads the clock once.
  */
 import type { Block } from '../../base/index.js';
 import { FAILED, READY } from '../../resp/index.js';
+import { Batch } from '../dispatch/batch.js';
 import type { CommandNode, CommandSession } from '../dispatch/command-node.js';
 import { dispatch } from '../dispatch/dispatch.js';
-import { FastPath } from '../dispatch/fast-path.js';
 import { FLUSH_BYTES, OutputOverflow } from './outbox.js';
 import { Hold } from './session.js';
 
@@ -32,23 +31,15 @@ type IntakeNode = Pick<
   | 'measuredMs'
   | 'beginEvent'
   | 'endEvent'
-  | 'acks'
-  | 'commands'
-  | 'gate'
-  | 'hotKeys'
-  | 'keyspace'
-  | 'modes'
-  | 'shardStore'
-  | 'store'
+  | 'endRead'
 >;
 
 export class Intake {
   readonly #node: IntakeNode;
-  readonly #fastPath: FastPath;
+  readonly #batch = new Batch();
 
   constructor(node: IntakeNode) {
     this.#node = node;
-    this.#fastPath = new FastPath(node);
   }
 
   /** Takes the bytes 0 to `end`, which are overwritten afterwards. */
@@ -66,7 +57,7 @@ export class Intake {
     }
     node.beginEvent(session);
     this.#execute(session);
-    node.endEvent();
+    node.endRead(session);
   }
 
   /** Called when the client has closed its side. Requests are still executed if what holds them ends soon. */
@@ -75,7 +66,7 @@ export class Intake {
     session.inputEnded = true;
     if (this.#endsSoon(session)) return;
     this.#node.sessions.closeAfterReply(session);
-    this.#node.outbox.end(session);
+    this.#node.outbox.release(session);
   }
 
   /** Continues with the session's requests, unless another hold is left. */
@@ -93,7 +84,7 @@ export class Intake {
     const reader = session.reader;
     let untilReading = READ_CLOCK_EVERY;
     let untilMs = Number.POSITIVE_INFINITY;
-    outbox.begin(session);
+    outbox.push(session);
     try {
       const { postponed } = session;
       session.postponed = undefined;
@@ -119,15 +110,13 @@ export class Intake {
     }
     reader.keep();
     if (session.inputEnded && !this.#endsSoon(session)) this.#node.sessions.closeAfterReply(session);
-    outbox.end(session);
     if (reader.pendingBytes > 0 || session.accountedBytes > 0) this.#node.limits.inputKept(session);
   }
 
-  /** Executes some requests on the fast path, or one by dispatch. Returns how many; 0 if none is complete. */
+  /** Executes a batch of requests, or a single one. Returns how many; 0 if none is complete. */
   #executeNext(session: CommandSession): number {
     const { reader } = session;
-    if (FastPath.isPossible(session) && reader.giveTo(this.#fastPath, session))
-      return this.#fastPath.executed;
+    if (reader.giveTo(this.#batch, session)) return this.#batch.executed;
     const result = reader.next();
     if (result === FAILED) this.#refuse(session, reader.error);
     if (result !== READY) return 0;

@@ -1,13 +1,14 @@
 /**
  * Output: from the handlers' writers to the sockets.
  *
- *   pool --begin--> session.out --write--> wire.write(view) --the kernel took all--> end --> pool
- *                        ^                       |
- *                   gathers later output         +--it did not--> the wire holds the bytes until it calls `sent`
+ *   pool --push--> session.out --flush--> wire.write(view) --the kernel took all--> pool
+ *                       ^                       |
+ *                  gathers later output         +--it did not--> the wire holds the bytes until it calls `sent`
  *
+ * - Replies and pushes go the same way. node-runtime.ts says when they are flushed.
  * - At most one write is in flight per session. So a client's unsent bytes are exactly `inFlightBytes + out.length`,
  *   and many small pushes to a slow client do not pin many large buffers.
- * - After an event no session is dirty, and a session without unsent output owns no buffer.
+ * - After a flush no session is dirty, and a session without unsent output owns no buffer.
  *
  * In a cluster, replies to writes may be held back with all that follows them: cluster/serving/held-replies.ts.
  */
@@ -19,14 +20,16 @@ import {
   LARGEST_POOLED_BYTES,
   ReplyWriter,
 } from '../../resp/index.js';
-import { Hold, NO_BLOCK, type Session } from './session.js';
+import { NO_BLOCK, type Session } from './session.js';
 
 /** Enough for the replies of an ordinary event. */
 const INITIAL_BYTES = 16 * 1024;
 /** One large reply must not pin memory. */
-const KEPT_BYTES = 512 * 1024;
-/** Only events with pushes need more than one. */
-const KEPT_BUFFERS = 16;
+const LARGEST_KEPT_BYTES = 512 * 1024;
+/** Of all writers that no session has. */
+const KEPT_BYTES = 4 * 1024 * 1024;
+/** Clients whose output waits for the end of a turn. More would not fit into the CPU's cache. */
+const MOST_GATHERED = 64;
 /** Large output is sent in such pieces, while it is in the CPU's cache. */
 export const FLUSH_BYTES = 256 * 1024;
 /** For the largest transaction and one more value of maximum size. */
@@ -58,7 +61,13 @@ export class Outbox {
   readonly #owner: OutputOwner;
   readonly #blocks: BlockSource;
   readonly #free: ReplyWriter[] = [];
-  readonly #dirty: Session[] = [];
+  #freeBytes = 0;
+  /** From `#flushed` to `#dirtyCount`. The array keeps its length, or V8 would allocate it anew for each turn. */
+  readonly #dirty: (Session | undefined)[] = [];
+  #flushed = 0;
+  #dirtyCount = 0;
+  /** Output since the last flush, also what was written meanwhile. */
+  #gatheredBytes = 0;
 
   constructor(owner: OutputOwner, pool: BlockPool) {
     this.#owner = owner;
@@ -66,19 +75,12 @@ export class Outbox {
     this.discarded = new ReplyWriter(this.#blocks, INITIAL_BYTES);
   }
 
-  begin(session: Session): void {
-    if (session.out !== this.idle) return;
-    const writer = this.#free.pop() ?? new ReplyWriter(this.#blocks, INITIAL_BYTES);
-    writer.protocol = session.protocol;
-    session.out = writer;
-  }
-
-  /** The writer for a push to any session, which is sent at the end of the event. */
+  /** The writer for a reply or push to any session. The session is dirty until the next `flush`. */
   push(session: Session): ReplyWriter {
-    this.begin(session);
+    if (session.out === this.idle) session.out = this.#take(session);
     if (!session.dirty) {
       session.dirty = true;
-      this.#dirty.push(session);
+      this.#dirty[this.#dirtyCount++] = session;
     }
     return session.deferred ?? session.unmuted ?? session.out;
   }
@@ -100,9 +102,7 @@ export class Outbox {
 
   /** During EXEC pushes to its session must wait, as they cannot be within its reply. */
   defer(session: Session): void {
-    const writer = this.#free.pop() ?? new ReplyWriter(this.#blocks, INITIAL_BYTES);
-    writer.protocol = session.protocol;
-    session.deferred = writer;
+    session.deferred = this.#take(session);
   }
 
   undefer(session: Session): void {
@@ -143,37 +143,34 @@ export class Outbox {
       if (length > 0) this.#hand(session, length);
       if (writer.length === 0 && session.inFlightBytes === 0) return;
     }
-    marks?.lingers();
     this.#owner.outputGrew(session);
   }
 
-  /** Called when held output may be sent. */
+  /** Sends the output as far as it may be sent. If that is all, the session gives its writer back, and goes on. */
   release(session: Session): void {
     this.write(session);
     if (this.#settle(session) && !session.closeAfterReply) this.#owner.outputDrained(session);
   }
 
-  /** Ends the event for this session. */
-  end(session: Session): void {
-    this.write(session);
-    const isSettled = this.#settle(session) && !session.closeAfterReply;
-    // The reason for the hold has ended during the event.
-    if (isSettled && (session.holds & Hold.OUTPUT) !== 0) this.push(session);
-  }
-
-  flushPushes(): void {
+  /** Sends the output of all dirty sessions. */
+  flush(): void {
     const dirty = this.#dirty;
-    for (let i = 0; i < dirty.length; i++) {
-      const session = dirty[i];
+    // A session that goes on flushes, too, so the position is not a local variable.
+    while (this.#flushed < this.#dirtyCount) {
+      const session = dirty[this.#flushed] as Session;
+      dirty[this.#flushed++] = undefined;
       session.dirty = false;
-      if ((session.holds & Hold.OUTPUT) !== 0) this.release(session);
-      else this.end(session);
+      this.release(session);
     }
-    dirty.length = 0;
+    this.#flushed = 0;
+    this.#dirtyCount = 0;
+    this.#gatheredBytes = 0;
   }
 
-  get hasPushes(): boolean {
-    return this.#dirty.length > 0;
+  /** Counts the output of a session that was served. Returns whether more may gather before the next `flush`. */
+  gathers(session: Session): boolean {
+    this.#gatheredBytes += session.out.length;
+    return this.#dirtyCount < MOST_GATHERED && this.#gatheredBytes < FLUSH_BYTES;
   }
 
   sent(session: Session): void {
@@ -195,6 +192,7 @@ export class Outbox {
   #hand(session: Session, length: number): void {
     const writer = session.out;
     this.bytesOut += length;
+    this.#gatheredBytes += length;
     if (session.wire.write(writer.written(length))) {
       writer.drop(length);
     } else {
@@ -223,10 +221,23 @@ export class Outbox {
     this.#giveBack(writer);
   }
 
+  #take({ protocol }: Session): ReplyWriter {
+    let writer = this.#free.pop();
+    if (writer === undefined) writer = new ReplyWriter(this.#blocks, INITIAL_BYTES);
+    else this.#freeBytes -= writer.block.bytes.length;
+    writer.protocol = protocol;
+    return writer;
+  }
+
   #giveBack(writer: ReplyWriter): void {
     writer.truncate(0);
-    if (this.#free.length < KEPT_BUFFERS && writer.block.bytes.length <= KEPT_BYTES) this.#free.push(writer);
-    else this.#blocks.give(writer.block);
+    const bytes = writer.block.bytes.length;
+    if (bytes > LARGEST_KEPT_BYTES || this.#freeBytes + bytes > KEPT_BYTES) {
+      this.#blocks.give(writer.block);
+      return;
+    }
+    this.#freeBytes += bytes;
+    this.#free.push(writer);
   }
 }
 

@@ -86,8 +86,6 @@ export interface ReplyMarks {
   sendable(out: ReplyWriter): number;
   /** The first `bytes` of the output were sent. */
   moved(bytes: number): void;
-  /** Some output stays unsent. */
-  lingers(): void;
   clear(): void;
 }
 
@@ -168,7 +166,7 @@ export class Session<Node = unknown, Command = CommandTraits> {
   /** Replies to writes that may have to wait. */
   marks: ReplyMarks | undefined = undefined;
   pushedAcks: PushedAckCounts | undefined = undefined;
-  /** To be flushed at the end of the event. */
+  /** Its output is sent by the next flush of the outbox. */
   dirty = false;
   inputEnded = false;
   closeAfterReply = false;

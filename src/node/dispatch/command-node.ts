@@ -75,6 +75,7 @@ export interface CommandNode {
   measuredMs: number;
   beginEvent(session: Session | undefined): void;
   endEvent(): void;
+  endRead(session: Session): void;
   accountExternalBytes(): void;
   refreshMeasuring(): void;
   resetStatistics(): void;

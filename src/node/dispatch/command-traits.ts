@@ -35,6 +35,8 @@ export const Trait = {
   EXECUTES: 524288,
   /** The load of its keys is counted. */
   COUNTED: 1048576,
+  /** Its first argument is a key, and it takes little time: see batch.ts. */
+  BATCHED: 2097152,
 } as const;
 
 const neverQueued = new Set(['exec', 'discard', 'multi', 'watch', 'quit', 'reset']);
@@ -88,13 +90,18 @@ export function traitsOf(spec: CommandSpec): number {
     when(spec.keys?.some((range) => range.flags.includes('not_key')) === true, Trait.SHARD_CHANNEL) |
     when(spec.name === 'exec', Trait.EXECUTES) |
     when(accessesKeys(spec) && !uncounted.has(spec.name), Trait.COUNTED) |
-    when(publishes.has(spec.name) || (!isFast(spec) && !spec.complexity.startsWith('O(1)')), Trait.MEASURED) |
+    when(isMeasured(spec), Trait.MEASURED) |
+    when(accessesKeys(spec) && spec.keys?.[0]?.index === 1 && !isMeasured(spec), Trait.BATCHED) |
     when(spec.name.startsWith('client'), Trait.KEEPS_CACHING)
   );
 }
 
 export function onlyKeyOf({ keys = [] }: CommandSpec): number {
   return keys.length === 1 && keys[0].last === 0 ? keys[0].index : 0;
+}
+
+function isMeasured(spec: CommandSpec): boolean {
+  return publishes.has(spec.name) || (!isFast(spec) && !spec.complexity.startsWith('O(1)'));
 }
 
 function readsKeys(spec: CommandSpec): boolean {

@@ -50,6 +50,11 @@ export class Command implements CommandTraits {
         : new CommandIndex(children.map((child) => [child.name.slice(spec.name.length + 1), child] as const));
   }
 
+  /** Whether a request may have this many words. */
+  takes(count: number): boolean {
+    return this.arity > 0 ? count === this.arity : count >= -this.arity;
+  }
+
   /** Sets the duration of the last call. */
   took(us: number): void {
     this.#fillUp(this.calls - 1);

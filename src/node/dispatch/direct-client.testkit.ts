@@ -9,34 +9,42 @@ export function encodeAll(...commands: readonly (readonly string[])[]): string {
   return commands.map(encode).join('');
 }
 
-/** The first calls of a command are all samples for statistics, which only dispatch executes. */
-export const warmUp = encodeAll(['SET', 'a', 'warm'], ['GET', 'a'], ['DEL', 'none']).repeat(200);
-
 export class DirectClient {
   readonly session: CommandSession;
   /** Whether the network takes more replies. */
   takes = true;
   readonly #node: NodeRuntime;
-  #replies = '';
+  readonly #writes: string[] = [];
 
   constructor(node: NodeRuntime) {
     this.#node = node;
     const write = (bytes: Uint8Array): boolean => {
-      this.#replies += Buffer.from(bytes).toString('latin1');
+      this.#writes.push(Buffer.from(bytes).toString('latin1'));
       return this.takes;
     };
     this.session = node.sessions.open(new Socket(), { write, onSent: () => {} });
   }
 
-  /** Sends encoded requests, split at these positions. Returns the replies. */
+  /** Sends encoded requests, split at these positions, each part in a turn of its own. Returns the replies. */
   send(requests: string, cuts: readonly number[] = []): string {
-    this.#replies = '';
+    this.takeWrites();
     let from = 0;
     for (const to of [...cuts, requests.length]) {
-      const part = Block.of(requests.slice(from, Math.max(from, to)));
-      this.#node.intake.receive(this.session, part, part.bytes.length);
-      from += part.bytes.length;
+      const part = requests.slice(from, Math.max(from, to));
+      this.arrive(part);
+      this.#node.flush();
+      from += part.length;
     }
-    return this.#replies;
+    return this.takeWrites().join('');
+  }
+
+  /** The node reads these bytes, and its turn goes on. */
+  arrive(text: string): void {
+    this.#node.intake.receive(this.session, Block.of(text), text.length);
+  }
+
+  /** What the node has written since the last call. */
+  takeWrites(): string[] {
+    return this.#writes.splice(0);
   }
 }

@@ -37,20 +37,23 @@ const MINUS = 0x2d;
 
 /** Executes a request, refuses it, or keeps it in `session.postponed`. */
 export function dispatch(session: CommandSession, request: Request): void {
-  const modes = session.modes | session.node.modes;
-  if (modes !== 0) {
-    if (modes === NodeMode.HOLDS_REPLIES) dispatchHolding(session, request);
-    else dispatchWithCare(session, request);
+  if (needsCare(session)) {
+    dispatchWithCare(session, request);
     return;
   }
   const command = resolve(session, request);
-  if (command !== undefined) execute(session, command, request);
+  if (command !== undefined) dispatchKnown(session, command, request);
 }
 
-function dispatchHolding(session: CommandSession, request: Request): void {
-  const command = resolve(session, request);
-  if (command === undefined) return;
-  if (passesGate(session, command, request)) executeHolding(session, command, request);
+/** `dispatch` for a request whose command is known, and takes that many arguments. */
+export function dispatchKnown(session: CommandSession, command: Command, request: Request): void {
+  if ((session.modes | session.node.modes) === 0) execute(session, command, request);
+  else if (needsCare(session)) dispatchWithCare(session, request);
+  else if (passesGate(session, command, request)) executeHolding(session, command, request);
+}
+
+function needsCare({ modes, node }: CommandSession): boolean {
+  return ((modes | node.modes) & ~NodeMode.HOLDS_REPLIES) !== 0;
 }
 
 /** Returns false if the request was refused or postponed. */
@@ -173,9 +176,8 @@ function resolve(session: CommandSession, request: Request): Command | undefined
     command = parent.subcommands?.find(block, starts[1], lengths[1]);
     if (command === undefined) return reject(session, undefined, unknownSubcommand(parent, request));
   }
-  const { arity, name } = command;
-  if (arity > 0 ? count !== arity : count < -arity)
-    return reject(session, command, `ERR wrong number of arguments for '${name}' command`);
+  if (!command.takes(count))
+    return reject(session, command, `ERR wrong number of arguments for '${command.name}' command`);
   return command;
 }
 

@@ -66,16 +66,6 @@ export class Keyspace {
     };
   }
 
-  /** Whether anybody must be told of changes. */
-  get hasListeners(): boolean {
-    return this.#listeners > 0;
-  }
-
-  /** Whether only replicas must be told of changes, if anybody. */
-  get onlyReplicasListen(): boolean {
-    return this.#listeners === (this.#capture === undefined ? 0 : 1);
-  }
-
   set capture(capture: Capture | undefined) {
     if ((capture === undefined) !== (this.#capture === undefined))
       this.#listeners += capture === undefined ? -1 : 1;

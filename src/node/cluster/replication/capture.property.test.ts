@@ -4,7 +4,6 @@ import fc from 'fast-check';
 import { MAX_KEY_BYTES } from '../../../store/index.js';
 import { anyCommand, passingMs } from '../../commands/any-command.testkit.js';
 import { type Player, withPlayer } from '../../commands/player.testkit.js';
-import { DirectClient, warmUp } from '../../dispatch/direct-client.testkit.js';
 import type { EffectGroup } from './effects.js';
 import { ShardStore } from './shard-store.js';
 import { assertSame, nodeOf } from './stores.testkit.js';
@@ -27,9 +26,6 @@ test('the captured effects keep another store equal after every command, expiry 
   );
   await withPlayer(async (player) => {
     const pair = new Pair(player);
-    // SETs then take the fast path: while keys are counted, a node with little load samples every command.
-    player.node.hotKeys.topK = 0;
-    new DirectClient(player.node).send(warmUp);
     // Whatever commands are drawn, some entries are evicted and expire.
     const large = ['a', 'b', 'c', 'd'].map((key) => ['SET', key, 'v'.repeat(PRIMARY_BYTES / 4)]);
     await pair.play([['SET', 'short', 'v', 'PX', '5'], 10, 'tick', ...large]);

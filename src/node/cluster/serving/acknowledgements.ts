@@ -94,23 +94,6 @@ export class Acknowledgements {
     if (!mayWait && !readLeases.mustWait(clock.monotonicMs())) this.#node.modes &= ~NodeMode.HOLDS_REPLIES;
   }
 
-  /**
-   * Whether the reply to any SET waits only for the write lease, if at all. To be called before execution, while no client
-   * tracks keys: the change would be one more to wait for.
-   */
-  get needsLeaseOnly(): boolean {
-    const { readLeases, tickMs, config, gate } = this.#node;
-    if (readLeases.mustWait(tickMs)) return false;
-    return (
-      this.#member === undefined || (config.ackWrites !== 'replica' && gate?.copyReads.delaysWrites !== true)
-    );
-  }
-
-  /** Called after a SET for which `needsLeaseOnly` was true, instead of `executed`. */
-  stored(session: Session, from: number): void {
-    if (this.#member !== undefined) this.held.mark(session, from, NO_REPLICA, NO_HOLDER);
-  }
-
   /** Called after execution. The reply starts at `from` in the output. */
   executed(session: Session, command: CommandTraits, request: Request, from: number): void {
     if ((command.flags & Trait.EXECUTES) !== 0) {

@@ -71,11 +71,6 @@ export class CopyReads {
     this.#tookOverMs = this.#node.clock.monotonicMs();
   }
 
-  /** Whether any write may have to wait for the replicas. */
-  get delaysWrites(): boolean {
-    return this.#tookOverMs !== undefined || this.#shared.size > 0;
-  }
-
   /** Whether the reply to a write must wait for the replicas, since clients read one of its keys there. */
   mustWait({ spec }: CommandTraits, request: Request): boolean {
     if (this.#tookOverMs !== undefined) return true;

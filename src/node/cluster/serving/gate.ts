@@ -187,24 +187,6 @@ export class Gate implements MemberListener {
       : refusal;
   }
 
-  /** Whether a read of this key needs nothing of the gate: this node is its primary, and has its data. */
-  readsAtPrimary(block: Block, at: number, length: number): boolean {
-    return this.#isPrimaryOf(block, at, length) && this.#readError() === '';
-  }
-
-  /** Whether a write of this key needs nothing of the gate: this node is its primary, and may write. */
-  writesAtPrimary(block: Block, at: number, length: number): boolean {
-    return (
-      this.#isPrimaryOf(block, at, length) && !this.member.isFull && this.#writeError(Trait.WRITE) === ''
-    );
-  }
-
-  #isPrimaryOf(block: Block, at: number, length: number): boolean {
-    const { view } = this;
-    if (this.#role !== 'primary' || view === undefined) return false;
-    return view.routeOf(keySlot(block, at, length)) === view.own;
-  }
-
   #unusualRoutingError(session: Session, command: CommandTraits, request: Request): string {
     const { flags } = command;
     if ((flags & Trait.EXECUTES) !== 0) return this.#transactionError(session);

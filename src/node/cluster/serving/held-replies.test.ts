@@ -18,11 +18,12 @@ function withReplica(body: (node: MemberNode) => Promise<void>, options: NodeOpt
   });
 }
 
-/** Sends requests at once, and waits until they are executed. */
+/** Sends requests at once, and waits until they are executed and their turn has ended. */
 async function pipeline(node: MemberNode, client: TestClient, ...requests: readonly string[]): Promise<void> {
   const before = node.inside.commandCount;
   client.write(requests.map((line) => encode(line.split(' '))).join(''));
   await eventually(() => node.inside.commandCount >= before + requests.length, 'all commands are executed');
+  node.inside.flush();
 }
 
 describe('replies to deletes', () => {

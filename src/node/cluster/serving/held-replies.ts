@@ -48,8 +48,8 @@ export class HeldReplies {
   readonly member: Pick<ClusterMember, 'holdsLease' | 'confirmed'>;
   readonly #node: HeldRepliesNode;
   readonly #acks: PushedAcks;
-  /** Marks that outlived their event. */
-  readonly #lingering = new Set<SessionMarks>();
+  /** Of all sessions with marked replies that are not sent yet. */
+  readonly #unsent = new Set<SessionMarks>();
 
   constructor(member: HeldReplies['member'], node: HeldRepliesNode) {
     this.member = member;
@@ -59,11 +59,12 @@ export class HeldReplies {
 
   /** Whether any reply waits. */
   get isWaiting(): boolean {
-    return this.#lingering.size > 0 || this.#acks.count > 0;
+    return this.#unsent.size > 0 || this.#acks.count > 0;
   }
 
+  /** Without those whose replies only wait for the end of the turn. */
   get sessionCount(): number {
-    return this.#lingering.size;
+    return [...this.#unsent].filter((marks) => !marks.mayGoOn).length;
   }
 
   /** The reply to a write begins at `from`. `holders`: near caches that must drop its keys, from `ReadLeases.waitFor`. */
@@ -94,7 +95,7 @@ export class HeldReplies {
 
   /** Sends replies that have been confirmed meanwhile. */
   release(): void {
-    for (const marks of this.#lingering) if (marks.mayGoOn) this.#node.outbox.release(marks.session);
+    for (const marks of this.#unsent) if (marks.mayGoOn) this.#node.outbox.release(marks.session);
     if (this.#acks.count === 0) return;
     if (this.member.holdsLease()) this.#acks.release((offset, holders) => this.isConfirmed(offset, holders));
     else this.#acks.fail(UNCERTAIN);
@@ -102,7 +103,7 @@ export class HeldReplies {
 
   /** Lease, epoch or role are lost: held replies can no longer be confirmed. */
   fail(): void {
-    for (const marks of [...this.#lingering]) {
+    for (const marks of [...this.#unsent]) {
       marks.fail(marks.session.out);
       this.#node.outbox.release(marks.session);
     }
@@ -114,13 +115,13 @@ export class HeldReplies {
     if (this.isWaiting && !this.member.holdsLease()) this.fail();
   }
 
-  lingers(marks: SessionMarks): void {
-    this.#lingering.add(marks);
+  marked(marks: SessionMarks): void {
+    this.#unsent.add(marks);
   }
 
   /** No marks are left, or the session is closed. */
   settled(marks: SessionMarks): void {
-    this.#lingering.delete(marks);
+    this.#unsent.delete(marks);
   }
 
   countUncertain(): void {
@@ -155,6 +156,7 @@ class SessionMarks implements ReplyMarks {
   }
 
   add(from: number, to: number, offset: number, holders: number): void {
+    if (this.#end === 0) this.#all.marked(this);
     if (this.#end === this.#marks.length) {
       const grown = new Float64Array(2 * this.#end);
       grown.set(this.#marks);
@@ -184,7 +186,6 @@ class SessionMarks implements ReplyMarks {
       this.clear();
       return out.length;
     }
-    this.#all.lingers(this);
     return this.#marks[this.#first + FROM];
   }
 
@@ -203,10 +204,6 @@ class SessionMarks implements ReplyMarks {
       marks[at + FROM] -= bytes;
       marks[at + TO] -= bytes;
     }
-  }
-
-  lingers(): void {
-    if (this.#end > 0) this.#all.lingers(this);
   }
 
   /** Every marked reply becomes -UNCERTAIN. */

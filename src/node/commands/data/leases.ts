@@ -19,6 +19,7 @@ import {
   changed,
   changedLifetimes,
   deletedMissing,
+  hashOf,
   isNewKey,
   locateKey,
   notify,
@@ -192,7 +193,7 @@ function ask(
   // The client then asks the primary.
   const lookOnly = how.lookOnly || node.gate?.isReplica === true;
   const { table } = node.leases;
-  const answer = table.read(session.db, block, starts[1], lengths[1]);
+  const answer = table.read(session.db, block, starts[1], lengths[1], hashOf(session, request, 1));
   const asked = { early, lookOnly, leaseMs, waits };
   if (needsLease(answer, asked)) {
     const client = node.leases.clientOf(session);

@@ -14,7 +14,7 @@
  */
 import { Block, equalBytes } from '../../../base/index.js';
 import type { ReplyWriter, Request } from '../../../resp/index.js';
-import { MAX_KEY_BYTES, MOST_LOADED, type Ref, type Store } from '../../../store/index.js';
+import { MAX_KEY_BYTES, MOST_LOADED, type Ref, STRING, type Store } from '../../../store/index.js';
 import { Mode } from '../../connection/session.js';
 import type { CommandSession } from '../../dispatch/command-node.js';
 import type { KeyEventName } from '../../keyspace/key-events.js';
@@ -26,7 +26,12 @@ export const SCRATCH_BYTES = 1024 * 1024;
 /** For use within one handler; other functions may overwrite it. */
 export const scratch = Block.ofLength(SCRATCH_BYTES);
 
-export function readKey(session: CommandSession, request: Request, i: number, hash?: number): Ref {
+export function readKey(
+  session: CommandSession,
+  request: Request,
+  i: number,
+  hash = hashOf(session, request, i),
+): Ref {
   if ((session.modes & Mode.NO_TOUCH) !== 0) return inspectKey(session, request, i);
   const { block, starts, lengths } = request;
   const ref = session.node.store.read(session.db, block, starts[i], lengths[i], hash);
@@ -42,7 +47,7 @@ export function inspectKey(session: CommandSession, request: Request, i: number)
 
 export function peekKey(session: CommandSession, request: Request, i: number): Ref {
   const store = session.node.store;
-  const ref = store.find(session.db, request.block, request.starts[i], request.lengths[i]);
+  const ref = locateKey(session, request, i);
   if (ref === 0) store.stats.misses++;
   else store.stats.hits++;
   return ref;
@@ -55,19 +60,24 @@ export function findKey(session: CommandSession, request: Request, i: number): R
 }
 
 export function locateKey(session: CommandSession, request: Request, i: number): Ref {
-  return session.node.store.find(session.db, request.block, request.starts[i], request.lengths[i]);
+  const { block, starts, lengths } = request;
+  return session.node.store.find(session.db, block, starts[i], lengths[i], hashOf(session, request, i));
+}
+
+export function hashOf({ node, db }: CommandSession, request: Request, i: number): number {
+  if (i === 1 && request.keyHash !== 0) return request.keyHash;
+  return node.store.hashOf(db, request.block, request.starts[i], request.lengths[i]);
 }
 
 const hashes = new Int32Array(MOST_LOADED);
 
-/** Replies with the values of all arguments. Loads the entries of `MOST_LOADED` keys together: see Entries.load. */
+/** Replies with the values of all arguments. Loads the entries of `MOST_LOADED` keys together: see store/prefetch.ts. */
 export function replyValues(session: CommandSession, request: Request): void {
   const { store } = session.node;
-  const { block, starts, lengths, count } = request;
+  const { count } = request;
   for (let first = 1; first < count; first += MOST_LOADED) {
     const loaded = Math.min(MOST_LOADED, count - first);
-    for (let n = 0; n < loaded; n++)
-      hashes[n] = store.hashOf(session.db, block, starts[first + n], lengths[first + n]);
+    for (let n = 0; n < loaded; n++) hashes[n] = hashOf(session, request, first + n);
     store.load(hashes, loaded);
     for (let n = 0; n < loaded; n++) {
       const ref = readKey(session, request, first + n, hashes[n]);
@@ -158,7 +168,8 @@ export function putBytes(
   const length = lengths[keyAt];
   if (length > MAX_KEY_BYTES) return false;
   const isNew = isNewKey(session, request, keyAt);
-  const ref = store.set(db, block, at, length, value, valueAt, valueLength, expiry);
+  const hash = hashOf(session, request, keyAt);
+  const ref = store.set(db, block, at, length, value, valueAt, valueLength, expiry, STRING, hash);
   if (ref === 0) return false;
   if (isNew) notify(session, request, keyAt, 'new');
   keyspace.changed(session, db, block, at, length, ref);

@@ -4,76 +4,81 @@ import { error, moved, q, twoShards, withMember } from '../cluster/cluster-membe
 import { clusterErrors } from '../cluster/serving/cluster-errors.js';
 import { startCacheNode } from '../node.js';
 import { encode } from '../test-client.testkit.js';
-import { DirectClient, encodeAll, warmUp } from './direct-client.testkit.js';
+import { DirectClient, encodeAll } from './direct-client.testkit.js';
 
 const START_MS = 1_800_000_000_000;
 const maxMemoryBytes = 64 * 2 ** 20;
 /** So that no turn ends on a busy machine. */
 const stoppedClock = { wallMs: () => START_MS, monotonicMs: () => 1000 };
 
-for (const way of ['the fast path', 'dispatch']) {
-  test(`a client that is closed by its own GET leaves no replies to others: ${way}`, async (t) => {
-    const time = { wallMs: START_MS };
-    const clock = { wallMs: () => time.wallMs, monotonicMs: () => 1000 };
-    // With a threshold of 0 all commands are measured, which only dispatch does.
-    const slowlogThresholdUs = way === 'dispatch' ? 0 : 10_000;
-    const { running, inside } = await startCacheNode({ port: 0, maxMemoryBytes, clock, slowlogThresholdUs });
-    t.after(() => running.stop());
-    inside.hotKeys.topK = 0;
-    const admin = new DirectClient(inside);
-    admin.send(warmUp);
-    admin.send(encodeAll(['SET', 'big', 'x'.repeat(1_500_000)], ['SET', 'k', 'v', 'PX', '10']));
+test('a client that is closed by its own GET leaves no replies to others', async (t) => {
+  const time = { wallMs: START_MS };
+  const clock = { wallMs: () => time.wallMs, monotonicMs: () => 1000 };
+  const { running, inside } = await startCacheNode({ port: 0, maxMemoryBytes, clock });
+  t.after(() => running.stop());
+  const admin = new DirectClient(inside);
+  admin.send(encodeAll(['SET', 'big', 'x'.repeat(1_500_000)], ['SET', 'k', 'v', 'PX', '10']));
 
-    const tracker = new DirectClient(inside);
-    tracker.send(
-      encodeAll(['HELLO', '3'], ['CLIENT', 'TRACKING', 'ON'], ['SUBSCRIBE', 'channel'], ['GET', 'k']),
-    );
-    const client = new DirectClient(inside);
-    for (const slow of [tracker, client]) {
-      slow.takes = false;
-      slow.send(encode(['GET', 'big']));
-    }
-    // The invalidation of k exceeds the first limit, and then the second one is checked.
-    const limits = [
-      ['client-output-buffer-limit', 'pubsub 1mb 0 0'],
-      ['maxmemory-clients', '1mb'],
-    ];
-    admin.send(encodeAll(...limits.map((limit) => ['CONFIG', 'SET', ...limit])));
-    time.wallMs += 1000;
-    const { hits } = inside.store.stats;
-    client.send(encodeAll(['GET', 'k'], ['GET', 'a'], ['GET', 'a']));
-    assert.ok(tracker.session.closed && client.session.closed);
-    assert.equal(inside.store.stats.hits, hits, 'nothing more was executed');
+  const tracker = new DirectClient(inside);
+  tracker.send(
+    encodeAll(['HELLO', '3'], ['CLIENT', 'TRACKING', 'ON'], ['SUBSCRIBE', 'channel'], ['GET', 'k']),
+  );
+  const client = new DirectClient(inside);
+  for (const slow of [tracker, client]) {
+    slow.takes = false;
+    slow.send(encode(['GET', 'big']));
+  }
+  // The invalidation of k exceeds the first limit, and then the second one is checked.
+  const limits = [
+    ['client-output-buffer-limit', 'pubsub 1mb 0 0'],
+    ['maxmemory-clients', '1mb'],
+  ];
+  admin.send(encodeAll(...limits.map((limit) => ['CONFIG', 'SET', ...limit])));
+  time.wallMs += 1000;
+  const { hits } = inside.store.stats;
+  client.send(encodeAll(['GET', 'k'], ['GET', 'a'], ['GET', 'a']));
+  assert.ok(tracker.session.closed && client.session.closed);
+  assert.equal(inside.store.stats.hits, hits, 'nothing more was executed');
 
-    const others = Array.from({ length: 4 }, () => {
-      const other = new DirectClient(inside);
-      // So that it keeps its buffer, and the next one gets another.
-      other.takes = false;
-      return other.send(encode(['PING']));
-    });
-    assert.deepEqual(others, Array(4).fill('+PONG\r\n'));
+  const others = Array.from({ length: 4 }, () => {
+    const other = new DirectClient(inside);
+    // So that it keeps its buffer, and the next one gets another.
+    other.takes = false;
+    return other.send(encode(['PING']));
   });
-}
+  assert.deepEqual(others, Array(4).fill('+PONG\r\n'));
+});
 
-test('samples for hot keys and for the times of commands are taken from GETs on the fast path, too', async (t) => {
+test('the entries of all usual commands are loaded together, also for a client that tracks keys', async (t) => {
   const { running, inside } = await startCacheNode({ port: 0, maxMemoryBytes, clock: stoppedClock });
   t.after(() => running.stop());
-  const { hotKeys, commands } = inside;
-  hotKeys.topK = 0;
   const client = new DirectClient(inside);
-  client.send(warmUp);
-  const sample = t.mock.method(hotKeys, 'sample').mock;
-  const get = commands.list.find(({ name }) => name === 'get');
-  assert.ok(get !== undefined);
-  const reads = encode(['GET', 'a']).repeat(20);
-  get.nextSample = get.calls + 1000;
-  hotKeys.untilSample = 5;
-  client.send(reads);
-  assert.equal(sample.callCount(), 1);
-  const { samples } = get;
-  get.nextSample = get.calls + 5;
-  client.send(reads);
-  assert.ok(get.samples > samples);
+  const loads = t.mock.method(inside.store, 'load').mock;
+  const usual = [
+    'SET a 1',
+    'SET b 2 EX 9',
+    'GET a',
+    'EXISTS a',
+    'EXPIRE a 9',
+    'INCR a',
+    'LEASE.GET a',
+    'DEL a b',
+  ];
+  for (const before of [['PING'], ['CLIENT', 'TRACKING', 'ON']]) {
+    loads.resetCalls();
+    client.send(encodeAll(before, ...usual.map((command) => command.split(' '))));
+    assert.deepEqual(
+      loads.calls.map(({ arguments: [, count] }) => count),
+      [usual.length],
+    );
+  }
+});
+
+test('a client without the password has its lower limit in a batch, too', async (t) => {
+  const { running, inside } = await startCacheNode({ port: 0, maxMemoryBytes, password: 'secret' });
+  t.after(() => running.stop());
+  const reply = new DirectClient(inside).send(encode(['SET', 'k', 'v'.repeat(20_000)]));
+  assert.equal(reply, '-ERR Protocol error: unauthenticated bulk length\r\n');
 });
 
 test('slow GETs of one client end after a turn of 10 ms', async (t) => {
@@ -81,9 +86,7 @@ test('slow GETs of one client end after a turn of 10 ms', async (t) => {
   const clock = { wallMs: () => START_MS + time.ms, monotonicMs: () => time.ms };
   const { running, inside } = await startCacheNode({ port: 0, maxMemoryBytes, clock });
   t.after(() => running.stop());
-  inside.hotKeys.topK = 0;
   const client = new DirectClient(inside);
-  client.send(warmUp);
   const { store } = inside;
   const find = store.find.bind(store);
   t.mock.method(store, 'find', (...key: Parameters<typeof find>) => {
@@ -94,14 +97,13 @@ test('slow GETs of one client end after a turn of 10 ms', async (t) => {
   assert.ok(time.ms < 1015, `the turn took ${time.ms - 1000} ms`);
 });
 
-test('a cluster node reads its own slots on the fast path, while its data is fresh', async (t) => {
+test('a cluster node reads its own slots in batches, while its data is fresh', async (t) => {
   await withMember(
     { clock: stoppedClock, maxStaleMs: 100, ackWrites: 'replica' },
     async ({ inside, member }) => {
-      inside.hotKeys.topK = 0;
       const loads = t.mock.method(inside.store, 'load').mock;
       const client = new DirectClient(inside);
-      client.send(encodeAll(['SET', 'bar', '1'], ['GET', 'bar']).repeat(200));
+      client.send(encode(['SET', 'bar', '1']));
       const reads = encodeAll(
         ['GET', 'bar'],
         ['GET', 'bar'],
@@ -110,7 +112,7 @@ test('a cluster node reads its own slots on the fast path, while its data is fre
         ['GET', 'bar'],
       );
       assert.equal(client.send(reads), `$1\r\n1\r\n$1\r\n1\r\n${moved(12182, q.port)}+OK\r\n$1\r\n2\r\n`);
-      assert.ok(loads.callCount() > 0, 'the fast path was used');
+      assert.ok(loads.callCount() > 0, 'batches were used');
       member.confirmedUpTo = member.offset;
       assert.equal(client.send(encode(['SET', 'bar', '3'])), '', 'the reply waits for the replica');
       member.confirm();
@@ -123,18 +125,16 @@ test('a cluster node reads its own slots on the fast path, while its data is fre
   );
 });
 
-test('a cluster node executes SETs of its own slots on the fast path, while they need only the lease', async (t) => {
+test('a cluster node executes SETs of its own slots in batches, and their replies wait as others do', async (t) => {
   const time = { ms: 1000 };
   const clock = { wallMs: () => START_MS + time.ms, monotonicMs: () => time.ms };
   await withMember({ clock }, async ({ inside, member }) => {
-    inside.hotKeys.topK = 0;
     const loads = t.mock.method(inside.store, 'load').mock;
     const client = new DirectClient(inside);
-    client.send(encode(['SET', 'bar', '0']).repeat(200));
     const writes = encodeAll(['SET', 'bar', '1'], ['SET', 'bar', '2'], ['SET', 'foo', '1']);
     const before = loads.callCount();
     assert.equal(client.send(writes), `+OK\r\n+OK\r\n${moved(12182, q.port)}`);
-    assert.equal(loads.callCount(), before + 1, 'the fast path was used');
+    assert.equal(loads.callCount(), before + 1, 'batches were used');
 
     const set = encode(['SET', 'bar', '3']);
     const waitsForReplicas = (why: string): void => {

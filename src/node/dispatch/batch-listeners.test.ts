@@ -1,26 +1,23 @@
-/** Whoever has to be told of SET and DEL is told on the fast path, too. */
+/** Whoever has to be told of SET and DEL is told of those in a batch, too. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { withMember } from '../cluster/cluster-member.testkit.js';
 import { ShardStore } from '../cluster/replication/shard-store.js';
 import { resp3, type TestClient, type TestNode, withNode } from '../test-client.testkit.js';
-import { DirectClient, encodeAll, warmUp } from './direct-client.testkit.js';
+import { DirectClient, encodeAll } from './direct-client.testkit.js';
 
 const stoppedClock = { wallMs: () => 1_800_000_000_000, monotonicMs: () => 1000 };
 const set = ['SET', 'bar', 'v'];
 const setWithLifetime = ['SET', 'bar', 'v', 'PX', '1000'];
 const del = ['DEL', 'bar'];
 
-/** `change` executes commands that would take the fast path without `listener`. */
+/** `change` executes commands as one batch. */
 function listens(
   title: string,
   body: (listener: TestClient, change: (...commands: string[][]) => string) => Promise<void>,
 ): void {
   const run = async ({ connect, inside }: TestNode) => {
-    inside.hotKeys.topK = 0;
     const client = new DirectClient(inside);
-    client.send(warmUp.replaceAll('$1\r\na\r\n', '$3\r\nbar\r\n'));
-    for (const command of inside.commands.list) command.nextSample = 1_000_000;
     await body(await connect(), (...commands) => client.send(encodeAll(...commands)));
   };
   test(title, () => withNode({ clock: stoppedClock }, run));
@@ -31,16 +28,13 @@ function listens(
     }));
 }
 
-listens(
-  'SET and DEL on the fast path void loads under way, also of missing keys',
-  async (listener, change) => {
-    for (const commands of [[set, del], [setWithLifetime, del], [del]]) {
-      const [, token] = (await listener.ask('LEASE.GET', 'bar')) as string[];
-      change(...commands);
-      assert.equal(await listener.ask('LEASE.FILL', 'bar', token, 'old'), 0, JSON.stringify(commands));
-    }
-  },
-);
+listens('SET and DEL void loads under way, also of missing keys', async (listener, change) => {
+  for (const commands of [[set, del], [setWithLifetime, del], [del]]) {
+    const [, token] = (await listener.ask('LEASE.GET', 'bar')) as string[];
+    change(...commands);
+    assert.equal(await listener.ask('LEASE.FILL', 'bar', token, 'old'), 0, JSON.stringify(commands));
+  }
+});
 
 listens('clients that track keys are told of SET and DEL', async (listener, change) => {
   await resp3(listener);

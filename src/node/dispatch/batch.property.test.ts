@@ -6,7 +6,7 @@ import { anyCommand, passingMs } from '../commands/any-command.testkit.js';
 import { startCacheNode } from '../node.js';
 import type { NodeRuntime } from '../node-runtime.js';
 import { encode } from '../test-client.testkit.js';
-import { DirectClient, encodeAll, warmUp } from './direct-client.testkit.js';
+import { DirectClient, encodeAll } from './direct-client.testkit.js';
 
 const time = { wallMs: 1_800_000_000_000 };
 const clock = { wallMs: () => time.wallMs, monotonicMs: () => 1000 };
@@ -18,12 +18,11 @@ class Side {
   /** Watches keys now and then. */
   readonly watcher: DirectClient;
 
-  static async start(slowlogThresholdUs: number): Promise<Side> {
-    const options = { port: 0, maxMemoryBytes: 2 ** 21, clock, slowlogThresholdUs };
-    const { running, inside } = await startCacheNode(options);
-    // While keys are counted, a node with little load samples every command.
-    inside.hotKeys.topK = 0;
-    return new Side(inside, () => running.stop());
+  static async start(way: 'in batches' | 'one by one'): Promise<Side> {
+    const { running, inside } = await startCacheNode({ port: 0, maxMemoryBytes: 2 ** 21, clock });
+    const side = new Side(inside, () => running.stop());
+    if (way === 'one by one') side.client.session.reader.giveTo = () => false;
+    return side;
   }
 
   private constructor(node: NodeRuntime, stop: () => Promise<void>) {
@@ -51,12 +50,11 @@ class Side {
   }
 }
 
-test('GET, SET and DEL on the fast path do what dispatch does', async (t) => {
-  const plain = await Side.start(10_000);
-  // With a threshold of 0 all commands are measured, which only dispatch does.
-  const dispatched = await Side.start(0);
-  t.after(() => Promise.all([plain.stop(), dispatched.stop()]));
-  const loads = [plain, dispatched].map(({ node }) => t.mock.method(node.store, 'load').mock);
+test('commands in batches do the same as one by one', async (t) => {
+  const batched = await Side.start('in batches');
+  const single = await Side.start('one by one');
+  t.after(() => Promise.all([batched.stop(), single.stop()]));
+  const loads = [batched, single].map(({ node }) => t.mock.method(node.store, 'load').mock);
 
   const key = fc.constantFrom('a', 'b', 'c', 'k\r\n\x00\xff', 'long'.repeat(300));
   const value = fc.oneof(
@@ -73,67 +71,36 @@ test('GET, SET and DEL on the fast path do what dispatch does', async (t) => {
   );
   // The order of KEYS depends on a random number of the node.
   const other = anyCommand(['0', '1']).filter(([name]) => name !== 'KEYS');
-  const command = fc.oneof({ weight: 9, arbitrary: usual }, other);
+  const command = fc.oneof({ weight: 2, arbitrary: usual }, other);
   const batch = fc.record({
     commands: fc.array(command, { minLength: 1, maxLength: 40 }),
     cuts: fc.array(fc.nat(2000), { maxLength: 3 }).map((cuts) => cuts.sort((a, b) => a - b)),
     thenMs: passingMs(),
     isWatched: fc.boolean(),
   });
-  for (const { client } of [plain, dispatched]) client.send(warmUp);
 
   fc.assert(
     fc.property(fc.array(batch, { maxLength: 10 }), (batches) => {
       for (const { commands, cuts, thenMs, isWatched } of batches) {
         const requests = encodeAll(...commands);
-        if (isWatched) for (const { watcher } of [plain, dispatched]) watcher.send(encode(['WATCH', 'a']));
-        assert.equal(plain.client.send(requests, cuts), dispatched.client.send(requests, cuts));
+        if (isWatched) for (const { watcher } of [batched, single]) watcher.send(encode(['WATCH', 'a']));
+        assert.equal(batched.client.send(requests, cuts), single.client.send(requests, cuts));
         const exec = encodeAll(['MULTI'], ['PING'], ['EXEC']);
-        if (isWatched) assert.equal(plain.watcher.send(exec), dispatched.watcher.send(exec));
+        if (isWatched) assert.equal(batched.watcher.send(exec), single.watcher.send(exec));
         time.wallMs += thenMs;
       }
-      assert.deepEqual(plain.traces, dispatched.traces);
-      plain.node.store.verify();
+      assert.deepEqual(batched.traces, single.traces);
+      batched.node.store.verify();
     }),
     { numRuns: Number(process.env['RUNS'] ?? 100) },
   );
   // MGET loads entries, too.
   const reads = encode(['GET', 'a']).repeat(20);
-  const loadsOfReads = [plain, dispatched].map(({ client }, i) => {
+  const loadsOfReads = [batched, single].map(({ client }, i) => {
     loads[i].resetCalls();
     client.send(reads);
     return loads[i].callCount();
   });
-  assert.ok(loadsOfReads[0] > 0, 'the fast path was used');
+  assert.ok(loadsOfReads[0] > 0, 'batches were used');
   assert.equal(loadsOfReads[1], 0);
-});
-
-test('unusual spellings of GET, SET and DEL get the same replies on both paths', async (t) => {
-  const plain = await Side.start(10_000);
-  const dispatched = await Side.start(0);
-  t.after(() => Promise.all([plain.stop(), dispatched.stop()]));
-  const lifetimes = [
-    '$2\r\nEX\r\n$01\r\n5\r\n',
-    '$2\n\nEX\r\n$1\r\n5\r\n',
-    '$02\r\nEX\r\n$1\r\n5\r\n',
-    '$2\r\nEX##$1\r\n5##',
-  ];
-  const requests = [
-    ...lifetimes.map((lifetime) => `*5\r\n$3\r\nSET\r\n$1\r\na\r\n$1\r\nv\r\n${lifetime}`),
-    ...['*2\r\n$3\r\nGET\r\n$01\r\na\r\n', '*2\r\n$3\r\nGET\r\n$1 \r\na\r\n', '*2\r\n$3\r\nGET\r\n$-1\r\n'],
-    ...[
-      '*3\r\n$3\r\nGET\r\n$1\r\na\r\n$1\r\na\r\n',
-      '*3\r\n$3\r\nDEL\r\n$1\r\na\r\n$1\r\na\r\n',
-      '*2\r\n$3\r\nSET\r\n$1\r\na\r\n',
-      '*2\r\n$3\r\nGET\r\n$\r\n',
-    ],
-    ...['*2\n\n$3\r\nGET\r\n$1\r\na\r\n', '*2\r\n$3\r\nGET\r\n$1\r\na##', '*2\r\n$3\r\nGET\n\n$1\r\na\r\n'],
-    ...[encode(['SET', 'k'.repeat(66_000), 'v']), encode(['GET', 'k'.repeat(66_000)]), encode(['GET', ''])],
-  ];
-  for (const request of requests) {
-    const [first, second] = [plain, dispatched].map(({ node }) =>
-      new DirectClient(node).send(warmUp + request + warmUp),
-    );
-    assert.equal(first, second, request.slice(0, 40));
-  }
 });

@@ -1,0 +1,66 @@
+/** When output is sent. The clients have no sockets, so all that they send arrives in one turn of the event loop. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { setImmediate as endOfTurn } from 'node:timers/promises';
+import { p, twoShards } from '../cluster/cluster-member.testkit.js';
+import { HostedNode } from '../cluster/shard-host.testkit.js';
+import { DirectClient, encodeAll } from '../dispatch/direct-client.testkit.js';
+import { withNode } from '../test-client.testkit.js';
+
+const PING = encodeAll(['PING']);
+
+test('replies and pushes are sent at the end of the turn, with one write for each client', () =>
+  withNode({}, async ({ inside }) => {
+    const [subscriber, publisher] = [new DirectClient(inside), new DirectClient(inside)];
+    subscriber.send(encodeAll(['SUBSCRIBE', 'c']));
+    for (const message of ['1', '2']) publisher.arrive(encodeAll(['PUBLISH', 'c', message]));
+    assert.deepEqual([subscriber.takeWrites(), publisher.takeWrites()], [[], []]);
+    await endOfTurn();
+    assert.deepEqual(publisher.takeWrites(), [':1\r\n:1\r\n']);
+    assert.deepEqual(subscriber.takeWrites(), [encodeAll(['message', 'c', '1'], ['message', 'c', '2'])]);
+    assert.equal(publisher.session.out, inside.outbox.idle);
+  }));
+
+test('output of many clients is sent before the end of the turn', () =>
+  withNode({}, async ({ inside }) => {
+    const clients = Array.from({ length: 200 }, () => new DirectClient(inside));
+    for (const client of clients) client.arrive(PING);
+    const waiting = clients.filter((client) => client.takeWrites().length === 0);
+    assert.ok(waiting.length > 0 && waiting.length < 64, `${waiting.length} clients wait`);
+    await endOfTurn();
+    for (const client of waiting) assert.deepEqual(client.takeWrites(), ['+PONG\r\n']);
+  }));
+
+test('much output is sent before the end of the turn', () =>
+  withNode({}, async ({ inside }) => {
+    const clients = Array.from({ length: 4 }, () => new DirectClient(inside));
+    clients[0].send(encodeAll(['SET', 'k', 'v'.repeat(100_000)]));
+    for (const client of clients) client.arrive(encodeAll(['GET', 'k']));
+    assert.deepEqual(
+      clients.map((client) => client.takeWrites().length),
+      [1, 1, 1, 0],
+    );
+  }));
+
+test('gathered output no longer counts as memory of its client when it is sent', () =>
+  withNode({}, async ({ inside }) => {
+    const client = new DirectClient(inside);
+    client.arrive(PING + PING.slice(0, 5));
+    client.arrive(PING.slice(5));
+    await endOfTurn();
+    assert.equal(inside.limits.clientsBytes, 0);
+  }));
+
+test('a new epoch does not confirm a write whose reply waits for the end of the turn', async () => {
+  const hosted = new HostedNode(p);
+  hosted.learn(twoShards({ replicas: [] }));
+  hosted.grant({ shard: 1, epoch: 1 });
+  const client = new DirectClient(hosted.node);
+  client.arrive(encodeAll(['SET', 'bar', '1']));
+  assert.deepEqual(client.takeWrites(), []);
+  // A lease of the next epoch must not confirm a write of this one.
+  hosted.grant({ shard: 1, epoch: 2 });
+  hosted.learn(twoShards({ replicas: [], epoch: 2 }, 2));
+  assert.match(client.takeWrites().join(''), /^-UNCERTAIN /);
+  await hosted.member.close();
+});

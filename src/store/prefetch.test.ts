@@ -1,0 +1,44 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { Block, KeyHash, Random } from '../base/index.js';
+import { Arena } from './arena.js';
+import { MOST_LOADED, Store } from './index.js';
+
+const PAGE_BYTES = 4096;
+const KEYS = 1600;
+
+for (const [where, firstPage] of [
+  ['low', 1],
+  ['high', 2 ** 34 / PAGE_BYTES - 50],
+] as const) {
+  test(`the entries of keys are loaded wherever they are in their chains, at ${where} addresses`, (t) => {
+    const sizes = { maxBytes: 2 ** 22, pageBytes: PAGE_BYTES, firstPage };
+    const store = new Store({ ...sizes, hash: new KeyHash(1, 2), random: new Random(5) });
+    const keys = Array.from({ length: KEYS }, (_, i) => Block.of(`key:${1000 + i}`));
+    const value = Block.ofLength(3000);
+    // Every fifth key is missing, and some values are in fragments.
+    for (const [i, key] of keys.entries())
+      if (i % 5 > 0) store.set(0, key, 0, 8, value, 0, i % 7 === 0 ? 3000 : i % 400, 0);
+    const loaded = new Set<number>();
+    t.mock.method(Arena.prototype, 'read', function (this: Arena, refs: Int32Array, count: number) {
+      assert.ok(count <= refs.length);
+      for (const ref of refs.subarray(0, count)) {
+        assert.notEqual(this.wordsOf(ref)[this.wordAt(ref)], undefined, 'the address is in the store');
+        loaded.add(ref);
+      }
+      return 0;
+    });
+    for (let first = 0; first < KEYS; first += MOST_LOADED) {
+      const batch = keys.slice(first, first + MOST_LOADED);
+      loaded.clear();
+      store.load(
+        Int32Array.from(batch, (key) => store.hashOf(0, key, 0, 8)),
+        batch.length,
+      );
+      for (const key of batch) {
+        const ref = store.find(0, key, 0, 8);
+        assert.ok(ref === 0 || loaded.has(ref));
+      }
+    }
+  });
+}

@@ -1,0 +1,77 @@
+/**
+ * Reads the entries of several keys into the CPU's cache, so that the CPU waits for their memory at the same time.
+ *
+ *   buckets ──> first entry of each chain ──┬─ it has the hash: the rest of the entry
+ *                                           └─ else: the next entry of the chain ──> ...
+ *
+ * Each step first collects addresses, and then reads them in a loop that does nothing else. A CPU looks some 300
+ * instructions ahead, so in a longer loop it would wait for two or three reads at a time.
+ */
+import type { Arena } from './arena.js';
+import type { Entries } from './entries.js';
+import type { KeyIndex } from './key-index.js';
+import { CHAIN, HASH, HEADER_BYTES, LARGE, LENGTHS, STATE } from './layout.js';
+
+/** The most hashes that `load` takes. */
+export const MOST_LOADED = 16;
+
+/** A cache line, in the unit of refs. */
+const LINE = 8;
+/** The CPU prefetches longer values by itself while they are copied. */
+const MOST_LINES = 4;
+
+// V8 has less to check for the arrays of a module than for those of an object.
+/** Refs of 8 bytes each, which are read next. */
+const addresses = new Int32Array(MOST_LOADED * MOST_LINES);
+/** The entries to look at next, and the hashes that they should have. */
+const refs = new Int32Array(2 * MOST_LOADED);
+const wanted = new Int32Array(2 * MOST_LOADED);
+
+export class Prefetch {
+  /** Nobody needs it, but without it V8 would remove the reads. */
+  seen = 0;
+  readonly #arena: Arena;
+  readonly #index: KeyIndex;
+
+  constructor({ arena, index }: Entries) {
+    this.#arena = arena;
+    this.#index = index;
+  }
+
+  load(hashes: Int32Array, count: number): void {
+    const index = this.#index;
+    for (let i = 0; i < count; i++) addresses[i] = index.addressOf(hashes[i]);
+    this.seen = this.#arena.read(addresses, count);
+    let left = 0;
+    for (let i = 0; i < count; i++) {
+      const ref = index.chainOf(hashes[i]);
+      if (ref === 0) continue;
+      refs[left] = ref;
+      wanted[left++] = hashes[i];
+    }
+    this.seen = this.#arena.read(refs, left);
+    while (left > 0) left = this.#follow(left);
+  }
+
+  /** Returns how many chains go on. */
+  #follow(count: number): number {
+    const arena = this.#arena;
+    let left = 0;
+    let n = 0;
+    for (let i = 0; i < count; i++) {
+      const ref = refs[i];
+      const words = arena.wordsOf(ref);
+      const at = arena.wordAt(ref);
+      if (words[at + HASH] === wanted[i]) {
+        const lengths = words[at + STATE] & LARGE ? 0 : words[at + LENGTHS];
+        const last = (HEADER_BYTES - 1 + (lengths & 0xffff) + (lengths >>> 16)) >> 3;
+        for (let by = Math.min(last, MOST_LINES * LINE); by > 0; by -= LINE) addresses[n++] = ref + by;
+      } else if (words[at + CHAIN] !== 0) {
+        addresses[n++] = refs[left] = words[at + CHAIN];
+        wanted[left++] = wanted[i];
+      }
+    }
+    this.seen = arena.read(addresses, n);
+    return left;
+  }
+}
