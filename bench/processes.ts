@@ -54,6 +54,11 @@ export function spawnPinned(
   return child;
 }
 
+/** Moves all threads of a running process to a core. */
+export function pin(pid: number, core: number): void {
+  if (pinning) spawnSync('taskset', ['--all-tasks', '--cpu-list', '--pid', String(core), String(pid)]);
+}
+
 function prefer(pid: number): void {
   try {
     writeFileSync(`/proc/${pid}/autogroup`, PRIORITY);

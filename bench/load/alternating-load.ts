@@ -24,6 +24,8 @@ export interface AlternatingJob {
   readonly keys: number;
   /** SETs of the keys below this one give them a lifetime. */
   readonly mortalKeys: number;
+  /** Default: SHORT_WINDOW. */
+  readonly window?: LoadWindow;
   readonly warmUpRounds: number;
   readonly rounds: number;
 }
@@ -41,9 +43,13 @@ export interface AlternatingResult {
   readonly firstError: string;
 }
 
-export const WINDOW_MS = 20;
-/** A server finishes its event loop in this time. */
-const IDLE_MS = 1;
+export interface LoadWindow {
+  readonly loadMs: number;
+  /** A server finishes the work for the last requests in this time. */
+  readonly idleMs: number;
+}
+
+export const SHORT_WINDOW: LoadWindow = { loadMs: 20, idleMs: 1 };
 
 /** Runs the job in a child process on `core`. */
 export function runAlternatingLoad(core: number, job: AlternatingJob): Promise<AlternatingResult[]> {
@@ -65,15 +71,15 @@ class LoadedServer {
     this.#tape = tape;
   }
 
-  async runWindow(isMeasured: boolean): Promise<void> {
+  async runWindow({ loadMs, idleMs }: LoadWindow, isMeasured: boolean): Promise<void> {
     const connections = this.#connections;
     connections.latencies = isMeasured ? this.#latencies : undefined;
     const before = connections.operations;
     const cpuBeforeMs = cpuMs(this.#pid);
     const beginMs = performance.now();
-    await connections.run(() => (performance.now() - beginMs < WINDOW_MS ? this.#tape.next() : undefined));
+    await connections.run(() => (performance.now() - beginMs < loadMs ? this.#tape.next() : undefined));
     const wallMs = performance.now() - beginMs;
-    await sleep(IDLE_MS);
+    await sleep(idleMs);
     if (!isMeasured) return;
     const serverMs = cpuMs(this.#pid) - cpuBeforeMs;
     const operations = connections.operations - before;
@@ -99,7 +105,7 @@ class LoadedServer {
 }
 
 async function run(job: AlternatingJob): Promise<AlternatingResult[]> {
-  const { traffic, keys, valueBytes, pipeline, mortalKeys } = job;
+  const { traffic, keys, valueBytes, pipeline, mortalKeys, window = SHORT_WINDOW } = job;
   const random = new SeededRandom(1);
   const tapes = new Map<Dialect, Tape>();
   const servers: LoadedServer[] = [];
@@ -110,7 +116,8 @@ async function run(job: AlternatingJob): Promise<AlternatingResult[]> {
     servers.push(new LoadedServer(pid, await LoadConnections.open(dialect, port, job.connections), tape));
   }
   for (let round = -job.warmUpRounds; round < job.rounds; round++) {
-    for (const index of random.permutation(servers.length)) await servers[index]?.runWindow(round >= 0);
+    for (const index of random.permutation(servers.length))
+      await servers[index]?.runWindow(window, round >= 0);
   }
   for (const server of servers) server.close();
   return servers.map((server) => server.result());

@@ -9,7 +9,7 @@
  * CPU per operation is the CPU time of the server, with the kernel's work for it, divided by the answered operations.
  * Unlike requests per second, it hardly depends on the other load of the machine.
  */
-import { type AlternatingResult, runAlternatingLoad, WINDOW_MS } from '../load/alternating-load.js';
+import { type AlternatingResult, runAlternatingLoad, SHORT_WINDOW } from '../load/alternating-load.js';
 import { runClosedLoop } from '../load/closed-loop.js';
 import { LONG_LIFETIME_S, type Traffic } from '../load/requests.js';
 import { median, ratioSpread, type Spread, spread } from '../statistics.js';
@@ -202,8 +202,8 @@ async function runLoad(
     valueBytes,
     keys: keysFor(valueBytes),
     mortalKeys: lifetimes ? mortalKeysOf(valueBytes) : 0,
-    warmUpRounds: Math.ceil((warmUpS * 1000) / WINDOW_MS),
-    rounds: Math.ceil((measuredS * 1000) / WINDOW_MS),
+    warmUpRounds: Math.ceil((warmUpS * 1000) / SHORT_WINDOW.loadMs),
+    rounds: Math.ceil((measuredS * 1000) / SHORT_WINDOW.loadMs),
   });
   for (const [index, result] of results.entries()) {
     const load = `${traffic}, pipeline ${pipeline}, ${valueBytes} bytes`;

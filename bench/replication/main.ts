@@ -3,14 +3,14 @@
  *
  *   per rate and pipeline, round 1: single node, primary   round 2: single node, primary   ...     never both under load
  *
- * Processes are not pinned to a core, because a primary uses two threads, and its replica runs on the same machine.
+ * The single node and all threads of the primary have one core. The replica shares the other with the load.
  */
 import { fileURLToPath } from 'node:url';
 import { AdminClient } from '../load/admin-client.js';
-import { type ClosedLoopJob, runClosedLoop } from '../load/closed-loop.js';
+import { type LoadWindow, runAlternatingLoad } from '../load/alternating-load.js';
 import { runOpenLoop } from '../load/open-loop.js';
 import { cpuMs, threadCpuMs } from '../proc.js';
-import { freePort, sleep, spawnPinned, stopChild } from '../processes.js';
+import { freePort, pin, sleep, spawnPinned, stopChild } from '../processes.js';
 import { ratioSpread, type Spread, spread } from '../statistics.js';
 import { runFirstReads } from './first-reads.js';
 import { runFullSync } from './full-sync.js';
@@ -20,12 +20,17 @@ export { help, parseOptions } from './options.js';
 
 const KEYS = 100_000;
 const CONNECTIONS = 50;
-const WARM_UP_MS = 400;
-/** Warm-up of a turn. */
-const UNMEASURED_MS = 6000;
+const SERVER_CORE = 0;
+const LOAD_CORE = 1;
+/** The last writes of a turn reach the replica while the primary is idle. */
+const WINDOW: LoadWindow = { loadMs: 100, idleMs: 20 };
+/** Warm-up of each load. */
+const UNMEASURED_MS = 4000;
 /** Time until a load at a fixed rate is stable. */
 const LEAD_MS = 1500;
 const START_DEADLINE_MS = 30_000;
+/** Ranges are those of the middle half of the rounds. */
+const CUT = 0.25;
 
 const program = fileURLToPath(new URL('../../../bin/nuthatch.mjs', import.meta.url));
 
@@ -70,6 +75,11 @@ export async function run(options: ReplicationBenchOptions): Promise<number> {
         (info) => info.get('role') === 'master' && /state=online/.test(info.get('slave0') ?? ''),
       ),
     ] as const;
+    for (const { pid } of servers) pin(pid, SERVER_CORE);
+    pin(
+      (await untilReady('replica', clusterPort + 1, (info) => info.get('role') === 'slave')).pid,
+      LOAD_CORE,
+    );
     if (options.firstReads) await runFirstReads(clusterPort, (line) => console.log(line));
     for (const rate of options.rates) {
       const turns = await measure(servers, options, (server, ms, round) =>
@@ -77,12 +87,8 @@ export async function run(options: ReplicationBenchOptions): Promise<number> {
       );
       report(`${rate} a second`, turns);
     }
-    for (const pipeline of options.pipelines) {
-      const turns = await measure(servers, options, (server, ms, round) =>
-        runAtFullSpeed(server, pipeline, options.valueBytes, ms, round),
-      );
-      report(`pipeline ${pipeline}`, turns);
-    }
+    for (const pipeline of options.pipelines)
+      report(`pipeline ${pipeline}`, await runAtFullSpeed(servers, pipeline, options));
   } finally {
     for (const child of children) await stopChild(child);
   }
@@ -133,7 +139,7 @@ async function runAtRate(
   round: number,
 ): Promise<Turn> {
   const seconds = (LEAD_MS + measureMs) / 1000 + 0.5;
-  const running = runOpenLoop(1, {
+  const running = runOpenLoop(LOAD_CORE, {
     ...{ port, perSecond, seconds, valueBytes, connections: CONNECTIONS, seed: round },
     ...{ setShare: 1, readKeys: 1, firstNewKey: KEYS + Math.ceil(round * 2 * seconds * perSecond) },
   });
@@ -148,28 +154,24 @@ async function runAtRate(
 }
 
 async function runAtFullSpeed(
-  { port, pid }: Server,
+  servers: readonly Server[],
   pipeline: number,
-  valueBytes: number,
-  measureMs: number,
-  seed: number,
-): Promise<Turn> {
-  const job: ClosedLoopJob = {
-    dialect: 'resp',
-    port,
-    serverPid: pid,
-    connections: CONNECTIONS,
-    pipeline,
-    valueBytes,
-    keys: KEYS,
-    seed,
-    work: { kind: 'set', warmUpMs: WARM_UP_MS, measureMs },
-  };
-  const before = { all: cpuMs(pid), main: threadCpuMs(pid, pid) };
-  const result = await runClosedLoop(1, job);
-  if (result.errors > 0) throw new Error(`${result.errors} errors, the first: ${result.firstError}`);
-  const mainShare = (threadCpuMs(pid, pid) - before.main) / (cpuMs(pid) - before.all);
-  return { cpuUs: result.serverCpuUsPerOperation, mainShare, perSecond: result.perSecond };
+  { valueBytes, rounds, seconds }: ReplicationBenchOptions,
+): Promise<Turn[][]> {
+  const before = servers.map(({ pid }) => ({ all: cpuMs(pid), main: threadCpuMs(pid, pid) }));
+  const results = await runAlternatingLoad(LOAD_CORE, {
+    servers: servers.map(({ port, pid }) => ({ dialect: 'resp', port, pid })),
+    ...{ connections: CONNECTIONS, traffic: 'set', pipeline, valueBytes, keys: KEYS, mortalKeys: 0 },
+    window: WINDOW,
+    warmUpRounds: UNMEASURED_MS / WINDOW.loadMs,
+    rounds: Math.ceil((rounds * seconds * 1000) / WINDOW.loadMs),
+  });
+  return results.map(({ errors, firstError, cpuUsPerOperation, perSecond }, i) => {
+    if (errors > 0) throw new Error(`${errors} errors, the first: ${firstError}`);
+    const { pid } = servers[i];
+    const mainShare = (threadCpuMs(pid, pid) - before[i].main) / (cpuMs(pid) - before[i].all);
+    return cpuUsPerOperation.map((cpuUs, round) => ({ cpuUs, mainShare, perSecond: perSecond[round] }));
+  });
 }
 
 function report(what: string, [lone = [], primary = []]: readonly Turn[][]): void {
@@ -178,8 +180,8 @@ function report(what: string, [lone = [], primary = []]: readonly Turn[][]): voi
   console.log(
     [
       `SET, ${what}:`,
-      `lone ${us(spread(cpu(lone)))}, primary ${us(spread(cpu(primary)))}: ${times(ratioSpread(cpu(primary), cpu(lone)))};`,
-      `main thread alone ${us(spread(main(lone)))}, ${us(spread(main(primary)))}: ${times(ratioSpread(main(primary), main(lone)))};`,
+      `lone ${us(spread(cpu(lone)))}, primary ${us(spread(cpu(primary)))}: ${times(ratioSpread(cpu(primary), cpu(lone), CUT))};`,
+      `main thread alone ${us(spread(main(lone)))}, ${us(spread(main(primary)))}: ${times(ratioSpread(main(primary), main(lone), CUT))};`,
       `${thousands(lone)} and ${thousands(primary)} k/s`,
     ].join(' '),
   );

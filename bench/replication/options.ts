@@ -22,14 +22,15 @@ What runs
      a replica, if it is installed.
   2. SETs to a single node (\`nuthatch start\`) and to a primary (\`nuthatch up --shards 1 --replicas 1\`) in turn, with
      100,000 keys and 50 connections: the CPU time per write of the process and of its main thread. First at fixed rates,
-     then as fast as possible. Ratios are taken within a round.
+     then as fast as possible, in turns of 100 ms. Both nodes have one core, replica and load the other.
+     Ratios are taken within a round.
   3. A full sync of an empty replica: how long it takes and blocks the event loops of both nodes.
 
 Options
   --rates A,B          fixed rates, in writes a second (default 20000,40000)
   --pipelines A,B      lengths of the pipelines at full speed (default 1,16,64)
   --value N            bytes of a value (default 64)
-  --rounds N           (default 5)                 --seconds S   length of a turn (default 2)
+  --rounds N           (default 5)                 --seconds S   load for each node in a round (default 2)
   --no-first-reads     skips part 1
   --full-sync MIB      size of the full sync (default 1024); 0 skips it`;
 

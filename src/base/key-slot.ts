@@ -10,6 +10,9 @@ import { hashTagEnd, hashTagStart } from './hash-tag.js';
 
 export const SLOT_COUNT = 16384;
 
+/** Above the 16 bits of a CRC. */
+const HAS_BRACE = 1 << 16;
+
 /** What a byte contributes if 0, 1, 2 or 3 bytes follow it. */
 const FOLLOWED_BY_0 = firstTable();
 const FOLLOWED_BY_1 = nextTable(FOLLOWED_BY_0);
@@ -31,20 +34,36 @@ function nextTable(table: Uint16Array): Uint16Array {
 }
 
 export function keySlot(block: Block, at: number, length: number): number {
-  const { bytes } = block;
-  const from = hashTagStart(bytes, at, at + length);
-  const to = hashTagEnd(bytes, at, at + length, from);
+  const end = at + length;
+  const crc = crcOf(block, at, end);
+  if ((crc & HAS_BRACE) === 0) return crc & (SLOT_COUNT - 1);
+  const from = hashTagStart(block.bytes, at, end);
+  return crcOf(block, from, hashTagEnd(block.bytes, at, end, from)) & (SLOT_COUNT - 1);
+}
+
+/** The CRC, with HAS_BRACE if a byte is `{`. Most keys have none, so they are read only once. */
+function crcOf({ view }: Block, from: number, to: number): number {
   let crc = 0;
+  let braces = 0;
   let i = from;
   for (const last = to - 3; i < last; i += 4) {
+    const word = view.getInt32(i);
+    // A byte of `others` is 0 for a brace. Only then does subtracting 1 set a highest bit that was not set.
+    const others = word ^ 0x7b7b7b7b;
+    braces |= (others - 0x01010101) & ~others & 0x80808080;
+    const mixed = word ^ (crc << 16);
     crc =
-      FOLLOWED_BY_3[(crc >>> 8) ^ bytes[i]] ^
-      FOLLOWED_BY_2[(crc & 0xff) ^ bytes[i + 1]] ^
-      FOLLOWED_BY_1[bytes[i + 2]] ^
-      FOLLOWED_BY_0[bytes[i + 3]];
+      FOLLOWED_BY_3[mixed >>> 24] ^
+      FOLLOWED_BY_2[(mixed >>> 16) & 0xff] ^
+      FOLLOWED_BY_1[(mixed >>> 8) & 0xff] ^
+      FOLLOWED_BY_0[mixed & 0xff];
   }
-  for (; i < to; i++) crc = withByte(crc, bytes[i]);
-  return crc & (SLOT_COUNT - 1);
+  for (; i < to; i++) {
+    const byte = view.getUint8(i);
+    if (byte === 0x7b) braces = 1;
+    crc = withByte(crc, byte);
+  }
+  return braces === 0 ? crc : crc | HAS_BRACE;
 }
 
 /** The slot of the key in UTF-8, in which a lone surrogate is U+FFFD. */

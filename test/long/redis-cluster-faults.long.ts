@@ -25,6 +25,7 @@ for (const [engine, program] of [
   if (program === 'valkey-server' && !installed(program)) continue;
   const torture = async (near: boolean, killsPrimaries: boolean): Promise<void> => {
     const { violations, problems, interleavings, lines } = await runTorture({
+      processes: 4,
       ...{ engine, near, killsPrimaries, isSmall: false, hasFence: true, endsWithViolation: false, print },
       ...{ interleavings: 30_000, seconds: killsPrimaries ? SECONDS_WITH_KILLS : SECONDS, seed: 1, keys: 64 },
     });

@@ -31,6 +31,7 @@ async function torture(
   const fenced = engine === 'cluster' ? CLUSTER_SECONDS : SECONDS;
   const seconds = hasFence ? fenced : FENCELESS_SECONDS;
   const verdict = await runTorture({
+    processes: 4,
     engine,
     interleavings: INTERLEAVINGS,
     seconds,

@@ -3,7 +3,7 @@
  */
 import { parseArgs } from 'node:util';
 import { numberOf, optionsOf } from '../kit/command-line.js';
-import { DEFAULT_PROCESSES, runTorture } from './run.js';
+import { runTorture } from './run.js';
 import { ENGINES, type EngineName } from './server.js';
 
 // Server and workers are ended on `exit`, which a signal alone does not cause.
@@ -23,7 +23,7 @@ an older value. Exit code: 0 passed, 1 a read returned an older value.
                         iproute2. redis-cluster, valkey-cluster: slots move all the time
   --interleavings N     ends after this number of interleavings (default 1000000)
   --seconds N           ends after this time (default 600)
-  --processes N         number of processes (default ${DEFAULT_PROCESSES})
+  --processes N         number of processes (default 4)
   --keys N              number of keys (default 64): fewer cause more conflicts
   --near                keeps values near. Over Redis and Valkey they may be as old as the cache reports
   --small               gives one server so little memory that it always evicts values, and empties it
@@ -43,7 +43,7 @@ const options = optionsOf(help, () => {
       interleavings: { type: 'string', default: '1000000' },
       seconds: { type: 'string', default: '600' },
       seed: { type: 'string', default: String(Date.now() % 1_000_000) },
-      processes: { type: 'string', default: String(DEFAULT_PROCESSES) },
+      processes: { type: 'string', default: '4' },
       keys: { type: 'string', default: '64' },
       near: { type: 'boolean', default: false },
       small: { type: 'boolean', default: false },

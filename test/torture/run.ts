@@ -26,7 +26,7 @@ export interface TortureOptions {
   readonly interleavings: number;
   readonly seconds: number;
   readonly seed: number;
-  readonly processes?: number;
+  readonly processes: number;
   /** The number of callers per process grows with this. */
   readonly keys: number;
   readonly near: boolean;
@@ -47,7 +47,6 @@ export interface TortureVerdict {
   readonly violations: number;
 }
 
-export const DEFAULT_PROCESSES = 4;
 /** Per process and key: enough that most operations overlap another one. */
 const CALLERS = 1.25;
 /** The same for callers that read one key repeatedly, if values are near. */
@@ -82,7 +81,7 @@ const GONE_MS = 20_000;
 
 export async function runTorture(options: TortureOptions): Promise<TortureVerdict> {
   const { killsPrimaries = false } = options;
-  const server = await startServer({ ...options, workers: processesOf(options), killsPrimaries });
+  const server = await startServer({ ...options, workers: options.processes, killsPrimaries });
   const torture = new Torture(options, server);
   const end = (): void => torture.end();
   // A stopped process does not notice the end of its parent.
@@ -133,7 +132,7 @@ class Torture {
     this.#options = options;
     this.#server = server;
     this.#random = new Seeded(options.seed);
-    this.#workers = Array.from({ length: processesOf(options) }, (_, index) => ({
+    this.#workers = Array.from({ length: options.processes }, (_, index) => ({
       index,
       starts: 0,
       process: undefined,
@@ -154,7 +153,7 @@ class Torture {
   /** In memory each process has its own keys. */
   get #keys(): number {
     const { engine, keys } = this.#options;
-    return engine === 'memory' ? keys * processesOf(this.#options) : keys;
+    return engine === 'memory' ? keys * this.#options.processes : keys;
   }
 
   async run(): Promise<TortureVerdict> {
@@ -395,8 +394,4 @@ class Torture {
     const problems = [...this.#problems, ...described.map((one) => `seed ${seed}, ${one}`)];
     return { lines, problems, interleavings: counts.interleavings, violations };
   }
-}
-
-function processesOf({ processes = DEFAULT_PROCESSES }: TortureOptions): number {
-  return processes;
 }

@@ -25,7 +25,7 @@ class EmptyStore extends MapStore {
 }
 
 /** A primary of epoch 1 at offset 10, and its messages. */
-function newPrimary(looks = 1) {
+function newPrimary(looks = 1, windowBytes = 1000) {
   const { sent, outbox } = newOutbox();
   const stream = new PrimaryStream<Write>(
     {
@@ -34,6 +34,7 @@ function newPrimary(looks = 1) {
         store: new EmptyStore(looks),
         backlog: new Backlog<Write>(10, 100, () => 1),
         sizeOf: () => 1,
+        windowBytes,
       },
       takeover: { epoch: 1, from: { epoch: 0, offset: 10 }, isPart: false },
     },
@@ -120,4 +121,19 @@ test('a full sync of an empty store takes its next step only when the replica an
   assert.ok(first > 1 && first < 20, `${first} batches`);
   stream.tick([replica], at(2), outbox);
   assert.equal(sent.length, first);
+});
+
+test('an answer of the replica sends only the writes that have waited for room in the window', () => {
+  for (const [windowBytes, batches] of [
+    [1000, 1],
+    [1, 2],
+  ]) {
+    const { stream, sent, outbox, attach, done } = newPrimary(1, windowBytes);
+    attach(1, [replica], { epoch: 0, offset: 10 });
+    stream.append({ key: 'k', value: 1 });
+    done([replica]);
+    assert.equal(sent.length, batches);
+    stream.tick([replica], at(4), outbox);
+    assert.equal(sent.length, 2);
+  }
 });

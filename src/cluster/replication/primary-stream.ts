@@ -14,11 +14,12 @@ import type { Clocks, Outbox } from '../step.js';
 import type { Backlog } from './backlog.js';
 import { type History, isWithin, type Takeover } from './history.js';
 import type { ReplicationMessage } from './messages.js';
-import { NOTHING, type ReplicaProgress, type ReplicaSession } from './replica-session.js';
+import { NOTHING, newSession, type ReplicaProgress, type ReplicaSession } from './replica-session.js';
 import type { ReplicatedStore } from './store.js';
 
 const WINDOW_BYTES = 1024 * 1024;
-const BATCH_BYTES = 64 * 1024;
+/** What a busy primary writes in some milliseconds: each batch and its answer wake four threads. */
+const BATCH_BYTES = 256 * 1024;
 /** A full sync sends the next slice only below this, so that it does not keep either side busy for long. */
 const SLICES_WINDOW_BYTES = 256 * 1024;
 /** Reading a slice takes time even if it is empty. */
@@ -236,25 +237,12 @@ export class PrimaryStream<W> {
     const former = this.#attached.get(from.node);
     const isRepeated = former !== undefined && isSameLife(former.life, from) && !former.hasBegun;
     const attached: ReplicaSession<W> = {
-      life: from,
+      ...newSession(from, replicaMs, clocks.monotonicMs),
       session: ++this.#sessions,
       isFull: !goesOn,
-      batches: 0,
       sentOffset: goesOn ? held.offset : this.offset,
       walk: goesOn ? undefined : store.walk(),
-      slicedAtMs: clocks.monotonicMs,
-      underWay: [],
-      underWayBytes: 0,
-      sentAtMs: Number.NEGATIVE_INFINITY,
       heardAtMs: isRepeated ? former.heardAtMs : clocks.monotonicMs,
-      hasBegun: false,
-      askedMs: replicaMs,
-      heardMs: replicaMs,
-      heardClockAtMs: clocks.monotonicMs,
-      currentMs: NOTHING,
-      currentAtMs: NOTHING,
-      mayRead: false,
-      isStopping: false,
     };
     this.#detach(from.node);
     this.#attached.set(from.node, attached);
@@ -292,6 +280,7 @@ export class PrimaryStream<W> {
     attached.heardAtMs = clocks.monotonicMs;
     attached.hasBegun = true;
     const { underWay } = attached;
+    const hadRoom = attached.walk === undefined && attached.underWayBytes < this.#windowBytes;
     for (let left = underWay.length - (attached.batches - batches); left > 0; left--) {
       attached.underWayBytes -= underWay.shift() ?? 0;
     }
@@ -302,7 +291,8 @@ export class PrimaryStream<W> {
       this.#needsFullSync.delete(from.node);
     }
     progress.clockMs = Math.max(progress.clockMs, clockMs);
-    this.#sendPending(attached, clocks, outbox);
+    // Writes that did not wait for this answer go with the next tick: a batch for each answer would be small.
+    if (!hadRoom || attached.sentOffset === this.offset) this.#sendPending(attached, clocks, outbox);
   }
 
   /** Sends as much as the window allows. */
@@ -311,9 +301,10 @@ export class PrimaryStream<W> {
     { monotonicMs }: Clocks,
     outbox: Outbox<ReplicationMessage<W>>,
   ): void {
-    const { backlog, windowBytes = WINDOW_BYTES } = this.options;
+    const { backlog } = this.options;
     while (
-      attached.underWayBytes < (attached.sentOffset === this.offset ? this.#slicesWindowBytes : windowBytes)
+      attached.underWayBytes <
+      (attached.sentOffset === this.offset ? this.#slicesWindowBytes : this.#windowBytes)
     ) {
       if (!backlog.reaches(attached.sentOffset)) {
         // The replica is too slow, and will attach again for a full sync.
@@ -379,8 +370,12 @@ export class PrimaryStream<W> {
     return currentMs;
   }
 
+  get #windowBytes(): number {
+    return this.options.windowBytes ?? WINDOW_BYTES;
+  }
+
   get #slicesWindowBytes(): number {
-    return Math.min(this.options.windowBytes ?? WINDOW_BYTES, SLICES_WINDOW_BYTES);
+    return Math.min(this.#windowBytes, SLICES_WINDOW_BYTES);
   }
 
   #detach(node: NodeId): void {

@@ -49,3 +49,27 @@ export interface ReplicaProgress {
   /** When its read lease ends. */
   readsUntilMs: number;
 }
+
+/** What all sessions begin with. `replicaMs`: the clock of the replica in its attach. */
+export function newSession(
+  life: NodeLife,
+  replicaMs: number,
+  nowMs: number,
+): Omit<ReplicaSession<never>, 'session' | 'isFull' | 'sentOffset' | 'walk' | 'heardAtMs'> {
+  return {
+    life,
+    batches: 0,
+    slicedAtMs: nowMs,
+    underWay: [],
+    underWayBytes: 0,
+    sentAtMs: Number.NEGATIVE_INFINITY,
+    hasBegun: false,
+    askedMs: replicaMs,
+    heardMs: replicaMs,
+    heardClockAtMs: nowMs,
+    currentMs: NOTHING,
+    currentAtMs: NOTHING,
+    mayRead: false,
+    isStopping: false,
+  };
+}

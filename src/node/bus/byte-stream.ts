@@ -8,7 +8,7 @@ import type { Channel } from './channel.js';
 import { type Frame, FrameType } from './frame.js';
 
 /** Longer writes are split, which bounds what the reader must buffer. */
-const MAX_CHUNK_BYTES = 64 * 1024;
+export const MAX_CHUNK_BYTES = 64 * 1024;
 
 export class ByteStream extends Duplex {
   readonly #channel: Channel;

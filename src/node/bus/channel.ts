@@ -71,7 +71,9 @@ export class Channel {
 
   /** Whether a frame would go to the network at once instead of waiting in memory. */
   get hasRoom(): boolean {
-    return this.isOpen && !this.#isEnding && !this.#socket.writableNeedDrain;
+    const { writableLength, writableNeedDrain } = this.#socket;
+    // Node.js 20 asks to wait for 'drain' after a large write, even if the kernel took it at once.
+    return this.isOpen && !this.#isEnding && (writableLength === 0 || !writableNeedDrain);
   }
 
   /** Only while open. */

@@ -9,16 +9,16 @@ import { ChunkQueue } from './chunk-queue.js';
 
 /** A hello has about 80 bytes. */
 const MAX_HELLO_BYTES = 1024;
-const LENGTH_BYTES = 4;
+export const LENGTH_BYTES = 4;
 
-/** At most `maxBytes` of a message from `at` on. The first piece starts with the length. */
-export function pieceOf(message: Uint8Array, at: number, maxBytes: number): Uint8Array {
-  const piece = message.subarray(at, at + maxBytes);
-  if (at > 0) return piece;
-  const bytes = Buffer.allocUnsafe(LENGTH_BYTES + piece.length);
-  bytes.writeUInt32BE(message.length, 0);
-  bytes.set(piece, LENGTH_BYTES);
-  return bytes;
+/** A copy of at most `maxBytes` of a message from `at` on, in `buffer` if given. The first piece starts with the length. */
+export function pieceOf(message: Uint8Array, at: number, maxBytes: number, buffer?: Buffer): Uint8Array {
+  const part = message.subarray(at, at + maxBytes);
+  const from = at === 0 ? LENGTH_BYTES : 0;
+  const piece = buffer?.subarray(0, from + part.length) ?? Buffer.allocUnsafe(from + part.length);
+  if (at === 0) piece.writeUInt32BE(message.length, 0);
+  // `set` would copy from shared memory byte by byte.
+  return piece.fill(part, from);
 }
 
 export interface StreamHello {

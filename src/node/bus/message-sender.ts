@@ -13,9 +13,11 @@ import type { Duplex } from 'node:stream';
 import type { Backoff } from '../../base/index.js';
 import type { NodeId } from '../../ring/index.js';
 import type { ByteBudget } from './byte-budget.js';
-import { pieceOf } from './message-frames.js';
+import { MAX_CHUNK_BYTES } from './byte-stream.js';
+import { LENGTH_BYTES, pieceOf } from './message-frames.js';
 
-const PIECE_BYTES = 64 * 1024;
+/** With the length of its message, a piece fits into one frame. */
+const PIECE_BYTES = MAX_CHUNK_BYTES - LENGTH_BYTES;
 /** A small piece costs as much time as this many bytes. */
 const LEAST_PIECE_BYTES = 4 * 1024;
 /** An idle stream is closed after this time. A primary sends something every 100 ms. */
@@ -133,8 +135,9 @@ export class MessageSender {
         budget.wait(this.#resume);
         return;
       }
-      const piece = pieceOf(message, this.#sentBytes, PIECE_BYTES);
       const bytes = Math.min(PIECE_BYTES, message.length - this.#sentBytes);
+      const buffer = bytes < LEAST_PIECE_BYTES ? undefined : takeBuffer();
+      const piece = pieceOf(message, this.#sentBytes, PIECE_BYTES, buffer);
       budget.take(Math.max(bytes, LEAST_PIECE_BYTES));
       this.#sentBytes += bytes;
       this.#queuedBytes -= bytes;
@@ -145,6 +148,7 @@ export class MessageSender {
       }
       backoff.reset();
       stream.write(piece);
+      if (buffer !== undefined && stream.writableLength === 0) spareBuffer = buffer;
     }
   }
 
@@ -163,4 +167,13 @@ export class MessageSender {
     this.#queuedBytes = 0;
     for (const message of queue) this.#options.settled(message, false);
   }
+}
+
+/** Of a large piece that its stream has finished with. New memory for each would keep the garbage collector busy. */
+let spareBuffer: Buffer | undefined;
+
+function takeBuffer(): Buffer {
+  const buffer = spareBuffer ?? Buffer.allocUnsafeSlow(MAX_CHUNK_BYTES);
+  spareBuffer = undefined;
+  return buffer;
 }

@@ -23,9 +23,12 @@ class Pipe extends Duplex {
   override _read(): void {}
 
   override _write(chunk: Buffer, _: BufferEncoding, done: () => void): void {
-    this.other?.push(Buffer.from(chunk));
-    if (this.isHeld) this.#done = done;
-    else done();
+    const pass = (): void => {
+      this.other?.push(Buffer.from(chunk));
+      done();
+    };
+    if (this.isHeld) this.#done = pass;
+    else pass();
   }
 
   override _destroy(error: Error | null, done: (error: Error | null) => void): void {
@@ -284,4 +287,17 @@ test('each message is reported once, as sent or as dropped', async () => {
     ['5', false],
     ['6', false],
   ]);
+});
+
+test('a piece that one stream still holds is not overwritten by that of another', async () => {
+  const [slow, quick] = [pair(), pair()];
+  slow.a.say('first');
+  await settled();
+  slow.a.opened[0].isHeld = true;
+  slow.a.say('s'.repeat(10_000));
+  quick.a.say('q'.repeat(10_000));
+  await settled();
+  slow.a.opened[0].letThrough();
+  await settled();
+  assert.equal(slow.b.heard[1], `a/3-c ${'s'.repeat(10_000)}`);
 });

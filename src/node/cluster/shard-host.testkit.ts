@@ -46,6 +46,8 @@ class FakeAgent implements ShardAgent {
 
   alive(): void {}
 
+  roomForReplication(): undefined {}
+
   sendReplication(_to: string, message: Uint8Array): void {
     this.sent.push(this.#decoder.decode(message));
   }

@@ -84,7 +84,11 @@ export class ShardHost implements ClusterMember {
     });
     this.#store.backlog = this.copy.backlog;
     this.#outbox = {
-      send: (to, message) => agent.sendReplication(to, encodeToSend(message)),
+      send: (to, message) =>
+        agent.sendReplication(
+          to,
+          encodeToSend(message, (bytes) => agent.roomForReplication(bytes)),
+        ),
       persist() {},
       sendAfterPersist() {},
       note: (text) => agent.log.info(text),

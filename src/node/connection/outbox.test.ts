@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { setImmediate as endOfTurn } from 'node:timers/promises';
-import { p, twoShards } from '../cluster/cluster-member.testkit.js';
+import { p, twoShards, withMember } from '../cluster/cluster-member.testkit.js';
 import { HostedNode } from '../cluster/shard-host.testkit.js';
 import { DirectClient, encodeAll } from '../dispatch/direct-client.testkit.js';
 import { withNode } from '../test-client.testkit.js';
@@ -11,14 +11,22 @@ const PING = encodeAll(['PING']);
 
 test('replies and pushes are sent at the end of the turn, with one write for each client', () =>
   withNode({}, async ({ inside }) => {
-    const [subscriber, publisher] = [new DirectClient(inside), new DirectClient(inside)];
+    const [subscriber, ...publishers] = Array.from({ length: 3 }, () => new DirectClient(inside));
     subscriber.send(encodeAll(['SUBSCRIBE', 'c']));
-    for (const message of ['1', '2']) publisher.arrive(encodeAll(['PUBLISH', 'c', message]));
-    assert.deepEqual([subscriber.takeWrites(), publisher.takeWrites()], [[], []]);
+    for (const [i, publisher] of publishers.entries()) publisher.arrive(encodeAll(['PUBLISH', 'c', `${i}`]));
+    for (const client of [subscriber, ...publishers]) assert.deepEqual(client.takeWrites(), []);
     await endOfTurn();
-    assert.deepEqual(publisher.takeWrites(), [':1\r\n:1\r\n']);
-    assert.deepEqual(subscriber.takeWrites(), [encodeAll(['message', 'c', '1'], ['message', 'c', '2'])]);
-    assert.equal(publisher.session.out, inside.outbox.idle);
+    for (const publisher of publishers) assert.deepEqual(publisher.takeWrites(), [':1\r\n']);
+    assert.deepEqual(subscriber.takeWrites(), [encodeAll(['message', 'c', '0'], ['message', 'c', '1'])]);
+    assert.equal(subscriber.session.out, inside.outbox.idle);
+  }));
+
+test('the only client of a node gets its replies at once', () =>
+  withNode({}, async ({ inside }) => {
+    const client = new DirectClient(inside);
+    client.send(PING);
+    client.arrive(PING);
+    assert.deepEqual(client.takeWrites(), ['+PONG\r\n']);
   }));
 
 test('output of many clients is sent before the end of the turn', () =>
@@ -34,7 +42,7 @@ test('output of many clients is sent before the end of the turn', () =>
 test('much output is sent before the end of the turn', () =>
   withNode({}, async ({ inside }) => {
     const clients = Array.from({ length: 4 }, () => new DirectClient(inside));
-    clients[0].send(encodeAll(['SET', 'k', 'v'.repeat(100_000)]));
+    new DirectClient(inside).send(encodeAll(['SET', 'k', 'v'.repeat(100_000)]));
     for (const client of clients) client.arrive(encodeAll(['GET', 'k']));
     assert.deepEqual(
       clients.map((client) => client.takeWrites().length),
@@ -46,9 +54,8 @@ test('gathered output no longer counts as memory of its client when it is sent',
   withNode({}, async ({ inside }) => {
     const client = new DirectClient(inside);
     client.arrive(PING + PING.slice(0, 5));
-    client.arrive(PING.slice(5));
     await endOfTurn();
-    assert.equal(inside.limits.clientsBytes, 0);
+    assert.equal(inside.limits.clientsBytes, client.session.reader.pendingCapacity);
   }));
 
 test('a new epoch does not confirm a write whose reply waits for the end of the turn', async () => {
@@ -64,3 +71,20 @@ test('a new epoch does not confirm a write whose reply waits for the end of the 
   assert.match(client.takeWrites().join(''), /^-UNCERTAIN /);
   await hosted.member.close();
 });
+
+test('the lease is checked once for the replies of a turn, and again for later ones', () =>
+  withMember({}, async ({ inside, member }) => {
+    const clients = Array.from({ length: 3 }, () => new DirectClient(inside));
+    const writeAll = (): void => {
+      for (const client of clients) client.arrive(encodeAll(['SET', 'bar', '1']));
+    };
+    writeAll();
+    const { leaseChecks } = member;
+    inside.flush();
+    assert.equal(member.leaseChecks, leaseChecks + 1);
+    for (const client of clients) assert.deepEqual(client.takeWrites(), ['+OK\r\n']);
+    writeAll();
+    member.hasLease = false;
+    inside.flush();
+    for (const client of clients) assert.match(client.takeWrites().join(''), /^-UNCERTAIN /);
+  }));

@@ -68,6 +68,8 @@ export class Outbox {
   #dirtyCount = 0;
   /** Output since the last flush, also what was written meanwhile. */
   #gatheredBytes = 0;
+  #flushes = 0;
+  #lastServed = 0;
 
   constructor(owner: OutputOwner, pool: BlockPool) {
     this.#owner = owner;
@@ -143,6 +145,7 @@ export class Outbox {
       if (length > 0) this.#hand(session, length);
       if (writer.length === 0 && session.inFlightBytes === 0) return;
     }
+    marks?.lingers();
     this.#owner.outputGrew(session);
   }
 
@@ -155,6 +158,7 @@ export class Outbox {
   /** Sends the output of all dirty sessions. */
   flush(): void {
     const dirty = this.#dirty;
+    this.#flushes++;
     // A session that goes on flushes, too, so the position is not a local variable.
     while (this.#flushed < this.#dirtyCount) {
       const session = dirty[this.#flushed] as Session;
@@ -167,9 +171,21 @@ export class Outbox {
     this.#gatheredBytes = 0;
   }
 
+  /** The number of the flush that is under way. */
+  get currentFlush(): number | undefined {
+    return this.#flushed === 0 ? undefined : this.#flushes;
+  }
+
+  get dirtySessions(): Session[] {
+    return this.#dirty.filter((session) => session !== undefined);
+  }
+
   /** Counts the output of a session that was served. Returns whether more may gather before the next `flush`. */
   gathers(session: Session): boolean {
     this.#gatheredBytes += session.out.length;
+    // A client that is served twice in a row is probably the only one. Waiting would cost it 4 us of CPU.
+    if (session.id === this.#lastServed) return false;
+    this.#lastServed = session.id;
     return this.#dirtyCount < MOST_GATHERED && this.#gatheredBytes < FLUSH_BYTES;
   }
 

@@ -86,6 +86,8 @@ export interface ReplyMarks {
   sendable(out: ReplyWriter): number;
   /** The first `bytes` of the output were sent. */
   moved(bytes: number): void;
+  /** Some output stays unsent. */
+  lingers(): void;
   clear(): void;
 }
 

@@ -1,7 +1,7 @@
 /**
  * Learns of every change of a key, and tells the parts that depend on it.
  *
- *   a command wrote or deleted a key     changed()               load leases, WATCH, tracking clients, replicas
+ *   a command wrote or deleted a key     changed(), stored()     load leases, WATCH, tracking clients, replicas
  *   FLUSHDB, FLUSHALL, SWAPDB            flushing(), swapping()  the same
  *   the store expired or evicted a key   onRemove                the same, but load leases stay valid
  *   a command deleted a missing key      deletedMissing()        load leases only
@@ -10,6 +10,7 @@
  * because WATCH needs to know which keys exist.
  */
 import { assert, Block } from '../../base/index.js';
+import type { Request } from '../../resp/index.js';
 import { type LoadLeases, MAX_KEY_BYTES, type Ref, type Store } from '../../store/index.js';
 import type { Session } from '../connection/session.js';
 import { KeyEvents } from './key-events.js';
@@ -30,6 +31,8 @@ export type ChangedPart = ValuePart | 'lifetimes';
 export interface Capture {
   /** `known`: the entry, if the caller has it. `part`: all that changed of it. */
   changed(block: Block, at: number, length: number, known?: Ref, part?: ChangedPart): void;
+  /** `changed` for a string without attributes. Copying the request is faster than the entry that was just written. */
+  stored(request: Request, keyAt: number, valueAt: number, expiry: number): void;
   /** Expired or evicted. */
   removed(block: Block, at: number, length: number): void;
   /** Also called before it happens. */
@@ -89,10 +92,15 @@ export class Keyspace {
     if (this.#capture !== undefined) {
       assert(db === 0, ONE_DATABASE);
       this.#capture.changed(block, at, length, known, part);
-      if (this.#listeners === 1) return;
     }
-    this.#leases.changed(db, block, at, length);
-    this.#tell(session, db, block, at, length);
+    this.#written(session, db, block, at, length);
+  }
+
+  /** `changed` after an argument was stored under another one. */
+  stored(session: Session, request: Request, keyAt: number, valueAt: number, expiry: number): void {
+    if (this.#listeners === 0) return;
+    this.#capture?.stored(request, keyAt, valueAt, expiry);
+    this.#written(session, session.db, request.block, request.starts[keyAt], request.lengths[keyAt]);
   }
 
   /** A value that is being loaded for the key must not be stored. */
@@ -115,6 +123,12 @@ export class Keyspace {
     this.#leases.swapping(a, b);
     this.#watches.swapping(this.#store, a, b);
     this.#tracking.flushed();
+  }
+
+  #written(session: Session | undefined, db: number, block: Block, at: number, length: number): void {
+    if (this.#listeners === 1 && this.#capture !== undefined) return;
+    this.#leases.changed(db, block, at, length);
+    this.#tell(session, db, block, at, length);
   }
 
   #removed(ref: Ref, reason: 'evicted' | 'expired'): void {

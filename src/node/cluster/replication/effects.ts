@@ -13,11 +13,13 @@
  * none. Groups lie side by side in blocks, which are used again when the backlog has dropped them.
  */
 import { assert, Block, copyBytes } from '../../../base/index.js';
+import type { Request } from '../../../resp/index.js';
 import {
   EntryFacts,
   MAX_KEY_BYTES,
   MAX_VALUE_BYTES,
   type Ref,
+  STRING,
   type Store,
   TAGGED,
 } from '../../../store/index.js';
@@ -50,7 +52,7 @@ const PART_HEAD_BYTES = 16;
 const LIFETIMES_HEAD_BYTES = 20;
 const LOAD_MASK = TAGGED - 1;
 
-/** Size of a block, which fits one batch of the stream. */
+/** Size of a block, and of a slice of a full sync. */
 export const BLOCK_BYTES = 64 * 1024;
 /** Larger effects get a block of their own. */
 const MAX_SHARED_BYTES = BLOCK_BYTES / 4;
@@ -84,8 +86,11 @@ export function releaseGroup({ pooled }: EffectGroup): void {
   pooled?.release();
 }
 
-/** Most that `groupMemory` misses: the oldest block, and the open and free ones of a writer and a decoder. */
-export const UNCOUNTED_BYTES = (3 + 2 * KEPT_BLOCKS) * (BLOCK_BYTES + BLOCK_OBJECT_BYTES);
+/** Most that `groupMemory` misses: the oldest block, the open ones of a writer and a decoder, and the free ones. */
+export const UNCOUNTED_BYTES = (3 + KEPT_BLOCKS) * (BLOCK_BYTES + BLOCK_OBJECT_BYTES);
+
+/** For all writers, since a node either writes or decodes. */
+const blocks = new EffectBlockPool(BLOCK_BYTES);
 
 interface Position {
   readonly block: Block;
@@ -97,7 +102,6 @@ interface Position {
 export class EffectWriter {
   readonly #take: (group: EffectGroup) => void;
   readonly #facts = new EntryFacts();
-  readonly #blocks = new EffectBlockPool(BLOCK_BYTES);
   #block = Block.ofLength(0);
   #pooled: PooledBlock | undefined;
   #start = 0;
@@ -123,27 +127,24 @@ export class EffectWriter {
     const facts = this.#facts;
     store.readFacts(ref, facts);
     const { keyLength, valueLength, expiry, isAttributed, piece } = facts;
-    const headBytes =
-      ENTRY_HEAD_BYTES + (expiry === 0 ? 0 : EXPIRY_BYTES) + (isAttributed ? ATTRIBUTES_BYTES : 0);
-    let place = this.#room(headBytes + keyLength + valueLength);
+    const flags = (isAttributed ? ATTRIBUTED : 0) | (facts.type << TYPE_SHIFT);
+    let place = this.#beginEntry(flags, keyLength, valueLength, expiry);
     const block = this.#block;
-    const { view } = block;
-    const flags = (expiry === 0 ? 0 : EXPIRES) | (isAttributed ? ATTRIBUTED : 0);
-    const head = EffectKind.ENTRY | flags | (facts.type << TYPE_SHIFT);
-    view.setInt32(place, head | (keyLength << LENGTH_SHIFT), true);
-    view.setInt32(place + HEAD_BYTES, valueLength, true);
-    place += ENTRY_HEAD_BYTES;
-    if (expiry !== 0) {
-      view.setFloat64(place, expiry, true);
-      place += EXPIRY_BYTES;
-    }
     if (isAttributed) {
-      view.setInt32(place, facts.load, true);
-      view.setFloat64(place + 4, facts.freshUntil, true);
+      block.view.setInt32(place, facts.load, true);
+      block.view.setFloat64(place + 4, facts.freshUntil, true);
       place += ATTRIBUTES_BYTES;
     }
     if (piece === undefined) store.copyBody(ref, block, place);
     else copyBytes(block, place, piece, facts.bodyAt, keyLength + valueLength);
+  }
+
+  /** `entry` for a string without attributes, whose key and value are arguments of a request. */
+  string({ block, starts, lengths }: Request, keyAt: number, valueAt: number, expiry: number): void {
+    const keyLength = lengths[keyAt];
+    const place = this.#beginEntry(STRING << TYPE_SHIFT, keyLength, lengths[valueAt], expiry);
+    copyBytes(this.#block, place, block, starts[keyAt], keyLength);
+    copyBytes(this.#block, place + keyLength, block, starts[valueAt], lengths[valueAt]);
   }
 
   /** `length` bytes of the value from `from` on have changed, and perhaps its length. */
@@ -186,7 +187,8 @@ export class EffectWriter {
   }
 
   copy({ block, at, length }: EffectGroup): void {
-    const to = this.#room(length);
+    // Groups of a busy primary fill whole blocks.
+    const to = this.#room(length, length > BLOCK_BYTES / 2 ? BLOCK_BYTES : MAX_SHARED_BYTES);
     copyBytes(this.#block, to, block, at, length);
   }
 
@@ -218,6 +220,21 @@ export class EffectWriter {
     this.#take({ block, at, length, pooled });
   }
 
+  /** Makes room for an entry, and writes it up to its attributes. Returns the position after that. */
+  #beginEntry(flags: number, keyLength: number, valueLength: number, expiry: number): number {
+    const headBytes = ENTRY_HEAD_BYTES + (expiry === 0 ? 0 : EXPIRY_BYTES);
+    const at = this.#room(headBytes + (flags & ATTRIBUTED ? ATTRIBUTES_BYTES : 0) + keyLength + valueLength);
+    const { view } = this.#block;
+    view.setInt32(
+      at,
+      EffectKind.ENTRY | flags | (expiry === 0 ? 0 : EXPIRES) | (keyLength << LENGTH_SHIFT),
+      true,
+    );
+    view.setInt32(at + HEAD_BYTES, valueLength, true);
+    if (expiry !== 0) view.setFloat64(at + ENTRY_HEAD_BYTES, expiry, true);
+    return at + headBytes;
+  }
+
   #keyOnly(kind: number, key: Block, keyAt: number, length: number): void {
     // Replicas would refuse it again and again.
     assert(length <= MAX_KEY_BYTES, 'a changed key has a valid length');
@@ -227,16 +244,16 @@ export class EffectWriter {
   }
 
   /** Makes room for an effect behind the open group, and returns its position. */
-  #room(bytes: number): number {
+  #room(bytes: number, maxSharedBytes = MAX_SHARED_BYTES): number {
     // Atomic effects move to the next block together.
     let kept = this.#atomicFrom === NOT_ATOMIC ? 0 : this.#end - this.#atomicFrom;
     if (kept + bytes > ATOMIC_BYTES) kept = 0;
-    const isLarge = kept + bytes > MAX_SHARED_BYTES;
+    const isLarge = kept + bytes > maxSharedBytes;
     if (this.#shared !== undefined && (!isLarge || kept === 0)) this.close();
     if (this.#shared !== undefined) this.#growOwn(bytes);
     else if (isLarge) this.#begin(kept, Block.ofLength(kept + bytes), undefined);
     else if (this.#end + bytes > this.#block.bytes.length) {
-      const pooled = this.#blocks.take();
+      const pooled = blocks.take();
       this.#begin(kept, pooled.block, pooled);
     }
     const at = this.#end;

@@ -7,7 +7,8 @@
  */
 import { assert, Block } from '../../../base/index.js';
 
-export const KEPT_BLOCKS = 2;
+/** For one batch of the stream. */
+export const KEPT_BLOCKS = 4;
 
 export class EffectBlockPool {
   readonly #blockBytes: number;

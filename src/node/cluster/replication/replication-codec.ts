@@ -1,5 +1,5 @@
 /**
- * Replication messages as bytes. Each fills an array of its own, so that it can be transferred to another thread.
+ * Replication messages as bytes. Each is written to memory that can be handed to another thread.
  *
  *   byte 1   format, byte 2 kind; then, little endian, words of 4 bytes and numbers of 8 (float64)
  *   attach   shard, epoch, replicaMs, flag held, [epoch, offset of what is held]
@@ -10,7 +10,7 @@
  * Received messages are checked down to the last effect. The writes of a batch are copied, since they stay in the
  * backlog longer than its slice.
  */
-import { Block, copyBytes } from '../../../base/index.js';
+import { Block } from '../../../base/index.js';
 import type { History, ReplicationMessage } from '../../../cluster/index.js';
 import { BusError } from '../../bus/bus-error.js';
 import { type EffectGroup, EffectReader, EffectWriter, releaseGroup } from './effects.js';
@@ -35,14 +35,17 @@ const DONE_BYTES = HEAD_BYTES + WORD_BYTES + 6 * NUMBER_BYTES + 1;
 const FULL = 1;
 const COMPLETE = 2;
 
-export function encodeReplication(message: Message): Uint8Array {
-  if (message.kind === 'replication/batch') return encodeBatch(message);
-  return message.kind === 'replication/attach' ? encodeAttach(message) : encodeDone(message);
+/** Memory of this length for a message. Undefined: it gets a buffer of its own. */
+type Room = (length: number) => Uint8Array | undefined;
+
+export function encodeReplication(message: Message, room?: Room): Uint8Array {
+  if (message.kind === 'replication/batch') return encodeBatch(message, room);
+  return message.kind === 'replication/attach' ? encodeAttach(message, room) : encodeDone(message, room);
 }
 
 /** Encodes a message that is sent once: the groups of its slice are released. */
-export function encodeToSend(message: Message): Uint8Array {
-  const bytes = encodeReplication(message);
+export function encodeToSend(message: Message, room?: Room): Uint8Array {
+  const bytes = encodeReplication(message, room);
   if (message.kind === 'replication/batch') message.slice.forEach(releaseGroup);
   return bytes;
 }
@@ -78,8 +81,8 @@ export class ReplicationDecoder {
   }
 }
 
-function encodeAttach({ shard, epoch, held, replicaMs }: Attach): Uint8Array {
-  const writer = new Writer(ATTACH, ATTACH_BYTES + (held === undefined ? 0 : 2 * NUMBER_BYTES));
+function encodeAttach({ shard, epoch, held, replicaMs }: Attach, room: Room | undefined): Uint8Array {
+  const writer = new Writer(ATTACH, ATTACH_BYTES + (held === undefined ? 0 : 2 * NUMBER_BYTES), room);
   writer.word(shard);
   writer.numbers(epoch, replicaMs);
   writer.byte(held === undefined ? 0 : 1);
@@ -94,11 +97,11 @@ function decodeAttach(reader: Reader): Attach {
   return { kind: 'replication/attach', ...of, held };
 }
 
-function encodeBatch(batch: Batch): Uint8Array {
+function encodeBatch(batch: Batch, room: Room | undefined): Uint8Array {
   const { epoch, session, number, offset, clockMs, heardMs, askedMs, writes, slice } = batch;
   let length = BATCH_BYTES;
   for (const group of [...writes, ...slice]) length += WORD_BYTES + group.length;
-  const writer = new Writer(BATCH, length);
+  const writer = new Writer(BATCH, length, room);
   writer.word(batch.shard);
   writer.numbers(epoch, session, number, offset, clockMs, heardMs, askedMs);
   writer.byte((batch.isFull ? FULL : 0) | (batch.isComplete ? COMPLETE : 0));
@@ -119,9 +122,9 @@ function decodeBatch(reader: Reader): Batch {
   return { kind: 'replication/batch', ...of, offset, ...times, isFull, isComplete, writes, slice };
 }
 
-function encodeDone(done: Done): Uint8Array {
+function encodeDone(done: Done, room: Room | undefined): Uint8Array {
   const { shard, epoch, session, batches, offset, isComplete, clockMs, replicaMs } = done;
-  const writer = new Writer(DONE, DONE_BYTES);
+  const writer = new Writer(DONE, DONE_BYTES, room);
   writer.word(shard);
   writer.numbers(epoch, session, batches, offset, clockMs, replicaMs);
   writer.byte(isComplete ? 1 : 0);
@@ -147,9 +150,9 @@ class Writer {
   readonly #block: Block;
   #at = 0;
 
-  constructor(kind: number, length: number) {
+  constructor(kind: number, length: number, room: Room | undefined) {
     // Not from the pool, since it is transferred. Every byte is overwritten.
-    this.bytes = new Uint8Array(Buffer.allocUnsafeSlow(length).buffer);
+    this.bytes = room?.(length) ?? new Uint8Array(Buffer.allocUnsafeSlow(length).buffer);
     this.#block = new Block(this.bytes);
     this.byte(FORMAT);
     this.byte(kind);
@@ -173,7 +176,9 @@ class Writer {
 
   group({ block, at, length }: EffectGroup): void {
     this.word(length);
-    copyBytes(this.#block, this.#at, block, at, length);
+    const { buffer, byteOffset } = this.bytes;
+    // `set` would copy to shared memory byte by byte.
+    Buffer.from(buffer, byteOffset + this.#at, length).fill(block.bytes.subarray(at, at + length));
     this.#at += length;
   }
 }

@@ -10,7 +10,8 @@
  */
 import { assert, Block } from '../../../base/index.js';
 import type { ReplicatedStore, StoreWalk } from '../../../cluster/index.js';
-import { type EntryWalk, MAX_KEY_BYTES, type Ref, type Store } from '../../../store/index.js';
+import type { Request } from '../../../resp/index.js';
+import { type EntryWalk, MAX_KEY_BYTES, MOST_LOADED, type Ref, type Store } from '../../../store/index.js';
 import type { Log } from '../../config/options.js';
 import type { Capture, ChangedPart, Keyspace, ValuePart } from '../../keyspace/keyspace.js';
 import {
@@ -77,6 +78,7 @@ export class ShardStore implements ReplicatedStore<EffectGroup>, Capture {
   readonly #node: ShardStoreNode;
   readonly #writer: EffectWriter;
   readonly #reader = new EffectReader();
+  readonly #hashes = new Int32Array(MOST_LOADED);
   readonly #walks = new Set<EntryWalk>();
   #append: Append | undefined;
   changeCount = 0;
@@ -178,6 +180,12 @@ export class ShardStore implements ReplicatedStore<EffectGroup>, Capture {
     this.#hasChanged();
   }
 
+  stored(request: Request, keyAt: number, valueAt: number, expiry: number): void {
+    this.#writer.string(request, keyAt, valueAt, expiry);
+    if (request.lengths[valueAt] >= SLOW_VALUE_BYTES) this.#node.gate?.recheckLease();
+    this.#hasChanged();
+  }
+
   removed(block: Block, at: number, length: number): void {
     this.#writer.removed(block, at, length);
     this.#hasChanged();
@@ -210,10 +218,28 @@ export class ShardStore implements ReplicatedStore<EffectGroup>, Capture {
     assert(!this.isPrimary, 'a primary applies no effects');
     const end = at + length;
     for (let place = at; place < end; ) {
-      place = this.#reader.read(block, place, end);
-      assert(place > 0, 'received effects were checked');
-      this.#applyOne(block);
+      const count = this.#loadEntries(block, place, end);
+      for (let i = 0; i < count; i++) {
+        place = this.#reader.read(block, place, end);
+        this.#applyOne(block, this.#hashes[i]);
+      }
     }
+  }
+
+  /** Loads the entries of the next effects together, and keeps their hashes. Returns for how many effects. */
+  #loadEntries(block: Block, at: number, end: number): number {
+    const { store } = this.#node;
+    const reader = this.#reader;
+    let count = 0;
+    for (let place = at; place < end && count < MOST_LOADED; ) {
+      place = reader.read(block, place, end);
+      assert(place > 0, 'received effects were checked');
+      this.#hashes[count++] = store.hashOf(0, block, reader.keyAt, reader.keyLength);
+      // It changes the hashes of all keys.
+      if (reader.kind === EffectKind.CLEARED) break;
+    }
+    store.load(this.#hashes, count);
+    return count;
   }
 
   /** Empties the store without telling replicas. */
@@ -260,7 +286,7 @@ export class ShardStore implements ReplicatedStore<EffectGroup>, Capture {
     return { next, end };
   }
 
-  #applyOne(block: Block): void {
+  #applyOne(block: Block, hash: number): void {
     const { store, keyspace } = this.#node;
     const { kind, keyAt, keyLength } = this.#reader;
     if (kind === EffectKind.CLEARED) {
@@ -275,7 +301,7 @@ export class ShardStore implements ReplicatedStore<EffectGroup>, Capture {
     }
     if (kind === EffectKind.REMOVED) {
       this.#remove(block, keyAt, keyLength);
-    } else if (!this.#write(kind, block)) {
+    } else if (!this.#write(kind, block, hash)) {
       // The entry is larger than the whole store.
       this.#remove(block, keyAt, keyLength);
       this.#entryDropped();
@@ -284,8 +310,8 @@ export class ShardStore implements ReplicatedStore<EffectGroup>, Capture {
   }
 
   /** Returns false if there is no room. */
-  #write(kind: number, block: Block): boolean {
-    if (kind === EffectKind.ENTRY) return this.#set(block) !== 0;
+  #write(kind: number, block: Block, hash: number): boolean {
+    if (kind === EffectKind.ENTRY) return this.#set(block, hash) !== 0;
     const { store } = this.#node;
     const { keyAt, keyLength } = this.#reader;
     const ref = store.peek(0, block, keyAt, keyLength);
@@ -294,11 +320,11 @@ export class ShardStore implements ReplicatedStore<EffectGroup>, Capture {
     return kind === EffectKind.PART ? this.#setPart(ref, block) : this.#setLifetimes(ref);
   }
 
-  #set(block: Block): Ref {
+  #set(block: Block, hash: number): Ref {
     const { store } = this.#node;
     const { keyAt, keyLength, valueAt, valueLength, expiry, type, isAttributed } = this.#reader;
     if (!isAttributed)
-      return store.set(0, block, keyAt, keyLength, block, valueAt, valueLength, expiry, type);
+      return store.set(0, block, keyAt, keyLength, block, valueAt, valueLength, expiry, type, hash);
     const { freshUntil, loadMs, isAbsent, isTagged } = this.#reader;
     const value = { value: block, at: valueAt, length: valueLength };
     const loaded = { ...value, expiry, freshUntil, loadMs, isAbsent, isTagged };

@@ -48,8 +48,10 @@ export class HeldReplies {
   readonly member: Pick<ClusterMember, 'holdsLease' | 'confirmed'>;
   readonly #node: HeldRepliesNode;
   readonly #acks: PushedAcks;
-  /** Of all sessions with marked replies that are not sent yet. */
-  readonly #unsent = new Set<SessionMarks>();
+  /** Marks that outlived their turn of the event loop. */
+  readonly #lingering = new Set<SessionMarks>();
+  /** The flush of the outbox in which the lease was held, if no reply was marked since. */
+  #checkedFlush: number | undefined = undefined;
 
   constructor(member: HeldReplies['member'], node: HeldRepliesNode) {
     this.member = member;
@@ -59,12 +61,11 @@ export class HeldReplies {
 
   /** Whether any reply waits. */
   get isWaiting(): boolean {
-    return this.#unsent.size > 0 || this.#acks.count > 0;
+    return this.#lingering.size > 0 || this.#acks.count > 0;
   }
 
-  /** Without those whose replies only wait for the end of the turn. */
   get sessionCount(): number {
-    return [...this.#unsent].filter((marks) => !marks.mayGoOn).length;
+    return this.#lingering.size;
   }
 
   /** The reply to a write begins at `from`. `holders`: near caches that must drop its keys, from `ReadLeases.waitFor`. */
@@ -82,6 +83,7 @@ export class HeldReplies {
       this.#acks.add(session, from, offset, holders);
       return;
     }
+    this.#checkedFlush = undefined;
     session.marks ??= new SessionMarks(session, this);
     session.marks.add(from, out.length, offset, holders);
   }
@@ -93,9 +95,18 @@ export class HeldReplies {
     return readLeases.isSettled(holders, clock.monotonicMs());
   }
 
+  /** For marked replies that are about to leave. One check serves a whole flush, since it comes after all their writes. */
+  holdsLease(): boolean {
+    const { currentFlush } = this.#node.outbox;
+    if (currentFlush !== undefined && currentFlush === this.#checkedFlush) return true;
+    if (!this.member.holdsLease()) return false;
+    this.#checkedFlush = currentFlush;
+    return true;
+  }
+
   /** Sends replies that have been confirmed meanwhile. */
   release(): void {
-    for (const marks of this.#unsent) if (marks.mayGoOn) this.#node.outbox.release(marks.session);
+    for (const marks of this.#lingering) if (marks.mayGoOn) this.#node.outbox.release(marks.session);
     if (this.#acks.count === 0) return;
     if (this.member.holdsLease()) this.#acks.release((offset, holders) => this.isConfirmed(offset, holders));
     else this.#acks.fail(UNCERTAIN);
@@ -103,7 +114,8 @@ export class HeldReplies {
 
   /** Lease, epoch or role are lost: held replies can no longer be confirmed. */
   fail(): void {
-    for (const marks of [...this.#unsent]) {
+    for (const session of this.#node.outbox.dirtySessions) session.marks?.lingers();
+    for (const marks of [...this.#lingering]) {
       marks.fail(marks.session.out);
       this.#node.outbox.release(marks.session);
     }
@@ -115,13 +127,13 @@ export class HeldReplies {
     if (this.isWaiting && !this.member.holdsLease()) this.fail();
   }
 
-  marked(marks: SessionMarks): void {
-    this.#unsent.add(marks);
+  lingers(marks: SessionMarks): void {
+    this.#lingering.add(marks);
   }
 
   /** No marks are left, or the session is closed. */
   settled(marks: SessionMarks): void {
-    this.#unsent.delete(marks);
+    if (this.#lingering.size > 0) this.#lingering.delete(marks);
   }
 
   countUncertain(): void {
@@ -156,7 +168,6 @@ class SessionMarks implements ReplyMarks {
   }
 
   add(from: number, to: number, offset: number, holders: number): void {
-    if (this.#end === 0) this.#all.marked(this);
     if (this.#end === this.#marks.length) {
       const grown = new Float64Array(2 * this.#end);
       grown.set(this.#marks);
@@ -174,7 +185,7 @@ class SessionMarks implements ReplyMarks {
   sendable(out: ReplyWriter): number {
     if (this.#end === 0) return out.length;
     const { member } = this.#all;
-    if (!member.holdsLease()) {
+    if (!this.#all.holdsLease()) {
       this.fail(out);
       return out.length;
     }
@@ -186,6 +197,7 @@ class SessionMarks implements ReplyMarks {
       this.clear();
       return out.length;
     }
+    this.#all.lingers(this);
     return this.#marks[this.#first + FROM];
   }
 
@@ -204,6 +216,10 @@ class SessionMarks implements ReplyMarks {
       marks[at + FROM] -= bytes;
       marks[at + TO] -= bytes;
     }
+  }
+
+  lingers(): void {
+    if (this.#end > 0) this.#all.lingers(this);
   }
 
   /** Every marked reply becomes -UNCERTAIN. */

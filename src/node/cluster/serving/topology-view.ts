@@ -37,6 +37,8 @@ export class TopologyView {
   /** The shard of which this node, in its current incarnation, has a copy. */
   readonly own: ShardRoute | undefined;
   readonly #routeOf = new Uint16Array(SLOT_COUNT);
+  /** A bit for each slot of `own`. Unlike the table above, it stays in the CPU's cache. */
+  readonly #ownSlots = new Int32Array(SLOT_COUNT / 32);
 
   constructor(topology: Topology, self: TopologyNode, deadNodes: ReadonlySet<NodeId>) {
     this.topology = topology;
@@ -51,9 +53,12 @@ export class TopologyView {
     this.routes.forEach(({ ranges }, i) => {
       for (const [first, last] of ranges) this.#routeOf.fill(i, first, last + 1);
     });
+    for (const [first, last] of this.own?.ranges ?? [])
+      for (let slot = first; slot <= last; slot++) this.#ownSlots[slot >>> 5] |= 1 << slot;
   }
 
   routeOf(slot: number): ShardRoute {
+    if (this.own !== undefined && (this.#ownSlots[slot >>> 5] & (1 << slot)) !== 0) return this.own;
     return this.routes[this.#routeOf[slot]];
   }
 

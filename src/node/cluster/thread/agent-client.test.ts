@@ -82,6 +82,17 @@ test('three worker threads create a cluster, hold leases and replicate in both d
     sizes.map((_, i) => i + 1),
   );
 
+  // The shared memory is used again when its messages are sent: together these are much larger than it.
+  for (let number = 1; number <= 20; number++) {
+    heard.length = 0;
+    const message = numbered(number, 300_000);
+    const room = primary.roomForReplication(message.length) ?? assert.fail(`no room for message ${number}`);
+    room.set(message);
+    primary.sendReplication(replica.self.node, room);
+    await eventually(() => of(replica).length > 0);
+    assert.deepEqual(of(primary), [{ from: life(primary), number, bytes: message.length }]);
+  }
+
   // Unfinished publications do not delay replication.
   let isHeld = true;
   let arrived = 0;

@@ -23,6 +23,7 @@ import { hostClocks } from '../host-clocks.js';
 import { JoinError } from '../join-error.js';
 import { LeaseReader } from './lease-reader.js';
 import { SendWindow } from './send-window.js';
+import { SharedMessages } from './shared-messages.js';
 import { newSharedMemory, Received, SharedState } from './shared-state.js';
 import type {
   AgentHostOptions,
@@ -71,6 +72,7 @@ export class AgentClient {
   };
   readonly #worker: Worker;
   readonly #shared: SharedState;
+  readonly #messages: SharedMessages;
   readonly #replicationWindow: SendWindow;
   readonly #publicationWindow: SendWindow;
   /** Shows addresses instead of node ids. */
@@ -122,20 +124,28 @@ export class AgentClient {
     const shared = new SharedState(memory);
     // Reads the clocks for the first time before the worker exists.
     const lease = new LeaseReader(shared, hostClocks);
-    const workerData: WorkerData = { options, memory };
+    const messages = new SharedMessages();
+    const workerData: WorkerData = { options, memory, messages: messages.memory };
     // Options of the host program such as --import are not for the worker.
     const worker = new Worker(new URL('../../../commonjs/worker.js', import.meta.url), {
       workerData,
       execArgv: [],
     });
-    const client = new AgentClient(worker, shared, lease, log);
+    const client = new AgentClient(worker, shared, messages, lease, log);
     await client.#started;
     return client;
   }
 
-  private constructor(worker: Worker, shared: SharedState, lease: LeaseReader, log: Log) {
+  private constructor(
+    worker: Worker,
+    shared: SharedState,
+    messages: SharedMessages,
+    lease: LeaseReader,
+    log: Log,
+  ) {
     this.#worker = worker;
     this.#shared = shared;
+    this.#messages = messages;
     const { REPLICATION_BY_WORKER, PUBLICATIONS_BY_WORKER } = Received;
     this.#replicationWindow = new SendWindow(REPLICATION.windowBytes, shared, REPLICATION_BY_WORKER);
     this.#publicationWindow = new SendWindow(PUBLICATIONS.windowBytes, shared, PUBLICATIONS_BY_WORKER);
@@ -171,11 +181,17 @@ export class AgentClient {
     this.#shared.heartbeat();
   }
 
-  /** Transfers the message to the worker. It may be lost. */
+  /** Room for a message that is given to `sendReplication` next; undefined if it needs a buffer of its own. */
+  roomForReplication(length: number): Uint8Array | undefined {
+    return this.#messages.take(length);
+  }
+
+  /** Hands the message over to the worker. It may be lost. */
   sendReplication(to: NodeId, message: Uint8Array): void {
-    const buffer = ownBuffer(message);
-    if (this.#replicationWindow.trySend(message.length))
-      this.#post({ kind: 'replication', to, bytes: message }, [buffer]);
+    const { byteOffset: at, length } = message;
+    if (!this.#replicationWindow.trySend(length)) this.#messages.release(message);
+    else if (this.#messages.has(message)) this.#post({ kind: 'sharedReplication', to, at, length });
+    else this.#post({ kind: 'replication', to, bytes: message }, [ownBuffer(message)]);
   }
 
   /** Transfers the batch to the worker. Returns false if it was dropped, since too much is waiting there. */

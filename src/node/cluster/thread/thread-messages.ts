@@ -5,6 +5,7 @@
  *     begin, propose, release, status ──>
  *     <───────────────────────── answer        to each question, by number
  *     replication, publications ────────>      bytes are transferred, not copied
+ *     sharedReplication ────────────────>      bytes are in shared-messages.ts
  *     <──────────── started, or refused        once
  *     <─ topology, deadNodes, replication, replicationProgress, publications, publicationsDropped, log
  *     close ────────────────────────────>      answered when all is closed; then the worker ends
@@ -41,6 +42,8 @@ export interface AgentHostOptions {
 export interface WorkerData {
   readonly options: AgentHostOptions;
   readonly memory: SharedArrayBuffer;
+  /** Of `SharedMessages`. */
+  readonly messages: SharedArrayBuffer;
 }
 
 /** What the agent reports to users: CLUSTER STATUS, `nuthatch cluster status` and `doctor`. */
@@ -87,6 +90,7 @@ export type Question = {
 export type ToWorker =
   | Question
   | { readonly kind: 'replication'; readonly to: NodeId; readonly bytes: Uint8Array }
+  | { readonly kind: 'sharedReplication'; readonly to: NodeId; readonly at: number; readonly length: number }
   | { readonly kind: 'publications'; readonly to: readonly NodeId[]; readonly bytes: Uint8Array };
 
 export type FromWorker =

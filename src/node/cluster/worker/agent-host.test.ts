@@ -37,6 +37,7 @@ class TestHost {
       deadNodes: () => {},
       outcome: () => {},
       replicationProgress: () => {},
+      replicationSettled() {},
       publications: (from, batch) => {
         for (const { block, channelAt, channelLength } of decodePublications(batch))
           one?.heard.push(`${from}: ${byteString(block, channelAt, channelLength)}`);

@@ -28,6 +28,8 @@ export interface AgentHostEvents extends AgentLoopEvents {
   replication(from: NodeLife, message: Uint8Array<ArrayBuffer>): boolean;
   /** More of a large replication message has arrived. */
   replicationProgress(from: NodeLife): void;
+  /** A message for another node was sent or dropped, so its memory may be used again. */
+  replicationSettled(message: Uint8Array): void;
   /** Takes over a batch of publications; returns false if there is no room. */
   publications(from: NodeId, batch: Uint8Array<ArrayBuffer>): boolean;
   /** Counted per receiving node. */
@@ -126,7 +128,7 @@ export class AgentHost {
       open: (to) => bus.openStream(to, REPLICATION.purpose),
       take: (from, message) => events.replication(from, message),
       progress: (from) => events.replicationProgress(from),
-      settled: () => {},
+      settled: (message) => events.replicationSettled(message),
     });
     this.#fan = new PublicationFan((to, batch) => this.#publications.send(to, batch));
     this.#publications = new MessageStreams({

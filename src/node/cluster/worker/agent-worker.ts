@@ -5,6 +5,7 @@ import type { Outcome } from '../../../cluster/index.js';
 import { PUBLICATIONS, REPLICATION } from '../../bus/stream-kinds.js';
 import type { Log } from '../../config/options.js';
 import { SendWindow } from '../thread/send-window.js';
+import { SharedMessages } from '../thread/shared-messages.js';
 import { Received, SharedState } from '../thread/shared-state.js';
 import type {
   FromWorker,
@@ -18,8 +19,9 @@ import { AgentHost, TICK_MS } from './agent-host.js';
 
 assert(parentPort !== null, 'this runs in a worker thread');
 const port = parentPort;
-const { options, memory } = workerData as WorkerData;
+const { options, memory, messages } = workerData as WorkerData;
 const shared = new SharedState(memory);
+const sharedMessages = new SharedMessages(messages);
 const proposals = new Map<number, (outcome: Outcome) => void>();
 const replicationWindow = new SendWindow(REPLICATION.windowBytes, shared, Received.REPLICATION_BY_MAIN);
 const publicationWindow = new SendWindow(PUBLICATIONS.windowBytes, shared, Received.PUBLICATIONS_BY_MAIN);
@@ -36,6 +38,7 @@ AgentHost.start(options, shared, log, {
   topology: (topology) => send({ kind: 'topology', topology }),
   deadNodes: (nodes) => send({ kind: 'deadNodes', nodes }),
   replicationProgress: (from) => send({ kind: 'replicationProgress', from }),
+  replicationSettled: (message) => sharedMessages.release(message),
   outcome: ({ id, outcome }) => {
     proposals.get(id)?.(outcome);
     proposals.delete(id);
@@ -72,6 +75,8 @@ function serve(host: AgentHost): void {
       shared.addReceived(Received.REPLICATION_BY_WORKER, bytes.byteLength);
       host.sendReplication(to, bytes);
     },
+    sharedReplication: ({ to, at, length }) =>
+      handlers.replication({ kind: 'replication', to, bytes: sharedMessages.at(at, length) }),
     publications: ({ to, bytes }) => {
       shared.addReceived(Received.PUBLICATIONS_BY_WORKER, bytes.byteLength);
       host.sendPublications(to, bytes);

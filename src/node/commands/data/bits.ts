@@ -96,6 +96,7 @@ export const bitHandlers = {
     const length = result.bytes.length;
     if (length > 0) {
       if (!putBytes(session, request, 2, result, 0, length, 0)) return refuse(session, request, 2);
+      changed(session, request, 2);
       notify(session, request, 2, 'set');
     } else {
       const old = locateKey(session, request, 2);

@@ -89,12 +89,13 @@ function replace(
   } else {
     const to = store.valueLength(ref) === length ? ref : store.resizeValue(ref, length);
     isStored = to !== 0;
-    if (isStored) {
-      store.writeValue(to, 0, scratch, 0, length);
-      changed(session, request, 1);
-    }
+    if (isStored) store.writeValue(to, 0, scratch, 0, length);
   }
-  if (isStored) notify(session, request, 1, event);
-  else refuse(session, request, 1);
-  return isStored;
+  if (!isStored) {
+    refuse(session, request, 1);
+    return false;
+  }
+  changed(session, request, 1);
+  notify(session, request, 1, event);
+  return true;
 }

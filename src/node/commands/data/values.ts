@@ -147,11 +147,12 @@ export function putValue(
 ): boolean {
   const { block, starts, lengths } = request;
   if (!putBytes(session, request, keyAt, block, starts[valueAt], lengths[valueAt], expiry)) return false;
+  session.node.keyspace.stored(session, request, keyAt, valueAt, expiry);
   notify(session, request, keyAt, 'set');
   return true;
 }
 
-/** `putValue` with any bytes. The caller publishes the notification. */
+/** `putValue` with any bytes. The caller reports the change, and publishes the notification. */
 export function putBytes(
   session: CommandSession,
   request: Request,
@@ -162,7 +163,7 @@ export function putBytes(
   expiry: number,
 ): boolean {
   const { block, starts, lengths } = request;
-  const { store, keyspace } = session.node;
+  const { store } = session.node;
   const db = session.db;
   const at = starts[keyAt];
   const length = lengths[keyAt];
@@ -172,7 +173,6 @@ export function putBytes(
   const ref = store.set(db, block, at, length, value, valueAt, valueLength, expiry, STRING, hash);
   if (ref === 0) return false;
   if (isNew) notify(session, request, keyAt, 'new');
-  keyspace.changed(session, db, block, at, length, ref);
   return true;
 }
 
