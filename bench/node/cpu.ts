@@ -60,15 +60,15 @@ type Measured = Omit<AlternatingResult, 'misses' | 'errors' | 'firstError'>;
 
 /** Leaves the middle half of the windows. */
 const CUT = 0.25;
-const MAX_MEMORY_BYTES = 4 * 1024 ** 3;
+export const MAX_MEMORY_BYTES = 4 * 1024 ** 3;
 const FILL_ROUNDS = 3;
 const FILL_PIPELINE = 16;
-const HEADLINE_BYTES = 64;
+export const HEADLINE_BYTES = 64;
 const ROUNDS = 3;
 /** Load for each server at each point in a round. */
 const MEASURED_S = 0.5;
 /** Warm-up of new processes, so that the order of the points does not matter. */
-const SETTLING_S = 2;
+export const SETTLING_S = 2;
 /** Warm-up of a point: V8 compiles the code for its traffic, in the generator too. */
 const WARM_UP_S = 0.1;
 
@@ -90,7 +90,8 @@ export async function runCpu(
     add({ ...unusual, traffic: 'first fill', servers: summarize(servers, fills) });
     await runLoad(servers, { ...unusual, traffic: 'mix' }, SETTLING_S, 0, options);
     for (const lifetimes of isHeadline ? [false, true] : [false]) {
-      if (lifetimes) await fillAll(servers, valueBytes, mortalKeysOf(valueBytes), LONG_LIFETIME_S, options);
+      if (lifetimes)
+        await fillAll(servers, valueBytes, mortalKeysOf(valueBytes, options), LONG_LIFETIME_S, options);
       const loads = options.pipelines.flatMap((pipeline) =>
         options.traffics.map((traffic): Load => ({ traffic, pipeline, valueBytes, lifetimes })),
       );
@@ -99,7 +100,7 @@ export async function runCpu(
       if (!isHeadline || lifetimes || options.quick || !redisBenchmarkInstalled) continue;
       for (const { traffic, pipeline } of loads) {
         if (traffic === 'mix') continue;
-        const keys = keysFor(valueBytes);
+        const keys = keysFor(valueBytes, options);
         const check = await crossCheck(servers, traffic, pipeline, valueBytes, keys, options);
         checks.push(check);
         progress.check(check);
@@ -124,7 +125,7 @@ async function startFilled(
       const start = { core: options.serverCore, maxMemoryBytes: MAX_MEMORY_BYTES };
       servers.push(await startServer(contender, start));
     }
-    fills.push(await fillAll(servers, valueBytes, keysFor(valueBytes), 0, options));
+    fills.push(await fillAll(servers, valueBytes, keysFor(valueBytes, options), 0, options));
   }
   return { servers, fills };
 }
@@ -146,16 +147,16 @@ async function runRounds(
 }
 
 /** Fewer keys for larger values: 100 k of 64 B, 20 k of 16 KB. The latter take 320 MB, more than any CPU cache. */
-function keysFor(valueBytes: number): number {
-  return valueBytes > 4096 ? 20_000 : 100_000;
+export function keysFor(valueBytes: number, { entries }: NodeBenchOptions): number {
+  return entries ?? (valueBytes > 4096 ? 20_000 : 100_000);
 }
 
-function mortalKeysOf(valueBytes: number): number {
-  return Math.round(keysFor(valueBytes) / 3);
+function mortalKeysOf(valueBytes: number, options: NodeBenchOptions): number {
+  return Math.round(keysFor(valueBytes, options) / 3);
 }
 
 /** Writes the first `keys` keys. */
-async function fillAll(
+export async function fillAll(
   servers: readonly RunningServer[],
   valueBytes: number,
   keys: number,
@@ -187,7 +188,7 @@ async function fillAll(
   return measured;
 }
 
-async function runLoad(
+export async function runLoad(
   servers: readonly RunningServer[],
   { traffic, pipeline, valueBytes, lifetimes }: Load,
   warmUpS: number,
@@ -200,8 +201,8 @@ async function runLoad(
     traffic,
     pipeline,
     valueBytes,
-    keys: keysFor(valueBytes),
-    mortalKeys: lifetimes ? mortalKeysOf(valueBytes) : 0,
+    keys: keysFor(valueBytes, options),
+    mortalKeys: lifetimes ? mortalKeysOf(valueBytes, options) : 0,
     warmUpRounds: Math.ceil((warmUpS * 1000) / SHORT_WINDOW.loadMs),
     rounds: Math.ceil((measuredS * 1000) / SHORT_WINDOW.loadMs),
   });

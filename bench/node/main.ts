@@ -7,6 +7,7 @@
  */
 import { pinning, preferChildren } from '../processes.js';
 import { describeMachine, origin, watchSteal, writeResults, writeTable } from '../results.js';
+import { countingTable, runCounting } from './counting.js';
 import { runCpu } from './cpu.js';
 import { runExpiry } from './expiry.js';
 import { runLimit } from './limit.js';
@@ -51,6 +52,7 @@ export async function run(options: NodeBenchOptions): Promise<number> {
 
 const titles: Record<ScenarioName, string> = {
   cpu: 'Speed of a node',
+  counting: 'Counting hot keys',
   memory: 'Memory per key',
   pauses: 'Pauses',
   limit: 'The memory limit',
@@ -61,6 +63,7 @@ const titles: Record<ScenarioName, string> = {
 /** Shown above each table. */
 const howOften: Record<ScenarioName, string> = {
   cpu: 'medians',
+  counting: 'medians',
   memory: 'one run',
   pauses: 'one run',
   limit: 'one run',
@@ -71,7 +74,7 @@ const howOften: Record<ScenarioName, string> = {
 /**
  * Scenarios that measure times and need priority over other processes. The others would block these for many minutes.
  */
-const preferred: readonly ScenarioName[] = ['cpu', 'pauses', 'start'];
+const preferred: readonly ScenarioName[] = ['cpu', 'counting', 'pauses', 'start'];
 
 async function runScenario(
   name: ScenarioName,
@@ -84,6 +87,10 @@ async function runScenario(
     case 'cpu': {
       const results = await runCpu(contenders, options, progress);
       return { results, table: cpuTable(results) };
+    }
+    case 'counting': {
+      const results = await runCounting(options, progress);
+      return { results, table: countingTable(results) };
     }
     case 'memory': {
       const results = await runMemory(contenders, options, progress);

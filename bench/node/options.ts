@@ -4,7 +4,7 @@ import type { Traffic } from '../load/requests.js';
 import { list, type OptionChecks, type Parsed, resolved } from '../options.js';
 import { type ContenderName, contenderNames } from './servers.js';
 
-export const scenarioNames = ['cpu', 'memory', 'pauses', 'limit', 'expiry', 'start'] as const;
+export const scenarioNames = ['cpu', 'counting', 'memory', 'pauses', 'limit', 'expiry', 'start'] as const;
 export type ScenarioName = (typeof scenarioNames)[number];
 
 export interface NodeBenchOptions {
@@ -35,10 +35,9 @@ export const help = `npm run bench -- node: a node beside the other cache server
   npm run bench -- node                   everything, about 75 minutes
   npm run bench -- node --only memory     one scenario
 
-Newer servers than those of the system
-  micromamba create -p ~/redis -c conda-forge redis-server
-  micromamba create -p ~/valkey -c conda-forge valkey-server
-  npm run bench -- node --quick --also ~/redis/bin/redis-server --also ~/valkey/bin/valkey-server
+Servers
+  Those of the system, and the newest Redis and Valkey of conda-forge if micromamba is installed. These are installed in
+  node_modules/.cache/nuthatch on first use; remove that folder to update them.
 
 What runs
   The servers run on one core, the load on another. For the figures of CPU, the servers take turns of 20 ms. Ratios
@@ -51,6 +50,7 @@ Scenarios (--only NAME, may be given several times or as a,b)
   cpu      requests/s, p50, p99 and server CPU per operation: GET, SET, 90/10 Zipf mix; pipeline 1, 16, 64;
            values 16 B, 64 B, 1 KB, 16 KB; 64 B also while a third of the keys have a lifetime.
            The first fill of a new process is reported separately.
+  counting what counting hot keys adds to the CPU of a node, for uniform GETs
   memory   resident bytes per key above the empty process, at 1 M and 10 M keys, without and with a lifetime
   pauses   latency at 5 M keys and half of the maximum load, while keys are added, expire and are evicted
   limit    10 minutes of values from 1 B to 1 MB at the memory limit: resident memory, share of data
@@ -60,15 +60,16 @@ Scenarios (--only NAME, may be given several times or as a,b)
 Options
   --quick              cpu only, 64 B, GET and SET, without memcached
   --only NAME          scenarios to run
-  --servers A,B        servers: ${contenderNames.join(', ')} (default: all that are installed)
+  --servers A,B        servers: ${contenderNames.join(', ')} (default: all)
   --also PATH          also measures this redis-server or valkey-server, or main.js of another build of Nuthatch
   --node-args "ARGS"   arguments of the node command for Nuthatch, such as "--max-semi-space-size=16"
-  --rounds N           rounds of cpu and start (default 3 and 9)
+  --rounds N           rounds of cpu, counting and start (default 3, 6 and 9)
   --ops A,B            get, set, mix                          --pipelines 1,16,64
   --sizes 16,64,...    value sizes in bytes                   --connections N (default 50)
-  --seconds S          cpu: load for each server in a round (default 0.5)
+  --seconds S          cpu, counting: load for each server in a round (default 0.5 and 3)
   --minutes M          length of the limit scenario (default 10)
-  --entries N          entries of the memory and pauses scenarios (default 10 M and 5 M)
+  --entries N          keys of cpu, memory and pauses (default 100,000, 10 M and 5 M). With more than 200,000 keys,
+                       only the figures of redis-benchmark in cpu are for all of them
   --server-core N      core of the servers (default 0)        --load-core N (default 1)
   --save NAME          write bench/results/<date>-NAME.json and the tables of docs/performance.md. A run with default
                        options does this without --save`;
@@ -92,7 +93,12 @@ function resolve(values: ReturnType<typeof parse>, checks: OptionChecks): NodeBe
     only,
     servers: checks.some(
       'servers',
-      list(values.servers ?? (quick ? 'nuthatch,redis,valkey' : contenderNames.join(','))),
+      list(
+        values.servers ??
+          (quick
+            ? contenderNames.filter((name) => name !== 'memcached').join(',')
+            : contenderNames.join(',')),
+      ),
       contenderNames,
     ),
     also: values.also ?? [],

@@ -7,6 +7,7 @@
 import { type ChildProcess, spawnSync } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { connect } from 'node:net';
+import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import type { Dialect } from '../load/reply-scanner.js';
 import { freePort, removeDirectory, spawnPinned, stopChild, temporaryDirectory } from '../processes.js';
@@ -44,10 +45,19 @@ export interface RunningServer {
 
 const MB = 1024 * 1024;
 const START_DEADLINE_MS = 10_000;
+const INSTALL_MS = 180_000;
 
 const builtProgram = fileURLToPath(new URL('../../../bin/nuthatch.mjs', import.meta.url));
+const condaFolder = fileURLToPath(new URL('../../../node_modules/.cache/nuthatch', import.meta.url));
 
-export const contenderNames = ['nuthatch', 'redis', 'valkey', 'memcached'] as const;
+export const contenderNames = [
+  'nuthatch',
+  'redis',
+  'valkey',
+  'newest-redis',
+  'newest-valkey',
+  'memcached',
+] as const;
 export type ContenderName = (typeof contenderNames)[number];
 
 /** Finds an installed server, or returns how to install it. */
@@ -62,6 +72,10 @@ export function findContender(
       return findRedis('redis-server', 'apt-get install redis-server');
     case 'valkey':
       return findRedis('valkey-server', 'apt-get install valkey-server (Debian 13, Ubuntu 24.04)');
+    case 'newest-redis':
+      return findNewest('redis-server');
+    case 'newest-valkey':
+      return findNewest('valkey-server');
     case 'memcached':
       return findMemcached();
   }
@@ -118,6 +132,19 @@ function findRedis(command: string, remedy: string): Contender | string {
       ...['--maxmemory', String(maxMemoryBytes), '--maxmemory-policy', 'allkeys-lru'],
     ],
   };
+}
+
+/** The build of conda-forge, which micromamba installs on first use. */
+function findNewest(program: string): Contender | string {
+  const folder = join(condaFolder, program);
+  const command = join(folder, 'bin', program);
+  if (!existsSync(command) && versionText('micromamba') !== undefined) {
+    console.log(`Installing ${program} of conda-forge in ${folder}`);
+    const create = ['create', '--yes', '--quiet', '--prefix', folder, '--channel', 'conda-forge', program];
+    spawnSync('micromamba', create, { stdio: ['ignore', 'ignore', 'inherit'], timeout: INSTALL_MS });
+  }
+  if (existsSync(command)) return findRedis(command, `remove ${folder}`);
+  return `The newest ${program} is left out. To have it, install micromamba, which gets it from conda-forge`;
 }
 
 function findMemcached(): Contender | string {

@@ -292,7 +292,7 @@ export class PrimaryStream<W> {
     }
     progress.clockMs = Math.max(progress.clockMs, clockMs);
     // Writes that did not wait for this answer go with the next tick: a batch for each answer would be small.
-    if (!hadRoom || attached.sentOffset === this.offset) this.#sendPending(attached, clocks, outbox);
+    if (!hadRoom) this.#sendPending(attached, clocks, outbox);
   }
 
   /** Sends as much as the window allows. */

@@ -23,12 +23,9 @@ class Pipe extends Duplex {
   override _read(): void {}
 
   override _write(chunk: Buffer, _: BufferEncoding, done: () => void): void {
-    const pass = (): void => {
-      this.other?.push(Buffer.from(chunk));
-      done();
-    };
-    if (this.isHeld) this.#done = pass;
-    else pass();
+    this.other?.push(Buffer.from(chunk));
+    if (this.isHeld) this.#done = done;
+    else done();
   }
 
   override _destroy(error: Error | null, done: (error: Error | null) => void): void {
@@ -294,10 +291,10 @@ test('a piece that one stream still holds is not overwritten by that of another'
   slow.a.say('first');
   await settled();
   slow.a.opened[0].isHeld = true;
-  slow.a.say('s'.repeat(10_000));
+  for (const text of ['held', 's'.repeat(10_000)]) slow.a.say(text);
   quick.a.say('q'.repeat(10_000));
   await settled();
   slow.a.opened[0].letThrough();
   await settled();
-  assert.equal(slow.b.heard[1], `a/3-c ${'s'.repeat(10_000)}`);
+  assert.equal(slow.b.heard[2], `a/3-c ${'s'.repeat(10_000)}`);
 });
