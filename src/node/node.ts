@@ -105,11 +105,13 @@ export async function startCacheNode(
   inside.cron.start();
   member?.start();
   const running = new Running(inside, listener, member);
-  inside.requestShutdown = () => {
-    // The command line drains with a time limit of its own, and only the first call counts.
-    resolved.onShutdown();
-    void running.drain();
-  };
+  // Not within the command, since a drain sends the output of all sessions.
+  inside.requestShutdown = () =>
+    queueMicrotask(() => {
+      // The command line drains with a time limit of its own, and only the first call counts.
+      resolved.onShutdown();
+      void running.drain();
+    });
   return { running, inside };
 }
 

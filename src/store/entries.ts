@@ -43,6 +43,7 @@ const SPARE_PAGES = 4;
 const SHAPE = HEADER_MASK | LARGE;
 
 export class Entries {
+  // With `declare` V8 knows their types: docs/decisions/0028.
   declare readonly arena: Arena;
   declare readonly bodies: Bodies;
   declare readonly index: KeyIndex;

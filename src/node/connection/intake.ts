@@ -110,7 +110,10 @@ export class Intake {
     }
     reader.keep();
     if (session.inputEnded && !this.#endsSoon(session)) this.#node.sessions.closeAfterReply(session);
-    if (reader.pendingBytes > 0 || session.accountedBytes > 0) this.#node.limits.inputKept(session);
+    if (reader.pendingBytes === 0 && session.accountedBytes === 0) return;
+    // Output that the kernel would take must not count as memory of the client.
+    outbox.write(session);
+    if (!session.closed) this.#node.limits.inputKept(session);
   }
 
   /** Executes a batch of requests, or a single one. Returns how many; 0 if none is complete. */

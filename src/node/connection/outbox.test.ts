@@ -50,12 +50,28 @@ test('much output is sent before the end of the turn', () =>
     );
   }));
 
-test('gathered output no longer counts as memory of its client when it is sent', () =>
-  withNode({}, async ({ inside }) => {
+test('output that the kernel takes does not count as memory of its client', () =>
+  withNode({ maxClientsBytes: 2 ** 20 }, async ({ inside }) => {
+    new DirectClient(inside).send(
+      encodeAll(['SET', 'k', 'v'.repeat(200_000)], ['CONFIG', 'SET', 'maxmemory-clients', '128kb']),
+    );
     const client = new DirectClient(inside);
-    client.arrive(PING + PING.slice(0, 5));
-    await endOfTurn();
+    assert.ok(client.send(encodeAll(['GET', 'k']) + PING.slice(0, 5)).length > 200_000);
     assert.equal(inside.limits.clientsBytes, client.session.reader.pendingCapacity);
+  }));
+
+test('a client that is killed still gets the replies of this turn', () =>
+  withNode({}, async ({ inside }) => {
+    const [victim, killer] = [new DirectClient(inside), new DirectClient(inside)];
+    victim.arrive(PING);
+    killer.send(encodeAll(['CLIENT', 'KILL', 'ID', `${victim.session.id}`]));
+    assert.deepEqual(victim.takeWrites(), ['+PONG\r\n']);
+  }));
+
+test('SHUTDOWN sends nothing while it runs, so a muted client gets its earlier replies', () =>
+  withNode({}, async ({ inside }) => {
+    const requests = encodeAll(['INCR', 'n'], ['CLIENT', 'REPLY', 'SKIP'], ['SHUTDOWN', 'NOSAVE']);
+    assert.equal(new DirectClient(inside).send(requests), ':1\r\n');
   }));
 
 test('a new epoch does not confirm a write whose reply waits for the end of the turn', async () => {
@@ -87,4 +103,15 @@ test('the lease is checked once for the replies of a turn, and again for later o
     member.hasLease = false;
     inside.flush();
     for (const client of clients) assert.match(client.takeWrites().join(''), /^-UNCERTAIN /);
+  }));
+
+test('a client that goes on after a new epoch does not send the replies of others as confirmed', () =>
+  withMember({ outputPauseBytes: 1000 }, async ({ inside, member }) => {
+    const [held, gathered] = [new DirectClient(inside), new DirectClient(inside)];
+    held.send(encodeAll(['SET', '{bar}1', 'v'.repeat(2000)]));
+    member.confirmedUpTo = member.offset;
+    held.send(encodeAll(['DEL', 'bar'], ['GET', '{bar}1']));
+    gathered.arrive(encodeAll(['SET', 'bar', '1']));
+    member.become('primary', 2, twoShards({ epoch: 2 }, 2));
+    for (const client of [held, gathered]) assert.match(client.takeWrites().join(''), /^-UNCERTAIN /);
   }));

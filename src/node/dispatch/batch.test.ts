@@ -74,6 +74,17 @@ test('the entries of all usual commands are loaded together, also for a client t
   }
 });
 
+test('requests of a client with much unsent output are scanned once', async (t) => {
+  const { running, inside } = await startCacheNode({ port: 0, maxMemoryBytes, clock: stoppedClock });
+  t.after(() => running.stop());
+  const client = new DirectClient(inside);
+  client.takes = false;
+  client.send(encodeAll(['SET', 'big', 'v'.repeat(300_000)], ['GET', 'big'], ['GET', 'big']));
+  const hashes = t.mock.method(inside.store, 'hashOf').mock;
+  client.send(encode(['GET', 'a']).repeat(100));
+  assert.equal(hashes.callCount(), 100);
+});
+
 test('a client without the password has its lower limit in a batch, too', async (t) => {
   const { running, inside } = await startCacheNode({ port: 0, maxMemoryBytes, password: 'secret' });
   t.after(() => running.stop());

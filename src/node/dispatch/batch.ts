@@ -4,7 +4,7 @@
  *   received bytes --> scan up to 16 requests --> load their entries together --> dispatch each --> scan ...
  *                          '--> stops at the first request that is unusual, has no key, or may take long
  *
- * No command of a batch changes which database a session uses, so the hashes of its keys stay valid.
+ * No command of a batch selects, flushes or swaps a database, so the hashes of its keys stay valid.
  */
 import type { Block } from '../../base/index.js';
 import { MOST_SCANNED_ARGUMENTS, Request, type RequestTaker, scanRequest } from '../../resp/index.js';
@@ -30,9 +30,11 @@ export class Batch implements RequestTaker<CommandSession> {
     if ((session.modes & Mode.UNAUTHENTICATED) !== 0) return at;
     const count = this.#scan(session, chunk, at, end);
     if (count > 1) session.node.store.load(this.#hashes, count);
+    // The output of a slow client cannot be sent, so it is not worth stopping for.
+    const mostBytes = FLUSH_BYTES + (session.out.length < FLUSH_BYTES ? 0 : session.out.length);
     let i = 0;
     // A request can close its own session: its change is reported to other clients, which can exceed a memory limit.
-    for (; i < count && session.holds === 0 && session.out.length < FLUSH_BYTES; i++)
+    for (; i < count && session.holds === 0 && session.out.length < mostBytes; i++)
       dispatchKnown(session, this.#commands[i], this.#requests[i]);
     this.executed = i;
     return i === 0 ? at : this.#ends[i - 1];

@@ -56,6 +56,8 @@ const LOAD_MASK = TAGGED - 1;
 export const BLOCK_BYTES = 64 * 1024;
 /** Larger effects get a block of their own. */
 const MAX_SHARED_BYTES = BLOCK_BYTES / 4;
+/** A received group of this size takes a block of the pool, too. */
+const NEARLY_FULL_BYTES = (BLOCK_BYTES * 7) / 8;
 /** Larger transactions are split: a growing group is copied each time. */
 const ATOMIC_BYTES = 16 * 1024 * 1024;
 const NOT_ATOMIC = -1;
@@ -89,7 +91,7 @@ export function releaseGroup({ pooled }: EffectGroup): void {
 /** Most that `groupMemory` misses: the oldest block, the open ones of a writer and a decoder, and the free ones. */
 export const UNCOUNTED_BYTES = (3 + KEPT_BLOCKS) * (BLOCK_BYTES + BLOCK_OBJECT_BYTES);
 
-/** For all writers, since a node either writes or decodes. */
+/** Shared by all writers of the process: a node uses only its own, or that of its decoder, and those of full syncs. */
 const blocks = new EffectBlockPool(BLOCK_BYTES);
 
 interface Position {
@@ -188,7 +190,7 @@ export class EffectWriter {
 
   copy({ block, at, length }: EffectGroup): void {
     // Groups of a busy primary fill whole blocks.
-    const to = this.#room(length, length > BLOCK_BYTES / 2 ? BLOCK_BYTES : MAX_SHARED_BYTES);
+    const to = this.#room(length, length > NEARLY_FULL_BYTES ? BLOCK_BYTES : MAX_SHARED_BYTES);
     copyBytes(this.#block, to, block, at, length);
   }
 

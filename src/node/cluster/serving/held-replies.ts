@@ -115,11 +115,11 @@ export class HeldReplies {
   /** Lease, epoch or role are lost: held replies can no longer be confirmed. */
   fail(): void {
     for (const session of this.#node.outbox.dirtySessions) session.marks?.lingers();
-    for (const marks of [...this.#lingering]) {
-      marks.fail(marks.session.out);
-      this.#node.outbox.release(marks.session);
-    }
+    const failed = [...this.#lingering];
+    for (const marks of failed) marks.fail(marks.session.out);
     this.#acks.fail(UNCERTAIN);
+    // Only now: a released session may go on at once, and then sends the output of all others under the new lease.
+    for (const { session } of failed) this.#node.outbox.release(session);
   }
 
   /** Fails replies whose lease has ended. */

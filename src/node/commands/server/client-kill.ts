@@ -68,12 +68,16 @@ function readOption(filter: Filter, request: Request, i: number): string {
 
 /** Returns their number. */
 function kill(session: CommandSession, filter: Filter): number {
-  const { sessions } = session.node;
+  const { sessions, outbox } = session.node;
   let killed = 0;
   for (const one of [...sessions.all()]) {
     if (!passes(one, filter) || (one === session && filter.skipMe)) continue;
     if (one === session) sessions.closeAfterReply(session);
-    else sessions.close(one);
+    else {
+      // Its replies of this turn.
+      outbox.write(one);
+      sessions.close(one);
+    }
     killed++;
   }
   return killed;
