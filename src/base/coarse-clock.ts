@@ -32,7 +32,7 @@ export class CoarseClock {
       this.#readsLeft--;
       return this.#keptMs;
     }
-    return this.#refresh();
+    return this.exact();
   }
 
   /** How long the timer has not run although the clock is being read. */
@@ -40,7 +40,8 @@ export class CoarseClock {
     return this.#keptMs - this.#firstMs;
   }
 
-  #refresh(): number {
+  /** Reads the host's clock. */
+  exact(): number {
     this.#keptMs = this.#read();
     this.#readsLeft = READS_PER_REFRESH - 1;
     if (!this.#timerRuns) {

@@ -134,7 +134,7 @@ export const optionsTable = {
     kind: choice(ackWrites),
     default: defaults.ackWrites,
     group: 'Cluster',
-    help: 'When a write is confirmed: once the primary has it, or once all in-sync replicas have it too. Deletes always wait for the in-sync replicas',
+    help: 'When a write is confirmed: once the primary has it, or once all in-sync replicas have it too. Deletes, and writes of hot keys that are read from replicas, always wait for the in-sync replicas',
   }),
   'max-stale': option({
     kind: duration('ms', optionRanges.maxStaleMs, { always: -1 }),

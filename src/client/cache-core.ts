@@ -14,6 +14,7 @@ import { InvalidateFeed } from './fleet/invalidate-feed.js';
 import { Invalidator } from './invalidation/invalidator.js';
 import type { RegionStorage } from './invalidation/region.js';
 import { startRegions } from './invalidation/regions.js';
+import { keyOf } from './key-names.js';
 import type { ResolvedLoadOptions } from './load-options.js';
 import { GetOrLoad } from './loading/get-or-load.js';
 import { HotReads } from './loading/hot-reads.js';
@@ -72,6 +73,9 @@ export class CacheCore {
       sound: (sinceMs, node, leasedUntilMs) => near?.sound(node, sinceMs, leasedUntilMs),
       offersLeases: (isOffered, node) => near?.offersLeases(isOffered, node),
       nearRefused: (error) => noteCacheError(this.context, 'near', undefined, error),
+      busy: (name, by, node) => {
+        if (name.startsWith(prefix)) events.emit('busyKey', { key: keyOf(behavior, name), by, node });
+      },
       drawTicket: () => near?.drawTicket() ?? 0,
       takeNearReads: (node, most) => near?.takeReads(most, (name) => engine.nodeOf(name) === node) ?? [],
       reachable: (problem, home, node) => {

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { CacheWorld, read, settle, watch } from './cache-world.testkit.js';
 import { ClientError } from './errors.js';
-import type { IncrementOptions } from './index.js';
+import type { Cache, IncrementOptions } from './index.js';
 
 test('a counter starts at 0 and expires after the ttl of its first call', async () => {
   const world = new CacheWorld();
@@ -75,6 +75,27 @@ test('a batch is sent early if it has many calls, or if their sum would exceed t
   assert.ok(many[10_000].value === 10_001 && !most.done);
   await world.pass(1_000);
   assert.equal((most.error as ClientError).code, 'REPLY');
+});
+
+test('no later change of the key overtakes combined calls', async () => {
+  const changes: [change: (cache: Cache) => Promise<unknown>, left: unknown][] = [
+    [(cache) => cache.delete('k'), undefined],
+    [(cache) => cache.set('k', 100), 100],
+    [(cache) => cache.writeThrough('k', () => 100), 100],
+    [(cache) => cache.clear(), undefined],
+    [(cache) => cache.deleteByPrefix('k'), undefined],
+    [(cache) => cache.increment('k', 10), 11],
+    [(cache) => cache.increment('k', 10, { combineWithin: '5ms' }), 11],
+  ];
+  for (const [change, left] of changes) {
+    const world = new CacheWorld();
+    const cache = world.cache({ prefix: 'p:' });
+    const first = watch(cache.increment('k', 1, { combineWithin: '1s' }));
+    await read(world, change(cache), 5);
+    assert.equal(first.value, 1, String(change));
+    await world.pass(1_000);
+    assert.equal(await cache.get('k'), left, String(change));
+  }
 });
 
 test('`settled` and `close` wait for combined calls', async () => {

@@ -22,10 +22,12 @@ export interface CacheEvents {
     readonly kind: string;
     readonly becomes: string;
   };
-  /** This process reads a key so often that it keeps its value near. Not with `near: false`. */
+  /** This process reads a key so often that it keeps its value near, if that fits. Not with `near: false`. */
   hot: { readonly key: string };
   /** The process no longer reads the key that often. `hotMs`: how long the key was hot. */
   cooled: { readonly key: string; readonly hotMs: number };
+  /** The reads or the writes of this key keep a Nuthatch node busy. Repeated once a minute. `node`: HOST:PORT. */
+  busyKey: { readonly key: string; readonly by: 'reads' | 'writes'; readonly node: string };
   /** A fill was refused because the key was invalidated during the load. */
   refused: { readonly key: string };
   /** A key of this cache was changed or deleted by any client. Undefined: any key may have changed. */

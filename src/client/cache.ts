@@ -270,15 +270,13 @@ export class Cache {
    * Rejects with a ClientError if a node has not done it within `invalidationDeadline`. It is not repeated then.
    */
   clear(): Promise<number> {
-    return handled(this.#core.invalidator.clear(this.#prefix));
+    return this.#clear(this.#prefix);
   }
 
   /** `clear` for those keys of this cache that begin with `prefix`. */
   deleteByPrefix(prefix: string): Promise<number> {
     try {
-      return handled(
-        this.#core.invalidator.clear(this.#prefix + checkPrefix(prefix, '`clear` deletes them')),
-      );
+      return this.#clear(this.#prefix + checkPrefix(prefix, '`clear` deletes them'));
     } catch (error) {
       return handled(Promise.reject(error));
     }
@@ -304,7 +302,9 @@ export class Cache {
    * `close`.
    */
   async writeThrough<T>(key: string, write: () => Promise<T> | T, options?: LoadOptions): Promise<T> {
-    return writeThrough(this.#context, this.#core.invalidator, this.#target(key, options), write);
+    const target = this.#target(key, options);
+    this.#core.counters.sendPending(target.name);
+    return writeThrough(this.#context, this.#core.invalidator, target, write);
   }
 
   /** Returns a function that caches the results of `load` by `options.key(...arguments)`. */
@@ -393,6 +393,11 @@ export class Cache {
     return handled(changed.then(() => {}));
   }
 
+  #clear(prefix: string): Promise<number> {
+    this.#core.counters.sendPendingWithin(prefix);
+    return handled(this.#core.invalidator.clear(prefix));
+  }
+
   /** Runs a change that callers need not await. */
   #change<T>(
     operation: string,
@@ -402,7 +407,9 @@ export class Cache {
     noun?: 'tag',
   ): Promise<T> {
     try {
-      return handled(change(this.#target(key, options, noun)));
+      const target = this.#target(key, options, noun);
+      if (operation !== 'increment') this.#core.counters.sendPending(target.name);
+      return handled(change(target));
     } catch (error) {
       noteCacheError(this.#context, operation, typeof key === 'string' ? this.#part + key : undefined, error);
       return handled(Promise.reject(error));

@@ -21,7 +21,9 @@ interface Batch {
     readonly reject: (error: unknown) => void;
   }[];
   sum: number;
-  end: () => void;
+  /** Sends it, once. */
+  readonly send: () => void;
+  readonly combineMs: number;
 }
 
 export class Counters {
@@ -34,36 +36,44 @@ export class Counters {
   }
 
   increment(name: string, by: number, options: ResolvedIncrement): Promise<number> {
+    const open = this.#batches.get(name);
+    const hasRoom =
+      open !== undefined && open.calls.length < MOST_COMBINED && Number.isSafeInteger(open.sum + by);
+    // A call must not wait longer than it has asked for.
+    if (!hasRoom || options.combineMs < open.combineMs) this.sendPending(name);
     if (options.combineMs === 0) return this.#context.writes.add(this.#send(name, by, options));
-    let batch = this.#batches.get(name);
-    if (
-      batch !== undefined &&
-      !(batch.calls.length < MOST_COMBINED && Number.isSafeInteger(batch.sum + by))
-    ) {
-      batch.end();
-      batch = undefined;
-    }
-    const { calls } = (batch ??= this.#begin(name, options));
+    const batch = this.#batches.get(name) ?? this.#begin(name, options);
     batch.sum += by;
-    return new Promise((resolve, reject) => calls.push({ by, resolve, reject }));
+    return new Promise((resolve, reject) => batch.calls.push({ by, resolve, reject }));
+  }
+
+  /** Call it before any other change of the key, which must not overtake earlier increments. */
+  sendPending(name: string): void {
+    this.#batches.get(name)?.send();
+  }
+
+  /** The same for all keys that begin with a prefix. */
+  sendPendingWithin(prefix: string): void {
+    for (const [name, batch] of this.#batches) if (name.startsWith(prefix)) batch.send();
   }
 
   /** The options are those of the first call. */
   #begin(name: string, options: ResolvedIncrement): Batch {
     const { time, writes } = this.#context;
-    const batch: Batch = { calls: [], sum: 0, end: () => {} };
-    const ended = new Promise<void>((resolve) => {
-      batch.end = resolve;
-      time.later(resolve, options.combineMs, true);
-    });
+    let sent: (answered: Promise<void>) => void = () => {};
+    void writes.add(new Promise<void>((resolve) => (sent = resolve)));
+    const send = (): void => {
+      timer.cancel();
+      this.#batches.delete(name);
+      sent(this.#sendBatch(name, batch, options));
+    };
+    const timer = time.later(send, options.combineMs, true);
+    const batch: Batch = { calls: [], sum: 0, send, combineMs: options.combineMs };
     this.#batches.set(name, batch);
-    void writes.add(ended.then(() => this.#sendBatch(name, batch, options)));
     return batch;
   }
 
   async #sendBatch(name: string, batch: Batch, options: ResolvedIncrement): Promise<void> {
-    // The next batch may have replaced this one, if it was full.
-    if (this.#batches.get(name) === batch) this.#batches.delete(name);
     const { calls } = batch;
     try {
       let sum = (await this.#send(name, batch.sum, options)) - batch.sum;

@@ -35,6 +35,7 @@ import { buildCommands } from './dispatch/command.js';
 import type { CommandNode, CommandSession } from './dispatch/command-node.js';
 import { Pauses } from './dispatch/pauses.js';
 import { Waits } from './dispatch/waits.js';
+import { pushBusyKey } from './keyspace/busy-key.js';
 import { HotKeys } from './keyspace/hot-keys.js';
 import { Keyspace } from './keyspace/keyspace.js';
 import { Leases } from './keyspace/load-leases.js';
@@ -122,6 +123,7 @@ export class NodeRuntime implements CommandNode {
     this.leases = new Leases(this, maxMemoryBytes);
     this.keyspace = new Keyspace(this.store, this.watches, this.tracking, this.leases.table);
     this.hotKeys = new HotKeys(this, hash, random);
+    this.hotKeys.busyKey.onWarning = (found) => pushBusyKey(found, this.sessions.all(), this.outbox);
     this.keyspace.onFlushing = (db) => this.hotKeys.forget(db === ALL_DATABASES ? undefined : db);
     this.pubsub = new PubSub(this);
     this.sessions = new Sessions(this);

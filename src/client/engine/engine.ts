@@ -125,6 +125,8 @@ export interface EngineHost {
   offersLeases?(isOffered: boolean, node: number): void;
   /** The server does not report changes. Nothing of it is kept near until the next connection. Only with `tracks`. */
   nearRefused?(error: ClientError, node: number): void;
+  /** The reads or the writes of this key keep a server busy. `server`: HOST:PORT. */
+  busy?(key: string, by: 'reads' | 'writes', server: string): void;
   /** Called when an answer is read. */
   drawTicket(node: number): number;
   /** The near reads of at most `most` keys of this node since the last call. The most read first. */
@@ -161,6 +163,7 @@ export function hostWithin(host: EngineHost, reachable: EngineHost['reachable'])
     sound: (sinceMs, node, leasedUntilMs) => host.sound(sinceMs, node, leasedUntilMs),
     offersLeases: (isOffered, node) => host.offersLeases?.(isOffered, node),
     nearRefused: (error, node) => host.nearRefused?.(error, node),
+    busy: (key, by, server) => host.busy?.(key, by, server),
     drawTicket: (node) => host.drawTicket(node),
     takeNearReads: (node, most) => host.takeNearReads?.(node, most) ?? [],
     reached: () => host.reached?.(),

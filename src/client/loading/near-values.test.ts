@@ -50,6 +50,32 @@ test('a loop that reads a hot key lets other events be handled', async () => {
   }
 });
 
+/** With the hot key `k`, whose node has granted a lease of 500 ms. No event ends. */
+function withHotKey(value: unknown) {
+  const world = { nowMs: 1_000 };
+  const time: TimeSource = { now: () => world.nowMs, later: () => ({ cancel: () => {} }) };
+  const hot = new HotReads({ prefix: '' }, new Events(), time, new Random(1));
+  const options = { maxBytes: 8 * 2 ** 20, ttlMs: 60_000, copy: false, keys: 'hot' as const };
+  const near = new NearValues(options, jsonSerializer, time, new Random(1), hot);
+  near.sound(0, world.nowMs, world.nowMs + 500);
+  for (let i = 0; i < 100; i++) near.askedAt('k');
+  near.enterRead('k', { value, data: undefined }, { ...times, sentMs: world.nowMs }, near.drawTicket());
+  return { world, near };
+}
+
+test('a hot key is not served after a synchronous call that took longer than its lease', async () => {
+  const { world, near } = withHotKey(1);
+  assert.equal(await near.get('k', true), 1);
+  world.nowMs += 600;
+  assert.equal(near.get('k', true), undefined);
+});
+
+test('a hot value of many small objects is kept near', async () => {
+  const value = Array.from({ length: 12_000 }, (_, id) => ({ id, name: `user ${id}` }));
+  const { near } = withHotKey(value);
+  assert.deepEqual(await near.get('k', true), value);
+});
+
 test('near values are immutable in depth with any serializer', () => {
   const decode = (data: string | Uint8Array): unknown => new Map([['made of', { text: data }]]);
   const serializers = [jsonSerializer, { ...jsonSerializer, name: 'maps', decode }];

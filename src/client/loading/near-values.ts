@@ -10,8 +10,8 @@
  * answer may have waited in a buffer while this process was stopped. So a near value is never older than that, even if
  * the invalidation has not arrived.
  *
- * The clock is read once for 64 hits of one event, and again in the next event. A stopped process usually continues
- * with a new event, which sees that entries have expired.
+ * With 'hot', the default, each hit reads the clock. Otherwise it is read once for 64 hits of one event, and again in the next
+ * event: reading it would take as long as the rest of such a hit.
  */
 import { CoarseClock, type RandomSource } from '../../base/index.js';
 import type { Frozen, HotKey, NearStats, StalenessStats } from '../core/index.js';
@@ -53,6 +53,8 @@ const READ_MS = 5;
 const MOST_EVENT_MS = 10;
 /** Each cache has them, and most have few hot keys. More are not needed, since hot values enter when they are read. */
 const HOT_BUCKETS = 1_024;
+/** Half of the largest value in the budget for hot keys. */
+const MOST_COPIER_BYTES = 512 * 1024;
 /** An object or promise, besides its data. */
 const HANDLE_BYTES = 64;
 
@@ -260,7 +262,7 @@ export class NearValues {
   #getHot({ keys }: HotReads, key: string, canLoad: boolean): Promise<unknown> | undefined {
     const counted = keys.find(key);
     if (counted === undefined) return undefined;
-    const nowMs = this.#clock.now();
+    const nowMs = this.#clock.exact();
     if (this.#clock.heldUpMs >= MOST_EVENT_MS) return undefined;
     const handle = this.#near.get(key, nowMs, canLoad);
     if (handle !== undefined) counted.nearReads++;
@@ -271,7 +273,9 @@ export class NearValues {
   #copyable(value: object, data: NearValue['data']): SharedValue | undefined {
     if (data !== undefined) return inStoredForm(data);
     const copier = JsonCopier.of(value);
-    if (copier !== undefined) return { handle: copier, valueBytes: HANDLE_BYTES + copier.bytes };
+    // Many small objects take several times the memory of their JSON.
+    if (copier !== undefined && copier.bytes <= MOST_COPIER_BYTES)
+      return { handle: copier, valueBytes: HANDLE_BYTES + copier.bytes };
     try {
       return inStoredForm(this.#serializer.encode(value));
     } catch {

@@ -1,6 +1,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { HotKey } from '../../store/index.js';
+import { DirectClient, encodeAll } from '../dispatch/direct-client.testkit.js';
+import { withNode } from '../test-client.testkit.js';
 import { BusyKey, type BusyWith } from './busy-key.js';
 
 function hot(key: string, reads: number, writes: number, loadPerOperation = 1): HotKey {
@@ -13,6 +15,8 @@ test('names the key that keeps the node busy for 5 s, and logs it once a minute'
   const log = { debug() {}, info() {}, warn: (...all: unknown[]) => logged.push(all), error() {} };
   let busy = 1;
   const busyKey = new BusyKey(log, () => busy);
+  const told: string[] = [];
+  busyKey.onWarning = ({ by }) => told.push(by);
   const found = (): BusyWith | undefined => busyKey.found;
   let nowMs = 0;
   const during = (ms: number, ...keys: HotKey[]): void => {
@@ -28,6 +32,7 @@ test('names the key that keeps the node busy for 5 s, and logs it once a minute'
   const text = 'the writes of one key keep this node busy: nuthatch hotkeys says what to do';
   const line = [text, { key: '"count\\ner"', db: 0, readsPerSecond: 100, writesPerSecond: 20_000 }];
   assert.deepEqual(logged, [line, line]);
+  assert.deepEqual(told, ['writes', 'writes']);
   busy = 0.5;
   during(5_000, counter);
   assert.equal(found()?.key, counter, 'a moment of rest changes nothing');
@@ -38,3 +43,23 @@ test('names the key that keeps the node busy for 5 s, and logs it once a minute'
   during(6_000, hot('small', 18_000, 0), large);
   assert.deepEqual(found(), { key: large, by: 'reads' });
 });
+
+test('the key is pushed to clients of its database that have asked for pushes', () =>
+  withNode({}, async ({ inside }) => {
+    const asks = [
+      ['HELLO', '3'],
+      ['LEASE.ACKS', 'PUSH'],
+    ];
+    const clients = [asks, [asks[0]], [...asks, ['SELECT', '1']]].map((commands) => {
+      const client = new DirectClient(inside);
+      client.send(encodeAll(...commands));
+      return client;
+    });
+    inside.hotKeys.busyKey.onWarning({ key: hot('k', 0, 20_000), by: 'writes' });
+    inside.flush();
+    const push = '>3\r\n$4\r\nbusy\r\n$6\r\nwrites\r\n$1\r\nk\r\n';
+    assert.deepEqual(
+      clients.map((client) => client.takeWrites()),
+      [[push], [], []],
+    );
+  }));

@@ -5,6 +5,8 @@
 import { performance } from 'node:perf_hooks';
 import type { HotKey } from '../../store/index.js';
 import type { Log } from '../config/options.js';
+import type { Outbox } from '../connection/outbox.js';
+import type { Session } from '../connection/session.js';
 import { quotedKey } from '../observe/quoting.js';
 
 const BUSY_FROM = 0.9;
@@ -16,6 +18,7 @@ const NAMED_AFTER_MS = 5_000;
 /** The key is still named for this time, since the load of a busy node varies. */
 const KEPT_MS = 10_000;
 const LOG_EVERY_MS = 60_000;
+const PUSH_BYTES = 64;
 
 export interface BusyWith {
   readonly key: HotKey;
@@ -25,6 +28,8 @@ export interface BusyWith {
 export class BusyKey {
   /** Undefined: the node was not busy in the last seconds, or with other things. */
   found: BusyWith | undefined;
+  /** Called with each warning in the log. */
+  onWarning: (found: BusyWith) => void = () => {};
   readonly #log: Log;
   readonly #busyShare: () => number;
   #checkedMs = Number.NEGATIVE_INFINITY;
@@ -53,7 +58,9 @@ export class BusyKey {
     this.#busyMs = nowMs;
     if (nowMs - this.#sinceMs < NAMED_AFTER_MS) return;
     this.found = most;
-    if (nowMs - this.#loggedMs >= LOG_EVERY_MS) this.#warn(most);
+    if (nowMs - this.#loggedMs < LOG_EVERY_MS) return;
+    this.#warn(most);
+    this.onWarning(most);
   }
 
   #warn({ key: { db, key, reads, writes }, by }: BusyWith): void {
@@ -64,6 +71,20 @@ export class BusyKey {
       readsPerSecond: Math.round(reads),
       writesPerSecond: Math.round(writes),
     });
+  }
+}
+
+/** Pushes `[busy, by, key]` to the clients that have asked for pushes by LEASE.ACKS PUSH. */
+export function pushBusyKey(
+  { key: { db, key }, by }: BusyWith,
+  sessions: Iterable<Session>,
+  outbox: Outbox,
+): void {
+  for (const session of sessions) {
+    if (session.pushedAcks === undefined || session.protocol !== 3 || session.db !== db) continue;
+    const out = outbox.tryPush(session, PUSH_BYTES + key.length);
+    out?.push(3);
+    for (const text of ['busy', by, key]) out?.bulkText(text);
   }
 }
 

@@ -85,10 +85,12 @@ export class NuthatchEngine implements Engine {
       ],
       optionalSetup: [['LEASE.ACKS', 'PUSH']],
       tracking,
-      pushed: ([kind, what]) => {
+      pushed: ([kind, what, key]) => {
         if (kind === 'lease') host.woken(String(what));
         else if (kind === 'topology') topologyChanged?.(Number(what));
         else if (kind === 'copies' && Array.isArray(what)) hotKeysChanged?.(what.map(String));
+        else if (kind === 'busy' && (what === 'reads' || what === 'writes'))
+          host.busy?.(String(key), what, addressOf(server));
       },
       heartbeat: ['LEASE.PUSHES'],
     });
