@@ -128,3 +128,21 @@ test('a closed cache has no near values, since it hears of no changes', async ()
   database.value = 2;
   assert.equal(await read(world, cache.getOrLoad('k', database.load), 1_000), 2);
 });
+
+test('a value that its node marks as possibly outdated is not kept near', async () => {
+  const world = new CacheWorld();
+  await read(world, world.cache().set('k', 1));
+  const cache = world.cache({ near: { maxBytes: '1mb' } });
+  for (const staleMs of [100, undefined]) {
+    world.staleMs = staleMs;
+    assert.equal(await read(world, cache.get('k')), 1);
+    assert.equal(
+      await read(
+        world,
+        cache.getOrLoad('k', () => 2),
+      ),
+      1,
+    );
+    assert.equal(cache.stats().nearHits, staleMs === undefined ? 1 : 0);
+  }
+});

@@ -64,6 +64,8 @@ export class CacheWorld {
   isDown: (key: string) => boolean = () => true;
   /** How long an answer of an engine takes. */
   answerMs = 0;
+  /** If set, answers say that they may be this old, as those of a node without its write lease. */
+  staleMs: number | undefined;
   /** The hosts and options of the engines, in the order of the caches. */
   readonly hosts: EngineHost[] = [];
   readonly options: EngineOptions[] = [];
@@ -127,6 +129,12 @@ export class CacheWorld {
 
   #read(engine: Engine, ...[key, mode, deadlineMs, reading]: Parameters<Engine['read']>): Promise<unknown> {
     if (this.failure !== undefined && this.isDown(key)) return readOf(Promise.reject(this.failure), reading);
+    const { staleMs } = this;
+    if (staleMs !== undefined)
+      return readOf(
+        engine.read(key, mode, deadlineMs, plainReading).then((answer) => ({ ...answer, staleMs })),
+        reading,
+      );
     if (this.answerMs === 0) return engine.read(key, mode, deadlineMs, reading);
     const asked = engine.read(key, mode, deadlineMs, plainReading);
     return readOf(
