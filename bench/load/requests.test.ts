@@ -25,22 +25,21 @@ test('a fill in the dialect of memcached', () => {
 });
 
 test('the SETs of a tape give a lifetime to some keys', () => {
-  const tape = new Tape('memcached', 'set', 3, 1, 3, new SeededRandom(3), 1);
-  const lifetimes = text([tape.next()]).matchAll(/set (\S+) 0 (\d+)/g);
-  assert.deepEqual([...lifetimes].map(([, key, lifetimeS]) => `${key} ${lifetimeS}`).sort(), [
-    `${keyText(0)} ${LONG_LIFETIME_S}`,
-    `${keyText(1)} 0`,
-    `${keyText(2)} 0`,
-  ]);
+  const tape = new Tape('memcached', 'set', 30, 1, 60, new SeededRandom(3), 10);
+  const sets = [...text([tape.next()]).matchAll(/set (\S+) 0 (\d+)/g)];
+  for (const [, key, lifetimeS] of sets)
+    assert.equal(Number(lifetimeS), key < keyText(10) ? LONG_LIFETIME_S : 0);
+  assert.equal(new Set(sets.map(([, , lifetimeS]) => lifetimeS)).size, 2);
 });
 
-test('one round of a GET tape asks for every key once', () => {
+test('a GET tape asks for keys at random', () => {
   const keys = 1000;
   const tape = new Tape('resp', 'get', keys, 64, 10, new SeededRandom(3));
-  const batches = Array.from({ length: keys / 10 }, () => tape.next());
-  const asked = [...text(batches).matchAll(/key:\d{12}/g)].map((match) => match[0]);
-  assert.equal(new Set(asked).size, keys);
-  assert.equal(text(batches).match(/GET/g)?.length, keys);
+  const batches = Array.from({ length: (2 * keys) / 10 }, () => tape.next());
+  const asked = new Set(text(batches).match(/key:\d{12}/g));
+  // 1 - e^-2 of them.
+  assert.ok(asked.size > 820 && asked.size < 910, `${asked.size} keys`);
+  assert.ok([...asked].every((key) => key < keyText(keys)));
   assert.equal(text([tape.next()]), text([batches[0] as Batch]), 'then it begins again');
 });
 

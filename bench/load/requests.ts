@@ -70,7 +70,7 @@ export class Tape implements RequestSource {
     random: SeededRandom,
     mortalKeys = 0,
   ) {
-    const order = traffic === 'mix' ? zipfOrder(keys, random) : random.permutation(keys);
+    const order = traffic === 'mix' ? zipfOrder(keys, random) : uniformOrder(keys, random);
     const value = 'v'.repeat(valueBytes);
     const setShare = traffic === 'mix' ? MIX_SET_SHARE : Number(traffic === 'set');
     const requestBytes = KEY_BYTES + 20 + setShare * (valueBytes + 10);
@@ -142,6 +142,13 @@ export function writeDigits(bytes: Uint8Array, at: number, number: number): void
     bytes[at + digit] = 48 + rest - next * 10;
     rest = next;
   }
+}
+
+/** Keys may repeat, as with redis-benchmark. A fixed cycle of all keys would read the LRU list in its order, which is faster. */
+function uniformOrder(keys: number, random: SeededRandom): Uint32Array {
+  return Uint32Array.from({ length: Math.min(MOST_TAPE_REQUESTS, 2 * keys) }, () =>
+    Math.floor(random.fraction() * keys),
+  );
 }
 
 /** Keys by popularity; popular ones are scattered. */

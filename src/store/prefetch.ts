@@ -1,7 +1,7 @@
 /**
  * Reads the entries of several keys into the CPU's cache, so that the CPU waits for their memory at the same time.
  *
- *   buckets ──> first entry of each chain ──┬─ it has the hash: the rest of the entry
+ *   buckets ──> first entry of each chain ──┬─ it has the hash: the rest of the entry, its neighbors in the LRU list
  *                                           └─ else: the next entry of the chain ──> ...
  *
  * Each step first collects addresses, and then reads them in a loop that does nothing else. A CPU looks some 300
@@ -10,10 +10,10 @@
 import type { Arena } from './arena.js';
 import type { Entries } from './entries.js';
 import type { KeyIndex } from './key-index.js';
-import { CHAIN, HASH, HEADER_BYTES, LARGE, LENGTHS, STATE } from './layout.js';
+import { CHAIN, HASH, HEADER_BYTES, LARGE, LENGTHS, NEWER, OLDER, STATE } from './layout.js';
 
 /** The most hashes that `load` takes. */
-export const MOST_LOADED = 16;
+export const MOST_LOADED = 32;
 
 /** A cache line, in the unit of refs. */
 const LINE = 8;
@@ -22,10 +22,10 @@ const MOST_LINES = 4;
 
 // V8 has less to check for the arrays of a module than for those of an object.
 /** Refs of 8 bytes each, which are read next. */
-const addresses = new Int32Array(MOST_LOADED * MOST_LINES);
+const addresses = new Int32Array(MOST_LOADED * (MOST_LINES + 2));
 /** The entries to look at next, and the hashes that they should have. */
-const refs = new Int32Array(2 * MOST_LOADED);
-const wanted = new Int32Array(2 * MOST_LOADED);
+const refs = new Int32Array(MOST_LOADED);
+const wanted = new Int32Array(MOST_LOADED);
 
 export class Prefetch {
   /** Nobody needs it, but without it V8 would remove the reads. */
@@ -66,6 +66,8 @@ export class Prefetch {
         const lengths = words[at + STATE] & LARGE ? 0 : words[at + LENGTHS];
         const last = (HEADER_BYTES - 1 + (lengths & 0xffff) + (lengths >>> 16)) >> 3;
         for (let by = Math.min(last, MOST_LINES * LINE); by > 0; by -= LINE) addresses[n++] = ref + by;
+        addresses[n++] = words[at + NEWER] || ref;
+        addresses[n++] = words[at + OLDER] || ref;
       } else if (words[at + CHAIN] !== 0) {
         addresses[n++] = refs[left] = words[at + CHAIN];
         wanted[left++] = wanted[i];

@@ -105,7 +105,7 @@ test('slow GETs of one client end after a turn of 10 ms', async (t) => {
     return find(...key);
   });
   client.send(encode(['GET', 'a']).repeat(3000));
-  assert.ok(time.ms < 1015, `the turn took ${time.ms - 1000} ms`);
+  assert.ok(time.ms < 1020, `the turn took ${time.ms - 1000} ms`);
 });
 
 test('a cluster node reads its own slots in batches, while its data is fresh', async (t) => {

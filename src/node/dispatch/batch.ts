@@ -1,7 +1,7 @@
 /**
  * Executes the commands on keys in received bytes as batches, so that the CPU waits for their entries at the same time.
  *
- *   received bytes --> scan up to 16 requests --> load their entries together --> dispatch each --> scan ...
+ *   received bytes --> scan up to 32 requests --> load their entries together --> dispatch each --> scan ...
  *                          '--> stops at the first request that is unusual, has no key, or may take long
  *
  * No command of a batch selects, flushes or swaps a database, so the hashes of its keys stay valid.
