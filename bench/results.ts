@@ -12,10 +12,12 @@ import { fileURLToPath } from 'node:url';
 import { pinning } from './processes.js';
 
 const repository = new URL('../../', import.meta.url);
-const performancePage = fileURLToPath(new URL('docs/performance.md', repository));
-/** For tables that are not on the performance page. */
+/** The page of each bench whose tables are not in performance.md. */
 const otherPages: Readonly<Record<string, string>> = {
-  lru: fileURLToPath(new URL('docs/lru.md', repository)),
+  lru: 'lru.md',
+  client: 'client-performance.md',
+  hotkey: 'client-performance.md',
+  deletes: 'client-performance.md',
 };
 const resultsDirectory = fileURLToPath(new URL('bench/results/', repository));
 
@@ -83,7 +85,8 @@ export function writeResults(name: string, results: object): string {
 
 /** Replaces a table in its page, or adds a section for it. `from` is its `origin`. */
 export function writeTable(name: string, title: string, from: string, table: string): void {
-  const page = otherPages[name] ?? performancePage;
+  const [bench = name] = name.split(':');
+  const page = new URL(`docs/${otherPages[bench] ?? 'performance.md'}`, repository);
   writeFileSync(page, replaceTable(readFileSync(page, 'utf8'), name, title, `${from}\n\n${table}`));
 }
 

@@ -141,5 +141,5 @@ function save(
     const from = origin('medians', file);
     writeTable(`client:${scenario}`, scenarios[scenario].title, from, table);
   }
-  console.log(`Written: ${file} and docs/performance.md`);
+  console.log(`Written: ${file} and docs/client-performance.md`);
 }

@@ -42,7 +42,7 @@ Options
   --rounds N            rounds (default 5)               --seconds S        length of a measurement (default 2)
   --cores SERVER,CLIENT (default 0,1)
   --node ARGUMENT       argument of the node command in every client process, such as --node=--cpu-prof
-  --save NAME           write bench/results/<date>-NAME.json and the tables of docs/performance.md`;
+  --save NAME           write bench/results/<date>-NAME.json and the tables of docs/client-performance.md`;
 
 /** Returns the options, all problems together, or 'help'. */
 export function parseOptions(given: string[]): Parsed<ClientBenchOptions> {

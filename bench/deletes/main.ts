@@ -42,7 +42,7 @@ What runs, on a lone node and on a cluster of 2 shards with 2 replicas each; abo
 Options
   --processes N   processes that keep the key near (default 8)
   --deletes N     deletes of each key in the first part (default 2000)
-  --save NAME     write bench/results/<date>-NAME.json and the table of docs/performance.md`;
+  --save NAME     write bench/results/<date>-NAME.json and the table of docs/client-performance.md`;
 
 /** Returns the options, all problems together, or 'help'. */
 export function parseOptions(given: string[]): Parsed<DeletesBenchOptions> {
@@ -90,7 +90,7 @@ export async function run(options: DeletesBenchOptions): Promise<number> {
   if (options.save === undefined) return 0;
   const file = writeResults(options.save, { machine, options, node, cluster });
   writeTable('deletes', 'Deletes of near keys', origin('one run', file), table);
-  console.log(`Written: ${file} and docs/performance.md`);
+  console.log(`Written: ${file} and docs/client-performance.md`);
   return 0;
 }
 

@@ -140,5 +140,5 @@ function save(
   const plots = measured.map(({ plot }) => plot);
   writeFileSync(plotFile, svgPlot(plots, most, legend));
   writeTable('hotkey', 'A hot key', origin('one run', file), heatTable(measured));
-  console.log(`Written: ${file}, docs/performance.md and docs/hot-key.svg`);
+  console.log(`Written: ${file}, docs/client-performance.md and docs/hot-key.svg`);
 }

@@ -33,7 +33,7 @@ Options
   --processes N         client processes (default 4)
   --rate N              reads a second of all processes together (default 10000)
   --calm S              seconds before the heat (default 3)        --heat S   seconds of heat (default 12)
-  --save NAME           write bench/results/<date>-NAME.json, and the table and plot of docs/performance.md`;
+  --save NAME           write bench/results/<date>-NAME.json, and the table and plot of docs/client-performance.md`;
 
 /** Returns the options, all problems together, or 'help'. */
 export function parseOptions(given: string[]): Parsed<HotKeyBenchOptions> {
