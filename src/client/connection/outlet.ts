@@ -15,7 +15,7 @@ export class Outlet {
   #spare: CommandEncoder | undefined;
   #held: CommandEncoder | undefined;
   readonly #socket: Socket;
-  /** TLS never tells at once that the kernel took a write. */
+  /** A TLS socket completes every write later, even if the kernel has room. */
   readonly #holdsAll: boolean;
 
   constructor(socket: Socket) {

@@ -53,7 +53,7 @@ const READ_MS = 5;
 const MOST_EVENT_MS = 10;
 /** Each cache has them, and most have few hot keys. More are not needed, since hot values enter when they are read. */
 const HOT_BUCKETS = 1_024;
-/** Half of the largest value in the budget for hot keys. */
+/** A larger copier may not fit into the near cache, so the value is kept serialized instead. */
 const MOST_COPIER_BYTES = 512 * 1024;
 /** An object or promise, besides its data. */
 const HANDLE_BYTES = 64;

@@ -169,7 +169,7 @@ export class MessageSender {
   }
 }
 
-/** Of a large piece that its stream has finished with. New memory for each would keep the garbage collector busy. */
+/** The buffer of the last large piece, for reuse: a new one for each piece would keep the garbage collector busy. */
 let spareBuffer: Buffer | undefined;
 
 function takeBuffer(): Buffer {

@@ -26,7 +26,7 @@ import { NO_BLOCK, type Session } from './session.js';
 const INITIAL_BYTES = 16 * 1024;
 /** One large reply must not pin memory. */
 const LARGEST_KEPT_BYTES = 512 * 1024;
-/** Of all writers that no session has. */
+/** The limit for all free writers together. */
 const KEPT_BYTES = 4 * 1024 * 1024;
 /** Clients whose output waits for the end of a turn. More would not fit into the CPU's cache. */
 const MOST_GATHERED = 64;

@@ -26,7 +26,7 @@ export class Batch implements RequestTaker<CommandSession> {
   readonly #hashes = new Int32Array(MOST_LOADED);
 
   take(session: CommandSession, chunk: Block, at: number, end: number): number {
-    // Their requests have lower limits, which the reader checks.
+    // Before AUTH, requests have lower size limits, which only the reader checks.
     if ((session.modes & Mode.UNAUTHENTICATED) !== 0) return at;
     const count = this.#scan(session, chunk, at, end);
     if (count > 1) session.node.store.load(this.#hashes, count);

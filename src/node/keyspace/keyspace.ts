@@ -96,7 +96,7 @@ export class Keyspace {
     this.#written(session, db, block, at, length);
   }
 
-  /** `changed` after an argument was stored under another one. */
+  /** `changed` for a write like SET, whose key and value are arguments of the request. */
   stored(session: Session, request: Request, keyAt: number, valueAt: number, expiry: number): void {
     if (this.#listeners === 0) return;
     this.#capture?.stored(request, keyAt, valueAt, expiry);

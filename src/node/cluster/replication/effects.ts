@@ -91,7 +91,7 @@ export function releaseGroup({ pooled }: EffectGroup): void {
 /** Most that `groupMemory` misses: the oldest block, the open ones of a writer and a decoder, and the free ones. */
 export const UNCOUNTED_BYTES = (3 + KEPT_BLOCKS) * (BLOCK_BYTES + BLOCK_OBJECT_BYTES);
 
-/** Shared by all writers of the process: a node uses only its own, or that of its decoder, and those of full syncs. */
+/** One pool for all writers of the process, so that an idle writer keeps no free blocks. */
 const blocks = new EffectBlockPool(BLOCK_BYTES);
 
 interface Position {

@@ -95,7 +95,7 @@ export class HeldReplies {
     return readLeases.isSettled(holders, clock.monotonicMs());
   }
 
-  /** For marked replies that are about to leave. One check serves a whole flush, since it comes after all their writes. */
+  /** Checks the write lease once for each flush: all writes whose replies it sends were executed before that check. */
   holdsLease(): boolean {
     const { currentFlush } = this.#node.outbox;
     if (currentFlush !== undefined && currentFlush === this.#checkedFlush) return true;

@@ -74,7 +74,7 @@ function kill(session: CommandSession, filter: Filter): number {
     if (!passes(one, filter) || (one === session && filter.skipMe)) continue;
     if (one === session) sessions.closeAfterReply(session);
     else {
-      // Its replies of this turn.
+      // Replies to its earlier commands may still wait for the end of the turn.
       outbox.write(one);
       sessions.close(one);
     }
