@@ -105,7 +105,8 @@ test('slow GETs of one client end after a turn of 10 ms', async (t) => {
     return find(...key);
   });
   client.send(encode(['GET', 'a']).repeat(3000));
-  assert.ok(time.ms < 1020, `the turn took ${time.ms - 1000} ms`);
+  // The clock is read after each batch of 3.2 ms, so the first and the last batch come on top.
+  assert.ok(time.ms < 1017, `the turn took ${time.ms - 1000} ms`);
 });
 
 test('a cluster node reads its own slots in batches, while its data is fresh', async (t) => {

@@ -107,3 +107,16 @@ test('after a large effect, which has a block of its own, small effects continue
   assert.equal(second?.at, first?.length, 'the small effects follow each other in their block');
   assert.notEqual(last?.block, own?.block);
 });
+
+test('a large group that a replica receives takes a pooled block only if it nearly fills it', () => {
+  const { store } = nodeOf(4 * MIB);
+  const decoder = new ReplicationDecoder();
+  const received: EffectGroup[] = [];
+  const writer = new EffectWriter((group) => received.push(...told(decoder, group)));
+  for (const length of [33_000, 63_000]) writer.entry(store, put(store, 'k', 'v'.repeat(length)));
+  writer.close();
+  assert.deepEqual(
+    received.map(({ pooled }) => pooled !== undefined),
+    [false, true],
+  );
+});
