@@ -2,9 +2,36 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { SlotIndex } from './slot-index.js';
 
+/** An index that has grown large, so that it has as many Maps as `maxEntries` allows, and is empty again. */
+function grown<K>(maxEntries: number): SlotIndex<K> {
+  const index = new SlotIndex<K>(maxEntries);
+  for (let n = 0; n < 40_000; n++) index.set(n as K, n);
+  index.clear();
+  return index;
+}
+
+test('an index that grows is split into many Maps, also during an iteration', () => {
+  const index = new SlotIndex<number>(1_000_000);
+  for (let n = 0; n < 1000; n++) index.set(n, n + 1);
+  assert.equal(index.largestMap, 1000);
+  const entries = index.entries();
+  assert.deepEqual(entries.next().value, [0, 1]);
+  for (let n = 1000; n < 40_000; n++) index.set(n, n + 1);
+  assert.ok(index.largestMap < 4000, `${index.largestMap} keys in one Map`);
+  for (let n = 0; n < 40_000; n++) assert.equal(index.get(n), n + 1);
+  index.delete(1);
+  index.set(2, 50_000);
+  const rest = [...entries];
+  assert.equal(rest.length, 998);
+  assert.deepEqual(rest.slice(0, 2), [
+    [2, 50_000],
+    [3, 4],
+  ]);
+});
+
 test('a key of any type finds its slot, in a single Map and in many', () => {
   for (const maxEntries of [10, 5_000_000]) {
-    const index = new SlotIndex<unknown>(maxEntries);
+    const index = grown<unknown>(maxEntries);
     const object = {};
     const keys = [
       '',
@@ -37,7 +64,7 @@ test('a key of any type finds its slot, in a single Map and in many', () => {
 });
 
 test('keys that are equal in one Map are also equal when there are many', () => {
-  const index = new SlotIndex<number>(5_000_000);
+  const index = grown<number>(5_000_000);
   const [otherNan] = new Float64Array(BigUint64Array.of(0x7ff8_0000_1234_5678n).buffer);
   index.set(Number.NaN, 1);
   assert.equal(index.get(otherNan), 1);
@@ -60,7 +87,7 @@ test('numbers and bigints are spread evenly over the Maps, whatever their distan
   ];
   for (const shape of shapes) {
     // 16 Maps, of which each has a sixteenth at best.
-    const index = new SlotIndex<number | bigint>(1_000_000);
+    const index = grown<number | bigint>(1_000_000);
     const keys = 30_000;
     for (let n = 1; n <= keys; n++) index.set(shape(n), n);
     const share = index.largestMap / keys;
@@ -70,7 +97,7 @@ test('numbers and bigints are spread evenly over the Maps, whatever their distan
 
 test('an iteration visits entries that stay once, and ends although each visit adds keys', () => {
   for (const maxEntries of [10, 5_000_000]) {
-    const index = new SlotIndex<number>(maxEntries);
+    const index = grown<number>(maxEntries);
     for (let n = 0; n < 1000; n++) index.set(n, n + 1);
     const seen: number[] = [];
     for (const [key, slot] of index.entries()) {
@@ -96,7 +123,7 @@ test('keys that contain an id are spread over the Maps: evenly if the id is at t
   ];
   for (const [shape, mostOfAll] of shapes) {
     // 16 Maps.
-    const index = new SlotIndex<string>(1_000_000);
+    const index = grown<string>(1_000_000);
     const keys = 30_000;
     for (let n = 0; n < keys; n++) index.set(shape(n), n);
     const share = index.largestMap / keys;

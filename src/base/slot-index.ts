@@ -1,5 +1,5 @@
 /**
- * Finds the slot of a key: one Map, or many for large caches.
+ * Finds the slot of a key: one Map, or many once a cache has grown large.
  *
  * A Map that grows, or has seen as many removals as it has entries, copies all entries at once: 2.6 s for 8 million
  * (Node 20). So large caches distribute their keys over many small Maps: strings by some characters, numbers by all
@@ -10,16 +10,18 @@
 /** Copying this many entries takes a few milliseconds. */
 const ENTRIES_PER_MAP = 65_536;
 const MAX_MAPS = 256;
+/** Up to here one Map has all keys, which saves a fifth of the time of a hit. The split takes some 10 ms, once. */
+const MOST_UNSPLIT = 16_384;
 
 export class SlotIndex<K> {
-  readonly #maps: Map<K, number>[];
-  readonly #mask: number;
+  readonly #mostMaps: number;
+  #maps: Map<K, number>[] = [new Map()];
+  #mask = 0;
 
   constructor(maxEntries: number) {
     let maps = 1;
     while (maps < MAX_MAPS && maps * ENTRIES_PER_MAP < maxEntries) maps *= 2;
-    this.#maps = Array.from({ length: maps }, () => new Map());
-    this.#mask = maps - 1;
+    this.#mostMaps = maps;
   }
 
   get size(): number {
@@ -37,7 +39,8 @@ export class SlotIndex<K> {
   }
 
   set(key: K, slot: number): void {
-    this.#mapOf(key).set(key, slot);
+    const map = this.#mapOf(key).set(key, slot);
+    if (this.#maps.length < this.#mostMaps && map.size > MOST_UNSPLIT) this.#split(map);
   }
 
   delete(key: K): void {
@@ -55,15 +58,24 @@ export class SlotIndex<K> {
   *entries(): Generator<[K, number]> {
     // A Map's iterator also visits new entries, without end if each visit adds one. Old entries come first, so the size
     // at the start is the limit.
-    const sizes = this.#maps.map((map) => map.size);
-    for (const [at, map] of this.#maps.entries()) {
+    const maps = this.#maps;
+    const sizes = maps.map((map) => map.size);
+    for (const [at, map] of maps.entries()) {
       let left = sizes[at];
       if (left === 0) continue;
       for (const entry of map) {
-        yield entry;
+        // After a split the former Map is no longer updated.
+        const slot = maps === this.#maps ? entry[1] : this.get(entry[0]);
+        if (slot !== undefined) yield [entry[0], slot];
         if (--left === 0) break;
       }
     }
+  }
+
+  #split(all: Map<K, number>): void {
+    this.#maps = Array.from({ length: this.#mostMaps }, () => new Map());
+    this.#mask = this.#mostMaps - 1;
+    for (const [key, slot] of all) this.#mapOf(key).set(key, slot);
   }
 
   #mapOf(key: K): Map<K, number> {
