@@ -21,4 +21,5 @@ export type { ReplicatedStore, StoreWalk } from './replication/store.js';
 export { DEFAULT_STOP_MS, GracefulStop, type StoppingNode } from './shard/graceful-stop.js';
 export { type HandedOver, HandOver } from './shard/hand-over.js';
 export { ShardCopy, type ShardCopyOptions } from './shard/shard-copy.js';
+export { SharedKeys } from './shard/shared-keys.js';
 export type { Clocks, Outbox } from './step.js';

@@ -19,8 +19,8 @@ class Run {
 
   /** Until all that time has passed, or something changed. */
   during(ms: number, rates: (nowMs: number) => readonly KeyRate[]): void {
-    const before = this.set.version;
-    for (const endMs = this.nowMs + ms; this.nowMs < endMs && this.set.version === before; ) {
+    const before = this.promotions + this.demotions;
+    for (const endMs = this.nowMs + ms; this.nowMs < endMs && this.promotions + this.demotions === before; ) {
       this.nowMs += CHECK_MS;
       const hot = new Set(this.set.list());
       this.set.update(this.nowMs, rates(this.nowMs), LIMIT, this.copies);

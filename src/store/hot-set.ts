@@ -80,8 +80,6 @@ class HotKeyState implements HotKey {
 }
 
 export class HotSet {
-  /** Changes with each promotion and demotion. */
-  version = 0;
   readonly #hot = new Map<string, HotKeyState>();
   /** Which keys reached the limit in the last call. */
   #candidates = new Set<string>();
@@ -134,7 +132,6 @@ export class HotSet {
     this.#hot.clear();
     this.#candidates.clear();
     this.#nearHits.clear();
-    this.version++;
   }
 
   #demands(rates: Iterable<KeyRate>, seconds: number): ReadonlyMap<string, Demand> {
@@ -169,7 +166,6 @@ export class HotSet {
       candidates.add(id);
       if (!this.#candidates.has(id) || !this.#makeRoom(load)) continue;
       this.#hot.set(id, new HotKeyState(demand, nowMs));
-      this.version++;
     }
     this.#candidates = candidates;
   }
@@ -185,7 +181,6 @@ export class HotSet {
 
   #remove({ db, key }: HotKey): void {
     this.#hot.delete(idOf(db, key));
-    this.version++;
   }
 }
 

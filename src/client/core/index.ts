@@ -16,6 +16,7 @@ export { Freezer, type Frozen } from './freezer.js';
 export { type HotKey, HotKeys, type HotKeysHost } from './hot-keys.js';
 export { JsonCopier } from './json-copier.js';
 export { KEPT_MS, KeptLoads, type LoadStart } from './kept-loads.js';
+export { KnownHotKeys } from './known-hot-keys.js';
 export { type Load, type LoadCaller, type LoadEnding, LoadTable, type Settled } from './load-table.js';
 export type { LoadAdmission, LoaderGroupOptions, LoaderGroupStats } from './loader-group.js';
 export { LoaderGroup, MAX_QUEUED_LOADS } from './loader-group.js';

@@ -5,6 +5,7 @@ import { READ_LEASE_GRACE_MS, ReadLeases } from '../lease/read-leases.js';
 import type { ReplicationMessage } from '../replication/messages.js';
 import { PrimaryStream } from '../replication/primary-stream.js';
 import { ReplicaStream } from '../replication/replica-stream.js';
+import { SharedKeys } from '../shard/shared-keys.js';
 import type { Clocks, Outbox } from '../step.js';
 import { always, type Mutants, mutant } from './mutant.js';
 
@@ -67,5 +68,21 @@ export const readLeaseMutants: Mutants = {
         super.receive(from, isGrant ? { ...message, askedMs: clocks.holderMs } : message, clocks, outbox);
       }
     },
+  ),
+  'hot-writes-alone': mutant(
+    'writes of a key that is read from replicas wait for these',
+    always(SharedKeys, 'mustWait', false),
+  ),
+  'hot-before-replicated': mutant(
+    'a hot key is read from replicas only when these have all earlier writes',
+    always(SharedKeys, 'isReplicated', true),
+  ),
+  'cold-at-once': mutant(
+    'writes of a key that has cooled down wait until all clients know it',
+    always(SharedKeys, 'lingerMs', 0),
+  ),
+  'former-hot-keys-forgotten': mutant(
+    'after a failover all writes wait for replicas, where clients may still read the former hot keys',
+    always(SharedKeys, 'tookOver', undefined),
   ),
 };

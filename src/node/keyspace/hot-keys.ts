@@ -131,11 +131,6 @@ export class HotKeys {
     return this.#hot.list();
   }
 
-  /** Changes with each promotion and demotion. */
-  get version(): number {
-    return this.#hot.version;
-  }
-
   /** Reads that a client has answered from its near cache since it last reported them. */
   addNearHits(db: number, key: string, hits: number): void {
     this.#hot.addNearHits(db, key, hits);

@@ -5,6 +5,7 @@ import { pick } from '../random-streams.js';
 import { AllInSync } from './checkers/all-in-sync.js';
 import { AllWritable } from './checkers/all-writable.js';
 import { BoundedLoss } from './checkers/bounded-loss.js';
+import { CopiesCurrent } from './checkers/copies-current.js';
 import { ElectedByQuorum } from './checkers/elected-by-quorum.js';
 import { GrantsLast } from './checkers/grants-last.js';
 import { KeptByQuorum } from './checkers/kept-by-quorum.js';
@@ -63,6 +64,7 @@ export const clusterExperiment: Experiment<Envelope, AgentState, ClusterFact> = 
     'near-hit',
     'half-open',
     'replica-read',
+    'hot-read',
     'write-postponed',
     'end-waits',
     'replace-voter',
@@ -92,8 +94,9 @@ export const clusterExperiment: Experiment<Envelope, AgentState, ClusterFact> = 
       replicasPerShard,
       forgets: random.below(4) > 0,
       keepsAddress: random.below(2) > 0,
+      hasHotKeys: random.below(2) === 0,
     };
-    const hasNear = random.below(2) === 0;
+    const hasNear = shape.hasHotKeys;
     const source = new SourceDatabase();
     return {
       program: {
@@ -107,6 +110,7 @@ export const clusterExperiment: Experiment<Envelope, AgentState, ClusterFact> = 
         new OwnSlots(),
         new OneChain(),
         new NothingReturns(),
+        new CopiesCurrent(),
         new NoStaleFill(),
         new WaitersWoken(),
         new StaleReadsEnd(),

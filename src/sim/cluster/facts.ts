@@ -90,6 +90,8 @@ export type ClusterFact =
       readonly key: string;
       readonly value: number | undefined;
       readonly isUnderLease: boolean;
+      /** If a near cache answered, or a replica for a hot key: the epoch of the primary that gave it the value. */
+      readonly copyOfEpoch?: number;
     }
   /** A client may load the key and fill it with this token, until `endsMs` on the node's clock. */
   | { readonly kind: 'granted'; readonly key: string; readonly token: string; readonly endsMs: number }

@@ -16,6 +16,8 @@ export type ClientQuestion =
   | { readonly kind: 'client/delete'; readonly id: number; readonly key: string }
   /** `atReplica`: a replica may answer. */
   | { readonly kind: 'client/read'; readonly id: number; readonly key: string; readonly atReplica: boolean }
+  /** A read of a hot key. The replica reports what it finds to the checkers, and does not answer. */
+  | { readonly kind: 'client/read-copy'; readonly id: number; readonly key: string }
   /** Reads the key, or asks who loads it. */
   | { readonly kind: 'client/load'; readonly id: number; readonly key: string }
   /** The loaded value. */
@@ -62,6 +64,7 @@ export function isQuestion(body: Envelope['body']): body is ClientQuestion {
     body.kind === 'client/write' ||
     body.kind === 'client/delete' ||
     body.kind === 'client/read' ||
+    body.kind === 'client/read-copy' ||
     body.kind === 'client/load' ||
     body.kind === 'client/fill' ||
     body.kind === 'client/hand-over' ||

@@ -1,4 +1,5 @@
 /** The rules that can be left out in the simulated cluster. */
+import { KnownHotKeys } from '../../client/core/index.js';
 import {
   always,
   type Mutants,
@@ -79,6 +80,18 @@ const nearMutants: Mutants = {
   'reads-granted-without-lease': mutant(
     'only a primary under its write lease grants read leases',
     always(NodeService, 'grantsReads', true),
+  ),
+  'writes-before-confirmation': mutant(
+    'the reply to a plain write also waits until clients have dropped the value',
+    class extends NodeService {
+      protected override waitsForNear(needsAll: boolean) {
+        return needsAll;
+      }
+    },
+  ),
+  'hot-keys-known-for-ever': mutant(
+    'a client reads hot keys from replicas only while their primary answers it',
+    always(KnownHotKeys, 'mayReadReplicas', true),
   ),
 };
 
@@ -203,5 +216,6 @@ export const UNNOTICED: Readonly<Record<string, string>> = {
   'attach-chases': 'no round trip takes that long when faults have ended',
   'current-when-received': 'a read right after a pause shows it, in one seed of 12,000',
   'any-life-attaches': 'a message must outlive a restart and the full sync that follows',
+  'hot-keys-known-for-ever': 'a client must be stopped for 5 s, and read within milliseconds of a write',
   'voter-wall-clock': 'the clocks of a majority must be set forward within a lease',
 };

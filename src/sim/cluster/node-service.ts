@@ -1,7 +1,8 @@
 /**
  * What a simulated node answers to its clients: `moved` for another shard, `down` without the lease or while a member
  * of the in-sync set is silent. Reads are marked if they may be stale. Deletes, and writes with `needsAll`, are
- * acknowledged when the in-sync set has them, and `uncertain` if the lease ends before.
+ * acknowledged when the in-sync set has them, and `uncertain` if the lease ends before. Other writes wait for near caches
+ * that have the key, and for replicas if it is read there.
  */
 import { type AgentOutbox, type ClusterAgent, HandOver, type ShardCopy } from '../../cluster/index.js';
 import {
@@ -16,15 +17,14 @@ import type { HostClocks } from '../program.js';
 import type { ClusterFact } from './facts.js';
 import type { MapStore, Write } from './map-store.js';
 import type { ClientAnswer, ClientQuestion } from './messages.js';
-import type { NearAnswer, NearMessage, NearQuestion } from './near/messages.js';
+import { NEAR_KEYS, type NearAnswer, type NearMessage, type NearQuestion } from './near/messages.js';
+import { NodeHotKeys } from './near/node-hot-keys.js';
 import { NodeTracking, type TrackingStep } from './near/node-tracking.js';
 import { NodeLoadLeases } from './node-load-leases.js';
 import { slotOf } from './slot-of.js';
 
 /** Shorter than in the product. */
 export const MAX_STALE_MS = 3_000;
-/** The first keys, which are written most. */
-const REPLICA_KEYS = 4;
 /** The id of reads that end at once. */
 const REPLICA_READ = 0;
 
@@ -39,6 +39,8 @@ export interface ServiceParts {
   readonly agent: ClusterAgent;
   readonly copy: ShardCopy<Write>;
   readonly store: MapStore;
+  /** Whether keys become hot. */
+  readonly hasHotKeys: boolean;
 }
 
 /** For the in-sync set, and for clients that keep the key near. */
@@ -49,17 +51,24 @@ interface Waiting {
   readonly epoch: number;
   readonly offset: number;
   readonly write: Write;
+  /** The client was promised that all copies have it. */
+  readonly byAll: boolean;
+  readonly waitsForReplicas: boolean;
   /** For `ReadLeases`. */
   readonly wait: number;
 }
 
-type Done = Omit<Waiting, 'client' | 'id' | 'wait'>;
-type KeyQuestion = Extract<ClientQuestion, { readonly key: string }>;
+type Done = Pick<Waiting, 'shard' | 'epoch' | 'offset' | 'write'>;
+type KeyQuestion = Exclude<
+  Extract<ClientQuestion, { readonly key: string }>,
+  { readonly kind: 'client/read-copy' }
+>;
 
 export class NodeService {
   readonly #parts: ServiceParts;
   readonly #loadLeases: NodeLoadLeases;
   readonly #tracking: NodeTracking;
+  readonly #hotKeys: NodeHotKeys | undefined;
   /** The epoch in which this node is or was primary last. */
   #epoch = 0;
   #topology: Topology | undefined;
@@ -77,6 +86,7 @@ export class NodeService {
     const life = `${self.node}-${self.incarnation}`;
     this.#loadLeases = new NodeLoadLeases(store, life, clocks);
     this.#tracking = new NodeTracking(life, clocks);
+    if (parts.hasHotKeys) this.#hotKeys = new NodeHotKeys(life);
   }
 
   /** The copy must have learnt it before. */
@@ -89,6 +99,7 @@ export class NodeService {
     if (role === 'primary' && shard !== undefined && shard.epoch !== this.#epoch) {
       this.#epoch = shard.epoch;
       this.#tracking.begin(step);
+      if (topology.version > 1) this.#hotKeys?.shared.tookOver(step.clocks.monotonicMs);
     }
     this.acknowledge(step);
   }
@@ -96,6 +107,7 @@ export class NodeService {
   tick(step: ServiceStep): void {
     this.#loadLeases.tick(step.clocks, step);
     this.#tracking.tick(step);
+    this.#shareHotKeys(step);
     if (this.#parts.copy.role === 'replica') this.#readAsReplica(step);
     this.#continueHandOver(step);
     this.answerWaiting(step);
@@ -123,6 +135,10 @@ export class NodeService {
       const { voters } = question;
       const change = { kind: 'set-voters', voterVersion, voters, reason: 'told to' } as const;
       this.#parts.agent.propose([change], clocks, agentOutbox);
+      return;
+    }
+    if (question.kind === 'client/read-copy') {
+      this.#readCopy(question, step);
       return;
     }
     const answer = this.#serve(client, question, step);
@@ -177,10 +193,11 @@ export class NodeService {
     const { shard, confirmed } = copy;
     this.#waiting = this.#waiting.filter((one) => {
       const isOurs = copy.role === 'primary' && shard?.id === one.shard && shard.epoch === one.epoch;
-      if (isOurs && (confirmed < one.offset || !this.#tracking.isSettled(one.wait, step))) return true;
-      const { id, epoch, offset, write } = one;
+      const { id, epoch, offset, write, byAll } = one;
+      const isReplicated = !one.waitsForReplicas || confirmed >= offset;
+      if (isOurs && (!isReplicated || !this.#tracking.isSettled(one.wait, step))) return true;
       if (isOurs && this.#isUnderLease(one.shard, epoch, step)) {
-        step.report({ kind: 'acknowledged', shard: one.shard, epoch, ...write, byAll: true, offset });
+        step.report({ kind: 'acknowledged', shard: one.shard, epoch, ...write, byAll, offset });
         step.say(one.client, { kind: 'client/done', id, value: undefined, isUnderLease: true });
       } else {
         step.say(one.client, { kind: 'client/uncertain', id });
@@ -251,9 +268,11 @@ export class NodeService {
       ? this.#deleteNothing(key, shard, step)
       : this.#execute({ key, value }, shard, step);
     const needsAll = question.kind === 'client/delete' || question.needsAll;
-    if (needsAll && this.waitsForAll(findsNothing)) {
-      const wait = this.#tracking.waitFor(key, step);
-      this.#waiting.push({ client, id, ...done, wait });
+    const isHot = this.#hotKeys?.shared.mustWait(key) === true;
+    const waitsForReplicas = needsAll ? this.waitsForAll(findsNothing) : isHot;
+    const wait = this.waitsForNear(needsAll) ? this.#tracking.waitFor(key, !needsAll, step) : 0;
+    if (waitsForReplicas || wait !== 0) {
+      this.#waiting.push({ client, id, ...done, byAll: needsAll, waitsForReplicas, wait });
       return undefined;
     }
     this.#acknowledgeAlone(done, step, needsAll);
@@ -279,6 +298,10 @@ export class NodeService {
     return true;
   }
 
+  protected waitsForNear(_needsAll: boolean): boolean {
+    return true;
+  }
+
   protected isTooStale(staleMs: number): boolean {
     return staleMs > MAX_STALE_MS;
   }
@@ -290,24 +313,50 @@ export class NodeService {
   /** Checks what a client would read from this replica now. */
   #readAsReplica(step: ServiceStep): void {
     this.#replicaReads++;
-    const key = `k${this.#replicaReads % REPLICA_KEYS}`;
-    if (this.#slots?.ownerOf(slotOf(key)) !== this.#parts.copy.shard?.id || !this.isExact(key, step)) return;
+    const key = NEAR_KEYS[this.#replicaReads % NEAR_KEYS.length] as string;
+    if (!this.#isHere(key) || !this.isExact(key, step)) return;
     step.report({ kind: 'read-began', id: REPLICA_READ, key });
     const value = this.#parts.store.entries.get(key);
     step.report({ kind: 'read', id: REPLICA_READ, key, value, isUnderLease: true });
   }
 
-  #readForNear(session: number, { id, key }: { id: number; key: string }, step: ServiceStep): NearAnswer {
+  #isHere(key: string): boolean {
+    const { shard } = this.#parts.copy;
+    return shard !== undefined && this.#slots?.ownerOf(slotOf(key)) === shard.id;
+  }
+
+  #shareHotKeys(step: ServiceStep): void {
+    if (this.#hotKeys === undefined) return;
+    const { copy } = this.#parts;
+    const replicas = copy.followers(step.clocks).flatMap(({ node, isInSync }) => (isInSync ? [node] : []));
+    const keys = this.#hotKeys.tick(copy, (key) => replicas.length > 0 && this.#isHere(key), step.clocks);
+    this.#tracking.tellHotKeys(keys, replicas, step);
+  }
+
+  #readCopy({ id, key }: { id: number; key: string }, step: ServiceStep): void {
+    const { copy, store } = this.#parts;
+    if (copy.shard === undefined || !this.#isHere(key) || !this.isExact(key, step)) return;
+    step.mark('hot-read');
+    const value = store.entries.get(key);
+    step.report({ kind: 'read', id, key, value, isUnderLease: true, copyOfEpoch: copy.shard.epoch });
+  }
+
+  #readForNear(
+    session: number,
+    question: Extract<NearQuestion, { kind: 'read' }>,
+    step: ServiceStep,
+  ): NearAnswer {
+    const { key } = question;
     const { copy } = this.#parts;
     const owner = this.#slots?.ownerOf(slotOf(key));
     const primary = this.#topology?.shards.find((one) => one.id === owner)?.primary?.node;
-    const isHere = owner !== undefined && copy.shard?.id === owner;
+    const isHere = this.#isHere(key);
     const isPrimary = isHere && this.holdsLease(step);
     const isUnderLease = isPrimary || (isHere && this.isExact(key, step));
     const value = isUnderLease ? this.#parts.store.entries.get(key) : undefined;
     if (isPrimary) this.#tracking.remember(session, key, step);
     if (isUnderLease && !isPrimary) step.mark('replica-read');
-    return { kind: 'read', id, key, value, isUnderLease, mayKeep: isPrimary, primary };
+    return { ...question, epoch: copy.shard?.epoch ?? 0, value, isUnderLease, mayKeep: isPrimary, primary };
   }
 
   #readHere(question: KeyQuestion, isUnderLease: boolean, step: ServiceStep): ClientAnswer {

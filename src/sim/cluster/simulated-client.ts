@@ -35,7 +35,7 @@ const MAX_BURST = 12;
 const LIFE_VALUES = 1_000_000;
 
 type ClientEffects = Effects<Envelope, never, ClusterFact>;
-type Asked = Extract<ClientQuestion, { readonly id: number }>;
+type Asked = Extract<ClientQuestion, { readonly kind: 'client/read' | 'client/write' | 'client/delete' }>;
 
 export class SimulatedClient implements Life<Envelope, never, ClusterFact> {
   readonly #life: string;

@@ -39,6 +39,7 @@ export interface ClusterShape {
   readonly forgets: boolean;
   /** A node that lost its disk has the same address as before. */
   readonly keepsAddress: boolean;
+  readonly hasHotKeys: boolean;
 }
 
 /** Small, so that replicas fall behind and a full sync takes several steps. */
@@ -116,7 +117,7 @@ export class SimulatedNode implements Life<Envelope, AgentState, ClusterFact> {
       windowBytes: WINDOW_BYTES,
     });
     const parts = { self: this.#self, agent: this.#agent, copy: this.#copy, store: this.#store };
-    this.#service = new NodeService(parts, clocks);
+    this.#service = new NodeService({ ...parts, hasHotKeys: shape.hasHotKeys }, clocks);
   }
 
   tick(clocks: HostClocks, effects: ClusterEffects): void {

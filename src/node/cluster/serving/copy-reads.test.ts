@@ -20,7 +20,6 @@ const NONE = '>2\r\n$6\r\ncopies\r\n*0\r\n';
 function copyReadsOf({ inside, member }: MemberNode) {
   member.followers = [{ node: r.node, offset: 0, lagMs: 0, isInSync: true }];
   const hotKeys = {
-    version: 1,
     copies: 1,
     keys: [] as string[],
     reads: 900,

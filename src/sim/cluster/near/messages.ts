@@ -2,10 +2,13 @@
 import type { NodeId } from '../../../ring/index.js';
 import type { Segment } from './reliable-stream.js';
 
+/** The keys that are kept near, and become hot. Other clients write them most. */
+export const NEAR_KEYS: readonly string[] = ['k0', 'k1', 'k2', 'k3'];
+
 export type NearQuestion =
   /** LEASE.PUSHES. `sentMs`, on the clock of the client, comes back. */
   | { readonly kind: 'beat'; readonly sentMs: number; readonly pushes: number }
-  | { readonly kind: 'read'; readonly id: number; readonly key: string }
+  | { readonly kind: 'read'; readonly id: number; readonly key: string; readonly sentMs: number }
   /** The client serves nothing more that came over this connection, and closes it. */
   | { readonly kind: 'end' };
 
@@ -16,6 +19,8 @@ export type NearAnswer =
       readonly kind: 'read';
       readonly id: number;
       readonly key: string;
+      readonly sentMs: number;
+      readonly epoch: number;
       readonly value: number | undefined;
       /** It is as good as an answer of the primary under its write lease. */
       readonly isUnderLease: boolean;
@@ -23,6 +28,8 @@ export type NearAnswer =
       readonly mayKeep: boolean;
       readonly primary: NodeId | undefined;
     }
+  /** The hot keys that may be read from these replicas. */
+  | { readonly kind: 'copies'; readonly keys: readonly string[]; readonly replicas: readonly NodeId[] }
   /** The key has changed; without a key, everything. */
   | { readonly kind: 'push'; readonly key: string | undefined };
 

@@ -4,18 +4,19 @@
  *
  *   near value whose lease lasts ──> served
  *   else ──> a node answers ──> decoded for a while ──> kept near, if the primary says so and its ticket is valid
+ *
+ * It also reads the hot keys among them from replicas, as a client without a near cache does.
  */
 import { HolderClock, Random, ReadLease } from '../../../base/index.js';
-import { MIN_NEAR_BYTES, NearCache } from '../../../client/core/index.js';
+import { KnownHotKeys, MIN_NEAR_BYTES, NearCache } from '../../../client/core/index.js';
 import type { NodeId } from '../../../ring/index.js';
 import type { Effects, HostClocks } from '../../program.js';
 import { pick, textHash } from '../../random-streams.js';
 import type { ClusterFact } from '../facts.js';
 import type { Envelope } from '../messages.js';
-import type { NearAnswer, NearMessage, NearQuestion } from './messages.js';
+import { NEAR_KEYS, type NearAnswer, type NearMessage, type NearQuestion } from './messages.js';
 import { ReliableStream } from './reliable-stream.js';
 
-const KEYS = 4;
 const BEAT_MS = 250;
 /** Without an answer for this time, the client connects again. */
 const SILENT_MS = 2_000;
@@ -23,6 +24,10 @@ const CONNECT_MS = 200;
 /** Share of ticks in which the client closes a connection, or only forgets it. */
 const CLOSE_PERMILLE = 2;
 const MAX_DECODE_MS = 100;
+/** Share of the reads of a hot key that go to its primary. */
+const PRIMARY_PERCENT = 5;
+/** Share of them that are followed by a write to a replica, which succeeds right after a failover. */
+const WRITE_PERCENT = 10;
 
 type ReaderEffects = Effects<Envelope, never, ClusterFact>;
 
@@ -33,12 +38,15 @@ export interface NearConnection {
   readonly lease: ReadLease;
   /** The life of the node. */
   life: string | undefined;
+  /** Those of the node, if it is a primary with hot keys. */
+  replicas: readonly NodeId[];
   heardMs: number;
   beatMs: number;
 }
 
 interface NearValue {
   readonly value: number;
+  readonly epoch: number;
   readonly connection: NearConnection;
 }
 
@@ -56,6 +64,7 @@ export class NearReader {
   readonly #nextId: () => number;
   readonly #clock = new HolderClock();
   readonly #near = new NearCache<NearValue>(MIN_NEAR_BYTES);
+  readonly #hot = new KnownHotKeys();
   /** By node; undefined until `#connectMs`. */
   protected readonly connections: (NearConnection | undefined)[];
   readonly #connectMs: number[];
@@ -85,13 +94,16 @@ export class NearReader {
   tick({ monotonicMs, wallMs }: HostClocks, effects: ReaderEffects): void {
     const nowMs = this.#clock.now(monotonicMs, wallMs);
     // After a pause, reads come before anything that has arrived.
-    for (let key = 0; key < KEYS; key++) this.#readNear(`k${key}`, nowMs, effects);
+    for (const key of NEAR_KEYS) {
+      this.#readNear(key, nowMs, effects);
+      this.#readHot(key, nowMs, effects);
+    }
     this.#endDecoding(nowMs);
     for (const node of this.#nodes.keys()) this.#maintain(node, nowMs, effects);
     if (nowMs >= this.#changeMs) this.#change(nowMs, effects);
     if (nowMs < this.#readMs) return;
     this.#readMs = nowMs + this.#random.below(this.#pauseMs);
-    const key = `k${this.#random.below(KEYS)}`;
+    const key = pick(this.#random, NEAR_KEYS);
     if (!this.#readNear(key, nowMs, effects)) this.#ask(key, nowMs, effects);
   }
 
@@ -103,7 +115,7 @@ export class NearReader {
   ): void {
     const nowMs = this.#clock.now(monotonicMs, wallMs);
     // Whatever woke the process, it may read first.
-    this.#readNear(`k${this.#random.below(KEYS)}`, nowMs, effects);
+    this.#readNear(pick(this.#random, NEAR_KEYS), nowMs, effects);
     const connection = this.connections.find((one) => one?.id === message.connection);
     if (connection === undefined) return;
     connection.life ??= life;
@@ -147,14 +159,30 @@ export class NearReader {
     const id = this.#nextId();
     effects.mark('near-hit');
     effects.report({ kind: 'read-began', id, key });
-    effects.report({ kind: 'read', id, key, value: near.value, isUnderLease: true });
+    effects.report({ kind: 'read', id, key, value: near.value, isUnderLease: true, copyOfEpoch: near.epoch });
     return true;
+  }
+
+  #readHot(key: string, nowMs: number, effects: ReaderEffects): void {
+    const primary = this.#hot.primaryOf(key);
+    const connection = primary === undefined ? undefined : this.connections[primary];
+    if (connection === undefined) return;
+    if (this.#random.below(100) < PRIMARY_PERCENT) this.#read(connection, key, nowMs, effects);
+    if (!this.#hot.mayReadReplicas(connection.node, nowMs)) return;
+    const id = this.#nextId();
+    effects.report({ kind: 'read-began', id, key });
+    const send = (body: Envelope['body']): void =>
+      effects.send(pick(this.#random, connection.replicas), { life: this.#life, body });
+    send({ kind: 'client/read-copy', id, key });
+    if (this.#random.below(100) >= WRITE_PERCENT) return;
+    const value = this.#nextId();
+    send({ kind: 'client/write', id: value, key, value, needsAll: false });
   }
 
   /** Nobody waits for the answer: the checkers see when the node gives it. */
   #change(nowMs: number, effects: ReaderEffects): void {
     this.#changeMs = nowMs + this.#random.below(this.#changePauseMs);
-    const key = `k${this.#random.below(KEYS)}`;
+    const key = pick(this.#random, NEAR_KEYS);
     const primary = this.#primaries.get(key);
     if (primary === undefined) return;
     const id = this.#nextId();
@@ -169,10 +197,13 @@ export class NearReader {
     const isAnywhere = this.#random.below(2) === 0;
     const primary = isAnywhere ? undefined : this.#primaries.get(key);
     const connection = this.connections[primary ?? this.#random.below(this.#nodes.length)];
-    if (connection === undefined) return;
+    if (connection !== undefined) this.#read(connection, key, nowMs, effects);
+  }
+
+  #read(connection: NearConnection, key: string, nowMs: number, effects: ReaderEffects): void {
     const id = this.#nextId();
     effects.report({ kind: 'read-began', id, key });
-    this.#send(connection, { kind: 'read', id, key }, nowMs, effects);
+    this.#send(connection, { kind: 'read', id, key, sentMs: nowMs }, nowMs, effects);
   }
 
   #take(connection: NearConnection, answer: NearAnswer, nowMs: number, effects: ReaderEffects): void {
@@ -180,20 +211,25 @@ export class NearReader {
       case 'beat':
         this.answered(connection, answer.sentMs, answer.count, nowMs);
         return;
+      case 'copies':
+        connection.replicas = answer.replicas;
+        this.#hot.learn(connection.node, answer.keys);
+        return;
       case 'push':
         if (answer.key === undefined) this.#near.flushNode(connection.node);
         else this.#near.invalidate(answer.key);
         connection.lease.pushed();
         return;
       case 'read': {
-        const { id, key, value, isUnderLease, mayKeep, primary } = answer;
+        const { id, key, sentMs, epoch, value, isUnderLease, mayKeep, primary } = answer;
         effects.report({ kind: 'read', id, key, value, isUnderLease });
         // A node that lost its disk has a longer id.
         const node = this.#nodes.indexOf(primary?.split('-')[0] ?? '');
         if (node >= 0) this.#primaries.set(key, node);
+        if (mayKeep) this.#hot.answered(connection.node, sentMs);
         if (value === undefined || !mayKeep) return;
         const untilMs = nowMs + this.#random.below(MAX_DECODE_MS);
-        this.#decoding.push({ key, value, connection, ticket: this.drawTicket(), untilMs });
+        this.#decoding.push({ key, value, epoch, connection, ticket: this.drawTicket(), untilMs });
       }
     }
   }
@@ -201,9 +237,9 @@ export class NearReader {
   #endDecoding(nowMs: number): void {
     this.#decoding = this.#decoding.filter((one) => {
       if (nowMs < one.untilMs) return true;
-      const { key, value, connection, ticket } = one;
+      const { key, value, epoch, connection, ticket } = one;
       const entry = {
-        handle: { value, connection },
+        handle: { value, epoch, connection },
         valueBytes: 8,
         node: connection.node,
         freshUntilMs: Number.POSITIVE_INFINITY,
@@ -241,6 +277,7 @@ export class NearReader {
       stream: new ReliableStream<NearQuestion, NearAnswer>(),
       lease: new ReadLease(),
       life: undefined,
+      replicas: [],
       heardMs: nowMs,
       beatMs: Number.NEGATIVE_INFINITY,
     };
@@ -253,6 +290,7 @@ export class NearReader {
     this.connections[node] = undefined;
     this.#connectMs[node] = nowMs + this.#random.below(CONNECT_MS);
     lease.end();
+    this.#hot.learn(node, []);
     this.drop(node);
   }
 

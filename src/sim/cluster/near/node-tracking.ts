@@ -34,6 +34,8 @@ interface Session {
   readonly connection: string;
   readonly stream: ReliableStream<NearAnswer, NearQuestion>;
   pushes: number;
+  /** The hot keys that it was told last, joined. */
+  hotKeys: string;
   heardMs: number;
 }
 
@@ -74,7 +76,7 @@ export class NodeTracking {
         return;
       }
       const stream = new ReliableStream<NearAnswer, NearQuestion>();
-      session = { id: ++this.#lastId, client, connection, stream, pushes: 0, heardMs: 0 };
+      session = { id: ++this.#lastId, client, connection, stream, pushes: 0, hotKeys: '', heardMs: 0 };
       this.#sessions.set(name, session);
       this.#byId.set(session.id, session);
     }
@@ -110,9 +112,18 @@ export class NodeTracking {
     this.#leases.released(id);
   }
 
-  /** For `isSettled`: what the reply to a change of the key waits for. */
-  waitFor(key: string, { clocks }: TrackingStep): number {
-    return this.#leases.waitFor([key], this.now(clocks));
+  /** Tells each client that does not know them. */
+  tellHotKeys(keys: readonly string[], replicas: readonly NodeId[], step: TrackingStep): void {
+    const joined = keys.join();
+    for (const session of this.#sessions.values()) {
+      if (session.hotKeys !== joined) this.#send(session, { kind: 'copies', keys, replicas }, step);
+      session.hotKeys = joined;
+    }
+  }
+
+  /** For `isSettled`: what the reply to a change of the key waits for. `knownOnly`: not for leases of former epochs. */
+  waitFor(key: string, knownOnly: boolean, { clocks }: TrackingStep): number {
+    return this.#leases.waitFor([key], this.now(clocks), knownOnly);
   }
 
   isSettled(wait: number, { clocks }: TrackingStep): boolean {

@@ -1,0 +1,37 @@
+/** The hot keys of a simulated node. Instead of counting reads, it lets keys heat up and cool down at random. */
+import { Random } from '../../../base/index.js';
+import { type ShardCopy, SharedKeys } from '../../../cluster/index.js';
+import type { HostClocks } from '../../program.js';
+import { pick, textHash } from '../../random-streams.js';
+import type { Write } from '../map-store.js';
+import { NEAR_KEYS } from './messages.js';
+
+/** Most ms until a key changes between hot and cold: shorter and longer than its writes go on waiting. */
+const CHANGES_MS = [1_000, 4_000, 16_000];
+
+export class NodeHotKeys {
+  readonly shared = new SharedKeys();
+  readonly #random: Random;
+  readonly #hot = new Set<string>();
+  readonly #changesAtMs = new Map<string, number>();
+
+  /** `life` is unique for each start of a node. */
+  constructor(life: string) {
+    this.#random = new Random(textHash(`hot keys of ${life}`));
+  }
+
+  /** Returns the keys that clients may read from replicas. `isOwn`: whether this node is the primary of a key. */
+  tick(copy: ShardCopy<Write>, isOwn: (key: string) => boolean, { monotonicMs }: HostClocks): string[] {
+    for (const key of NEAR_KEYS) {
+      if (monotonicMs < (this.#changesAtMs.get(key) ?? 0)) continue;
+      this.#changesAtMs.set(key, monotonicMs + this.#random.below(pick(this.#random, CHANGES_MS)));
+      if (!this.#hot.delete(key)) this.#hot.add(key);
+    }
+    const progress = {
+      epoch: copy.shard?.epoch ?? 0,
+      offset: copy.held?.offset ?? 0,
+      confirmed: copy.confirmed,
+    };
+    return this.shared.update(new Set([...this.#hot].filter(isOwn)), progress, monotonicMs);
+  }
+}
