@@ -45,3 +45,12 @@ test('a key that is hot again while its writes still wait is readable at once, b
   assert.deepEqual(shared.update(HOT, at(5, 1), 200), ['k']);
   assert.deepEqual(shared.update(HOT, at(5, 1, 2), 300), []);
 });
+
+test('the keys of a former epoch wait for 5 s from when clients are told, however late that is', () => {
+  const shared = new SharedKeys();
+  shared.update(HOT, at(1), 0);
+  shared.tookOver(100);
+  shared.update(COLD, at(1, 1, 2), 3_000);
+  shared.update(COLD, at(1, 1, 2), 7_999);
+  assert.equal(shared.mustWait('k'), true);
+});

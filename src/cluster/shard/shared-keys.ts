@@ -60,7 +60,11 @@ export class SharedKeys {
     nowMs: number,
   ): string[] {
     if (nowMs >= (this.#allWaitUntilMs ?? 0)) this.#allWaitUntilMs = undefined;
-    if (epoch !== this.#epoch) this.#keys.clear();
+    if (epoch !== this.#epoch && this.#keys.size > 0) {
+      // Clients hear only now that these are no longer readable.
+      this.#allWaitUntilMs = nowMs + LINGER_MS;
+      this.#keys.clear();
+    }
     this.#epoch = epoch;
     for (const key of hot) {
       const shared = this.#keys.get(key);

@@ -2,7 +2,7 @@
  * What a simulated node answers to its clients: `moved` for another shard, `down` without the lease or while a member
  * of the in-sync set is silent. Reads are marked if they may be stale. Deletes, and writes with `needsAll`, are
  * acknowledged when the in-sync set has them, and `uncertain` if the lease ends before. Other writes wait for near caches
- * that have the key, and for replicas if it is read there.
+ * that have the key, and for replicas if `SharedKeys` says so.
  */
 import { type AgentOutbox, type ClusterAgent, HandOver, type ShardCopy } from '../../cluster/index.js';
 import {
@@ -328,9 +328,14 @@ export class NodeService {
   #shareHotKeys(step: ServiceStep): void {
     if (this.#hotKeys === undefined) return;
     const { copy } = this.#parts;
-    const replicas = copy.followers(step.clocks).flatMap(({ node, isInSync }) => (isInSync ? [node] : []));
-    const keys = this.#hotKeys.tick(copy, (key) => replicas.length > 0 && this.#isHere(key), step.clocks);
-    this.#tracking.tellHotKeys(keys, replicas, step);
+    const followers = copy.followers(step.clocks);
+    const hasCopies = followers.some(({ isInSync }) => isInSync);
+    const keys = this.#hotKeys.tick(copy, (key) => hasCopies && this.#isHere(key), step.clocks);
+    this.#tracking.tellHotKeys(
+      keys,
+      followers.map(({ node }) => node),
+      step,
+    );
   }
 
   #readCopy({ id, key }: { id: number; key: string }, step: ServiceStep): void {
@@ -379,6 +384,7 @@ export class NodeService {
     step.report({ kind: 'wrote', ...of, ...write, monotonicMs: step.clocks.monotonicMs });
     this.#loadLeases.changed(write.key, write.value === undefined, step);
     this.#tracking.changed(write.key, step);
+    this.#hotKeys?.written(write.key, step.clocks);
     return { ...of, write };
   }
 

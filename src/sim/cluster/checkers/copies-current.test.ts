@@ -4,7 +4,7 @@ import { type Moment, Violation } from '../../checker.js';
 import type { ClusterFact } from '../facts.js';
 import { CopiesCurrent } from './copies-current.js';
 
-/** Epoch 1 has acknowledged the values 1 and 2. Epoch 2 begins at 1,000 ms with the writes up to `offset`. */
+/** Epoch 1 has acknowledged the values 1 to 3. Epoch 2 begins at 1,000 ms with the writes up to `offset`. */
 function afterFailover(offset: number) {
   const checker = new CopiesCurrent();
   const see = (nowMs: number, ...facts: ClusterFact[]): void => {
@@ -14,13 +14,12 @@ function afterFailover(offset: number) {
     const of = { shard: 1, epoch, offset: at, key: 'k', value: at };
     see(nowMs, { kind: 'wrote', ...of, monotonicMs: 0 }, { kind: 'acknowledged', ...of, byAll: false });
   };
-  const read = (copyOfEpoch: number, value: number): void => {
-    see(2_000, { kind: 'read-began', id: 1, key: 'k' });
-    see(2_000, { kind: 'read', id: 1, key: 'k', value, isUnderLease: true, copyOfEpoch });
+  const read = (copyOfEpoch: number, value: number, nowMs = 2_000): void => {
+    see(nowMs, { kind: 'read-began', id: 1, key: 'k' });
+    see(nowMs, { kind: 'read', id: 1, key: 'k', value, isUnderLease: true, copyOfEpoch });
   };
   see(0, { kind: 'took-over', shard: 1, epoch: 1, from: { epoch: 0, offset: 0 }, part: undefined });
-  write(0, 1, 1);
-  write(0, 1, 2);
+  for (const at of [1, 2, 3]) write(0, 1, at);
   see(1_000, { kind: 'took-over', shard: 1, epoch: 2, from: { epoch: 1, offset }, part: undefined });
   return { write, read };
 }
@@ -31,10 +30,9 @@ test('a copy may lack an acknowledged write only if a failover has lost it', () 
   assert.throws(() => afterFailover(2).read(2, 1), Violation);
 });
 
-test('a copy from a former epoch may lack only the writes of the first 0.6 s', () => {
-  const { write, read } = afterFailover(2);
-  write(1_500, 2, 3);
-  read(1, 2);
-  write(1_700, 2, 4);
-  assert.throws(() => read(1, 2), Violation);
+test('a copy from a former epoch may lack the writes of the next one only in its first 0.6 s', () => {
+  const { write, read } = afterFailover(3);
+  write(1_100, 2, 4);
+  read(1, 3, 1_500);
+  assert.throws(() => read(1, 3, 1_700), Violation);
 });

@@ -20,18 +20,26 @@ export class NodeHotKeys {
     this.#random = new Random(textHash(`hot keys of ${life}`));
   }
 
+  /** Keys heat up at a write, since the replicas may lack it then. */
+  written(key: string, { monotonicMs }: HostClocks): void {
+    if (NEAR_KEYS.includes(key) && !this.#hot.has(key) && this.#changes(key, monotonicMs)) this.#hot.add(key);
+  }
+
   /** Returns the keys that clients may read from replicas. `isOwn`: whether this node is the primary of a key. */
   tick(copy: ShardCopy<Write>, isOwn: (key: string) => boolean, { monotonicMs }: HostClocks): string[] {
-    for (const key of NEAR_KEYS) {
-      if (monotonicMs < (this.#changesAtMs.get(key) ?? 0)) continue;
-      this.#changesAtMs.set(key, monotonicMs + this.#random.below(pick(this.#random, CHANGES_MS)));
-      if (!this.#hot.delete(key)) this.#hot.add(key);
-    }
+    for (const key of this.#hot) if (this.#changes(key, monotonicMs)) this.#hot.delete(key);
     const progress = {
       epoch: copy.shard?.epoch ?? 0,
       offset: copy.held?.offset ?? 0,
       confirmed: copy.confirmed,
     };
     return this.shared.update(new Set([...this.#hot].filter(isOwn)), progress, monotonicMs);
+  }
+
+  /** Whether it is time for the key to heat up or cool down. If so, draws the next time. */
+  #changes(key: string, nowMs: number): boolean {
+    if (nowMs < (this.#changesAtMs.get(key) ?? 0)) return false;
+    this.#changesAtMs.set(key, nowMs + this.#random.below(pick(this.#random, CHANGES_MS)));
+    return true;
   }
 }

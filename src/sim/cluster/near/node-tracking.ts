@@ -34,7 +34,7 @@ interface Session {
   readonly connection: string;
   readonly stream: ReliableStream<NearAnswer, NearQuestion>;
   pushes: number;
-  /** The hot keys that it was told last, joined. */
+  /** The hot keys and replicas that it was told last, joined. */
   hotKeys: string;
   heardMs: number;
 }
@@ -114,7 +114,7 @@ export class NodeTracking {
 
   /** Tells each client that does not know them. */
   tellHotKeys(keys: readonly string[], replicas: readonly NodeId[], step: TrackingStep): void {
-    const joined = keys.join();
+    const joined = keys.length === 0 ? '' : [...keys, ...replicas].join();
     for (const session of this.#sessions.values()) {
       if (session.hotKeys !== joined) this.#send(session, { kind: 'copies', keys, replicas }, step);
       session.hotKeys = joined;
