@@ -217,5 +217,7 @@ export const UNNOTICED: Readonly<Record<string, string>> = {
   'current-when-received': 'a read right after a pause shows it, in one seed of 12,000',
   'any-life-attaches': 'a message must outlive a restart and the full sync that follows',
   'hot-keys-known-for-ever': 'a client must be stopped for 5 s, and read within milliseconds of a write',
+  'hand-over-at-once':
+    'another replica must lag, and the successor fail at once: less than one seed of 3,000',
   'voter-wall-clock': 'the clocks of a majority must be set forward within a lease',
 };
