@@ -22,7 +22,9 @@ const MIX_EXPONENT = 0.99;
 
 /** Approximate maximum size of a tape. */
 const MOST_TAPE_BYTES = 384 * 1024 * 1024;
-const MOST_TAPE_REQUESTS = 200_000;
+/** Each is an object for the garbage collector of the generator. */
+const MOST_BATCHES = 200_000;
+const MIX_REQUESTS = 200_000;
 
 export function keyText(number: number): string {
   return KEY_PREFIX + String(number).padStart(KEY_DIGITS, '0');
@@ -70,11 +72,12 @@ export class Tape implements RequestSource {
     random: SeededRandom,
     mortalKeys = 0,
   ) {
-    const order = traffic === 'mix' ? zipfOrder(keys, random) : uniformOrder(keys, random);
+    const order =
+      traffic === 'mix' ? zipfOrder(keys, random) : uniformOrder(keys, MOST_BATCHES * pipeline, random);
     const value = 'v'.repeat(valueBytes);
     const setShare = traffic === 'mix' ? MIX_SET_SHARE : Number(traffic === 'set');
     const requestBytes = KEY_BYTES + 20 + setShare * (valueBytes + 10);
-    const most = Math.min(MOST_TAPE_REQUESTS, Math.floor(MOST_TAPE_BYTES / requestBytes), order.length);
+    const most = Math.min(Math.floor(MOST_TAPE_BYTES / requestBytes), order.length);
     const count = Math.max(pipeline, most - (most % pipeline));
     for (let start = 0; start < count; start += pipeline) {
       let text = '';
@@ -145,15 +148,13 @@ export function writeDigits(bytes: Uint8Array, at: number, number: number): void
 }
 
 /** Keys may repeat, as with redis-benchmark. A fixed cycle of all keys would read the LRU list in its order, which is faster. */
-function uniformOrder(keys: number, random: SeededRandom): Uint32Array {
-  return Uint32Array.from({ length: Math.min(MOST_TAPE_REQUESTS, 2 * keys) }, () =>
-    Math.floor(random.fraction() * keys),
-  );
+function uniformOrder(keys: number, most: number, random: SeededRandom): Uint32Array {
+  return Uint32Array.from({ length: Math.min(most, 2 * keys) }, () => Math.floor(random.fraction() * keys));
 }
 
 /** Keys by popularity; popular ones are scattered. */
 function zipfOrder(keys: number, random: SeededRandom): Uint32Array {
   const zipf = new Zipf(keys, MIX_EXPONENT, random);
   const scatter = random.permutation(keys);
-  return Uint32Array.from({ length: MOST_TAPE_REQUESTS }, () => scatter[zipf.rank() - 1] as number);
+  return Uint32Array.from({ length: MIX_REQUESTS }, () => scatter[zipf.rank() - 1] as number);
 }

@@ -68,8 +68,7 @@ Options
   --sizes 16,64,...    value sizes in bytes                   --connections N (default 50)
   --seconds S          cpu, counting: load for each server in a round (default 0.5 and 3)
   --minutes M          length of the limit scenario (default 10)
-  --entries N          keys of cpu, memory and pauses (default 100,000, 10 M and 5 M). With more than 200,000 keys,
-                       only the figures of redis-benchmark in cpu are for all of them
+  --entries N          keys of cpu, memory and pauses (default 100,000, 10 M and 5 M)
   --server-core N      core of the servers (default 0)        --load-core N (default 1)
   --save NAME          write bench/results/<date>-NAME.json and the tables of docs/performance.md. A run with default
                        options does this without --save`;
