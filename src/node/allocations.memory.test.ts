@@ -8,6 +8,7 @@ const usual = {
   GET: 2,
   SET: 1,
   'SET with lifetime': 33,
+  'SET during a load': 1,
   'MGET of 10 keys': 30,
   DEL: 1,
   INCR: 1,

@@ -36,7 +36,9 @@ const commands = {
 } satisfies Record<string, Command>;
 
 /** Bytes for each command. `GET and an object` is a GET for which one more object is made. */
-export type Allocated = Readonly<Record<keyof typeof commands | 'GET and an object', number>>;
+export type Allocated = Readonly<
+  Record<keyof typeof commands | 'SET during a load' | 'GET and an object', number>
+>;
 
 export async function allocatedBytes(): Promise<Allocated> {
   const flags = ['--expose-gc', '--single-threaded', '--min-semi-space-size=64', '--max-semi-space-size=64'];
@@ -109,6 +111,9 @@ async function measure(): Promise<Record<string, number>> {
     }
   }
   const measured = Object.fromEntries(all.map(([name, requests]) => [name, bytesFor(requests)]));
+  execute(requestsOf(() => ['LEASE.GET', 'missing']));
+  for (let round = 0; round < WARM_UP_ROUNDS; round++) execute(filling);
+  measured['SET during a load'] = bytesFor(filling);
   makesObjects = true;
   measured['GET and an object'] = bytesFor(requestsOf(commands.GET));
   await running.stop();

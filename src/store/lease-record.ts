@@ -43,12 +43,15 @@ export type LeaseState =
 export class LeaseRecord extends Timed {
   /** The database as one char, then the key as a byte string. */
   readonly id: string;
+  /** In the filter of lease-records.ts. */
+  readonly bucket: number;
   /** Undefined before the first grant and after the end. */
   state: LeaseState | undefined = undefined;
   readonly waiters = new Set<LeaseClient>();
 
-  constructor(id: string) {
+  constructor(id: string, bucket: number) {
     super();
     this.id = id;
+    this.bucket = bucket;
   }
 }

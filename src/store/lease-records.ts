@@ -8,7 +8,7 @@
  * However a record ends, its grants are removed from the wheel and their clients, its bytes are freed, and its waiters
  * are woken. O(1) per grant and waiter.
  */
-import { assert, type Block, byteString, TimerWheel } from '../base/index.js';
+import { assert, Block, byteString, TimerWheel } from '../base/index.js';
 import { Grant, type LeaseClient, LeaseRecord, type Timed } from './lease-record.js';
 
 /** Besides the key: the record, its grant, and their entries in maps and wheel. Estimated, like all sizes here. */
@@ -19,6 +19,7 @@ const CHAR_BYTES = 2;
 const MAX_WRITERS = 64;
 /** Leases end at most a tick late, if `advance` is called then. */
 const WHEEL = { tickMs: 16, slots: 512 };
+const BUCKET_BITS = 12;
 export type WakeReason = 'filled' | 'failed' | 'freed';
 
 export class LeaseRecords {
@@ -30,6 +31,8 @@ export class LeaseRecords {
   maxBytes: number;
   #tokenPrefix: string;
   readonly #records = new Map<string, LeaseRecord>();
+  /** Counts records by a hash of their key. Most writes find 0 here, and need not build an id. */
+  readonly #filter = new Uint32Array(2 ** BUCKET_BITS);
   readonly #wheel: TimerWheel<Timed>;
   #sequence = 0;
 
@@ -58,8 +61,9 @@ export class LeaseRecords {
     return [...this.#records.values()];
   }
 
-  get(id: string): LeaseRecord | undefined {
-    return this.#records.get(id);
+  find(db: number, key: Block, at: number, length: number): LeaseRecord | undefined {
+    if (this.#records.size === 0 || this.#filter[bucketOf(key, at, length)] === 0) return undefined;
+    return this.#records.get(leaseId(db, key, at, length));
   }
 
   current(id: string, nowMs: number): LeaseRecord | undefined {
@@ -86,7 +90,8 @@ export class LeaseRecords {
   ): Grant | undefined {
     if (!this.#hasRoom(RECORD_BYTES + id.length)) return undefined;
     this.usedBytes += RECORD_BYTES + id.length;
-    const record = new LeaseRecord(id);
+    const record = new LeaseRecord(id, bucketOf(Block.of(id), 1, id.length - 1));
+    this.#filter[record.bucket]++;
     if (this.#records.size === 0) this.onListening(1);
     this.#records.set(id, record);
     const grant = this.#newGrant(record, client, leaseMs, nowMs);
@@ -151,17 +156,20 @@ export class LeaseRecords {
 
   end(record: LeaseRecord, reason: WakeReason): void {
     const { state } = record;
-    if (state?.kind === 'loading') this.#forget(state.grant);
-    if (state?.kind === 'failed') {
+    // Waking a client for one record may close it, which ends its others.
+    if (state === undefined) return;
+    if (state.kind === 'loading') this.#forget(state.grant);
+    if (state.kind === 'failed') {
       this.#wheel.remove(record);
       this.usedBytes -= state.error.length * CHAR_BYTES;
     }
-    if (state?.kind === 'writing') {
+    if (state.kind === 'writing') {
       for (const grant of state.grants) this.#forget(grant);
       this.usedBytes -= (state.grants.size - 1) * MEMBER_BYTES;
     }
     record.state = undefined;
     this.#records.delete(record.id);
+    this.#filter[record.bucket]--;
     this.usedBytes -= RECORD_BYTES + record.id.length;
     if (this.#records.size === 0) this.onListening(-1);
     this.#wake(record, reason);
@@ -218,6 +226,13 @@ export class LeaseRecords {
 
 export function leaseId(db: number, key: Block, at: number, length: number): string {
   return String.fromCharCode(db) + byteString(key, at, length);
+}
+
+/** Needs no secret: a collision costs only the time to build an id. */
+function bucketOf({ bytes }: Block, at: number, length: number): number {
+  let hash = 0;
+  for (let i = at; i < at + length; i++) hash = Math.imul(hash ^ bytes[i], 0x9e3779b1);
+  return hash >>> (32 - BUCKET_BITS);
 }
 
 export function databaseOf(record: LeaseRecord): number {

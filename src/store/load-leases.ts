@@ -257,8 +257,7 @@ export class LoadLeases {
 
   /** A command wrote or deleted the key, even if it did not exist. */
   changed(db: number, key: Block, at: number, length: number): void {
-    if (this.records.count === 0) return;
-    const record = this.records.get(leaseId(db, key, at, length));
+    const record = this.records.find(db, key, at, length);
     if (record !== undefined) this.#void(record);
   }
 
@@ -317,7 +316,7 @@ export class LoadLeases {
   }
 
   #find(db: number, key: Block, at: number, length: number, token: string): Grant | undefined {
-    const state = this.records.get(leaseId(db, key, at, length))?.state;
+    const state = this.records.find(db, key, at, length)?.state;
     if (state?.kind === 'loading') return state.grant.token === token ? state.grant : undefined;
     if (state?.kind !== 'writing') return undefined;
     for (const grant of state.grants) if (grant.token === token) return grant;

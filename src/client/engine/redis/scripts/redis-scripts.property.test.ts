@@ -97,7 +97,7 @@ class Model {
   /** What a stranger does to a key takes its writers off the record too: the record is the key. */
   strange(key: string): void {
     this.changed(key);
-    const record = this.leases.records.get(`\0${key}`);
+    const record = this.leases.records.find(0, Block.of(key), 0, key.length);
     if (record !== undefined) this.leases.records.end(record, 'freed');
   }
 
