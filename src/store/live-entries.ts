@@ -134,30 +134,30 @@ export class LiveEntries {
     return ref;
   }
 
-  /** Writes lengths and expiry of a value of the same shape over an entry, and makes it the newest. */
-  overwrite(ref: Ref, keyLength: number, valueLength: number, expiry: number): void {
+  /**
+   * Writes lengths and expiry over an entry, and makes it the newest. Returns false, and changes nothing, unless they fit
+   * its cell and fragments.
+   */
+  overwrite(ref: Ref, keyLength: number, valueLength: number, expiry: number, attributed: number): boolean {
     const { bodies, lifetimes, recency } = this.entries;
-    const added = valueLength - bodies.valueLength(ref);
-    if (added !== 0) {
-      this.databases.bytes[this.databaseOf(ref)] += added;
-      bodies.setLengths(ref, keyLength, valueLength);
-    }
+    const state = this.state(ref);
+    if ((state & HEADER_MASK) !== (attributed | lifetimeBits(expiry))) return false;
+    if (valueLength !== bodies.valueLength(ref) && !this.#resizeInPlace(ref, state, keyLength, valueLength))
+      return false;
     if (expiry !== 0) lifetimes.setExpiry(ref, expiry);
     recency.touch(ref);
+    return true;
   }
 
-  /** Whether a body of this length, with this expiry, can overwrite an entry in its cell and fragments. */
-  hasShapeOf(ref: Ref, keyLength: number, valueLength: number, expiry: number, attributed: number): boolean {
+  #resizeInPlace(ref: Ref, state: number, keyLength: number, valueLength: number): boolean {
     const { arena, bodies } = this.entries;
-    const state = this.state(ref);
-    const header = attributed | lifetimeBits(expiry);
-    if ((state & HEADER_MASK) !== header) return false;
-    if (bodies.valueLength(ref) === valueLength) return true;
-    const bodyLength = keyLength + valueLength;
-    if (bodies.shapeOf(bodyLength, header) !== (state & LARGE)) return false;
+    if (bodies.shapeOf(keyLength + valueLength, state) !== (state & LARGE)) return false;
     const { fragments } = bodies;
     if (arena.classes.classOf(bodies.cellBytes) !== arena.classAt(ref)) return false;
-    return fragments === 0 || fragments === bodies.fragmentsOf(ref);
+    if (fragments !== 0 && fragments !== bodies.fragmentsOf(ref)) return false;
+    this.databases.bytes[this.databaseOf(ref)] += valueLength - bodies.valueLength(ref);
+    bodies.setLengths(ref, keyLength, valueLength);
+    return true;
   }
 
   /** See Entries.reshape. The entry gets a new version. */
@@ -166,8 +166,7 @@ export class LiveEntries {
     const { bodies } = this.entries;
     const keyLength = bodies.keyLength(ref);
     const growth = valueLength - bodies.valueLength(ref);
-    if (growth === 0 && this.hasShapeOf(ref, keyLength, valueLength, expiry, attributed)) {
-      this.overwrite(ref, keyLength, valueLength, expiry);
+    if (growth === 0 && this.overwrite(ref, keyLength, valueLength, expiry, attributed)) {
       this.changed(ref, type);
       return ref;
     }

@@ -17,6 +17,8 @@ import { Hold } from './session.js';
 const TURN_MS = 10;
 /** Requests between two readings of the clock. */
 const READ_CLOCK_EVERY = 16;
+/** More output is sent before the memory of its client is counted. Less waits for the end of the turn, which is cheaper. */
+const MOST_COUNTED_BYTES = 16 * 1024;
 
 type IntakeNode = Pick<
   CommandNode,
@@ -111,8 +113,7 @@ export class Intake {
     reader.keep();
     if (session.inputEnded && !this.#endsSoon(session)) this.#node.sessions.closeAfterReply(session);
     if (reader.pendingBytes === 0 && session.accountedBytes === 0) return;
-    // Output that the kernel would take must not count as memory of the client.
-    outbox.write(session);
+    if (session.out.length > MOST_COUNTED_BYTES) outbox.write(session);
     if (!session.closed) this.#node.limits.inputKept(session);
   }
 

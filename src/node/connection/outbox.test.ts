@@ -60,6 +60,16 @@ test('output that the kernel takes does not count as memory of its client', () =
     assert.equal(inside.limits.clientsBytes, client.session.reader.pendingCapacity);
   }));
 
+test('replies wait for the end of the turn also if their client holds memory, such as half a request', () =>
+  withNode({}, async ({ inside }) => {
+    const client = new DirectClient(inside);
+    client.arrive(PING + PING.slice(0, 5));
+    assert.deepEqual(client.takeWrites(), []);
+    await endOfTurn();
+    assert.deepEqual(client.takeWrites(), ['+PONG\r\n']);
+    assert.equal(inside.limits.clientsBytes, client.session.reader.pendingCapacity);
+  }));
+
 test('a client that is killed still gets the replies of this turn', () =>
   withNode({}, async ({ inside }) => {
     const [victim, killer] = [new DirectClient(inside), new DirectClient(inside)];

@@ -28,10 +28,11 @@ const INITIAL_BYTES = 16 * 1024;
 const LARGEST_KEPT_BYTES = 512 * 1024;
 /** The limit for all free writers together. */
 const KEPT_BYTES = 4 * 1024 * 1024;
-/** Clients whose output waits for the end of a turn. More would not fit into the CPU's cache. */
+/** Clients and output that wait for the end of a turn. More would not fit into the CPU's cache. */
 const MOST_GATHERED = 64;
-/** Large output is sent in such pieces, while it is in the CPU's cache. */
-export const FLUSH_BYTES = 256 * 1024;
+const MOST_GATHERED_BYTES = 256 * 1024;
+/** Large output is sent in such pieces, while it is in the CPU's cache. With one more reply they fit into a kept writer. */
+export const FLUSH_BYTES = LARGEST_KEPT_BYTES - 32 * 1024;
 /** For the largest transaction and one more value of maximum size. */
 const MAX_WRITER_BYTES = 1536 * 1024 * 1024;
 
@@ -186,7 +187,7 @@ export class Outbox {
     // A client that is served twice in a row is probably the only one. Waiting would cost it 4 us of CPU.
     if (session.id === this.#lastServed) return false;
     this.#lastServed = session.id;
-    return this.#dirtyCount < MOST_GATHERED && this.#gatheredBytes < FLUSH_BYTES;
+    return this.#dirtyCount < MOST_GATHERED && this.#gatheredBytes < MOST_GATHERED_BYTES;
   }
 
   sent(session: Session): void {
