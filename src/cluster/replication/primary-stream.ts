@@ -17,9 +17,9 @@ import type { ReplicationMessage } from './messages.js';
 import { NOTHING, newSession, type ReplicaProgress, type ReplicaSession } from './replica-session.js';
 import type { ReplicatedStore } from './store.js';
 
-const WINDOW_BYTES = 1024 * 1024;
+const WINDOW_BYTES = 2 * 1024 * 1024;
 /** What a busy primary writes in some milliseconds: each batch and its answer wake four threads. */
-const BATCH_BYTES = 256 * 1024;
+const BATCH_BYTES = 1024 * 1024;
 /** A full sync sends the next slice only below this, so that it does not keep either side busy for long. */
 const SLICES_WINDOW_BYTES = 256 * 1024;
 /** Reading a slice takes time even if it is empty. */
@@ -42,7 +42,7 @@ export interface PrimaryStreamOptions<W> {
   /** Ends at the offset of the takeover. */
   readonly backlog: Backlog<W>;
   readonly sizeOf: (write: W) => number;
-  /** Most bytes on their way to a replica. Default: 1 MiB, some milliseconds of a fast network. */
+  /** Most bytes on their way to a replica. Default: 2 MiB, some milliseconds of a fast network. */
   readonly windowBytes?: number;
 }
 

@@ -4,7 +4,7 @@
  */
 import { WriteRate } from './write-rate.js';
 
-const GATHER_MS = 10;
+const GATHER_MS = 25;
 
 export class FlushScheduler {
   readonly #send: () => void;

@@ -78,6 +78,8 @@ export class Gate implements MemberListener {
   /** As of the last change. */
   #role: ClusterMember['role'] = 'none';
   #shard: ClusterMember['shard'];
+  /** The primary of the only shard serves every slot, so it need not compute them. */
+  #servesAll = false;
 
   /** Writes of this event that need no further lease check. */
   #checkedWrites = 0;
@@ -178,7 +180,7 @@ export class Gate implements MemberListener {
     const { flags, keyAt } = command;
     if (keyAt === 0 || (flags & Trait.MAY_TAKE_AWAY) !== 0)
       return this.#unusualRoutingError(session, command, request);
-    const slot = keySlot(request.block, request.starts[keyAt], request.lengths[keyAt]);
+    const slot = this.#servesAll ? 0 : keySlot(request.block, request.starts[keyAt], request.lengths[keyAt]);
     const changes = (flags & Trait.CHANGES) !== 0;
     const refusal = this.#errorFor(session, slot, flags, changes);
     // An unconditional store must not be skipped, so the client is told to try again.
@@ -323,6 +325,7 @@ export class Gate implements MemberListener {
     const hasNewRole =
       role !== this.#role || shard?.id !== this.#shard?.id || shard?.epoch !== this.#shard?.epoch;
     this.#role = role;
+    this.#servesAll = role === 'primary' && this.view?.own !== undefined && this.view.routes.length === 1;
     this.#shard = shard === undefined ? undefined : { id: shard.id, epoch: shard.epoch };
     if (hasNewRole) {
       this.roleVersion++;

@@ -4,12 +4,12 @@
  *
  *   | count of messages in use | message | message | message | free ...
  *
- * Messages are written one behind the other, and from the start again when none is in use. So the same few hundred KB are
+ * Messages are written one behind the other, and from the start again when none is in use. So the same first part is
  * used all the time. A message for which there is no room needs a buffer of its own.
  */
 
 /** A replication window for each of two replicas. */
-const BYTES = 2 * 1024 * 1024;
+const BYTES = 4 * 1024 * 1024;
 const COUNT_BYTES = 8;
 
 export class SharedMessages {
