@@ -17,16 +17,15 @@ import type { HostClocks } from '../program.js';
 import type { ClusterFact } from './facts.js';
 import type { MapStore, Write } from './map-store.js';
 import type { ClientAnswer, ClientQuestion } from './messages.js';
-import { NEAR_KEYS, type NearAnswer, type NearMessage, type NearQuestion } from './near/messages.js';
+import type { NearAnswer, NearMessage, NearQuestion } from './near/messages.js';
 import { NodeHotKeys } from './near/node-hot-keys.js';
 import { NodeTracking, type TrackingStep } from './near/node-tracking.js';
 import { NodeLoadLeases } from './node-load-leases.js';
+import { ReplicaReads } from './replica-reads.js';
 import { slotOf } from './slot-of.js';
 
 /** Shorter than in the product. */
 export const MAX_STALE_MS = 3_000;
-/** The id of reads that end at once. */
-const REPLICA_READ = 0;
 
 export interface ServiceStep extends TrackingStep {
   readonly agentOutbox: AgentOutbox;
@@ -67,6 +66,7 @@ type KeyQuestion = Exclude<
 export class NodeService {
   readonly #parts: ServiceParts;
   readonly #loadLeases: NodeLoadLeases;
+  readonly #replicaReads: ReplicaReads;
   readonly #tracking: NodeTracking;
   readonly #hotKeys: NodeHotKeys | undefined;
   /** The epoch in which this node is or was primary last. */
@@ -78,7 +78,6 @@ export class NodeService {
   #postponed: { readonly client: NodeId; readonly question: ClientQuestion }[] = [];
   #handOver: HandOver | undefined;
   #handedOver: number | undefined;
-  #replicaReads = 0;
 
   constructor(parts: ServiceParts, clocks: HostClocks) {
     const { self, store } = parts;
@@ -86,6 +85,7 @@ export class NodeService {
     const life = `${self.node}-${self.incarnation}`;
     this.#loadLeases = new NodeLoadLeases(store, life, clocks);
     this.#tracking = new NodeTracking(life, clocks);
+    this.#replicaReads = new ReplicaReads(parts.copy, store, (key) => this.#isHere(key));
     if (parts.hasHotKeys) this.#hotKeys = new NodeHotKeys(life);
   }
 
@@ -108,7 +108,7 @@ export class NodeService {
     this.#loadLeases.tick(step.clocks, step);
     this.#tracking.tick(step);
     this.#shareHotKeys(step);
-    if (this.#parts.copy.role === 'replica') this.#readAsReplica(step);
+    if (this.#parts.copy.role === 'replica') this.#replicaReads.tick(step);
     this.#continueHandOver(step);
     this.answerWaiting(step);
   }
@@ -138,7 +138,7 @@ export class NodeService {
       return;
     }
     if (question.kind === 'client/read-copy') {
-      this.#readCopy(question, step);
+      this.#replicaReads.readHotKey(question.id, question.key, step);
       return;
     }
     const answer = this.#serve(client, question, step);
@@ -231,7 +231,7 @@ export class NodeService {
     const primary = this.#topology?.shards.find((one) => one.id === owner)?.primary;
     const isOurs = this.serves(owner) && copy.role === 'primary';
     if (question.kind === 'client/read' && question.atReplica && shard?.id === owner && !isOurs) {
-      const isExact = this.isExact(question.key, step);
+      const isExact = this.#replicaReads.isExact(question.key, step);
       return this.#read(question, isExact ? 0 : copy.staleMs(step.clocks), isExact, step);
     }
     if (!isOurs && primary !== undefined && primary.node !== self.node) {
@@ -284,12 +284,6 @@ export class NodeService {
     return isUnderLease;
   }
 
-  /** Whether a read from this replica is as good as one from its primary. A small one may lack a key. */
-  protected isExact(key: string, { clocks }: ServiceStep): boolean {
-    const { copy, store } = this.#parts;
-    return copy.hasReadLease(clocks) && (!store.isPart || store.entries.has(key));
-  }
-
   protected serves(shard: number | undefined): boolean {
     return this.#parts.copy.shard?.id === shard;
   }
@@ -310,16 +304,6 @@ export class NodeService {
     return isUnderLease;
   }
 
-  /** Checks what a client would read from this replica now. */
-  #readAsReplica(step: ServiceStep): void {
-    this.#replicaReads++;
-    const key = NEAR_KEYS[this.#replicaReads % NEAR_KEYS.length] as string;
-    if (!this.#isHere(key) || !this.isExact(key, step)) return;
-    step.report({ kind: 'read-began', id: REPLICA_READ, key });
-    const value = this.#parts.store.entries.get(key);
-    step.report({ kind: 'read', id: REPLICA_READ, key, value, isUnderLease: true });
-  }
-
   #isHere(key: string): boolean {
     const { shard } = this.#parts.copy;
     return shard !== undefined && this.#slots?.ownerOf(slotOf(key)) === shard.id;
@@ -338,14 +322,6 @@ export class NodeService {
     );
   }
 
-  #readCopy({ id, key }: { id: number; key: string }, step: ServiceStep): void {
-    const { copy, store } = this.#parts;
-    if (copy.shard === undefined || !this.#isHere(key) || !this.isExact(key, step)) return;
-    step.mark('hot-read');
-    const value = store.entries.get(key);
-    step.report({ kind: 'read', id, key, value, isUnderLease: true, copyOfEpoch: copy.shard.epoch });
-  }
-
   #readForNear(
     session: number,
     question: Extract<NearQuestion, { kind: 'read' }>,
@@ -355,9 +331,8 @@ export class NodeService {
     const { copy } = this.#parts;
     const owner = this.#slots?.ownerOf(slotOf(key));
     const primary = this.#topology?.shards.find((one) => one.id === owner)?.primary?.node;
-    const isHere = this.#isHere(key);
-    const isPrimary = isHere && this.holdsLease(step);
-    const isUnderLease = isPrimary || (isHere && this.isExact(key, step));
+    const isPrimary = this.#isHere(key) && this.holdsLease(step);
+    const isUnderLease = isPrimary || this.#replicaReads.isExact(key, step);
     const value = isUnderLease ? this.#parts.store.entries.get(key) : undefined;
     if (isPrimary) this.#tracking.remember(session, key, step);
     if (isUnderLease && !isPrimary) step.mark('replica-read');
