@@ -68,7 +68,8 @@ Options
   --sizes 16,64,...    value sizes in bytes                   --connections N (default 50)
   --seconds S          cpu, counting: load for each server in a round (default 0.5 and 3)
   --minutes M          length of the limit scenario (default 10)
-  --entries N          keys of cpu, memory and pauses (default 100,000, 10 M and 5 M)
+  --entries N          keys of cpu, memory and pauses (default 100,000, 10 M and 5 M). A load of cpu repeats after
+                       200,000 pipelines or 384 MB, so it may reach only a random sample of them
   --server-core N      core of the servers (default 0)        --load-core N (default 1)
   --save NAME          write bench/results/<date>-NAME.json and the tables of docs/performance.md. A run with default
                        options does this without --save`;

@@ -12,14 +12,12 @@ import { isSameLife, type NodeId, type NodeLife } from '../../ring/index.js';
 import { READ_LEASE_GRACE_MS } from '../lease/read-leases.js';
 import type { Clocks, Outbox } from '../step.js';
 import type { Backlog } from './backlog.js';
+import { batchBytesFor, windowBytesFor } from './batch-limits.js';
 import { type History, isWithin, type Takeover } from './history.js';
 import type { ReplicationMessage } from './messages.js';
 import { NOTHING, newSession, type ReplicaProgress, type ReplicaSession } from './replica-session.js';
 import type { ReplicatedStore } from './store.js';
 
-const WINDOW_BYTES = 2 * 1024 * 1024;
-/** What a busy primary writes in some milliseconds: each batch and its answer wake four threads. */
-const BATCH_BYTES = 1024 * 1024;
 /** A full sync sends the next slice only below this, so that it does not keep either side busy for long. */
 const SLICES_WINDOW_BYTES = 256 * 1024;
 /** Reading a slice takes time even if it is empty. */
@@ -42,7 +40,7 @@ export interface PrimaryStreamOptions<W> {
   /** Ends at the offset of the takeover. */
   readonly backlog: Backlog<W>;
   readonly sizeOf: (write: W) => number;
-  /** Most bytes on their way to a replica. Default: 2 MiB, some milliseconds of a fast network. */
+  /** Most bytes on their way to a replica. Default: see batch-limits.ts. */
   readonly windowBytes?: number;
 }
 
@@ -322,8 +320,9 @@ export class PrimaryStream<W> {
     const { shard, takeover, backlog, sizeOf } = this.options;
     const offset = attached.sentOffset;
     const writes: W[] = [];
+    const mostBytes = batchBytesFor(backlog.maxBytes);
     let bytes = 1;
-    for (; attached.sentOffset < backlog.last && bytes < BATCH_BYTES; attached.sentOffset++) {
+    for (; attached.sentOffset < backlog.last && bytes < mostBytes; attached.sentOffset++) {
       const write = backlog.at(attached.sentOffset + 1);
       writes.push(write);
       bytes += sizeOf(write);
@@ -371,7 +370,7 @@ export class PrimaryStream<W> {
   }
 
   get #windowBytes(): number {
-    return this.options.windowBytes ?? WINDOW_BYTES;
+    return this.options.windowBytes ?? windowBytesFor(this.options.backlog.maxBytes);
   }
 
   get #slicesWindowBytes(): number {

@@ -27,7 +27,7 @@ export interface StreamKind {
 }
 
 /** The largest write and the largest entry of a full sync in one batch. */
-const MAX_REPLICATION_BYTES = 2 * (MAX_VALUE_BYTES + MAX_KEY_BYTES) + MIB;
+const MAX_REPLICATION_BYTES = 2 * (MAX_VALUE_BYTES + MAX_KEY_BYTES) + 2 * MIB;
 
 export const REPLICATION: StreamKind = Object.freeze({
   name: 'replication',

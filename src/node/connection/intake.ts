@@ -10,14 +10,14 @@ import { FAILED, READY } from '../../resp/index.js';
 import { Batch } from '../dispatch/batch.js';
 import type { CommandNode, CommandSession } from '../dispatch/command-node.js';
 import { dispatch } from '../dispatch/dispatch.js';
-import { FLUSH_BYTES, OutputOverflow } from './outbox.js';
+import { FLUSH_BYTES, OutputOverflow, unsentBytes } from './outbox.js';
 import { Hold } from './session.js';
 
 /** After this time other clients get their turn. */
 const TURN_MS = 10;
 /** Requests between two readings of the clock. */
 const READ_CLOCK_EVERY = 16;
-/** More output is sent before the memory of its client is counted. Less waits for the end of the turn, which is cheaper. */
+/** Output above this is written before the client's memory is counted. Less waits for the end of the turn. */
 const MOST_COUNTED_BYTES = 16 * 1024;
 
 type IntakeNode = Pick<
@@ -113,7 +113,7 @@ export class Intake {
     reader.keep();
     if (session.inputEnded && !this.#endsSoon(session)) this.#node.sessions.closeAfterReply(session);
     if (reader.pendingBytes === 0 && session.accountedBytes === 0) return;
-    if (session.out.length > MOST_COUNTED_BYTES) outbox.write(session);
+    if (unsentBytes(session) > MOST_COUNTED_BYTES) outbox.write(session);
     if (!session.closed) this.#node.limits.inputKept(session);
   }
 

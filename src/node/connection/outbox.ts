@@ -31,7 +31,7 @@ const KEPT_BYTES = 4 * 1024 * 1024;
 /** Clients and output that wait for the end of a turn. More would not fit into the CPU's cache. */
 const MOST_GATHERED = 64;
 const MOST_GATHERED_BYTES = 256 * 1024;
-/** Large output is sent in such pieces, while it is in the CPU's cache. With one more reply they fit into a kept writer. */
+/** Replies are sent in such pieces, while they are in the CPU's cache. A kept writer holds one, and 32 KB more. */
 export const FLUSH_BYTES = LARGEST_KEPT_BYTES - 32 * 1024;
 /** For the largest transaction and one more value of maximum size. */
 const MAX_WRITER_BYTES = 1536 * 1024 * 1024;
@@ -95,7 +95,7 @@ export class Outbox {
 
   flushLarge(session: Session): void {
     if (
-      session.out.length >= FLUSH_BYTES &&
+      session.out.length >= MOST_GATHERED_BYTES &&
       session.deferred === undefined &&
       session.unmuted === undefined
     ) {

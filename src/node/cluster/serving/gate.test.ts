@@ -34,6 +34,19 @@ describe('which commands are served', () => {
     });
   });
 
+  test('with one shard, the primary serves all slots, and its replica redirects with the slot of the key', async () => {
+    const two = twoShards();
+    const topology = { ...two, shards: two.shards.slice(0, 1), slots: [{ first: 0, last: 16383, shard: 1 }] };
+    await withMember({ topology }, async ({ connect }) => {
+      const client = await connect();
+      await client.exchange('SET foo 1', OK);
+      await client.exchange('MGET foo bar', error(clusterErrors.crossSlot));
+    });
+    await withMember({ topology, self: r }, async ({ connect }) => {
+      await (await connect()).exchange('GET foo', moved(12182, p.port));
+    });
+  });
+
   test('a replica redirects, serves reads after READONLY, and refuses writes', async () => {
     await withMember({ self: r }, async (node) => {
       const client = await node.connect();

@@ -313,25 +313,6 @@ describe('when the write lease is lost', () => {
     });
   });
 
-  test('each of several equal replies in a row becomes an error, whatever their length', async () => {
-    await withReplica(async (node) => {
-      const client = await node.connect();
-      await pipeline(
-        node,
-        client,
-        'DEL bar',
-        'SET bar 8',
-        'SET bar 8',
-        'INCR bar',
-        'INCR bar',
-        'INCR bar',
-        'PING',
-      );
-      node.member.loseLease();
-      await client.expect(UNCERTAIN.repeat(6), '+PONG\r\n');
-    });
-  });
-
   test('a new epoch does not confirm writes of the previous one', async () => {
     await withReplica(async (node) => {
       const client = await node.connect();

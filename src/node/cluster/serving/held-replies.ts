@@ -10,8 +10,7 @@
  * reply leaves, the lease is checked: a node that held it before the write and still holds it was the only writer. If
  * it is lost, each marked reply becomes -UNCERTAIN: the write was executed, but may not last.
  *
- * Held output counts as unsent output, so the same limits apply. A mark takes five numbers. Adjacent replies of the
- * same length that wait for the same share one.
+ * Held output counts as unsent output, so the same limits apply. Cost of a write: four numbers.
  *
  * Clients that asked for it get such replies at once instead, and their acknowledgement as a push: pushed-acks.ts.
  */
@@ -35,8 +34,7 @@ const FROM = 0;
 const TO = 1;
 const OFFSET = 2;
 const HOLDERS = 3;
-const REPLY_BYTES = 4;
-const FIELDS = 5;
+const FIELDS = 4;
 /** Initial capacity, and the largest that is kept after use. */
 const FIRST_MARKS = 16;
 const KEPT_MARKS = 512;
@@ -170,15 +168,6 @@ class SessionMarks implements ReplyMarks {
   }
 
   add(from: number, to: number, offset: number, holders: number): void {
-    const marks = this.#marks;
-    const last = this.#end - FIELDS;
-    const isAdjacent = last >= 0 && marks[last + TO] === from && marks[last + REPLY_BYTES] === to - from;
-    if (isAdjacent && marks[last + OFFSET] === offset && marks[last + HOLDERS] === holders)
-      marks[last + TO] = to;
-    else this.#append(from, to, offset, holders);
-  }
-
-  #append(from: number, to: number, offset: number, holders: number): void {
     if (this.#end === this.#marks.length) {
       const grown = new Float64Array(2 * this.#end);
       grown.set(this.#marks);
@@ -188,7 +177,6 @@ class SessionMarks implements ReplyMarks {
     this.#marks[this.#end + TO] = to;
     this.#marks[this.#end + OFFSET] = offset;
     this.#marks[this.#end + HOLDERS] = holders;
-    this.#marks[this.#end + REPLY_BYTES] = to - from;
     this.#end += FIELDS;
     if (offset > this.#latest) this.#latest = offset;
     if (holders !== NO_HOLDER) this.#waitsForHolders = true;
@@ -238,11 +226,8 @@ class SessionMarks implements ReplyMarks {
   fail(out: ReplyWriter): void {
     const replies: [from: number, to: number][] = [];
     for (let at = this.#first; at < this.#end; at += FIELDS) {
-      const bytes = this.#marks[at + REPLY_BYTES];
-      for (let from = this.#marks[at + FROM]; from < this.#marks[at + TO]; from += bytes) {
-        replies.push([from, from + bytes]);
-        this.#all.countUncertain();
-      }
+      replies.push([this.#marks[at + FROM], this.#marks[at + TO]]);
+      this.#all.countUncertain();
     }
     out.replace(replies, UNCERTAIN);
     this.clear();
