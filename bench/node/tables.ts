@@ -86,8 +86,10 @@ export function pausesTable({ phases, perSecond }: PauseResults): string {
       ).map((row) => [phase, ...row]),
     ),
   );
-  const blocks = measured.flatMap(({ phase, loop }) =>
-    loop === undefined ? [] : [`${(loop.longest[0]?.ownMs ?? 2).toFixed(1)} ms (${phase})`],
+  const blocks = measured.flatMap(({ phase, server, loop }) =>
+    loop === undefined || server !== measured[0]?.server
+      ? []
+      : [`${(loop.longest[0]?.ownMs ?? 2).toFixed(1)} ms (${phase})`],
   );
   return `${latencies}\n\nAt ${perSecond.toLocaleString('en')} requests a second. The node blocked its event loop for at most ${blocks.join(', ')}.`;
 }

@@ -156,7 +156,7 @@ export class LeaseRecords {
 
   end(record: LeaseRecord, reason: WakeReason): void {
     const { state } = record;
-    // Waking a client for one record may close it, which ends its others.
+    // A record may have ended already: waking a client can close it, which ends all its records.
     if (state === undefined) return;
     if (state.kind === 'loading') this.#forget(state.grant);
     if (state.kind === 'failed') {

@@ -8,7 +8,7 @@
  * Clients must hear of each change of the readable keys before any later reply. Times are monotonic.
  */
 
-/** Longer than clients rely on what they were told: client/core/known-hot-keys.ts. */
+/** Longer than a client trusts its list of hot keys: KNOWN_MS in client/core/known-hot-keys.ts. */
 const LINGER_MS = 5_000;
 
 export interface ReplicationProgress {
@@ -38,7 +38,7 @@ export class SharedKeys {
     this.#allWaitUntilMs = nowMs + LINGER_MS;
   }
 
-  /** False: `mustWait` is false for all keys. */
+  /** Whether any write must wait. If not, callers need not look at its keys. */
   get mayWait(): boolean {
     return this.#allWaitUntilMs !== undefined || this.#keys.size > 0;
   }

@@ -70,6 +70,15 @@ test('replies wait for the end of the turn also if their client holds memory, su
     assert.equal(inside.limits.clientsBytes, client.session.reader.pendingCapacity);
   }));
 
+test('a subscriber that reads is not closed for the messages of one pipeline', () =>
+  withNode({}, async ({ inside }) => {
+    const [subscriber, publisher] = [new DirectClient(inside), new DirectClient(inside)];
+    publisher.send(encodeAll(['CONFIG', 'SET', 'client-output-buffer-limit', 'pubsub 400kb 0 0']));
+    subscriber.send(encodeAll(['SUBSCRIBE', 'c']));
+    publisher.send(encodeAll(['PUBLISH', 'c', 'v'.repeat(1000)]).repeat(600));
+    assert.equal(subscriber.session.closed, false);
+  }));
+
 test('a client that is killed still gets the replies of this turn', () =>
   withNode({}, async ({ inside }) => {
     const [victim, killer] = [new DirectClient(inside), new DirectClient(inside)];

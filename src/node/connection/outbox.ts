@@ -28,10 +28,10 @@ const INITIAL_BYTES = 16 * 1024;
 const LARGEST_KEPT_BYTES = 512 * 1024;
 /** The limit for all free writers together. */
 const KEPT_BYTES = 4 * 1024 * 1024;
-/** Clients and output that wait for the end of a turn. More would not fit into the CPU's cache. */
+/** How many clients, and how much output, may wait for the end of a turn. More would not fit into the CPU's cache. */
 const MOST_GATHERED = 64;
 const MOST_GATHERED_BYTES = 256 * 1024;
-/** Replies are sent in such pieces, while they are in the CPU's cache. A kept writer holds one, and 32 KB more. */
+/** Output is sent when it reaches this size. The margin lets the last reply fit into a writer that is reused. */
 export const FLUSH_BYTES = LARGEST_KEPT_BYTES - 32 * 1024;
 /** For the largest transaction and one more value of maximum size. */
 const MAX_WRITER_BYTES = 1536 * 1024 * 1024;

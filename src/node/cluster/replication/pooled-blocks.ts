@@ -7,7 +7,7 @@
  */
 import { assert, Block } from '../../../base/index.js';
 
-/** For a small batch of the stream. More would save a replica 3 % of its CPU, but they count in the memory budget. */
+/** Free blocks to keep. 16 would save a replica 3 % of its CPU, but they count in the memory budget. */
 export const KEPT_BLOCKS = 4;
 
 export class EffectBlockPool {

@@ -4,8 +4,8 @@
  *
  *   | count of messages in use | message | message | message | free ...
  *
- * Messages are written one behind the other, and from the start again when none is in use. So the same first part is
- * used all the time. A message for which there is no room needs a buffer of its own.
+ * Messages are written one behind the other, and from the start again when none is in use. So most of the memory is
+ * never touched. A message for which there is no room needs a buffer of its own.
  */
 
 /** A replication window for each of two replicas. */

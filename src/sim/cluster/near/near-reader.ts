@@ -26,7 +26,7 @@ const CLOSE_PERMILLE = 2;
 const MAX_DECODE_MS = 100;
 /** Share of the reads of a hot key that go to its primary. */
 const PRIMARY_PERCENT = 5;
-/** Share of them that are followed by a write to a replica, which succeeds right after a failover. */
+/** Share of the reads at replicas that are followed by a write there. It succeeds if that replica has just been promoted. */
 const WRITE_PERCENT = 10;
 
 type ReaderEffects = Effects<Envelope, never, ClusterFact>;
@@ -38,7 +38,7 @@ export interface NearConnection {
   readonly lease: ReadLease;
   /** The life of the node. */
   life: string | undefined;
-  /** Those of the node, if it is a primary with hot keys. */
+  /** The replicas that the node has named with its hot keys. */
   replicas: readonly NodeId[];
   heardMs: number;
   beatMs: number;

@@ -6,7 +6,7 @@ import { pick, textHash } from '../../random-streams.js';
 import type { Write } from '../map-store.js';
 import { NEAR_KEYS } from './messages.js';
 
-/** Most ms until a key changes between hot and cold: shorter and longer than its writes go on waiting. */
+/** A key stays hot or cold for up to one of these times. They are below and above LINGER_MS of SharedKeys. */
 const CHANGES_MS = [1_000, 4_000, 16_000];
 
 export class NodeHotKeys {
