@@ -218,6 +218,6 @@ export const UNNOTICED: Readonly<Record<string, string>> = {
   'any-life-attaches': 'a message must outlive a restart and the full sync that follows',
   'hot-keys-known-for-ever': 'a client must be stopped for 5 s, and read within milliseconds of a write',
   'hand-over-at-once':
-    'another replica must lag, and the successor fail at once: less than one seed of 3,000',
+    'another replica must lag, and the successor fail at once. The scenario of this name detects it',
   'voter-wall-clock': 'the clocks of a majority must be set forward within a lease',
 };
