@@ -111,7 +111,8 @@ async function runMutantTable(args: SimArguments): Promise<number> {
     row(mutant, first?.seed ?? '', first === undefined ? 'none' : `${first.checker}: ${first.words}`);
   });
   if (mutants === all)
-    for (const [mutant, why] of Object.entries(world.unnoticed)) row(mutant, '', `only a unit test: ${why}`);
+    for (const [mutant, why] of Object.entries(world.unnoticed))
+      row(mutant, '', `no seed detects it: ${why}`);
   if (process.env['UPDATE'] === '1') saveMutantSeeds(seeds);
   print(missed === 0 ? 'passed: each mutant was detected' : `FAILED: ${missed} mutants were not detected`);
   return missed === 0 ? 0 : 1;

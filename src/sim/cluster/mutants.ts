@@ -216,7 +216,8 @@ export const UNNOTICED: Readonly<Record<string, string>> = {
   'attach-chases': 'no round trip takes that long when faults have ended',
   'current-when-received': 'a read right after a pause shows it, in one seed of 12,000',
   'any-life-attaches': 'a message must outlive a restart and the full sync that follows',
-  'hot-keys-known-for-ever': 'a client must be stopped for 5 s, and read within milliseconds of a write',
+  'hot-keys-known-for-ever':
+    'a client must be stopped for 5 s, and read right after a write. The scenario of this name detects it',
   'hand-over-at-once':
     'another replica must lag, and the successor fail at once. The scenario of this name detects it',
   'voter-wall-clock': 'the clocks of a majority must be set forward within a lease',
