@@ -12,8 +12,8 @@ export interface TestClient {
   end(): void;
 }
 
-/** For the server, or the cluster with a node, at this port. */
-export type MakeClient = (port: number) => TestClient | Promise<TestClient>;
+/** For the server, or the cluster with a node, at this port. Only ioredis, iovalkey and node-redis 6 take a prefix. */
+export type MakeClient = (port: number, keyPrefix?: string) => TestClient | Promise<TestClient>;
 
 export interface Library {
   readonly one: MakeClient;
@@ -47,11 +47,17 @@ export function ioredisLibrary({ Redis, Cluster }: Ioredis = ioredis): Library {
     client.on('error', () => {});
     return { client, end: () => client.disconnect() };
   };
-  const cluster = (port: number, scaleReads: 'master' | 'slave'): TestClient =>
-    made(new Cluster([{ host: '127.0.0.1', port }], { clusterRetryStrategy: () => RETRY_MS, scaleReads }));
+  const cluster = (port: number, scaleReads: 'master' | 'slave', keyPrefix = ''): TestClient =>
+    made(
+      new Cluster([{ host: '127.0.0.1', port }], {
+        clusterRetryStrategy: () => RETRY_MS,
+        scaleReads,
+        keyPrefix,
+      }),
+    );
   return {
-    one: (port) => made(new Redis({ port, retryStrategy: () => RETRY_MS })),
-    cluster: (port) => cluster(port, 'master'),
+    one: (port, keyPrefix = '') => made(new Redis({ port, keyPrefix, retryStrategy: () => RETRY_MS })),
+    cluster: (port, keyPrefix) => cluster(port, 'master', keyPrefix),
     replicas: (port) => cluster(port, 'slave'),
     sentinel: (port) => made(new Redis({ sentinels: [{ host: '127.0.0.1', port }], name: SENTINEL_GROUP })),
   };
@@ -68,17 +74,19 @@ export function nodeRedisLibrary(
     return { client, end: () => (client.destroy ?? client.disconnect)?.call(client) };
   };
   const socket = { host: '127.0.0.1', reconnectStrategy: () => RETRY_MS };
-  const cluster = (port: number, useReplicas: boolean): TestClient =>
+  const cluster = (port: number, useReplicas: boolean, keyPrefix?: string): TestClient =>
     made(
       createCluster({
         ...options,
+        ...(keyPrefix && { keyPrefix }),
         rootNodes: [{ socket: { ...socket, port } }],
         defaults: { socket },
         useReplicas,
       }),
     );
   return {
-    one: (port) => made(createClient({ ...options, socket: { ...socket, port } })),
+    one: (port, keyPrefix) =>
+      made(createClient({ ...options, ...(keyPrefix && { keyPrefix }), socket: { ...socket, port } })),
     ...(createSentinel !== undefined && {
       sentinel: (port: number) =>
         made(
@@ -89,7 +97,7 @@ export function nodeRedisLibrary(
           }),
         ),
     }),
-    cluster: (port) => cluster(port, false),
+    cluster: (port, keyPrefix) => cluster(port, false, keyPrefix),
     replicas: (port) => cluster(port, true),
   };
 }

@@ -1,0 +1,111 @@
+/** All commands of the model test: one for each public member of a cache, the clock, and the disturbances. */
+import assert from 'node:assert/strict';
+import { setTimeout as sleep } from 'node:timers/promises';
+import fc from 'fast-check';
+import { awaitedCommand, type Command, command } from './command.js';
+import * as model from './key-model.js';
+import { KEYS, SHORT_TTL_MS } from './options.js';
+import { readCommands, readOften } from './read-commands.js';
+import { succeeds, type World } from './world.js';
+import { writeCommands } from './write-commands.js';
+
+/** Servers round times to whole milliseconds. */
+const ROUNDING_MS = 5;
+
+const listen = command('on and off', {}, async (world, { cache, depth }) => {
+  const view = world.view(cache, depth);
+  const listener = (): void => assert.fail('a listener was called after it was removed');
+  view.cache.on('load', listener);
+  view.cache.off('load', listener);
+  view.cache.on('load', listener)();
+});
+
+const inspect = command('stats, prefix and isClosed', {}, async (world, { cache, depth }) => {
+  const view = world.view(cache, depth);
+  assert.equal(view.cache.prefix, world.setup.prefix + view.part);
+  assert.equal(view.cache.isClosed, false);
+  assert.deepEqual(view.cache.stats().cacheErrors, world.caches[cache].stats().cacheErrors);
+});
+
+/** By the name of the member of `Cache`. */
+export const methodCommands: Readonly<Record<string, fc.Arbitrary<Command>>> = {
+  ...readCommands,
+  ...writeCommands,
+  on: listen,
+  off: listen,
+  stats: inspect,
+  prefix: inspect,
+  isClosed: inspect,
+  ready: awaitedCommand('ready', async (world, cache) => {
+    assert.ok((await succeeds(world.caches[cache].ready())) || world.isDisturbed, 'ready() rejected');
+  }),
+  settled: awaitedCommand('settled', (world) => world.settle()),
+  close: awaitedCommand('close and reopen', async (world, cache) => {
+    await world.settle();
+    const closed = world.caches[cache];
+    await closed.close();
+    assert.equal(closed.isClosed, true);
+    await world.open(cache);
+  }),
+};
+
+const advanceClock = awaitedCommand('advance the clock', async (world) => {
+  const now = world.tick();
+  await sleep(SHORT_TTL_MS + ROUNDING_MS);
+  recordForAll(world, 'the clock advances', now, now, model.clockAdvances);
+});
+
+const flushScripts = awaitedCommand('SCRIPT FLUSH', (world) => world.engine.flushScripts());
+
+const dropConnections = awaitedCommand('drop the connections', (world) => {
+  world.isDisturbed = true;
+  return world.engine.dropConnections();
+});
+
+const fillServer = awaitedCommand('fill the server', async (world) => {
+  const start = world.tick();
+  if (world.engine.isRedis) world.isDisturbed = true;
+  await world.engine.fill();
+  if (world.engine.isRedis) return;
+  // Evictions are reported to near caches without waiting. These answers come after the reports.
+  await Promise.allSettled(world.caches.flatMap((cache) => KEYS.map((key) => cache.peek(key))));
+  recordForAll(world, 'may be evicted', start, world.tick(), model.either(model.unchanged, model.evicts));
+});
+
+const makeRoom = awaitedCommand('make room', (world) => world.engine.makeRoom());
+
+function recordForAll(world: World, text: string, start: number, end: number, step: model.Step): void {
+  for (const key of KEYS) world.record(key, { cache: undefined, text, start, end, step });
+}
+
+/** How often a method is drawn, relative to the others. Default: 2. */
+const weights: Readonly<Record<string, number>> = {
+  get: 40,
+  getOrLoad: 40,
+  set: 40,
+  delete: 24,
+  increment: 24,
+  expire: 12,
+  peek: 12,
+  writeThrough: 12,
+  getMany: 10,
+  getOrLoadMany: 10,
+  setMany: 10,
+  deleteByTag: 10,
+  expireByTag: 8,
+  deleteMany: 6,
+  settled: 6,
+  clear: 4,
+  deleteByPrefix: 4,
+  wrap: 4,
+};
+
+export const anyCommand: fc.Arbitrary<Command> = fc.oneof(
+  ...Object.entries(methodCommands).map(([name, arbitrary]) => ({ arbitrary, weight: weights[name] ?? 2 })),
+  { arbitrary: advanceClock, weight: 6 },
+  { arbitrary: readOften, weight: 5 },
+  { arbitrary: flushScripts, weight: 10 },
+  { arbitrary: dropConnections, weight: 1 },
+  { arbitrary: fillServer, weight: 1 },
+  { arbitrary: makeRoom, weight: 3 },
+);

@@ -1,0 +1,151 @@
+/** The servers on which the model test runs, and how it disturbs them. */
+import { CacheMemory, type CacheOptions, createCache } from '#layers/client';
+import { startTestCluster } from '#layers/testing';
+import type { MakeClient, TestClient } from '../engines/existing-clients.js';
+import { RawConnection } from '../kit/connection.js';
+import { RedisCluster } from '../kit/redis-cluster.js';
+import { startNuthatch, startRedis, type TestServer } from '../kit/servers.js';
+
+const MIB = 2 ** 20;
+/** No engine accepts a value of this size. */
+export const OVERSIZED_BYTES = 1.25 * MIB;
+const NODE_BYTES = 16 * MIB;
+export const KEY_PREFIX = 'client:';
+
+export interface ModelEngine {
+  /** True for Redis and Valkey. docs/on-redis.md lists the differences that the model allows for. */
+  readonly isRedis: boolean;
+  readonly usesExistingClient: boolean;
+  /** The options that connect one of the two caches. Only an existing client can have a `keyPrefix`. */
+  storage(cache: number, hasKeyPrefix: boolean): { options: CacheOptions; keyPrefix: string };
+  /** Deletes all keys. */
+  reset(): Promise<void>;
+  flushScripts(): Promise<void>;
+  dropConnections(): Promise<void>;
+  /** Redis then refuses writes until `makeRoom` is called. The other engines evict their keys. */
+  fill(): Promise<void>;
+  makeRoom(): Promise<void>;
+  stop(): Promise<void>;
+}
+
+const nothing = async (): Promise<void> => {};
+
+export async function memoryEngine(): Promise<ModelEngine> {
+  let memory: CacheMemory;
+  return {
+    isRedis: false,
+    usesExistingClient: false,
+    storage: () => ({ options: { memory }, keyPrefix: '' }),
+    reset: async () => {
+      memory = new CacheMemory({ maxBytes: MIB });
+    },
+    flushScripts: nothing,
+    dropConnections: nothing,
+    fill: () => storeJunk({ memory }, MIB),
+    makeRoom: nothing,
+    stop: nothing,
+  };
+}
+
+/** One node, or several independent ones. */
+export async function nodeEngine(count = 1): Promise<ModelEngine> {
+  const flags = ['--max-memory', String(NODE_BYTES), '--max-value', '1mb'];
+  const servers = await Promise.all(Array.from({ length: count }, () => startNuthatch(flags)));
+  const stop = async (): Promise<void> => void (await Promise.all(servers.map((server) => server.stop())));
+  return nuthatchEngine(
+    servers.map(({ port }) => port),
+    stop,
+  );
+}
+
+export async function clusterEngine(): Promise<ModelEngine> {
+  const node = { maxBulkBytes: MIB };
+  const cluster = await startTestCluster({ shards: 3, replicas: 0, maxMemoryBytes: NODE_BYTES, node });
+  return nuthatchEngine(
+    cluster.urls.map((url) => Number(new URL(url).port)),
+    () => cluster.stop(),
+  );
+}
+
+function nuthatchEngine(ports: readonly number[], stop: () => Promise<void>): ModelEngine {
+  const options = { nodes: ports.map(urlOf) };
+  return {
+    isRedis: false,
+    usesExistingClient: false,
+    storage: () => ({ options, keyPrefix: '' }),
+    reset: () => callAll(ports, 'FLUSHALL'),
+    flushScripts: nothing,
+    dropConnections: () => callAll(ports, 'CLIENT', 'KILL', 'TYPE', 'normal'),
+    fill: () => storeJunk(options, ports.length * NODE_BYTES),
+    makeRoom: nothing,
+    stop,
+  };
+}
+
+export interface RedisEngineOptions {
+  readonly program?: string;
+  readonly isCluster?: boolean;
+  /** Default: the caches connect by themselves. */
+  readonly makeClient?: MakeClient;
+  readonly hasKeyPrefix?: boolean;
+}
+
+export async function redisEngine(how: RedisEngineOptions = {}): Promise<ModelEngine> {
+  const { program = 'redis-server', isCluster = false, makeClient } = how;
+  const args = ['--maxmemory-policy', 'noeviction', '--proto-max-bulk-len', '1mb'];
+  // A failover may undo deletes on Redis, and a busy machine could cause one.
+  const stable = ['--cluster-replica-no-failover', 'yes', '--cluster-require-full-coverage', 'no'];
+  const cluster = isCluster ? await RedisCluster.start(program, { args: [...args, ...stable] }) : undefined;
+  const server = isCluster ? undefined : ((await startRedis(args, program)) as TestServer);
+  const ports = cluster?.ports.slice(0, 3) ?? [(server as TestServer).port];
+  await callAll(cluster?.ports ?? [], 'CONFIG', 'SET', 'cluster-node-timeout', '60000');
+
+  const clients = new Map<string, TestClient>();
+  for (const cache of makeClient === undefined ? [] : [0, 1]) {
+    for (const keyPrefix of how.hasKeyPrefix ? ['', KEY_PREFIX] : [''])
+      clients.set(`${cache} ${keyPrefix}`, await (makeClient as MakeClient)(ports[0], keyPrefix));
+  }
+  return {
+    isRedis: true,
+    usesExistingClient: makeClient !== undefined,
+    storage(cache, hasKeyPrefix) {
+      const keyPrefix = hasKeyPrefix && how.hasKeyPrefix ? KEY_PREFIX : '';
+      const redis = clients.get(`${cache} ${keyPrefix}`)?.client;
+      return { options: redis === undefined ? { url: urlOf(ports[0]) } : { redis }, keyPrefix };
+    },
+    reset: () => callAll(ports, 'FLUSHALL'),
+    flushScripts: () => callAll(ports, 'SCRIPT', 'FLUSH'),
+    dropConnections: () => callAll(ports, 'CLIENT', 'KILL', 'TYPE', 'normal'),
+    fill: () => callAll(ports, 'CONFIG', 'SET', 'maxmemory', '1'),
+    makeRoom: () => callAll(ports, 'CONFIG', 'SET', 'maxmemory', '0'),
+    async stop() {
+      for (const { end } of clients.values()) end();
+      await (cluster ?? server)?.stop();
+    },
+  };
+}
+
+export function urlOf(port: number): string {
+  return `redis://127.0.0.1:${port}`;
+}
+
+async function callAll(ports: readonly number[], ...command: string[]): Promise<void> {
+  const call = async (port: number): Promise<void> => {
+    const connection = await RawConnection.open(port);
+    const reply = await connection.call(...command);
+    connection.close();
+    if (String(reply).startsWith('-')) throw new Error(`${command.join(' ')} failed: ${String(reply)}`);
+  };
+  await Promise.all(ports.map(call));
+}
+
+/** Stores more than fits, so that the other keys are evicted, and deletes it again. */
+async function storeJunk(storage: CacheOptions, bytes: number): Promise<void> {
+  const cache = createCache({ ...storage, prefix: 'junk:', deadline: '30s', near: false });
+  const junk = 'x'.repeat(bytes / 256);
+  const keys = Array.from({ length: 300 }, (_, i) => String(i));
+  await cache.ready();
+  for (const key of keys) await cache.set(key, junk);
+  await cache.deleteMany(keys);
+  await cache.close();
+}

@@ -1,0 +1,75 @@
+/**
+ * Checks what the caches did to one key against the model (key-model.ts).
+ *
+ * Calls overlap, so the model cannot simply follow them. Instead, the check searches for an order of the operations in
+ * which the model gives the same results. That order must respect two rules:
+ *
+ * - An operation that ended before another one began comes first.
+ * - A write comes before all later calls of the same cache, even if it was not awaited.
+ *
+ * This is a check for linearizability (Wing and Gong, 1993), with the second rule added.
+ */
+import { clockAdvances, EMPTY, type KeyState, type Step } from './key-model.js';
+
+export interface Operation {
+  /** For the report of a failure. */
+  readonly text: string;
+  /** The number of the cache, or undefined for the clock and the servers. */
+  readonly cache: number | undefined;
+  /** It takes effect between these two ticks of a counter. */
+  readonly start: number;
+  end: number;
+  /** Calls of the same cache that begin after this tick come after this operation. */
+  readonly orderedAt?: number;
+  /** Only later writes are ordered after it, as after an increment with `combineWithin`. */
+  readonly isDelayed?: boolean;
+  readonly isRead?: boolean;
+  /** A read that may miss recent changes by other caches, as one from a near cache over Redis may. */
+  readonly mayLag?: boolean;
+  readonly step: Step;
+}
+
+/** Returns a report if no order explains the operations. */
+export function checkHistory(operations: readonly Operation[]): string | undefined {
+  const bit = (index: number): bigint => 1n << BigInt(index);
+  const required = operations.map((later) =>
+    operations.reduce((mask, earlier, i) => (precedes(earlier, later) ? mask | bit(i) : mask), 0n),
+  );
+  const seen = new Set<string>();
+  let longest = { order: [] as number[], state: EMPTY };
+
+  const search = (done: bigint, order: number[], state: KeyState): boolean => {
+    if (order.length === operations.length) return true;
+    const id = `${done} ${JSON.stringify(state)}`;
+    if (seen.has(id)) return false;
+    seen.add(id);
+    if (order.length >= longest.order.length) longest = { order, state };
+    const states = [state, ...clockAdvances(state).filter((aged) => aged !== state)];
+    return operations.some(
+      ({ step }, i) =>
+        (done & bit(i)) === 0n &&
+        (required[i] & ~done) === 0n &&
+        states.flatMap(step).some((next) => search(done | bit(i), [...order, i], next)),
+    );
+  };
+  if (search(0n, [], EMPTY)) return undefined;
+
+  const line = ({ cache, start, end, text }: Operation): string =>
+    `  ${start}..${end} ${cache === undefined ? '' : `cache ${cache}: `}${text}`;
+  const rest = operations.filter((_, i) => !longest.order.includes(i)).sort((a, b) => a.start - b.start);
+  return [
+    'The model explains these operations:',
+    ...longest.order.map((i) => line(operations[i])),
+    `Then the key is ${JSON.stringify(longest.state)}, and none of these can be next:`,
+    ...rest.slice(0, 6).map(line),
+  ].join('\n');
+}
+
+function precedes(earlier: Operation, later: Operation): boolean {
+  if (earlier === later) return false;
+  const isOwn = earlier.cache === later.cache;
+  if (later.mayLag && (!isOwn || earlier.isRead)) return false;
+  if (earlier.end < later.start) return true;
+  if (!isOwn || earlier.orderedAt === undefined || (earlier.isDelayed && later.isRead)) return false;
+  return earlier.orderedAt < later.start;
+}

@@ -1,0 +1,113 @@
+/**
+ * The model of a cache: a Map from keys to entries, and a clock. This file describes one key of that Map.
+ *
+ * Each operation is a `Step`: a function that returns the states in which the operation may leave the key. A step returns
+ * no state if the result that the real cache gave is impossible in this state.
+ *
+ * The clock of a real server cannot be set, so the model knows two lifetimes. A long one never ends during a test. A
+ * short one may end at any moment, and has ended after `clockAdvances`.
+ */
+
+/** What a test stores: an integer, which can be incremented, an object with this id, or "not found". */
+export type Value = number | `#${number}` | 'not found';
+
+export interface Entry {
+  readonly value: Value;
+  readonly tags: readonly string[];
+  readonly isShortLived: boolean;
+  readonly hasStaleWindow: boolean;
+  readonly isStale: boolean;
+}
+
+/** A load or a write-through that may still store its result. `entry` is undefined if there is nothing to store. */
+export interface Load {
+  readonly id: number;
+  readonly value: Value | undefined;
+  readonly entry: Entry | undefined;
+}
+
+export interface KeyState {
+  readonly entry: Entry | undefined;
+  readonly loads: readonly Load[];
+}
+
+export type Step = (state: KeyState) => readonly KeyState[];
+
+export const EMPTY: KeyState = { entry: undefined, loads: [] };
+
+export const unchanged: Step = (state) => [state];
+
+/** Any one of the steps. */
+export function either(...steps: readonly Step[]): Step {
+  return (state) => steps.flatMap((step) => step(state));
+}
+
+/** An operation that changes nothing, and whose result is possible if `isPossible` says so. */
+export function reads(isPossible: (state: KeyState) => boolean): Step {
+  return (state) => (isPossible(state) ? [state] : []);
+}
+
+export const clockAdvances: Step = (state) => {
+  const { entry } = state;
+  if (entry?.isShortLived !== true) return [state];
+  return [{ ...state, entry: entry.hasStaleWindow ? { ...entry, isStale: true } : undefined }];
+};
+
+export const evicts: Step = (state) => [{ ...state, entry: undefined }];
+
+export function stores(entry: Entry | undefined): Step {
+  return () => [{ entry, loads: [] }];
+}
+
+/** `wasThere` is the result of the call, or undefined if it is unknown. */
+export function invalidates(kind: 'delete' | 'expire', wasThere?: boolean): Step {
+  return ({ entry }) => {
+    if (wasThere !== undefined && wasThere !== (entry !== undefined)) return [];
+    return [{ entry: invalidated(entry, kind), loads: [] }];
+  };
+}
+
+export function invalidatesTag(kind: 'delete' | 'expire', tag: string): Step {
+  return ({ entry, loads }) => [
+    {
+      entry: entry?.tags.includes(tag) ? invalidated(entry, kind) : entry,
+      loads: loads.filter((load) => !load.entry?.tags.includes(tag)),
+    },
+  ];
+}
+
+/** `result` is undefined if it is unknown. `fresh` is the entry of a counter that starts from 0. */
+export function increments(by: number, fresh: Entry, result?: number | 'refused'): Step {
+  return (state) => {
+    const { entry } = state;
+    const counter = entry === undefined || entry.isStale || entry.value === 'not found' ? fresh : entry;
+    if (typeof counter.value !== 'number') return typeof result === 'number' ? [] : [state];
+    const value = counter.value + by;
+    return result === undefined || result === value ? [{ entry: { ...counter, value }, loads: [] }] : [];
+  };
+}
+
+/** `isNeedless`: whether the loader may run although the key has a fresh value. */
+export function beginsLoad(load: Load, isNeedless: boolean): Step {
+  return ({ entry, loads }) => {
+    const isFresh = entry !== undefined && !entry.isStale && !entry.isShortLived;
+    return isFresh && !isNeedless ? [] : [{ entry, loads: [...loads, load] }];
+  };
+}
+
+export function beginsWrite(load: Load): Step {
+  return () => [{ entry: undefined, loads: [load] }];
+}
+
+/** Stores the result of a load, unless the key or one of its tags has changed since the load began. */
+export function endsLoad({ id, entry }: Load, otherwise: Step = unchanged): Step {
+  return (state) => (state.loads.some((load) => load.id === id) ? [{ entry, loads: [] }] : otherwise(state));
+}
+
+export function abandonsLoad({ id }: Load): Step {
+  return ({ entry, loads }) => [{ entry, loads: loads.filter((load) => load.id !== id) }];
+}
+
+function invalidated(entry: Entry | undefined, kind: 'delete' | 'expire'): Entry | undefined {
+  return kind === 'delete' || entry === undefined ? undefined : { ...entry, isStale: true };
+}

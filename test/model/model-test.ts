@@ -1,0 +1,110 @@
+/**
+ * The model test of the client library. It runs random sequences of commands on two caches with random options, and
+ * compares what they did with a model (key-model.ts). It checks these properties:
+ *
+ * 1. After an acknowledged invalidation, no read returns an older value.
+ * 2. A write that resolved can be read back unless it was evicted, and it changes no other key.
+ * 3. The calls of one cache on one key take effect in the order in which they were made.
+ * 4. All engines give the same results, except for the documented differences.
+ * 5. No failure is silent, and nothing fails while the servers are healthy.
+ *
+ * MODEL_RUNS sets the number of sequences, and MODEL_SEED the seed.
+ */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import fc from 'fast-check';
+import { type Cache, createCache } from '#layers/client';
+import { startNuthatch } from '../kit/servers.js';
+import type { Command } from './command.js';
+import { anyCommand } from './commands.js';
+import { type ModelEngine, urlOf } from './engines.js';
+import { KEYS, type Setup, setups, TAGS } from './options.js';
+import { get, peek } from './read-commands.js';
+import { World } from './world.js';
+
+const COMMANDS = 30;
+const DEFAULT_SEED = 1;
+/** After a failure, a simpler sequence is searched for this long. */
+const SHRINK_MS = 20_000;
+
+/** A command shrinks to undefined, which is left out. */
+const sequences = fc.array(fc.option(anyCommand, { nil: undefined, freq: 2 ** 30 }), {
+  minLength: COMMANDS,
+  maxLength: COMMANDS,
+});
+
+export function testModel(
+  name: string,
+  start: () => Promise<ModelEngine>,
+  runs: number,
+  skip: string | false = false,
+): Promise<void> {
+  const numRuns = Number(process.env['MODEL_RUNS'] ?? runs);
+  const seed = Number(process.env['MODEL_SEED'] ?? DEFAULT_SEED);
+  return test(`${name}: ${numRuns} sequences of ${COMMANDS} commands agree with the model`, {
+    skip,
+  }, async () => {
+    const [engine, region] = await Promise.all([start(), startNuthatch()]);
+    let failedMs = Number.POSITIVE_INFINITY;
+    const property = fc.asyncProperty(setups, sequences, async (setup, drawn) => {
+      if (performance.now() > failedMs + SHRINK_MS) return;
+      const commands = drawn.filter((command) => command !== undefined);
+      await runSequence(engine, urlOf(region.port), setup, commands).catch((error) => {
+        failedMs = Math.min(failedMs, performance.now());
+        throw error;
+      });
+    });
+    try {
+      await fc.assert(property, { numRuns, seed, includeErrorInReport: true, unbiased: true });
+    } finally {
+      await Promise.all([engine.stop(), region.stop()]);
+    }
+  });
+}
+
+export async function runSequence(
+  engine: ModelEngine,
+  regionUrl: string,
+  setup: Setup,
+  commands: readonly Command[],
+): Promise<void> {
+  await engine.reset();
+  const world = new World(engine, setup, regionUrl);
+  const prefix = engine.storage(0, setup.hasKeyPrefix).keyPrefix + setup.prefix;
+  const region = setup.hasRegion ? await fillRegion(regionUrl, prefix) : undefined;
+  try {
+    await Promise.all([world.open(0), world.open(1)]);
+    await fc.asyncModelRun(() => ({ model: {}, real: world }), commands);
+    await world.settle();
+    const views = [world.view(0, 0), world.view(1, 0)];
+    await Promise.all(
+      views.flatMap((view) => KEYS.flatMap((key) => [get(world, view, key), peek(world, view, key)])),
+    );
+    world.check();
+    if (region !== undefined) await checkRegion(region, world);
+  } finally {
+    await world.close();
+    await region?.close();
+  }
+}
+
+function tagInRegion(key: string): string {
+  return TAGS[KEYS.indexOf(key) % TAGS.length];
+}
+
+/** The cache of the other region has a value for each key. */
+async function fillRegion(url: string, prefix: string): Promise<Cache> {
+  const region = createCache({ url, prefix, near: false, deadline: '10s' });
+  await region.ready();
+  await Promise.all(KEYS.map((key) => region.set(key, 'stale', { tags: [tagInRegion(key)] })));
+  return region;
+}
+
+async function checkRegion(region: Cache, { invalidated }: World): Promise<void> {
+  const values = await region.getMany(KEYS);
+  const kept = KEYS.filter((_, i) => values[i] !== undefined);
+  const untouched = KEYS.filter(
+    (key) => !invalidated.keys.has(key) && !invalidated.tags.has(tagInRegion(key)),
+  );
+  assert.deepEqual(kept, untouched, 'the other region has exactly the values that were not invalidated');
+}

@@ -1,0 +1,101 @@
+/** The options that the model test draws at random: those of the two caches, of their parts, and of single calls. */
+import { deserialize, serialize } from 'node:v8';
+import fc from 'fast-check';
+import { type CacheOptions, jsonSerializer, type Serializer, structuredSerializer } from '#layers/client';
+
+/** Keys as the whole cache names them. The last two look like the names that the library uses for tags. */
+export const KEYS = [
+  'a',
+  'p:a',
+  'p:q:a',
+  'b',
+  'p:b',
+  'p:c',
+  'p:d',
+  'p:q:b',
+  'p:q:c',
+  'p:*',
+  'p:\0tag:x',
+  '\0tag:x',
+];
+export const TAGS = ['x', 'y', 'z'];
+/** The prefixes of the cache, its part, and the part of that part. */
+export const PARTS = ['', 'p:', 'p:q:'];
+export const SHORT_TTL_MS = 25;
+
+export const serializers = {
+  json: jsonSerializer,
+  structured: structuredSerializer,
+  binary: {
+    name: 'v8',
+    reads: 'bytes',
+    encode: serialize,
+    decode: (data) => deserialize(data as Uint8Array),
+  },
+} satisfies Record<string, Serializer>;
+
+export const nearModes = {
+  default: undefined,
+  off: false,
+  hot: 'hot',
+  all: { maxBytes: '1mb' },
+  copies: { maxBytes: '1mb', copy: true },
+} satisfies Record<string, CacheOptions['near']>;
+
+/** Small batches already cross these limits. */
+export const SMALL_LIMITS = { maxPendingCalls: 10, maxPendingBytes: 32 * 1024 };
+
+export const tags = fc.oneof(fc.constant<string[]>([]), fc.subarray(TAGS, { minLength: 1, maxLength: 2 }));
+const rarely = fc.nat(3).map((n) => n === 3);
+const defaultTags = fc.tuple(rarely, tags).map(([isSet, some]) => (isSet ? some : []));
+const nameOf = <T extends object>(table: T) => fc.constantFrom(...(Object.keys(table) as (keyof T)[]));
+
+const cacheSetup = fc.record({
+  near: nameOf(nearModes),
+  /** The default tags of the cache and of its two parts. */
+  tags: fc.tuple(defaultTags, defaultTags, defaultTags),
+  staleWhileRevalidate: rarely,
+  staleIfError: rarely,
+  sharesErrors: fc.boolean(),
+  allowPending: rarely,
+  hasSmallLimits: rarely,
+});
+
+export const setups = fc.record({
+  prefix: fc.constantFrom('', 'app:', '{app}[1]:'),
+  serializer: nameOf(serializers),
+  hasKeyPrefix: fc.boolean(),
+  hasRegion: rarely,
+  caches: fc.tuple(cacheSetup, cacheSetup),
+});
+
+export type Setup = typeof setups extends fc.Arbitrary<infer T> ? T : never;
+
+/** Most calls concern the first few keys, so that they meet. */
+export const key = fc.oneof(
+  { arbitrary: fc.constantFrom(...KEYS.slice(0, 3)), weight: 5 },
+  { arbitrary: fc.constantFrom(...KEYS), weight: 1 },
+);
+export const keys = fc.oneof(fc.array(key, { maxLength: 4 }), fc.constant(KEYS));
+
+export const storing = fc.record({
+  tags,
+  isShortLived: rarely,
+  kind: fc.oneof(
+    { arbitrary: fc.constantFrom('object' as const, 'integer' as const), weight: 30 },
+    { arbitrary: fc.constant('oversized' as const), weight: 1 },
+  ),
+});
+
+export type Storing = typeof storing extends fc.Arbitrary<infer T> ? T : never;
+
+export const loading = fc.record({
+  tags,
+  delayMs: fc.constantFrom(0, 0, 1, 4),
+  outcome: fc.oneof(
+    { arbitrary: fc.constant('value' as const), weight: 4 },
+    fc.constantFrom('not found' as const, 'undefined' as const, 'error' as const, '404' as const),
+  ),
+});
+
+export type Loading = typeof loading extends fc.Arbitrary<infer T> ? T : never;

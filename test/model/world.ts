@@ -1,0 +1,241 @@
+/** The two caches of one sequence of commands, and the record of what they did. */
+import assert from 'node:assert/strict';
+import { type Cache, type CacheEvents, type CacheOptions, ClientError, createCache } from '#layers/client';
+import { eventually } from '../kit/eventually.js';
+import { type ModelEngine, OVERSIZED_BYTES } from './engines.js';
+import { checkHistory, type Operation } from './history.js';
+import type { Entry, Value } from './key-model.js';
+import { KEYS, nearModes, PARTS, type Setup, SMALL_LIMITS, type Storing, serializers } from './options.js';
+
+const HOUR = '1h';
+const PADDING = 'x'.repeat(OVERSIZED_BYTES);
+
+/** One call of a method. */
+export interface Call {
+  readonly cache: number;
+  readonly start: number;
+  end: number;
+  /** The cache has reported a failure during the call, or was retrying an invalidation. */
+  isTroubled: boolean;
+  /** The same, including the time after the call in which a load stores its value. */
+  isTroubledLater: boolean;
+  /** The keys that it may change. */
+  readonly changes: readonly string[];
+}
+
+/** A cache or one of its parts. */
+export interface View {
+  readonly index: number;
+  readonly cache: Cache;
+  readonly part: string;
+  /** The tags that the cache and its parts add to each value. */
+  readonly tags: readonly string[];
+  readonly setup: Setup['caches'][number];
+}
+
+export class World {
+  readonly engine: ModelEngine;
+  readonly setup: Setup;
+  readonly caches: Cache[] = [];
+  readonly histories = new Map<string, Operation[]>(KEYS.map((key) => [key, []]));
+  readonly errors: CacheEvents['cacheError'][] = [];
+  /** The keys whose loader has thrown an error that other callers may get. */
+  readonly failedKeys = new Set<string>();
+  /** What the other region must have been told to delete, and to expire. */
+  readonly invalidated = { keys: new Set<string>(), tags: new Set<string>() };
+  /** Whether a connection was dropped or a server was full. Only then may operations fail. */
+  isDisturbed = false;
+  /** How often tags were invalidated, or removed by `clear`. */
+  tagChanges = 0;
+  readonly #regionUrl: string;
+  readonly #calls: Call[] = [];
+  readonly #running = new Set<Promise<void>>();
+  /** Operations that take effect in the background, at the latest when the caches have settled. */
+  readonly #unsettled: Operation[] = [];
+  readonly #problems: unknown[] = [];
+  #ticks = 0;
+  #ids = 0;
+  #settledAt = 0;
+
+  constructor(engine: ModelEngine, setup: Setup, regionUrl: string) {
+    this.engine = engine;
+    this.setup = setup;
+    this.#regionUrl = regionUrl;
+  }
+
+  async open(index: number): Promise<void> {
+    const { prefix, serializer, hasKeyPrefix, hasRegion, caches } = this.setup;
+    const own = caches[index];
+    const near = this.engine.usesExistingClient ? undefined : nearModes[own.near];
+    const options: CacheOptions = {
+      ...this.engine.storage(index, hasKeyPrefix).options,
+      prefix,
+      serializer: serializers[serializer],
+      tags: own.tags[0],
+      ttl: HOUR,
+      staleWhileRevalidate: own.staleWhileRevalidate ? HOUR : 0,
+      staleIfError: own.staleIfError ? HOUR : 0,
+      errorTtl: own.sharesErrors ? '1m' : 0,
+      allowPending: own.allowPending,
+      deadline: '10s',
+      invalidationDeadline: '30s',
+      connection: { maxSilenceMs: 30_000, ...(own.hasSmallLimits && SMALL_LIMITS) },
+      ...(near !== undefined && { near }),
+      ...(hasRegion && { alsoInvalidate: [{ url: this.#regionUrl, databaseLag: 0 }] }),
+    };
+    const cache = createCache(options);
+    cache.on('cacheError', (event) => {
+      this.errors.push(event);
+      if (isExpected(event)) return;
+      for (const call of this.#calls) {
+        if (call.cache !== index || call.end < this.#settledAt) continue;
+        call.isTroubledLater = true;
+        if (call.end === Number.POSITIVE_INFINITY) call.isTroubled = true;
+      }
+    });
+    this.caches[index] = cache;
+    await eventually(() => succeeds(cache.ready()), 'the cache is ready');
+  }
+
+  /** The cache, or its part at this depth if all keys are within that part. */
+  view(index: number, depth: number, keys: readonly string[] = []): View {
+    const setup = this.setup.caches[index];
+    let view: View = { index, cache: this.caches[index], part: '', tags: setup.tags[0], setup };
+    for (let at = 1; at <= depth && keys.every((key) => key.startsWith(PARTS[at])); at++) {
+      const tags = setup.tags[at];
+      const cache = view.cache.part(
+        PARTS[at].slice(view.part.length),
+        tags.length > 0 ? { tags } : undefined,
+      );
+      view = { ...view, cache, part: PARTS[at], tags: [...view.tags, ...tags] };
+    }
+    return view;
+  }
+
+  /** Whether a command that was not awaited is still running. */
+  get isBusy(): boolean {
+    return this.#running.size > 0;
+  }
+
+  tick(): number {
+    return ++this.#ticks;
+  }
+
+  /** Makes a call, and notes when it began and ended. Its error is returned, not thrown. */
+  async call<T>(
+    { index, cache }: View,
+    changes: readonly string[],
+    run: (call: Call) => Promise<T>,
+  ): Promise<{ call: Call; result?: T; error?: unknown }> {
+    const isTroubled = cache.stats().pendingInvalidations > 0;
+    const [start, end] = [this.tick(), Number.POSITIVE_INFINITY];
+    const call: Call = { cache: index, start, end, isTroubled, isTroubledLater: isTroubled, changes };
+    this.#calls.push(call);
+    const outcome = await run(call).then(
+      (result) => ({ result }),
+      (error) => ({ error }),
+    );
+    call.end = this.tick();
+    return { call, ...outcome };
+  }
+
+  /** Whether another call that may change the key was in progress at the same time. */
+  isContended(call: Call, key: string): boolean {
+    return this.#calls.some(
+      (other) =>
+        other !== call && other.changes.includes(key) && other.start < call.end && call.start < other.end,
+    );
+  }
+
+  record(key: string, operation: Operation): void {
+    this.histories.get(key)?.push(operation);
+    if (operation.end === Number.POSITIVE_INFINITY) this.#unsettled.push(operation);
+  }
+
+  /** A value that no other call stores: as the model has it, and as the cache gets it. */
+  newValue({ kind }: Storing): { id: number; value: Value; real: unknown } {
+    const id = ++this.#ids;
+    if (kind === 'integer') return { id, value: 1_000 * id, real: 1_000 * id };
+    return { id, value: `#${id}`, real: { id, seenBy: [], ...(kind === 'oversized' && { PADDING }) } };
+  }
+
+  /** Undefined if the value is too large to be stored. */
+  entryOf(view: View, value: Value, storing: Storing, loaderTags: readonly string[] = []): Entry | undefined {
+    if (storing.kind === 'oversized' && value !== 'not found') return undefined;
+    return {
+      value,
+      tags: [...new Set([...view.tags, ...storing.tags, ...loaderTags])].sort(),
+      isShortLived: storing.isShortLived,
+      hasStaleWindow: view.setup.staleWhileRevalidate || view.setup.staleIfError,
+      isStale: false,
+    };
+  }
+
+  /** The model's form of a value that a read has returned. It changes the value, which no other reader may notice. */
+  received(real: unknown): Value | undefined {
+    if (real === undefined || typeof real === 'number') return real;
+    const { id, seenBy } = real as { id?: number; seenBy?: string[] };
+    assert.deepEqual(seenBy, [], `a read returned ${JSON.stringify(real).slice(0, 100)}`);
+    if (!Object.isFrozen(seenBy)) (seenBy as string[]).push('an earlier reader');
+    return `#${id as number}`;
+  }
+
+  /** Lets a command continue while later ones run. */
+  leaveRunning(command: Promise<void>): void {
+    const running = command
+      .catch((error) => void this.#problems.push(error))
+      .finally(() => this.#running.delete(running));
+    this.#running.add(running);
+  }
+
+  /** Waits for all calls, and for the work that the caches do in the background. */
+  async settle(): Promise<void> {
+    await Promise.all(this.#running);
+    for (const cache of this.caches) {
+      await cache.settled();
+      await eventually(() => cache.stats().pendingInvalidations === 0, 'no invalidation is pending');
+    }
+    this.#settledAt = this.tick();
+    for (const operation of this.#unsettled.splice(0)) operation.end = this.#settledAt;
+    if (this.#problems.length > 0) throw this.#problems[0];
+  }
+
+  /** Throws if the caches did something that the model does not allow. */
+  check(): void {
+    const [unexpected] = this.isDisturbed ? [] : this.errors.filter((event) => !isExpected(event));
+    assert.ok(
+      !unexpected,
+      `${unexpected?.operation} failed on a healthy server: ${unexpected?.error.message}`,
+    );
+    for (const [key, operations] of this.histories) {
+      const report = checkHistory(operations);
+      assert.ok(
+        report === undefined,
+        `The history of the key ${JSON.stringify(key)} is impossible.\n${report}`,
+      );
+    }
+  }
+
+  async close(): Promise<void> {
+    await this.engine.makeRoom();
+    await Promise.all(this.#running);
+    await Promise.all(this.caches.map((cache) => cache.close()));
+  }
+}
+
+/** These failures are caused by the call itself, and the commands check them. */
+function isExpected({ operation, error }: CacheEvents['cacheError']): boolean {
+  if (!(error instanceof ClientError)) return false;
+  return error.code === 'TOO_LARGE' || (operation === 'increment' && isNotAnInteger(error));
+}
+
+export function isNotAnInteger(error: unknown): boolean {
+  return error instanceof ClientError && error.code === 'REPLY' && error.message.includes('not an integer');
+}
+
+export function succeeds(promise: Promise<unknown>): Promise<boolean> {
+  return promise.then(
+    () => true,
+    () => false,
+  );
+}

@@ -1,0 +1,261 @@
+/** The commands of the model test that write and invalidate. */
+import assert from 'node:assert/strict';
+import { setTimeout as sleep } from 'node:timers/promises';
+import fc from 'fast-check';
+import { ClientError } from '#layers/client';
+import { assertExcused, type Caller, command, errorOf, keyIn, optionsOf } from './command.js';
+import * as model from './key-model.js';
+import { KEYS, key, keys, SHORT_TTL_MS, type Storing, storing, TAGS, tags } from './options.js';
+import { type Call, isNotAnInteger, type View, type World } from './world.js';
+
+type Kind = 'delete' | 'expire';
+
+const tag = fc.constantFrom(...TAGS);
+const LATER = Number.POSITIVE_INFINITY;
+/** A value is deleted when one of its tags has been expired this often, retries included. */
+const MANY_TAG_CHANGES = 4;
+
+export const writeCommands = {
+  set: command('set', { key, storing }, async (world, { cache, depth, key, storing }) => {
+    const view = world.view(cache, depth, [key]);
+    const { value, real } = world.newValue(storing);
+    const set = () => view.cache.set(keyIn(view, key), real, optionsOf(storing));
+    const { call, error } = await world.call(view, [key], set);
+    recordSet(world, view, call, key, value, storing, error);
+  }),
+
+  setMany: command('setMany', { keys, storing }, async (world, { cache, depth, keys, storing }) => {
+    const view = world.view(cache, depth, keys);
+    const values = new Map(keys.map((key) => [key, world.newValue(storing)]));
+    const entries = new Map([...values].map(([key, { real }]) => [keyIn(view, key), real]));
+    const { call, error } = await world.call(view, keys, () =>
+      view.cache.setMany(entries, optionsOf(storing)),
+    );
+    for (const [key, { value }] of values)
+      recordSet(world, view, call, key, value, storing, errorOf(error, keyIn(view, key)));
+  }),
+
+  delete: command('delete', { key }, (world, drawn) => invalidate(world, drawn, 'delete')),
+  expire: command('expire', { key }, (world, drawn) => invalidate(world, drawn, 'expire')),
+
+  deleteMany: command('deleteMany', { keys }, async (world, { cache, depth, keys, isAwaited }) => {
+    const counted = isAwaited ? await countStored(world, cache, keys) : undefined;
+    const view = world.view(cache, depth, keys);
+    const names = keys.map((key) => keyIn(view, key));
+    const { call, result, error } = await world.call(view, keys, () => view.cache.deleteMany(names));
+    assertExcused(call, 'deleteMany', error);
+    counted?.(result);
+    for (const key of new Set(keys)) {
+      recordInvalidation(world, call, key, 'deleteMany', model.invalidates('delete'), true);
+      world.invalidated.keys.add(key);
+    }
+  }),
+
+  deleteByTag: command('deleteByTag', { tag }, (world, drawn) => invalidateTag(world, drawn, 'delete')),
+  expireByTag: command('expireByTag', { tag }, (world, drawn) => invalidateTag(world, drawn, 'expire')),
+
+  clear: command('clear', {}, (world, drawn) => clear(world, drawn, '')),
+  deleteByPrefix: command(
+    'deleteByPrefix',
+    { prefix: fc.constantFrom('a', 'p:', 'q', '*', '\0', '\0tag:') },
+    (world, drawn) => clear(world, drawn, drawn.prefix),
+  ),
+
+  increment: command(
+    'increment',
+    { key, by: fc.constantFrom(1, 2, -1), isShortLived: fc.boolean(), isDelayed: fc.boolean() },
+    async (world, { cache, depth, key, by, isShortLived, isDelayed }) => {
+      const view = world.view(cache, depth, [key]);
+      const options = { ...(isShortLived && { ttl: SHORT_TTL_MS }), ...(isDelayed && { combineWithin: 2 }) };
+      const increment = () => view.cache.increment(keyIn(view, key), by, options);
+      const { call, result, error } = await world.call(view, [key], increment);
+      const entry = world.entryOf(view, 0, { kind: 'integer', tags: [], isShortLived }) as model.Entry;
+      const outcome = isNotAnInteger(error) ? 'refused' : result;
+      if (outcome === undefined) assertExcused(call, 'increment', error);
+      const counts = model.increments(by, { ...entry, hasStaleWindow: false }, outcome);
+      const step =
+        outcome === undefined
+          ? model.either(counts, model.unchanged)
+          : racesWithTags(world, call, key, entry, counts);
+      const text = `increment by ${by} with ${JSON.stringify(entry)} returned ${outcome ?? error}`;
+      world.record(key, { ...call, orderedAt: call.start, isDelayed, text, step });
+    },
+  ),
+
+  writeThrough: command(
+    'writeThrough',
+    { key, storing, delayMs: fc.constantFrom(0, 2), fails: fc.nat(4).map((n) => n === 4) },
+    async (world, { cache, depth, key, storing, delayMs, fails }) => {
+      const view = world.view(cache, depth, [key]);
+      const { id, value, real } = world.newValue(storing);
+      const load = { id, value: undefined, entry: fails ? undefined : world.entryOf(view, value, storing) };
+      const failure = new Error('the database refused the write');
+      let [begun, written] = [0, 0];
+      const write = async (): Promise<unknown> => {
+        begun = world.tick();
+        if (delayMs > 0) await sleep(delayMs);
+        written = world.tick();
+        if (fails) throw failure;
+        return real;
+      };
+      const writeThrough = () => view.cache.writeThrough(keyIn(view, key), write, optionsOf(storing));
+      const { call, result, error } = await world.call(view, [key], writeThrough);
+      assert.equal(error, fails ? failure : undefined);
+      assert.equal(result, fails ? undefined : real);
+
+      const begins = model.beginsWrite(load);
+      const step = call.isTroubled ? model.either(begins, model.unchanged) : begins;
+      world.record(key, { ...call, end: begun, orderedAt: call.start, text: 'writeThrough begins', step });
+      const deletes = model.invalidates('delete');
+      const ends: model.Step = (state) => {
+        const hasRecentTag = world.engine.isRedis && world.tagChanges > 0 && Boolean(load.entry?.tags.length);
+        const mayDelete = call.isTroubled || world.isContended(call, key) || hasRecentTag;
+        return [...model.endsLoad(load, deletes)(state), ...(mayDelete ? deletes(state) : [])];
+      };
+      const text = `writeThrough ends with ${JSON.stringify(load.entry)}`;
+      const ending = { ...call, start: written };
+      if (call.isTroubled) recordFailedWrite(world, ending, key, text, ends);
+      else world.record(key, { ...ending, text, step: ends });
+      world.invalidated.keys.add(key);
+    },
+  ),
+
+  part: command('part', { key, tags, storing }, async (world, { cache, key, tags, storing }) => {
+    const parent = world.view(cache, 0);
+    const [first] = key;
+    const part = parent.cache.part(first, { tags, ...optionsOf({ ...storing, tags }) });
+    const view = { ...parent, cache: part, part: first, tags: [...parent.tags, ...tags] };
+    const { value, real } = world.newValue(storing);
+    const { call, error } = await world.call(view, [key], () => part.set(keyIn(view, key), real));
+    recordSet(world, view, call, key, value, { ...storing, tags: [] }, error);
+  }),
+};
+
+function recordSet(
+  world: World,
+  view: View,
+  call: Call,
+  key: string,
+  value: model.Value,
+  storing: Storing,
+  error: unknown,
+): void {
+  assertExcused(call, 'set', error);
+  const entry = world.entryOf(view, value, storing);
+  const text = `set ${JSON.stringify(entry ?? 'a value that is too large')}`;
+  const step = racesWithTags(world, call, key, entry, model.stores(entry));
+  world.invalidated.keys.add(key);
+  if (call.isTroubled) recordFailedWrite(world, call, key, text, step);
+  else world.record(key, { ...call, orderedAt: call.start, text, step });
+  if (entry !== undefined || call.isTroubled) return;
+  const isReported = world.errors.some(
+    (event) => event.key === key && event.error instanceof ClientError && event.error.code === 'TOO_LARGE',
+  );
+  assert.ok(isReported, 'a value that is too large was not reported as TOO_LARGE');
+}
+
+/** A write that may have failed stores its value, or deletes the key, or does the one and then the other. */
+function recordFailedWrite(world: World, call: Call, key: string, text: string, write: model.Step): void {
+  const deletes = model.invalidates('delete');
+  const end = world.setup.caches[call.cache].allowPending ? LATER : call.end;
+  world.record(key, { ...call, end, text: `${text}, or fails`, step: model.either(write, deletes) });
+  for (const _retry of [1, 2])
+    world.record(key, { ...call, end, text: 'may delete', step: model.either(model.unchanged, deletes) });
+}
+
+/** On Redis, a value gets the states of its tags before it is stored, so a change in between invalidates it. */
+function racesWithTags(
+  world: World,
+  call: Call,
+  key: string,
+  entry: model.Entry | undefined,
+  step: model.Step,
+): model.Step {
+  return (state) => {
+    const states = step(state);
+    if (!world.engine.isRedis || !entry?.tags.length || !world.isContended(call, key)) return states;
+    return [
+      ...states,
+      ...states.flatMap(model.either(model.invalidates('delete'), model.invalidates('expire'))),
+    ];
+  };
+}
+
+async function invalidate(world: World, drawn: Caller & { key: string }, kind: Kind): Promise<void> {
+  const { cache, depth, key } = drawn;
+  const view = world.view(cache, depth, [key]);
+  const { call, result, error } = await world.call(view, [key], () => view.cache[kind](keyIn(view, key)));
+  assertExcused(call, kind, error);
+  const step = model.invalidates(kind, call.isTroubled ? undefined : result);
+  recordInvalidation(world, call, key, `${kind} returned ${result}`, step, true);
+  world.invalidated.keys.add(key);
+}
+
+async function invalidateTag(world: World, drawn: Caller & { tag: string }, kind: Kind): Promise<void> {
+  const { cache, depth, tag } = drawn;
+  const view = world.view(cache, depth);
+  world.tagChanges++;
+  const { call, error } = await world.call(view, KEYS, () => view.cache[`${kind}ByTag`](tag));
+  assertExcused(call, `${kind}ByTag`, error);
+  const mayDelete = world.tagChanges > MANY_TAG_CHANGES || call.isTroubled;
+  const step = model.either(
+    model.invalidatesTag(kind, tag),
+    ...(mayDelete ? [model.invalidatesTag('delete', tag)] : []),
+  );
+  for (const key of KEYS) recordInvalidation(world, call, key, `${kind}ByTag ${tag}`, step, false);
+  world.invalidated.tags.add(tag);
+}
+
+async function clear(world: World, { cache, depth, isAwaited }: Caller, prefix: string): Promise<void> {
+  const view = world.view(cache, depth);
+  const covered = KEYS.filter((key) => key.startsWith(view.part + prefix));
+  const counted = isAwaited ? await countStored(world, cache, covered) : undefined;
+  world.tagChanges++;
+  const run = () => (prefix === '' ? view.cache.clear() : view.cache.deleteByPrefix(prefix));
+  const { call, result, error } = await world.call(view, covered, run);
+  assert.ifError(error);
+  counted?.(result);
+  const deletes = model.invalidates('delete');
+  for (const key of covered) {
+    world.record(key, { ...call, text: `clear ${JSON.stringify(view.part + prefix)}`, step: deletes });
+    // A scan may find a key twice. On Redis it also removes the tags, and with them values that were just stored.
+    world.record(key, { ...call, text: 'may delete', step: model.either(model.unchanged, deletes) });
+    world.invalidated.keys.add(key);
+  }
+}
+
+/** An invalidation that was retried may take effect twice, and with `allowPending` after its call has resolved. */
+function recordInvalidation(
+  world: World,
+  call: Call,
+  key: string,
+  text: string,
+  step: model.Step,
+  isOfKey: boolean,
+): void {
+  if (!call.isTroubled) {
+    world.record(key, { ...call, ...(isOfKey && { orderedAt: call.start }), text, step });
+    return;
+  }
+  const end = world.setup.caches[call.cache].allowPending ? LATER : call.end;
+  world.record(key, { ...call, end, text: `${text}, after a failure`, step });
+  world.record(key, { ...call, end, text: `${text}, retried`, step: model.either(model.unchanged, step) });
+}
+
+/** Returns a function that checks the number of deleted keys, if nothing else can change it. */
+async function countStored(
+  world: World,
+  cache: number,
+  keys: readonly string[],
+): Promise<((count: number | undefined) => void) | undefined> {
+  // Waiting would end all concurrency, so it is only done if there is none.
+  if (world.isDisturbed || world.isBusy) return undefined;
+  await world.settle();
+  const peeked = await Promise.all([...new Set(keys)].map((key) => world.caches[cache].peek(key)));
+  const stored = peeked.filter((one) => one !== undefined);
+  const least = stored.filter(({ state, ms }) => state === 'fresh' && ms > SHORT_TTL_MS).length;
+  // Values whose tags were deleted stay in Redis until they expire, and are counted.
+  const most = world.engine.isRedis && world.tagChanges > 0 ? keys.length : stored.length;
+  return (count = -1) =>
+    assert.ok(count >= least && count <= most, `${count} keys were deleted, not ${least} to ${most}`);
+}
