@@ -6,7 +6,6 @@ import { SentinelGroup } from './sentinel-group.js';
 
 const SENTINEL_GREETING = GREETING.replace('$10\r\nstandalone', '$8\r\nsentinel');
 const REPLICA_GREETING = GREETING.replace('$6\r\nmaster', '$7\r\nreplica');
-const SUBSCRIBED = '>3\r\n$9\r\nsubscribe\r\n$14\r\n+switch-master\r\n:1\r\n';
 
 interface Stage {
   readonly sentinels: readonly FakeServer[];
@@ -63,8 +62,10 @@ async function answers(peer: FakePeer, reply: string): Promise<void> {
 async function letAsk(sentinel: FakeServer, reply: string): Promise<FakePeer> {
   const peer = await letIn(sentinel, SENTINEL_GREETING);
   await answers(peer, reply);
-  assert.deepEqual(await peer.request(), ['SUBSCRIBE', '+switch-master']);
-  peer.write(SUBSCRIBED);
+  for (const channel of ['+switch-master', '+promoted-slave']) {
+    assert.deepEqual(await peer.request(), ['SUBSCRIBE', channel]);
+    peer.write(bulks('subscribe', channel, 1).replace('*', '>'));
+  }
   await answers(peer, reply);
   return peer;
 }
@@ -80,8 +81,8 @@ async function names(sentinel: FakeServer, { port }: FakeServer, others: number[
   return peer;
 }
 
-function says(peer: FakePeer, message: string): void {
-  peer.write(bulks('message', '+switch-master', message).replace('*', '>'));
+function says(peer: FakePeer, message: string, channel = '+switch-master'): void {
+  peer.write(bulks('message', channel, message).replace('*', '>'));
 }
 
 async function isLeft(
@@ -172,6 +173,30 @@ test('when the primary changes, all connections are made again', async () => {
     time.advance(5_000);
     await answers(sentinel, bulks('127.0.0.1', old.port));
     for (const connection of all) await eventually(() => connection.state === 'waiting', 'it is left');
+  });
+});
+
+test('connections move as soon as the leading Sentinel has promoted a replica, and only once', async () => {
+  await withGroup(1, async ({ sentinels, servers: [old, primary], time, connect }) => {
+    const connection = connect();
+    const sentinel = await names(sentinels[0], old);
+    await letIn(old);
+    await connection.ready();
+    const promoted = (group: string, port: number): string =>
+      `slave 127.0.0.1:${port} 127.0.0.1 ${port} @ ${group} 127.0.0.1 ${old.port}`;
+    says(sentinel, promoted('shop', primary.port), '+promoted-slave');
+    await isLeft(waiting, connection, time);
+    await answers(sentinel, bulks('127.0.0.1', primary.port));
+    const peer = await letIn(primary);
+    await connection.ready();
+
+    says(sentinel, promoted('other', 1), '+promoted-slave');
+    says(sentinel, `shop 127.0.0.1 ${old.port} 127.0.0.1 ${primary.port}`);
+    const call = connection.call(['PING']);
+    await peer.request();
+    peer.write('+PONG\r\n');
+    assert.equal(await call, 'PONG');
+    assert.equal(connection.state, 'ready');
   });
 });
 

@@ -13,6 +13,11 @@ import { replyText } from './reply-text.js';
 
 const ANSWER_MS = 1_000;
 const SWITCHED = '+switch-master';
+/**
+ * The Sentinel that leads a failover publishes this as soon as the new primary accepts writes. It publishes SWITCHED only
+ * after it has reconfigured all other replicas, which takes a second or more.
+ */
+const PROMOTED = '+promoted-slave';
 const NO_SENTINEL =
   'is no Sentinel but a server; give the port of the Sentinel, or write redis:// to use the server itself';
 
@@ -40,8 +45,10 @@ export class Sentinel {
       deadlineMs: ANSWER_MS,
       question: this.#question,
       onEvent: (event) => this.#happened(event),
-      onPush: ([kind, , message]) => {
-        if (kind === 'message') this.#switched(String(message));
+      onPush: ([kind, channel, message]) => {
+        if (kind !== 'message') return;
+        if (channel === PROMOTED) this.#promoted(String(message));
+        else this.#switched(String(message));
       },
     });
   }
@@ -85,7 +92,8 @@ export class Sentinel {
   #happened(event: ConnectionEvent): void {
     if (event.kind === 'ready') {
       this.#answered(event.server.answer);
-      this.#connection.subscribe(SWITCHED).catch(() => {});
+      // The user may be allowed to subscribe to only one of the channels.
+      for (const channel of [SWITCHED, PROMOTED]) this.#connection.subscribe(channel).catch(() => {});
       // The primary may have changed before the subscription.
       this.#askAgain().catch(() => {});
     } else if (event.kind === 'broken') {
@@ -105,6 +113,12 @@ export class Sentinel {
   #switched(message: string): void {
     const [group, , , ...place] = message.split(' ');
     if (group === this.#group) this.#named(place);
+  }
+
+  /** "slave NAME NEW-HOST NEW-PORT @ GROUP OLD-HOST OLD-PORT" */
+  #promoted(message: string): void {
+    const [, , host, port, , group] = message.split(' ');
+    if (group === this.#group) this.#named([host, port]);
   }
 
   #named([host, port]: readonly Reply<string>[]): void {
