@@ -20,6 +20,7 @@ export {
   parseDurationUs,
   wholeDurationUs,
 } from './duration.js';
+export { FollowingClock, unfaked } from './fake-timers.js';
 export { hashTagEnd, hashTagStart } from './hash-tag.js';
 export { HolderClock } from './holder-clock.js';
 export { KeyHash } from './key-hash.js';

@@ -2,7 +2,9 @@
  * Events of a cache, and the same on channels of `diagnostics_channel`, for tracing. A listener that throws cannot fail
  * a read: its error becomes an uncaught exception.
  */
+
 import diagnostics from 'node:diagnostics_channel';
+import { realQueueMicrotask } from './time.js';
 
 export interface CacheEvents {
   /** An operation failed. Reads go on without the cache. */
@@ -96,7 +98,7 @@ export class Events {
       try {
         (listener as CacheListener<N>)(event);
       } catch (error) {
-        queueMicrotask(() => {
+        realQueueMicrotask(() => {
           throw error;
         });
       }

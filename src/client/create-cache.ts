@@ -25,7 +25,7 @@ import { clientStorage } from './storage/client-storage.js';
 import { memoryStorage, newMemoryStorage } from './storage/memory-storage.js';
 import { type CacheServer, overNodes, overServer } from './storage/server-storage.js';
 import type { Storage } from './storage/storage.js';
-import { hostTime } from './time.js';
+import { hostTime, localTime } from './time.js';
 
 /** @deprecated The earlier name of `CacheServer`. */
 export type CacheNode = CacheServer;
@@ -78,7 +78,9 @@ export function createCache(where: string | CacheOptions): Cache {
   const regions = resolveRegions(options.alsoInvalidate, options.connection, storageOf, problems);
   throwProblems(problems);
   const { startEngine, feeds } = storage as Storage;
-  return new Cache(new CacheCore(behavior, startEngine, hostTime, newRandom().uint32(), feeds, regions));
+  // Only a cache that never waits for a server can follow the fake timers of a test.
+  const time = options.memory !== undefined && regions.length === 0 ? localTime : hostTime;
+  return new Cache(new CacheCore(behavior, startEngine, time, newRandom().uint32(), feeds, regions));
 }
 
 function storageOf(options: CacheOptions, problems: string[]): Storage | undefined {

@@ -47,7 +47,8 @@ export class ReportedCaches {
     if (this.#read !== undefined) return this.#read;
     this.#read = [...this.#caches].map(([name, cache]) => ({ name, cache, stats: cache.stats() }));
     for (const { name, cache } of this.#read) if (cache.isClosed) this.#caches.delete(name);
-    queueMicrotask(() => {
+    // Fake timers would hold back a callback of `queueMicrotask`.
+    void Promise.resolve().then(() => {
       this.#read = undefined;
     });
     return this.#read;

@@ -11,6 +11,7 @@
  */
 import { type Reply, ReplyMap, ReplyVerbatim } from '../../resp/index.js';
 import { ClientError, ReplyFailure } from '../errors.js';
+import { realQueueMicrotask } from '../time.js';
 import { LIBRARY_NAME, LIBRARY_VERSION } from '../version.js';
 import { utf8Text } from './bulk-decoders.js';
 import type { Argument } from './command-encoder.js';
@@ -90,7 +91,7 @@ function greetWith(
 /** Sends the setup commands over a link that another connection has opened. */
 export function setUp(link: Link, options: ResolvedConnectionOptions, done: () => void): void {
   sendSetup(sender(link, options, done), options);
-  if (options.setup.length + options.optionalSetup.length === 0) queueMicrotask(done);
+  if (options.setup.length + options.optionalSetup.length === 0) realQueueMicrotask(done);
 }
 
 function sendSetup(send: SendCommand, options: ResolvedConnectionOptions): void {

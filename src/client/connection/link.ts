@@ -20,7 +20,6 @@
  * A call costs one promise; everything else is used again. The clock is read once per tick.
  */
 import type { Socket } from 'node:net';
-import { nextTick } from 'node:process';
 import { type Block, TimerWheel } from '../../base/index.js';
 import {
   bulkBytes,
@@ -33,7 +32,7 @@ import {
   ReplyWithAttributes,
 } from '../../resp/index.js';
 import { ClientError, ReplyFailure } from '../errors.js';
-import type { Timer } from '../time.js';
+import { realNextTick, type Timer } from '../time.js';
 import { ACK, AwaitedAcks } from './awaited-acks.js';
 import { skipBulk, utf8Text } from './bulk-decoders.js';
 import { type Argument, argumentProblem, TOO_LARGE } from './command-encoder.js';
@@ -175,7 +174,7 @@ export class Link {
     if (!this.#isWritePlanned) {
       this.#isWritePlanned = true;
       // After the microtasks, so that calls which follow from an answer go into the same write.
-      nextTick(this.#plannedWrite);
+      realNextTick(this.#plannedWrite);
     }
     if (encoder.length >= this.#writeBytes) {
       this.#writeBytes = Math.min(this.#writeBytes * 2, WRITE_BYTES);

@@ -5,7 +5,7 @@
 import { type CacheContext, noteCacheError } from '../cache-context.js';
 import { isTagName } from '../engine/tag-name.js';
 import { ClientError } from '../errors.js';
-import type { Timer } from '../time.js';
+import { hostTime, type Timer } from '../time.js';
 import type { ChangeFeed } from './change-feed.js';
 import type { FeedSources } from './feed-sources.js';
 
@@ -53,7 +53,8 @@ export class InvalidateFeed {
   }
 
   #stayAlive(): void {
-    this.#keepAlive = this.#context.time.later(() => this.#stayAlive(), KEEP_ALIVE_MS, true);
+    // Only a real timer keeps the process alive, whichever clock the cache uses.
+    this.#keepAlive = hostTime.later(() => this.#stayAlive(), KEEP_ALIVE_MS, true);
   }
 
   #close(): void {

@@ -13,7 +13,7 @@
  * With 'hot', the default, each hit reads the clock. Otherwise it is read once for 64 hits of one event, and again in the next
  * event: reading it would take as long as the rest of such a hit.
  */
-import { CoarseClock, type RandomSource } from '../../base/index.js';
+import type { CoarseClock, RandomSource } from '../../base/index.js';
 import type { Frozen, HotKey, NearStats, StalenessStats } from '../core/index.js';
 import {
   drawRefreshAt,
@@ -23,7 +23,7 @@ import {
   NearStaleness,
   refreshLeadMs,
 } from '../core/index.js';
-import { leaseClock, type TimeSource } from '../time.js';
+import { eventClock, leaseClock, type TimeSource } from '../time.js';
 import { decodeOrText, jsonSerializer, ownData, type Serializer } from '../values/serializer.js';
 import type { HotReads } from './hot-reads.js';
 
@@ -116,10 +116,7 @@ export class NearValues {
     this.#time = time;
     this.#random = random;
     this.#leaseNow = leaseClock(time);
-    this.#clock = new CoarseClock(this.#leaseNow, (run, ms) => {
-      if (time.endOfEvent === undefined) time.later(run, ms, false);
-      else time.endOfEvent(run);
-    });
+    this.#clock = eventClock(time);
   }
 
   /** Sets `isRefreshDue` for this hit. `canLoad`: the caller can load the key, so such a refresh may be due. */

@@ -10,7 +10,7 @@ import type { Ref } from '../../../store/index.js';
 import { LeaseClient, LoadLeases, MAX_KEY_BYTES, MAX_STORE_BYTES, Store } from '../../../store/index.js';
 import { ClientError, ClientOptionsError } from '../../errors.js';
 import { newRandom } from '../../new-random.js';
-import { hostTime, type Timer, type TimeSource } from '../../time.js';
+import { hostTime, localTime, type Timer, type TimeSource } from '../../time.js';
 import type { EngineHost } from '../engine.js';
 
 export interface CacheMemoryOptions {
@@ -54,7 +54,7 @@ export class CacheMemory {
 
   /** Throws a ClientOptionsError. */
   constructor(options: CacheMemoryOptions = {}) {
-    const { maxBytes: size = DEFAULT_BYTES, time = hostTime } = options;
+    const { maxBytes: size = DEFAULT_BYTES, time = localTime } = options;
     const maxBytes = typeof size === 'string' ? byteCount(size) : size;
     if (!Number.isInteger(maxBytes) || maxBytes < MIN_BYTES || maxBytes > MAX_STORE_BYTES) {
       const range = `give an integer from ${MIN_BYTES} to ${MAX_STORE_BYTES}`;
@@ -143,7 +143,10 @@ export class CacheMemory {
 
   #planUpkeep(): void {
     const isNeeded = this.leases.records.count > 0 || this.store.expiringCount(DB) > 0;
-    if (isNeeded && this.#timer === undefined) this.#timer = this.time.later(this.#upkeep, UPKEEP_MS, false);
+    if (!isNeeded || this.#timer !== undefined) return;
+    // With a fake timer, a test that runs all timers would go on until every value has expired.
+    const time = this.time === localTime ? hostTime : this.time;
+    this.#timer = time.later(this.#upkeep, UPKEEP_MS, false);
   }
 
   readonly #upkeep = (): void => {

@@ -6,6 +6,7 @@ import { Block } from '../../../base/index.js';
 import type { LeaseAnswer, Ref } from '../../../store/index.js';
 import type { InvalidationKind } from '../../core/index.js';
 import { ClientError } from '../../errors.js';
+import { realQueueMicrotask } from '../../time.js';
 import type { Serializer } from '../../values/serializer.js';
 import type { Answer, Engine, EngineHost, EngineOptions, Payload, Reading, ReadMode } from '../engine.js';
 import { EARLY_LEASE_MS, readOf } from '../engine.js';
@@ -33,7 +34,7 @@ export class MemoryEngine implements Engine {
     this.#client = new MemoryClient(host, tracks, node);
     memory.join(this.#client);
     // Later, as with a connection.
-    queueMicrotask(() => {
+    realQueueMicrotask(() => {
       if (this.#closed === undefined) host.reachable(undefined, node);
     });
   }

@@ -1,4 +1,4 @@
-import type { Timer, TimeSource } from '../../../time.js';
+import { realQueueMicrotask, type Timer, type TimeSource } from '../../../time.js';
 import type { ClientAdapter } from './client-adapter.js';
 import { followClient } from './client-events.js';
 
@@ -23,7 +23,7 @@ export class ClientWatch {
     this.#time = time;
     this.#told = told;
     this.#unfollow = client.events === undefined ? undefined : followClient(client.events, this.#note);
-    queueMicrotask(() => {
+    realQueueMicrotask(() => {
       if (client.isReady) this.#note(true);
       else this.look();
     });
