@@ -93,3 +93,35 @@ test('without an SDK nothing happens, and what is no meter is refused', async ()
   });
   await cache.close();
 });
+
+test('after close() every reader sees 0 for the gauges of a cache, and the final counts', async () => {
+  const readers = [new Reader(), new Reader()];
+  const meter = new MeterProvider({ readers }).getMeter('nuthatch');
+  const values = async (reader: Reader): Promise<unknown[]> => {
+    const { metrics } = (await reader.collect()).resourceMetrics.scopeMetrics[0]!;
+    const valueFor = (name: string) =>
+      metrics.find(({ descriptor }) => descriptor.name === `nuthatch.cache.${name}`)?.dataPoints[0]?.value;
+    return ['running_loads', 'load_limit', 'loads'].map(valueFor);
+  };
+  const cache = memoryCache();
+  openTelemetryMetrics({ cache, meter });
+  const finish = await new Promise<(value: number) => void>((started) => {
+    void cache.getOrLoad('a', () => new Promise((resolve) => started(resolve)));
+  });
+  for (const reader of readers) assert.deepEqual(await values(reader), [1, 100, 1]);
+  await cache.close();
+  for (const reader of [...readers, ...readers]) assert.deepEqual(await values(reader), [0, 0, 1]);
+  finish(1);
+});
+
+test('the gauges of a replaced cache become 0 if its successor does not report them', async () => {
+  const { meter, collect } = newMeter();
+  const limit = async () => (await collect()).get('nuthatch.cache.near.limit')?.dataPoints[0]?.value;
+  const [first, second] = [memoryCache({ near: { maxBytes: '1mb' } }), memoryCache({ near: false })];
+  openTelemetryMetrics({ cache: first, meter });
+  assert.equal(await limit(), 2 ** 20);
+  await first.close();
+  openTelemetryMetrics({ cache: second, meter });
+  assert.equal(await limit(), 0);
+  await second.close();
+});

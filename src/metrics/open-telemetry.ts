@@ -64,13 +64,23 @@ function createInstruments(meter: OpenTelemetryMeter): Instruments {
   const instruments = cacheMetrics.map(({ name, kind, unit, help }) =>
     create[kind].call(meter, name, { unit, description: help }),
   );
+  /** For each metric, the attributes of the last collection, by their JSON. */
+  const observed = cacheMetrics.map(() => new Map<string, Attributes>());
   const observe = (result: Observations): void => {
-    for (const reported of caches.read()) {
-      for (const [index, metric] of cacheMetrics.entries()) {
-        for (const { labels, value } of samplesOf(metric, reported)) {
-          result.observe(instruments[index]!, value, attributesOf(labels));
-        }
+    for (const [index, metric] of cacheMetrics.entries()) {
+      const current = new Map<string, Attributes>();
+      for (const { labels, value } of caches.read().flatMap((reported) => samplesOf(metric, reported))) {
+        const attributes = attributesOf(labels);
+        current.set(JSON.stringify(attributes), attributes);
+        result.observe(instruments[index]!, value, attributes);
       }
+      if (metric.kind === 'counter') continue;
+      // The SDK repeats the last value of a series that has ended, for example when a closed cache was replaced by one
+      // that has the same name but other groups or regions.
+      for (const [id, attributes] of observed[index]!) {
+        if (!current.has(id)) result.observe(instruments[index]!, 0, attributes);
+      }
+      observed[index] = current;
     }
   };
   meter.addBatchObservableCallback(observe, instruments);

@@ -111,6 +111,14 @@ test('a closed cache is reported once more, and its name is free', async () => {
   await third.close();
 });
 
+test('the last report of a closed cache has gauges of 0, because a Pushgateway keeps it', async () => {
+  const cache = memoryCache();
+  const register = registerOf(cache);
+  assert.deepEqual(await lines(register, 'load_limit'), ['load_limit{cache="",group="default"} 100']);
+  await cache.close();
+  assert.deepEqual(await lines(register, 'load_limit'), ['load_limit{cache="",group="default"} 0']);
+});
+
 function registerOf(cache: Cache): Registry {
   const register = new Registry();
   prometheusMetrics({ cache, register });

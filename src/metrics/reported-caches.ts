@@ -2,6 +2,7 @@
  * The caches that one register or meter reports, by the name that tells them apart.
  *
  * A closed cache is read once more, so that the last counts of a process which ends are not lost. Then it is forgotten.
+ * Its gauges are 0 in that last reading, because the OpenTelemetry SDK and a Pushgateway repeat the last value forever.
  */
 import { type Cache, type CacheStats, ClientOptionsError } from '../client/index.js';
 import type { CacheMetric } from './cache-metrics.js';
@@ -16,6 +17,8 @@ export interface ReportedCache {
   readonly name: string;
   readonly cache: Cache;
   readonly stats: CacheStats;
+  /** Whether the cache was closed when `stats` was read. */
+  readonly isClosed: boolean;
 }
 
 export interface Sample {
@@ -45,8 +48,13 @@ export class ReportedCaches {
   /** The same for all who ask within one event, as a scrape does for each of its metrics. */
   read(): readonly ReportedCache[] {
     if (this.#read !== undefined) return this.#read;
-    this.#read = [...this.#caches].map(([name, cache]) => ({ name, cache, stats: cache.stats() }));
-    for (const { name, cache } of this.#read) if (cache.isClosed) this.#caches.delete(name);
+    this.#read = [...this.#caches].map(([name, cache]) => ({
+      name,
+      cache,
+      stats: cache.stats(),
+      isClosed: cache.isClosed,
+    }));
+    for (const { name, isClosed } of this.#read) if (isClosed) this.#caches.delete(name);
     // Fake timers would hold back a callback of `queueMicrotask`.
     void Promise.resolve().then(() => {
       this.#read = undefined;
@@ -56,13 +64,17 @@ export class ReportedCaches {
 }
 
 /** The values of a metric for one cache. */
-export function samplesOf({ label, read }: CacheMetric, { name, stats }: ReportedCache): Sample[] {
+export function samplesOf(
+  { kind, label, read }: CacheMetric,
+  { name, stats, isClosed }: ReportedCache,
+): Sample[] {
   const values = read(stats);
   if (values === undefined) return [];
-  if (typeof values === 'number') return [{ labels: { cache: name }, value: values }];
+  const isZero = isClosed && kind !== 'counter';
+  if (typeof values === 'number') return [{ labels: { cache: name }, value: isZero ? 0 : values }];
   return Object.entries(values).map(([part, value]) => ({
     labels: { cache: name, [label as string]: part },
-    value,
+    value: isZero ? 0 : value,
   }));
 }
 
