@@ -6,9 +6,11 @@
  *   a node redirected a call, or reported a      that node, at once
  *   newer topology
  *   no node is connected                         the seeds
+ *   the cluster has been broken for a while      the seeds as well, every CHECK_MS
  *
- * Older topologies are ignored. Another cluster at the same addresses is accepted when no node has confirmed the known
- * topology for OTHER_CLUSTER_AFTER_MS.
+ * Older topologies are ignored. The topology of another cluster is accepted after OTHER_CLUSTER_AFTER_MS: from any node if
+ * none has confirmed the known topology in that time, and from a seed if the cluster has been broken for that long. When
+ * a cluster is replaced, some of its old nodes may stay up and go on confirming a topology that no longer works.
  */
 import { utf8Text } from '../../connection/bulk-decoders.js';
 import { Connection } from '../../connection/connection.js';
@@ -25,6 +27,8 @@ const FAST_CHECK_MS = 100;
 const FAST_CHECKS_FOR_MS = 5_000;
 const ANSWER_MS = 1_000;
 const OTHER_CLUSTER_AFTER_MS = 5_000;
+/** The name of a seed may lead to another server by now, which only a new connection shows. */
+const SEED_CONNECTION_MS = 2_000;
 export const ANSWER = Object.freeze({ deadlineMs: ANSWER_MS, decode: utf8Text });
 
 export interface TopologyWatchParts {
@@ -52,13 +56,17 @@ export class TopologyWatch {
   #lastSecondMs = 0;
   #seedTurn = 0;
   #confirmedMs = 0;
+  /** The nodes that did not confirm the known topology when they were last asked. */
+  readonly #unconfirming = new Set<number>();
+  #brokenSinceMs: number | undefined;
+  #seedAskedMs = Number.NEGATIVE_INFINITY;
   /** A node that should know a newer topology. */
   #newerAt: AskedNode | undefined;
   #isClosed = false;
 
   constructor(parts: TopologyWatchParts) {
     this.#parts = parts;
-    this.#seeds = parts.seeds.map((server) => new Seed(server, this.#seedChanged));
+    this.#seeds = parts.seeds.map((server) => new Seed(server, parts.time, this.#seedChanged));
     this.#schedule();
     for (const seed of this.#seeds) seed.open();
   }
@@ -127,55 +135,91 @@ export class TopologyWatch {
     const knowing = this.#newerAt;
     this.#newerAt = undefined;
     const [first] = this.#parts.connectedNodes();
-    try {
-      if (knowing !== undefined) await this.#askOf(knowing, true);
-      else if (first !== undefined) await this.#askOf(first, false);
-      else await this.#askSeed();
-    } catch {
-      const asked = knowing ?? first;
-      if (asked !== undefined && !this.#isClosed) this.#parts.notAnswered(asked);
+    const node = knowing ?? first;
+    if (node !== undefined) await this.#askNode(node, knowing !== undefined);
+    this.#brokenSinceMs = this.#isBroken() ? (this.#brokenSinceMs ?? now) : undefined;
+    const mayBeReplaced = now - (this.#brokenSinceMs ?? now) >= OTHER_CLUSTER_AFTER_MS;
+    if (node === undefined || (mayBeReplaced && now - this.#seedAskedMs >= CHECK_MS)) {
+      await this.#askSeed(mayBeReplaced);
+    } else if (first !== undefined && !mayBeReplaced) {
+      for (const seed of this.#seeds) seed.close();
     }
-    if (first !== undefined) for (const seed of this.#seeds) seed.close();
     this.#isAsking = false;
     this.#schedule();
   }
 
-  async #askSeed(): Promise<void> {
+  /** True if a shard has no working primary, or if half of the nodes are lost, so that the rest may have no quorum. */
+  #isBroken(): boolean {
+    const { routes } = this.#parts;
+    const isLost = (node: number | undefined): boolean =>
+      node === undefined || routes.isAway(node) || this.#unconfirming.has(node);
+    const shards = [...routes.shards];
+    const nodes = shards.flatMap(({ copies }) => copies);
+    const lost = nodes.filter(isLost).length;
+    return shards.some(({ primary }) => isLost(primary)) || (lost > 0 && 2 * lost >= nodes.length);
+  }
+
+  async #askNode(node: AskedNode, expectsNewer: boolean): Promise<void> {
+    let isConfirmed = false;
+    try {
+      isConfirmed = await this.#askOf(node, expectsNewer, false);
+    } catch {
+      if (!this.#isClosed) this.#parts.notAnswered(node);
+    }
+    if (node.number === undefined) return;
+    if (isConfirmed) this.#unconfirming.delete(node.number);
+    else this.#unconfirming.add(node.number);
+  }
+
+  async #askSeed(mayBeReplaced: boolean): Promise<void> {
+    if (this.#isClosed) return;
     for (const seed of this.#seeds) seed.open();
     const ready = this.#seeds.filter(({ node }) => node !== undefined);
     // In turn, since one of them may know no topology.
     const seed = ready[this.#seedTurn++ % Math.max(1, ready.length)];
     if (seed?.node === undefined) return;
+    this.#seedAskedMs = this.#parts.time.now();
     try {
-      await this.#askOf(seed.node, true);
+      await this.#askOf(seed.node, true, mayBeReplaced);
       seed.problem = undefined;
     } catch (error) {
       seed.problem = error as ClientError;
       this.#seedFailed(seed.problem);
     }
+    seed.closeIfOld();
   }
 
-  async #askOf(node: AskedNode, expectsNewer: boolean): Promise<void> {
+  /** Resolves to whether the node belongs to the cluster that the client uses from now on. */
+  async #askOf(node: AskedNode, expectsNewer: boolean, acceptsOtherCluster: boolean): Promise<boolean> {
     const { routes, time, reader } = this.#parts;
     const known = routes.topology;
     const acceptsAny = time.now() - this.#confirmedMs >= OTHER_CLUSTER_AFTER_MS;
     const topology = await reader.read(node, known, expectsNewer, acceptsAny);
-    if (this.#isClosed || topology === undefined) return;
+    if (this.#isClosed || topology === undefined) return false;
     if (known === undefined || known.clusterId === topology.clusterId) this.#confirmedMs = time.now();
-    const learnt = topology === known ? undefined : routes.learn(topology, acceptsAny);
-    if (learnt !== undefined) this.#parts.learnt(learnt);
+    const learnt = topology === known ? undefined : routes.learn(topology, acceptsAny || acceptsOtherCluster);
+    if (learnt !== undefined) {
+      this.#confirmedMs = time.now();
+      this.#unconfirming.clear();
+      this.#brokenSinceMs = undefined;
+      this.#parts.learnt(learnt);
+    }
+    return routes.topology?.clusterId === topology.clusterId;
   }
 }
 
-/** Used while no node of the topology can be asked. */
+/** An address that the application has configured. It is connected only while the nodes of the topology do not suffice. */
 class Seed {
   problem: ClientError | undefined;
   readonly #server: EngineServer;
   readonly #changed: (problem: ClientError | undefined) => void;
+  readonly #time: TimeSource;
   #connection: Connection | undefined;
+  #readySinceMs = 0;
 
-  constructor(server: EngineServer, changed: (problem: ClientError | undefined) => void) {
+  constructor(server: EngineServer, time: TimeSource, changed: (problem: ClientError | undefined) => void) {
     this.#server = server;
+    this.#time = time;
     this.#changed = changed;
   }
 
@@ -191,6 +235,7 @@ class Seed {
       ...this.#server,
       onEvent: (event) => {
         if (event.kind === 'closed') return;
+        if (event.kind === 'ready') this.#readySinceMs = this.#time.now();
         this.problem = event.kind === 'ready' ? this.#problemOf(event.server.mode) : event.error;
         this.#changed(this.problem);
       },
@@ -201,6 +246,10 @@ class Seed {
   close(): void {
     this.#connection?.close();
     this.#connection = undefined;
+  }
+
+  closeIfOld(): void {
+    if (this.node !== undefined && this.#time.now() - this.#readySinceMs >= SEED_CONNECTION_MS) this.close();
   }
 
   #problemOf(mode: string): ClientError | undefined {

@@ -6,7 +6,7 @@ import { ClientError, ReplyFailure } from '../../../errors.js';
 import type { CommandSender } from '../../command-sender.js';
 import type { AskedNode, TopologyReader } from '../cluster-kind.js';
 import { ANSWER } from '../topology-watch.js';
-import { isOutdated, redisTopology } from './redis-topology.js';
+import { isOtherCluster, isOutdated, redisTopology } from './redis-topology.js';
 
 /** Replicas come and go without a new epoch, so from time to time everything is read. */
 const READ_EVERY = 10;
@@ -24,7 +24,7 @@ export class RedisTopologyReader implements TopologyReader {
   }
 
   async read(
-    { caller, host }: AskedNode,
+    { number, caller, host }: AskedNode,
     known: ClusterTopology | undefined,
     expectsNewer: boolean,
     acceptsAny: boolean,
@@ -46,7 +46,11 @@ export class RedisTopologyReader implements TopologyReader {
     }
     const text = JSON.stringify({ ...topology, version: 0 });
     const isSame = known !== undefined && text === this.#known;
-    if (!isSame && known !== undefined && !acceptsAny && isOutdated(topology, known)) return undefined;
+    if (!isSame && known !== undefined && !acceptsAny) {
+      // The epochs of two clusters cannot be compared, and a seed is asked only when the known cluster does not work.
+      const isReplacement = number === undefined && isOtherCluster(topology, known);
+      if (!isReplacement && isOutdated(topology, known)) return undefined;
+    }
     this.#state = state;
     this.#known = text;
     return isSame ? known : topology;

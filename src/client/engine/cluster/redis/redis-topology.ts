@@ -72,6 +72,12 @@ export function isOutdated(topology: ClusterTopology, known: ClusterTopology): b
   return epochsBySlot(known).some((epoch, slot) => epochs[slot] < epoch);
 }
 
+/** A Redis Cluster has no id of its own, but the ids of its nodes are random, so two clusters have none in common. */
+export function isOtherCluster(topology: ClusterTopology, known: ClusterTopology): boolean {
+  const ids = new Set(known.nodes.map(({ incarnation }) => incarnation));
+  return !topology.nodes.some(({ incarnation }) => ids.has(incarnation));
+}
+
 /** What CLUSTER NODES says about the node that answers. */
 export interface OwnLine {
   readonly isPrimary: boolean;

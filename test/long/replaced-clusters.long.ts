@@ -1,0 +1,79 @@
+/** A cluster is replaced and its name leads to the new one, but one node of the old cluster stays up. */
+import assert from 'node:assert/strict';
+import { once } from 'node:events';
+import { type AddressInfo, connect, createServer } from 'node:net';
+import { describe, test } from 'node:test';
+import { type Cache, createCache } from '#layers/client';
+import { startTestCluster } from '#layers/testing';
+import { eventually } from '../kit/eventually.js';
+import { RedisCluster } from '../kit/redis-cluster.js';
+import { missingRedis } from '../kit/servers.js';
+
+const portOf = (url: string): number => Number(new URL(url).port);
+
+/** `stopOthers` stops all nodes of the old cluster but the one at `oldUrl`. */
+async function followsReplacement(
+  oldUrl: string,
+  newUrl: string,
+  stopOthers: () => Promise<unknown>,
+): Promise<void> {
+  // As with a name in DNS, a change affects only new connections.
+  let target = portOf(oldUrl);
+  let connections = 0;
+  const name = createServer((client) => {
+    connections++;
+    const node = connect(target, '127.0.0.1').on('error', () => client.destroy());
+    client.on('error', () => node.destroy());
+    client.pipe(node).pipe(client);
+  }).listen(0, '127.0.0.1');
+  await once(name, 'listening');
+  const open = (url: string): Cache => {
+    const cache = createCache({ url, invalidationDeadline: '1m' });
+    cache.on('cacheError', () => {});
+    return cache;
+  };
+  const [running, fresh] = [open(`127.0.0.1:${(name.address() as AddressInfo).port}`), open(newUrl)];
+  try {
+    await running.set('price', 'in the old cluster');
+    await fresh.set('price', 'in the new cluster');
+    await stopOthers();
+    const before = connections;
+    await eventually(async () => {
+      await running.get('price');
+      return connections > before;
+    }, 'the seed is asked again, while it still leads to the old node');
+    target = portOf(newUrl);
+    await eventually(
+      async () => (await running.get('price')) === 'in the new cluster',
+      'the new cluster is used',
+    );
+    await running.delete('price');
+    assert.equal(await fresh.peek('price'), undefined);
+  } finally {
+    await Promise.all([running.close(), fresh.close()]);
+    name.close();
+  }
+}
+
+describe('a cache finds the replacement of its cluster', () => {
+  test('of Redis, although the new one has lower epochs', { skip: missingRedis() }, async (t) => {
+    const [old, next] = [await RedisCluster.start('redis-server'), await RedisCluster.start('redis-server')];
+    t.after(() => Promise.all([old.stop(), next.stop()]));
+    for (const node of [0, 1, 2, 0]) await old.call(node, 'CLUSTER', 'BUMPEPOCH');
+    const stopOthers = () => Promise.all(old.ports.slice(1).map((_, index) => old.kill(index + 1)));
+    await followsReplacement(old.urls[0], next.urls[0], stopOthers);
+  });
+
+  for (const survivor of ['primary', 'replica']) {
+    test(`of Nuthatch nodes, while an old ${survivor} is up`, async (t) => {
+      const old = await startTestCluster({ shards: 1, replicas: 2 });
+      const next = await startTestCluster({ shards: 1, replicas: 0 });
+      t.after(() => Promise.all([old.stop(), next.stop()]));
+      const primary = old.primaryOf('price');
+      const kept = old.nodes.find((node) => (node === primary) === (survivor === 'primary'))!;
+      const stopOthers = () =>
+        Promise.all(old.nodes.filter((node) => node !== kept).map((node) => node.kill()));
+      await followsReplacement(old.urls[old.nodes.indexOf(kept)], next.urls[0], stopOthers);
+    });
+  }
+});
