@@ -1,3 +1,4 @@
+import { responsiveTimer } from './responsive-time.js';
 import type { Timer, TimeSource } from './time.js';
 
 /** Callers that wait for the same event. They share one promise, and the deadline of the first, if there is one. */
@@ -23,7 +24,7 @@ export class SharedWait {
       if (this.#deadline === undefined) return;
       const { time, ms, late } = this.#deadline;
       // The process must not end while a caller waits.
-      timer = time.later(() => this.end(late()), ms, true);
+      timer = responsiveTimer(time, () => this.end(late()), ms, true);
     });
     return this.#promise;
   }

@@ -11,11 +11,14 @@
  * - There is no offline queue: calls are rejected at once unless the connection is ready. Only `ready()` waits.
  * - The backoff is random, up to a limit that doubles. The limit is reset only after the connection was ready for
  *   PROVEN_MS: a server may greet and then hang up.
- * - The process stays alive for calls and `ready()`, not for an idle connection or a wait.
+ * - The process stays alive for calls and `ready()`, not for an idle connection or a wait. An attempt keeps it alive
+ *   until its deadline, so after a slow failure the next attempt is coordinated with others: see retry-rounds.ts.
+ * - The time in which the thread is blocked does not count against `connectDeadlineMs`.
  */
 import { Backoff } from '../../base/index.js';
 import type { BulkDecoder, Reply } from '../../resp/index.js';
 import { ClientError, type ReplyFailure } from '../errors.js';
+import { responsiveTimer } from '../responsive-time.js';
 import { SharedWait } from '../shared-wait.js';
 import type { Timer } from '../time.js';
 import type { Argument } from './command-encoder.js';
@@ -26,6 +29,7 @@ import { greet, setUp } from './handshake.js';
 import { Link, type LinkOwner } from './link.js';
 import type { LateAnswer, LinkCallOptions, Settle } from './pending-calls.js';
 import { isRefused } from './refused-commands.js';
+import { retryRoundsOf } from './retry-rounds.js';
 
 /** Options of a call. Make them once for many calls. */
 export interface CallOptions<B = Uint8Array, R = Reply<B>> {
@@ -48,6 +52,8 @@ export type ConnectionState = 'idle' | 'connecting' | 'ready' | 'waiting' | 'clo
 
 const noOptions: LinkCallOptions = Object.freeze({});
 const PROVEN_MS = 5_000;
+/** Attempts that fail sooner than this rarely overlap, so they need not wait for others. */
+const SLOW_ATTEMPT_MS = 100;
 
 /** See `Link.sendNow`. No method, since programs can use `Connection`, too. */
 export let sendNow: (connection: Connection, args: readonly Argument[]) => void;
@@ -72,6 +78,9 @@ export class Connection {
   #absence: ClientError;
   #timer: Timer | undefined;
   #readySinceMs = 0;
+  #attemptStartMs = 0;
+  /** Set while the attempt is part of a round. */
+  #leaveRound: (() => void) | undefined;
   /** `endpoint.moves` when the newest link was made. */
   #endpointMoves = 0;
   readonly #readiness: SharedWait;
@@ -192,15 +201,17 @@ export class Connection {
     this.#absence = error;
     this.#server = undefined;
     this.#live = undefined;
-    this.#timer?.cancel();
+    this.#endAttempt();
     this.#options.endpoint?.remove(this.#renew);
     if (isSocketClosed) this.#link?.fail(error);
     this.#options.onEvent({ kind: 'closed' });
     this.#readiness.end(error);
   }
 
-  #attempt(): void {
+  #attempt(leaveRound?: () => void): void {
     this.#state = 'connecting';
+    this.#attemptStartMs = this.#options.time.now();
+    this.#leaveRound = leaveRound;
     this.#absence = this.#notConnected('it is being made', this.#absence.cause);
     const { endpoint } = this.#options;
     if (endpoint?.locate === undefined) {
@@ -217,12 +228,19 @@ export class Connection {
     );
   }
 
+  #endAttempt(): void {
+    this.#timer?.cancel();
+    this.#leaveRound?.();
+    this.#leaveRound = undefined;
+  }
+
   #takeOver(predecessor: Connection): void {
     const link = predecessor.#live as Link;
     const server = predecessor.#server as ServerGreeting;
     link.passTo(this.#owner);
     predecessor.#close(false);
     this.#state = 'connecting';
+    this.#attemptStartMs = this.#options.time.now();
     this.#begin(link);
     setUp(link, this.#options, () => this.#greeted(link, server));
   }
@@ -240,7 +258,7 @@ export class Connection {
       const message = `${address} has not accepted the connection within ${connectDeadlineMs} ms${more}`;
       link.fail(new ClientError('CONNECT_FAILED', message));
     };
-    this.#timer = time.later(late, connectDeadlineMs, false);
+    this.#timer = responsiveTimer(time, late, connectDeadlineMs, false);
   }
 
   #greeted(link: Link, server: ServerGreeting): void {
@@ -250,7 +268,7 @@ export class Connection {
       link.fail(primaryMoved(link));
       return;
     }
-    this.#timer?.cancel();
+    this.#endAttempt();
     this.#state = 'ready';
     this.#server = server;
     this.#live = link;
@@ -274,18 +292,21 @@ export class Connection {
 
   #failed(link: Link | undefined, reason: ClientError): void {
     if (link !== this.#link || this.#state === 'closed') return;
-    const { time, onEvent } = this.#options;
+    const { time, onEvent, connectDeadlineMs } = this.#options;
     const wasReady = this.#state === 'ready';
     if (wasReady && time.now() - this.#readySinceMs >= PROVEN_MS) this.#backoff.reset();
     const error = wasReady ? reason : this.#connectFailure(reason);
     const retryInMs = (error.retryable ? this.#backoff : this.#refusedBackoff).nextMs();
-    this.#timer?.cancel();
+    this.#endAttempt();
     this.#link = undefined;
     this.#live = undefined;
     this.#server = undefined;
     this.#state = 'waiting';
     this.#absence = this.#notConnected(error.message, error);
-    this.#timer = time.later(() => this.#attempt(), retryInMs, false);
+    const wasSlow = !wasReady && time.now() - this.#attemptStartMs >= SLOW_ATTEMPT_MS;
+    this.#timer = wasSlow
+      ? retryRoundsOf(time).schedule((end) => this.#attempt(end), retryInMs, connectDeadlineMs)
+      : time.later(() => this.#attempt(), retryInMs, false);
     onEvent({ kind: 'broken', error, wasReady, retryInMs });
     if (!error.retryable) this.#readiness.end(error);
   }

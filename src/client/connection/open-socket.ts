@@ -1,9 +1,12 @@
-/** A socket, plain or TLS, that reads into one buffer (`onread`). It does not keep the process alive. */
-import { connect as connectPlain, isIP, type Socket } from 'node:net';
+/** A socket, plain or TLS, that reads into one buffer (`onread`). Once connected, it does not keep the process alive. */
+import dns from 'node:dns';
+import { connect as connectPlain, isIP, type LookupFunction, type Socket } from 'node:net';
 import { connect as connectSecure, TLSSocket } from 'node:tls';
 import { Block } from '../../base/index.js';
 import { ClientError } from '../errors.js';
+import type { TimeSource } from '../time.js';
 import { isSocketPath, type ResolvedConnectionOptions } from './connection-options.js';
+import { type RetryRounds, retryRoundsOf } from './retry-rounds.js';
 
 const READ_BYTES = 64 * 1024;
 const KEEP_ALIVE_MS = 10_000;
@@ -17,13 +20,16 @@ export interface SocketEvents {
   failed(error: ClientError): void;
 }
 
-export type SocketOptions = Pick<ResolvedConnectionOptions, 'host' | 'port' | 'address' | 'tls'>;
+export type SocketOptions = Pick<ResolvedConnectionOptions, 'host' | 'port' | 'address' | 'tls'> & {
+  readonly time?: TimeSource;
+};
 
 export function openSocket(options: SocketOptions, events: SocketEvents): Socket {
   const block = new Block(Buffer.allocUnsafeSlow(READ_BYTES));
-  const { host, port, address, tls } = options;
+  const { host, port, address, tls, time } = options;
   const common = {
     ...(isSocketPath(host) ? { path: host } : { host, port }),
+    ...(time !== undefined && { lookup: lookupWithin(retryRoundsOf(time)) }),
     noDelay: true,
     keepAlive: true,
     keepAliveInitialDelay: KEEP_ALIVE_MS,
@@ -47,6 +53,22 @@ export function openSocket(options: SocketOptions, events: SocketEvents): Socket
     events.failed(new ClientError('CONNECTION_LOST', `${address} has closed the connection`));
   });
   return socket;
+}
+
+/** A lookup cannot be cancelled, so it can keep the process alive for longer than its attempt to connect lasts. */
+function lookupWithin(rounds: RetryRounds): LookupFunction {
+  return (host, options, callback) => {
+    const end = rounds.prolong();
+    try {
+      dns.lookup(host, options, (...result) => {
+        end();
+        callback(...result);
+      });
+    } catch (error) {
+      end();
+      throw error;
+    }
+  };
 }
 
 function socketError(socket: Socket, address: string, cause: Error): ClientError {

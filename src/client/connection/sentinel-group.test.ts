@@ -255,6 +255,15 @@ test('the connection to the Sentinel is closed with the last one to the server',
   });
 });
 
+test('closing the last connection abandons the attempt to reach a silent Sentinel', async () => {
+  await withGroup(2, async ({ sentinels: [silent], connect }) => {
+    const connection = connect();
+    const peer = await silent.peer();
+    connection.close();
+    await peer.closed();
+  });
+});
+
 test('errors name the Sentinel, the group and the remedy', async () => {
   const unknown = async (sentinel: FakeServer): Promise<void> => {
     const peer = await letAsk(sentinel, '_\r\n');

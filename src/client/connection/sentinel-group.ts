@@ -15,6 +15,7 @@ import { hostTime, pause, type Timer, type TimeSource } from '../time.js';
 import type { ServerGreeting } from './connection-event.js';
 import { type ConnectionOptions, connectionDefaults, serverText } from './connection-options.js';
 import type { Endpoint, ServerPlace } from './endpoint.js';
+import { retryRoundsOf } from './retry-rounds.js';
 import { Sentinel, type SentinelServer } from './sentinel.js';
 
 const PORT = 26_379;
@@ -26,12 +27,21 @@ const MAX_SENTINELS = 32;
 
 const ignore = (): undefined => undefined;
 
+/** Returns the addresses of a group's Sentinels. It is not a method, because `SentinelGroup` is public. */
+export let sentinelAddresses: (group: SentinelGroup) => string[];
+
 export class SentinelGroup implements Endpoint {
+  static {
+    sentinelAddresses = (group) => group.#servers.map(({ host, port }) => serverText(host, port));
+  }
+
   readonly name: string;
   readonly #time: TimeSource;
   #servers: readonly SentinelServer[];
   /** The Sentinel that has answered, and stays connected. */
   #sentinel: Sentinel | undefined;
+  /** The Sentinels that have been asked and have not answered yet. */
+  readonly #awaited = new Set<Sentinel>();
   #answer: Promise<void> | undefined;
   #primary: ServerPlace | undefined;
   #moves = 0;
@@ -74,6 +84,8 @@ export class SentinelGroup implements Endpoint {
     this.#check?.cancel();
     this.#check = undefined;
     this.#leaveSentinel();
+    // Their attempts to connect would keep the process alive.
+    for (const sentinel of this.#awaited) sentinel.close();
   }
 
   accepts({ role }: ServerGreeting, moves: number): boolean {
@@ -87,9 +99,19 @@ export class SentinelGroup implements Endpoint {
   }
 
   readonly #checkAgain = (): void => {
-    this.#check = this.#time.later(this.#checkAgain, CHECK_MS, false);
-    this.#ask().catch(ignore);
+    if (this.#sentinel?.isConnected === true) {
+      this.#checkNow(ignore);
+      return;
+    }
+    // Attempts to reach a Sentinel may hang, like those to reach a server.
+    const { connectDeadlineMs = connectionDefaults.connectDeadlineMs } = this.#servers[0] ?? {};
+    this.#check = retryRoundsOf(this.#time).schedule((end) => this.#checkNow(end), 0, connectDeadlineMs);
   };
+
+  #checkNow(end: () => void): void {
+    this.#check = this.#time.later(this.#checkAgain, CHECK_MS, false);
+    this.#ask().then(end, end);
+  }
 
   #leaveSentinel(): void {
     this.#sentinel?.close();
@@ -105,7 +127,7 @@ export class SentinelGroup implements Endpoint {
 
   async #askConnectedOrAll(): Promise<void> {
     const isAnswered = this.#sentinel?.ask().then(() => true, ignore);
-    if (await isAnswered) return;
+    if ((await isAnswered) || this.#connections.size === 0) return;
     const sentinel = await this.#firstToAnswer();
     if (this.#connections.size === 0) {
       sentinel.close();
@@ -124,7 +146,7 @@ export class SentinelGroup implements Endpoint {
       asked.push(this.#asked(server));
       const headStart = pause(this.#time, HEAD_START_MS, false).then(ignore);
       first = await Promise.race([Promise.any(asked).catch(ignore), headStart]);
-      if (first !== undefined) break;
+      if (first !== undefined || this.#connections.size === 0) break;
     }
     try {
       first ??= await Promise.any(asked);
@@ -142,7 +164,8 @@ export class SentinelGroup implements Endpoint {
     const sentinel: Sentinel = new Sentinel(server, this.name, () => {
       if (sentinel === this.#sentinel) this.#follow(sentinel);
     });
-    await sentinel.ask();
+    this.#awaited.add(sentinel);
+    await sentinel.ask().finally(() => this.#awaited.delete(sentinel));
     return sentinel;
   }
 

@@ -58,6 +58,10 @@ export class Sentinel {
     return this.#primary;
   }
 
+  get isConnected(): boolean {
+    return this.#connection.state === 'ready';
+  }
+
   /** Asks for the primary. Rejects with a ClientError, and closes, if the Sentinel does not name one. */
   async ask(): Promise<void> {
     try {

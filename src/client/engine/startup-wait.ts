@@ -4,7 +4,10 @@
  *
  *   SILENT_MS     after the start, if no server has accepted a connection
  *   REACHED_MS    after the start, if one has: it may be far away, and TLS takes more round trips
+ *
+ * The time in which the thread is blocked does not count, because the client cannot connect then.
  */
+import { ResponsiveStopwatch } from '../responsive-time.js';
 import type { Timer, TimeSource } from '../time.js';
 
 const SILENT_MS = 200;
@@ -17,14 +20,14 @@ interface Waiter {
 
 export class StartupWait {
   readonly #time: TimeSource;
-  readonly #startMs: number;
+  readonly #stopwatch: ResponsiveStopwatch;
   #isOn = true;
   #leastMs = SILENT_MS;
   readonly #waiters: Waiter[] = [];
 
   constructor(time: TimeSource) {
     this.#time = time;
-    this.#startMs = time.now();
+    this.#stopwatch = new ResponsiveStopwatch(time);
   }
 
   get isOn(): boolean {
@@ -46,6 +49,7 @@ export class StartupWait {
 
   over(): void {
     this.#isOn = false;
+    this.#stopwatch.stop();
     for (const { timer, resolve } of this.#waiters.splice(0)) {
       timer?.cancel();
       resolve();
@@ -53,7 +57,7 @@ export class StartupWait {
   }
 
   #leftMs(deadlineMs: number): number {
-    return this.#startMs + Math.max(deadlineMs, this.#leastMs) - this.#time.now();
+    return Math.max(deadlineMs, this.#leastMs) - this.#stopwatch.elapsedMs;
   }
 
   #end(deadlineMs: number): Promise<void> {
@@ -63,7 +67,7 @@ export class StartupWait {
       const wait = (): void => {
         const leftMs = this.#leftMs(deadlineMs);
         // The process must not end while a call waits.
-        if (leftMs > 0) waiter.timer = this.#time.later(wait, leftMs, true);
+        if (leftMs > 0) waiter.timer = this.#time.later(wait, Math.ceil(leftMs), true);
         else this.over();
       };
       wait();

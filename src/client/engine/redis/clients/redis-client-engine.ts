@@ -2,6 +2,7 @@
 
 import { ClientError, ClientOptionsError } from '../../../errors.js';
 import { newRandom } from '../../../new-random.js';
+import { ResponsiveStopwatch } from '../../../responsive-time.js';
 import { hostTime, type TimeSource } from '../../../time.js';
 import type { Engine, EngineHost, EngineOptions } from '../../engine.js';
 import { PolledWaits } from '../polled-waits.js';
@@ -74,17 +75,17 @@ export function engineOver(
 }
 
 function becomesReady(caller: ClientCaller, time: TimeSource): Promise<void> {
-  const endMs = time.now() + READY_MS;
-  return new Promise((resolve, reject) => {
+  const stopwatch = new ResponsiveStopwatch(time);
+  return new Promise<void>((resolve, reject) => {
     const look = (): void => {
       if (caller.end !== undefined) reject(caller.end);
       else if (caller.isReady) resolve();
-      else if (time.now() < endMs) time.later(look, POLL_MS, true);
+      else if (stopwatch.elapsedMs < READY_MS) time.later(look, POLL_MS, true);
       else {
         const message = `the client of ${caller.library} was not connected within ${READY_MS} ms; connect it first`;
         reject(new ClientError('CONNECT_FAILED', message));
       }
     };
     look();
-  });
+  }).finally(() => stopwatch.stop());
 }

@@ -1,0 +1,92 @@
+/**
+ * Lets a process exit while its servers do not answer.
+ *
+ * Node.js keeps a process alive while a socket is connecting or a name is being resolved, even after `unref()`. If each
+ * connection retried on its own schedule, the attempts of a few unreachable servers would always overlap. So attempts
+ * that are likely to hang run in rounds, and between two rounds there is a gap in which nothing keeps the process alive:
+ *
+ *   connection A   [-- attempt --]     [-- attempt --]
+ *   connection B        due ........   [-- attempt --]
+ *                                 '-gap-'
+ *
+ * An attempt joins the current round if its deadline does not extend the round. Otherwise it waits for the next one, which
+ * is about as long as its own deadline at most.
+ */
+import type { Timer, TimeSource } from '../time.js';
+
+/** Long enough for closed sockets, and for the calls of healthy connections, to release the event loop. */
+const GAP_MS = 50;
+
+interface Retry {
+  readonly start: (end: () => void) => void;
+  readonly deadlineMs: number;
+}
+
+const roundsByTime = new WeakMap<TimeSource, RetryRounds>();
+
+/** Returns the rounds that all connections with this clock share. */
+export function retryRoundsOf(time: TimeSource): RetryRounds {
+  let rounds = roundsByTime.get(time);
+  if (rounds === undefined) roundsByTime.set(time, (rounds = new RetryRounds(time)));
+  return rounds;
+}
+
+export class RetryRounds {
+  readonly #time: TimeSource;
+  readonly #waiting = new Set<Retry>();
+  #running = 0;
+  /** When the last deadline of the current round passes. */
+  #endMs = Number.NEGATIVE_INFINITY;
+  #gap: Timer | undefined;
+
+  constructor(time: TimeSource) {
+    this.#time = time;
+  }
+
+  /**
+   * Calls `start` after `afterMs`, or with the next round after that. The attempt must call `end` when it has succeeded
+   * or failed. Cancelling the timer does not end an attempt that has started.
+   */
+  schedule(start: (end: () => void) => void, afterMs: number, deadlineMs: number): Timer {
+    const retry: Retry = { start, deadlineMs };
+    const due = (): void => {
+      const fits = this.#running === 0 || this.#time.now() + deadlineMs <= this.#endMs;
+      if (fits && this.#gap === undefined) this.#start(retry);
+      else this.#waiting.add(retry);
+    };
+    const timer = this.#time.later(due, afterMs, false);
+    return {
+      cancel: () => {
+        timer.cancel();
+        this.#waiting.delete(retry);
+      },
+    };
+  }
+
+  /** Keeps the current round, if there is one, open until the returned function is called. */
+  prolong(): () => void {
+    return this.#running > 0 ? this.#hold() : () => {};
+  }
+
+  #hold(): () => void {
+    this.#running++;
+    let hasEnded = false;
+    return () => {
+      if (hasEnded) return;
+      hasEnded = true;
+      if (--this.#running > 0) return;
+      this.#endMs = Number.NEGATIVE_INFINITY;
+      this.#gap = this.#time.later(this.#nextRound, GAP_MS, false);
+    };
+  }
+
+  #start({ start, deadlineMs }: Retry): void {
+    this.#endMs = Math.max(this.#endMs, this.#time.now() + deadlineMs);
+    start(this.#hold());
+  }
+
+  readonly #nextRound = (): void => {
+    this.#gap = undefined;
+    for (const retry of [...this.#waiting]) if (this.#waiting.delete(retry)) this.#start(retry);
+  };
+}
