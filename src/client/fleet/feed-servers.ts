@@ -2,6 +2,7 @@
  * The servers that a cache can ask about other caches and about changes: those it was given, or the primaries of their
  * cluster.
  */
+import { SentinelGroup, sentinelAddresses } from '../connection/sentinel-group.js';
 import { addressOf, type EngineServer } from '../engine/engine-connection.js';
 
 export class FeedServers {
@@ -74,6 +75,17 @@ export class PerServer<T extends { close(): void }> {
   close(): void {
     this.keep([]);
   }
+}
+
+/** See `FeedSources.fleetId`. */
+export function fleetIdOf(servers: readonly EngineServer[]): string {
+  const ids = servers.map((server) => {
+    const { username, clientName, endpoint } = server;
+    // The address of a group is only its name, and unrelated groups are often all called `mymaster`.
+    const sentinels = endpoint instanceof SentinelGroup ? sentinelAddresses(endpoint) : [];
+    return [addressOf(server), sentinels, username, clientName];
+  });
+  return JSON.stringify(ids);
 }
 
 function nameOf(server: EngineServer): string {

@@ -19,7 +19,7 @@ import { makeRedisEngine } from '../engine/redis/redis-server-engine.js';
 import { RoutedEngine } from '../engine/routed-engine.js';
 import { type ServerFound, ServersEngine } from '../engine/servers-engine.js';
 import { changesOfServers } from '../fleet/change-feed.js';
-import { FeedServers } from '../fleet/feed-servers.js';
+import { FeedServers, fleetIdOf } from '../fleet/feed-servers.js';
 import { Fleet } from '../fleet/fleet.js';
 import { newRandom } from '../new-random.js';
 import { hostTime } from '../time.js';
@@ -112,6 +112,7 @@ function overServers(
   return {
     startEngine,
     feeds: {
+      fleetId: fleetIdOf(servers),
       startFleet: (channels, listener) => new Fleet(feedServers, channels, listener, hostTime),
       startFeed: (prefix, changed, refused) => changesOfServers(feedServers, prefix, changed, refused),
     },
