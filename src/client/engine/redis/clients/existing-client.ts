@@ -2,7 +2,7 @@
 import { ClientOptionsError } from '../../../errors.js';
 import type { ClientAdapter } from './client-adapter.js';
 import { GlideAdapter, type GlideClient } from './glide-adapter.js';
-import { IoredisAdapter, type IoredisClient } from './ioredis-adapter.js';
+import { IoredisAdapter, type IoredisClient, type IoredisInternals } from './ioredis-adapter.js';
 import {
   adapterOfClient,
   adapterOfCluster,
@@ -41,8 +41,9 @@ function recognize(client: ExistingClient): ClientAdapter | string {
   }
   const has = (method: string): boolean => typeof (client as unknown as Methods)[method] === 'function';
   if (has('callBuffer'))
-    return problemOf(client as IoredisClient) ?? new IoredisAdapter(client as IoredisClient);
-  if (has('customCommand')) return new GlideAdapter(client as GlideClient);
+    return problemOfIoredis(client as IoredisClient) ?? new IoredisAdapter(client as IoredisClient);
+  if (has('customCommand')) return problemOfGlide(client) ?? new GlideAdapter(client as GlideClient);
+  if (has('then')) return 'client is a promise. Await it, and pass the client that it resolves to.';
   if (client.constructor?.name === 'RedisLegacyClient')
     return 'client comes from legacy() of node-redis, which uses callbacks; give the client itself.';
   if (!has('sendCommand')) return `client is not one ${ACCEPTED}; give one of these.`;
@@ -52,10 +53,21 @@ function recognize(client: ExistingClient): ClientAdapter | string {
   return 'client is a pool of node-redis, which sends the commands of one key over several connections, in any order; give a client of createClient, which sends many at a time.';
 }
 
-function problemOf({ options }: IoredisClient): string | undefined {
-  if (options?.stringNumbers === true)
+function problemOfIoredis({ options }: IoredisInternals): string | undefined {
+  if (options?.redisOptions?.stringNumbers)
+    return 'client has the option redisOptions.stringNumbers, but the cache needs integer replies as numbers. Create the client without this option.';
+  // Any value in the query of a URL turns the option on, even `false`.
+  if (options?.stringNumbers)
     return 'client has the option stringNumbers, and the cache needs numbers as numbers; make it without this option.';
   if (options?.role === 'slave')
     return "client has the option role: 'slave', and replicas take no writes; give one without.";
+  return undefined;
+}
+
+function problemOfGlide(client: object): string | undefined {
+  const { config, invokeScriptWithRoute } = client as { config?: Methods; invokeScriptWithRoute?: unknown };
+  // The client for clusters ignores this option.
+  if (config?.['readOnly'] === true && invokeScriptWithRoute === undefined)
+    return 'client has the option readOnly, but the cache needs to run scripts and to write. Create the client without this option.';
   return undefined;
 }

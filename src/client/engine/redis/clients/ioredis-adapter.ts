@@ -21,6 +21,18 @@ export interface IoredisClient extends ClientEvents {
     readonly stringNumbers?: boolean | undefined;
     readonly enableAutoPipelining?: boolean | undefined;
     readonly role?: string | undefined;
+    readonly sentinels?: unknown;
+  };
+}
+
+/** What the cache uses of a real client beyond the public type. Options from the query of a URL are strings. */
+export interface IoredisInternals {
+  readonly options?: {
+    readonly stringNumbers?: unknown;
+    readonly role?: unknown;
+    enableOfflineQueue?: unknown;
+    /** The options with which a `Cluster` connects to its nodes. */
+    readonly redisOptions?: { readonly stringNumbers?: unknown };
   };
 }
 
@@ -44,6 +56,8 @@ export class IoredisAdapter implements ClientAdapter {
   readonly #sender: IoredisClient;
   /** The last one that was sent. */
   #command: Command | undefined;
+  /** True from the command that makes a lazy client connect until its reply, or until that attempt has failed. */
+  #isWaking = false;
 
   constructor(client: IoredisClient) {
     this.isCluster = client.isCluster === true;
@@ -52,7 +66,9 @@ export class IoredisAdapter implements ClientAdapter {
     this.#client = client;
     const sendCommand: CommandSender['sendCommand'] = (command, ...more) => {
       this.#command = command;
-      return (client as unknown as CommandSender).sendCommand(command, ...more);
+      const sender = client as unknown as CommandSender;
+      if (!this.#isWaking) return sender.sendCommand(command, ...more);
+      return withOfflineQueue(client, () => sender.sendCommand(command, ...more));
     };
     const options = { ...client.options, keyPrefix: '', enableAutoPipelining: false };
     this.#sender = Object.create(client, {
@@ -62,17 +78,27 @@ export class IoredisAdapter implements ClientAdapter {
   }
 
   get isReady(): boolean {
-    // 'wait': with lazyConnect, the first call connects.
-    return this.#client.status === 'ready' || this.#client.status === 'wait';
+    const { status } = this.#client;
+    // With lazyConnect the status is 'wait' until the first command. Commands are queued during that first attempt.
+    if (status === 'ready' || status === 'wait') return true;
+    this.#isWaking &&= status === 'connecting' || status === 'connect';
+    return this.#isWaking;
   }
 
   send(args: readonly Argument[]): SentCommand {
     const [name, ...rest] = args.map(toIoredis);
+    const wakes = this.#client.status === 'wait';
+    this.#isWaking ||= wakes;
     this.#command = undefined;
     // Version 4 finds the keys of a command only by its lower-case name.
     const reply = this.#sender.callBuffer(String(name).toLowerCase(), ...rest);
+    if (wakes) reply.then(this.#woken, this.#woken);
     return new SentIoredisCommand(reply, this.#command);
   }
+
+  readonly #woken = (): void => {
+    this.#isWaking = false;
+  };
 
   replyOf(error: unknown): string | undefined {
     return serverErrorIn(textOf(error).replace(GAVE_UP, ''));
@@ -92,6 +118,20 @@ class SentIoredisCommand implements SentCommand {
     if (this.#command === undefined) return;
     this.#command.name = 'ping';
     this.#command.args = [];
+  }
+}
+
+/**
+ * With `lazyConnect`, the first command makes the client connect. Without the offline queue, the client would reject the
+ * first commands at once, although the server is healthy. So the queue is enabled while each of them is handed over.
+ */
+function withOfflineQueue({ options }: IoredisInternals, send: () => unknown): unknown {
+  if (options?.enableOfflineQueue !== false) return send();
+  options.enableOfflineQueue = true;
+  try {
+    return send();
+  } finally {
+    options.enableOfflineQueue = false;
   }
 }
 

@@ -151,8 +151,9 @@ class NodeRedisAdapter implements ClientAdapter {
   send(args: readonly Argument[], key: string | Uint8Array | undefined): SentCommand {
     const words = args.map(toWord);
     const signal = new WithdrawSignal();
-    // `returnBuffers` is for version 4.
-    const options = { typeMapping: BULKS_AS_BYTES, returnBuffers: true, abortSignal: signal };
+    // These replace the client's `commandOptions`. With `asap`, a command would overtake earlier ones. `returnBuffers` is
+    // for version 4.
+    const options = { typeMapping: BULKS_AS_BYTES, returnBuffers: true, asap: false, abortSignal: signal };
     const reply = this.#kind.send(words, key === undefined ? undefined : toWord(key), options);
     return new SentNodeRedisCommand(reply, signal, words);
   }
