@@ -20,21 +20,23 @@ export class FollowingClock {
   /** The last readings of the sources that are not installed now. */
   readonly #earlierMs = new WeakMap<ClockSource, number>();
   #source: ClockSource;
+  /** Reads the source after it was replaced. Jest deletes the properties of its fakes when a test file has finished. */
+  #readReplaced: () => number;
   #readingMs = 0;
   /** The result minus the reading of the current source. It is 0 in a process without fake timers. */
   #offsetMs = 0;
 
   constructor(source: ClockSource) {
     this.#source = source;
+    this.#readReplaced = source.now.bind(source);
   }
 
   now(source: ClockSource): number {
     if (source !== this.#source) this.#switchTo(source);
-    return this.#read();
+    return this.#resultOf(source.now());
   }
 
-  #read(): number {
-    const readingMs = this.#source.now();
+  #resultOf(readingMs: number): number {
     // A fake source goes back to 0 when the test clears all timers.
     if (readingMs < this.#readingMs) this.#offsetMs += Math.ceil(this.#readingMs - readingMs);
     this.#readingMs = readingMs;
@@ -43,9 +45,10 @@ export class FollowingClock {
 
   #switchTo(source: ClockSource): void {
     // The test may have advanced the old source since it was last read.
-    const nowMs = this.#read();
+    const nowMs = this.#resultOf(this.#readReplaced());
     this.#earlierMs.set(this.#source, this.#readingMs);
     this.#source = source;
+    this.#readReplaced = source.now.bind(source);
     this.#readingMs = this.#earlierMs.get(source) ?? 0;
     // With a whole number, the durations that a test advances by are not subject to rounding errors.
     this.#offsetMs = Math.ceil(nowMs - this.#readingMs);

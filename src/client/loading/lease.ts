@@ -68,12 +68,13 @@ export class Lease {
 
   async #renew(): Promise<void> {
     const { engine, deadlineMs } = this.#context;
+    // Before the answer, because a test can advance fake timers by several leases without letting promises settle.
+    if (!this.#ended) this.#renewLater(this.#context.leaseMs);
     try {
       // Void leases are renewed too: the node must know of a writer until it has ended.
       await engine.renew(this.#name, this.#token, deadlineMs);
     } catch (error) {
       noteCacheError(this.#context, 'renew', keyOf(this.#context, this.#name), error);
     }
-    if (!this.#ended) this.#renewLater(this.#context.leaseMs);
   }
 }

@@ -1,0 +1,94 @@
+/** Runs test/frameworks/fake-timers.spec.cjs in the real Jest and Vitest, in a project that has installed the package. */
+import assert from 'node:assert/strict';
+import { execFile } from 'node:child_process';
+import { cpSync, existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { after, before, describe, test } from 'node:test';
+import { fileURLToPath } from 'node:url';
+import { promisify } from 'node:util';
+import { startTestCluster } from '#layers/testing';
+import { missingRedis, startNuthatch, startRedis, type TestServer } from '../kit/servers.js';
+import { TcpProxy } from '../kit/tcp-proxy.js';
+
+const SPEC = 'fake-timers.spec.cjs';
+const checkout = fileURLToPath(new URL('../../../', import.meta.url));
+const frameworks = join(checkout, 'test', 'frameworks');
+const commands = {
+  Jest: [
+    'jest/bin/jest.js',
+    '--runInBand',
+    '--no-cache',
+    '--json',
+    '--config={"transform":{},"testMatch":["**/*.spec.cjs"]}',
+  ],
+  Vitest: ['vitest/vitest.mjs', 'run', '--globals', '--no-cache', '--reporter=json'],
+};
+const skip =
+  missingRedis() ||
+  (!existsSync(join(frameworks, 'node_modules')) &&
+    'Jest and Vitest are missing: npm ci --prefix test/frameworks');
+
+/** The part of the JSON report that both frameworks have in common. */
+interface Report {
+  readonly numPassedTests: number;
+  readonly numTotalTests: number;
+}
+
+describe('the library under fake timers', { skip }, () => {
+  const stops: (() => unknown)[] = [];
+  let project: string;
+  let env: NodeJS.ProcessEnv;
+
+  before(async () => {
+    project = mkdtempSync(join(tmpdir(), 'nuthatch-frameworks-'));
+    stops.push(() => rmSync(project, { recursive: true, force: true }));
+    for (const path of ['package.json', 'dist/commonjs']) {
+      cpSync(join(checkout, path), join(project, 'node_modules', 'nuthatch', path), { recursive: true });
+    }
+    cpSync(join(frameworks, SPEC), join(project, SPEC));
+    writeFileSync(join(project, 'package.json'), '{}');
+    const node = await startNuthatch();
+    const redis = (await startRedis()) as TestServer;
+    const cluster = await startTestCluster({ shards: 1, replicas: 0 });
+    const silent = await TcpProxy.start(node.port);
+    silent.hang();
+    for (const each of [silent, node, redis, cluster]) stops.push(() => each.stop());
+    const urlOf = ({ port }: { readonly port: number }): string => `redis://127.0.0.1:${port}`;
+    const servers = { 'a node': urlOf(node), Redis: urlOf(redis), 'a cluster': cluster.urls[0] };
+    env = { ...process.env, SERVERS: JSON.stringify(servers), SILENT_SERVER: urlOf(silent) };
+  });
+  after(async () => {
+    for (const stop of stops) await stop();
+  });
+
+  for (const [name, [program, ...args]] of Object.entries(commands)) {
+    for (const when of ['before', 'after']) {
+      test(`${name}, with fake timers that are installed ${when} the import`, async () => {
+        const output = join(project, `${name}-${when}.json`);
+        const command = [
+          join(frameworks, 'node_modules', program),
+          ...args,
+          '--testTimeout=30000',
+          `--outputFile=${output}`,
+        ];
+        const options = {
+          cwd: project,
+          env: { ...env, FAKE_BEFORE_IMPORT: when === 'before' ? 'yes' : 'no' },
+        };
+        const failure = await promisify(execFile)(process.execPath, command, {
+          ...options,
+          timeout: 300_000,
+        }).then(
+          () => undefined,
+          (error: Error) => error.message,
+        );
+        const report = existsSync(output) ? readFileSync(output, 'utf8') : '{}';
+        assert.ok(failure === undefined, name === 'Jest' ? failure : `${failure}\n${report}`);
+        const { numPassedTests, numTotalTests } = JSON.parse(report) as Report;
+        assert.ok(numTotalTests > 0);
+        assert.equal(numPassedTests, numTotalTests);
+      });
+    }
+  }
+});
