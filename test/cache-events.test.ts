@@ -10,6 +10,7 @@ import { type Cache, CacheMemory, Connection, createCache, utf8Text } from '#lay
 import { ReplyVerbatim } from '#layers/resp';
 import { checkout } from './docs/page.js';
 import { eventually } from './kit/eventually.js';
+import { asOwnProcess } from './kit/own-process.js';
 import { missingRedis, startNuthatch, startRedis, type TestServer } from './kit/servers.js';
 import { TcpProxy } from './kit/tcp-proxy.js';
 
@@ -45,7 +46,7 @@ for (const name of ['nuthatch', 'redis'] as const) {
     const cache = (prefix = PREFIX): Cache => {
       const url = `redis://127.0.0.1:${proxy.port}`;
       const groups = { db: { cap: 60, processes: 2 } };
-      const made = createCache({ url, prefix, groups, ...PATIENT });
+      const made = createCache({ url, prefix, groups, ...PATIENT, ...asOwnProcess() });
       open.push(made);
       return made;
     };
@@ -111,7 +112,7 @@ for (const name of ['nuthatch', 'redis'] as const) {
         const near = { maxBytes: '1mb' } as const;
         const made = [{ near }, {}].map((more) => {
           const groups = { db: { cap: 60 } };
-          const one = createCache({ url, prefix: PREFIX, groups, ...PATIENT, ...more });
+          const one = createCache({ url, prefix: PREFIX, groups, ...PATIENT, ...asOwnProcess(), ...more });
           open.push(one);
           return one;
         });

@@ -4,6 +4,7 @@ import { after, before, describe, test } from 'node:test';
 import { type Cache, type CacheOptions, createCache, InvalidationPending } from '#layers/client';
 import { startTestCluster, type TestCluster } from '#layers/testing';
 import { eventually } from './kit/eventually.js';
+import { asOwnProcess } from './kit/own-process.js';
 
 /** Longer than an answer takes, also on a busy machine. */
 const ANSWER_MS = 1_000;
@@ -161,7 +162,7 @@ describe('a cache over a cluster of two shards with a replica each', () => {
 
   test('the caches of a fleet count each other over the primary of their channel', async () => {
     const fleet = await Promise.all(
-      [1, 2, 3].map(() => cacheOf({ prefix: 'fleet:', groups: { db: { cap: 9 } } })),
+      [1, 2, 3].map(() => cacheOf({ prefix: 'fleet:', groups: { db: { cap: 9 } }, ...asOwnProcess() })),
     );
     await eventually(
       () => fleet.every((cache) => cache.stats().groups.db.share === 3),

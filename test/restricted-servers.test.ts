@@ -9,6 +9,7 @@ import { join } from 'node:path';
 import { after, before, describe, test } from 'node:test';
 import { type Cache, type CacheOptions, Connection, createCache, utf8Text } from '#layers/client';
 import { eventually } from './kit/eventually.js';
+import { asOwnProcess } from './kit/own-process.js';
 import { freePort, missingRedis, startRedis, type TestServer } from './kit/servers.js';
 
 const LEASE_MS = 60_000;
@@ -92,7 +93,7 @@ for (const isCluster of [false, true]) {
         await admin.call(['ACL', 'SETUSER', 'app', ...rules]);
         const url = `redis://app:secret@127.0.0.1:${server.port}`;
         const [a, b] = [0, 1].map(() =>
-          createCache({ url, prefix: `${name}:`, deadline: '10s', ...options }),
+          createCache({ url, prefix: `${name}:`, deadline: '10s', ...asOwnProcess(), ...options }),
         );
         const problems: string[] = [];
         a.on('cacheError', ({ operation, error }) => problems.push(`${operation}: ${error.message}`));

@@ -4,6 +4,7 @@ import { describe, test } from 'node:test';
 import { textSlot } from '#layers/base';
 import { createCache } from '#layers/client';
 import { eventually } from '../kit/eventually.js';
+import { asOwnProcess } from '../kit/own-process.js';
 import { RedisCluster } from '../kit/redis-cluster.js';
 import { installed, missingRedis } from '../kit/servers.js';
 import { runTorture } from '../torture/run.js';
@@ -87,7 +88,7 @@ describe('an application on a Redis Cluster', { skip: missingRedis() }, () => {
 
   test('caches count each other, and get changes from all primaries, also after a failover', async () => {
     const cluster = await RedisCluster.start('redis-server');
-    const open = (url: string) => createCache({ url, groups: { default: { cap: 60 } } });
+    const open = (url: string) => createCache({ url, groups: { default: { cap: 60 } }, ...asOwnProcess() });
     const caches = cluster.urls.slice(0, 3).map(open);
     const [cache, other] = caches;
     const changed = new Set<string | undefined>();

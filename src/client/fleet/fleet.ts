@@ -1,5 +1,5 @@
 /**
- * Counts the caches that share a loader group: all subscribe to its channel, and ask for the number of subscribers.
+ * Counts the processes that share a loader group: all subscribe to its channel, and ask for the number of subscribers.
  *
  *   ready    SUBSCRIBE channel, PUBLISH channel "joined": the others ask soon
  *   ask      PUBSUB NUMSUB channels, each ASK_MS and soon after a message
