@@ -1,4 +1,7 @@
-/** .ci/run adds the counts of both test runs. It passes only if some tests ran, and none failed or was skipped. */
+/**
+ * .ci/run adds the counts of both test runs. It passes only if some tests ran, none failed or was skipped, and no
+ * linter reported a problem.
+ */
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
 import { chmodSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
@@ -9,10 +12,14 @@ import { fileURLToPath } from 'node:url';
 
 const script = fileURLToPath(new URL('../../.ci/run', import.meta.url));
 
-/** Runs the script with a fake `npm`, as if all optional programs were installed. */
+/**
+ * Runs the script with a fake `npm` and `npx`, as if all optional programs were installed. A linter fails if its
+ * command line matches the regular expression `failingLinters`.
+ */
 function run(
   npmTest: string,
   npmRunLong: string,
+  failingLinters = '^$',
 ): { status: number | null; lastLine: string | undefined; output: string } {
   const folder = mkdtempSync(join(tmpdir(), 'nuthatch-ci-'));
   try {
@@ -20,7 +27,9 @@ function run(
       writeFileSync(join(folder, name), `#!/bin/bash\n${body}\n`);
       chmodSync(join(folder, name), 0o755);
     };
-    write('npm', `if [ "$1" = test ]; then\n${npmTest}\nelse\n${npmRunLong}\nfi`);
+    const linter = `echo "linter: $*"; ! [[ "$*" =~ ${failingLinters} ]]`;
+    write('npm', `case "$*" in\ntest) ${npmTest};;\n*test:long) ${npmRunLong};;\n*tidy) ${linter};;\nesac`);
+    write('npx', linter);
     write('dpkg-query', "echo 'install ok installed'");
     write('valkey-server', 'exit 1');
     const env = { ...process.env, PATH: `${folder}:${process.env.PATH}` };
@@ -72,4 +81,20 @@ test('an exit code that contradicts the summary makes the check fail', () => {
   );
   assert.equal(lastLine, '15 passed, 1 failed, 0 skipped');
   assert.equal(status, 1);
+});
+
+test('each linter that reports a problem counts as a failed test, and the long tests still run', () => {
+  const passing = 'echo 5 passed, 0 failed, 0 skipped';
+  for (const [linters, failed] of [
+    ['biome', 1],
+    ['knip', 1],
+    ['tidy', 1],
+    ['biome|knip|tidy', 3],
+  ] as const) {
+    const { status, lastLine, output } = run(passing, passing, linters);
+    assert.equal(lastLine, `10 passed, ${failed} failed, 0 skipped`, linters);
+    assert.equal(status, 1);
+    assert.match(output, new RegExp(`(${linters}).* failed \\(exit code 1\\)`));
+    assert.match(output, /^linter: .*biome ci --error-on-warnings .*\.$/m);
+  }
 });
