@@ -1,4 +1,4 @@
-/** Sizes as text. A kb is 1024 bytes; in settings a k is 1000, as in Redis. */
+/** Sizes as text. A kb is 1024 bytes. In settings a k is 1000, as in Redis, and a Ki is 1024, as in Kubernetes. */
 import { inWholeUnits, quantity, settingQuantity } from './quantity.js';
 
 const unitBytes = { b: 1, kb: 1024, mb: 1024 ** 2, gb: 1024 ** 3 } as const;
@@ -11,6 +11,10 @@ const settingUnits = {
   mib: 1024 ** 2,
   gib: 1024 ** 3,
   tib: 1024 ** 4,
+  ki: 1024,
+  mi: 1024 ** 2,
+  gi: 1024 ** 3,
+  ti: 1024 ** 4,
   k: 1e3,
   m: 1e6,
   g: 1e9,
@@ -31,7 +35,7 @@ export function byteCount(size: ByteSize): number {
   return Math.floor(typeof size === 'number' ? size : quantity(size, unitBytes));
 }
 
-/** For settings: `512mb`, `1.5 GB`, `2GiB`, `1048576`. NaN if it is invalid. */
+/** For settings: `512mb`, `1.5 GB`, `2GiB`, `512Mi`, `1048576`. NaN if it is invalid. */
 export function parseBytes(text: string): number {
   return Math.floor(settingQuantity(text, settingUnits));
 }

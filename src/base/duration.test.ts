@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { type ByteSize, byteCount, type Duration, durationMs } from './index.js';
+import { type ByteSize, byteCount, type Duration, durationMs, parseBytes, parseDurationUs } from './index.js';
 
 test('a duration is a number of milliseconds, or a number with a unit', () => {
   const cases: [Duration, number][] = [
@@ -49,4 +49,31 @@ test('anything else is NaN', () => {
     assert.ok(Number.isNaN(durationMs(text as Duration)), `${text}`);
     assert.ok(Number.isNaN(byteCount(text as ByteSize)), `${text}`);
   }
+});
+
+test('a size in a setting may have the binary units of Kubernetes', () => {
+  const cases = {
+    '64Ki': 2 ** 16,
+    '512Mi': 2 ** 29,
+    '2Gi': 2 ** 31,
+    '1.5 gi': 1.5 * 2 ** 30,
+    '1Ti': 2 ** 40,
+  };
+  for (const [text, bytes] of Object.entries(cases)) assert.equal(parseBytes(text), bytes, text);
+  assert.equal(parseBytes('512M'), 512e6);
+});
+
+test('a duration in a setting may have several units, from large to small', () => {
+  const cases = {
+    '1m30s': 90,
+    '1h0m0s': 3600,
+    '1H 30M': 5400,
+    '1 minute 30 seconds': 90,
+    '1s500ms': 1.5,
+    '0m0s': 0,
+  };
+  for (const [text, seconds] of Object.entries(cases))
+    assert.equal(parseDurationUs(text), seconds * 1e6, text);
+  for (const text of ['', '1m30', '30s1m', '1m30m', '1m-30s', '1m1.2.3s', '1 30s', 'm30s', '1x30s'])
+    assert.ok(Number.isNaN(parseDurationUs(text)), text);
 });

@@ -1,4 +1,7 @@
-/** Durations as text: `250ms`, `5m`, `1.5h`. Settings may use microseconds and whole words: `5 minutes`. */
+/**
+ * Durations as text: `250ms`, `5m`, `1.5h`. Settings may also use microseconds, whole words (`5 minutes`) and several
+ * units (`1m30s`).
+ */
 import { inWholeUnits, quantity, settingQuantity } from './quantity.js';
 
 const unitMs = { ms: 1, s: 1_000, m: 60_000, h: 3_600_000, d: 86_400_000 } as const;
@@ -35,9 +38,20 @@ export function durationMs(duration: Duration): number {
   return typeof duration === 'number' ? duration : quantity(duration, unitMs);
 }
 
-/** Parses a setting; NaN if it is invalid. Only 0 needs no unit. */
+/**
+ * Parses a setting, and returns NaN if it is invalid. Only 0 needs no unit. Several units must go from large to small,
+ * since `1m30m` is more likely a typo than a sum.
+ */
 export function parseDurationUs(text: string): number {
-  const us = settingQuantity(text, /^\s*[0.]+\s*$/.test(text) ? { '': 1 } : namesUs);
+  if (/^\s*[0.]+\s*$/.test(text)) return settingQuantity(text, { '': 1 });
+  let us = 0;
+  let previousUnitUs = Number.POSITIVE_INFINITY;
+  for (const part of text.trim().split(/(?<=[a-z])\s*(?=\d)/i)) {
+    const unitUs = settingQuantity(part.replace(/^[\d.]+/, '1'), namesUs);
+    if (!(unitUs < previousUnitUs)) return Number.NaN;
+    us += settingQuantity(part, namesUs);
+    previousUnitUs = unitUs;
+  }
   // Less than a microsecond must not become 0.
   return us < 1 ? us : Math.round(us);
 }
