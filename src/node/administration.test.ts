@@ -161,7 +161,7 @@ test('CONFIG SET refuses values with the errors of Redis', async () => {
   });
 });
 
-test('memory values accept the units of Redis', () => {
+test('memory values accept the units of Redis and of `nuthatch start`', () => {
   const values = [
     '5',
     '5b',
@@ -191,9 +191,9 @@ test('memory values accept the units of Redis', () => {
     0,
     undefined,
     undefined,
+    5 * 2 ** 40,
     undefined,
-    undefined,
-    undefined,
+    1.5 * 2 ** 20,
     undefined,
   ]);
 });

@@ -3,8 +3,9 @@
 import { DATABASE_COUNT, MAX_STORE_BYTES } from '../../store/index.js';
 import { isLoopback } from '../connection/addresses.js';
 import type { CommandNode } from '../dispatch/command-node.js';
-import { type Config, trackingBudget } from './config.js';
+import { type Config, defaultClientsBytes, trackingBudget } from './config.js';
 import { inertParameters } from './config-inert.js';
+import { outputLimits, outputLimitsOfClasses } from './config-output-limits.js';
 import {
   type Change,
   GIB,
@@ -15,10 +16,14 @@ import {
   type NumberAccess,
   type Parameter,
   parseMemory,
+  parseTime,
   ranged,
+  time,
+  withWords,
   wordProblem,
 } from './config-parameter.js';
-import { type AckWrites, ackWrites, type Log, type OutputLimits } from './options.js';
+import { memoryLimit } from './memory-limit.js';
+import { type AckWrites, ackWrites, type Log } from './options.js';
 import { Password } from './password.js';
 
 const MAX_BULK_BYTES = 512 * MIB;
@@ -39,6 +44,25 @@ function logLevelText({ log, logLevel }: CommandNode): string {
   if (level === undefined || setLevel === undefined || logLevels[logLevel] === level) return logLevel;
   return Object.keys(logLevels).find((word) => logLevels[word] === level) ?? 'warning';
 }
+
+const logLevel: Parameter = {
+  name: 'loglevel',
+  sort: 'effective',
+  get: logLevelText,
+  set: (node, text) => {
+    // Redis has no level above `warning`, so CONFIG GET reports `error` as that.
+    const isError = text.toLowerCase() === 'error';
+    const word = isError ? 'warning' : text.toLowerCase();
+    const problem = wordProblem(word, Object.keys(logLevels));
+    if (problem !== undefined) return { problem };
+    const apply = (): void => {
+      const log: { setLevel?(level: string): void } = node.log;
+      node.logLevel = word;
+      log.setLevel?.(isError ? 'error' : logLevels[word]);
+    };
+    return { apply };
+  },
+};
 
 type NumberSetting = { [K in keyof Config]: Config[K] extends number ? K : never }[keyof Config];
 
@@ -64,6 +88,13 @@ function immutable(name: string, get: (node: CommandNode) => string): Parameter 
 /** In Redis 0 means no limit. Without a budget this node would take all memory of the machine. */
 const NO_BUDGET = '0 (no limit) is refused: a node always has a budget; give its size';
 
+const ABOVE_100_PERCENT = 'percentage argument must be less or equal to 100';
+
+function parsePercent(text: string): number | undefined {
+  const digits = /^(\d+) ?%$/.exec(text)?.[1];
+  return digits === undefined ? undefined : Number(digits);
+}
+
 const maxMemory: Parameter = {
   name: 'maxmemory',
   sort: 'effective',
@@ -73,7 +104,9 @@ const maxMemory: Parameter = {
 };
 
 function budgetChange(node: CommandNode, text: string): Change {
-  const bytes = parseMemory(text);
+  const percent = parsePercent(text);
+  if (percent !== undefined && percent > 100) return { problem: ABOVE_100_PERCENT };
+  const bytes = percent === undefined ? parseMemory(text) : Math.floor((memoryLimit().bytes * percent) / 100);
   if (bytes === undefined) return { problem: 'argument must be a memory value' };
   if (bytes === 0) return { problem: NO_BUDGET };
   const most = node.store.mostBytes;
@@ -93,11 +126,13 @@ const maxClientsMemory: Parameter = {
 };
 
 function clientsChange({ config, store }: CommandNode, text: string): Change {
-  const percent = /^(\d+)%$/.exec(text)?.[1];
+  const percent = parsePercent(text);
   if (percent !== undefined) {
-    if (Number(percent) > 100) return { problem: 'percentage argument must be less or equal to 100' };
-    return { apply: () => config.boundClientsByPercent(Number(percent), store.maxBytes) };
+    if (percent > 100) return { problem: ABOVE_100_PERCENT };
+    return { apply: () => config.boundClientsByPercent(percent, store.maxBytes) };
   }
+  if (text.toLowerCase() === 'auto')
+    return { apply: () => config.boundClients(defaultClientsBytes(store.maxBytes)) };
   const bytes = parseMemory(text);
   if (bytes === undefined) return { problem: 'argument must be a memory or percent value' };
   return { apply: () => config.boundClients(bytes) };
@@ -124,6 +159,23 @@ function passwordChange(node: CommandNode, text: string): Change {
   };
 }
 
+function setTrackingBytes(node: CommandNode, bytes: number): void {
+  node.tracking.table.setMaxBytes(trackingBudget(bytes, node.store.maxBytes));
+  node.accountExternalBytes();
+}
+
+const trackingTableBytes: Parameter = {
+  name: 'tracking-table-max-bytes',
+  sort: 'effective',
+  get: ({ tracking }) => String(tracking.table.maxBytes),
+  set: (node, text) => {
+    if (text.toLowerCase() === 'auto') return { apply: () => setTrackingBytes(node, 0) };
+    const bytes = parseMemory(text);
+    if (bytes === undefined) return { problem: 'argument must be a memory value' };
+    return ranged(bytes, MIB, MAX_STORE_BYTES, () => setTrackingBytes(node, bytes));
+  },
+};
+
 const notifyKeyspaceEvents: Parameter = {
   name: 'notify-keyspace-events',
   sort: 'effective',
@@ -139,10 +191,10 @@ const notifyKeyspaceEvents: Parameter = {
 
 export const parameters: readonly Parameter[] = [
   maxMemory,
-  maxClientsMemory,
+  withWords(maxClientsMemory, { off: 0 }),
   integer('maxclients', 1, MAX_UINT32, setting('maxClients')),
-  integer('timeout', 0, MAX_INT32, setting('idleTimeoutMs', 1000)),
-  integer('tcp-keepalive', 0, MAX_INT32, setting('tcpKeepAliveMs', 1000)),
+  withWords(time('timeout', 's', 0, MAX_INT32, setting('idleTimeoutMs', 1000)), { off: 0 }),
+  withWords(time('tcp-keepalive', 's', 0, MAX_INT32, setting('tcpKeepAliveMs', 1000)), { off: 0 }),
   requirePass,
   memory(
     'proto-max-bulk-len',
@@ -151,27 +203,8 @@ export const parameters: readonly Parameter[] = [
     setting('maxBulkBytes', 1, ({ sessions }) => sessions.refreshLimits()),
   ),
   memory('client-query-buffer-limit', MIB, GIB, setting('maxQueryBytes')),
-  {
-    name: 'client-output-buffer-limit',
-    sort: 'effective',
-    get: (node) => formatOutputLimits(node.config.outputLimits),
-    set: (node, text) => {
-      const limits = parseOutputLimits(text, node.config.outputLimits);
-      if (typeof limits === 'string') return { problem: limits };
-      return {
-        apply: () => {
-          node.config.outputLimits = limits;
-        },
-      };
-    },
-  },
-  memory('tracking-table-max-bytes', MIB, MAX_STORE_BYTES, {
-    get: ({ tracking }) => tracking.table.maxBytes,
-    set(node, bytes) {
-      node.tracking.table.setMaxBytes(trackingBudget(bytes, node.store.maxBytes));
-      node.accountExternalBytes();
-    },
-  }),
+  outputLimits,
+  trackingTableBytes,
   integer('tracking-table-max-keys', 0, Number.MAX_SAFE_INTEGER, {
     get: ({ tracking }) => (Number.isFinite(tracking.table.maxKeys) ? tracking.table.maxKeys : 0),
     set(node, count) {
@@ -179,11 +212,15 @@ export const parameters: readonly Parameter[] = [
       node.accountExternalBytes();
     },
   }),
-  integer(
-    'slowlog-log-slower-than',
-    -1,
-    Number.MAX_SAFE_INTEGER,
-    setting('slowlogThresholdUs', 1, (node) => node.refreshMeasuring()),
+  withWords(
+    time(
+      'slowlog-log-slower-than',
+      'us',
+      -1,
+      Number.MAX_SAFE_INTEGER,
+      setting('slowlogThresholdUs', 1, (node) => node.refreshMeasuring()),
+    ),
+    { off: -1 },
   ),
   integer(
     'slowlog-max-len',
@@ -191,13 +228,16 @@ export const parameters: readonly Parameter[] = [
     Number.MAX_SAFE_INTEGER,
     setting('slowlogMaxEntries', 1, ({ slowlog, config }) => slowlog.trim(config.slowlogMaxEntries)),
   ),
-  integer('latency-monitor-threshold', 0, Number.MAX_SAFE_INTEGER, {
-    get: ({ latency }) => latency.thresholdMs,
-    set(node, ms) {
-      node.latency.thresholdMs = ms;
-      node.refreshMeasuring();
-    },
-  }),
+  withWords(
+    time('latency-monitor-threshold', 'ms', 0, Number.MAX_SAFE_INTEGER, {
+      get: ({ latency }) => latency.thresholdMs,
+      set(node, ms) {
+        node.latency.thresholdMs = ms;
+        node.refreshMeasuring();
+      },
+    }),
+    { off: 0 },
+  ),
   integer('hotkeys-top-k', 0, 1000, {
     get: ({ hotKeys }) => hotKeys.topK,
     set(node, count) {
@@ -210,7 +250,7 @@ export const parameters: readonly Parameter[] = [
       node.hotKeys.samplingPercent = percent;
     },
   }),
-  integer('hotkeys-window-seconds', 1, 300, {
+  time('hotkeys-window-seconds', 's', 1, 300, {
     get: ({ hotKeys }) => hotKeys.windowSeconds,
     set(node, seconds) {
       node.hotKeys.windowSeconds = seconds;
@@ -235,27 +275,15 @@ export const parameters: readonly Parameter[] = [
     sort: 'effective',
     get: ({ config }) => (Number.isFinite(config.maxStaleMs) ? String(config.maxStaleMs) : '-1'),
     set: (node, text) => {
-      const ms = /^(-1|\d+)$/.test(text) ? Number(text) : undefined;
-      if (ms === undefined) return { problem: 'argument must be a number of milliseconds, or -1: always' };
+      const ms = text.toLowerCase() === 'always' ? -1 : parseTime(text, 'ms');
+      if (ms === undefined || ms < -1 || !Number.isInteger(ms))
+        return { problem: 'argument must be a number of milliseconds, or -1: always' };
       return ranged(ms, -1, MAX_INT32, () => {
         node.config.maxStaleMs = ms === -1 ? Number.POSITIVE_INFINITY : ms;
       });
     },
   },
-  {
-    name: 'loglevel',
-    sort: 'effective',
-    get: logLevelText,
-    set: (node, text) => {
-      const problem = wordProblem(text, Object.keys(logLevels));
-      if (problem !== undefined) return { problem };
-      const apply = (): void => {
-        node.logLevel = text.toLowerCase();
-        node.log.setLevel?.(logLevels[node.logLevel]);
-      };
-      return { apply };
-    },
-  },
+  withWords(logLevel, { info: 'notice', warn: 'warning' }),
   immutable('port', (node) => String(node.port)),
   immutable('tls-port', (node) => (node.options.tls === undefined ? '0' : String(node.port))),
   immutable('bind', (node) => node.options.host),
@@ -272,30 +300,28 @@ export const parameters: readonly Parameter[] = [
   ...inertParameters,
 ];
 
-function formatOutputLimits({ normal, replica, pubsub }: OutputLimits): string {
-  return [['normal', normal] as const, ['slave', replica] as const, ['pubsub', pubsub] as const]
-    .map(([name, limit]) => `${name} ${limit.hardBytes} ${limit.softBytes} ${limit.softSeconds}`)
-    .join(' ');
-}
+/** The options of `nuthatch start` that have another name in Redis. */
+const redisNames: Readonly<Record<string, string>> = {
+  'max-memory': 'maxmemory',
+  'max-clients-memory': 'maxmemory-clients',
+  'max-clients': 'maxclients',
+  'max-value': 'proto-max-bulk-len',
+  'max-query-buffer': 'client-query-buffer-limit',
+  'idle-timeout': 'timeout',
+  password: 'requirepass',
+  'slowlog-threshold': 'slowlog-log-slower-than',
+  'slowlog-max-entries': 'slowlog-max-len',
+  'latency-threshold': 'latency-monitor-threshold',
+  'log-level': 'loglevel',
+  host: 'bind',
+  backlog: 'tcp-backlog',
+  cluster: 'cluster-enabled',
+};
 
-/** Groups of four words; a class that is not named keeps its limit. Returns a string if there is a problem. */
-function parseOutputLimits(text: string, current: OutputLimits): OutputLimits | string {
-  const words = text.split(' ').filter((word) => word !== '');
-  if (words.length === 0 || words.length % 4 !== 0)
-    return 'Wrong number of arguments in buffer limit configuration.';
-  let limits = current;
-  for (let i = 0; i < words.length; i += 4) {
-    const className = words[i].toLowerCase();
-    const key = className === 'slave' ? 'replica' : className;
-    if (key !== 'normal' && key !== 'replica' && key !== 'pubsub')
-      return 'Invalid client class specified in buffer limit configuration.';
-    const hardBytes = parseMemory(words[i + 1]);
-    const softBytes = parseMemory(words[i + 2]);
-    const softSeconds = /^\d+$/.test(words[i + 3]) ? Number(words[i + 3]) : undefined;
-    if (hardBytes === undefined || softBytes === undefined || softSeconds === undefined) {
-      return 'Error in hard, soft or soft_seconds setting in buffer limit configuration.';
-    }
-    limits = { ...limits, [key]: Object.freeze({ hardBytes, softBytes, softSeconds }) };
-  }
-  return Object.freeze(limits);
-}
+/** Finds a parameter by its name in Redis or in `nuthatch start`. Patterns of CONFIG GET match only the former. */
+export const parametersByName: ReadonlyMap<string, Parameter> = new Map(
+  [...parameters, ...outputLimitsOfClasses].flatMap((parameter) => {
+    const ownNames = Object.keys(redisNames).filter((own) => redisNames[own] === parameter.name);
+    return [parameter.name, ...ownNames].map((name) => [name, parameter] as const);
+  }),
+);

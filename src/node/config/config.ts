@@ -43,9 +43,7 @@ export class Config {
     this.ackWrites = options.ackWrites;
     this.maxStaleMs = options.maxStaleMs === -1 ? Number.POSITIVE_INFINITY : options.maxStaleMs;
     this.maxClientsBytes =
-      options.maxClientsBytes === -1
-        ? Math.max(MIN_CLIENTS_BYTES, Math.floor(maxMemoryBytes / 2))
-        : options.maxClientsBytes;
+      options.maxClientsBytes === -1 ? defaultClientsBytes(maxMemoryBytes) : options.maxClientsBytes;
     this.slowlogThresholdUs = options.slowlogThresholdUs;
     this.slowlogMaxEntries = options.slowlogMaxEntries;
   }
@@ -63,6 +61,11 @@ export class Config {
   budgetChanged(maxMemoryBytes: number): void {
     if (this.maxClientsPercent > 0) this.boundClientsByPercent(this.maxClientsPercent, maxMemoryBytes);
   }
+}
+
+/** The default limit for the buffers of all clients. */
+export function defaultClientsBytes(maxMemoryBytes: number): number {
+  return Math.max(MIN_CLIENTS_BYTES, Math.floor(maxMemoryBytes / 2));
 }
 
 /** 0 stands for the default. At most half of the memory. */

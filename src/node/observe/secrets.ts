@@ -6,9 +6,8 @@ export const REDACTED = '(redacted)';
 
 const nothing: ReadonlySet<number> = new Set();
 
-const secretParameters = 'requirepass masterauth masteruser tls-key-file-pass tls-client-key-file-pass'.split(
-  ' ',
-);
+const secretParameters =
+  'requirepass password masterauth masteruser tls-key-file-pass tls-client-key-file-pass'.split(' ');
 
 /** The indexes of the arguments that are secret. */
 export function secretArguments(command: CommandTraits, request: Request): ReadonlySet<number> {

@@ -1,12 +1,10 @@
 import { Block } from '../../../base/index.js';
 import type { Request, SubcommandName } from '../../../resp/index.js';
 import type { Change, Parameter } from '../../config/config-parameter.js';
-import { parameters } from '../../config/config-table.js';
+import { parameters, parametersByName } from '../../config/config-table.js';
 import type { CommandSession, Handler } from '../../dispatch/command-node.js';
 import { patternArgument } from '../arguments.js';
 import { fail } from '../reply.js';
-
-const byName = new Map(parameters.map((parameter) => [parameter.name, parameter]));
 
 export const configHandlers = {
   'config|get'(session, request) {
@@ -54,7 +52,7 @@ function addMatches(
   i: number,
 ): boolean {
   const name = request.text(i);
-  const exact = byName.get(name.toLowerCase());
+  const exact = parametersByName.get(name.toLowerCase());
   if (exact !== undefined) {
     found.set(exact, name);
     return true;
@@ -71,7 +69,7 @@ function addMatches(
 function chooseParameters(session: CommandSession, request: Request): Parameter[] | undefined {
   const chosen: Parameter[] = [];
   for (let i = 2; i < request.count; i += 2) {
-    const parameter = byName.get(request.text(i).toLowerCase());
+    const parameter = parametersByName.get(request.text(i).toLowerCase());
     if (parameter === undefined)
       return fail(session, `ERR Unknown option or number of arguments for CONFIG SET - '${request.text(i)}'`);
     if (parameter.set === undefined)
