@@ -1,6 +1,6 @@
 /** Creates a cluster from nodes on three loopback addresses: two that hold data, and a witness. */
 import assert from 'node:assert/strict';
-import { mkdtempSync, rmSync } from 'node:fs';
+import { mkdtempSync, rmSync, symlinkSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, describe, it } from 'node:test';
@@ -59,5 +59,30 @@ describe('nuthatch cluster init', { skip: process.platform !== 'linux', timeout:
     const again = await cluster('init', ...addresses);
     assert.equal(again.code, 1);
     assert.match(again.stderr, /^127\.0\.0\.1:\d+@\d+ belongs to a cluster already/);
+  });
+
+  it('is followed by a doctor that finds full disks before any node has to write', async () => {
+    // Each write to this device fails as on a full disk.
+    for (const host of hosts) symlinkSync('/dev/full', join(folder, host, 'meta', 'probe.new'));
+    const { code, stdout } = await cluster('doctor', '--json', '-p', String(PORT));
+    assert.match(
+      stdout,
+      /3 of 3 voters cannot write to disk: .* the next failure of a node will stop all writes/,
+    );
+    assert.match(stdout, /127\.0\.0\.2:\d+ cannot write to its data folder[^"]*ENOSPC/);
+    assert.equal(code, 1);
+  });
+
+  it('is followed by a doctor that finds a replica with less memory than its primary', async () => {
+    const status = JSON.parse((await cluster('status', '--json', '-p', String(PORT))).stdout);
+    const [host] = status.shards[0].primary.address.split(':');
+    await nuthatch(['call', '--host', host, '-p', String(PORT), 'CONFIG', 'SET', 'maxmemory', '64mb']);
+    const { code, stdout } = await cluster('doctor', '--json', '-p', String(PORT));
+    assert.match(
+      stdout,
+      /"risky","what":"The replica \S+ of shard 1 has less memory \(16\.0 MB\) than its primary \S+ \(64\.0 MB\)/,
+    );
+    assert.match(stdout, /with --max-memory 64mb/);
+    assert.equal(code, 0);
   });
 });

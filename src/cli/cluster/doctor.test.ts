@@ -72,6 +72,19 @@ describe('the doctor', () => {
     assert.match(restarted[0], /^wrong The nodes that answer here belong to the cluster c-1, but/);
   });
 
+  it('ignores a replica with more memory, with nearly as much, or with an unknown amount', () => {
+    const view = viewOf(topology, nodes);
+    const primaries = topology.shards.map(({ primary }) => primary?.node);
+    const findingsWith = (replicaBytes: number | undefined): number => {
+      const reports = view.nodes.map((report) => {
+        const maxMemoryBytes = primaries.includes(report.node) ? 2 ** 30 : replicaBytes;
+        return maxMemoryBytes === undefined ? report : { ...report, maxMemoryBytes };
+      });
+      return examine({ ...view, nodes: reports }, summarize(view)).length;
+    };
+    assert.deepEqual([2 ** 31, 2 ** 30 - 4096, undefined, 2 ** 29].map(findingsWith), [0, 0, 0, 3]);
+  });
+
   it('knows that a node that refuses this command may be alive', () => {
     assert.deepEqual(found(topology, nodes, { refusing: [1, 2, 3] }), [
       'wrong 10.0.0.1:6379 answers the other nodes, but not this command: WRONGPASS',

@@ -4,7 +4,7 @@
  *   wrong   keys cannot be reached, or one more failure loses some: the exit code is 1
  *   risky   all works, but the next failure does more harm than it needs to
  */
-import { readableSeconds } from '../../base/index.js';
+import { formatBytes, readableBytes, readableSeconds } from '../../base/index.js';
 import type { NodeId, Topology, TopologyNode } from '../../ring/index.js';
 import { type Paint, wrapped } from '../terminal/text-style.js';
 import {
@@ -27,6 +27,8 @@ const INDENT = ' '.repeat(7);
 const MAX_SKEW_MS = 1000;
 /** A replica that is further behind soon leaves the in-sync set. */
 const MAX_LAG_MS = 1000;
+/** Machines of one type report slightly different amounts of memory, and so get slightly different defaults. */
+const MIN_REPLICA_MEMORY_SHARE = 0.99;
 
 class Findings {
   readonly all: Finding[] = [];
@@ -55,6 +57,8 @@ export function examine(view: ClusterView, summary: ClusterSummary): Finding[] {
     );
   else {
     for (const shard of summary.shards) examineShard(findings, shard, topology);
+    for (const shard of summary.shards) examineMemory(findings, shard, nodes);
+    examineDisks(findings, topology, nodes);
     for (const report of nodes) examineNode(findings, report, topology, nodes);
     examineLeader(findings, summary, nodes);
     examineVoters(findings, topology, nodes);
@@ -112,6 +116,37 @@ function examineShard(
       );
 }
 
+function examineMemory(
+  findings: Findings,
+  { id, primary, replicas }: ShardSummary,
+  reports: readonly NodeReport[],
+): void {
+  const memoryOf = (id: NodeId): number | undefined =>
+    reports.find(({ node }) => node === id)?.maxMemoryBytes;
+  const primaryBytes = primary && memoryOf(primary.node);
+  if (primary === undefined || primaryBytes === undefined) return;
+  for (const { node, address } of replicas) {
+    const bytes = memoryOf(node);
+    if (bytes !== undefined && bytes < primaryBytes * MIN_REPLICA_MEMORY_SHARE)
+      findings.risky(
+        `The replica ${address} of shard ${id} has less memory (${readableBytes(bytes)}) than its primary ${primary.address} (${readableBytes(primaryBytes)}): it evicts keys that the primary still has, and they are missing after a failover`,
+        `Restart ${address} with --max-memory ${formatBytes(primaryBytes)}, or lower the limit of the primary`,
+      );
+  }
+}
+
+/** A failover is complete only when a majority of the voters has saved it. */
+function examineDisks(findings: Findings, { voters }: Topology, reports: readonly NodeReport[]): void {
+  const failing = reports.filter(
+    ({ node, status }) => voters.includes(node) && status?.diskProblem !== undefined,
+  );
+  if (2 * failing.length >= voters.length)
+    findings.wrong(
+      `${failing.length} of ${counted(voters.length, 'voter')} cannot write to disk: no shard can fail over, and the next failure of a node will stop all writes`,
+      `Free some space or repair the disk on ${failing.map(({ address }) => address).join(', ')}, and do not stop any node until then`,
+    );
+}
+
 function examineNode(
   findings: Findings,
   report: NodeReport,
@@ -143,7 +178,7 @@ function examineNode(
   }
   if (status.diskProblem !== undefined)
     findings.wrong(
-      `${address} cannot write to its data folder, so it neither votes nor grants leases: ${status.diskProblem}`,
+      `${address} cannot write to its data folder, so from the next change in the cluster it neither votes nor grants leases: ${status.diskProblem}`,
       'Free some space, or check the disk. The node retries by itself',
     );
   if (!isMember && status.clusterId !== topology.clusterId)

@@ -10,6 +10,7 @@ import {
   topologyDefaults,
 } from '../../ring/index.js';
 import { isLoopback } from '../connection/addresses.js';
+import type { DiskProbe } from '../meta/disk-probe.js';
 import { NUTHATCH_VERSION } from '../version.js';
 import type { HandOverMember } from './hand-over.js';
 import { type ClusterStatus, type CopyStatus, roleNames } from './serving/cluster-status.js';
@@ -34,9 +35,11 @@ export interface AdministeredMember extends HandOverMember {
 
 export class ClusterAdmin {
   readonly #member: AdministeredMember;
+  readonly #disk: DiskProbe | undefined;
 
-  constructor(member: AdministeredMember) {
+  constructor(member: AdministeredMember, disk?: DiskProbe) {
     this.#member = member;
+    this.#disk = disk;
   }
 
   get busPort(): number {
@@ -53,7 +56,9 @@ export class ClusterAdmin {
   }
 
   async status(): Promise<ClusterStatus> {
+    const probed = await this.#disk?.problem();
     const agent = await this.#member.agent.status();
+    const diskProblem = agent.diskProblem ?? probed;
     const { self } = this.#member;
     const copy = this.#copyStatus(agent);
     return {
@@ -74,7 +79,7 @@ export class ClusterAdmin {
         return { node, incarnation, address: addressOf(claim), state };
       }),
       ...(copy !== undefined && { copy }),
-      ...(agent.diskProblem !== undefined && { diskProblem: agent.diskProblem }),
+      ...(diskProblem !== undefined && { diskProblem }),
       timeline: agent.timeline,
     };
   }

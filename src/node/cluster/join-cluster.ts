@@ -3,6 +3,7 @@ import { once } from 'node:events';
 import { type AddressInfo, createServer } from 'node:net';
 import { join } from 'node:path';
 import type { ResolvedNodeOptions } from '../config/options.js';
+import { DiskProbe } from '../meta/disk-probe.js';
 import { ClusterAdmin } from './cluster-admin.js';
 import type { ClusterMember } from './cluster-member.js';
 import type { ResolvedClusterOptions } from './cluster-options.js';
@@ -63,7 +64,7 @@ async function joinOn(node: JoiningNode, cluster: ResolvedClusterOptions, port: 
     throw error.code === undefined ? error : new JoinError(error.message, { cause: error });
   });
   const member = new ShardHost(node, agent);
-  node.enterCluster(member, new ClusterAdmin(member));
+  node.enterCluster(member, new ClusterAdmin(member, new DiskProbe(place.folder)));
   const { acceptedVersion } = await agent.status();
   // After a restart the other nodes will soon tell the current topology.
   if (acceptedVersion > 0) node.gate?.expectChange(KNOWN_WITHIN_MS);

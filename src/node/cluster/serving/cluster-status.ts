@@ -27,7 +27,10 @@ export interface ClusterStatus {
   readonly version: number;
   /** The newest accepted topology. Above `version`: a change is in progress. */
   readonly acceptedVersion: number;
-  /** Set while the disk fails. The node then grants no votes and no leases. */
+  /**
+   * The error message, while the node cannot write to its data directory. From the first vote or topology that it fails
+   * to save, it grants no votes and no leases.
+   */
   readonly diskProblem?: string;
   readonly members: readonly MemberStatus[];
   readonly copy?: CopyStatus;
