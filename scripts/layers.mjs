@@ -8,7 +8,8 @@
 // import outside its tests.
 //
 // Other layers import a layer's index.ts. `openFiles` are exceptions: the faults that the simulator plants, which are
-// not published, and the sockets of the client, since `nuthatch call` would take too long to load all of the client.
+// not published, and the sockets and the URL parser of the client, since `nuthatch call` would take too long to load
+// all of the client.
 
 export const layers = {
   base: { pure: true, mayImport: [], packages: [] },
@@ -24,7 +25,7 @@ export const layers = {
     pure: false,
     mayImport: ['base', 'resp', 'store', 'ring', 'client/core'],
     packages: [],
-    openFiles: ['connection/open-socket.js', 'connection/outlet.js'],
+    openFiles: ['connection/open-socket.js', 'connection/outlet.js', 'connection/redis-url.js'],
   },
   // For these two the compiler allows the references of node and client too.
   metrics: {

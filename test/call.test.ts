@@ -2,7 +2,10 @@
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { type AddressInfo, createServer, type Server } from 'node:net';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
 import { describe, it } from 'node:test';
 import { Command, nuthatch, withNode } from './cli/commands.js';
 import { freePort } from './kit/servers.js';
@@ -15,6 +18,59 @@ describe('nuthatch call', () => {
     assert.equal(
       stderr,
       `Nothing listens on 127.0.0.1:${port}. Start a node with \`nuthatch start --port ${port}\`, or name another one with --host and --port.\n`,
+    );
+  });
+
+  it('fails as a health probe with -h HOST if no node runs, and prints the help for -h alone', async () => {
+    const variables = { NUTHATCH_PORT: String(await freePort()) };
+    assert.equal((await nuthatch(['call', '-h', '127.0.0.1', 'PING'], { variables })).code, 69);
+    for (const args of [
+      ['-h', '127.0.0.1', 'PING'],
+      ['call', '-h', '--raw', 'PING'],
+    ])
+      assert.equal((await nuthatch(args, { variables })).code, 64);
+    const help = await nuthatch(['call', '-h']);
+    assert.match(help.stdout, /^Usage: nuthatch call.*-h, --help/s);
+    assert.equal(help.code, 0);
+    assert.match(
+      (await nuthatch(['call', '--cacert', 'a'])).stderr,
+      /option of redis-cli\. Use --tls-ca instead/,
+    );
+  });
+
+  it('takes -h, -a and -u as redis-cli does', async () => {
+    await withNode(['--password', 'p@ss'], async (_node, port) => {
+      const call = async (...args: string[]) => (await nuthatch(['call', ...args])).stdout;
+      assert.equal(
+        await call('-h', '127.0.0.1', '-p', String(port), '-a', 'p@ss', '-n', '2', 'SET', 'k', '-h'),
+        'OK\n',
+      );
+      assert.equal(
+        await call('-u', `redis://default:p%40ss@127.0.0.1:${port}/2`, '--json=true', 'GET', 'k'),
+        '"-h"\n',
+      );
+      assert.equal(await call('-u', `redis://p%40ss@127.0.0.1:${port}`, 'DBSIZE'), '0\n');
+      const stranger = await nuthatch(['call', '-u', `redis://nobody:p%40ss@127.0.0.1:${port}`, 'PING']);
+      assert.match(stranger.stderr, /WRONGPASS/);
+    });
+  });
+
+  it('reads NUTHATCH_PASSWORD_FILE like the node and the other commands, also with white space at its end', async (t) => {
+    const directory = mkdtempSync(join(tmpdir(), 'nuthatch-call-'));
+    t.after(() => rmSync(directory, { recursive: true }));
+    const variables = { NUTHATCH_PASSWORD_FILE: join(directory, 'password') };
+    writeFileSync(variables.NUTHATCH_PASSWORD_FILE, 'horse \n\n');
+    await withNode(
+      [],
+      async (_node, port) => {
+        const run = (...args: string[]) =>
+          nuthatch(args, { variables: { ...variables, NUTHATCH_PORT: String(port) } });
+        assert.equal((await run('call', 'PING')).stdout, 'PONG\n');
+        assert.equal((await run('call', '--password', 'horse', 'PING')).stdout, 'PONG\n');
+        assert.equal((await run('hotkeys')).code, 0);
+        assert.match((await run('cluster', 'status')).stderr, /this node is in no cluster/);
+      },
+      { variables },
     );
   });
 

@@ -51,9 +51,15 @@ output-limit-pubsub = "32mb 8mb 60s"
 \`\`\`
 
 - **Sizes** are bytes, or have a unit: \`kb\`, \`mb\`, \`gb\`, \`tb\` (powers of 1024) or \`k\`, \`m\`, \`g\`, \`t\`
-  (powers of 1000).
-- **Times** need a unit: \`250ms\`, \`10s\`, \`5m\`, \`1h\`, \`1d\`. Only \`0\` needs none.
-- **Switches** are \`true\` or \`false\`; as flags \`--NAME\` and \`--no-NAME\`.
+  (powers of 1000). \`Ki\`, \`Mi\`, \`Gi\` and \`Ti\` are powers of 1024, as in Kubernetes.
+- **Times** need a unit: \`250ms\`, \`10s\`, \`5m\`, \`1h\`, \`1d\`. Only \`0\` needs none. Units can be combined from large to
+  small: \`1m30s\`.
+- **Switches** are \`true\` or \`false\`; as flags \`--NAME\` and \`--no-NAME\`, or \`--NAME=true\` and \`--NAME=false\`.
+- **Paths** may begin with \`~/\` for the home directory, and an **IPv6 address** may stand in brackets: \`[::1]\`.
+- **A password** that ends in white space or a line break is accepted with and without it. A **cluster secret** is used
+  exactly as it is, apart from one line break at the end of its file, and the node warns if it ends in white space.
+- **Options of Redis**, such as \`--requirepass\`, and a \`redis.conf\` prevent the start. The message names the options to
+  use instead.
 - **Invalid values** and unknown names in the file prevent the start. An unknown variable that begins with \`NUTHATCH_\`
   is only a warning. An empty variable counts as not set.
 - **Kubernetes** sets variables such as \`NUTHATCH_PORT=tcp://...\` if a service is named \`nuthatch\`. They are
@@ -63,6 +69,10 @@ output-limit-pubsub = "32mb 8mb 60s"
 const running = `## CONFIG GET and CONFIG SET
 
 \`CONFIG\` uses the parameter names of Redis. Changes by \`CONFIG SET\` are lost when the node ends.
+
+It also accepts the names and values of the options above, if the parameter can be changed: \`CONFIG SET max-memory 512Mi\`
+and \`CONFIG SET idle-timeout 1m30s\` work, and so do \`75%\`, \`off\` and \`auto\`. A number without a unit has the unit of
+the parameter in Redis, and \`CONFIG GET\` always replies in that unit. A password from \`CONFIG SET\` must match exactly.
 
 - These take effect at once: ${namesOf('effective')}.
 ${parametersOf('effective')

@@ -2,9 +2,12 @@
  * The kinds of values that options have: how each is parsed, checked and shown.
  *
  * A text is accepted as a whole or refused with a problem that says what to write. Common spellings are accepted:
- * 512MB, 5 min, warning, none for off.
+ * 512MB, 512Mi, 5 min, 1m30s, [::1], ~/file, warning, none for off.
  */
-import { isIP } from 'node:net';
+import { existsSync } from 'node:fs';
+import { isIP, isIPv6 } from 'node:net';
+import { homedir } from 'node:os';
+import { join } from 'node:path';
 import {
   formatBytes,
   formatDurationUs,
@@ -20,6 +23,7 @@ import {
   nodeAddressText,
   parseNodeAddress,
 } from './connection/node-address.js';
+import { shownValue } from './terminal/safe-text.js';
 
 export interface Kind<T> {
   /** For the help: "<size>". Empty for a switch. */
@@ -106,7 +110,11 @@ export function nodeAddresses(): Kind<readonly NodeAddress[]> {
       const texts = value.trim().replace(/\s*,$/, '');
       for (const text of texts.split(/\s*,\s*|\s+/)) {
         const node = parseNodeAddress(text);
-        if ('problem' in node) return { problem: `names "${text}", which ${node.problem}: give ${form}` };
+        if ('problem' in node) {
+          // A password may contain a comma, so this part alone cannot be checked for one.
+          const part = shownValue(value).includes('***') ? 'a URL' : `"${shownValue(text)}"`;
+          return { problem: `names ${part}, which ${node.problem}: give ${form}` };
+        }
         nodes.push(node);
       }
       return { value: nodes };
@@ -117,15 +125,32 @@ export function nodeAddresses(): Kind<readonly NodeAddress[]> {
 
 export function host(): Kind<string> {
   const form = 'an IP address such as 127.0.0.1, ::1 or 0.0.0.0, or a host name';
-  return text('<host>', 'an address', form, (value) => isIP(value) !== 0 || isHostName(value));
+  const isHost = (value: string): boolean => isIP(value) !== 0 || isHostName(value);
+  return text('<host>', 'an address', form, isHost, withoutBrackets);
+}
+
+/** URLs have an IPv6 address in brackets, so people also write it that way on its own. */
+function withoutBrackets(host: string): string {
+  const inside = /^\[(.*)\]$/.exec(host)?.[1];
+  return inside !== undefined && isIPv6(inside) ? inside : host;
 }
 
 export function file(): Kind<string> {
-  return text('<file>', 'a path', 'the path of a file', isPath);
+  return text('<file>', 'a path', 'the path of a file', isPath, withHome);
 }
 
 export function folder(): Kind<string> {
-  return text('<folder>', 'a path', 'the path of a folder', isPath);
+  return text('<folder>', 'a path', 'the path of a folder', isPath, withHome);
+}
+
+/**
+ * Expands `~`, which no shell does in a configuration file, in a variable of a service, or in `--data=~/cache`.
+ *
+ * A path that exists as it is written stays as it is. A node of an earlier version may keep its identity and its votes
+ * in a directory that is really named `~`, and must find them after an upgrade.
+ */
+function withHome(path: string): string {
+  return /^~([/\\]|$)/.test(path) && !existsSync(path) ? join(homedir(), path.slice(1)) : path;
 }
 
 /** Refuses control characters: in double quotes TOML reads the \t of C:\temp as a tab. */
@@ -265,13 +290,14 @@ function text(
   noun: string,
   form: string,
   accepts: (value: string) => boolean,
+  normalize = (value: string): string => value,
 ): Kind<string> {
   return {
     placeholder,
     form,
     secret: false,
     parse(given) {
-      const value = given.trim();
+      const value = normalize(given.trim());
       return accepts(value) ? { value } : { problem: `is not ${noun}: give ${form}` };
     },
     format: (value) => value,

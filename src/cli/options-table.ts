@@ -168,7 +168,7 @@ export const optionsTable = {
     kind: secret(),
     default: defaults.password,
     group: 'Access',
-    help: 'Password for clients. A flag is visible in the process list: prefer the variable or password-file',
+    help: 'Password for clients, who may leave out white space at its end. A flag is visible in the process list: prefer the variable or password-file',
   }),
   'password-file': option({
     kind: file(),

@@ -7,8 +7,10 @@ import { readFileSync } from 'node:fs';
 import { Command } from 'commander';
 import { addCall } from './call/call-command.js';
 import { addCluster } from './cluster/cluster-command.js';
+import { readFlagSpellings } from './flag-spellings.js';
 import { addHotKeys } from './hotkeys/hotkeys-command.js';
 import { addUp } from './up/up-command.js';
+import { usageError } from './usage-error.js';
 
 /** Commands that need no code of a node. */
 const askingCommands = ['call', 'cluster', 'hotkeys'];
@@ -20,7 +22,7 @@ export async function runProgram(given: readonly string[]): Promise<void> {
     ? createWith(addCall, addCluster, addHotKeys)
     : await createProgram();
   await refuseWrongCommand(program, args);
-  await program.parseAsync(args, { from: 'user' });
+  await program.parseAsync(readFlagSpellings(program, args), { from: 'user' });
 }
 
 /** `help start` becomes `start --help`, and `cluster help init` becomes `cluster init --help`. */
@@ -83,6 +85,7 @@ function createWith(...commands: readonly ((program: Command) => void)[]): Comma
     .helpCommand('help [command]', 'print the help of a command')
     .enablePositionalOptions()
     .exitOverride()
+    .configureOutput({ outputError: (text, write) => write(usageError(text)) })
     .addHelpText('after', programExamples);
   for (const add of commands) add(program);
   return program;

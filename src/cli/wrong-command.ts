@@ -2,6 +2,7 @@
 import type { Command } from 'commander';
 import { nearestName } from '../base/index.js';
 import { commandTable } from '../resp/index.js';
+import { shownValue } from './terminal/safe-text.js';
 
 const COLUMNS = 80;
 
@@ -38,7 +39,7 @@ export function wrongCommand(words: readonly string[], program: Command): string
   }
   if (first === 'cluster') {
     const hint = hints[`cluster ${second}`] ?? nearest(second, cluster, 'cluster ');
-    return `error: unknown command 'cluster ${second}'\n${hint ?? '`nuthatch help cluster` lists the commands of a cluster.'}`;
+    return `error: unknown command 'cluster ${shownValue(second)}'\n${hint ?? '`nuthatch help cluster` lists the commands of a cluster.'}`;
   }
   const hint = Object.hasOwn(hints, first)
     ? hints[first]
@@ -46,13 +47,15 @@ export function wrongCommand(words: readonly string[], program: Command): string
       redisCommand(first, words.length > 1) ??
       nearest(first, program) ??
       nearest(first, cluster, 'cluster '));
-  return `error: unknown command '${first}'\n${hint ?? '`nuthatch help` lists the commands.'}`;
+  return `error: unknown command '${shownValue(first)}'\n${hint ?? '`nuthatch help` lists the commands.'}`;
 }
 
-/** The command with its options, or with ... for those that are secret or do not fit into a line. */
+/** The command with its options, or with ... for those that may be secret or do not fit into a line. */
 function shortened(command: string, words: readonly string[]): string {
   const text = [command, ...words].join(' ');
-  return /password|secret/.test(text) || text.length > COLUMNS - 'Did you mean ``?'.length
+  const mayBeSecret =
+    words.length > 2 || /pass|secret|url| -[au]|auth/i.test(text) || shownValue(text) !== text;
+  return mayBeSecret || text.length > COLUMNS - 'Did you mean ``?'.length
     ? `${command} ${words[0].split('=')[0]} ...`
     : text;
 }

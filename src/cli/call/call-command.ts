@@ -26,6 +26,10 @@ export function addCall(program: Command): void {
       const { callOptions } = await import('./call-options.js');
       if (words.length === 0 && process.stdin.isTTY === true)
         command.error('give a command, such as: nuthatch call PING');
+      if (/^[\w+]+:\/\//.test(words[0] ?? ''))
+        command.error(
+          'The first argument is a URL, not a command. Pass it with -u: nuthatch call -u URL PING',
+        );
       const options = callOptions(flags, process.env, process.stdout.isTTY === true);
       if ('problems' in options) command.error(options.problems.join('\n'));
       else process.exitCode = await call(words, options);
@@ -34,14 +38,22 @@ export function addCall(program: Command): void {
 
 export function addNodeFlags(command: Command): Command {
   command
-    .option('--host <host>', 'Address of the node (default: 127.0.0.1, or NUTHATCH_HOST)')
-    .option('-p, --port <port>', 'Port of the node (default: 6379, or NUTHATCH_PORT)');
+    .option(
+      '--host <host>',
+      'Address of the node; -h <host> works too (default: 127.0.0.1, or NUTHATCH_HOST)',
+    )
+    .option('-p, --port <port>', 'Port of the node (default: 6379, or NUTHATCH_PORT)')
+    .option(
+      '-u, --url <url>',
+      'URL of the node, redis://[[user]:password@]host[:port][/db], or rediss:// for TLS; other flags override its parts',
+    );
   return addAccessFlags(command);
 }
 
 export function addAccessFlags(command: Command): Command {
   return command
-    .option('--password <secret>', 'Password of the node (default: NUTHATCH_PASSWORD)')
+    .option('-a, --password <secret>', 'Password of the node (default: NUTHATCH_PASSWORD)')
+    .option('--password-file <file>', 'File with the password (default: NUTHATCH_PASSWORD_FILE)')
     .option('--tls', 'Connect with TLS, which --tls-ca and --tls-cert imply')
     .option(
       '--tls-ca <file>',
@@ -55,6 +67,7 @@ const callExamples = `
 Examples:
   nuthatch call SET greeting "hello, world" EX 60
   nuthatch call GET greeting
+  nuthatch call -h 10.0.0.1 -p 7000 PING
   nuthatch call --json MGET greeting nothing
   nuthatch call SUBSCRIBE news          prints what is published until Ctrl-C
   nuthatch call - < commands.txt        a command a line: SET key "two words"

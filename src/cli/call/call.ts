@@ -5,7 +5,8 @@ import { type Reply, ReplyError, ReplyPush, Request, splitInline } from '../../r
 import { connectTo, GreetingError, hintFor } from '../connection/greeting.js';
 import { ConnectionError, type NodeConnection, type NodeTarget } from '../connection/node-connection.js';
 import { ExitCode } from '../exit-codes.js';
-import { jsonReply, rawReply, shownReply } from './reply-text.js';
+import { escapedJson } from '../terminal/safe-text.js';
+import { errorText, jsonReply, rawReply, shownReply, shownText } from './reply-text.js';
 
 export interface CallOptions extends NodeTarget {
   /** Empty: none. */
@@ -152,17 +153,17 @@ class Caller {
   #print(reply: Reply, isText = false): ExitCode {
     const { format } = this.#options;
     if (reply instanceof ReplyError) {
-      const text = format === 'raw' ? reply.text : `(error) ${reply.text}`;
-      const owner = this.#isInTransaction && MOVED.exec(reply.text)?.[1];
+      const text = errorText(reply);
+      const owner = this.#isInTransaction && MOVED.exec(text)?.[1];
       const hint = owner
         ? `A transaction stays on one node: begin it on ${owner}, with --host and --port.\n`
         : hintFor(reply);
-      process.stderr.write(`${Buffer.from(text, 'latin1')}\n${hint}`);
+      process.stderr.write(`${format === 'raw' ? '' : '(error) '}${text}\n${hint}`);
       return ExitCode.ERROR_REPLY;
     }
-    if (format === 'json') process.stdout.write(`${jsonReply(reply)}\n`);
-    else
-      process.stdout.write(`${format === 'raw' || isText ? rawReply(reply) : shownReply(reply)}\n`, 'latin1');
+    if (format === 'json') process.stdout.write(`${escapedJson(jsonReply(reply))}\n`);
+    else if (format === 'raw') process.stdout.write(`${rawReply(reply)}\n`, 'latin1');
+    else process.stdout.write(`${isText ? shownText(reply) : shownReply(reply)}\n`, 'latin1');
     return ExitCode.OK;
   }
 }

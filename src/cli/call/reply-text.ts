@@ -18,23 +18,39 @@ import {
   ReplyVerbatim,
   ReplyWithAttributes,
 } from '../../resp/index.js';
+import { escaped, escapedLines, shownMessage } from '../terminal/safe-text.js';
 
 /** `indent` comes before all lines but the first. */
 export function shownReply(reply: Reply, indent = ''): string {
   if (reply === null) return '(nil)';
-  if (typeof reply === 'string') return reply;
+  if (typeof reply === 'string') return asUtf8(reply, escaped);
   if (typeof reply === 'boolean') return `(${reply})`;
   if (typeof reply === 'number' || typeof reply === 'bigint') return `(integer) ${reply}`;
   if (reply instanceof Uint8Array) return quotedBytes(reply);
-  if (reply instanceof ReplyError) return `(error) ${reply.text}`;
-  if (reply instanceof ReplyDouble) return `(double) ${reply.text}`;
-  if (reply instanceof ReplyBigNumber) return `(big number) ${reply.text}`;
-  if (reply instanceof ReplyVerbatim) return bytesText(reply.body);
+  if (reply instanceof ReplyError) return `(error) ${asUtf8(reply.text, shownMessage)}`;
+  if (reply instanceof ReplyDouble) return `(double) ${escaped(reply.text)}`;
+  if (reply instanceof ReplyBigNumber) return `(big number) ${escaped(reply.text)}`;
+  if (reply instanceof ReplyVerbatim) return shownText(reply);
   if (reply instanceof ReplyWithAttributes) return shownReply(reply.reply, indent);
   if (reply instanceof ReplyMap) return shownRows(pairs(reply), '#', '(empty hash)', indent);
   const rows = itemsOf(reply).map((item) => [item]);
   if (reply instanceof ReplySet) return shownRows(rows, '~', '(empty set)', indent);
   return shownRows(rows, ')', reply instanceof ReplyPush ? '(empty push)' : '(empty array)', indent);
+}
+
+/** Shows a reply that is a text for people, such as that of INFO, without quotes and with its line breaks. */
+export function shownText(reply: Reply): string {
+  return asUtf8(rawReply(reply), escapedLines);
+}
+
+/** Returns the message of an error reply as a Unicode string that is safe to print. */
+export function errorText({ text }: ReplyError): string {
+  return shownMessage(unicode(Buffer.from(text, 'latin1')));
+}
+
+/** Applies `change` to the characters that a byte string encodes, and returns a byte string again. */
+function asUtf8(bytes: string, change: (text: string) => string): string {
+  return Buffer.from(change(unicode(Buffer.from(bytes, 'latin1')))).toString('latin1');
 }
 
 export function rawReply(reply: Reply): string {
@@ -104,12 +120,12 @@ function pairs({ items }: ReplyMap): [Reply, Reply][] {
 }
 
 function quotedBytes(bytes: Uint8Array): string {
-  const escaped = bytesText(bytes).replace(/["\\]|[^ -~]/g, (char) => {
+  const text = bytesText(bytes).replace(/["\\]|[^ -~]/g, (char) => {
     if (char === '\x07') return '\\a';
     if (/[\b\t\n\r"\\]/.test(char)) return JSON.stringify(char).slice(1, -1);
     return `\\x${char.charCodeAt(0).toString(16).padStart(2, '0')}`;
   });
-  return `"${escaped}"`;
+  return `"${text}"`;
 }
 
 function bytesText(bytes: Uint8Array): string {

@@ -11,6 +11,7 @@ import { GreetingError } from '../connection/greeting.js';
 import { reachableHost } from '../connection/node-address.js';
 import { ask, askText, connectToNode, RefusedError } from '../connection/node-client.js';
 import { ConnectionError, type NodeConnection } from '../connection/node-connection.js';
+import { escaped } from '../terminal/safe-text.js';
 import { readStatus } from './read-status.js';
 
 const AT_ONCE = 64;
@@ -32,12 +33,15 @@ export interface NodeReport {
   readonly skewMs: number;
   readonly skewErrorMs: number;
   readonly info?: string;
+  /** Missing unless `ViewOptions.maxMemory` is set and the node reports it. */
+  readonly maxMemoryBytes?: number;
   /** The number of commands that the node was sent for this report. */
   readonly asked: number;
 }
 
 export interface ViewOptions {
   readonly info?: boolean;
+  readonly maxMemory?: boolean;
 }
 
 /** The answer is of an unknown version, or of a server that is not a cluster node. */
@@ -98,6 +102,7 @@ async function askNode(
       throw new ForeignError(`${client.address} answered CLUSTER STATUS with something else than a status.`);
     const topology = status.version > version ? await topologyOf(client) : undefined;
     const info = options.info === true ? await askText(client, ['INFO']) : undefined;
+    const maxMemoryBytes = options.maxMemory === true ? await maxMemoryOf(client) : undefined;
     const report = {
       node: status.node,
       address: status.address || client.address,
@@ -107,6 +112,7 @@ async function askNode(
       skewErrorMs: Math.ceil(tookMs / 2) + 1,
       asked: client.sent,
       ...(info === undefined ? {} : { info }),
+      ...(maxMemoryBytes === undefined ? {} : { maxMemoryBytes }),
     };
     return { report, topology };
   } catch (error) {
@@ -120,6 +126,13 @@ async function askNode(
   }
 }
 
+/** Nodes of all versions answer CONFIG GET, so this also works during a rolling upgrade. */
+async function maxMemoryOf(client: NodeConnection): Promise<number | undefined> {
+  const reply = await ask(client, ['CONFIG', 'GET', 'maxmemory']);
+  const value: unknown = Array.isArray(reply) ? reply[1] : undefined;
+  return value instanceof Uint8Array ? Number(Buffer.from(value).toString()) : undefined;
+}
+
 /** RESP2 returns a map as an array of names and values. */
 async function topologyOf(client: NodeConnection): Promise<Topology | undefined> {
   const reply = await ask(client, ['CLUSTER', 'TOPOLOGY']);
@@ -128,7 +141,8 @@ async function topologyOf(client: NodeConnection): Promise<Topology | undefined>
   const text = texts.find((_, i) => i % 2 === 1 && texts[i - 1] === 'topology');
   if (text === undefined) return undefined;
   const topology = decodeTopology(text);
-  if (isRefusal(topology)) throw new ForeignError(`The topology of ${client.address}: ${topology.refused}.`);
+  if (isRefusal(topology))
+    throw new ForeignError(`The topology of ${client.address}: ${escaped(topology.refused)}.`);
   return topology;
 }
 
@@ -136,7 +150,7 @@ async function topologyOf(client: NodeConnection): Promise<Topology | undefined>
 async function askOther(
   node: NodeId,
   address: string,
-  { password, tls }: AskedNode,
+  asked: AskedNode,
   version: number,
   options: ViewOptions,
 ): Promise<Answer> {
@@ -148,7 +162,7 @@ async function askOther(
   if (place === undefined) return silent(`"${address}" is not an address`);
   try {
     const { host, port } = place;
-    const answer = await askNode({ host: reachableHost(host), port, password, tls }, version, options);
+    const answer = await askNode({ ...asked, host: reachableHost(host), port }, version, options);
     if (answer.report.node === node) return { ...answer, report: { ...answer.report, address } };
     return silent(`another node answers there, ${answer.report.node}`);
   } catch (error) {

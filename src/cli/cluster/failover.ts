@@ -8,6 +8,7 @@ import { isRefusal, type NodeLife, type Refusal, type Topology } from '../../rin
 import type { AskedNode } from '../connection/flag-reader.js';
 import { reachableHost } from '../connection/node-address.js';
 import { ask, connectToNode } from '../connection/node-client.js';
+import { shownValue } from '../terminal/safe-text.js';
 import { summarize } from './cluster-summary.js';
 import { type ClusterView, HARMFUL_SKEW_MS, viewCluster } from './cluster-view.js';
 
@@ -49,7 +50,9 @@ export function planHandOver(topology: Topology, id: number, to: string | undefi
     ({ node, host, port }) => addressText(host, port) === to || node.startsWith(to),
   );
   if (named.length !== 1)
-    return { refused: `${to} names ${named.length === 0 ? 'no node' : 'several nodes'} of the cluster` };
+    return {
+      refused: `${shownValue(to)} names ${named.length === 0 ? 'no node' : 'several nodes'} of the cluster`,
+    };
   const replica = inSync.find(({ node }) => node === named[0]?.node);
   if (replica !== undefined) return { ...plan, to: replica };
   const addresses = topology.nodes

@@ -2,6 +2,7 @@
 import type { TextFlags } from '../connection/flag-reader.js';
 import { ConnectionError } from '../connection/node-connection.js';
 import { ExitCode } from '../exit-codes.js';
+import { escapedJson } from '../terminal/safe-text.js';
 import { wantsColor } from '../terminal/screen.js';
 import { type Paint, painter } from '../terminal/text-style.js';
 import { isExpected } from './cluster-view.js';
@@ -31,7 +32,7 @@ export async function printResult(
     const done = await work();
     if (typeof done === 'string')
       return fail(`${done}${/[.!?]$/.test(done) ? '' : '.'}`, ExitCode.ERROR_REPLY);
-    process.stdout.write(flags['json'] === true ? `${JSON.stringify(done.data)}\n` : done.text);
+    process.stdout.write(flags['json'] === true ? `${escapedJson(JSON.stringify(done.data))}\n` : done.text);
     return done.code ?? ExitCode.OK;
   } catch (error) {
     if (!isExpected(error)) throw error;

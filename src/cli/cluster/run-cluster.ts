@@ -9,6 +9,7 @@ import {
 } from '../connection/node-address.js';
 import { ExitCode } from '../exit-codes.js';
 import { integer } from '../option-kinds.js';
+import { shownValue } from '../terminal/safe-text.js';
 import { summarize } from './cluster-summary.js';
 import { type ClusterView, viewCluster } from './cluster-view.js';
 import { doctorText, examine } from './doctor.js';
@@ -22,7 +23,9 @@ import { mergeTimelines } from './timeline.js';
 export async function runView(what: 'status' | 'ring' | 'doctor', flags: TextFlags): Promise<ExitCode> {
   const reader = new FlagReader(flags, process.env);
   const asked = reader.askedNode();
-  return printResult(flags, reader.problems, async () => views[what](await viewCluster(asked)));
+  return printResult(flags, reader.problems, async () =>
+    views[what](await viewCluster(asked, { maxMemory: what === 'doctor' })),
+  );
 }
 
 export async function runInit(names: readonly string[], flags: TextFlags): Promise<ExitCode> {
@@ -33,9 +36,9 @@ export async function runInit(names: readonly string[], flags: TextFlags): Promi
   const nodes: NodeAddress[] = [];
   for (const name of names) {
     const node = parseNodeAddress(name);
-    if ('problem' in node) reader.problems.push(`${name} ${node.problem}`);
+    if ('problem' in node) reader.problems.push(`${shownValue(name)} ${node.problem}`);
     else if (nodes.some((one) => nodeAddressText(one) === nodeAddressText(node)))
-      reader.problems.push(`${name} is named twice`);
+      reader.problems.push(`${shownValue(name)} is named twice`);
     else nodes.push(node);
   }
   return printResult(flags, reader.problems, async () => {
@@ -52,7 +55,7 @@ export async function runFailover(shardText: string, flags: TextFlags): Promise<
   const asked = reader.askedNode();
   const shard = integer({ min: 1, max: 1_000_000 }).parse(shardText);
   const to = typeof flags['to'] === 'string' ? flags['to'] : undefined;
-  if ('problem' in shard) reader.problems.push(`${shardText} ${shard.problem}`);
+  if ('problem' in shard) reader.problems.push(`${shownValue(shardText)} ${shard.problem}`);
   return printResult(flags, reader.problems, async () => {
     const done = await handOver(asked, 'value' in shard ? shard.value : 0, to);
     if (isRefusal(done)) return done.refused;

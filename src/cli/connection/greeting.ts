@@ -1,10 +1,12 @@
 /** The first commands on a connection: password, protocol version and database. */
 import { ReplyError } from '../../resp/index.js';
+import { errorText } from '../call/reply-text.js';
 import { NodeConnection, type NodeTarget } from './node-connection.js';
 
 export interface Greeting {
   /** Empty: none. */
   readonly password: string;
+  readonly username?: string | undefined;
   readonly db: number;
   readonly resp: 2 | 3;
 }
@@ -28,11 +30,12 @@ export async function connectTo(node: NodeTarget & Greeting, timeoutMs?: number)
 
 async function greet(
   connection: NodeConnection,
-  { password, db, resp }: Greeting,
+  { username, password, db, resp }: Greeting,
   timeoutMs: number | undefined,
 ): Promise<void> {
   const commands: string[][] = [];
-  if (password !== '') commands.push(['AUTH', password]);
+  if (password !== '')
+    commands.push(username === undefined ? ['AUTH', password] : ['AUTH', username, password]);
   if (resp === 3) commands.push(['HELLO', '3']);
   if (db !== 0) commands.push(['SELECT', String(db)]);
   for (const words of commands) {
@@ -40,7 +43,7 @@ async function greet(
     const reply = await connection.next(timeoutMs);
     if (!(reply instanceof ReplyError)) continue;
     if (!reply.text.startsWith('ERR AUTH <password> called without any password configured'))
-      throw new GreetingError(`${words[0]} was refused: ${reply.text}\n${hintFor(reply)}`.trimEnd());
+      throw new GreetingError(`${words[0]} was refused: ${errorText(reply)}\n${hintFor(reply)}`.trimEnd());
     // NUTHATCH_PASSWORD may be set for another node.
     process.stderr.write('The node has no password, so the one given is not used.\n');
   }
@@ -49,5 +52,5 @@ async function greet(
 /** A line with the remedy, or nothing. */
 export function hintFor(reply: ReplyError): string {
   if (reply.code !== 'NOAUTH') return '';
-  return 'Give the password with --password, or in the variable NUTHATCH_PASSWORD.\n';
+  return 'Pass the password with --password or --password-file, or set NUTHATCH_PASSWORD or NUTHATCH_PASSWORD_FILE.\n';
 }

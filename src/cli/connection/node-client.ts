@@ -1,5 +1,6 @@
 /** Sends commands to one node, each with a deadline for its reply. */
 import { type Reply, ReplyError } from '../../resp/index.js';
+import { errorText } from '../call/reply-text.js';
 import type { AskedNode } from './flag-reader.js';
 import { connectTo, hintFor } from './greeting.js';
 import type { NodeConnection } from './node-connection.js';
@@ -27,7 +28,9 @@ export async function ask(
   const reply = await node.next(timeoutMs);
   if (!(reply instanceof ReplyError)) return reply;
   const command = words.slice(0, 2).join(' ');
-  throw new RefusedError(`${node.address} refused ${command}: ${reply.text}\n${hintFor(reply)}`.trimEnd());
+  throw new RefusedError(
+    `${node.address} refused ${command}: ${errorText(reply)}\n${hintFor(reply)}`.trimEnd(),
+  );
 }
 
 /** Undefined unless the reply is a text. */

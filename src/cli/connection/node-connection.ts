@@ -9,6 +9,7 @@ import { addressText, type Block, readableSeconds } from '../../base/index.js';
 import { openSocket } from '../../client/connection/open-socket.js';
 import { Outlet } from '../../client/connection/outlet.js';
 import { NEED_MORE, READY, type Reply, ReplyReader } from '../../resp/index.js';
+import { escaped } from '../terminal/safe-text.js';
 
 const CONNECT_TIMEOUT_MS = 5000;
 
@@ -38,9 +39,10 @@ export class ConnectionError extends Error {
   /** The reason alone, for lists of nodes. */
   readonly brief: string;
 
+  /** Both texts may quote a server: its reply, the names in its certificate, or an address that it redirects to. */
   constructor(message: string, brief = 'the connection broke') {
-    super(message);
-    this.brief = brief;
+    super(escaped(message));
+    this.brief = escaped(brief);
   }
 }
 

@@ -68,5 +68,5 @@ function row(reads: string, writes: string, bytes: string, share: string, key: s
 /** In quotes. Bytes that are not text are shown as in redis-cli. */
 export function keyText(key: Uint8Array): string {
   const text = Buffer.from(key).toString('utf8');
-  return /[\p{C}\ufffd"\\]/u.test(text) ? shownReply(key) : `"${text}"`;
+  return /[\p{C}\p{Zl}\p{Zp}\ufffd"\\]/u.test(text) ? shownReply(key) : `"${text}"`;
 }

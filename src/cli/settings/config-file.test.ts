@@ -56,7 +56,7 @@ describe('the configuration file', () => {
     const problemOf = (text: string) => parseConfig('a.toml', text).problems[0];
     assert.equal(problemOf('port = 1\nport = 2\n'), 'a.toml:2: port is given twice: leave one of them out');
     assert.match(
-      problemOf('bind 127.0.0.1'),
+      problemOf('bond 127.0.0.1'),
       /^a\.toml:1: .*, at column 6: write one option a line, as key = "value"$/,
     );
     assert.deepEqual(parseConfig('a.toml', 'port = \n').problems, [

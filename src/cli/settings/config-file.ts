@@ -9,8 +9,11 @@
  * (config-repairs.ts), so that all problems of a file are reported together.
  */
 import { parse, TomlError } from 'smol-toml';
+import { optionNames } from '../options-table.js';
+import { shownValue } from '../terminal/safe-text.js';
 import { bareValue, repaired } from './config-repairs.js';
 import { reasonOf } from './file-problem.js';
+import { redisOptionAdvice } from './redis-options.js';
 import { readTextFile, WRONG_BYTE } from './text-file.js';
 
 export interface ConfigEntry {
@@ -37,7 +40,7 @@ export function readConfigFile(path: string): ConfigFile {
   try {
     source = readTextFile(path);
   } catch (error) {
-    const problem = `${path} cannot be read (${reasonOf(error)}): give the path of a TOML file`;
+    const problem = `${shownValue(path)} cannot be read (${reasonOf(error)}): give the path of a TOML file`;
     return { entries: [], problems: [problem] };
   }
   return parseConfig(path, source);
@@ -45,7 +48,8 @@ export function readConfigFile(path: string): ConfigFile {
 
 export function parseConfig(path: string, source: string): ConfigFile {
   const lines = source.split(/\r\n|\n|\r/);
-  const problems: string[] = [];
+  const problems = redisConfProblems(path, lines);
+  if (problems.length > 0) return { entries: [], problems };
   let table: Readonly<Record<string, unknown>>;
   try {
     table = tableOf(lines) ?? parse(repaired(path, lines, problems).join('\n'));
@@ -64,15 +68,36 @@ export function parseConfig(path: string, source: string): ConfigFile {
       const digits = typeof value === 'number' ? { digits: bareValue(lines[line]) } : {};
       entries.push({ key, text: String(value), written: writtenAs(value), ...digits, place });
     } else if (key === LIST && Array.isArray(value) && value.every((one) => typeof one === 'string')) {
-      entries.push({ key, text: value.join(','), written: JSON.stringify(value), place });
+      entries.push({ key, text: value.join(','), written: `[${value.map(writtenAs).join(',')}]`, place });
     } else {
       const what = Array.isArray(value) ? 'a list' : value instanceof Date ? 'a date' : 'a table';
       problems.push(
-        `${place}: ${key} is ${what}: write one option a line, as key = "value", without sections`,
+        `${place}: ${shownValue(key)} is ${what}: write one option a line, as key = "value", without sections`,
       );
     }
   }
   return { entries, problems };
+}
+
+/**
+ * Explains how to translate a redis.conf, and returns nothing for any other file. A redis.conf has no line of the form
+ * `name = value`, and sets at least one option that only Redis has. The values are not shown, since some are passwords.
+ */
+function redisConfProblems(path: string, lines: readonly string[]): string[] {
+  const names = lines.map((line) => /^\s*([\w-]+)\s+\S/.exec(line)?.[1].toLowerCase() ?? '');
+  const isToml = lines.some((line) => /^\s*["']?[\w-]+["']?\s*=/.test(line));
+  if (isToml || !names.some((name) => redisOptionAdvice(name) !== undefined)) return [];
+  const explained = names.flatMap((name, i) => {
+    const isShared = optionNames.some((one) => one === name);
+    const advice = isShared
+      ? `has the same name in Nuthatch: write ${name} = VALUE`
+      : redisOptionAdvice(name);
+    return advice === undefined || names.indexOf(name) < i ? [] : [`${path}:${i + 1}: ${name} ${advice}`];
+  });
+  return [
+    `${path} looks like a redis.conf, but Nuthatch reads TOML, such as max-memory = "2gb". Translate the lines below, and leave out all others`,
+    ...explained,
+  ];
 }
 
 function whyInvalid({ message, column }: TomlError, line: string): string {
@@ -105,6 +130,7 @@ function lineOf(lines: readonly string[], key: string): number {
 
 /** JSON has no inf and nan. */
 function writtenAs(value: string | number | boolean): string {
+  if (typeof value === 'string') return `"${shownValue(value.replace(/["\\]/g, '\\$&'))}"`;
   if (typeof value !== 'number' || Number.isFinite(value)) return JSON.stringify(value);
   return String(value).toLowerCase().replace('infinity', 'inf');
 }

@@ -11,6 +11,8 @@
  */
 import { parse } from 'smol-toml';
 import { type OptionName, optionNames, optionSpec } from '../options-table.js';
+import { shownValue } from '../terminal/safe-text.js';
+import { redisOptionAdvice } from './redis-options.js';
 
 const OPENING = '“”„‟«‘’‚‛‹`´';
 const CLOSING = '“”»‘’›`´';
@@ -27,12 +29,18 @@ export function repaired(path: string, lines: readonly string[], problems: strin
     const [, key, sign, value] =
       /^[\s\u200b]*([\w-]+|"[^"]*"|'[^']*')(\s*[=:]\s*|\s+(?![=:]))(\S.*)$/.exec(line) ?? [];
     if (key === undefined || value === undefined) return line;
+    const advice = redisOptionAdvice(key);
+    if (advice !== undefined) {
+      problems.push(`${path}:${i + 1}: ${key} ${advice}`);
+      return '';
+    }
     const hasEquals = sign.includes('=');
     if (!hasEquals && !optionNames.some((name) => name === key)) return line;
     const [text, problem] = repairedValue(value);
     const what = hasEquals ? problem : 'has no = before its value';
     if (what === undefined) return `${key} = ${value}`;
-    problems.push(`${path}:${i + 1}: ${key} ${what}: write ${key} = ${isShown(key) ? text : '"..."'}`);
+    const shown = isShown(key) && shownValue(text) === text ? text : '"..."';
+    problems.push(`${path}:${i + 1}: ${key} ${what}: write ${key} = ${shown}`);
     return `${key} = ${text}`;
   });
 }

@@ -8,11 +8,16 @@
 import { isDeepStrictEqual } from 'node:util';
 import { nearestName } from '../../base/index.js';
 import { isLoopback, type TlsOptions } from '../../node/index.js';
+import { file as fileKind } from '../option-kinds.js';
 import { flagOf, type OptionName, optionNames, optionSpec, type Settings } from '../options-table.js';
+import { escaped, shownValue } from '../terminal/safe-text.js';
+import { flagName } from '../usage-error.js';
 import { checkCluster } from './cluster-settings.js';
 import type { ConfigFile } from './config-file.js';
 import { reasonOf } from './file-problem.js';
-import { readClusterSecretFile, readPasswordFile, WRONG_BYTE } from './text-file.js';
+import { redisOptionAdvice, redisServerFlagAdvice } from './redis-options.js';
+import { secretWarnings } from './secret-warnings.js';
+import { readClusterSecretFile, readPasswordFile } from './text-file.js';
 import { readTlsFiles } from './tls-files.js';
 import { isOfKubernetes, type Variables, variableOf, variableText, withoutQuotes } from './variables.js';
 
@@ -31,7 +36,7 @@ export class SettingsError extends Error {
 
   constructor(problems: readonly string[], warnings: readonly string[]) {
     const count = problems.length === 1 ? 'a setting is wrong' : `${problems.length} settings are wrong`;
-    const indented = (lines: readonly string[]) => lines.map((line) => `  ${line}`);
+    const indented = (lines: readonly string[]) => lines.map((line) => `  ${escaped(line)}`);
     const causes = warnings.length === 0 ? [] : ['Possible reasons:', ...indented(warnings)];
     super([`Cannot start, ${count}:`, ...indented(problems), ...causes].join('\n'));
     this.problems = problems;
@@ -58,11 +63,11 @@ export async function loadSettings(
 ): Promise<LoadedSettings> {
   const problems = unknownWords(others);
   const given = [...fromFlags(flags), ...fromVariables(variables)];
-  const config = given.find((one) => one.name === 'config')?.text.trim() ?? '';
-  if (config !== '') {
+  const config = fileKind().parse(given.find((one) => one.name === 'config')?.text ?? '');
+  if ('value' in config) {
     // Loaded here, since most starts need no TOML parser.
     const { readConfigFile } = await import('./config-file.js');
-    given.push(...fromFile(readConfigFile(config), problems));
+    given.push(...fromFile(readConfigFile(config.value), problems));
   }
 
   const values = new Map<OptionName, unknown>();
@@ -94,11 +99,7 @@ export async function loadSettings(
   const warnings = [
     ...unknownVariables(variables),
     ...quotedSecrets(variables),
-    ...(settings.password.includes(WRONG_BYTE)
-      ? [
-          'the password is not UTF-8, so clients must send U+FFFD for each invalid byte: save its file as UTF-8',
-        ]
-      : []),
+    ...secretWarnings(settings),
     ...cluster.warnings,
   ];
   if (problems.length > 0) throw new SettingsError(problems, warnings);
@@ -126,7 +127,10 @@ function fromFile(file: ConfigFile, problems: string[]): Given[] {
   const names = optionNames.filter((name) => optionSpec(name).inFile !== false);
   return file.entries.flatMap(({ key, text, written, digits, place }) => {
     const name = names.find((one) => one === key);
-    if (name === undefined) problems.push(`${place}: ${key} is not an option${suggestion(key, names)}`);
+    if (name === undefined)
+      problems.push(
+        `${place}: ${shownValue(key)} ${redisOptionAdvice(key) ?? `is not an option${suggestion(key, names)}`}`,
+      );
     else if (digits !== undefined && isAnother(name, digits, text))
       problems.push(`${place}: ${key} looks like another number: put it in quotes`);
     else return [newGiven(name, text, `${place}: ${key}`, ` = ${written}`, 2)];
@@ -164,7 +168,8 @@ function readSecretFile(
   const what = name.replace('cluster-', '');
   const place = `${file.place}${file.shown}`;
   try {
-    const text = name === 'password' ? readPasswordFile(file.text) : readClusterSecretFile(file.text);
+    const path = String(values.get(fileName));
+    const text = name === 'password' ? readPasswordFile(path) : readClusterSecretFile(path);
     const parsed = optionSpec(name).kind.parse(text);
     if (text === '') problems.push(`${place} is empty: write the ${what} into it`);
     else if ('problem' in parsed) problems.push(`${place} ${parsed.problem}`);
@@ -177,12 +182,16 @@ function readSecretFile(
 /** Shows only the names of unknown flags, since their values may be secrets. */
 function unknownWords(words: readonly string[]): string[] {
   const known = optionNames.map(flagOf);
-  const flags = words.filter((word) => /^-./.test(word)).map((word) => word.replace(/=.*$/s, ''));
+  const flags = words.filter((word) => /^-./.test(word)).map(flagName);
   // The other words may be the values of these flags.
   if (words.length === 0 || flags.length > 0)
-    return flags.map((flag) => `${flag} is not an option${suggestion(flag, known)}`);
+    return flags.map(
+      (flag) => redisServerFlagAdvice(flag) ?? `${flag} is not an option${suggestion(flag, known)}`,
+    );
   if (words.length === 1 && /^\d+$/.test(words[0]))
     return ['a number belongs to no option: give a port as --port'];
+  if (words.length === 1 && /\.(conf|toml)$/.test(words[0]))
+    return ['a file name belongs to no option: pass a configuration file with --config'];
   const what = words.length === 1 ? 'a word belongs' : `${words.length} words belong`;
   return [`${what} to no option: put values with spaces in quotes`];
 }
@@ -192,7 +201,13 @@ function unknownVariables(variables: Variables): string[] {
   return Object.keys(variables)
     .filter((name) => name.startsWith('NUTHATCH_') && !known.includes(name))
     .filter((name) => !isOfKubernetes(name, variables[name] ?? ''))
-    .map((name) => `${name} is set, but is not a variable of Nuthatch${suggestion(name, known)}`);
+    .map((name) => {
+      const advice = redisOptionAdvice(
+        name.slice('NUTHATCH_'.length).toLowerCase().replaceAll('_', '-'),
+        variableOf,
+      );
+      return `${name} ${advice ?? `is set, but is not a variable of Nuthatch${suggestion(name, known)}`}`;
+    });
 }
 
 function quotedSecrets(variables: Variables): string[] {
@@ -211,5 +226,5 @@ function suggestion(given: string, names: readonly string[]): string {
 }
 
 function quoted(text: string): string {
-  return /^[^\s"']+$/.test(text) ? text : JSON.stringify(text);
+  return /^[^\s"']+$/.test(text) ? shownValue(text) : `"${shownValue(text).replaceAll('"', '\\"')}"`;
 }

@@ -16,7 +16,7 @@ export function variableText(variables: Variables, option: string): string | und
 
 /** `docker run --env-file` keeps the quotes around values. In a secret they may belong to it. */
 export function withoutQuotes(text: string, isSecret: boolean): string {
-  return isSecret ? text : text.replace(/^(["'])(.*)\1$/s, '$2');
+  return isSecret ? text : text.trim().replace(/^(["'])(.*)\1$/s, '$2');
 }
 
 /** Kubernetes sets variables such as NUTHATCH_PORT=tcp://... for a service named nuthatch. */

@@ -9,6 +9,7 @@
 import { writeSync } from 'node:fs';
 import { setTimeout as delay } from 'node:timers/promises';
 import type { Log } from '../../node/index.js';
+import { escaped, escapedJson } from '../terminal/safe-text.js';
 import type { Screen } from '../terminal/screen.js';
 
 export const logLevels = ['debug', 'info', 'warn', 'error'] as const;
@@ -78,7 +79,10 @@ export class NodeLog implements Log {
     for (const [level, message, facts] of early) {
       const line = { level, time: new Date().toISOString(), pid: process.pid, ...plain(facts), message };
       if (this.#options.format === 'json') writeNow(`${JSON.stringify(line)}\n`);
-      else this.#options.screen.print(`${level.toUpperCase()}: ${message} ${JSON.stringify(plain(facts))}\n`);
+      else
+        this.#options.screen.print(
+          `${level.toUpperCase()}: ${escaped(message)} ${escapedJson(JSON.stringify(plain(facts)))}\n`,
+        );
     }
   }
 
@@ -128,7 +132,13 @@ async function humanSink({ level, color, screen }: LogOptions): Promise<Sink> {
     ignore: 'pid',
   });
   const write = (line: string) => screen.print(pretty(line));
-  return { ...(await pinoWriter(level, { write })), flush: () => {} };
+  const writer = await pinoWriter(level, { write });
+  // A message may quote what a client or another node has sent.
+  return {
+    ...writer,
+    write: (at, message, facts) => writer.write(at, escaped(message), facts),
+    flush: () => {},
+  };
 }
 
 async function pinoWriter(

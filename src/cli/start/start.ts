@@ -16,6 +16,7 @@ import { flagOf, type Settings } from '../options-table.js';
 import { clusterOptions, isOfCluster } from '../settings/cluster-settings.js';
 import { type Flags, loadSettings, SettingsError } from '../settings/settings.js';
 import { readTlsFiles } from '../settings/tls-files.js';
+import { shownMessage } from '../terminal/safe-text.js';
 import { Screen, wantsColor } from '../terminal/screen.js';
 import { banner, commandName } from './banner.js';
 import { listenProblem } from './listen-problem.js';
@@ -34,7 +35,7 @@ export async function start(flags: Flags, others: readonly string[], version: st
   } catch (error) {
     const code = exitCodeFor(error);
     if (code === undefined) throw error;
-    process.stderr.write(`${(error as Error).message}\n`);
+    process.stderr.write(`${(error as Error).message.split('\n').map(shownMessage).join('\n')}\n`);
     process.exitCode = code;
   }
 }

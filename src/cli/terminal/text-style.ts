@@ -1,3 +1,5 @@
+import { escaped } from './safe-text.js';
+
 export interface Paint {
   bold(text: string): string;
   dim(text: string): string;
@@ -19,9 +21,12 @@ export function painter(hasColor: boolean): Paint {
   };
 }
 
-/** Wraps a text at `columns`. The first line begins with `first`, the others with `indent`. */
+/**
+ * Wraps a text at `columns`. The first line begins with `first`, the others with `indent`. The text often quotes a node,
+ * so its control characters are escaped: add colors to the result, not to the text.
+ */
 export function wrapped(text: string, columns: number, indent: string, first = ''): string {
-  const [begin, ...words] = text.split(' ');
+  const [begin, ...words] = escaped(text).split(' ');
   const lines: string[] = [];
   let line = first + begin;
   for (const word of words) {

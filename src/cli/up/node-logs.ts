@@ -48,7 +48,7 @@ export function shownLogLine(name: string, line: string): string | undefined {
   const why =
     error === undefined ? '' : `: ${String(Object(error)['stack'] ?? Object(error)['message'] ?? error)}`;
   const more = Object.keys(facts).length === 0 ? '' : ` ${JSON.stringify(facts)}`;
-  return `${name}  ${level}: ${plain(`${String(message)}${why}${more}`)}`;
+  return `${name}  ${level}: ${plain(`${String(message).replaceAll('\n', ' ')}${why}${more}`)}`;
 }
 
 /** Removes control characters but line ends. */

@@ -2,6 +2,7 @@
 import type { Command } from 'commander';
 import type { TextFlags } from '../connection/flag-reader.js';
 import { ExitCode } from '../exit-codes.js';
+import { usageError } from '../usage-error.js';
 
 export function addUp(program: Command, version: string): void {
   program
@@ -41,14 +42,8 @@ export function addUp(program: Command, version: string): void {
     )
     .addHelpText('after', upExamples)
     .configureOutput({
-      outputError(text, write) {
-        const option = /unknown option '([^']*)'/.exec(text)?.[1];
-        write(
-          option === undefined
-            ? text
-            : `${text}Options of the nodes go after --: nuthatch up -- ${option} ...\n`,
-        );
-      },
+      outputError: (text, write) =>
+        write(usageError(text, (flag) => `Options of the nodes go after --: nuthatch up -- ${flag} ...\n`)),
     })
     .action(async (rest: string[], flags: TextFlags, command: Command) => {
       const { up } = await import('./up.js');

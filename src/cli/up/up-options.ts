@@ -7,11 +7,10 @@ import { counted } from '../cluster/cluster-summary.js';
 import { FlagReader, type TextFlags } from '../connection/flag-reader.js';
 import { DEFAULT_PORT } from '../connection/node-address.js';
 import type { NodeTls } from '../connection/node-connection.js';
-import { file, folder, integer, knownPort, type MemoryAmount, memory, secret } from '../option-kinds.js';
+import { folder, integer, knownPort, type MemoryAmount, memory } from '../option-kinds.js';
 import { optionSpec } from '../options-table.js';
-import { reasonOf } from '../settings/file-problem.js';
-import { readPasswordFile } from '../settings/text-file.js';
 import type { Variables } from '../settings/variables.js';
+import { shownValue } from '../terminal/safe-text.js';
 import { LAST_PORT } from './ports.js';
 import type { NodePlan } from './supervisor.js';
 import type { UpShape } from './up-shape.js';
@@ -68,7 +67,7 @@ export function upOptions(
       undefined,
       'max-memory',
     ),
-    password: passwordOf(reader),
+    password: reader.password(),
     tls: reader.ownTls(),
     tlsArgs: (['tls-cert', 'tls-key', 'tls-ca', 'tls-clients'] as const).flatMap((name) => {
       const { kind, default: none } = optionSpec(name);
@@ -79,7 +78,9 @@ export function upOptions(
   };
   const [first] = rest;
   if (first !== undefined && !first.startsWith('-'))
-    problems.push(`"${first}" belongs to no option: leave it out, or put values with spaces in quotes`);
+    problems.push(
+      `"${shownValue(first)}" belongs to no option: leave it out, or put values with spaces in quotes`,
+    );
   for (const word of rest) {
     const flag = word.replace(/=.*$/s, '');
     if (upFlags.test(word)) problems.push(`${flag} is an option of nuthatch up: give it before --`);
@@ -87,20 +88,6 @@ export function upOptions(
       problems.push(`${flag} is set by nuthatch up for each node: leave it out after --`);
   }
   return problems.length > 0 ? { problems } : options;
-}
-
-function passwordOf(reader: FlagReader): string {
-  const password = reader.read(secret(), 'password', '', 'password');
-  const path = reader.read(file(), 'password-file', '', 'password-file');
-  if (password !== '' || path === '') return password;
-  try {
-    const text = readPasswordFile(path);
-    if (text === '') reader.problems.push(`the password file ${path} is empty: write the password into it`);
-    return text;
-  } catch (error) {
-    reader.problems.push(`the password file ${path} cannot be read (${reasonOf(error)})`);
-    return '';
-  }
 }
 
 export function shapeOf(

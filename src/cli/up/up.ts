@@ -23,6 +23,7 @@ import { ExitCode } from '../exit-codes.js';
 import { reasonOf } from '../settings/file-problem.js';
 import { commandName } from '../start/banner.js';
 import { memoryBudget } from '../start/memory-budget.js';
+import { shownValue } from '../terminal/safe-text.js';
 import { Screen, wantsColor } from '../terminal/screen.js';
 import { painter } from '../terminal/text-style.js';
 import { listenToKeys } from './keys.js';
@@ -248,7 +249,10 @@ function makeNodeFolder(path: string, data: string): void {
     makeFolder(path);
   } catch (error) {
     const remedy = 'Give a folder that this user may write to, with free space';
-    throw new UpError(`--data ${data} cannot be used: ${reasonOf(error)}. ${remedy}.`, ExitCode.UNAVAILABLE);
+    throw new UpError(
+      `--data ${shownValue(data)} cannot be used: ${reasonOf(error)}. ${remedy}.`,
+      ExitCode.UNAVAILABLE,
+    );
   }
 }
 
@@ -256,7 +260,7 @@ function shapeIn(folder: string): UpShape | undefined {
   try {
     return readShape(folder);
   } catch (error) {
-    throw new UpError(`--data ${folder} cannot be used: ${reasonOf(error)}.`, ExitCode.USAGE);
+    throw new UpError(`--data ${shownValue(folder)} cannot be used: ${reasonOf(error)}.`, ExitCode.USAGE);
   }
 }
 

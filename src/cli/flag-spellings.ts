@@ -1,0 +1,56 @@
+/**
+ * Accepts spellings of flags that Commander does not know, before it parses the command line:
+ *
+ *   --status=true, --json=no    a value for a switch
+ *   --cluster yes               the same without `=`, in commands that take no arguments
+ *   -h HOST                     the host, as in redis-cli; `-h` as the last word prints the help
+ *
+ * `-h HOST` must never print the help, since its exit code of 0 would make a health probe pass.
+ */
+import type { Command, Option } from 'commander';
+import { toggle } from './option-kinds.js';
+import { shownValue } from './terminal/safe-text.js';
+
+/** Sets the switches on their command, and returns the other words. Throws a CommanderError for a wrong flag. */
+export function readFlagSpellings(program: Command, args: readonly string[]): string[] {
+  const rest = [...args];
+  const kept: string[] = [];
+  let command = program;
+  for (let word = rest.shift(); word !== undefined; word = rest.shift()) {
+    // Everything from the name of a Redis command on is sent to the node as it is.
+    if (word === '--' || (command.name() === 'call' && !/^-./.test(word))) return [...kept, word, ...rest];
+    const spelled = word === '-h' && rest.length > 0 ? hostOrHelp(command, rest[0]) : word;
+    const [, flag = spelled, value] = /^(--[^=]+)=(.*)$/s.exec(spelled) ?? [];
+    const option = command.options.find(({ short, long }) => flag === short || flag === long);
+    if (option !== undefined && !option.required && command !== program) {
+      const hasNextValue =
+        command.registeredArguments.length === 0 && 'value' in toggle().parse(rest[0] ?? '');
+      setSwitch(command, option, value ?? (hasNextValue ? rest.shift() : undefined));
+      continue;
+    }
+    kept.push(spelled);
+    // The value of a flag may itself look like a flag.
+    if (option?.required && value === undefined) kept.push(...rest.splice(0, 1));
+    command = subcommand(command, word) ?? command;
+  }
+  return kept;
+}
+
+function hostOrHelp(command: Command, next: string): string {
+  if (command.options.some(({ long }) => long === '--host')) return '--host';
+  if (next.startsWith('-') || subcommand(command, next) !== undefined) return '-h';
+  return command.error(
+    'error: -h HOST must follow a command that takes a host, as in `nuthatch call -h HOST PING`.\n' +
+      'Use -h alone to print the help.',
+  );
+}
+
+function setSwitch(command: Command, option: Option, text = 'true'): void {
+  const parsed = toggle().parse(text);
+  if ('problem' in parsed) command.error(`${option.long}=${shownValue(text)} ${parsed.problem}`);
+  command.setOptionValue(option.attributeName(), parsed.value !== option.negate);
+}
+
+function subcommand(command: Command, name: string): Command | undefined {
+  return command.commands.find((one) => one.name() === name);
+}
