@@ -74,6 +74,7 @@ test('other characters of a password that are hard to see get a warning', async 
   assert.match(await warningsOf('# the password\nhorse'), /^the password contains a line break/);
   assert.match(await warningsOf('horse\u200b'), /^the password contains an invisible character/);
   assert.equal(await warningsOf('correct horse \n'), '');
+  assert.doesNotMatch(await warningsOf('\ufffd\x01'), /invisible/);
 });
 
 test('flags, variables and keys of Redis get a message that names the equivalent', async () => {

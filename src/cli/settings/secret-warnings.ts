@@ -26,6 +26,8 @@ export function secretWarnings({ password, 'cluster-secret': secret }: Settings)
 }
 
 function invisiblePart(text: string): string | undefined {
+  // A secret of random bytes has all kinds of characters on purpose.
+  if (text.includes(WRONG_BYTE)) return undefined;
   if (text.startsWith('\ufeff')) return 'begins with a byte-order mark';
   if (/^\s/.test(text)) return 'begins with white space';
   if (/[\r\n]/.test(text)) return 'contains a line break';
