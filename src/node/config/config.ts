@@ -1,5 +1,6 @@
 /** The current settings. They start as the options, and CONFIG SET changes some (config-table.ts). */
-import type { AckWrites, OutputLimits, ResolvedNodeOptions } from './options.js';
+import { type ClientCapacity, clientCapacity } from './descriptor-limit.js';
+import type { AckWrites, Log, OutputLimits, ResolvedNodeOptions } from './options.js';
 import { Password } from './password.js';
 
 const MIB = 1024 * 1024;
@@ -11,7 +12,7 @@ const MIN_TRACKING_BYTES = MIB;
 export class Config {
   /** Undefined: none is required. */
   password: Password | undefined;
-  maxClients: number;
+  readonly capacity: ClientCapacity;
   idleTimeoutMs: number;
   tcpKeepAliveMs: number;
   maxBulkBytes: number;
@@ -30,9 +31,13 @@ export class Config {
   slowlogMaxEntries: number;
   /** Parameters without effect, by name: config-inert.ts. */
   readonly remembered = new Map<string, string>();
+  readonly #log: Log;
+  #maxClients = 0;
 
   constructor(options: ResolvedNodeOptions, maxMemoryBytes: number) {
     this.password = Password.ofPlainText(options.password);
+    this.#log = options.log;
+    this.capacity = clientCapacity(options.cluster !== undefined);
     this.maxClients = options.maxClients;
     this.idleTimeoutMs = options.idleTimeoutMs;
     this.tcpKeepAliveMs = options.tcpKeepAliveMs;
@@ -48,6 +53,21 @@ export class Config {
         : options.maxClientsBytes;
     this.slowlogThresholdUs = options.slowlogThresholdUs;
     this.slowlogMaxEntries = options.slowlogMaxEntries;
+  }
+
+  get maxClients(): number {
+    return this.#maxClients;
+  }
+
+  /** A number that does not fit into the limit on open files is lowered, with a warning. */
+  set maxClients(wanted: number) {
+    const { clients, descriptors } = this.capacity;
+    this.#maxClients = Math.min(wanted, clients);
+    if (wanted <= clients) return;
+    this.#log.warn(
+      `maxclients was lowered from ${wanted} to ${clients}, because this process may open only ${descriptors} files. ` +
+        'To serve more clients, raise that limit (ulimit -n, or LimitNOFILE in systemd) and restart the node.',
+    );
   }
 
   boundClients(bytes: number): void {

@@ -3,6 +3,7 @@
  */
 import { createServer, type Server, type Socket } from 'node:net';
 import { Block } from '../../base/index.js';
+import { SPARE_DESCRIPTORS } from '../config/descriptor-limit.js';
 import type { CommandNode, CommandSession } from '../dispatch/command-node.js';
 import { type Receive, serveConnections } from './fast-sockets.js';
 import { Handshakes } from './handshakes.js';
@@ -39,7 +40,18 @@ export class Listener {
         secured: (socket) => this.#acceptSecured(socket),
         refused: (address, reason) => this.#complaints.refused(address, reason),
       });
-    if (tls !== undefined) this.#warnOfValidity(tls);
+    if (tls === undefined) return;
+    this.#warnOfValidity(tls);
+    // A connection takes a file descriptor during its handshake, before it counts as a client.
+    const { clients, descriptors } = node.config.capacity;
+    this.#server.maxConnections = clients + SPARE_DESCRIPTORS / 2;
+    this.#server.on('drop', (peer) => {
+      node.stats.rejectedConnections++;
+      this.#complaints.refused(
+        peer?.remoteAddress,
+        `this process may open only ${descriptors} files (ulimit -n)`,
+      );
+    });
   }
 
   /** Resolves with the port; rejects with the system's error. */

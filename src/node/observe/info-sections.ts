@@ -1,10 +1,12 @@
 /** The sections of INFO, with all fields that known tools read. */
-import { cpus, type as osType, release, totalmem } from 'node:os';
+import { type as osType, release, totalmem } from 'node:os';
+import { getHeapStatistics } from 'node:v8';
 import { DATABASE_COUNT } from '../../store/index.js';
 import { replicationSection } from '../cluster/replication/replication-section.js';
 import type { Command } from '../dispatch/command.js';
 import type { CommandNode } from '../dispatch/command-node.js';
 import { COMPATIBLE_VERSION, NUTHATCH_VERSION } from '../version.js';
+import { cpuCount, residentBytes } from './process-facts.js';
 import { quotedKey } from './quoting.js';
 
 type Fields = Record<string, string | number>;
@@ -53,7 +55,7 @@ function serverSection(node: CommandNode): Fields {
     executable: process.execPath,
     config_file: '',
     io_threads_active: 0,
-    available_cpus: cpus().length,
+    available_cpus: cpuCount(),
   };
 }
 
@@ -72,7 +74,8 @@ function clientsSection(node: CommandNode): Fields {
 function memorySection(node: CommandNode): Fields {
   const { store, stats, limits } = node;
   const used = store.usedBytes;
-  const { rss, heapUsed, heapTotal } = process.memoryUsage();
+  const rss = residentBytes();
+  const heap = getHeapStatistics();
   const peak = Math.max(stats.peakMemoryBytes, used);
   return {
     used_memory: used,
@@ -86,8 +89,8 @@ function memorySection(node: CommandNode): Fields {
     used_memory_startup: 0,
     used_memory_dataset: store.liveBytes,
     used_memory_dataset_perc: percent(store.liveBytes, used),
-    used_memory_heap: heapUsed,
-    used_memory_heap_total: heapTotal,
+    used_memory_heap: heap.used_heap_size,
+    used_memory_heap_total: heap.total_heap_size,
     // The store is its own allocator.
     allocator_allocated: used,
     allocator_active: used,

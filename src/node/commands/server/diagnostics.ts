@@ -1,6 +1,7 @@
 import type { SubcommandName } from '../../../resp/index.js';
 import { DATABASE_COUNT } from '../../../store/index.js';
 import type { CommandNode, CommandSession, Handler } from '../../dispatch/command-node.js';
+import { residentBytes } from '../../observe/process-facts.js';
 import { textsFrom } from '../arguments.js';
 import { subcommandSyntax } from '../errors.js';
 import { reply } from '../reply.js';
@@ -130,7 +131,7 @@ function memoryStats(node: CommandNode): readonly (readonly [name: string, value
   const used = store.usedBytes;
   const live = store.liveBytes;
   const peak = Math.max(stats.peakMemoryBytes, used);
-  const rss = process.memoryUsage.rss();
+  const rss = residentBytes();
   const keys = node.keyCount;
   const share = (part: number, whole: number): number => (whole === 0 ? 0 : part / whole);
   return [
