@@ -34,6 +34,11 @@ export class Request {
   /** The hash of argument 1, if a `RequestTaker` has computed it; else 0. */
   keyHash = 0;
 
+  /** The memory of `starts` and `lengths`. For short arguments it exceeds that of the arguments themselves. */
+  get positionBytes(): number {
+    return this.starts.byteLength + this.lengths.byteLength;
+  }
+
   /** Argument `i`, one character per byte, up to MAX_TEXT_BYTES. */
   text(i: number): string {
     return byteString(this.block, this.starts[i], Math.min(this.lengths[i], MAX_TEXT_BYTES));
