@@ -5,10 +5,11 @@
  *   large:  [header][rest of the body]  FIRST -> [fragment] -> [fragment] -> ...
  *           the fragments contain the beginning of the body, the entry's own cell the rest
  *
- * To reach an offset of a large entry takes one step per fragment before it.
+ * Any offset of a large entry is reached in constant time: see fragment-tables.ts.
  */
 import { Block, copyBytes, equalBytes } from '../base/index.js';
 import type { Arena } from './arena.js';
+import { FragmentTables } from './fragment-tables.js';
 import {
   BEFORE,
   FRAGMENT,
@@ -22,6 +23,7 @@ import {
   NEXT,
   type Ref,
   STATE,
+  TABLE,
 } from './layout.js';
 
 const FRAGMENTS_AT_ONCE = 64;
@@ -33,23 +35,19 @@ export interface Span {
   readonly length: number;
 }
 
-/** The last position in a large body: a fragment, and its offset in the body. Void when cells move. */
-interface Place {
-  fragment: Ref;
-  start: number;
-}
-
 export class Bodies {
   readonly fragmentBytes: number;
   /** Results of the last `shapeOf`: bytes of the entry's own cell, and number of fragments. */
   cellBytes = 0;
   fragments = 0;
+  readonly tables: FragmentTables;
   readonly #arena: Arena;
   readonly #maxCellBytes: number;
   readonly #value = { block: Block.ofLength(0), at: 0, length: 0 };
 
   constructor(arena: Arena) {
     this.#arena = arena;
+    this.tables = new FragmentTables(arena);
     this.#maxCellBytes = arena.classes.maxCellBytes;
     this.fragmentBytes = this.#maxCellBytes - FRAGMENT_HEADER_BYTES;
   }
@@ -118,6 +116,7 @@ export class Bodies {
       const at = this.#arena.wordAt(fragment);
       words[at + NEXT] = 0;
       words[at + BEFORE] = before;
+      words[at + TABLE] = 0;
       words[at + STATE] = LIVE | FRAGMENT;
       if (before === ref) this.setFirstFragment(ref, fragment);
       else this.#arena.wordsOf(before)[this.#arena.wordAt(before) + NEXT] = fragment;
@@ -127,6 +126,7 @@ export class Bodies {
 
   /** And all after it. */
   freeFragments(first: Ref): void {
+    this.tables.cut(first);
     let fragment = first;
     while (fragment !== 0) {
       const next = this.next(fragment);
@@ -141,6 +141,7 @@ export class Bodies {
 
   /** A fragment was moved: corrects the links of its neighbors. */
   fragmentMoved(to: Ref): void {
+    this.tables.moved(to);
     const words = this.#arena.wordsOf(to);
     const at = this.#arena.wordAt(to);
     const before = words[at + BEFORE];
@@ -190,7 +191,7 @@ export class Bodies {
     return this.#arena.byteAt(ref) + headerBytes(this.#stateOf(ref));
   }
 
-  read(ref: Ref, from: number, length: number, to: Block, toAt: number, place?: Place): void {
+  read(ref: Ref, from: number, length: number, to: Block, toAt: number): void {
     const state = this.#stateOf(ref);
     if ((state & LARGE) === 0) {
       copyBytes(
@@ -202,16 +203,10 @@ export class Bodies {
       );
       return;
     }
-    this.#spans(
-      ref,
-      from,
-      length,
-      (block, at, count, done) => copyBytes(to, toAt + done, block, at, count),
-      place,
-    );
+    this.#spans(ref, from, length, (block, at, count, done) => copyBytes(to, toAt + done, block, at, count));
   }
 
-  write(ref: Ref, at: number, from: Block, fromAt: number, length: number, place?: Place): void {
+  write(ref: Ref, at: number, from: Block, fromAt: number, length: number): void {
     const state = this.#stateOf(ref);
     if ((state & LARGE) === 0) {
       copyBytes(
@@ -223,12 +218,8 @@ export class Bodies {
       );
       return;
     }
-    this.#spans(
-      ref,
-      at,
-      length,
-      (block, to, count, done) => copyBytes(block, to, from, fromAt + done, count),
-      place,
+    this.#spans(ref, at, length, (block, to, count, done) =>
+      copyBytes(block, to, from, fromAt + done, count),
     );
   }
 
@@ -239,12 +230,10 @@ export class Bodies {
   /** Copies a part of one body to another, through a buffer: their fragments may end at different offsets. */
   copy(from: Ref, fromAt: number, to: Ref, toAt: number, length: number): void {
     const buffer = Block.ofLength(Math.min(length, this.fragmentBytes * FRAGMENTS_AT_ONCE));
-    const source: Place = { fragment: 0, start: 0 };
-    const target: Place = { fragment: 0, start: 0 };
     for (let done = 0; done < length; done += buffer.bytes.length) {
       const count = Math.min(buffer.bytes.length, length - done);
-      this.read(from, fromAt + done, count, buffer, 0, source);
-      this.write(to, toAt + done, buffer, 0, count, target);
+      this.read(from, fromAt + done, count, buffer, 0);
+      this.write(to, toAt + done, buffer, 0, count);
     }
   }
 
@@ -253,7 +242,6 @@ export class Bodies {
     from: number,
     length: number,
     visit: (block: Block, at: number, count: number, done: number) => void,
-    place?: Place,
   ): void {
     const state = this.#stateOf(ref);
     let done = 0;
@@ -262,23 +250,18 @@ export class Bodies {
       const body = this.keyLength(ref) + this.valueLength(ref);
       this.shapeOf(body, state);
       const inFragments = this.fragments * this.fragmentBytes;
-      let fragment = from < inFragments ? this.firstFragment(ref) : 0;
-      if (place !== undefined && place.fragment !== 0 && fragment !== 0) {
-        fragment = place.fragment;
-        start = place.start;
-      }
-      for (; fragment !== 0 && done < length; start += this.fragmentBytes) {
+      const ordinal = Math.floor(from / this.fragmentBytes);
+      let fragment = from < inFragments ? this.tables.find(this.firstFragment(ref), ordinal) : 0;
+      for (
+        start = ordinal * this.fragmentBytes;
+        fragment !== 0 && done < length;
+        start += this.fragmentBytes
+      ) {
         const offset = from + done - start;
-        if (offset < this.fragmentBytes) {
-          const count = Math.min(length - done, this.fragmentBytes - offset);
-          const at = this.#arena.byteAt(fragment) + FRAGMENT_HEADER_BYTES + offset;
-          visit(this.#arena.blockOf(fragment), at, count, done);
-          done += count;
-          if (place !== undefined) {
-            place.fragment = fragment;
-            place.start = start;
-          }
-        }
+        const count = Math.min(length - done, this.fragmentBytes - offset);
+        const at = this.#arena.byteAt(fragment) + FRAGMENT_HEADER_BYTES + offset;
+        visit(this.#arena.blockOf(fragment), at, count, done);
+        done += count;
         fragment = this.next(fragment);
       }
       start = inFragments;

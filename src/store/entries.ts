@@ -213,6 +213,7 @@ export class Entries {
 
   clear(): void {
     this.arena.clear();
+    this.bodies.tables.clear();
     this.recency.clear();
     this.lifetimes.clear();
     this.index.clear();
@@ -283,8 +284,7 @@ export class Entries {
     const first = oldFragments > 0 ? bodies.firstFragment(from) : 0;
     let last = to;
     if (shared > 0) {
-      last = first;
-      for (let i = 1; i < shared; i++) last = bodies.next(last);
+      last = bodies.tables.find(first, shared - 1);
       bodies.setFirstFragment(to, first);
     }
     this.#copyAttributes(from, to);

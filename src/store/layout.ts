@@ -18,9 +18,9 @@
  * A key of 16 bytes with a value of 64 takes a cell of 104 bytes, with a lifetime 112, and 4 bytes each in the index
  * and the list of lifetimes.
  *
- * A fragment is a cell of the largest class: word 0 the next fragment, word 1 the one before it (or the entry), word 4
- * its STATE, from byte 24 the payload. Each is filled before the next one begins, so that appending changes only the
- * end.
+ * A fragment is a cell of the largest class: word 0 the next fragment, word 1 the one before it (or the entry), word 2
+ * the table that lists it (0: none; see fragment-tables.ts), word 3 its position in that table, word 4 its STATE, from
+ * byte 24 the payload. Each is filled before the next one begins, so that appending changes only the end.
  *
  * A ref is a cell's address in units of 8 bytes; 0: none. 32 bits reach 32 GiB.
  */
@@ -38,6 +38,8 @@ const EXPIRY = 7;
 /** The words of a fragment. */
 export const NEXT = 0;
 export const BEFORE = 1;
+export const TABLE = 2;
+export const ORDINAL = 3;
 export const FRAGMENT_HEADER_BYTES = 24;
 
 export const HEADER_BYTES = 24;
