@@ -82,18 +82,42 @@ describe('a glob pattern', () => {
     );
   });
 
-  test('limits its number of steps', () => {
+  test('is exact also where a naive search would take a thousand million steps', () => {
     const text = 'a'.repeat(65_536);
     const half = 'a'.repeat(32_768);
-    // All of these match, but only after a thousand million steps.
     for (const pattern of [`*${half}b`, `*${'?'.repeat(32_768)}b`, `*${'[ab]'.repeat(25_000)}b`]) {
-      assert.ok(!matches(pattern, `${text}b`), pattern.slice(0, 5));
+      assert.ok(matches(pattern, `${text}b`), pattern.slice(0, 5));
+      assert.ok(!matches(pattern, `${text}c`), pattern.slice(0, 5));
     }
-    assert.ok(matches(`*${'a'.repeat(200)}b`, `${text}b`), 'a match that takes 200 steps per byte is found');
-    assert.ok(matches(`*${half}*`, text), 'the limit does not apply to an immediate match');
+    for (const pattern of [`*${half}b*`, `*${'?'.repeat(2000)}b*c`]) {
+      assert.ok(matches(pattern, `${text}bac`), pattern.slice(0, 5));
+      assert.ok(!matches(pattern, `${text}cac`), pattern.slice(0, 5));
+    }
+    assert.ok(matches(`*${'a'.repeat(200)}b`, `${text}b`));
+    assert.ok(matches(`*${half}*`, text));
     assert.ok(!matches(`${'a*'.repeat(5000)}b`, text), 'several stars in a row cost as much as one');
     assert.ok(matches(`${'a*'.repeat(5000)}a`, text));
     assert.ok(!matches(`${'*'.repeat(100_000)}b`, text));
+  });
+
+  test('matches like a regular expression when long parts almost match again and again', () => {
+    const run = (most: number) => fc.nat(most).map((count) => 'a'.repeat(count));
+    const part = fc
+      .tuple(run(100), fc.constantFrom('b', '?', '[bc]', 'b?b'), run(40))
+      .map((all) => all.join(''));
+    const piece = fc.tuple(run(250), fc.constantFrom('b', 'c', 'bab')).map((all) => all.join(''));
+    fc.assert(
+      fc.property(
+        fc.array(part, { minLength: 1, maxLength: 2 }),
+        fc.array(piece, { minLength: 1, maxLength: 4 }),
+        (parts, pieces) => {
+          const expression = new RegExp(parts.join('.*').replaceAll('?', '.'));
+          const text = pieces.join('');
+          assert.equal(matches(`*${parts.join('*')}*`, text), expression.test(text));
+        },
+      ),
+      { numRuns: 1000 },
+    );
   });
 
   test('a pattern of 100 KB compiles', () => {
