@@ -326,7 +326,7 @@ test('SLOWLOG redacts user names and passwords', async () => {
         'HELLO 2 AUTH (redacted) (redacted) SETNAME me',
         'AUTH (redacted) (redacted)',
         'AUTH (redacted)',
-        'CONFIG SET nosuch 1 RequirePass (redacted)',
+        'CONFIG SET (redacted) (redacted) (redacted) (redacted)',
         'CONFIG SET requirepass (redacted) hz 10',
       ],
     );
