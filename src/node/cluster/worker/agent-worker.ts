@@ -86,9 +86,11 @@ function serve(host: AgentHost): void {
       await host.close(asked.leaves);
       for (const settle of proposals.values()) settle({ kind: 'unknown', why: 'this node shuts down' });
       answer(number, undefined);
-      port.close();
+      // Without a listener nothing keeps the thread alive. In Deno, this port has no `close` method.
+      port.off('message', handle);
     },
   };
-  port.on('message', (message: ToWorker) => handlers[message.kind](message as never));
+  const handle = (message: ToWorker): void => void handlers[message.kind](message as never);
+  port.on('message', handle);
   send({ kind: 'started', self: host.self });
 }
