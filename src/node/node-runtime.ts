@@ -151,6 +151,7 @@ export class NodeRuntime implements CommandNode {
   endEvent(): void {
     this.#notify();
     this.flush();
+    this.gate?.endEvent();
   }
 
   /** `endEvent` for received bytes: other clients of this turn are served before the output is sent. */
@@ -158,6 +159,7 @@ export class NodeRuntime implements CommandNode {
     this.#notify();
     if (this.outbox.gathers(session)) this.#turnEnd ??= setImmediate(this.#endTurn);
     else this.flush();
+    this.gate?.endEvent();
   }
 
   /** Sends all output, and continues with the sessions that have waited. */

@@ -102,6 +102,8 @@ export class FakeMember implements ClusterMember {
     this.topology = topology;
   }
 
+  setInEvent(): void {}
+
   holdsLease(): boolean {
     this.leaseChecks++;
     return this.role === 'primary' && this.hasLease;

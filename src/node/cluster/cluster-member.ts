@@ -39,6 +39,9 @@ export interface ClusterMember {
   /** Sends it to the subscribers of all other nodes, at most once. */
   forward(publication: Publication): void;
 
+  /** Called when the node begins or ends an event, so that a slow command is not taken for a hang. */
+  setInEvent(isInEvent: boolean): void;
+
   /** Set by the gate. */
   listener: MemberListener;
 }

@@ -45,6 +45,7 @@ class FakeAgent implements ShardAgent {
   }
 
   alive(): void {}
+  setInEvent(): void {}
 
   roomForReplication(): undefined {}
 

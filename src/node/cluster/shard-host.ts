@@ -126,6 +126,10 @@ export class ShardHost implements ClusterMember {
     return this.copy.shard;
   }
 
+  setInEvent(isInEvent: boolean): void {
+    this.agent.setInEvent(isInEvent);
+  }
+
   holdsLease(): boolean {
     const { role, shard } = this.copy;
     return role === 'primary' && shard !== undefined && this.agent.lease.mayWrite(shard.id, shard.epoch);

@@ -44,6 +44,11 @@ export function textTooLong(what: string, bytes: number): string {
   return `ERR ${what} is too long: it has ${bytes} bytes, the limit is ${MAX_TEXT_BYTES}`;
 }
 
+/** Begins with the error of Redis, which does not say what the limit is. */
+export function valueTooLong(error: string, bytes: number, maxBytes: number): string {
+  return `${error}: the value would have ${bytes} bytes, but the limit is ${maxBytes}. Use several keys, or raise --max-value.`;
+}
+
 export function invalidExpireTime(command: string): string {
   return `ERR invalid expire time in '${command}' command`;
 }

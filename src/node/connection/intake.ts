@@ -112,7 +112,7 @@ export class Intake {
     }
     reader.keep();
     if (session.inputEnded && !this.#endsSoon(session)) this.#node.sessions.closeAfterReply(session);
-    if (reader.pendingBytes === 0 && session.accountedBytes === 0) return;
+    if (reader.pendingBytes === 0 && session.accountedBytes === 0 && session.postponed === undefined) return;
     if (unsentBytes(session) > MOST_COUNTED_BYTES) outbox.write(session);
     if (!session.closed) this.#node.limits.inputKept(session);
   }

@@ -10,7 +10,8 @@
  *   maxmemory-clients              | input, output and state of all     | the largest client is closed
  *   timeout, authTimeoutMs         | idle time                          | closed
  *
- * Before authentication the limits are lower. The sum over all clients is updated with each change.
+ * Before authentication the limits are lower. The sum over all clients is updated with each change. A reply that can be
+ * much larger than its request is also checked while it is built: see `admitsReply`.
  */
 import type { Config } from '../config/config.js';
 import type { Log, OutputLimit } from '../config/options.js';
@@ -30,6 +31,8 @@ const UNAUTHENTICATED_QUERY_BYTES = 1024 * 1024;
 const WAITING_INPUT_BYTES = 64 * 1024 * 1024;
 /** Approximate size of an idle session. */
 const SESSION_BYTES = 2048;
+/** Less output is checked only when it is sent, since the kernel may take all of it at once. */
+const UNCHECKED_REPLY_BYTES = 1024 * 1024;
 
 export interface LimitsNode {
   readonly config: Config;
@@ -85,6 +88,34 @@ export class Limits implements OutputOwner {
     this.#node.stats.outputLimitCloses++;
     this.#closeFor(session, 'a message would exceed the output limit of its class', unsent);
     return false;
+  }
+
+  /**
+   * Called before `bytes` are added to a reply of many parts. Returns false if the client is closed, as it is when the
+   * reply would exceed one of its limits. The caller must then stop writing. No other client is closed meanwhile.
+   */
+  admitsReply(session: Session, bytes: number): boolean {
+    if (session.closed) return false;
+    return session.out.length + bytes <= UNCHECKED_REPLY_BYTES || this.#admitsLargeReply(session, bytes);
+  }
+
+  #admitsLargeReply(session: Session, bytes: number): boolean {
+    const { config, stats } = this.#node;
+    const { hardBytes } = this.#classLimit(session);
+    const unsent = unsentBytes(session) + bytes;
+    if (hardBytes !== 0 && unsent > hardBytes) {
+      stats.outputLimitCloses++;
+      this.#closeFor(
+        session,
+        `a reply would exceed its client-output-buffer-limit of ${hardBytes} bytes`,
+        unsent,
+      );
+    } else if (config.maxClientsBytes > 0 && !session.noEvict && unsent > config.maxClientsBytes) {
+      stats.evictedClients++;
+      const reason = `a reply would exceed maxmemory-clients (${config.maxClientsBytes} bytes); request less at once, or raise the limit`;
+      this.#closeFor(session, reason, unsent);
+    }
+    return !session.closed;
   }
 
   #exceedsOutput(session: Session, unsent: number): boolean {
@@ -188,9 +219,11 @@ export class Limits implements OutputOwner {
 
 /** Memory of the session, without that of an idle one. */
 export function clientBytes(session: Session): number {
-  const { reader, marks, transaction, subscriptions, watched, tracking } = session;
+  const { reader, marks, postponed, transaction, subscriptions, watched, tracking } = session;
   return (
     reader.pendingCapacity +
+    reader.pendingPositionBytes +
+    (postponed === undefined ? 0 : postponed.block.bytes.length + postponed.positionBytes) +
     session.inFlightBytes +
     (session.inFlightBytes > 0 ? session.out.block.bytes.length : session.out.length) +
     (marks === undefined ? 0 : marks.bytes) +

@@ -10,8 +10,8 @@ import type { Session, WatchedKeys } from '../connection/session.js';
 
 export const ALL_DATABASES = -1;
 
-/** Approximate memory of a watched key, without its bytes. */
-const WATCH_BYTES = 120;
+/** The memory of a watched key, without its bytes: mostly the set of its watchers. */
+const WATCH_BYTES = 360;
 
 export class Watches {
   /** Called when the first key is watched, and when the last one is not any more. */

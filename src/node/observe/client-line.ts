@@ -40,7 +40,7 @@ export function clientLine(session: CommandSession): string {
     sub: subscriptions?.channel.size ?? 0,
     psub: subscriptions?.pattern.size ?? 0,
     ssub: subscriptions?.shard.size ?? 0,
-    multi: transaction?.requests.length ?? -1,
+    multi: transaction?.commands.length ?? -1,
     qbuf: Math.max(pending, isAsking ? session.receivedBytes : 0),
     'qbuf-free': reader.pendingCapacity - pending,
     'argv-mem': isAsking ? argumentBytes(reader.request) : (session.postponed?.block.bytes.length ?? 0),

@@ -27,8 +27,10 @@ const words = {
   shard: { subscribe: 'ssubscribe', unsubscribe: 'sunsubscribe', message: 'smessage' },
 } as const;
 
-/** Approximate memory of a subscription beside its name. */
-const SUBSCRIPTION_BYTES = 160;
+/** The memory of a subscription, without its name: mostly the set of its subscribers. */
+const SUBSCRIPTION_BYTES = 360;
+/** The objects of a compiled pattern. */
+const PATTERN_BYTES = 720;
 const FRAME_BYTES = 4096;
 
 export interface PubSubNode {
@@ -65,12 +67,14 @@ export class PubSub implements KeyEventPublisher {
   subscribe(session: Session, kind: SubscriptionKind, name: string): void {
     // Earlier events are not for this subscriber.
     this.#publishKeyEvents();
+    // Nothing would ever remove the subscription of a closed session.
+    if (session.closed) return;
     session.subscriptions ??= { channel: new Set(), pattern: new Set(), shard: new Set(), bytes: 0 };
     const own = session.subscriptions;
     if (!own[kind].has(name)) {
       own[kind].add(name);
-      own.bytes += SUBSCRIPTION_BYTES + name.length;
       this.#add(session, kind, name);
+      own.bytes += this.#bytesOf(kind, name);
     }
     if (session.protocol === 2) session.modes |= Mode.SUBSCRIBED;
     this.#confirm(session, kind, words[kind].subscribe, name);
@@ -210,10 +214,16 @@ export class PubSub implements KeyEventPublisher {
     sessions.add(session);
   }
 
+  /** Each subscriber is charged in full, since the others may leave. The subscription must exist. */
+  #bytesOf(kind: SubscriptionKind, name: string): number {
+    const compiled = kind === 'pattern' ? this.#compiled.get(name) : undefined;
+    return SUBSCRIPTION_BYTES + name.length + (compiled === undefined ? 0 : PATTERN_BYTES + compiled.bytes);
+  }
+
   #leave(session: Session, kind: SubscriptionKind, name: string): void {
     const own = session.subscriptions;
     if (own === undefined || !own[kind].delete(name)) return;
-    own.bytes -= SUBSCRIPTION_BYTES + name.length;
+    own.bytes -= this.#bytesOf(kind, name);
     const sessions = this.#subscribers[kind].get(name);
     sessions?.delete(session);
     if (sessions === undefined || sessions.size > 0) return;

@@ -6,7 +6,7 @@ import { type CommandTraits, Trait } from '../../dispatch/command-traits.js';
 /** EXEC changes data if a command of its transaction does. */
 export function writes({ transaction }: Session, command: CommandTraits, request: Request): boolean {
   if ((command.flags & Trait.EXECUTES) === 0) return changesData(command, request);
-  return transaction?.commands.some((one, i) => changesData(one, transaction.requests[i])) === true;
+  return transaction?.commands.some((one, i) => changesData(one, transaction.request(i))) === true;
 }
 
 export function changesData(command: CommandTraits, request: Request): boolean {

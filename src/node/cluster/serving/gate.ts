@@ -167,6 +167,11 @@ export class Gate implements MemberListener {
     this.#checkedWrites = 0;
     this.#staleMs = undefined;
     this.replicaWaits.beginEvent();
+    this.member.setInEvent(true);
+  }
+
+  endEvent(): void {
+    this.member.setInEvent(false);
   }
 
   /** Called after a command that may have taken long: earlier lease checks have expired. */
@@ -215,7 +220,7 @@ export class Gate implements MemberListener {
     let flags: number = Trait.MEASURED;
     for (let i = 0; i < transaction.commands.length; i++) {
       const command = transaction.commands[i];
-      const request = transaction.requests[i];
+      const request = transaction.request(i);
       const own = this.#slotOf(command, request);
       if (own !== NO_SLOT) slot = slot === NO_SLOT || slot === own ? own : CROSS_SLOT;
       const changesToo = changesData(command, request);

@@ -181,6 +181,11 @@ export class AgentClient {
     this.#shared.heartbeat();
   }
 
+  /** While the node handles an event, such as a slow command, `alive` may be late: see hang-detector.ts. */
+  setInEvent(isInEvent: boolean): void {
+    this.#shared.setInEvent(isInEvent);
+  }
+
   /** Room for a message that is given to `sendReplication` next; undefined if it needs a buffer of its own. */
   roomForReplication(length: number): Uint8Array | undefined {
     return this.#messages.take(length);

@@ -2,7 +2,7 @@
  * Memory that the main thread and the agent's worker share, so that neither waits for a message.
  *
  *   worker writes   the write lease: number | slot 0: shard, epoch, deadline, jumps known | slot 1: the same
- *   main writes     clock jumps, heartbeats
+ *   main writes     clock jumps, heartbeats, events
  *   both write      bytes received, of replication and of publications
  *
  * The worker fills the slot that is not current, then raises the number, whose lowest bit names the current slot. A
@@ -37,7 +37,8 @@ export const Received = {
 } as const;
 export type Received = (typeof Received)[keyof typeof Received];
 
-const WORDS = HEARTBEATS + 5;
+const EVENTS = HEARTBEATS + 5;
+const WORDS = EVENTS + 1;
 
 /** The worker writes a few leases a second. A reader that finds a new one at each attempt gives up. */
 const MAX_READS = 8;
@@ -61,6 +62,7 @@ export class SharedState {
   readonly #words: SharedWords;
   readonly #double = new Float64Array(1);
   readonly #halves = new Int32Array(this.#double.buffer);
+  #events = 0;
   number = 0;
   shard = 0;
   epoch = 0;
@@ -125,6 +127,17 @@ export class SharedState {
   /** Called by the main thread only. */
   heartbeat(): void {
     this.#words.store(HEARTBEATS, (this.heartbeats + 1) | 0);
+  }
+
+  /** Changes whenever the main thread begins or ends an event, and is odd during one. May wrap around. */
+  get events(): number {
+    return this.#words.load(EVENTS);
+  }
+
+  /** Called by the main thread only. */
+  setInEvent(isInEvent: boolean): void {
+    this.#events = ((this.#events + 2) & ~1) | (isInEvent ? 1 : 0);
+    this.#words.store(EVENTS, this.#events);
   }
 
   received(counter: Received): number {

@@ -14,13 +14,12 @@ import { MetaFolder } from '../../meta/meta-folder.js';
 import { publicationCount } from '../../pubsub/publication-codec.js';
 import { PublicationFan } from '../../pubsub/publication-fan.js';
 import { hostClocks } from '../host-clocks.js';
+import { HangDetector } from '../thread/hang-detector.js';
 import type { SharedState } from '../thread/shared-state.js';
 import type { AgentHostOptions, AgentStatus } from '../thread/thread-messages.js';
 import { AgentLoop, type AgentLoopEvents } from './agent-loop.js';
 
 export const TICK_MS = 50;
-/** A main thread without a heartbeat for this long hangs: ten times its usual pause. */
-const HUNG_MS = 1_000;
 const SEEDS = 2 ** 32;
 
 export interface AgentHostEvents extends AgentLoopEvents {
@@ -45,9 +44,7 @@ export class AgentHost {
   readonly #publications: MessageStreams;
   readonly #fan: PublicationFan;
   readonly #events: AgentHostEvents;
-  readonly #shared: SharedState;
-  #heartbeats = 0;
-  #heartbeatAtMs: number | undefined;
+  readonly #hangs: HangDetector;
 
   /** Rejects with a reason that says what to do, and leaves nothing open. */
   static async start(
@@ -102,7 +99,7 @@ export class AgentHost {
     this.self = self;
     this.bus = bus;
     this.#folder = folder;
-    this.#shared = shared;
+    this.#hangs = new HangDetector(shared);
     this.loop = new AgentLoop({
       self,
       saved: folder.saved,
@@ -152,7 +149,7 @@ export class AgentHost {
     this.#publications.tick(monotonicMs);
     const dropped = this.#fan.takeDropped();
     if (dropped > 0) this.#events.publicationsDropped(dropped);
-    this.loop.tick(this.#isMainHung(monotonicMs));
+    this.loop.tick(this.#hangs.isHung(monotonicMs));
   }
 
   /** Takes over the message, which may be lost. */
@@ -177,15 +174,6 @@ export class AgentHost {
     this.#publications.close();
     await this.bus.close();
     await this.#folder.close();
-  }
-
-  #isMainHung(nowMs: number): boolean {
-    const { heartbeats } = this.#shared;
-    if (heartbeats !== this.#heartbeats || this.#heartbeatAtMs === undefined) {
-      this.#heartbeats = heartbeats;
-      this.#heartbeatAtMs = nowMs;
-    }
-    return nowMs - this.#heartbeatAtMs >= HUNG_MS;
   }
 }
 

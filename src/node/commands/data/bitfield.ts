@@ -11,7 +11,7 @@ import type { CommandSession, Handler } from '../../dispatch/command-node.js';
 import { errors } from '../errors.js';
 import { fail } from '../reply.js';
 import { MAX_INT64 } from './decimal.js';
-import { changedPart, findKey, notify, readKey, refuse, resizeValue, scratch } from './values.js';
+import { changedPart, findKey, growValue, locateKey, notify, readKey, scratch } from './values.js';
 
 export const bitfieldHandlers = {
   bitfield: (session, request) => run(session, request, false),
@@ -33,6 +33,8 @@ interface Operation {
 
 /** Touched at most by a field of 64 bits. */
 const FIELD_BYTES = 9;
+/** Fields that are further apart than this, on average, are sent to replicas one by one. */
+const FAR_APART_BYTES = 1024;
 
 function run(session: CommandSession, request: Request, readOnly: boolean): undefined {
   const operations = parse(request);
@@ -47,12 +49,10 @@ function run(session: CommandSession, request: Request, readOnly: boolean): unde
   }
   if (readOnly) return fail(session, errors.bitfieldReadOnly);
   const length = Math.ceil(endBit / 8);
-  if (length > MAX_VALUE_BYTES) return fail(session, errors.bitOffset);
   const found = findKey(session, request, 1);
   const grows = found === 0 || length > session.node.store.valueLength(found);
-  const ref = grows ? resizeValue(session, request, found, length) : found;
-  if (ref === 0) refuse(session, request, 1);
-  else replyAll(session, request, operations, ref, found, grows);
+  const ref = grows ? growValue(session, request, found, length, errors.bitOffset) : found;
+  if (ref !== 0) replyAll(session, request, operations, ref, found, grows);
 }
 
 function replyAll(
@@ -64,10 +64,7 @@ function replyAll(
   grew: boolean,
 ): void {
   const { out, node } = session;
-  // Redis does not notify clients of a value that only grew.
-  let wrote = false;
-  let first = ref === 0 ? 0 : node.store.valueLength(ref);
-  let end = 0;
+  const written: Operation[] = [];
   out.array(operations.length);
   for (const operation of operations) {
     const old = readField(node.store, ref, operation);
@@ -83,13 +80,46 @@ function replyAll(
     out.bigInteger(operation.kind === 'SET' ? old : fresh);
     if (fresh === old) continue;
     writeField(node.store, ref, operation, fresh);
-    wrote = true;
-    const at = Math.floor(operation.offset / 8);
-    first = Math.min(first, at);
-    end = Math.max(end, Math.ceil((operation.offset + operation.bits) / 8));
+    written.push(operation);
   }
-  if (grew || wrote) changedPart(session, request, before, ref, first, Math.max(0, end - first));
-  if (wrote) notify(session, request, 1, 'setbit');
+  if (grew || written.length > 0) reportChange(session, request, before, ref, written);
+  // Redis does not notify clients of a value that only grew.
+  if (written.length > 0) notify(session, request, 1, 'setbit');
+}
+
+/** Reports the written fields, so that what replicas receive depends on their number and not on the size of the value. */
+function reportChange(
+  session: CommandSession,
+  request: Request,
+  before: Ref,
+  ref: Ref,
+  written: readonly Operation[],
+): void {
+  let first = session.node.store.valueLength(ref);
+  let end = 0;
+  for (const field of written) {
+    first = Math.min(first, firstByteOf(field));
+    end = Math.max(end, endByteOf(field));
+  }
+  // Each part repeats the key.
+  if (before === 0 || end - first <= written.length * (FAR_APART_BYTES + request.lengths[1])) {
+    changedPart(session, request, before, ref, first, Math.max(0, end - first));
+    return;
+  }
+  for (const field of written) {
+    // Reporting a change may move or evict the entry.
+    const current = locateKey(session, request, 1);
+    const at = firstByteOf(field);
+    if (current !== 0) changedPart(session, request, before, current, at, endByteOf(field) - at);
+  }
+}
+
+function firstByteOf({ offset }: Operation): number {
+  return Math.floor(offset / 8);
+}
+
+function endByteOf({ offset, bits }: Operation): number {
+  return Math.ceil((offset + bits) / 8);
 }
 
 function parse(request: Request): Operation[] | string {

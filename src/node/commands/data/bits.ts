@@ -5,17 +5,19 @@ import type { Ref, Store } from '../../../store/index.js';
 import type { CommandSession, Handler } from '../../dispatch/command-node.js';
 import { clampRange, integerArgument, range, rangeArguments, rangeIsBackward } from '../arguments.js';
 import { errors } from '../errors.js';
+import { fail } from '../reply.js';
+import { TimeLimit } from '../time-limit.js';
 import { bitOffset, countBits, firstBit } from './bit-ranges.js';
 import {
   changed,
   changedPart,
   findKey,
+  growValue,
   locateKey,
   notify,
   putBytes,
   readKey,
   refuse,
-  resizeValue,
   SCRATCH_BYTES,
   scratch,
 } from './values.js';
@@ -32,8 +34,8 @@ export const bitHandlers = {
     const at = Math.floor(offset / 8);
     const found = findKey(session, request, 1);
     const grows = found === 0 || at >= store.valueLength(found);
-    const ref = grows ? resizeValue(session, request, found, at + 1) : found;
-    if (ref === 0) return refuse(session, request, 1);
+    const ref = grows ? growValue(session, request, found, at + 1, errors.bitOffset) : found;
+    if (ref === 0) return;
     store.copyValue(ref, at, 1, scratch, 0);
     const bit = 0x80 >> (offset % 8);
     const was = (scratch.bytes[0] & bit) === 0 ? 0 : 1;
@@ -93,6 +95,7 @@ export const bitHandlers = {
     if (operation === undefined) return session.out.error(errors.syntax);
     if (operation === 'NOT' && request.count !== 4) return session.out.error(errors.bitopNotKeys);
     const result = combine(session, request, operation);
+    if (result === undefined) return;
     const length = result.bytes.length;
     if (length > 0) {
       if (!putBytes(session, request, 2, result, 0, length, 0)) return refuse(session, request, 2);
@@ -155,9 +158,10 @@ function replyBitPosition(session: CommandSession, request: Request, ref: Ref, b
 const OPERATIONS = ['AND', 'OR', 'XOR', 'NOT'] as const;
 type Operation = (typeof OPERATIONS)[number];
 
-/** As long as the longest source; shorter ones are padded with zeros. */
-function combine(session: CommandSession, request: Request, operation: Operation): Block {
+/** As long as the longest source; shorter ones are padded with zeros. Returns undefined after an error reply. */
+function combine(session: CommandSession, request: Request, operation: Operation): Block | undefined {
   const { store } = session.node;
+  const limit = new TimeLimit(session.node);
   let length = 0;
   for (let i = 3; i < request.count; i++) {
     const ref = readKey(session, request, i);
@@ -168,6 +172,8 @@ function combine(session: CommandSession, request: Request, operation: Operation
   if (first !== 0) store.copyValue(first, 0, store.valueLength(first), result, 0);
   if (operation === 'NOT') for (let i = 0; i < length; i++) result.bytes[i] = ~result.bytes[i];
   for (let i = 4; i < request.count; i++) {
+    if (limit.isReachedAfter(length))
+      return fail(session, limit.error('BITOP', 'Combine fewer keys at once.'));
     mergeValue(store, locateKey(session, request, i), operation, result);
   }
   return result;

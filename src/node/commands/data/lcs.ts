@@ -1,9 +1,10 @@
 /**
  * LCS: the longest common subsequence of two strings.
  *
- * Uses the classic table L[i][j], the length of the LCS of the first i and j bytes, but keeps only two rows of it. One
- * bit per cell, whether L[i-1][j] > L[i][j-1], is enough to walk back. That takes 1/32 of the memory of Redis, and
- * finds the same one of several longest subsequences. Takes O(n * m) time, limited as in Redis: 134 million cells.
+ * In the classic table, L[i][j] is the length of the LCS of the first i and j bytes. Along a row it rises by 0 or 1, so a
+ * row is kept as one bit per cell, and 32 cells are computed at once (the bit-vector algorithm of Crochemore et al.). The
+ * same bits are enough to walk back. That takes 1/32 of the memory of Redis, and finds the same one of several longest
+ * subsequences. Takes O(n * m) time, limited as in Redis: 134 million cells.
  */
 import type { Block } from '../../../base/index.js';
 import type { CommandName, ReplyWriter, Request } from '../../../resp/index.js';
@@ -12,7 +13,8 @@ import type { CommandSession, Handler } from '../../dispatch/command-node.js';
 import { integerArgument } from '../arguments.js';
 import { errors } from '../errors.js';
 import { fail } from '../reply.js';
-import { copyOfValue, readKey } from './values.js';
+import { TimeLimit } from '../time-limit.js';
+import { copyOfValue, lengthOfValue, readKey } from './values.js';
 
 export const lcsHandlers = {
   lcs(session, request) {
@@ -22,10 +24,14 @@ export const lcsHandlers = {
     readKey(session, request, 2);
     const options = parse(session, request);
     if (options === undefined) return;
+    const cells = (lengthOfValue(session, request, 1) + 1) * (lengthOfValue(session, request, 2) + 1);
+    if (cells * 4 > MAX_VALUE_BYTES) return out.error(errors.lcsTooLarge);
+    // A single call is fast enough, but a transaction may have many.
+    const limit = new TimeLimit(session.node);
+    if (limit.isReachedAfter(cells))
+      return out.error(limit.error('LCS', 'Send it outside of the transaction.'));
     const a = copyOfValue(session, request, 1);
     const b = copyOfValue(session, request, 2);
-    if ((a.bytes.length + 1) * (b.bytes.length + 1) * 4 > MAX_VALUE_BYTES)
-      return out.error(errors.lcsTooLarge);
     if (options.length) out.integer(buildTable(a, b, undefined));
     else reply(out, a, b, options);
   },
@@ -54,34 +60,54 @@ function parse(session: CommandSession, request: Request): Options | undefined {
   return options;
 }
 
-/** Returns the length of the LCS. */
+/** Returns the length of the LCS. Sets the bit in `steps` of each cell that is larger than the cell to its left. */
 function buildTable(a: Block, b: Block, steps: Uint32Array | undefined): number {
   const columns = b.bytes.length;
-  let above = new Uint32Array(columns + 1);
-  let row = new Uint32Array(columns + 1);
-  for (let i = 0; i < a.bytes.length; i++) {
-    const byte = a.bytes[i];
-    const base = i * columns;
-    for (let j = 0; j < columns; j++) {
-      if (byte === b.bytes[j]) {
-        row[j + 1] = above[j] + 1;
-      } else if (above[j + 1] > row[j]) {
-        row[j + 1] = above[j + 1];
-        if (steps !== undefined) steps[(base + j) >>> 5] |= 1 << ((base + j) & 31);
-      } else {
-        row[j + 1] = row[j];
-      }
+  const words = Math.ceil(columns / 32);
+  const masks = matchMasks(a, b, words);
+  // A bit is 0 where the row rises. The bits after the last column stay 1.
+  const row = new Int32Array(words).fill(-1);
+  let length = 0;
+  for (let i = 0; i < a.bytes.length && words > 0; i++) {
+    const mask = masks[a.bytes[i]];
+    let carry = 0;
+    for (let word = 0; word < words; word++) {
+      const bits = row[word];
+      const matches = bits & mask[word];
+      const sum = (bits + matches + carry) | 0;
+      carry = (matches | (bits & ~sum)) >>> 31;
+      row[word] = sum | (bits & ~matches);
     }
-    const spent = above;
-    above = row;
-    row = spent;
+    length += carry;
+    if (steps !== undefined) keepRow(row, steps, i * columns);
   }
-  return above[columns];
+  return length;
+}
+
+/** For each byte that occurs in `a`, one bit per byte of `b`, which is set where they are equal. */
+function matchMasks(a: Block, b: Block, words: number): Int32Array[] {
+  const masks: Int32Array[] = new Array(256);
+  for (let i = 0; i < a.bytes.length; i++) masks[a.bytes[i]] ??= new Int32Array(words);
+  for (let j = 0; j < b.bytes.length; j++) {
+    const mask = masks[b.bytes[j]];
+    if (mask !== undefined) mask[j >>> 5] |= 1 << (j & 31);
+  }
+  return masks;
+}
+
+/** Rows are packed without gaps, so that a narrow table takes no more memory than a wide one. */
+function keepRow(row: Int32Array, steps: Uint32Array, firstCell: number): void {
+  const at = firstCell >>> 5;
+  const shift = firstCell & 31;
+  for (let word = 0; word < row.length; word++) {
+    steps[at + word] |= ~row[word] << shift;
+    if (shift > 0) steps[at + word + 1] |= ~row[word] >>> (32 - shift);
+  }
 }
 
 function reply(out: ReplyWriter, a: Block, b: Block, options: Options): void {
   const columns = b.bytes.length;
-  const steps = new Uint32Array(((a.bytes.length * columns) >>> 5) + 1);
+  const steps = new Uint32Array(((a.bytes.length * columns) >>> 5) + 2);
   const length = buildTable(a, b, steps);
   const result = options.indexes ? undefined : new Uint8Array(length);
   /** Triples from the last range to the first: start in a, start in b, length. */

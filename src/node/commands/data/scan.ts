@@ -1,21 +1,26 @@
 /**
- * SCAN and KEYS. The store returns each key that stays exactly once. COUNT is limited, so that one client cannot block
- * the others; KEYS is not limited.
+ * SCAN and KEYS. The store returns each key that stays exactly once. The size and the time of a page of SCAN are
+ * limited, so that one client cannot block the others. KEYS is limited only in a cluster: see time-limit.ts.
  */
 import { type CommandName, type GlobPattern, MAX_TEXT_BYTES, type Request } from '../../../resp/index.js';
-import type { Ref, Store } from '../../../store/index.js';
+import type { Ref } from '../../../store/index.js';
 import type { CommandSession, Handler } from '../../dispatch/command-node.js';
 import { integerArgument, patternArgument } from '../arguments.js';
 import { errors } from '../errors.js';
 import { fail } from '../reply.js';
+import { TimeLimit } from '../time-limit.js';
 import { typeName } from './keys.js';
-import { scratch } from './values.js';
+import { replyKeys, scratch } from './values.js';
 
 const DEFAULT_COUNT = 10;
 /** About 10 ms of work. */
 const MAX_COUNT = 50_000;
+/** Only very long keys or patterns make a page take this long. */
+const MAX_PAGE_MS = 250;
 /** Most buckets may belong to other databases. */
 const BUCKETS_PER_KEY = 10;
+/** `$0\r\n\r\n` */
+const MIN_BULK_BYTES = 6;
 const UINT64_DIGITS = 20;
 const MAX_UINT64 = 2n ** 64n - 1n;
 
@@ -26,64 +31,80 @@ export const scanHandlers = {
     const options = parse(session, request);
     if (options === undefined) return;
     const { out, node } = session;
-    const gatherer = new Gatherer(node.store, options.pattern, options.type);
+    const keys = new KeyList(session, new TimeLimit(node, MAX_PAGE_MS), options.pattern, options.type);
     let next = cursor;
     let buckets = options.count * BUCKETS_PER_KEY;
     do {
-      next = node.store.scan(session.db, next, gatherer.visit);
-    } while (next !== 0 && --buckets > 0 && gatherer.looked < options.count);
+      next = node.store.scan(session.db, next, keys.visit);
+    } while (next !== 0 && --buckets > 0 && keys.looked < options.count && !keys.mustStop);
+    if (!keys.isAdmitted()) return;
     out.array(2);
     out.bulkText(String(next));
-    replyKeys(session, gatherer.found);
+    keys.reply();
   },
 
   keys(session, request) {
-    const { store } = session.node;
     const pattern = patternArgument(session, request, 1);
     if (pattern === undefined) return;
-    const gatherer = new Gatherer(store, pattern, undefined);
+    const limit = new TimeLimit(session.node);
+    const keys = new KeyList(session, limit, pattern, undefined);
     let cursor = 0;
-    do cursor = store.scan(session.db, cursor, gatherer.visit);
-    while (cursor !== 0);
-    replyKeys(session, gatherer.found);
+    do cursor = session.node.store.scan(session.db, cursor, keys.visit);
+    while (cursor !== 0 && !keys.mustStop);
+    if (!keys.isAdmitted()) return;
+    if (cursor === 0) keys.reply();
+    else session.out.error(limit.error('KEYS', 'Use SCAN instead.'));
   },
 } satisfies Partial<Record<CommandName, Handler>>;
 
-class Gatherer {
-  readonly found: Ref[] = [];
+/** Collects the matching keys of a scan. The store must not change until they are written. */
+class KeyList {
   looked = 0;
-  readonly #store: Store;
+  readonly #session: CommandSession;
+  readonly #limit: TimeLimit;
   readonly #pattern: GlobPattern | undefined;
   readonly #type: string | undefined;
+  readonly #found: Ref[] = [];
+  #replyBytes = 0;
+  #isLate = false;
 
-  constructor(store: Store, pattern: GlobPattern | undefined, type: string | undefined) {
-    this.#store = store;
+  constructor(
+    session: CommandSession,
+    limit: TimeLimit,
+    pattern: GlobPattern | undefined,
+    type: string | undefined,
+  ) {
+    this.#session = session;
+    this.#limit = limit;
     this.#pattern = pattern?.isAll ? undefined : pattern;
     this.#type = type;
   }
 
   readonly visit = (ref: Ref): void => {
     this.looked++;
-    const store = this.#store;
+    const { store } = this.#session.node;
+    const length = store.keyLength(ref);
+    this.#isLate = this.#limit.isReachedAfter(length);
     if (this.#type !== undefined && typeName(store.type(ref)) !== this.#type) return;
     if (this.#pattern !== undefined) {
-      const length = store.keyLength(ref);
       store.copyKey(ref, scratch, 0);
       if (!this.#pattern.matches(scratch, 0, length)) return;
     }
-    this.found.push(ref);
+    this.#found.push(ref);
+    this.#replyBytes += MIN_BULK_BYTES + length;
   };
-}
 
-function replyKeys(session: CommandSession, found: readonly Ref[]): void {
-  const { out, node } = session;
-  out.array(found.length);
-  for (const ref of found) {
-    const length = node.store.keyLength(ref);
-    const at = out.bulkHeader(length);
-    node.store.copyKey(ref, out.block, at);
-    out.advance(length);
-    out.crlf();
+  get mustStop(): boolean {
+    return this.#isLate || !this.isAdmitted();
+  }
+
+  /** Returns false after closing a client for which the reply would be too large. */
+  isAdmitted(): boolean {
+    return this.#session.node.limits.admitsReply(this.#session, this.#replyBytes);
+  }
+
+  reply(): void {
+    replyKeys(this.#session, this.#found);
   }
 }
 

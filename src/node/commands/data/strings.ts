@@ -1,15 +1,15 @@
 /** Reads strings and changes them in place. */
 import type { CommandName, Request } from '../../../resp/index.js';
-import { MAX_KEY_BYTES, MAX_VALUE_BYTES, type Ref } from '../../../store/index.js';
+import { MAX_KEY_BYTES, type Ref } from '../../../store/index.js';
 import type { CommandSession, Handler } from '../../dispatch/command-node.js';
 import { clampRange, integerArgument, range, rangeArguments, rangeIsBackward } from '../arguments.js';
 import { errors, wrongArity } from '../errors.js';
-import { fail } from '../reply.js';
 import {
   changed,
   changedPart,
   deletedMissing,
   findKey,
+  growValue,
   notify,
   putValue,
   readKey,
@@ -17,7 +17,6 @@ import {
   replyPart,
   replyValue,
   replyValues,
-  resizeValue,
   valueEquals,
 } from './values.js';
 
@@ -125,14 +124,14 @@ function writeAt(
   offset: number,
   i: number,
   event: 'append' | 'setrange',
-): undefined {
+): void {
   const { out } = session;
   const { store } = session.node;
   const length = request.lengths[i];
   const end = offset + length;
-  if (end > MAX_VALUE_BYTES) return fail(session, errors.stringTooLong);
-  const grown = ref !== 0 && end <= store.valueLength(ref) ? ref : resizeValue(session, request, ref, end);
-  if (grown === 0) return refuse(session, request, 1);
+  const fits = ref !== 0 && end <= store.valueLength(ref);
+  const grown = fits ? ref : growValue(session, request, ref, end, errors.stringTooLong);
+  if (grown === 0) return;
   store.writeValue(grown, offset, request.block, request.starts[i], length);
   changedPart(session, request, ref, grown, offset, length);
   notify(session, request, 1, event);

@@ -14,11 +14,18 @@
  */
 import { Block, equalBytes } from '../../../base/index.js';
 import type { ReplyWriter, Request } from '../../../resp/index.js';
-import { MAX_KEY_BYTES, MOST_LOADED, type Ref, STRING, type Store } from '../../../store/index.js';
+import {
+  MAX_KEY_BYTES,
+  MAX_VALUE_BYTES,
+  MOST_LOADED,
+  type Ref,
+  STRING,
+  type Store,
+} from '../../../store/index.js';
 import { Mode } from '../../connection/session.js';
 import type { CommandSession } from '../../dispatch/command-node.js';
 import type { KeyEventName } from '../../keyspace/key-events.js';
-import { errors } from '../errors.js';
+import { errors, valueTooLong } from '../errors.js';
 import { fail } from '../reply.js';
 
 /** Values are processed in pieces of this size. Only the used part of the block takes memory. */
@@ -73,7 +80,7 @@ const hashes = new Int32Array(MOST_LOADED);
 
 /** Replies with the values of all arguments. Loads the entries of `MOST_LOADED` keys together: see store/prefetch.ts. */
 export function replyValues(session: CommandSession, request: Request): void {
-  const { store } = session.node;
+  const { store, limits } = session.node;
   const { count } = request;
   for (let first = 1; first < count; first += MOST_LOADED) {
     const loaded = Math.min(MOST_LOADED, count - first);
@@ -81,9 +88,14 @@ export function replyValues(session: CommandSession, request: Request): void {
     store.load(hashes, loaded);
     for (let n = 0; n < loaded; n++) {
       const ref = readKey(session, request, first + n, hashes[n]);
+      const value = ref === 0 ? undefined : store.valueSpan(ref);
       if (ref === 0) session.out.nil();
-      else replyValue(session.out, store, ref);
+      else if (value !== undefined) session.out.bulk(value.block, value.at, value.length);
+      else if (limits.admitsReply(session, store.valueLength(ref))) replyValue(session.out, store, ref);
+      else return;
     }
+    // Values that are in one piece are small enough to be checked together.
+    if (!limits.admitsReply(session, 0)) return;
   }
 }
 
@@ -177,12 +189,31 @@ export function putBytes(
 }
 
 /**
- * Resizes the value of argument 1, padded with zeros; creates it if `ref` is 0. Returns its entry, or 0 if there is no
- * room, and then changes nothing.
+ * Extends the value of argument 1 with zeros; creates it if `ref` is 0. Returns its entry, or 0 after an error reply, and
+ * then changes nothing. `tooLong` is the error of Redis for a value that would exceed `proto-max-bulk-len`.
  */
-export function resizeValue(session: CommandSession, request: Request, ref: Ref, length: number): Ref {
+export function growValue(
+  session: CommandSession,
+  request: Request,
+  ref: Ref,
+  length: number,
+  tooLong: string,
+): Ref {
+  const { maxBulkBytes } = session.node.config;
+  if (length > maxBulkBytes) {
+    // No setting allows more than MAX_VALUE_BYTES.
+    session.out.error(length > MAX_VALUE_BYTES ? tooLong : valueTooLong(tooLong, length, maxBulkBytes));
+    return 0;
+  }
+  const grown =
+    ref === 0 ? createValue(session, request, length) : session.node.store.resizeValue(ref, length);
+  if (grown === 0) refuse(session, request, 1);
+  return grown;
+}
+
+/** Stores zeros under argument 1. Returns 0 if there is no room. */
+function createValue(session: CommandSession, request: Request, length: number): Ref {
   const { store } = session.node;
-  if (ref !== 0) return store.resizeValue(ref, length);
   const keyLength = request.lengths[1];
   if (keyLength > MAX_KEY_BYTES || !store.fits(keyLength, length)) return 0;
   notify(session, request, 1, 'new');
@@ -208,6 +239,18 @@ export function replyPart(out: ReplyWriter, store: Store, ref: Ref, from: number
   out.crlf();
 }
 
+/** Replies with an array of the keys of these entries. */
+export function replyKeys({ out, node }: CommandSession, refs: readonly Ref[]): void {
+  out.array(refs.length);
+  for (const ref of refs) {
+    const length = node.store.keyLength(ref);
+    const at = out.bulkHeader(length);
+    node.store.copyKey(ref, out.block, at);
+    out.advance(length);
+    out.crlf();
+  }
+}
+
 export function valueEquals(store: Store, ref: Ref, block: Block, at: number, length: number): boolean {
   if (store.valueLength(ref) !== length) return false;
   for (let done = 0; done < length; done += SCRATCH_BYTES) {
@@ -216,6 +259,12 @@ export function valueEquals(store: Store, ref: Ref, block: Block, at: number, le
     if (!equalBytes(scratch, 0, block, at + done, count)) return false;
   }
   return true;
+}
+
+/** 0 if the key does not exist. */
+export function lengthOfValue(session: CommandSession, request: Request, i: number): number {
+  const ref = locateKey(session, request, i);
+  return ref === 0 ? 0 : session.node.store.valueLength(ref);
 }
 
 /** "" if the key does not exist. */

@@ -129,13 +129,14 @@ function onOrOff(session: CommandSession, request: Request): boolean | undefined
   return fail(session, SYNTAX);
 }
 
-function findByIds(session: CommandSession, request: Request): CommandSession[] | undefined {
-  const found: CommandSession[] = [];
+/** Each client is listed once, so that repeating an id cannot make the reply arbitrarily large. */
+function findByIds(session: CommandSession, request: Request): Set<CommandSession> | undefined {
+  const found = new Set<CommandSession>();
   for (let i = 3; i < request.count; i++) {
     const id = request.bigInteger(i);
     if (id === undefined) return fail(session, 'ERR Invalid client ID');
     const one = session.node.sessions.find(Number(id));
-    if (one !== undefined) found.push(one);
+    if (one !== undefined) found.add(one);
   }
   return found;
 }

@@ -1,13 +1,15 @@
 /** CLUSTER. Outside of a cluster a node answers as the only one with all slots, since some clients ask. */
 import { BUS_PORT_OFFSET, keySlot, SLOT_COUNT } from '../../../base/index.js';
 import type { Request, SubcommandName } from '../../../resp/index.js';
+import type { Ref } from '../../../store/index.js';
 import { ownShardId } from '../../cluster/serving/cluster-replies.js';
 import { clusterState } from '../../cluster/serving/cluster-state.js';
 import { nodeIdOf } from '../../cluster/serving/topology-view.js';
-import type { CommandNode, CommandSession, Handler } from '../../dispatch/command-node.js';
+import type { CommandSession, Handler } from '../../dispatch/command-node.js';
 import { integerArgument } from '../arguments.js';
-import { scratch } from '../data/values.js';
+import { replyKeys } from '../data/values.js';
 import { reply } from '../reply.js';
+import { TimeLimit } from '../time-limit.js';
 
 const LAST_SLOT = SLOT_COUNT - 1;
 
@@ -55,11 +57,11 @@ export const clusterHandlers = {
     if (slot === undefined) return;
     if (slot < 0 || slot > LAST_SLOT) return session.out.error('ERR Invalid slot');
     let count = 0;
-    walkSlot(session.node, slot, () => {
+    const isDone = walkSlot(session, slot, () => {
       count++;
       return true;
     });
-    session.out.integer(count);
+    if (isDone) session.out.integer(count);
   },
 
   'cluster|getkeysinslot'(session, request) {
@@ -108,38 +110,33 @@ function replicasOf({ out, node }: CommandSession, request: Request): void {
   else reply(out, replicas);
 }
 
-/** Visits the keys of a slot until `visit` returns false. Scans all keys, since there is no list per slot. */
-function walkSlot(node: CommandNode, slot: number, visit: (length: number) => boolean): void {
-  const { store } = node;
+/**
+ * Visits the keys of a slot until `visit` returns false. Scans all keys, since there is no list per slot. Returns false
+ * after an error reply.
+ */
+function walkSlot({ node, out }: CommandSession, slot: number, visit: (ref: Ref) => boolean): boolean {
+  const limit = new TimeLimit(node);
   let wantsMore = true;
+  const isWanted = (one: number): boolean => one === slot;
+  const visitWanted = (ref: Ref): void => {
+    wantsMore &&= visit(ref);
+  };
   let cursor = 0;
-  do {
-    cursor = store.scanSlots(
-      cursor,
-      (one) => one === slot,
-      (ref) => {
-        if (!wantsMore) return;
-        store.copyKey(ref, scratch, 0);
-        wantsMore = visit(store.keyLength(ref));
-      },
-    );
-  } while (cursor !== 0 && wantsMore);
+  do cursor = node.store.scanSlots(cursor, isWanted, visitWanted);
+  while (cursor !== 0 && wantsMore && !limit.isReachedAfter(0));
+  if (cursor === 0 || !wantsMore) return true;
+  out.error(limit.error('The search for the keys of the slot', 'Use SCAN and CLUSTER KEYSLOT instead.'));
+  return false;
 }
 
-function writeKeys(session: CommandSession, slot: number, limit: number): void {
-  const { out, node } = session;
-  const keys: Uint8Array[] = [];
-  if (limit > 0) {
-    walkSlot(node, slot, (length) => {
-      keys.push(scratch.bytes.slice(0, length));
-      return keys.length < limit;
-    });
-  }
-  out.array(keys.length);
-  for (const key of keys) {
-    const at = out.bulkHeader(key.length);
-    out.block.bytes.set(key, at);
-    out.advance(key.length);
-    out.crlf();
-  }
+function writeKeys(session: CommandSession, slot: number, count: number): void {
+  const { store, limits } = session.node;
+  const found: Ref[] = [];
+  let bytes = 0;
+  const add = (ref: Ref): boolean => {
+    bytes += store.keyLength(ref);
+    return found.push(ref) < count;
+  };
+  if (count > 0 && !walkSlot(session, slot, add)) return;
+  if (limits.admitsReply(session, bytes)) replyKeys(session, found);
 }

@@ -26,7 +26,7 @@ export const commandHandlers = {
     const { out } = session;
     if (request.count === 2) return writeAll(session);
     out.array(request.count - 2);
-    for (let i = 2; i < request.count; i++) {
+    for (let i = 2; i < request.count && session.node.limits.admitsReply(session, 0); i++) {
       const command = find(session, request.text(i));
       if (command === undefined) out.nil();
       else writeCommandInfo(out, command.spec);
@@ -38,7 +38,7 @@ export const commandHandlers = {
     const found = textsFrom(request, 2).flatMap((name) => find(session, name)?.spec ?? []);
     const chosen: readonly CommandSpec[] = request.count === 2 ? commandTable : found;
     out.map(chosen.length);
-    for (const spec of chosen) writeCommandDocs(out, spec);
+    for (const spec of chosen) if (session.node.limits.admitsReply(session, 0)) writeCommandDocs(out, spec);
   },
 
   /** COMMAND LIST [FILTERBY MODULE name | ACLCAT category | PATTERN pattern]. */

@@ -4,7 +4,8 @@ import type { CommandSession, Handler } from '../../dispatch/command-node.js';
 import type { SubscriptionKind } from '../../pubsub/pubsub.js';
 import { patternArgument, textsFit, textsFrom } from '../arguments.js';
 import { subcommandSyntax } from '../errors.js';
-import { reply } from '../reply.js';
+import { fail, reply } from '../reply.js';
+import { TimeLimit } from '../time-limit.js';
 
 export const pubsubHandlers = {
   subscribe: (session, request) => subscribe(session, request, 'channel'),
@@ -41,28 +42,30 @@ function subscribe(session: CommandSession, request: Request, kind: Subscription
   if (kind === 'shard' && session.inExec)
     session.out.error("ERR SSUBSCRIBE isn't allowed for a DENY BLOCKING client");
   else if (textsFit(session, request, 1, kind === 'pattern' ? 'pattern' : 'channel'))
-    for (const name of textsFrom(request, 1)) session.node.pubsub.subscribe(session, kind, name);
+    for (let i = 1; i < request.count && !session.closed; i++)
+      session.node.pubsub.subscribe(session, kind, request.text(i));
 }
 
 function unsubscribe(session: CommandSession, request: Request, kind: SubscriptionKind): void {
-  const { pubsub } = session.node;
+  const { pubsub, limits } = session.node;
   if (request.count === 1) pubsub.unsubscribeAll(session, kind);
   if (!textsFit(session, request, 1, kind === 'pattern' ? 'pattern' : 'channel')) return;
-  for (const name of textsFrom(request, 1)) pubsub.unsubscribe(session, kind, name);
+  for (let i = 1; i < request.count && limits.admitsReply(session, 0); i++)
+    pubsub.unsubscribe(session, kind, request.text(i));
 }
 
-function listChannels(session: CommandSession, request: Request, kind: 'channel' | 'shard'): void {
-  const all = [...session.node.pubsub.channels(kind)];
-  if (request.count === 2) reply(session.out, all);
-  else if (request.count > 3) session.out.error(subcommandSyntax(request));
-  else {
-    const pattern = patternArgument(session, request, 2);
-    if (pattern === undefined) return;
-    reply(
-      session.out,
-      all.filter((channel) => pattern.matches(Block.of(channel), 0, channel.length)),
-    );
+function listChannels(session: CommandSession, request: Request, kind: 'channel' | 'shard'): undefined {
+  if (request.count > 3) return fail(session, subcommandSyntax(request));
+  const pattern = request.count === 3 ? patternArgument(session, request, 2) : undefined;
+  if (request.count === 3 && pattern === undefined) return;
+  const limit = new TimeLimit(session.node);
+  const found: string[] = [];
+  for (const channel of session.node.pubsub.channels(kind)) {
+    if (pattern === undefined || pattern.matches(Block.of(channel), 0, channel.length)) found.push(channel);
+    if (limit.isReachedAfter(channel.length))
+      return fail(session, limit.error('PUBSUB', 'Use a simpler pattern.'));
   }
+  reply(session.out, found);
 }
 
 function countSubscribers({ out, node }: CommandSession, request: Request, kind: 'channel' | 'shard'): void {

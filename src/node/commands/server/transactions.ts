@@ -3,6 +3,7 @@ import { OutputOverflow } from '../../connection/outbox.js';
 import { Mode } from '../../connection/session.js';
 import type { Command } from '../../dispatch/command.js';
 import type { CommandSession, Handler } from '../../dispatch/command-node.js';
+import { Trait } from '../../dispatch/command-traits.js';
 import { discard, executeWithCare } from '../../dispatch/dispatch.js';
 import { Transaction } from '../../dispatch/transaction.js';
 
@@ -33,10 +34,10 @@ export const transactionHandlers = {
   watch(session, request) {
     if (session.transaction !== undefined) return session.out.error('ERR WATCH inside MULTI is not allowed');
     const { node, db } = session;
-    for (let i = 1; i < request.count; i++) {
+    for (let i = 1; i < request.count && !session.closed; i++) {
       node.watches.watch(session, node.store, db, request.block, request.starts[i], request.lengths[i]);
+      node.limits.account(session);
     }
-    node.limits.account(session);
     session.out.ok();
   },
 
@@ -50,10 +51,10 @@ export const transactionHandlers = {
 /** One more value must fit into the writer. */
 const MAX_REPLY_BYTES = 1023 * 1024 * 1024;
 
-/** Executes all queued commands, even if the client must be closed because its replies are too large. */
+/** Makes all queued changes, even if the client must be closed because its replies are too large. */
 function executeAll(session: CommandSession, transaction: Transaction<Command>): void {
   const { outbox, limits } = session.node;
-  const { commands, requests } = transaction;
+  const { commands } = transaction;
   session.out.array(commands.length);
   session.inExec = true;
   // In a cluster the caller has deferred pushes already.
@@ -63,8 +64,11 @@ function executeAll(session: CommandSession, transaction: Transaction<Command>):
     // The client has killed itself: the rest is executed without replies.
     if (session.closeAfterReply && session.unmuted === undefined) outbox.mute(session);
     if (session.out.length > MAX_REPLY_BYTES) limits.overflowed(session);
+    else limits.admitsReply(session, 0);
+    // Nobody would receive the reply, which is all that such a command produces.
+    if (session.closed && (commands[i].flags & Trait.READONLY) !== 0) continue;
     try {
-      executeWithCare(session, commands[i], requests[i]);
+      executeWithCare(session, commands[i], transaction.request(i));
     } catch (error) {
       // Only replies of many values can overflow, and their commands change nothing.
       if (!(error instanceof OutputOverflow)) throw error;
