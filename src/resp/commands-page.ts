@@ -48,7 +48,11 @@ const differences = `
   replicas by itself, and a node never writes its configuration file.
 - \`CONFIG SET\` refuses [values that a node cannot honor](configuration.md#config-get-and-config-set).
 - A single node answers the \`CLUSTER\` commands as a cluster of one node with all slots, so that cluster clients can
-  use it.
+  use it. RedisInsight [needs a setting](migrating.md#redisinsight) for this reason.
+- \`CONFIG SET maxclients\` lowers a number that does not fit into the limit on open files, and logs a warning.
+- \`CLIENT LIST ID\` lists a client once, even if its id is repeated.
+- \`SLOWLOG\` and \`MONITOR\` hide all arguments of \`CONFIG SET\` and \`HELLO\` from the first unknown one on, since they may
+  contain a password.
 - \`OBJECT ENCODING\` returns the encoding that the value would have after a \`SET\`, even if it was changed by
   \`APPEND\` or \`SETRANGE\`.
 - \`SWAPDB\` also invalidates the keys that clients track.
