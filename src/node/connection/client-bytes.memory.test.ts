@@ -10,6 +10,9 @@ import { encode, withNode } from '../test-client.testkit.js';
 setFlagsFromString('--expose-gc');
 const collect = runInNewContext('gc') as () => void;
 
+/** A stopped clock, so that no client has to wait for its next turn on a busy machine. */
+const clock = { wallMs: () => 1_800_000_000_000, monotonicMs: () => 0 };
+
 async function usedBytes(): Promise<number> {
   let least = Number.POSITIVE_INFINITY;
   // Memory is freed in the background, some time after it was collected.
@@ -36,7 +39,7 @@ const cases: Readonly<Record<string, readonly [count: number, first: string, nex
 
 for (const [name, [count, first, next]] of Object.entries(cases)) {
   test(`the memory of ${name} is counted`, async (t) => {
-    await withNode({ maxClientsBytes: 0 }, async ({ inside }) => {
+    await withNode({ clock, maxClientsBytes: 0 }, async ({ inside }) => {
       const client = new DirectClient(inside);
       client.send(first || encodeAll(['PING']));
       const before = await usedBytes();

@@ -10,6 +10,9 @@ import { withNode } from '../test-client.testkit.js';
 const MIB = 2 ** 20;
 const LIMIT = 2 * MIB;
 
+/** A stopped clock, so that no client has to wait for its next turn on a busy machine. */
+const clock = { wallMs: () => 1_800_000_000_000, monotonicMs: () => 0 };
+
 const times = <T>(count: number, item: T): T[] => Array.from({ length: count }, () => item);
 const names = (count: number): string[] => Array.from({ length: count }, (_, i) => `name:${i}`);
 
@@ -30,7 +33,7 @@ function builtBytes(node: NodeRuntime, ...commands: readonly (readonly string[])
 }
 
 test('a reply stops growing when it reaches maxmemory-clients', async () => {
-  await withNode({ maxClientsBytes: LIMIT }, async ({ inside, logged }) => {
+  await withNode({ clock, maxClientsBytes: LIMIT }, async ({ inside, logged }) => {
     const other = new DirectClient(inside);
     other.send(encodeAll(['SET', 'large', 'v'.repeat(100_000)], ['SET', 'small', 'v'.repeat(500)]));
     for (const name of names(100)) other.send(encodeAll(['SET', name.padEnd(60_000), '']));
@@ -53,7 +56,7 @@ test('a reply stops growing when it reaches maxmemory-clients', async () => {
 test('a reply stops growing when it reaches the output limit, also with CLIENT NO-EVICT', async () => {
   const normal = { hardBytes: 3 * LIMIT, softBytes: 0, softSeconds: 0 };
   const outputLimits = { ...defaults.outputLimits, normal };
-  await withNode({ maxClientsBytes: LIMIT, outputLimits }, async ({ inside }) => {
+  await withNode({ clock, maxClientsBytes: LIMIT, outputLimits }, async ({ inside }) => {
     const bytes = builtBytes(
       inside,
       ['CLIENT', 'NO-EVICT', 'ON'],
@@ -67,7 +70,7 @@ test('a reply stops growing when it reaches the output limit, also with CLIENT N
 
 test('the reply of EXEC stops growing at the limit, and all writes of the transaction are still made', async () => {
   for (const withAnyNode of [withNode, withMember]) {
-    await withAnyNode({ maxClientsBytes: LIMIT }, async ({ inside }) => {
+    await withAnyNode({ clock, maxClientsBytes: LIMIT }, async ({ inside }) => {
       const other = new DirectClient(inside);
       other.send(encodeAll(['SET', '{bar}k', 'v'.repeat(100_000)]));
       const count = ['INCR', '{bar}n'];
@@ -80,7 +83,7 @@ test('the reply of EXEC stops growing at the limit, and all writes of the transa
 });
 
 test('a client that is closed in the middle of SUBSCRIBE leaves no subscription behind', async () => {
-  await withNode({ maxClientsBytes: LIMIT }, async ({ inside }) => {
+  await withNode({ clock, maxClientsBytes: LIMIT }, async ({ inside }) => {
     builtBytes(inside, ['SUBSCRIBE', ...names(30_000)]);
     builtBytes(inside, ['PSUBSCRIBE', ...names(30_000)]);
     assert.equal(inside.pubsub.channelCount('channel') + inside.pubsub.patternCount, 0);
@@ -88,7 +91,7 @@ test('a client that is closed in the middle of SUBSCRIBE leaves no subscription 
 });
 
 test('a request that waits for the end of a pause counts as memory of its client', async () => {
-  await withNode({}, async ({ inside }) => {
+  await withNode({ clock }, async ({ inside }) => {
     new DirectClient(inside).send(
       encodeAll(['CLIENT', 'PAUSE', '100000', 'WRITE'], ['SET', 'k', 'v'.repeat(MIB)]),
     );
@@ -97,7 +100,7 @@ test('a request that waits for the end of a pause counts as memory of its client
 });
 
 test('CLIENT LIST lists a client once, however often its id is repeated', async () => {
-  await withNode({}, async ({ inside }) => {
+  await withNode({ clock }, async ({ inside }) => {
     const client = new DirectClient(inside);
     const reply = client.send(encodeAll(['CLIENT', 'LIST', 'ID', ...times(100, String(client.session.id))]));
     assert.equal(reply.split(' addr=').length, 2);

@@ -4,6 +4,9 @@ import fc from 'fast-check';
 import { DirectClient, encodeAll } from '../../dispatch/direct-client.testkit.js';
 import { withNode } from '../../test-client.testkit.js';
 
+/** A stopped clock, so that no client has to wait for its next turn on a busy machine. */
+const clock = { wallMs: () => 1_800_000_000_000, monotonicMs: () => 0 };
+
 /** The whole table, and the way back that Redis takes. */
 function plainLcs(a: string, b: string): string {
   const table = Array.from({ length: a.length + 1 }, () => new Uint32Array(b.length + 1));
@@ -24,7 +27,7 @@ function plainLcs(a: string, b: string): string {
 }
 
 test('LCS finds the same subsequence as the classic table, also when a row takes several words', async () => {
-  await withNode({}, async ({ inside }) => {
+  await withNode({ clock }, async ({ inside }) => {
     const client = new DirectClient(inside);
     const text = fc.string({ unit: fc.constantFrom(...'aabc\xff'), maxLength: 130, size: 'max' });
     fc.assert(
