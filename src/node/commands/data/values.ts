@@ -83,6 +83,8 @@ export function replyValues(session: CommandSession, request: Request): void {
   const { store, limits } = session.node;
   const { count } = request;
   for (let first = 1; first < count; first += MOST_LOADED) {
+    // Values that are in one piece are small enough to be checked together.
+    if (first > 1 && !limits.admitsReply(session, 0)) return;
     const loaded = Math.min(MOST_LOADED, count - first);
     for (let n = 0; n < loaded; n++) hashes[n] = hashOf(session, request, first + n);
     store.load(hashes, loaded);
@@ -94,8 +96,6 @@ export function replyValues(session: CommandSession, request: Request): void {
       else if (limits.admitsReply(session, store.valueLength(ref))) replyValue(session.out, store, ref);
       else return;
     }
-    // Values that are in one piece are small enough to be checked together.
-    if (!limits.admitsReply(session, 0)) return;
   }
 }
 
