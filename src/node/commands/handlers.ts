@@ -1,7 +1,9 @@
 /** All handlers, by command. A missing or unknown name is a compile error. */
+
 import type { Handlers } from '../dispatch/command.js';
 import { bitfieldHandlers } from './data/bitfield.js';
 import { bitHandlers } from './data/bits.js';
+import { counterHandlers } from './data/counters.js';
 import { keyHandlers } from './data/keys.js';
 import { lcsHandlers } from './data/lcs.js';
 import { leaseHandlers } from './data/leases.js';
@@ -40,6 +42,7 @@ export const handlers: Handlers = {
   ...lcsHandlers,
   ...leaseHandlers,
   ...tagHandlers,
+  ...counterHandlers,
   ...objectHandlers,
   ...memoryUsageHandlers,
   ...connectionHandlers,

@@ -49,6 +49,16 @@ export const leaseCommands = [
     syntax: 'key token [LEASE milliseconds]',
   },
   {
+    name: 'lease.incr',
+    arity: -3,
+    flags: ['write', 'denyoom', 'fast'],
+    keys: [{ index: 1, last: 0, step: 1, flags: ['RW', 'access', 'update'] }],
+    categories: ['keyspace', 'string'],
+    since: '0.1.0',
+    summary: 'Adds to a counter, which starts again from 0 if it is stale.',
+    syntax: 'key increment [PX milliseconds] [ENCODED] [DECODED value integer] [TAGS count tag [tag ...]]',
+  },
+  {
     name: 'lease.expire',
     arity: -2,
     flags: ['write', 'fast'],

@@ -31,7 +31,7 @@ const DEFAULT_LEASE_MS = 5_000;
 const MAX_LEASE_MS = 60_000;
 const DEFAULT_ERROR_MS = 1_000;
 /** 100 years: sums with the current time stay exact. */
-const MAX_MS = 100 * 365 * 86_400_000;
+export const MAX_MS = 100 * 365 * 86_400_000;
 const MAX_ERROR_BYTES = 1_024;
 
 type Mutable<T> = { -readonly [K in keyof T]: T[K] };
@@ -353,7 +353,7 @@ function parseFillOptions(session: CommandSession, request: Request): boolean {
   return true;
 }
 
-function msArgument(
+export function msArgument(
   session: CommandSession,
   request: Request,
   i: number,
