@@ -2,7 +2,9 @@
  * Nodes that cannot be reached. Engines report each attempt; the application gets an event when a node becomes
  * unreachable or is back.
  */
+
 import { ClientError } from './errors.js';
+import { warnOnce } from './warnings.js';
 
 export class AwayNodes {
   readonly #problems = new Map<string | undefined, Error>();
@@ -38,15 +40,11 @@ export class AwayNodes {
   }
 }
 
-let isWarned = false;
-
 /** Once per process: everything works without a cache, so a wrong address would go unnoticed. */
 export function warnUnreachable(problem: Error): void {
-  if (isWarned) return;
-  isWarned = true;
-  process.emitWarning(`The cache cannot be reached, so reads go to the database: ${problem.message}`, {
-    type: 'NuthatchWarning',
-    code: 'NUTHATCH_UNREACHABLE',
+  warnOnce({
+    code: 'UNREACHABLE',
+    message: `The cache cannot be reached, so reads go to the database: ${problem.message}`,
     detail: "A listener of the cache's event `reachable` or `cacheError` takes the place of this warning.",
   });
 }

@@ -1,19 +1,24 @@
 /** What the parts of one cache share. */
+
 import type { RandomSource } from '../base/index.js';
 import type { AwayNodes } from './away-nodes.js';
+import type { Backpressure } from './backpressure.js';
 import type { Events } from './cache-events.js';
 import type { CacheCounts } from './cache-stats.js';
-import type { KeptLoads, LoadTable } from './core/index.js';
+import type { KeptLoads, LoadTable, PendingTags } from './core/index.js';
 import type { Engine, Payload } from './engine/engine.js';
 import { isTagName } from './engine/tag-name.js';
-import { ClientError } from './errors.js';
+import type { Batches } from './invalidation/batches.js';
 import type { Regions } from './invalidation/regions.js';
+import type { WriteOrder } from './invalidation/write-order.js';
+import { isEscaped } from './key-names.js';
 import type { Caller } from './loading/caller.js';
 import type { LoadPermit } from './loading/load-permit.js';
 import type { LoadWaiters } from './loading/load-waiters.js';
 import type { Group } from './loading/loader-groups.js';
 import type { NearValues } from './loading/near-values.js';
 import type { OngoingWork } from './loading/ongoing-work.js';
+import type { SharedErrors } from './loading/shared-errors.js';
 import type { TimeSource } from './time.js';
 import type { Serializer } from './values/serializer.js';
 import type { ValueLosses } from './values/value-losses.js';
@@ -26,8 +31,6 @@ export interface CacheContext {
   readonly serializer: Serializer;
   /** Whether answers contain values in stored form, which are decoded here and not by the engine. */
   readonly decodes: boolean;
-  /** Whether each reader gets a copy. Only if it decodes. */
-  readonly copies: boolean;
   readonly near: NearValues | undefined;
   readonly table: LoadTable<Caller>;
   /** What this process has loaded while its node could store nothing. */
@@ -35,6 +38,11 @@ export interface CacheContext {
   readonly waiters: LoadWaiters;
   /** Leases of loads and writes under way. That of a write is kept until the write has ended, also after `close`. */
   readonly leases: Set<{ giveBack(): Promise<boolean> }>;
+  readonly order: WriteOrder;
+  readonly batches: Batches;
+  readonly backpressure: Backpressure;
+  readonly pendingTags: PendingTags;
+  readonly sharedErrors: SharedErrors;
   /** Calls under way that change the cache. */
   readonly writes: OngoingWork;
   /** Loads and refreshes under way. */
@@ -81,14 +89,7 @@ export function forgetWhere({ near, kept, table }: CacheContext, isInvalid: (nam
   table.invalidateWhere(isInvalid);
 }
 
-/** Reports a failure that no caller gets as an error. */
-export function noteCacheError(
-  context: CacheContext,
-  operation: string,
-  key: string | undefined,
-  error: unknown,
-): void {
-  context.counts.cacheErrors++;
-  if (error instanceof ClientError && error.code === 'DEADLINE') context.counts.deadlineMisses++;
-  context.events.emit('cacheError', { operation, key, error: error as Error });
+/** False if the value that the server has just read or stored may already be stale because of a call of this cache. */
+export function mayEnterNear({ batches, isPending, order }: CacheContext, name: string): boolean {
+  return !isPending(name) && order.lastOf(name) === undefined && !isEscaped(name) && !batches.has(name);
 }

@@ -1,20 +1,24 @@
 /** What a cache and its parts share: the engine, the near cache, loads, invalidations, events and counters. */
 import { Random } from '../base/index.js';
 import { AwayNodes, warnUnreachable } from './away-nodes.js';
-import { type CacheContext, forget, forgetWhere, noteCacheError } from './cache-context.js';
+import { Backpressure } from './backpressure.js';
+import { type CacheContext, forget, forgetWhere } from './cache-context.js';
+import { noteCacheError } from './cache-errors.js';
 import { Events } from './cache-events.js';
 import type { ResolvedBehavior } from './cache-options.js';
 import { CacheCounts } from './cache-stats.js';
-import { KeptLoads, LoadTable } from './core/index.js';
-import { Counters } from './counters.js';
+import { KeptLoads, LoadTable, PendingTags } from './core/index.js';
 import type { Engine, EngineHost, EngineOptions } from './engine/engine.js';
 import type { FeedSources } from './fleet/feed-sources.js';
 import { GroupShares } from './fleet/group-shares.js';
 import { InvalidateFeed } from './fleet/invalidate-feed.js';
+import { Batches } from './invalidation/batches.js';
 import { Invalidator } from './invalidation/invalidator.js';
 import type { RegionStorage } from './invalidation/region.js';
 import { startRegions } from './invalidation/regions.js';
-import { keyOf } from './key-names.js';
+import { WriteOrder } from './invalidation/write-order.js';
+import { Writer } from './invalidation/writer.js';
+import { escapeName, keyOf } from './key-names.js';
 import type { ResolvedLoadOptions } from './load-options.js';
 import { GetOrLoad } from './loading/get-or-load.js';
 import { HotReads } from './loading/hot-reads.js';
@@ -23,6 +27,7 @@ import { Group } from './loading/loader-groups.js';
 import { NearValues } from './loading/near-values.js';
 import { OngoingWork } from './loading/ongoing-work.js';
 import { leasesGivenBack } from './loading/settle.js';
+import { SharedErrors } from './loading/shared-errors.js';
 import type { TimeSource } from './time.js';
 import { asStored, CacheSerializer, jsonSerializer } from './values/serializer.js';
 import { ValueLosses } from './values/value-losses.js';
@@ -33,7 +38,7 @@ export class CacheCore {
   readonly defaults: ResolvedLoadOptions;
   readonly reader: GetOrLoad;
   readonly invalidator: Invalidator;
-  readonly counters: Counters;
+  readonly writer: Writer;
   readonly #groupShares: GroupShares;
   readonly #invalidateFeed: InvalidateFeed;
   #closing: Promise<void> | undefined;
@@ -45,6 +50,7 @@ export class CacheCore {
     seed: number,
     sources: FeedSources = {},
     regions: readonly RegionStorage[] = [],
+    keyPrefix = '',
   ) {
     const { near: nearOptions, prefix, serializer, leaseMs } = behavior;
     const { ttlMs, staleWhileRevalidateMs, staleIfErrorMs } = behavior.load;
@@ -57,9 +63,10 @@ export class CacheCore {
         : new HotReads(behavior, events, time, random);
     const near =
       nearOptions === undefined ? undefined : new NearValues(nearOptions, serializer, time, random, hot);
-    const copies = nearOptions?.copy === true;
-    // Copies of near values are made from the stored form, unless that is JSON.
-    const decodes = copies || (hot !== undefined && serializer !== jsonSerializer);
+    // Clones of a value are made from its stored form, unless that is JSON.
+    const decodes = nearOptions?.copy === true || serializer !== jsonSerializer;
+    const pendingTags = new PendingTags();
+    const backpressure = new Backpressure(time, behavior.invalidationDeadlineMs, behavior.batchWindow.keys);
     const waiters = new LoadWaiters();
     const away = new AwayNodes();
     const table: CacheContext['table'] = new LoadTable();
@@ -89,6 +96,7 @@ export class CacheCore {
     const engine = startEngine(host, {
       serializer: decodes ? asStored(serializer) : new CacheSerializer(serializer),
       leaseMs,
+      pendingTags,
       isKeptNear: hot === undefined ? undefined : (name) => hot.keys.isKept(name),
       tracks: near !== undefined && nearOptions?.keys !== 'hot if exact',
     });
@@ -101,12 +109,18 @@ export class CacheCore {
       prefix,
       serializer,
       decodes,
-      copies,
       near,
       table,
       kept: new KeptLoads(),
       waiters,
       leases: new Set(),
+      order: new WriteOrder(backpressure),
+      batches: new Batches(behavior.batchWindow, (start, keys) => {
+        for (const key of keys) forget(this.context, escapeName(start + key));
+      }),
+      backpressure,
+      pendingTags,
+      sharedErrors: new SharedErrors(),
       writes: new OngoingWork(),
       loading: new OngoingWork(),
       groups,
@@ -114,15 +128,16 @@ export class CacheCore {
       nestedReads: new Map(),
       events,
       counts: new CacheCounts(),
-      regions: startRegions(regions, {
+      regions: startRegions(regions, keyPrefix, {
         prefix,
         waitMs: behavior.invalidationDeadlineMs,
         longestMs: () => this.context.longestMs,
         events,
         time,
         random,
+        backpressure,
       }),
-      losses: new ValueLosses(events),
+      losses: new ValueLosses(events, serializer === jsonSerializer),
       time,
       random,
       isPending: (name) => this.isClosed || this.invalidator.isPending(name),
@@ -134,8 +149,8 @@ export class CacheCore {
     this.#groupShares = new GroupShares(this.context, sources);
     this.#invalidateFeed = new InvalidateFeed(this.context, sources);
     this.reader = new GetOrLoad(this.context);
-    this.counters = new Counters(this.context);
     this.invalidator = new Invalidator(this.context, prefix, behavior.invalidationDeadlineMs);
+    this.writer = new Writer(this.context, this.invalidator);
   }
 
   get isClosed(): boolean {
@@ -148,6 +163,8 @@ export class CacheCore {
   }
 
   async #close(): Promise<void> {
+    const batches = this.context.batches.unfinished();
+    if (batches.length > 0) await Promise.allSettled(batches);
     this.invalidator.close();
     this.#groupShares.close();
     this.#invalidateFeed.close();

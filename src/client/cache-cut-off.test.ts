@@ -170,13 +170,14 @@ test('keys that this process changes or invalidates are no longer kept', async (
             isOver = true;
           },
         );
-        assert.deepEqual(await read(), { at: 2 }, 'at once');
-        row.value = { at: 3 };
+        const behind = read();
         await eventually(() => {
-          if (!isOver) time.advance(1);
+          if (!isOver) time.advance(25);
           return isOver;
         }, 'nobody acknowledges it');
         await ended;
+        assert.deepEqual(await behind, { at: 2 }, 'a read behind the change');
+        row.value = { at: 3 };
         assert.deepEqual(await read(), { at: 3 }, 'and afterwards');
       },
       { invalidationDeadline: '100ms' },

@@ -4,7 +4,9 @@
  */
 
 import diagnostics from 'node:diagnostics_channel';
+import { nearestName } from '../base/index.js';
 import { realQueueMicrotask } from './time.js';
+import { warnOnce } from './warnings.js';
 
 export interface CacheEvents {
   /** An operation failed. Reads go on without the cache. */
@@ -15,7 +17,7 @@ export interface CacheEvents {
   /** A load was rejected with LOAD_SHED. */
   shed: { readonly key: string; readonly group: string };
   /**
-   * JSON, the default serializer, changes a value when it is stored: what is at `path` has this `kind` ('Date', 'Map',
+   * JSON or `structuredSerializer` changes a value when it is stored: what is at `path` has this `kind` ('Date', 'Map',
    * 'NaN') and `becomes` that. Emitted once per kind; not every value is checked.
    */
   lossyValue: {
@@ -62,6 +64,24 @@ export interface CacheEvents {
 export type CacheEventName = keyof CacheEvents;
 export type CacheListener<N extends CacheEventName> = (event: CacheEvents[N]) => void;
 
+const eventNames = Object.keys({
+  cacheError: 0,
+  load: 0,
+  loadError: 0,
+  shed: 0,
+  lossyValue: 0,
+  hot: 0,
+  cooled: 0,
+  busyKey: 0,
+  refused: 0,
+  invalidate: 0,
+  invalidationPending: 0,
+  invalidationsDone: 0,
+  reachable: 0,
+  regionReachable: 0,
+  invalidationsLost: 0,
+} satisfies Record<CacheEventName, 0>);
+
 export class Events {
   readonly #listeners = new Map<CacheEventName, Set<CacheListener<never>>>();
   readonly #channels = new Map<CacheEventName, diagnostics.Channel>();
@@ -69,6 +89,7 @@ export class Events {
   onListening: (name: CacheEventName, isListened: boolean) => void = () => {};
 
   on<N extends CacheEventName>(name: N, listener: CacheListener<N>): () => void {
+    if (!eventNames.includes(name)) warnOfUnknownEvent(String(name));
     let listeners = this.#listeners.get(name);
     if (listeners === undefined) this.#listeners.set(name, (listeners = new Set()));
     if (listeners.size === 0) this.onListening(name, true);
@@ -111,4 +132,12 @@ export class Events {
     if (channel === undefined) this.#channels.set(name, (channel = diagnostics.channel(`nuthatch:${name}`)));
     return channel;
   }
+}
+
+function warnOfUnknownEvent(name: string): void {
+  const nearest = name === 'error' ? 'cacheError' : nearestName(name, eventNames);
+  const remedy =
+    nearest === undefined ? `The events are ${eventNames.join(', ')}.` : `Did you mean '${nearest}'?`;
+  const message = `A cache has no event '${name}', so this listener will never be called. ${remedy}`;
+  warnOnce({ code: 'UNKNOWN_EVENT', kind: name, message });
 }

@@ -1,7 +1,9 @@
 import { BYTE_SIZE_FORMS, type ByteSize, byteCount, type Duration } from '../base/index.js';
 import { MIN_NEAR_BYTES } from './core/index.js';
 import { ClientOptionsError } from './errors.js';
+import type { BatchWindow } from './invalidation/batches.js';
 import type { CacheRegion } from './invalidation/cache-region.js';
+import { RESERVED } from './key-names.js';
 import {
   checkDuration,
   checkLoadOptions,
@@ -17,6 +19,7 @@ import {
 } from './load-options.js';
 import { groupDefaults, type LoaderGroupOptions } from './loading/loader-groups.js';
 import type { NearOptions } from './loading/near-values.js';
+import type { CacheConnection } from './storage/cache-connection.js';
 import { jsonSerializer, type Serializer } from './values/serializer.js';
 
 /** A near cache: values in the memory of this process, dropped when the node reports a change. */
@@ -66,6 +69,7 @@ export interface ResolvedBehavior {
   readonly leaseMs: number;
   readonly groups: ReadonlyMap<string, Required<LoaderGroupOptions>>;
   readonly serializer: Serializer;
+  readonly batchWindow: BatchWindow;
 }
 
 export const behaviorDefaults = Object.freeze({
@@ -81,6 +85,10 @@ const HOT_BYTES = 8 * 1024 * 1024;
 /** Shorter leases might not be renewed in time by a busy process. */
 const MIN_LEASE_MS = 100;
 const MAX_LEASE_MS = 60_000;
+
+/** A server answers a window of this size well within the default deadline. */
+const MAX_WINDOW_KEYS = 1_000;
+const MAX_WINDOW_BYTES = 2 * 1024 * 1024;
 
 const behaviorNames: readonly (keyof CacheBehavior)[] = [
   'prefix',
@@ -127,12 +135,17 @@ export function checkObject(
   return true;
 }
 
-export function resolveBehavior(options: CacheBehavior, problems: string[]): ResolvedBehavior {
+export function resolveBehavior(
+  options: CacheBehavior & { readonly connection?: CacheConnection },
+  problems: string[],
+): ResolvedBehavior {
   const ms = (name: string, given: Duration | undefined, fallback: number, min: number, max: number) =>
     given === undefined ? fallback : checkDuration(name, given, min, max, problems);
   const { prefix = '', serializer = jsonSerializer } = options;
   if (typeof prefix !== 'string' || !prefix.isWellFormed())
     problems.push(`prefix is ${String(prefix)}: give a text without lone surrogates.`);
+  else if (prefix.includes(RESERVED))
+    problems.push(`prefix must not contain ${shown(RESERVED)}, which marks tags, but is ${shown(prefix)}.`);
   checkSerializer(serializer, problems);
   const groups = resolveGroups(options.groups ?? {}, problems);
   const load = checkLoadOptions(options, loadDefaults, problems);
@@ -152,6 +165,17 @@ export function resolveBehavior(options: CacheBehavior, problems: string[]): Res
     leaseMs: ms('lease', options.lease, behaviorDefaults.leaseMs, MIN_LEASE_MS, MAX_LEASE_MS),
     groups,
     serializer,
+    batchWindow: batchWindowOf(options.connection),
+  };
+}
+
+/** A batch takes at most a quarter of what its connection allows, which leaves room for other calls. */
+function batchWindowOf(connection: CacheConnection | undefined): BatchWindow {
+  const quarter = (limit: number | undefined, most: number): number =>
+    limit === undefined ? most : Math.min(most, Math.ceil(limit / 4));
+  return {
+    keys: quarter(connection?.maxPendingCalls, MAX_WINDOW_KEYS),
+    bytes: quarter(connection?.maxPendingBytes, MAX_WINDOW_BYTES),
   };
 }
 

@@ -39,7 +39,7 @@ for (const kind of ['deleteByTag', 'expireByTag'] as const) {
   });
 }
 
-test('while the invalidation of a tag is pending, all keys are read without the cache, and it is repeated', async () => {
+test('while the invalidation of a tag is pending, values that may have it are read without the cache, and it is retried', async () => {
   const world = new TaggedWorld();
   const database = new Database(world, 10);
   const cache = world.cache({ prefix: PREFIX });

@@ -50,7 +50,14 @@ test('a value gets the tags of its options, or those that its loader sets', asyn
 test('wrong tags are refused with the value and the limit', async () => {
   const world = new CacheWorld();
   const cache = world.cache();
-  const wrong: unknown[] = ['red', [''], [1], ['x'.repeat(257)], ['\ud800'], Array(33).fill('t')];
+  const wrong: unknown[] = [
+    'red',
+    [''],
+    [1],
+    ['x'.repeat(257)],
+    ['\ud800'],
+    Array.from({ length: 33 }, (_, i) => `t${i}`),
+  ];
   for (const tags of wrong) {
     const options = { tags: tags as string[] };
     await assert.rejects(

@@ -10,7 +10,15 @@ import { Random } from '../base/index.js';
 import { Cache } from './cache.js';
 import { CacheCore } from './cache-core.js';
 import { type CacheBehavior, resolveBehavior, throwProblems } from './cache-options.js';
-import { type Engine, type EngineHost, type EngineOptions, plainReading, readOf } from './engine/engine.js';
+import {
+  type Engine,
+  type EngineHost,
+  type EngineOptions,
+  plainReading,
+  type Reading,
+  readOf,
+  tagIsPending,
+} from './engine/engine.js';
 import { CacheMemory } from './engine/memory/cache-memory.js';
 import { MemoryEngine } from './engine/memory/memory-engine.js';
 import type { Timer, TimeSource } from './time.js';
@@ -110,6 +118,9 @@ export class CacheWorld {
         if (typeof value !== 'function') return value;
         return (...args: unknown[]) => {
           this.calls.push(String(name));
+          // As a node does, which cannot tell the tags of a value.
+          if (name === 'read' && options.pendingTags?.isEmpty === false)
+            return readOf(Promise.reject(tagIsPending()), args[3] as Reading<unknown>);
           if (name === 'read') return this.#read(target, ...(args as Parameters<Engine['read']>));
           const isCall = !notCalls.has(String(name));
           if (isCall && this.failure !== undefined && this.isDown(String(args[0])))

@@ -12,16 +12,23 @@
  */
 import { AsyncResource } from 'node:async_hooks';
 import type { ByKey } from './by-key.js';
-import { type CacheContext, noteCacheError } from './cache-context.js';
+import type { CacheContext } from './cache-context.js';
 import type { CacheCore } from './cache-core.js';
+import { mayGoUnawaited, noteRejection } from './cache-errors.js';
 import type { CacheEventName, CacheListener } from './cache-events.js';
 import { type CacheStats, statsOf } from './cache-stats.js';
-import { checkEntries, checkIncrement, checkKeys, checkLoader, checkPrefix } from './check-arguments.js';
+import {
+  checkEntries,
+  checkIncrement,
+  checkKeys,
+  checkLoader,
+  checkPrefix,
+  checkWrapped,
+  warnOfLifetime,
+} from './check-arguments.js';
 import type { InvalidationKind } from './core/index.js';
-import { tagName } from './engine/tag-name.js';
-import { allChanged, type Changes } from './invalidation/all-changed.js';
-import { store, type WriteTarget, writeThrough } from './invalidation/writes.js';
-import { keyOf, nameOf } from './key-names.js';
+import type { Writer } from './invalidation/writer.js';
+import { escapeName, nameOf, unescapedNameOf } from './key-names.js';
 import type { IncrementOptions, LoadOptions, ReadOptions, ResolvedLoadOptions } from './load-options.js';
 import { resolveIncrement, resolveLoadOptions } from './load-options.js';
 import { type Explanation, explain, type Peeked, peek } from './loading/explanation.js';
@@ -31,7 +38,7 @@ import { currentPermit } from './loading/load-permit.js';
 import type { LoadContext, Loader, LoadRequest } from './loading/load-request.js';
 import type { NearValues } from './loading/near-values.js';
 import { NestedWait, waitFor } from './loading/nested-wait.js';
-import { readWithoutLoading } from './loading/read-without-loading.js';
+import { readInWindows, readWithoutLoading } from './loading/read-without-loading.js';
 import { workSettled } from './loading/settle.js';
 
 /** Other arguments of a callback, such as the index in `keys.map(cache.delete, cache)`, are ignored. */
@@ -60,8 +67,8 @@ export class Cache {
    * Resolves to the value of a key. If none is cached, the loader runs and its value is stored. In all processes
    * together one loader runs per key at a time.
    *
-   * Resolves to undefined if the loader found nothing. Rejects with the loader's error, with LOAD_FAILED (the loader of
-   * another process has just failed), LOAD_TIMEOUT, LOAD_SHED, LOAD_CYCLE, VALUE, ARGUMENT or OPTIONS, or with the
+   * Resolves to undefined if the loader found nothing. Rejects with the loader's error, with LOAD_FAILED (another
+   * caller's loader has just failed), LOAD_TIMEOUT, LOAD_SHED, LOAD_CYCLE, VALUE, ARGUMENT or OPTIONS, or with the
    * reason of an aborted `signal`. It never rejects because the cache cannot be reached, and never throws. For a near
    * hit the options are not checked, unless a refresh is due.
    */
@@ -73,11 +80,11 @@ export class Cache {
   getOrLoad<T, S = T>(key: string, loader: Loader<T, S>, options?: ReadOptions): Promise<T | undefined>;
   getOrLoad(key: string, loader: Loader<unknown>, options?: ReadOptions): Promise<unknown> {
     try {
-      const name = nameOf(this.#prefix, key);
+      const name = unescapedNameOf(this.#prefix, key);
       const near = this.#near;
       const hit = options?.signal?.aborted === true ? undefined : near?.get(name, true);
       if (near !== undefined && hit !== undefined && !near.isRefreshDue) return hit;
-      return this.#readOrRefresh(name, hit, loader, options);
+      return this.#readOrRefresh(escapeName(name), hit, loader, options);
     } catch (error) {
       return Promise.reject(error);
     }
@@ -150,21 +157,21 @@ export class Cache {
    */
   get<T = unknown>(key: string): Promise<T | undefined> {
     try {
-      const name = nameOf(this.#prefix, key);
+      const name = unescapedNameOf(this.#prefix, key);
       const near = this.#near;
       const hit = near?.get(name, false) as Promise<T | undefined> | undefined;
       if (near !== undefined && hit !== undefined && !near.isRefreshDue) return hit;
-      const read = readWithoutLoading(this.#context, name, this.#defaults);
+      const read = readWithoutLoading(this.#context, escapeName(name), this.#defaults);
       return hit ?? (read as Promise<T | undefined>);
     } catch (error) {
       return Promise.reject(error);
     }
   }
 
-  /** `get` for many keys, in one write to each node. Resolves to the values in the order of the keys. */
+  /** `get` for any number of keys. Resolves to the values in the order of the keys. */
   async getMany<T = unknown>(keys: readonly string[]): Promise<(T | undefined)[]> {
     checkKeys(keys);
-    return Promise.all(keys.map((key) => this.get<T>(key)));
+    return readInWindows(this.#context, keys, (key) => this.get<T>(key));
   }
 
   /**
@@ -177,14 +184,15 @@ export class Cache {
 
   /**
    * Stores a value; with a `ttl` of 0 or less it deletes the key. Loads under way are not stored afterwards. If the
-   * value cannot be stored, the key is deleted as by `delete`.
+   * value cannot be stored, the key is deleted as by `delete`, and the event `cacheError` says why. A value that the
+   * serializer cannot encode also rejects the call, with VALUE.
    *
    * A `set` that was given up after its deadline may still take effect later. After a write to the database use
    * `writeThrough` or `delete` instead.
    */
   set(key: string, value: unknown, options?: LoadOptions): Promise<void> {
-    return this.#change('put', key, options, (target) =>
-      store(this.#context, this.#core.invalidator, target, value),
+    return this.#change('put', key, (writer) =>
+      writer.set(nameOf(this.#prefix, key), value, this.#resolve(options)),
     );
   }
 
@@ -197,56 +205,57 @@ export class Cache {
    * Until then this process reads the key without the cache, but other processes may get the old value. With
    * `allowPending` it resolves instead of rejecting.
    *
-   * `set`, `delete`, `expire` and `clear` need no `await`: failures are also reported as events, and never count as
-   * unhandled rejections.
+   * `set`, `delete`, `expire` and `clear` need no `await`: failures are also reported as events or warnings, and
+   * never count as unhandled rejections. Calls on one key take effect in the order in which they were made.
    */
   delete(key: string, options?: InvalidationOptions): Promise<boolean> {
     return this.#invalidate('delete', key, options);
   }
 
   /**
-   * `set` for many keys, in one round trip. `entries`: a Map, or an object with values by key. If some fail, it rejects
+   * `set` for any number of keys. `entries`: a Map, or an object with values by key. If some fail, it rejects
    * with KeysFailed when all others are stored.
    */
   setMany(entries: ByKey<unknown>, options?: LoadOptions): Promise<void> {
-    const stored = this.#changeMany('put', options, (cache) =>
-      Array.from(checkEntries(entries), ([key, value]) => [key, cache.set(key, value)]),
+    return this.#change('put', undefined, (writer) =>
+      writer.setMany(this.#prefix, checkEntries(entries), this.#resolve(options)),
     );
-    return handled(stored.then(() => {}));
   }
 
   /**
-   * `delete` for many keys, in one round trip. Resolves to how many there were. If some fail, it rejects with
+   * `delete` for any number of keys. Resolves to how many there were. If some fail, it rejects with
    * KeysFailed when all others are deleted.
    */
   deleteMany(keys: readonly string[], options?: Pick<LoadOptions, 'allowPending'>): Promise<number> {
-    const found = this.#changeMany('delete', options, (cache) => {
+    return this.#change('delete', undefined, (writer) => {
       checkKeys(keys);
-      return Array.from(new Set(keys), (key) => [key, cache.delete(key)]);
+      return writer.deleteMany(this.#prefix, keys, this.#resolve(options).allowPending);
     });
-    return handled(found.then((all) => all.filter(Boolean).length));
   }
 
   /**
-   * Adds to a counter, and resolves to its new value. A missing one counts from 0, and is gone after `ttl`, however
-   * often it is incremented. `get`, `set` and `delete` work on counters too.
+   * Adds to a counter, and resolves to its new value. A missing or stale one counts from 0, gets the tags of the cache
+   * and the call, and is gone after `ttl`, however often it is incremented. All other methods work on counters too.
    *
    * Rejects with a ClientError when the cache cannot be reached; with `mayHaveRun` it may have been counted. Nothing is
    * repeated.
    */
   increment(key: string, by = 1, options?: IncrementOptions): Promise<number> {
-    return this.#change('increment', key, undefined, ({ name }) => {
+    return this.#change('increment', key, (writer) => {
+      const name = nameOf(this.#prefix, key);
       checkIncrement(by);
-      return this.#core.counters.increment(name, by, resolveIncrement(options, this.#defaults));
+      return writer.increment(name, by, resolveIncrement(options, this.#defaults));
     });
   }
 
   /**
    * Makes a key stale: the next read loads it, and may serve the old value within `staleWhileRevalidate` and
-   * `staleIfError`. Rejects as `delete` does.
+   * `staleIfError`. Rejects as `delete` does. Unlike EXPIRE of Redis, it does not set a lifetime.
    */
-  expire(key: string, options?: InvalidationOptions): Promise<boolean> {
-    return this.#invalidate('expire', key, options);
+  expire(key: string, options?: InvalidationOptions): Promise<boolean>;
+  expire(key: string, ...rest: [(InvalidationOptions | undefined)?]): Promise<boolean> {
+    warnOfLifetime('expire', rest);
+    return this.#invalidate('expire', key, rest[0]);
   }
 
   /**
@@ -258,8 +267,10 @@ export class Cache {
   }
 
   /** `expire` for all values that were stored with a tag. Rejects as `deleteByTag` does. */
-  expireByTag(tag: string, options?: InvalidationOptions): Promise<void> {
-    return this.#invalidateTag('expire', tag, options);
+  expireByTag(tag: string, options?: InvalidationOptions): Promise<void>;
+  expireByTag(tag: string, ...rest: [(InvalidationOptions | undefined)?]): Promise<void> {
+    warnOfLifetime('expireByTag', rest);
+    return this.#invalidateTag('expire', tag, rest[0]);
   }
 
   /**
@@ -267,30 +278,29 @@ export class Cache {
    *
    * Warning: without a `prefix` it deletes every key of the database, also those of other programs.
    *
-   * Rejects with a ClientError if a node has not done it within `invalidationDeadline`. It is not repeated then.
+   * Rejects with a ClientError if a node makes no progress for `invalidationDeadline`. It is not retried then.
    */
   clear(): Promise<number> {
-    return this.#clear(this.#prefix);
+    return this.#change('clear', undefined, (writer) => writer.clear(escapeName(this.#prefix)));
   }
 
   /** `clear` for those keys of this cache that begin with `prefix`. */
   deleteByPrefix(prefix: string): Promise<number> {
-    try {
-      return this.#clear(this.#prefix + checkPrefix(prefix, '`clear` deletes them'));
-    } catch (error) {
-      return handled(Promise.reject(error));
-    }
+    return this.#change('clear', undefined, (writer) =>
+      writer.clear(nameOf(this.#prefix, checkPrefix(prefix, '`clear` deletes them'))),
+    );
   }
 
   /**
    * Returns a cache for the keys that begin with `prefix`: `cache.part('user:').get('7')` reads 'user:7'. `options` are
-   * the defaults of its calls; those left out are taken from this cache.
+   * the defaults of its calls; those left out are taken from this cache, and its tags are added.
    *
    * It shares everything else with this cache: connections, near cache, loader groups, counters and events. These name
    * keys as this cache does. A part costs little, and need not be closed.
    */
   part(prefix: string, options?: LoadOptions): Cache {
-    return this.#with(options, checkPrefix(prefix, 'use the cache itself'));
+    const part = this.#part + checkPrefix(prefix, 'use the cache itself');
+    return new Cache(this.#core, this.#resolve(options), part);
   }
 
   /**
@@ -302,17 +312,17 @@ export class Cache {
    * `close`.
    */
   async writeThrough<T>(key: string, write: () => Promise<T> | T, options?: LoadOptions): Promise<T> {
-    const target = this.#target(key, options);
-    this.#core.counters.sendPending(target.name);
-    return writeThrough(this.#context, this.#core.invalidator, target, write);
+    return this.#core.writer.writeThrough(nameOf(this.#prefix, key), write, this.#resolve(options));
   }
 
-  /** Returns a function that caches the results of `load` by `options.key(...arguments)`. */
+  /** Returns a function that caches the results of `load` by `options.key(...arguments)`. Throws ARGUMENT or OPTIONS. */
   wrap<A extends readonly unknown[], T>(
     load: (...args: A) => T | Promise<T>,
     options: LoadOptions & { readonly key: (...args: A) => string },
   ): (...args: A) => Promise<T> {
+    checkWrapped(load, options);
     const { key, ...request } = options;
+    resolveLoadOptions(request, this.#defaults, this.#context.groups, true);
     return async (...args) => this.getOrLoad<T>(key(...args), () => load(...args), request);
   }
 
@@ -368,65 +378,29 @@ export class Cache {
     return this.#part === '' ? this.#core.close() : this.settled();
   }
 
-  #with(options: LoadOptions | undefined, part = ''): Cache {
-    const defaults = resolveLoadOptions(options, this.#defaults, this.#context.groups);
-    return new Cache(this.#core, defaults, this.#part + part);
-  }
-
-  #target(key: string, options: LoadOptions | undefined, noun?: 'tag'): WriteTarget {
-    const name = nameOf(this.#prefix, key, noun);
-    const resolved = resolveLoadOptions(options, this.#defaults, this.#context.groups);
-    return { name, key: keyOf(this.#context, name), options: resolved };
+  #resolve(options: LoadOptions | undefined): ResolvedLoadOptions {
+    return resolveLoadOptions(options, this.#defaults, this.#context.groups);
   }
 
   #invalidate(kind: InvalidationKind, key: string, options?: InvalidationOptions): Promise<boolean> {
-    return this.#change(kind, key, onlyPending(options), ({ options: { allowPending }, ...target }) =>
-      this.#core.invalidator.invalidate({ ...target, kind, allowPending }),
+    return this.#change(kind, key, (writer) =>
+      writer.invalidate(nameOf(this.#prefix, key), kind, this.#resolve(onlyPending(options)).allowPending),
     );
   }
 
   #invalidateTag(kind: InvalidationKind, tag: string, options?: InvalidationOptions): Promise<void> {
-    const { prefix } = this.#context;
-    const change = ({ options: { allowPending } }: WriteTarget): Promise<boolean> =>
-      this.#core.invalidator.invalidate({ name: tagName(prefix, tag), key: tag, kind, allowPending });
-    const changed = this.#change(kind, tag, onlyPending(options), change, 'tag');
-    return handled(changed.then(() => {}));
+    return this.#change(kind, tag, (writer) =>
+      writer.invalidateTag(tag, kind, this.#resolve(onlyPending(options)).allowPending),
+    );
   }
 
-  #clear(prefix: string): Promise<number> {
-    this.#core.counters.sendPendingWithin(prefix);
-    return handled(this.#core.invalidator.clear(prefix));
-  }
-
-  /** Runs a change that callers need not await. */
-  #change<T>(
-    operation: string,
-    key: string,
-    options: LoadOptions | undefined,
-    change: (target: WriteTarget) => Promise<T>,
-    noun?: 'tag',
-  ): Promise<T> {
+  /** Runs a change that callers need not await. `change` may throw for wrong arguments. */
+  #change<T>(operation: string, key: string | undefined, change: (writer: Writer) => Promise<T>): Promise<T> {
     try {
-      const target = this.#target(key, options, noun);
-      if (operation !== 'increment') this.#core.counters.sendPending(target.name);
-      return handled(change(target));
+      return mayGoUnawaited(this.#context, change(this.#core.writer));
     } catch (error) {
-      noteCacheError(this.#context, operation, typeof key === 'string' ? this.#part + key : undefined, error);
-      return handled(Promise.reject(error));
-    }
-  }
-
-  /** The options are checked once for all keys. */
-  #changeMany<T>(
-    operation: string,
-    options: LoadOptions | undefined,
-    change: (cache: Cache) => Changes<T>,
-  ): Promise<T[]> {
-    try {
-      return handled(allChanged(change(this.#with(options))));
-    } catch (error) {
-      noteCacheError(this.#context, operation, undefined, error);
-      return handled(Promise.reject(error));
+      noteRejection(this.#context, operation, typeof key === 'string' ? this.#part + key : undefined, error);
+      return mayGoUnawaited(this.#context, Promise.reject(error));
     }
   }
 }
@@ -435,10 +409,4 @@ export class Cache {
 function onlyPending(options: InvalidationOptions | undefined): LoadOptions | undefined {
   const isGiven = typeof options === 'object' && options !== null && 'allowPending' in options;
   return isGiven ? { allowPending: options.allowPending } : undefined;
-}
-
-/** Prevents an unhandled rejection. */
-function handled<T>(promise: Promise<T>): Promise<T> {
-  promise.catch(() => {});
-  return promise;
 }

@@ -1,6 +1,8 @@
 import { asMap, type ByKey } from './by-key.js';
 import { ClientError } from './errors.js';
 import { shown } from './load-options.js';
+import { warnOnce } from './warnings.js';
+import { isThenable } from './watched-promise.js';
 
 function wrong(message: string): never {
   throw new ClientError('ARGUMENT', message);
@@ -16,9 +18,33 @@ export function checkLoader(loader: unknown): void {
     wrong(`the loader is ${shown(loader)}: give a function that loads the value, such as () => db.user(7)`);
 }
 
-export function checkEntries(entries: ByKey<unknown>): ReadonlyMap<string, unknown> {
-  const values = asMap(entries) as ReadonlyMap<string, unknown> | undefined;
-  return values ?? wrong(`entries is ${shown(entries)}: give a Map, or an object with values by key`);
+/** Returns a copy, which the caller may change. */
+export function checkEntries(entries: ByKey<unknown>): Map<string, unknown> {
+  if (isThenable(entries)) wrong('entries is a promise. Await it before you call setMany.');
+  const values = asMap(entries) as Map<string, unknown> | undefined;
+  if (values === undefined)
+    wrong(`entries is ${shown(entries)}: give a Map, or an object with values by key`);
+  return values === entries ? new Map(values) : values;
+}
+
+export function checkWrapped(load: unknown, options: { readonly key?: unknown } | undefined): void {
+  const usage = "Call it as cache.wrap(findUser, { key: (id) => 'user:' + id }).";
+  if (typeof load !== 'function')
+    wrong(`wrap expects a function first, but received ${shown(load)}. ${usage}`);
+  if (typeof options?.key !== 'function')
+    wrong(`The option key of wrap must be a function, but is ${shown(options?.key)}. ${usage}`);
+}
+
+/**
+ * `expire` of Redis sets a lifetime, and ours takes none. `rest` are the arguments after the key. Array methods such as
+ * `map` pass two of them, an index and the array.
+ */
+export function warnOfLifetime(method: string, rest: readonly unknown[]): void {
+  const [given] = rest;
+  const isDuration = typeof given === 'number' || typeof given === 'string';
+  if (rest.length !== 1 || !(isDuration || Object(given).ttl !== undefined)) return;
+  const message = `${method} makes values stale at once, and ignores the lifetime ${shown(given)}. To give a value a lifetime, pass ttl to set or getOrLoad.`;
+  warnOnce({ code: 'EXPIRE_WITH_TTL', message });
 }
 
 export function checkIncrement(by: number): void {

@@ -1,18 +1,30 @@
 /**
- * Counters at the server. With `combineWithin`, calls for one key are added up and sent as one command:
+ * Counters at the server. Calls for one key are added up and sent as one command if they come within `combineWithin`,
+ * or while an earlier write of the key is in flight:
  *
- *   increment(k, 1)   increment(k, 2)   increment(k, 1)   ── the time of the first is over ──>   INCRBY k 4, answered 104
- *      gets 101          gets 103          gets 104       what it would have got alone
+ *   increment(k, 1)   increment(k, 2)   increment(k, 1)   ── their turn comes ──>   add 4, answered 104
+ *      gets 101          gets 103          gets 104       what each would have got alone
  *
- * A command that may have been executed is not repeated, so nothing is counted twice.
+ * A counter is stored as decimal digits with any serializer, so that the server can add to it. A number that `set` has
+ * stored in another form is decoded here, and converted by the first increment.
+ *
+ * A command that may have been executed is not retried, so nothing is counted twice.
  */
-import { type CacheContext, forget, noteCacheError } from './cache-context.js';
-import { increment } from './engine/engine.js';
+
+import { type CacheContext, forget } from './cache-context.js';
+import { noteRejection } from './cache-errors.js';
+import { type CounterOptions, increment, isNotAnInteger, plainReading } from './engine/engine.js';
+import { tagNames } from './engine/tag-name.js';
+import type { Invalidator } from './invalidation/invalidator.js';
 import { keyOf } from './key-names.js';
 import type { ResolvedIncrement } from './load-options.js';
+import type { Timer } from './time.js';
+import { decodeInteger, isBuiltIn } from './values/stored-value.js';
 
-/** A batch with this many calls is sent early. */
+/** A batch with this many calls takes no more. */
 const MOST_COMBINED = 10_000;
+/** A conversion fails if another process sets the key at the same time. */
+const MOST_CONVERSIONS = 8;
 
 interface Batch {
   readonly calls: {
@@ -21,78 +33,107 @@ interface Batch {
     readonly reject: (error: unknown) => void;
   }[];
   sum: number;
-  /** Sends it, once. */
-  readonly send: () => void;
-  readonly combineMs: number;
+  /** Those of the first call. */
+  readonly options: ResolvedIncrement;
+  /** Runs for `combineWithin`. Undefined once the batch waits for its turn among the writes of the key. */
+  timer: Timer | undefined;
 }
 
 export class Counters {
   readonly #context: CacheContext;
-  /** By name of the key. */
+  readonly #invalidator: Invalidator;
+  /** The batches that further calls may join, by name of the key. */
   readonly #batches = new Map<string, Batch>();
 
-  constructor(context: CacheContext) {
+  constructor(context: CacheContext, invalidator: Invalidator) {
     this.#context = context;
+    this.#invalidator = invalidator;
   }
 
   increment(name: string, by: number, options: ResolvedIncrement): Promise<number> {
     const open = this.#batches.get(name);
-    const hasRoom =
-      open !== undefined && open.calls.length < MOST_COMBINED && Number.isSafeInteger(open.sum + by);
-    // A call must not wait longer than it has asked for.
-    if (!hasRoom || options.combineMs < open.combineMs) this.sendPending(name);
-    if (options.combineMs === 0) return this.#context.writes.add(this.#send(name, by, options));
-    const batch = this.#batches.get(name) ?? this.#begin(name, options);
+    if (open !== undefined && !mayJoin(open, by, options)) this.sendPending(name);
+    const joined = this.#batches.get(name);
+    const batch = joined ?? { calls: [], sum: 0, options, timer: undefined };
     batch.sum += by;
-    return new Promise((resolve, reject) => batch.calls.push({ by, resolve, reject }));
+    const sum = new Promise<number>((resolve, reject) => batch.calls.push({ by, resolve, reject }));
+    if (joined !== undefined) return sum;
+    this.#batches.set(name, batch);
+    if (options.combineMs === 0) this.#enqueue(name, batch);
+    else batch.timer = this.#context.time.later(() => this.#enqueue(name, batch), options.combineMs, true);
+    return this.#context.writes.add(sum);
   }
 
   /** Call it before any other change of the key, which must not overtake earlier increments. */
   sendPending(name: string): void {
-    this.#batches.get(name)?.send();
+    const batch = this.#batches.get(name);
+    this.#batches.delete(name);
+    if (batch?.timer !== undefined) this.#enqueue(name, batch);
   }
 
   /** The same for all keys that begin with a prefix. */
   sendPendingWithin(prefix: string): void {
-    for (const [name, batch] of this.#batches) if (name.startsWith(prefix)) batch.send();
+    for (const name of this.#batches.keys()) if (name.startsWith(prefix)) this.sendPending(name);
   }
 
-  /** The options are those of the first call. */
-  #begin(name: string, options: ResolvedIncrement): Batch {
-    const { time, writes } = this.#context;
-    let sent: (answered: Promise<void>) => void = () => {};
-    void writes.add(new Promise<void>((resolve) => (sent = resolve)));
-    const send = (): void => {
-      timer.cancel();
-      this.#batches.delete(name);
-      sent(this.#sendBatch(name, batch, options));
+  /** The same for all counters that would get a tag. */
+  sendPendingWithTag(tag: string): void {
+    for (const [name, { options }] of this.#batches) if (options.tags.includes(tag)) this.sendPending(name);
+  }
+
+  #enqueue(name: string, batch: Batch): void {
+    const context = this.#context;
+    const tags = tagNames(context.prefix, batch.options.tags);
+    const close = (): void => {
+      if (this.#batches.get(name) === batch) this.#batches.delete(name);
+      forget(context, name);
     };
-    const timer = time.later(send, options.combineMs, true);
-    const batch: Batch = { calls: [], sum: 0, send, combineMs: options.combineMs };
-    this.#batches.set(name, batch);
-    return batch;
+    const send = (): Promise<number> => {
+      close();
+      return this.#send(name, batch, tags);
+    };
+    batch.timer?.cancel();
+    batch.timer = undefined;
+    forget(context, name);
+    this.#invalidator.retryFirst(name);
+    context.order.run(name, 'other', send, tags).then(
+      (last) => {
+        close();
+        let sum = last - batch.sum;
+        for (const { by, resolve } of batch.calls) resolve((sum += by));
+      },
+      (error) => {
+        close();
+        noteRejection(context, 'increment', keyOf(context, name), error);
+        for (const { reject } of batch.calls) reject(error);
+      },
+    );
   }
 
-  async #sendBatch(name: string, batch: Batch, options: ResolvedIncrement): Promise<void> {
-    const { calls } = batch;
-    try {
-      let sum = (await this.#send(name, batch.sum, options)) - batch.sum;
-      for (const { by, resolve } of calls) resolve((sum += by));
-    } catch (error) {
-      for (const { reject } of calls) reject(error);
+  async #send(name: string, { sum, options }: Batch, tags: CounterOptions['tags']): Promise<number> {
+    const { engine, deadlineMs, serializer } = this.#context;
+    const isEncoded = !isBuiltIn(serializer);
+    let decoded: CounterOptions['decoded'];
+    for (let conversions = 0; ; conversions++) {
+      try {
+        return await increment(engine, name, sum, options.ttlMs, deadlineMs, { tags, isEncoded, decoded });
+      } catch (error) {
+        if (!isEncoded || !isNotAnInteger(error) || conversions === MOST_CONVERSIONS) throw error;
+        const answer = await engine.read(name, 'look', deadlineMs, plainReading);
+        decoded = decodeInteger(this.#context, answer);
+        // A value that is gone or stale by now no longer stands in the way.
+        if (decoded === undefined && answer.status === 'hit' && answer.value !== undefined) throw error;
+      }
     }
   }
+}
 
-  async #send(name: string, by: number, { ttlMs }: ResolvedIncrement): Promise<number> {
-    const { engine, deadlineMs } = this.#context;
-    forget(this.#context, name);
-    try {
-      return await increment(engine, name, by, ttlMs, deadlineMs);
-    } catch (error) {
-      noteCacheError(this.#context, 'increment', keyOf(this.#context, name), error);
-      throw error;
-    } finally {
-      forget(this.#context, name);
-    }
-  }
+function mayJoin(
+  { calls, sum, options, timer }: Batch,
+  by: number,
+  { combineMs }: ResolvedIncrement,
+): boolean {
+  // A call must not wait longer than it has asked for.
+  const isSoonEnough = timer === undefined || combineMs >= options.combineMs;
+  return isSoonEnough && calls.length < MOST_COMBINED && Number.isSafeInteger(sum + by);
 }

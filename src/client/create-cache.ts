@@ -77,10 +77,12 @@ export function createCache(where: string | CacheOptions): Cache {
   const storage = storageOf(options, problems);
   const regions = resolveRegions(options.alsoInvalidate, options.connection, storageOf, problems);
   throwProblems(problems);
-  const { startEngine, feeds } = storage as Storage;
+  const { startEngine, feeds, keyPrefix } = storage as Storage;
   // Only a cache that never waits for a server can follow the fake timers of a test.
   const time = options.memory !== undefined && regions.length === 0 ? localTime : hostTime;
-  return new Cache(new CacheCore(behavior, startEngine, time, newRandom().uint32(), feeds, regions));
+  return new Cache(
+    new CacheCore(behavior, startEngine, time, newRandom().uint32(), feeds, regions, keyPrefix),
+  );
 }
 
 function storageOf(options: CacheOptions, problems: string[]): Storage | undefined {

@@ -33,7 +33,10 @@ export const clientErrors = Object.freeze({
   SETUP_REFUSED: final('The server refuses a command that each connection begins with.'),
   REPLY: final('The server answered with an error; `reply` is its text.'),
   VALUE: final('The serializer cannot encode a value or decode a stored one.'),
-  LOAD_FAILED: retry('The loader of another process has just failed; the message has its error.'),
+  NO_LEASE: retry(
+    'The server grants no load lease, usually because it is full, so a loaded value is not stored.',
+  ),
+  LOAD_FAILED: retry('A loader of this key has just failed; the message has its error.'),
   LOAD_TIMEOUT: retry('The loader did not end within `hardTimeout`.'),
   LOAD_CYCLE: final('A loader waits for itself through other keys; the message names them.'),
   LOAD_SHED: retry('The loader group runs and queues as many loads as it may.'),
@@ -57,11 +60,21 @@ export class ClientError extends Error {
   readonly mayHaveRun: boolean;
 
   constructor(code: ClientErrorCode, message: string, details: ClientErrorDetails = {}) {
-    super(message, details.cause === undefined ? undefined : { cause: details.cause });
+    super(printable(message), details.cause === undefined ? undefined : { cause: details.cause });
     this.code = code;
     this.retryable = details.retryable ?? clientErrors[code].retryable;
     this.mayHaveRun = details.mayHaveRun ?? false;
   }
+}
+
+/** Control characters, line separators, and the marks that change the direction of text. */
+const UNPRINTABLE = /[\p{Cc}\u2028\u2029\u202a-\u202e\u2066-\u2069]/gu;
+
+/** Escapes what could forge a line in a log or control a terminal. Messages contain keys, which users may choose. */
+export function printable(message: string): string {
+  return String(message).replace(UNPRINTABLE, (character) =>
+    character === '\n' ? '\\n' : `\\u${character.charCodeAt(0).toString(16).padStart(4, '0')}`,
+  );
 }
 
 /** `problems` has a sentence for each. */
@@ -71,7 +84,7 @@ export class ClientOptionsError extends ClientError {
 
   constructor(problems: readonly string[]) {
     super('OPTIONS', `Wrong options: ${problems.join(' ')}`);
-    this.problems = problems;
+    this.problems = problems.map(printable);
   }
 }
 
@@ -123,6 +136,19 @@ export class ReplyFailure extends ClientError {
     this.reply = reply;
     this.replyCode = code;
   }
+}
+
+/** True if the server did not answer, so that a further call would probably wait in vain. */
+export function isUnanswered(error: unknown): boolean {
+  return error instanceof ClientError && error.retryable && !(error instanceof ReplyFailure);
+}
+
+export function isOutOfMemory(error: unknown): boolean {
+  return error instanceof ReplyFailure && error.replyCode === 'OOM';
+}
+
+export function isUnknownCommand(error: unknown): boolean {
+  return error instanceof ReplyFailure && error.reply.startsWith('ERR unknown command');
 }
 
 /** Redis 6.2: "ERR Error running script (call to f_...): @user_script:1: @user_script: 1: -READONLY You can't ...". */

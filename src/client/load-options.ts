@@ -1,5 +1,6 @@
 import { DURATION_FORMS, type Duration, durationMs, nearestName } from '../base/index.js';
 import { ClientOptionsError } from './errors.js';
+import { warnOnce } from './warnings.js';
 
 /** Options of a call. Those left out are taken from the cache's options. Durations: ms, or text such as '5m'. */
 export interface LoadOptions {
@@ -16,6 +17,11 @@ export interface LoadOptions {
   readonly staleIfError?: Duration;
   /** How long a loader's error is returned to all callers without loading again; at most '1m'. Default '1s'. */
   readonly errorTtl?: Duration;
+  /**
+   * Selects further errors that are not shared for `errorTtl`, so that the next caller runs its own loader. Errors with
+   * a `status` or `statusCode` from 400 to 499 are never shared. Default: no others.
+   */
+  readonly unsharedErrors?: (error: unknown) => boolean;
   /** Whether a value is loaded again shortly before it becomes stale. Default true. */
   readonly earlyRefresh?: boolean;
   /** If the loader takes longer, a stale value within `staleIfError` is served. Default: never. */
@@ -26,7 +32,10 @@ export interface LoadOptions {
   readonly waitTimeout?: Duration;
   /** The loader group, which limits how many loads run at once. Default 'default'. */
   readonly group?: string;
-  /** The value is also deleted or expired by `deleteByTag` and `expireByTag`. Up to 32 names. Default: none. */
+  /**
+   * The value is also deleted or expired by `deleteByTag` and `expireByTag`. The tags of the cache, the part, the call
+   * and the loader add up, to at most 32. Default: none.
+   */
   readonly tags?: readonly string[];
   /**
    * Lets `set`, `delete`, `expire` and `writeThrough` resolve without the node's acknowledgement, once this process has
@@ -48,11 +57,14 @@ export interface IncrementOptions {
    * alone. Default 0: no waiting.
    */
   readonly combineWithin?: Duration;
+  /** The tags of a new counter, in addition to those of the cache. Default: none. */
+  readonly tags?: readonly string[];
 }
 
 export interface ResolvedIncrement {
   readonly ttlMs: number;
   readonly combineMs: number;
+  readonly tags: readonly string[];
 }
 
 export const DEFAULT_GROUP = 'default';
@@ -63,6 +75,7 @@ const defaultOptions = {
   staleWhileRevalidateMs: 0,
   staleIfErrorMs: 0,
   errorTtlMs: 1_000,
+  unsharedErrors: undefined as LoadOptions['unsharedErrors'],
   earlyRefresh: true,
   softTimeoutMs: Number.POSITIVE_INFINITY,
   hardTimeoutMs: 30_000,
@@ -87,7 +100,7 @@ const MAX_TAG_BYTES = 256;
 interface DurationRule {
   readonly field: Exclude<
     keyof ResolvedLoadOptions,
-    'jitter' | 'earlyRefresh' | 'group' | 'allowPending' | 'tags'
+    'jitter' | 'earlyRefresh' | 'group' | 'allowPending' | 'tags' | 'unsharedErrors'
   >;
   /** Undefined: any duration is allowed. */
   readonly range?: readonly [min: number, max: number];
@@ -102,7 +115,14 @@ const durations: ReadonlyMap<string, DurationRule> = new Map<keyof LoadOptions, 
   ['hardTimeout', { field: 'hardTimeoutMs', range: [1, MAX_TIMER_MS] }],
   ['waitTimeout', { field: 'waitTimeoutMs', range: [0, MAX_TIMER_MS] }],
 ]);
-const others: ReadonlySet<string> = new Set(['jitter', 'earlyRefresh', 'group', 'allowPending', 'tags']);
+const others: ReadonlySet<string> = new Set([
+  'jitter',
+  'earlyRefresh',
+  'group',
+  'allowPending',
+  'tags',
+  'unsharedErrors',
+]);
 
 export const loadOptionNames: readonly string[] = [...durations.keys(), ...others];
 
@@ -135,26 +155,28 @@ export function resolveLoadOptions(
   return resolved;
 }
 
-const incrementNames: readonly (keyof IncrementOptions)[] = ['ttl', 'combineWithin'];
+const incrementNames: readonly (keyof IncrementOptions)[] = ['ttl', 'combineWithin', 'tags'];
 const MAX_COMBINE_MS = 1_000;
 
 /** Throws a ClientOptionsError that lists all problems. */
 export function resolveIncrement(
   options: IncrementOptions | undefined,
-  { ttlMs }: ResolvedLoadOptions,
+  defaults: ResolvedLoadOptions,
 ): ResolvedIncrement {
-  if (options === undefined) return { ttlMs, combineMs: 0 };
-  checkIsObject(options, "{ ttl: '1m' }");
+  if (options !== undefined) checkIsObject(options, "{ ttl: '1m' }");
   const problems: string[] = [];
-  for (const name of Object.keys(options)) {
+  for (const name of Object.keys(options ?? {})) {
     if (!incrementNames.includes(name as keyof IncrementOptions))
       problems.push(`${name} is not an option of a counter: ${nearestOrAll(name, incrementNames)}`);
   }
-  const { ttl = ttlMs, combineWithin = 0 } = options;
+  const { ttl, combineWithin = 0, tags } = options ?? {};
+  if (ttl !== undefined) warnOfSeconds('ttl', ttl);
   const resolved = {
-    ttlMs: checkDuration('ttl', ttl, 1, MAX_TTL_MS, problems),
+    ttlMs: ttl === undefined ? defaults.ttlMs : checkDuration('ttl', ttl, 1, MAX_TTL_MS, problems),
     combineMs: checkDuration('combineWithin', combineWithin, 0, MAX_COMBINE_MS, problems),
+    tags: tags === undefined ? defaults.tags : addTags('tags', defaults.tags, tags, problems),
   };
+  checkTagCount(resolved.tags, problems);
   if (problems.length > 0) throw new ClientOptionsError(problems);
   return resolved;
 }
@@ -181,7 +203,7 @@ export function checkLoadOptions(
     earlyRefresh = defaults.earlyRefresh,
     group = defaults.group,
     allowPending = defaults.allowPending,
-    tags = defaults.tags,
+    unsharedErrors = defaults.unsharedErrors,
   } = options;
   if (!(jitter >= 0 && jitter <= MAX_JITTER)) {
     problems.push(`jitter is ${shown(jitter)}: give a share from 0 to ${MAX_JITTER}.`);
@@ -190,8 +212,13 @@ export function checkLoadOptions(
     problems.push(`earlyRefresh is ${shown(earlyRefresh)}: give true or false.`);
   if (typeof allowPending !== 'boolean')
     problems.push(`allowPending is ${shown(allowPending)}: give true or false.`);
-  if (tags !== defaults.tags) checkTags('tags', tags, problems);
-  const resolved = { ...defaults, jitter, earlyRefresh, group, allowPending, tags };
+  if (unsharedErrors !== undefined && typeof unsharedErrors !== 'function')
+    problems.push(
+      `unsharedErrors must be a function that receives an error, but is ${shown(unsharedErrors)}.`,
+    );
+  const tags =
+    options.tags === undefined ? defaults.tags : addTags('tags', defaults.tags, options.tags, problems);
+  const resolved = { ...defaults, jitter, earlyRefresh, group, allowPending, tags, unsharedErrors };
   for (const name in options) {
     const rule = durations.get(name);
     const given = options[name as keyof LoadOptions] as Duration | undefined;
@@ -208,18 +235,50 @@ export function checkLoadOptions(
 export function checkLifetime(name: string, given: Duration, problems: string[]): number {
   const ms = typeof given === 'number' ? given : textMs(given);
   if (Number.isNaN(ms)) problems.push(`${name} is ${shown(given)}: give ${DURATION_FORMS}.`);
+  warnOfSeconds(name, given);
   return ms >= 1 ? Math.min(ms, MAX_TTL_MS) : 0;
 }
 
-/** Adds a problem if this is not a list of tags. */
-export function checkTags(name: string, given: readonly string[], problems: string[]): void {
-  if (Array.isArray(given) && given.length <= MAX_TAGS && given.every(isTag)) return;
+/** The numbers that people write for a minute, an hour or a day in seconds. Nobody chooses them as milliseconds. */
+const USUAL_SECONDS: ReadonlySet<Duration> = new Set([
+  ...[1, 2, 3, 5, 10, 15, 20, 30].map((minutes) => minutes * 60),
+  ...[1, 2, 3, 4, 6, 8, 12].map((hours) => hours * 3_600),
+  ...[1, 2, 7, 14, 30].map((days) => days * 86_400),
+]);
+
+function warnOfSeconds(name: string, given: Duration): void {
+  if (typeof given !== 'number' || !USUAL_SECONDS.has(given)) return;
+  const message = `${name} is ${given}, which means ${given} milliseconds. Write '${given}s' if you meant seconds, or '${given}ms' to avoid this warning.`;
+  warnOnce({ code: 'TTL_IN_SECONDS', message });
+}
+
+/** Returns the tags of both lists, without duplicates. Adds a problem if `given` is not a list of tags. */
+export function addTags(
+  name: string,
+  earlier: readonly string[],
+  given: readonly string[],
+  problems: string[],
+): readonly string[] {
+  if (Array.isArray(given) && given.every(isTag)) {
+    const all =
+      earlier.length + given.length > 1 ? [...new Set([...earlier, ...given])] : [...earlier, ...given];
+    if (all.length <= MAX_TAGS || new Set(given).size <= MAX_TAGS) return all;
+  }
   const wanted = `a list of at most ${MAX_TAGS} texts of 1 to ${MAX_TAG_BYTES} bytes`;
   problems.push(`${name} is ${shown(given)}: give ${wanted}.`);
+  return earlier;
+}
+
+/** Adds a problem if the tags from all sources are too many for one value. */
+export function checkTagCount(tags: readonly string[], problems: string[]): void {
+  if (tags.length <= MAX_TAGS) return;
+  problems.push(
+    `The tags of the cache, the part, the call and the loader add up to ${tags.length}, but a value can have at most ${MAX_TAGS}, so it is not cached. Use fewer tags.`,
+  );
 }
 
 /** UTF-8 has no lone surrogates: different tags would become the same. */
-export function isTag(tag: unknown): tag is string {
+function isTag(tag: unknown): tag is string {
   return (
     typeof tag === 'string' && tag !== '' && tag.isWellFormed() && Buffer.byteLength(tag) <= MAX_TAG_BYTES
   );

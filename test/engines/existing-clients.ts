@@ -111,6 +111,7 @@ type NodeRedisAny = ExistingClient & {
 };
 
 interface Glide {
+  readonly Logger: { setLoggerConfig(level: 'off'): void };
   readonly GlideClient: GlideClass;
   readonly GlideClusterClient: GlideClass;
 }
@@ -122,7 +123,9 @@ interface GlideClass {
 /** Long enough for large values. */
 const GLIDE_REQUEST_MS = 10_000;
 
-function glideLibrary({ GlideClient, GlideClusterClient }: Glide): Library {
+function glideLibrary({ GlideClient, GlideClusterClient, Logger }: Glide): Library {
+  // It would log each error reply.
+  Logger.setLoggerConfig('off');
   const made = async (type: GlideClass, port: number, readFrom = 'primary'): Promise<TestClient> => {
     const addresses = [{ host: '127.0.0.1', port }];
     const client = await type.createClient({ addresses, requestTimeout: GLIDE_REQUEST_MS, readFrom });

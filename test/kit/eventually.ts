@@ -14,3 +14,11 @@ export async function eventually(condition: () => boolean | Promise<boolean>, wh
     await new Promise((resolve) => (turns < QUICK_TURNS ? setImmediate(resolve) : setTimeout(resolve, 1)));
   }
 }
+
+/** For a condition that holds once a call no longer rejects. */
+export function succeeds(call: Promise<unknown>): Promise<boolean> {
+  return call.then(
+    () => true,
+    () => false,
+  );
+}

@@ -1,12 +1,14 @@
 /** All commands of the model test: one for each public member of a cache, the clock, and the disturbances. */
+
 import assert from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';
 import fc from 'fast-check';
+import { succeeds } from '../kit/eventually.js';
 import { awaitedCommand, type Command, command } from './command.js';
 import * as model from './key-model.js';
 import { KEYS, SHORT_TTL_MS } from './options.js';
 import { readCommands, readOften } from './read-commands.js';
-import { succeeds, type World } from './world.js';
+import type { World } from './world.js';
 import { writeCommands } from './write-commands.js';
 
 /** Servers round times to whole milliseconds. */
@@ -64,7 +66,7 @@ const dropConnections = awaitedCommand('drop the connections', (world) => {
 
 const fillServer = awaitedCommand('fill the server', async (world) => {
   const start = world.tick();
-  if (world.engine.isRedis) world.isDisturbed = true;
+  if (world.engine.isRedis) world.isDisturbed = world.wasFull = true;
   await world.engine.fill();
   if (world.engine.isRedis) return;
   // Evictions are reported to near caches without waiting. These answers come after the reports.

@@ -1,8 +1,10 @@
 /** The servers on which the model test runs, and how it disturbs them. */
-import { CacheMemory, type CacheOptions, createCache } from '#layers/client';
+
+import { CacheMemory, type CacheOptions, createCache, type ExistingClient } from '#layers/client';
 import { startTestCluster } from '#layers/testing';
 import type { MakeClient, TestClient } from '../engines/existing-clients.js';
 import { RawConnection } from '../kit/connection.js';
+import { eventually, succeeds } from '../kit/eventually.js';
 import { RedisCluster } from '../kit/redis-cluster.js';
 import { startNuthatch, startRedis, type TestServer } from '../kit/servers.js';
 
@@ -105,6 +107,7 @@ export async function redisEngine(how: RedisEngineOptions = {}): Promise<ModelEn
     for (const keyPrefix of how.hasKeyPrefix ? ['', KEY_PREFIX] : [''])
       clients.set(`${cache} ${keyPrefix}`, await (makeClient as MakeClient)(ports[0], keyPrefix));
   }
+  let wereDropped = false;
   return {
     isRedis: true,
     usesExistingClient: makeClient !== undefined,
@@ -113,9 +116,17 @@ export async function redisEngine(how: RedisEngineOptions = {}): Promise<ModelEn
       const redis = clients.get(`${cache} ${keyPrefix}`)?.client;
       return { options: redis === undefined ? { url: urlOf(ports[0]) } : { redis }, keyPrefix };
     },
-    reset: () => callAll(ports, 'FLUSHALL'),
+    async reset() {
+      // Existing clients outlive a sequence, so the next one waits until they have recovered.
+      for (const { client } of wereDropped ? clients.values() : []) await untilConnected(client);
+      wereDropped = false;
+      await callAll(ports, 'FLUSHALL');
+    },
     flushScripts: () => callAll(ports, 'SCRIPT', 'FLUSH'),
-    dropConnections: () => callAll(ports, 'CLIENT', 'KILL', 'TYPE', 'normal'),
+    dropConnections() {
+      wereDropped = true;
+      return callAll(ports, 'CLIENT', 'KILL', 'TYPE', 'normal');
+    },
     fill: () => callAll(ports, 'CONFIG', 'SET', 'maxmemory', '1'),
     makeRoom: () => callAll(ports, 'CONFIG', 'SET', 'maxmemory', '0'),
     async stop() {
@@ -127,6 +138,17 @@ export async function redisEngine(how: RedisEngineOptions = {}): Promise<ModelEn
 
 export function urlOf(port: number): string {
   return `redis://127.0.0.1:${port}`;
+}
+
+async function untilConnected(redis: ExistingClient): Promise<void> {
+  const cache = createCache({ redis, prefix: 'probe:', deadline: '10s' });
+  cache.on('cacheError', () => {});
+  const keysOfAllShards = ['{a}', '{b}', '{c}'];
+  await eventually(
+    () => succeeds(Promise.all(keysOfAllShards.map((key) => cache.increment(key)))),
+    'the client has reconnected',
+  );
+  await cache.close();
 }
 
 async function callAll(ports: readonly number[], ...command: string[]): Promise<void> {

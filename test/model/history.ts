@@ -24,6 +24,12 @@ export interface Operation {
   /** Only later writes are ordered after it, as after an increment with `combineWithin`. */
   readonly isDelayed?: boolean;
   readonly isRead?: boolean;
+  /** A part of a call that is not a write of the application, such as a load. It does not send delayed writes. */
+  readonly isFollowUp?: boolean;
+  /** The tags that a write gives its value. */
+  readonly tags?: readonly string[] | undefined;
+  /** For the invalidation of a tag, which is only ordered after the writes with that tag. */
+  readonly tag?: string;
   /** A read that may miss recent changes by other caches, as one from a near cache over Redis may. */
   readonly mayLag?: boolean;
   readonly step: Step;
@@ -70,6 +76,8 @@ function precedes(earlier: Operation, later: Operation): boolean {
   const isOwn = earlier.cache === later.cache;
   if (later.mayLag && (!isOwn || earlier.isRead)) return false;
   if (earlier.end < later.start) return true;
-  if (!isOwn || earlier.orderedAt === undefined || (earlier.isDelayed && later.isRead)) return false;
+  if (!isOwn || earlier.orderedAt === undefined) return false;
+  if (earlier.isDelayed && (later.isRead || later.isFollowUp)) return false;
+  if (later.tag !== undefined && !earlier.tags?.includes(later.tag)) return false;
   return earlier.orderedAt < later.start;
 }

@@ -165,6 +165,7 @@ class Loads {
     world.record(key, {
       ...call,
       end: world.tick(),
+      isFollowUp: true,
       text: `a loader begins, and will find ${JSON.stringify(entry ?? outcome)}`,
       step: (state) => model.beginsLoad(load, isUncertain())(state),
     });
@@ -173,12 +174,14 @@ class Loads {
       cache: call.cache,
       start: world.tick(),
       end: Number.POSITIVE_INFINITY,
+      isFollowUp: true,
       text: `the load of ${value ?? outcome} ends`,
       step: (state) => {
         // Redis cannot tell a change of a tag just before a load from one just after its start.
         const hasRecentTag = world.engine.isRedis && world.tagChanges > 0 && Boolean(entry?.tags.length);
         const mayBeDropped = isUncertain() || hasRecentTag || this.#storing.kind === 'oversized';
-        const dropped = isFailing || mayBeDropped ? model.abandonsLoad(load)(state) : [];
+        const dropped = isFailing || mayBeDropped ? [...model.abandonsLoad(load)(state)] : [];
+        if (world.wasFull && state.entry?.isStale) dropped.push(...dropped.flatMap(model.evicts));
         return isFailing ? dropped : [...model.endsLoad(load)(state), ...dropped];
       },
     };

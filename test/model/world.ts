@@ -1,7 +1,7 @@
 /** The two caches of one sequence of commands, and the record of what they did. */
 import assert from 'node:assert/strict';
 import { type Cache, type CacheEvents, type CacheOptions, ClientError, createCache } from '#layers/client';
-import { eventually } from '../kit/eventually.js';
+import { eventually, succeeds } from '../kit/eventually.js';
 import { type ModelEngine, OVERSIZED_BYTES } from './engines.js';
 import { checkHistory, type Operation } from './history.js';
 import type { Entry, Value } from './key-model.js';
@@ -45,6 +45,8 @@ export class World {
   readonly invalidated = { keys: new Set<string>(), tags: new Set<string>() };
   /** Whether a connection was dropped or a server was full. Only then may operations fail. */
   isDisturbed = false;
+  /** Whether Redis has been refusing writes. It then deletes a value instead of rewriting its header. */
+  wasFull = false;
   /** How often tags were invalidated, or removed by `clear`. */
   tagChanges = 0;
   readonly #regionUrl: string;
@@ -231,11 +233,4 @@ function isExpected({ operation, error }: CacheEvents['cacheError']): boolean {
 
 export function isNotAnInteger(error: unknown): boolean {
   return error instanceof ClientError && error.code === 'REPLY' && error.message.includes('not an integer');
-}
-
-export function succeeds(promise: Promise<unknown>): Promise<boolean> {
-  return promise.then(
-    () => true,
-    () => false,
-  );
 }

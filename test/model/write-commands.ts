@@ -46,7 +46,7 @@ export const writeCommands = {
     assertExcused(call, 'deleteMany', error);
     counted?.(result);
     for (const key of new Set(keys)) {
-      recordInvalidation(world, call, key, 'deleteMany', model.invalidates('delete'), true);
+      recordInvalidation(world, call, key, 'deleteMany', model.invalidates('delete'));
       world.invalidated.keys.add(key);
     }
   }),
@@ -78,7 +78,7 @@ export const writeCommands = {
           ? model.either(counts, model.unchanged)
           : racesWithTags(world, call, key, entry, counts);
       const text = `increment by ${by} with ${JSON.stringify(entry)} returned ${outcome ?? error}`;
-      world.record(key, { ...call, orderedAt: call.start, isDelayed, text, step });
+      world.record(key, { ...call, orderedAt: call.start, isDelayed, tags: entry.tags, text, step });
     },
   ),
 
@@ -113,7 +113,7 @@ export const writeCommands = {
         return [...model.endsLoad(load, deletes)(state), ...(mayDelete ? deletes(state) : [])];
       };
       const text = `writeThrough ends with ${JSON.stringify(load.entry)}`;
-      const ending = { ...call, start: written };
+      const ending = { ...call, start: written, isFollowUp: true };
       if (call.isTroubled) recordFailedWrite(world, ending, key, text, ends);
       else world.record(key, { ...ending, text, step: ends });
       world.invalidated.keys.add(key);
@@ -146,7 +146,7 @@ function recordSet(
   const step = racesWithTags(world, call, key, entry, model.stores(entry));
   world.invalidated.keys.add(key);
   if (call.isTroubled) recordFailedWrite(world, call, key, text, step);
-  else world.record(key, { ...call, orderedAt: call.start, text, step });
+  else world.record(key, { ...call, orderedAt: call.start, tags: entry?.tags, text, step });
   if (entry !== undefined || call.isTroubled) return;
   const isReported = world.errors.some(
     (event) => event.key === key && event.error instanceof ClientError && event.error.code === 'TOO_LARGE',
@@ -186,8 +186,11 @@ async function invalidate(world: World, drawn: Caller & { key: string }, kind: K
   const view = world.view(cache, depth, [key]);
   const { call, result, error } = await world.call(view, [key], () => view.cache[kind](keyIn(view, key)));
   assertExcused(call, kind, error);
-  const step = model.invalidates(kind, call.isTroubled ? undefined : result);
-  recordInvalidation(world, call, key, `${kind} returned ${result}`, step, true);
+  // Redis still has the values whose tags were deleted.
+  const isUnknown = call.isTroubled || (result === true && world.engine.isRedis && world.tagChanges > 0);
+  const kinds: Kind[] = world.wasFull ? [kind, 'delete'] : [kind];
+  const step = model.either(...kinds.map((each) => model.invalidates(each, isUnknown ? undefined : result)));
+  recordInvalidation(world, call, key, `${kind} returned ${result}`, step);
   world.invalidated.keys.add(key);
 }
 
@@ -202,7 +205,7 @@ async function invalidateTag(world: World, drawn: Caller & { tag: string }, kind
     model.invalidatesTag(kind, tag),
     ...(mayDelete ? [model.invalidatesTag('delete', tag)] : []),
   );
-  for (const key of KEYS) recordInvalidation(world, call, key, `${kind}ByTag ${tag}`, step, false);
+  for (const key of KEYS) recordInvalidation(world, call, key, `${kind}ByTag ${tag}`, step, tag);
   world.invalidated.tags.add(tag);
 }
 
@@ -231,14 +234,20 @@ function recordInvalidation(
   key: string,
   text: string,
   step: model.Step,
-  isOfKey: boolean,
+  tag?: string,
 ): void {
   if (!call.isTroubled) {
-    world.record(key, { ...call, ...(isOfKey && { orderedAt: call.start }), text, step });
+    world.record(key, { ...call, ...(tag === undefined ? { orderedAt: call.start } : { tag }), text, step });
     return;
   }
   const end = world.setup.caches[call.cache].allowPending ? LATER : call.end;
-  world.record(key, { ...call, end, text: `${text}, after a failure`, step });
+  world.record(key, {
+    ...call,
+    ...(tag !== undefined && { tag }),
+    end,
+    text: `${text}, after a failure`,
+    step,
+  });
   world.record(key, { ...call, end, text: `${text}, retried`, step: model.either(model.unchanged, step) });
 }
 

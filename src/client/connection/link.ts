@@ -388,6 +388,14 @@ export class Link {
   #unsendable(args: readonly Argument[], reason: number): ClientError {
     if (reason !== TOO_LARGE) return new ClientError('ARGUMENT', argumentProblem(args));
     const { maxPendingBytes } = this.#options;
+    const bytes = args.reduce<number>(
+      (sum, arg) => sum + (typeof arg === 'number' ? 0 : Buffer.byteLength(arg)),
+      0,
+    );
+    if (bytes > maxPendingBytes || this.#pendingBytes === 0) {
+      const message = `${args[0]} has arguments of ${bytes} bytes, and can never fit into the maxPendingBytes of ${maxPendingBytes}. Send less, or raise this connection option.`;
+      return new ClientError('TOO_LARGE', message);
+    }
     const message = `${args[0]} does not fit: ${this.#pendingBytes} bytes wait for answers of ${this.#address}, and maxPendingBytes is ${maxPendingBytes}; send less at once, or raise it`;
     return new ClientError('OVERLOADED', message);
   }

@@ -31,3 +31,4 @@ export type {
   PendingInvalidationsOptions,
 } from './pending-invalidations.js';
 export { ALL_NODES, PendingInvalidations, pendingInvalidationsDefaults } from './pending-invalidations.js';
+export { PendingTags } from './pending-tags.js';

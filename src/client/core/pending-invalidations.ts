@@ -83,8 +83,8 @@ export const pendingInvalidationsDefaults: PendingInvalidationsOptions = Object.
 });
 
 /**
- * Takes the place of a node for a tag, whose values can be on every node. While one is pending, this process reads all
- * keys without the cache, since any of them may have the tag.
+ * Takes the place of a node for a tag, whose values can be on every node. pending-tags.ts decides which reads must
+ * bypass the cache for a tag. Only if tags had to be kept as a prefix do all keys count as pending.
  */
 export const ALL_NODES = -1;
 
@@ -142,7 +142,7 @@ export class PendingInvalidations {
 
   isPending(node: number, key: string): boolean {
     if (this.#queue.size === 0) return false;
-    if (this.#nodes.has(ALL_NODES)) return true;
+    if (this.#nodes.get(ALL_NODES)?.prefixes.length) return true;
     const ofNode = this.#nodes.get(node);
     if (ofNode === undefined) return false;
     return ofNode.keys.has(key) || ofNode.prefixes.some((prefix) => key.startsWith(prefix.name));
@@ -210,6 +210,12 @@ export class PendingInvalidations {
       due.push(attemptOf(next, next.attempts, nowMs));
     }
     return due;
+  }
+
+  /** An attempt for a key that is sent now, whether it is due or not. Undefined if the key has no record of its own. */
+  attemptFor(node: number, key: string, nowMs: number): InvalidationAttempt | undefined {
+    const record = this.#nodes.get(node)?.keys.get(key);
+    return record && attemptOf(record, record.attempts, nowMs);
   }
 
   /** Returns whether the record is removed. */

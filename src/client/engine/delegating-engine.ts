@@ -1,5 +1,5 @@
 import type { InvalidationKind } from '../core/index.js';
-import type { Engine, Payload, Reading, ReadMode } from './engine.js';
+import type { CounterOptions, Engine, Payload, Reading, ReadMode } from './engine.js';
 import { increment, invalidateTag, markStale } from './engine.js';
 
 /** `own`: the engine's own form of a token, if it differs. */
@@ -62,7 +62,13 @@ export abstract class DelegatingEngine implements Engine {
     return this.pass(tag, deadlineMs, (engine, ms) => invalidateTag(engine, tag, kind, ms));
   }
 
-  increment(key: string, by: number, ttlMs: number, deadlineMs: number): Promise<number> {
-    return this.pass(key, deadlineMs, (engine, ms) => increment(engine, key, by, ttlMs, ms));
+  increment(
+    key: string,
+    by: number,
+    ttlMs: number,
+    deadlineMs: number,
+    options?: CounterOptions,
+  ): Promise<number> {
+    return this.pass(key, deadlineMs, (engine, ms) => increment(engine, key, by, ttlMs, ms, options));
   }
 }

@@ -11,8 +11,8 @@
  * - Calls settle within their deadline, with a ClientError if they fail. Only reads are repeated if they may have been
  *   executed. Leases that are granted too late are given back.
  */
-import type { InvalidationKind } from '../core/index.js';
-import { ClientError } from '../errors.js';
+import type { InvalidationKind, PendingTags } from '../core/index.js';
+import { ClientError, ReplyFailure } from '../errors.js';
 import type { Serializer } from '../values/serializer.js';
 
 export type AnswerStatus =
@@ -87,6 +87,15 @@ export interface Payload {
   readonly isAbsent: boolean;
   /** As `tagName` makes them. */
   readonly tags?: readonly string[] | undefined;
+}
+
+export interface CounterOptions {
+  /** The tags of a new counter, as `tagName` makes them. */
+  readonly tags?: readonly string[] | undefined;
+  /** The serializer does not store integers as decimal digits, so values that a cache has stored are refused. */
+  readonly isEncoded?: boolean;
+  /** The exception: if the key has this value, it counts as this integer. */
+  readonly decoded?: { readonly data: string | Uint8Array; readonly value: number } | undefined;
 }
 
 /** For early refreshes, in ms. Nobody awaits them, so their process may be frozen meanwhile. Renewals are longer. */
@@ -237,7 +246,7 @@ export interface Engine {
   soften(key: string, deadlineMs: number): Promise<boolean>;
   /** Deletes a key, and takes the lease for a write-through. Undefined: there is none; write, but do not fill. */
   beginWrite(key: string, deadlineMs: number): Promise<string | undefined>;
-  /** Also voids leases. Resolves to the number of deleted entries. */
+  /** Also voids leases. Resolves to the number of deleted entries. The deadline applies to each page of the scan. */
   clear(prefix: string, deadlineMs: number): Promise<number>;
 
   /**
@@ -247,10 +256,16 @@ export interface Engine {
   invalidateTag?(tag: string, kind: InvalidationKind, deadlineMs: number): Promise<void>;
 
   /**
-   * Adds to the integer in a key, and resolves to the sum. A missing key counts as 0. `ttlMs`: for a key that has no
-   * lifetime yet. Rejects with the reply of the server if the value is not an integer.
+   * Adds to the integer in a key, and resolves to the sum. A missing or stale key counts as 0. `ttlMs`: for a key that
+   * has no lifetime yet. Rejects with the reply of the server if the value is not an integer.
    */
-  increment?(key: string, by: number, ttlMs: number, deadlineMs: number): Promise<number>;
+  increment?(
+    key: string,
+    by: number,
+    ttlMs: number,
+    deadlineMs: number,
+    options?: CounterOptions,
+  ): Promise<number>;
 
   /** Rejects calls under way. */
   close(): void;
@@ -278,12 +293,25 @@ export function increment(
   by: number,
   ttlMs: number,
   deadlineMs: number,
+  options?: CounterOptions,
 ): Promise<number> {
   const message = `${engine.description} has no counters`;
   return (
-    engine.increment?.(key, by, ttlMs, deadlineMs) ??
+    engine.increment?.(key, by, ttlMs, deadlineMs, options) ??
     Promise.reject(new ClientError('UNSUPPORTED_SERVER', message))
   );
+}
+
+export const NOT_AN_INTEGER = 'ERR value is not an integer or out of range';
+
+export function isNotAnInteger(error: unknown): boolean {
+  return error instanceof ReplyFailure && error.reply.includes(NOT_AN_INTEGER);
+}
+
+/** The error of a read that might return a value whose tag this process has failed to invalidate. */
+export function tagIsPending(): ClientError {
+  const message = 'The value may have a tag whose invalidation the server has not acknowledged yet.';
+  return new ClientError('INVALIDATION_PENDING', message);
 }
 
 export function markStale(engine: Engine, key: string, deadlineMs: number): Promise<boolean> {
@@ -302,6 +330,8 @@ export interface EngineOptions {
    * has read leases. Default: all keys.
    */
   readonly isKeptNear?: ((key: string) => boolean) | undefined;
+  /** Reads that may concern one of these tags are rejected with INVALIDATION_PENDING. Default: none. */
+  readonly pendingTags?: PendingTags | undefined;
   readonly node?: number;
 }
 

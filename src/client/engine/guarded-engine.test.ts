@@ -192,10 +192,10 @@ test('a call that could not be sent does not count', async () => {
     const { engine, peer, time } = stage;
     await letItOpen(stage);
     const tooLarge = 'k'.repeat(65 * 2 ** 20);
-    await assert.rejects(engine.remove(tooLarge, 100), code('OVERLOADED'));
+    await assert.rejects(engine.remove(tooLarge, 100), code('TOO_LARGE'));
     await assert.rejects(engine.read('k', 'look', 100, plainReading), code('NODE_DOWN'), 'its pause goes on');
     time.advance(firstPauseMs + 1);
-    await assert.rejects(engine.read(tooLarge, 'look', 100, plainReading), code('OVERLOADED'));
+    await assert.rejects(engine.read(tooLarge, 'look', 100, plainReading), code('TOO_LARGE'));
     assert.equal(engine.circuit, 'half-open');
     time.advance(circuitDefaults.probeMs);
     const probe = engine.read('probe', 'look', 100, plainReading);

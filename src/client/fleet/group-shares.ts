@@ -9,7 +9,8 @@
  *   cache 3 ─┘
  *      └─ only the newest open cache subscribes to the channels on which the processes count each other
  */
-import { type CacheContext, noteCacheError } from '../cache-context.js';
+import type { CacheContext } from '../cache-context.js';
+import { noteCacheError } from '../cache-errors.js';
 import { FleetSize } from '../core/index.js';
 import type { Group, LoadQueue } from '../loading/loader-groups.js';
 import type { FeedSources } from './feed-sources.js';

@@ -2,9 +2,12 @@
  * Emits the event `invalidate` for keys that any client changes. It is connected, and keeps the process alive, only
  * while the event has a listener.
  */
-import { type CacheContext, noteCacheError } from '../cache-context.js';
+
+import type { CacheContext } from '../cache-context.js';
+import { noteCacheError } from '../cache-errors.js';
 import { isTagName } from '../engine/tag-name.js';
 import { ClientError } from '../errors.js';
+import { keyOf } from '../key-names.js';
 import { hostTime, type Timer } from '../time.js';
 import type { ChangeFeed } from './change-feed.js';
 import type { FeedSources } from './feed-sources.js';
@@ -45,7 +48,7 @@ export class InvalidateFeed {
       (name) => {
         // Any key may have a tag.
         const isKey = name !== undefined && !isTagName(name);
-        events.emit('invalidate', { key: isKey ? name.slice(prefix.length) : undefined });
+        events.emit('invalidate', { key: isKey ? keyOf(this.#context, name) : undefined });
       },
       (error) => noteCacheError(this.#context, 'feed', undefined, error),
     );

@@ -12,11 +12,14 @@
  * While the outage of a node is known (outages.ts), callers wait for one attempt only, at most a `deadline`. Limits and
  * pauses of pending invalidations: core/pending-invalidations.ts.
  */
-import { type CacheContext, forget, forgetWhere, noteCacheError } from '../cache-context.js';
+
+import { type CacheContext, forget, forgetWhere } from '../cache-context.js';
+import { noteRejection } from '../cache-errors.js';
 import type { InvalidationAttempt, InvalidationKind } from '../core/index.js';
 import { ALL_NODES, PendingInvalidations, pendingInvalidationsDefaults } from '../core/index.js';
 import { isTagName } from '../engine/tag-name.js';
 import { ClientError } from '../errors.js';
+import { MAX_TIMER_MS } from '../load-options.js';
 import { pause, type Timer } from '../time.js';
 import { AttemptTimer } from './attempt-timer.js';
 import { Outages } from './outages.js';
@@ -27,6 +30,8 @@ const ATTEMPT_MS = 1_000;
 const FIRST_PAUSE_MS = 50;
 const MOST_PAUSE_MS = 1_000;
 const MAX_ATTEMPTS_AT_ONCE = 128;
+/** A scan that nobody waits for keeps its position through an outage of this length. */
+const RECOVERY_PAGE_MS = 60_000;
 /** Replicas take over within some 2 s. */
 const FAILOVER_MS = 5_000;
 
@@ -47,6 +52,8 @@ export class Invalidator {
   readonly #prefix: string;
   /** By name of the key. */
   readonly #waiting = new Map<string, Set<(error?: ClientError) => void>>();
+  /** The prefixes whose scan is in progress. */
+  readonly #clearing = new Set<string>();
   readonly #timer: AttemptTimer;
   #closed = false;
 
@@ -74,34 +81,46 @@ export class Invalidator {
     return this.#pending.keys + this.#pending.prefixes;
   }
 
-  async invalidate(request: InvalidationRequest): Promise<boolean> {
+  /** `earlier`: writes that must have ended before the invalidation is sent. */
+  async invalidate(
+    request: InvalidationRequest,
+    earlier: readonly Promise<unknown>[] = [],
+  ): Promise<boolean> {
     const { name, key, kind, allowPending } = request;
-    const { engine, counts, events, loading, regions, time, deadlineMs } = this.#context;
-    const sentMs = time.now();
-    const endMs = sentMs + this.#waitMs;
+    const { engine, counts, events, loading, order, pendingTags, regions, time, writes, deadlineMs } =
+      this.#context;
     if (this.#closed) {
       const error = closedError('the cache was closed', false);
-      noteCacheError(this.#context, kind, key, error);
+      noteRejection(this.#context, kind, key, error);
       throw error;
     }
     counts.invalidations++;
     regions?.invalidate(name, kind);
     forget(this.#context, name);
+    if (earlier.length > 0) await writes.add(Promise.allSettled(earlier));
+    const sentMs = time.now();
+    const endMs = sentMs + this.#waitMs;
+    const isTag = isTagName(name);
     const node = this.#nodeOf(name);
     const leftMs = allowPending ? 0 : this.#callerEndMs(node, endMs) - sentMs;
+    const attemptMs = Math.min(ATTEMPT_MS, this.#waitMs, Math.max(deadlineMs, leftMs));
+    if (isTag) pendingTags.begin(name);
     try {
-      const attemptMs = Math.min(ATTEMPT_MS, this.#waitMs, Math.max(deadlineMs, leftMs));
-      const wasThere = await this.#send(kind, name, attemptMs);
+      const send = (): Promise<boolean> => sendInvalidation(engine, name, kind, attemptMs);
+      const wasThere = await writes.add(order.run(name, kind, send));
       this.#outages.acknowledged(node);
       forget(this.#context, name);
       return wasThere;
     } catch (error) {
-      noteCacheError(this.#context, kind, key, error);
+      noteRejection(this.#context, kind, key, error);
       if (this.#closed || canNeverSucceed(error, name)) throw error;
       this.#failed(node, sentMs, error);
       // Other processes may have stored it with a longer lifetime, so only an acknowledgement ends this.
-      const home = isTagName(name) ? ALL_NODES : engine.homeOf(name);
+      const home = isTag ? ALL_NODES : engine.homeOf(name);
       const attempt = this.#pending.add(home, name, kind, time.now(), Number.POSITIVE_INFINITY);
+      if (isTag && attempt !== undefined) pendingTags.failed(name);
+      // Tags are now kept as a prefix, for which all reads bypass the cache.
+      else if (isTag) pendingTags.clear();
       forget(this.#context, name);
       this.#timer.set(this.#pending.nextDueMs);
       const isRepeated = attempt !== undefined || this.#prefix !== '';
@@ -112,30 +131,52 @@ export class Invalidator {
         await this.#acknowledged(request, endMs, isRepeated, error);
       }
       return true;
+    } finally {
+      if (isTag) pendingTags.end(name);
     }
   }
 
-  /** Repeated until it succeeds or the time is over. */
-  async clear(prefix: string): Promise<number> {
-    const { engine, writes, counts, regions, time } = this.#context;
-    const forgetAll = (): void => forgetWhere(this.#context, () => true);
+  /** Call it before a write of the key. A pending invalidation that came later would remove what is written. */
+  retryFirst(name: string): void {
+    if (this.count === 0) return;
+    const { engine, time } = this.#context;
+    const attempt = this.#pending.attemptFor(engine.homeOf(name), name, time.now());
+    if (attempt !== undefined) void this.#retryKey(attempt);
+  }
+
+  /** Deletes all keys with a prefix, after the `earlier` writes. It goes on for as long as the server makes progress. */
+  async clear(prefix: string, earlier: readonly Promise<unknown>[]): Promise<number> {
+    const { counts, regions, time } = this.#context;
     counts.invalidations++;
     regions?.clear(prefix);
+    // The scan does not keep the process alive while it waits for a connection, since it also runs in the background.
+    const keepAlive = time.later(() => {}, MAX_TIMER_MS, true);
+    try {
+      if (earlier.length > 0) await Promise.allSettled(earlier);
+      return await this.#clear(prefix);
+    } finally {
+      keepAlive.cancel();
+    }
+  }
+
+  async #clear(prefix: string): Promise<number> {
+    const { backpressure, engine, time } = this.#context;
+    const forgetAll = (): void => forgetWhere(this.#context, () => true);
     const endMs = time.now() + this.#waitMs;
     for (let pauseMs = FIRST_PAUSE_MS; ; pauseMs = Math.min(2 * pauseMs, MOST_PAUSE_MS)) {
       forgetAll();
       try {
-        const count = await writes.add(engine.clear(prefix, Math.max(1, endMs - time.now())));
-        forgetAll();
-        return count;
+        const pageMs = Math.max(Math.min(ATTEMPT_MS, this.#waitMs), endMs - time.now());
+        return await backpressure.run(() => engine.clear(prefix, pageMs));
       } catch (error) {
-        noteCacheError(this.#context, 'clear', undefined, error);
-        // The node does not report our own deletes, and no later changes of deleted keys.
-        forgetAll();
+        noteRejection(this.#context, 'clear', undefined, error);
         const isOver = time.now() + pauseMs > endMs || this.#closed;
         if (isOver || refusesClient(error) || canNeverSucceed(error)) throw error;
-        await pause(time, pauseMs);
+      } finally {
+        // The node does not report our own deletes, and no later changes of deleted keys.
+        forgetAll();
       }
+      await pause(time, pauseMs);
     }
   }
 
@@ -151,11 +192,6 @@ export class Invalidator {
     const error = closedError('the cache was closed before a node had acknowledged the invalidation', true);
     for (const waiting of this.#waiting.values()) for (const done of waiting) done(error);
     this.#waiting.clear();
-  }
-
-  #send(kind: InvalidationKind, name: string, deadlineMs: number): Promise<boolean> {
-    const { engine, writes } = this.#context;
-    return writes.add(sendInvalidation(engine, name, kind, deadlineMs));
   }
 
   #nodeOf(name: string): number {
@@ -219,41 +255,70 @@ export class Invalidator {
 
   #repeat(): void {
     for (const attempt of this.#pending.takeDue(this.#context.time.now(), MAX_ATTEMPTS_AT_ONCE)) {
-      void this.#attempt(attempt);
+      void (attempt.scope === 'key' ? this.#retryKey(attempt) : this.#retryPrefix(attempt));
     }
     this.#timer.set(this.#pending.nextDueMs);
   }
 
-  async #attempt(attempt: InvalidationAttempt): Promise<void> {
-    const { engine, events, time } = this.#context;
-    const { name, scope, kind } = attempt;
-    if (scope === 'prefix' && this.#prefix === '') return;
+  async #retryKey(attempt: InvalidationAttempt): Promise<void> {
+    const { engine, order, pendingTags, time, writes } = this.#context;
+    const { name, kind, node: home } = attempt;
     const node = this.#nodeOf(name);
     const sentMs = time.now();
+    const finish = (refusal?: ClientError): void => {
+      forget(this.#context, name);
+      if (!this.#pending.acknowledge(attempt)) return;
+      pendingTags.acknowledged(name);
+      this.#release([name], refusal);
+    };
+    const send = async (): Promise<void> => {
+      // An earlier retry has succeeded, and the key may have been written since.
+      if (this.#pending.attemptFor(home, name, sentMs) === undefined) return;
+      await sendInvalidation(engine, name, kind, ATTEMPT_MS);
+      this.#outages.acknowledged(node);
+      finish();
+    };
+    try {
+      await writes.add(order.run(name, 'other', send));
+    } catch (error) {
+      // The event was emitted when the invalidation first failed.
+      if (canNeverSucceed(error, name)) finish(error);
+      else this.#failed(node, sentMs, error);
+    }
+  }
+
+  async #retryPrefix(attempt: InvalidationAttempt): Promise<void> {
+    const { engine, time } = this.#context;
+    const { name, node: home } = attempt;
+    const id = `${home} ${name}`;
+    // A scan may take longer than the pause between two attempts.
+    if (this.#prefix === '' || this.#clearing.has(id)) return;
+    this.#clearing.add(id);
     let refusal: ClientError | undefined;
     try {
-      if (scope === 'key') await this.#send(kind, name, ATTEMPT_MS);
-      else await clearPending(engine, name, this.#prefix, this.#waitMs);
-      if (scope === 'key') this.#outages.acknowledged(node);
+      await clearPending(engine, name, this.#prefix, RECOVERY_PAGE_MS);
     } catch (error) {
-      // It is repeated; the event was emitted when it first failed.
-      if (!canNeverSucceed(error, name)) {
-        if (scope === 'key') this.#failed(node, sentMs, error);
-        else this.#outages.allFailed(time.now());
-        return;
-      }
+      if (!canNeverSucceed(error, name)) return this.#outages.allFailed(time.now());
       refusal = error;
+    } finally {
+      this.#clearing.delete(id);
     }
-    if (scope === 'key') forget(this.#context, name);
-    else forgetWhere(this.#context, (other) => isTagName(name) || other.startsWith(name));
+    forgetWhere(this.#context, (other) => isTagName(name) || other.startsWith(name));
     if (!this.#pending.acknowledge(attempt)) return;
-    const ended = scope === 'key' ? [name] : [...this.#waiting.keys()].filter((key) => key.startsWith(name));
-    for (const each of ended) {
-      const waiting = this.#waiting.get(each) ?? [];
-      this.#waiting.delete(each);
+    this.#release(
+      [...this.#waiting.keys()].filter((key) => key.startsWith(name)),
+      refusal,
+    );
+  }
+
+  /** Settles the calls that wait for the acknowledgement of these keys. */
+  #release(names: readonly string[], refusal: ClientError | undefined): void {
+    for (const name of names) {
+      const waiting = this.#waiting.get(name) ?? [];
+      this.#waiting.delete(name);
       for (const done of waiting) done(refusal);
     }
-    if (this.count === 0) events.emit('invalidationsDone', {});
+    if (this.count === 0) this.#context.events.emit('invalidationsDone', {});
   }
 }
 

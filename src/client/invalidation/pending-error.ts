@@ -1,4 +1,4 @@
-import { ClientError, InvalidationPending } from '../errors.js';
+import { ClientError, InvalidationPending, printable } from '../errors.js';
 
 export interface PendingFacts {
   readonly key: string;
@@ -41,7 +41,7 @@ export function afterWrite(error: unknown): ClientError {
 
 /** Renews `stack`, too, which contains the message. */
 function reworded<E extends Error>(error: E, message: string): E {
-  error.message = message;
+  error.message = printable(message);
   Error.captureStackTrace(error, reworded);
   return error;
 }

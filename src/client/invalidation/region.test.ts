@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Random } from '../../base/index.js';
+import { Backpressure } from '../backpressure.js';
 import { type CacheEvents, Events } from '../cache-events.js';
 import { CacheWorld, watch } from '../cache-world.testkit.js';
 import { type Engine, type EngineHost, plainReading } from '../engine/engine.js';
@@ -40,7 +41,16 @@ class Stage {
     const memory = new CacheMemory({ maxBytes: 2 ** 24, time, random });
     this.events.on('regionReachable', (event) => this.reports.push(event));
     this.events.on('invalidationsLost', (event) => this.lost.push(event));
-    const context = { prefix, events: this.events, time, random, waitMs, longestMs: () => MINUTE_MS };
+    const backpressure = new Backpressure(time, 1_000, 1_000);
+    const context = {
+      prefix,
+      events: this.events,
+      time,
+      random,
+      backpressure,
+      waitMs,
+      longestMs: () => MINUTE_MS,
+    };
     this.region = new Region(
       {
         name: 'redis://far',

@@ -13,16 +13,20 @@
  *   core/pending-invalidations.ts. Without a prefix of its own the cache must not clear, so those keys can only expire
  *   there.
  */
+
 import type { RandomSource } from '../../base/index.js';
 import { AwayNodes } from '../away-nodes.js';
+import type { Backpressure } from '../backpressure.js';
 import type { Events } from '../cache-events.js';
 import { behaviorDefaults } from '../cache-options.js';
 import type { InvalidationAttempt, InvalidationKind } from '../core/index.js';
 import { PendingInvalidations, pendingInvalidationsDefaults } from '../core/index.js';
 import { type Engine, type EngineHost, type EngineOptions, silentHost } from '../engine/engine.js';
 import { ReplyFailure } from '../errors.js';
+import { keyOf } from '../key-names.js';
 import { pause, type TimeSource } from '../time.js';
 import { jsonSerializer } from '../values/serializer.js';
+import { warnOnce } from '../warnings.js';
 import { AttemptTimer } from './attempt-timer.js';
 import { canNeverSucceed, clearPending, sendInvalidation } from './send-invalidation.js';
 
@@ -35,8 +39,8 @@ const ATTEMPT_MS = 1_000;
 /** Half of it is jitter, so no key is sent again before its attempt has ended. */
 const FIRST_PAUSE_MS = 2 * ATTEMPT_MS;
 const MOST_PAUSE_MS = 10_000;
-/** Redis looks at a thousand keys per round trip. */
-const CLEAR_MS = 10 * 60_000;
+/** A scan keeps its position through an outage of this length. */
+const CLEAR_PAGE_MS = 60_000;
 const MAX_UNDER_WAY = 1_000;
 /** While the region fails, TRIALS attempts are made every TRIAL_MS. */
 const TRIALS = 10;
@@ -60,11 +64,12 @@ export interface RegionStats {
 }
 
 export interface RegionContext {
-  /** The prefix of the cache. */
+  /** The prefix of the cache's keys as they are stored. */
   readonly prefix: string;
   readonly events: Events;
   readonly time: TimeSource;
   readonly random: RandomSource;
+  readonly backpressure: Backpressure;
   /** How long `settled` and `close` wait. */
   readonly waitMs: number;
   /** Everything that is stored expires within this time. */
@@ -175,7 +180,10 @@ export class Region {
     for (const attempt of this.#pending.takeDue(this.#context.time.now(), room)) {
       const { scope, name, kind } = attempt;
       if (scope === 'key')
-        void this.#attempt(attempt, sendInvalidation(this.#engine, name, kind, ATTEMPT_MS));
+        void this.#attempt(
+          attempt,
+          this.#context.backpressure.run(() => sendInvalidation(this.#engine, name, kind, ATTEMPT_MS)),
+        );
       else void this.#clearRegion(attempt);
     }
     this.#schedule();
@@ -187,7 +195,10 @@ export class Region {
     // It takes longer than the pause before the next attempt.
     if (this.#clearing.has(name) || (scope === 'prefix' && prefix === '')) return;
     this.#clearing.add(name);
-    await this.#attempt(attempt, clearPending(this.#engine, name, prefix, CLEAR_MS));
+    await this.#attempt(
+      attempt,
+      this.#context.backpressure.run(() => clearPending(this.#engine, name, prefix, CLEAR_PAGE_MS)),
+    );
     this.#clearing.delete(name);
   }
 
@@ -223,15 +234,16 @@ export class Region {
   }
 
   readonly #warn = (problem: Error): void => {
-    process.emitWarning(`Keys are not invalidated at ${this.name}: ${problem.message}`, {
-      type: 'NuthatchWarning',
-      code: 'NUTHATCH_REGION_UNREACHABLE',
+    warnOnce({
+      code: 'REGION_UNREACHABLE',
+      kind: this.name,
+      message: `Keys are not invalidated at ${this.name}: ${problem.message}`,
       detail: "A listener of the cache's event `regionReachable` takes the place of this warning.",
     });
   };
 
   #lost(names: readonly string[], prefixes: readonly string[]): void {
-    const without = (name: string): string => name.slice(this.#context.prefix.length);
+    const without = (name: string): string => keyOf(this.#context, name);
     const lost = { region: this.name, keys: names.map(without), prefixes: prefixes.map(without) };
     this.#context.events.emit('invalidationsLost', lost);
   }

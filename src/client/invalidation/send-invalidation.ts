@@ -1,7 +1,7 @@
 import type { InvalidationKind } from '../core/index.js';
 import { type Engine, invalidateTag, markStale } from '../engine/engine.js';
 import { isTagName } from '../engine/tag-name.js';
-import { ClientError, ReplyFailure } from '../errors.js';
+import { ClientError, isUnknownCommand, ReplyFailure } from '../errors.js';
 
 /** `name`: of a key or a tag. Resolves to whether there was an entry, for a tag always to true. */
 export function sendInvalidation(
@@ -40,9 +40,4 @@ export function canNeverSucceed(error: unknown, name = ''): error is ClientError
 export function refusesClient(error: unknown): boolean {
   if (!(error instanceof ClientError) || error.code !== 'NOT_CONNECTED') return false;
   return error.cause instanceof ClientError && !error.cause.retryable;
-}
-
-/** The answer of nodes before the first release with tags. */
-function isUnknownCommand(error: ClientError): boolean {
-  return error instanceof ReplyFailure && error.reply.startsWith('ERR unknown command');
 }

@@ -1,10 +1,15 @@
 /** Writes of the application: store the new value, or invalidate the old one. */
-import { type CacheContext, forget, noteCacheError } from '../cache-context.js';
+
+import { type CacheContext, forget } from '../cache-context.js';
+import { noteCacheError, noteRejection } from '../cache-errors.js';
+import { throwProblems } from '../cache-options.js';
 import { jitteredTtl } from '../core/index.js';
 import type { Payload } from '../engine/engine.js';
-import type { ResolvedLoadOptions } from '../load-options.js';
-import { Lease } from '../loading/lease.js';
+import { ClientOptionsError, isUnanswered } from '../errors.js';
+import { checkTagCount, type ResolvedLoadOptions } from '../load-options.js';
+import { Lease, noteNoLease } from '../loading/lease.js';
 import { encodeLoaded } from '../values/stored-value.js';
+import type { StartedWrite } from './batches.js';
 import type { Invalidator } from './invalidator.js';
 import { afterWrite } from './pending-error.js';
 import { canNeverSucceed } from './send-invalidation.js';
@@ -16,44 +21,68 @@ export interface WriteTarget {
   readonly options: ResolvedLoadOptions;
 }
 
+/** Throws a ClientError: VALUE if the value cannot be encoded, or OPTIONS if it has too many tags. */
 function encodeValue(context: CacheContext, { key, options }: WriteTarget, value: unknown): Payload {
   const { ttlMs, jitter, tags } = options;
+  const problems: string[] = [];
+  checkTagCount(tags, problems);
+  throwProblems(problems);
   const loaded = { value, isAbsent: false, ttlMs, loadMs: 0, tags };
   return encodeLoaded(context, key, loaded, jitteredTtl(ttlMs, jitter, context.random), options).payload;
 }
 
-/** Stores a value, or deletes the key if that fails or its lifetime is over. Throws VALUE if it cannot be encoded. */
+/** Stores a value. If it cannot be stored, the key is deleted, so that the old value is not served any longer. */
 export function store(
   context: CacheContext,
   invalidator: Invalidator,
   target: WriteTarget,
   value: unknown,
-): Promise<void> {
-  const payload = target.options.ttlMs === 0 ? undefined : encodeValue(context, target, value);
-  return put(context, invalidator, target, payload);
+): StartedWrite {
+  const remove = (): Promise<boolean> => invalidator.invalidate(deletionOf(target));
+  if (target.options.ttlMs === 0) return { done: remove(), bytes: 0 };
+  let payload: Payload;
+  try {
+    payload = encodeValue(context, target, value);
+  } catch (error) {
+    if (error instanceof ClientOptionsError) {
+      noteCacheError(context, 'put', target.key, error);
+      return { done: remove(), bytes: 0 };
+    }
+    noteRejection(context, 'put', target.key, error);
+    const reject = (): Promise<never> => Promise.reject(error);
+    return { done: remove().then(reject, reject), bytes: 0 };
+  }
+  const done = put(context, invalidator, target, payload).catch((error) => {
+    noteCacheError(context, 'put', target.key, error);
+    return remove();
+  });
+  return { done: context.writes.add(done), bytes: payload.data.length };
 }
 
 async function put(
   context: CacheContext,
   invalidator: Invalidator,
-  target: WriteTarget,
-  payload: Payload | undefined,
+  { name, key }: WriteTarget,
+  payload: Payload,
 ): Promise<void> {
-  const { name, key } = target;
-  const { engine, writes, deadlineMs } = context;
-  if (payload === undefined) {
-    await invalidator.invalidate(deletionOf(target));
-    return;
-  }
+  const { engine, order, regions, deadlineMs } = context;
+  const send = async (): Promise<boolean> => {
+    try {
+      await engine.put(name, payload, deadlineMs);
+      return true;
+    } catch (error) {
+      if (isUnanswered(error)) throw error;
+      // The old value is deleted in the same turn. Otherwise this would delete the value of a later write.
+      await engine.remove(name, deadlineMs);
+      noteCacheError(context, 'put', key, error);
+      return false;
+    }
+  };
   forget(context, name);
-  try {
-    await writes.add(engine.put(name, payload, deadlineMs));
-    context.regions?.invalidate(name, 'delete');
-    forget(context, name);
-  } catch (error) {
-    noteCacheError(context, 'put', key, error);
-    await invalidator.invalidate(deletionOf(target));
-  }
+  invalidator.retryFirst(name);
+  await order.run(name, 'set', send, payload.tags);
+  regions?.invalidate(name, 'delete');
+  forget(context, name);
 }
 
 /** See `Cache.writeThrough`. */
@@ -64,7 +93,7 @@ export async function writeThrough<T>(
   write: () => Promise<T> | T,
 ): Promise<T> {
   const { name } = target;
-  const lease = await beginWrite(context, target);
+  const lease = await beginWrite(context, invalidator, target);
   let value: T;
   try {
     value = await write();
@@ -98,11 +127,19 @@ function deletionOf({ name, key, options }: WriteTarget): Parameters<Invalidator
   return { name, key, kind: 'delete', allowPending: options.allowPending };
 }
 
-async function beginWrite(context: CacheContext, { name, key }: WriteTarget): Promise<Lease | undefined> {
+async function beginWrite(
+  context: CacheContext,
+  invalidator: Invalidator,
+  { name, key }: WriteTarget,
+): Promise<Lease | undefined> {
+  const { engine, order, deadlineMs } = context;
   forget(context, name);
+  invalidator.retryFirst(name);
   try {
-    const token = await context.engine.beginWrite(name, context.deadlineMs);
-    return token === undefined ? undefined : new Lease(context, name, token);
+    const token = await order.run(name, 'other', () => engine.beginWrite(name, deadlineMs));
+    if (token !== undefined) return new Lease(context, name, token);
+    noteNoLease(context, name);
+    return undefined;
   } catch (error) {
     noteCacheError(context, 'beginWrite', key, error);
     return undefined;

@@ -1,10 +1,9 @@
 /** Loads popular values again shortly before they become stale. One process refreshes a key at a time. */
-import { type CacheContext, noteCacheError } from '../cache-context.js';
+import type { CacheContext } from '../cache-context.js';
 import type { Load } from '../core/index.js';
 import { EARLY_LEASE_MS } from '../engine/engine.js';
-import { keyOf } from '../key-names.js';
-import { askNode } from './ask-node.js';
 import type { Caller } from './caller.js';
+import { askNode, noteReadError } from './key-read.js';
 import type { LeasedLoader } from './leased-loader.js';
 import { batchOf } from './load-batch.js';
 
@@ -38,7 +37,7 @@ export class EarlyRefreshes {
       else if (answer.token !== undefined)
         refreshed = this.#leasedLoader.loadInBackground(load, answer, EARLY_LEASE_MS);
     } catch (error) {
-      noteCacheError(this.#context, 'read', keyOf(this.#context, load.key), error);
+      noteReadError(this.#context, load.key, error);
     }
     batch?.refreshAnswered();
     await refreshed;

@@ -1,7 +1,8 @@
 import type { CacheContext } from '../cache-context.js';
-import { type Answer, type KeyPlace, plainReading } from '../engine/engine.js';
+import type { Answer, KeyPlace } from '../engine/engine.js';
 import { keyOf } from '../key-names.js';
 import { noteUnreadable, readAnswer, unreadableError } from '../values/stored-value.js';
+import { lookAt } from './key-read.js';
 
 /** An entry of the cache. */
 export interface Peeked<T = unknown> {
@@ -32,7 +33,7 @@ export interface Explanation {
 }
 
 export async function peek(context: CacheContext, name: string): Promise<Peeked | undefined> {
-  const answer = await readStored(context, name);
+  const answer = await lookAt(context, name);
   if (!answer.isThere) return undefined;
   const peeked = peekedOf(context, answer);
   if (peeked === undefined) noteUnreadable(context, keyOf(context, name), answer);
@@ -48,7 +49,7 @@ export async function explain(
   const key = keyOf(context, name);
   const describe = (answer: Answer): Explanation['atNode'] =>
     answer.isThere ? (peekedOf(context, answer) ?? unreadableError(context, key, answer)) : 'nothing';
-  const atNode = await readStored(context, name).then(describe, (error: Error) => error);
+  const atNode = await lookAt(context, name).then(describe, (error: Error) => error);
   return {
     key,
     name,
@@ -61,14 +62,10 @@ export async function explain(
   };
 }
 
-function readStored({ engine, deadlineMs }: CacheContext, name: string): Promise<Answer> {
-  return engine.read(name, 'look', deadlineMs, plainReading);
-}
-
 /** Undefined if this cache cannot read the entry. */
 function peekedOf(context: CacheContext, answer: Answer): Peeked | undefined {
   const stored = readAnswer(context, answer);
   if (stored === undefined) return undefined;
   const { loadMs: leadMs, ms, status } = answer;
-  return { value: stored.forReader(), state: status === 'hit' ? 'fresh' : 'stale', ms, leadMs };
+  return { value: stored.forReader(true), state: status === 'hit' ? 'fresh' : 'stale', ms, leadMs };
 }

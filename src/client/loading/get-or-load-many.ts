@@ -4,7 +4,7 @@
  */
 import type { CacheContext } from '../cache-context.js';
 import type { Load } from '../core/index.js';
-import { nameOf } from '../key-names.js';
+import { escapeName, unescapedNameOf } from '../key-names.js';
 import { KeysFailed } from '../keys-failed.js';
 import type { Caller } from './caller.js';
 import type { GetOrLoad } from './get-or-load.js';
@@ -25,9 +25,9 @@ export async function getOrLoadMany(
   const callers: KeyCaller[] = [];
   for (let at = 0; at < keys.length; at++) {
     try {
-      const name = nameOf(prefix, keys[at]);
+      const name = unescapedNameOf(prefix, keys[at]);
       const hit = near?.get(name, true);
-      if (hit === undefined) callers.push(new KeyCaller(name, request, outcome, at));
+      if (hit === undefined) callers.push(new KeyCaller(escapeName(name), request, outcome, at));
       else {
         outcome.values[at] = hit;
         if (near?.isRefreshDue) reader.refreshNear(name, request);

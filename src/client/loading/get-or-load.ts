@@ -16,7 +16,8 @@
  * cache, `waitTimeout` the wait for others, `hardTimeout` the loader, and its group the wait for its turn.
  */
 
-import { type CacheContext, noteCacheError } from '../cache-context.js';
+import type { CacheContext } from '../cache-context.js';
+import { noteCacheError } from '../cache-errors.js';
 import { type Load, type LoadEnding, refreshesEarly } from '../core/index.js';
 import type { Answer } from '../engine/engine.js';
 import { ClientError } from '../errors.js';
@@ -24,11 +25,11 @@ import { keyOf } from '../key-names.js';
 import type { TimeSource } from '../time.js';
 import { noteUnreadable, readAnswer, type Stored } from '../values/stored-value.js';
 import { leaveOnAbort } from './abort-callers.js';
-import { askNode } from './ask-node.js';
 import type { Caller } from './caller.js';
 import { EarlyRefreshes } from './early-refreshes.js';
 import { FirstRead } from './first-read.js';
 import type { KeyCaller } from './get-or-load-many.js';
+import { askNode, noteReadError } from './key-read.js';
 import type { Lease } from './lease.js';
 import { type Filling, LeasedLoader } from './leased-loader.js';
 import { batchOf } from './load-batch.js';
@@ -110,11 +111,8 @@ export class GetOrLoad {
   }
 
   #ask(load: Load<Caller>): void {
-    const { engine, near, deadlineMs, waiters } = this.#context;
-    // Only the near cache needs the age of an answer.
-    const sentMs = near?.askedAt(load.key) ?? 0;
     this.#context.unansweredReads++;
-    void engine.read(load.key, 'lease', deadlineMs, new FirstRead(this, load, waiters.sequence, sentMs));
+    void new FirstRead(this.#context, this, load).start();
   }
 
   /** Called by FirstRead. Hits, which are almost all answers, are settled without an async function. */
@@ -149,7 +147,7 @@ export class GetOrLoad {
   }
 
   #unanswered(load: Load<Caller>, error: unknown): Promise<void> {
-    noteCacheError(this.#context, 'read', keyOf(this.#context, load.key), error);
+    noteReadError(this.#context, load.key, error);
     return this.#loadWithoutCache(load, 'unfenced');
   }
 
@@ -218,7 +216,7 @@ export class GetOrLoad {
     }
     counts.hits++;
     enterNear(this.#context, load.key, stored, answer, sentMs, options);
-    this.#settle(load, 'hit', stored);
+    this.#settle(load, 'hit', stored, true);
     // After a hit on a replica the primary is asked to refresh. A primary that is cut off cannot.
     const isCutOff = answer.staleMs !== undefined && answer.node === engine.nodeOf(load.key);
     if (options.earlyRefresh && !isCutOff && refreshesEarly(answer.ms, answer.loadMs, random))
@@ -258,6 +256,7 @@ export class GetOrLoad {
     const error = new ClientError(
       'LOAD_FAILED',
       `'${keyOf(this.#context, load.key)}' could not be loaded: ${answer.error}`,
+      { cause: this.#context.sharedErrors.causeOf(load.key, answer.error) },
     );
     this.#fail(load, 'failed', error);
   }
@@ -356,10 +355,10 @@ export class GetOrLoad {
     this.#settle(load, ending, stored);
   }
 
-  /** `stored`: undefined if nothing was found. */
-  #settle(load: Load<Caller>, ending: LoadEnding, stored: Stored | undefined): void {
+  /** `stored`: undefined if nothing was found. `isLastUse`: no loader or later caller gets it. */
+  #settle(load: Load<Caller>, ending: LoadEnding, stored: Stored | undefined, isLastUse = false): void {
     const { callers, next } = this.#context.table.settle(load, ending);
-    resolveEach(callers, stored);
+    resolveEach(callers, stored, isLastUse);
     if (next !== undefined) this.#startAgain(next);
   }
 
@@ -375,10 +374,11 @@ export class GetOrLoad {
   }
 }
 
-function resolveEach(callers: readonly Caller[], stored: Stored | undefined): void {
+function resolveEach(callers: readonly Caller[], stored: Stored | undefined, isLastUse = false): void {
+  let left = callers.length;
   for (const caller of callers) {
     try {
-      caller.resolve(stored?.forReader());
+      caller.resolve(stored?.forReader(--left === 0 && isLastUse));
     } catch (error) {
       caller.reject(error);
     }

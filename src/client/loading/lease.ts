@@ -2,8 +2,11 @@
  * A lease that this process holds. It is renewed after each third of its time while the loader runs, and always given
  * back.
  */
-import { type CacheContext, noteCacheError } from '../cache-context.js';
+
+import type { CacheContext } from '../cache-context.js';
+import { noteCacheError } from '../cache-errors.js';
 import type { Payload } from '../engine/engine.js';
+import { ClientError } from '../errors.js';
 import { keyOf } from '../key-names.js';
 import type { Timer } from '../time.js';
 
@@ -28,8 +31,9 @@ export class Lease {
   async fill(payload: Payload, deadlineMs = this.#context.deadlineMs): Promise<boolean> {
     this.#end();
     try {
-      const { engine, writes } = this.#context;
-      const isAccepted = await writes.add(engine.fill(this.#name, this.#token, payload, deadlineMs));
+      const { engine, order, writes } = this.#context;
+      const send = (): Promise<boolean> => engine.fill(this.#name, this.#token, payload, deadlineMs);
+      const isAccepted = await writes.add(order.run(this.#name, 'other', send));
       if (isAccepted) this.#context.counts.fills++;
       else this.#context.counts.refusedFills++;
       return isAccepted;
@@ -46,12 +50,27 @@ export class Lease {
    */
   async giveBack(error = '', errorMs = 0): Promise<boolean> {
     this.#end();
-    const { engine, writes, deadlineMs } = this.#context;
+    const { backpressure, engine, writes, deadlineMs } = this.#context;
+    const send = (): Promise<boolean> => engine.fail(this.#name, this.#token, error, errorMs, deadlineMs);
     try {
-      return await writes.add(engine.fail(this.#name, this.#token, error, errorMs, deadlineMs));
+      return await writes.add(backpressure.run(send));
     } catch (cause) {
       noteCacheError(this.#context, 'fail', keyOf(this.#context, this.#name), cause);
       return false;
+    }
+  }
+
+  /** Deletes the key, unless it was changed since the lease was granted: the entry would then be a newer one. */
+  async removeEntry(): Promise<void> {
+    const { engine, order, writes, deadlineMs } = this.#context;
+    const send = async (): Promise<void> => {
+      if (await engine.renew(this.#name, this.#token, deadlineMs))
+        await engine.remove(this.#name, deadlineMs);
+    };
+    try {
+      await writes.add(order.run(this.#name, 'other', send));
+    } catch (error) {
+      noteCacheError(this.#context, 'remove', keyOf(this.#context, this.#name), error);
     }
   }
 
@@ -67,14 +86,20 @@ export class Lease {
   }
 
   async #renew(): Promise<void> {
-    const { engine, deadlineMs } = this.#context;
+    const { backpressure, engine, deadlineMs } = this.#context;
     // Before the answer, because a test can advance fake timers by several leases without letting promises settle.
     if (!this.#ended) this.#renewLater(this.#context.leaseMs);
     try {
       // Void leases are renewed too: the node must know of a writer until it has ended.
-      await engine.renew(this.#name, this.#token, deadlineMs);
+      await backpressure.run(() => engine.renew(this.#name, this.#token, deadlineMs));
     } catch (error) {
       noteCacheError(this.#context, 'renew', keyOf(this.#context, this.#name), error);
     }
   }
+}
+
+export function noteNoLease(context: CacheContext, name: string): void {
+  const key = keyOf(context, name);
+  const message = `The server granted no load lease for '${key}', so its value is not stored. Check whether the server is out of memory; Redis needs a maxmemory-policy that evicts keys.`;
+  noteCacheError(context, 'fill', key, new ClientError('NO_LEASE', message));
 }

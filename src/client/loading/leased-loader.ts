@@ -3,23 +3,26 @@
  *
  *   a value, or ctx.notFound()              fill; if accepted, near too
  *   undefined, or not to be stored (ttl)    given back; a stored entry is deleted
- *   an error                                given back with the error, which is shared for `errorTtl`
+ *   an error                                given back with the error, which may be shared: shared-errors.ts
  *   turned away by its group (LoadShed)     given back: another process may have room
  *   a value that cannot be encoded          given back
  */
+
 import { assert } from '../../base/index.js';
-import { type CacheContext, noteCacheError } from '../cache-context.js';
+import { type CacheContext, mayEnterNear } from '../cache-context.js';
+import { noteCacheError } from '../cache-errors.js';
 import { jitteredTtl, type Load } from '../core/index.js';
 import type { Answer, Payload } from '../engine/engine.js';
 import { LoadShed } from '../errors.js';
 import { keyOf } from '../key-names.js';
 import { encodeLoaded, readAnswer, type Stored, storedAs } from '../values/stored-value.js';
 import type { Caller } from './caller.js';
-import { Lease } from './lease.js';
+import { Lease, noteNoLease } from './lease.js';
 import { LoadBatch } from './load-batch.js';
 import type { LoadPermit } from './load-permit.js';
 import type { SharedValue } from './near-values.js';
 import { isToBeStored, type Loaded, runLoader } from './run-loader.js';
+import { isToBeShared, messageOf } from './shared-errors.js';
 
 /** What a kept value takes besides its data. */
 const KEPT_OVERHEAD_BYTES = 128;
@@ -42,7 +45,11 @@ export class LeasedLoader {
 
   /** The lease that an answer grants. Without one, what is loaded is not stored. */
   leaseOf(name: string, answer: Answer, leaseMs?: number): Lease | undefined {
-    if (answer.token === undefined) return undefined;
+    if (answer.token === undefined) {
+      // Answers of replicas have no lease either. The failure of their primary is reported by the event `reachable`.
+      if (answer.staleMs === undefined) noteNoLease(this.#context, name);
+      return undefined;
+    }
     const lease = new Lease(this.#context, name, answer.token, leaseMs);
     this.#context.leases.add(lease);
     return lease;
@@ -100,7 +107,7 @@ export class LeasedLoader {
       const key = keyOf(this.#context, name);
       const { stored, payload } = encodeLoaded(this.#context, key, loaded, freshMs, request.options);
       this.#keep(name, loaded, payload);
-      const shared = near?.shareFill(stored.near);
+      const shared = near?.shareFill(stored);
       return { stored, accepted: this.#fill(load, lease, shared, payload) };
     } catch (error) {
       void lease.giveBack();
@@ -139,7 +146,7 @@ export class LeasedLoader {
     shared: SharedValue | undefined,
     payload: Payload,
   ): Promise<boolean> {
-    const { near, engine, events, time, isPending } = this.#context;
+    const { near, engine, events, time, pendingTags } = this.#context;
     const ticket = near?.drawTicket() ?? 0;
     const sentMs = time.now();
     const isAccepted = await lease.fill(payload);
@@ -150,21 +157,15 @@ export class LeasedLoader {
     const { freshMs, loadMs } = payload;
     const refreshes = request.options.earlyRefresh;
     const node = engine.nodeOf(name);
-    if (isPending(name)) return true;
+    if (!mayEnterNear(this.#context, name) || payload.tags?.some((tag) => pendingTags.has(tag))) return true;
     near?.enter(name, shared, { node, sentMs, freshMs, loadMs, refreshes }, ticket);
     return true;
   }
 
   async #storeNothing(name: string, lease: Lease, isThere: boolean): Promise<boolean> {
     if (!isThere) return lease.giveBack();
-    const { engine, near, deadlineMs } = this.#context;
-    try {
-      // The lease is ours, so this is the entry that the loader found to be outdated.
-      await engine.remove(name, deadlineMs);
-    } catch (error) {
-      noteCacheError(this.#context, 'remove', keyOf(this.#context, name), error);
-    }
-    near?.invalidate(name);
+    await lease.removeEntry();
+    this.#context.near?.invalidate(name);
     return lease.giveBack();
   }
 
@@ -178,7 +179,7 @@ export class LeasedLoader {
     error: unknown,
     background: boolean,
   ): boolean {
-    const { counts, events } = this.#context;
+    const { counts, events, sharedErrors, time } = this.#context;
     if (request.signal?.aborted === true) {
       void lease?.giveBack();
       return true;
@@ -192,7 +193,10 @@ export class LeasedLoader {
     }
     counts.loadErrors++;
     events.emit('loadError', { key, error, background });
-    void lease?.giveBack(messageOf(error), request.options.errorTtlMs);
+    if (lease !== undefined && isToBeShared(error, request.options)) {
+      sharedErrors.add(name, error, time.now(), request.options.errorTtlMs);
+      void lease.giveBack(messageOf(error), request.options.errorTtlMs);
+    } else void lease?.giveBack();
     return false;
   }
 
@@ -219,15 +223,4 @@ export class LeasedLoader {
       this.failed(load, lease, error, true);
     }
   }
-}
-
-/** The text for other processes. Loaders may throw anything. */
-function messageOf(error: unknown): string {
-  let message: unknown;
-  try {
-    message = error instanceof Error ? error.message : String(error);
-  } catch {
-    // String() throws for some objects.
-  }
-  return typeof message === 'string' && message !== '' ? message : 'the loader failed without a message';
 }

@@ -12,11 +12,13 @@
  *
  * Stale values that were served, and early refreshes, are loaded by a call of their own, which delays no caller.
  */
+
 import { types } from 'node:util';
 import type { Duration } from '../../base/index.js';
 import { asMap, type ByKey } from '../by-key.js';
 import { ClientError } from '../errors.js';
 import { shown } from '../load-options.js';
+import { warnOnce } from '../warnings.js';
 import type { LoadPermit } from './load-permit.js';
 import type { LoadContext, LoadRequest } from './load-request.js';
 import type { Group } from './loader-groups.js';
@@ -182,9 +184,17 @@ class ManyContext implements LoadManyContext {
 function checked(result: unknown, keys: readonly string[]): ReadonlyMap<unknown, unknown> {
   const values = asMap(result);
   const [first = ''] = values?.keys() ?? [];
-  if (values !== undefined && typeof first === 'string') return values;
+  if (values !== undefined && typeof first === 'string') {
+    if (values.size > 0 && !keys.some((key) => values.has(key))) warnOfOtherKeys(keys[0], first);
+    return values;
+  }
   const returned = Array.isArray(result) ? 'a list' : shown(result);
   const what = values === undefined ? returned : `a Map whose keys are not strings, such as ${shown(first)}`;
   const wanted = `return a Map or an object with values by key, such as ${shown(keys[0])}`;
   throw new ClientError('ARGUMENT', `the loader of ${keys.length} keys returned ${what}: ${wanted}`);
+}
+
+function warnOfOtherKeys(asked: string, returned: string): void {
+  const message = `The loader of getOrLoadMany was asked for keys such as ${shown(asked)}, but returned only other keys, such as ${shown(returned)}, so all count as not found. Return the values under the keys that the loader receives.`;
+  warnOnce({ code: 'UNASKED_KEYS', message });
 }

@@ -13,7 +13,7 @@ export interface LoadContext<T = unknown> {
   readonly stale: T | undefined;
   /** The lifetime of the loaded value, if the loader sets one. With 0 or less the value is returned but not stored. */
   ttl: Duration;
-  /** The tags of the loaded value, if only the loader knows them. */
+  /** The tags of the loaded value. Tags that the loader assigns are added to those of the cache and the call. */
   tags: readonly string[];
   /**
    * `return ctx.notFound()` stores that there is nothing under this key, for `ttl` if given. After a plain `undefined`

@@ -61,6 +61,8 @@ const HANDLE_BYTES = 64;
 export interface NearValue {
   readonly value: unknown;
   readonly data: string | Uint8Array | undefined;
+  /** Set by `share` if it has frozen the whole value. */
+  isFrozen?: boolean;
 }
 
 export interface NearTimes {
@@ -158,13 +160,12 @@ export class NearValues {
   }
 
   /** Makes a value immutable, and counts its bytes. Undefined if readers could still change it for each other. */
-  share({ value, data }: NearValue): SharedValue | undefined {
+  share(near: NearValue): SharedValue | undefined {
+    const { value, data } = near;
     if (value === undefined) return { handle: Promise.resolve(undefined), valueBytes: HANDLE_BYTES };
-    if (this.#hot !== undefined && isObject(value)) return this.#copyable(value, data);
-    if (this.#copies) {
-      return data === undefined ? undefined : inStoredForm(data);
-    }
+    if ((this.#hot !== undefined || this.#copies) && isObject(value)) return this.#copyable(value, data);
     const { isImmutable, bytes } = this.#freeze(value);
+    near.isFrozen = isImmutable;
     return isImmutable ? { handle: Promise.resolve(value), valueBytes: bytes } : undefined;
   }
 

@@ -12,7 +12,7 @@
 import type { CacheContext } from '../cache-context.js';
 import { type Answer, markStale } from '../engine/engine.js';
 import { readAnswer } from '../values/stored-value.js';
-import { askNode } from './ask-node.js';
+import { askNode } from './key-read.js';
 
 const PAUSES_MS: readonly number[] = [25, 50, 100, 200, 400];
 

@@ -5,11 +5,13 @@
  * LOAD_TIMEOUT, and a later result is dropped. It keeps its permit until it has really ended, because its database
  * query may still run, but for OVERTIME_MS at most.
  */
+
 import type { Duration } from '../../base/index.js';
 import type { LoadStart } from '../core/index.js';
 import { ClientError, ClientOptionsError } from '../errors.js';
-import { checkLifetime, checkTags, type ResolvedLoadOptions } from '../load-options.js';
+import { addTags, checkLifetime, checkTagCount, type ResolvedLoadOptions } from '../load-options.js';
 import type { TimeSource } from '../time.js';
+import { isThenable } from '../watched-promise.js';
 import type { LoadPermit } from './load-permit.js';
 import type { LoadContext, Loader, LoadRequest } from './load-request.js';
 
@@ -84,9 +86,11 @@ class Context implements LoadContext {
   readonly key: string;
   readonly stale: unknown;
   ttl: Duration;
-  tags: readonly string[];
   isAbsent = false;
   readonly #defaults: Pick<ResolvedLoadOptions, 'ttlMs' | 'tags'>;
+  /** Undefined until the loader uses `tags`. */
+  #tags: readonly string[] | undefined;
+  readonly #problems: string[] = [];
   #absentTtl: Duration | undefined;
   #controller: AbortController | undefined;
   #aborted: unknown;
@@ -95,8 +99,17 @@ class Context implements LoadContext {
     this.key = key;
     this.stale = stale;
     this.ttl = defaults.ttlMs;
-    this.tags = defaults.tags;
     this.#defaults = defaults;
+  }
+
+  /** A copy, since a loader may push to it. */
+  get tags(): readonly string[] {
+    this.#tags ??= [...this.#defaults.tags];
+    return this.#tags;
+  }
+
+  set tags(tags: readonly string[]) {
+    this.#tags = addTags('ctx.tags', this.tags, tags, this.#problems);
   }
 
   get signal(): AbortSignal {
@@ -118,18 +131,15 @@ class Context implements LoadContext {
 
   /** `isAbsent`: of the record that nothing was found, not of a value. */
   settings(isAbsent: boolean): Pick<Loaded, 'ttlMs' | 'tags' | 'problem'> {
-    const { tags } = this;
+    const problems = this.#problems;
+    const defaults = this.#defaults;
     const ttl = (isAbsent ? this.#absentTtl : undefined) ?? this.ttl;
-    if (ttl === this.#defaults.ttlMs && tags === this.#defaults.tags)
-      return { ttlMs: this.#defaults.ttlMs, tags };
-    const problems: string[] = [];
-    const ttlMs = checkLifetime('ctx.ttl', ttl, problems);
-    checkTags('ctx.tags', tags, problems);
-    if (problems.length === 0) return { ttlMs, tags: [...tags] };
+    const ttlMs = ttl === defaults.ttlMs ? defaults.ttlMs : checkLifetime('ctx.ttl', ttl, problems);
+    checkTagCount(this.#tags ?? defaults.tags, problems);
+    // Tags that the loader has pushed to the list have not been checked yet.
+    const isUsed = this.#tags !== undefined && problems.length === 0;
+    const tags = isUsed ? addTags('ctx.tags', defaults.tags, this.tags, problems) : defaults.tags;
+    if (problems.length === 0) return { ttlMs, tags };
     return { ttlMs: 0, tags: [], problem: new ClientOptionsError(problems) };
   }
-}
-
-function isThenable(value: unknown): value is PromiseLike<unknown> {
-  return typeof (value as { then?: unknown } | null | undefined)?.then === 'function';
 }

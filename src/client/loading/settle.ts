@@ -7,6 +7,7 @@ const POLL_MS = 5;
 /** For `settled`: resolves when all reads, loads, writes and invalidations that have begun are done. */
 export async function workSettled(context: CacheContext): Promise<void> {
   const { table, loading, regions, writes } = context;
+  await Promise.allSettled(context.batches.unfinished());
   const others = regions?.settled();
   await untilDeadline(context, () => table.size === 0);
   await loading.settled();

@@ -1,3 +1,4 @@
+import type { ClientAdapter } from '../engine/redis/clients/client-adapter.js';
 import { adapterFor, type ExistingClient } from '../engine/redis/clients/existing-client.js';
 import { hasOwnCircuits, redisEngineOver } from '../engine/redis/clients/redis-client-engine.js';
 import { guarded, problemsOf, type Storage } from './storage.js';
@@ -13,18 +14,19 @@ export function clientStorage(
       'near needs a connection over which the server reports changes: give `url` instead of `redis`.',
     );
   }
-  let isGuarded: boolean;
+  let adapter: ClientAdapter;
   try {
-    isGuarded = hasOwnCircuits(adapterFor(client));
+    adapter = adapterFor(client);
   } catch (error) {
     problems.push(problemsOf(error));
     return undefined;
   }
   return {
     startEngine: (host, options) =>
-      isGuarded
+      hasOwnCircuits(adapter)
         ? redisEngineOver(client, options, host)
         : guarded(host, (inner) => redisEngineOver(client, options, inner)),
     feeds: {},
+    keyPrefix: Buffer.from(adapter.keyPrefix).toString(),
   };
 }

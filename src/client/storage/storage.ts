@@ -9,6 +9,8 @@ import { hostTime } from '../time.js';
 export interface Storage {
   readonly startEngine: (host: EngineHost, options: EngineOptions) => Engine;
   readonly feeds: FeedSources;
+  /** What an existing client prepends to each key. */
+  readonly keyPrefix?: string;
 }
 
 export function guarded(host: EngineHost, make: (host: EngineHost) => Engine): Engine {

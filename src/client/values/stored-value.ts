@@ -2,83 +2,105 @@
  * Encodes values for the node, and decodes them. Both are also done on a miss, so that it returns the same as a hit.
  *
  * A stored value that the serializer cannot read counts as missing if a cache has stored it; otherwise another program
- * has stored it with SET, and its text is returned. Caches store a load time of at least 1 ms; SET removes it.
+ * has stored it with SET, and its text is returned. Caches store a load time of at least 1 ms; SET removes it. Counters
+ * have no load time either, and consist of decimal digits with any serializer.
  */
-import { type CacheContext, noteCacheError } from '../cache-context.js';
-import { refreshLeadMs } from '../core/index.js';
-import type { Answer, Payload } from '../engine/engine.js';
-import { tagName } from '../engine/tag-name.js';
+import type { CacheContext } from '../cache-context.js';
+import { noteCacheError } from '../cache-errors.js';
+import { JsonCopier, refreshLeadMs } from '../core/index.js';
+import type { Answer, CounterOptions, Payload } from '../engine/engine.js';
+import { tagNames } from '../engine/tag-name.js';
 import { ClientError } from '../errors.js';
 import type { ResolvedLoadOptions } from '../load-options.js';
+import type { NearValue } from '../loading/near-values.js';
 import type { Loaded } from '../loading/run-loader.js';
+import { isThenable } from '../watched-promise.js';
 import { asRead, jsonSerializer, ownData, type Serializer, textOf, Unreadable } from './serializer.js';
+import { structuredSerializer } from './structured-serializer.js';
 
-export interface Stored {
-  /** The value for one more reader: a copy if the cache copies. */
-  forReader(): unknown;
-  readonly near: { readonly value: unknown; readonly data: string | Uint8Array | undefined };
+const INTEGER = /^(0|-?[1-9]\d*)$/;
+/** The length of the smallest safe integer. */
+const MAX_INTEGER_CHARS = 17;
+
+/** A decoded value with several readers, none of which may see what another one changes. */
+export interface Stored extends NearValue {
+  /** The value for one more reader: a clone, unless it is frozen. After `isLast`, the value is not used again. */
+  forReader(isLast?: boolean): unknown;
 }
 
-class Shared implements Stored {
-  readonly #value: unknown;
-  readonly #data: string | Uint8Array | undefined;
+/** A primitive value, or one that the engine has parsed from JSON. */
+class Parsed implements Stored {
+  readonly value: unknown;
+  readonly data = undefined;
+  isFrozen = false;
 
-  constructor(value: unknown, data?: string | Uint8Array) {
-    this.#value = value;
-    this.#data = data;
+  constructor(value: unknown) {
+    this.value = value;
+  }
+
+  forReader(isLast = false): unknown {
+    const { value } = this;
+    if (isLast || this.isFrozen || typeof value !== 'object' || value === null) return value;
+    return JsonCopier.of(value)?.copy() ?? structuredClone(value);
+  }
+}
+
+/** A value with its stored form. The first reader gets the value, and the others decode their own. */
+class Decoded implements Stored {
+  readonly value: unknown;
+  readonly data: string | Uint8Array;
+  isFrozen = false;
+  readonly #serializer: Serializer;
+  #isTaken = false;
+
+  /** Throws if the serializer cannot decode the data. */
+  constructor(data: string | Uint8Array, serializer: Serializer) {
+    this.value = serializer.decode(ownData(data));
+    this.data = data;
+    this.#serializer = serializer;
   }
 
   forReader(): unknown {
-    return this.#value;
-  }
-
-  get near(): Stored['near'] {
-    return { value: this.#value, data: this.#data };
+    if (this.#isTaken && !this.isFrozen) return this.#serializer.decode(ownData(this.data));
+    this.#isTaken = true;
+    return this.value;
   }
 }
 
-class Copied implements Stored {
-  readonly #data: string | Uint8Array;
-  readonly #decode: Serializer['decode'];
-  /** Decoding has shown that the value can be read; the first reader gets the result. */
-  #first: { readonly value: unknown } | undefined;
-
-  constructor(data: string | Uint8Array, decode: Serializer['decode']) {
-    this.#data = data;
-    this.#decode = decode;
-    this.#first = { value: decode(ownData(data)) };
-  }
-
-  forReader(): unknown {
-    const first = this.#first;
-    this.#first = undefined;
-    return first === undefined ? this.#decode(ownData(this.#data)) : first.value;
-  }
-
-  get near(): Stored['near'] {
-    return { value: this.#data, data: this.#data };
-  }
-}
-
-function copied(data: string | Uint8Array, serializer: Serializer): Copied {
-  return new Copied(data, (own) => serializer.decode(own));
+/** Our own serializers store an integer as its decimal digits, and are checked for what they lose. */
+export function isBuiltIn(serializer: Serializer): boolean {
+  return serializer === jsonSerializer || serializer === structuredSerializer;
 }
 
 /** Undefined: the value was stored by a cache, and cannot be read by this one. */
 export function readAnswer(context: CacheContext, answer: Answer): Stored | undefined {
   const { value, loadMs } = answer;
   if (context.decodes && value !== undefined) {
-    const { copies, serializer } = context;
     const data = value as string | Uint8Array;
+    const counter = loadMs === 0 ? integerIn(data) : undefined;
+    if (counter !== undefined) return new Parsed(counter);
     try {
-      return copies ? copied(data, serializer) : new Shared(serializer.decode(ownData(data)), data);
+      return new Decoded(data, context.serializer);
     } catch {
-      if (loadMs > 0) return undefined;
-      return copies ? new Copied(data, textOf) : new Shared(textOf(data));
+      return loadMs > 0 ? undefined : new Parsed(textOf(data));
     }
   }
-  if (!(value instanceof Unreadable)) return new Shared(value);
-  return loadMs > 0 ? undefined : new Shared(value.text);
+  if (!(value instanceof Unreadable)) return new Parsed(value);
+  return loadMs > 0 ? undefined : new Parsed(value.text);
+}
+
+/** The integer that an answer contains, with its stored form. Undefined for any other value. */
+export function decodeInteger(context: CacheContext, answer: Answer): CounterOptions['decoded'] {
+  const value = readAnswer(context, answer)?.value;
+  // A serializer that passes strings through can only store a number as its digits.
+  const integer = typeof value === 'string' && value === answer.value ? integerIn(value) : value;
+  if (!Number.isSafeInteger(integer)) return undefined;
+  return { data: answer.value as string | Uint8Array, value: integer as number };
+}
+
+function integerIn(data: string | Uint8Array): number | undefined {
+  const text = data.length <= MAX_INTEGER_CHARS ? textOf(data) : '';
+  return INTEGER.test(text) && Number.isSafeInteger(Number(text)) ? Number(text) : undefined;
 }
 
 export function unreadableError({ serializer }: CacheContext, key: string, { value }: Answer): ClientError {
@@ -101,7 +123,7 @@ export function noteUnreadable(context: CacheContext, key: string, answer: Answe
 }
 
 export function storedAs({ serializer }: CacheContext, { data, isAbsent }: Payload): Stored {
-  return isAbsent ? new Shared(undefined) : copied(asRead(serializer, data), serializer);
+  return isAbsent ? new Parsed(undefined) : new Decoded(asRead(serializer, data), serializer);
 }
 
 export interface Encoded {
@@ -117,20 +139,19 @@ export function encodeLoaded(
   freshMs: number,
   options: ResolvedLoadOptions,
 ): Encoded {
-  const { copies, serializer } = context;
+  const { serializer } = context;
   const { value, isAbsent, loadMs, tags } = loaded;
   const keptMs = Math.max(options.staleWhileRevalidateMs, options.staleIfErrorMs);
   context.longestMs = Math.max(context.longestMs, loaded.ttlMs + keptMs);
   let stored: Stored;
   let data: string | Uint8Array;
   try {
+    if (isThenable(value)) throw new TypeError('it is a promise (is an await missing?)');
     // Other programs read `null` where nothing was found.
     data = serializer.encode(isAbsent ? null : value);
     if (typeof data !== 'string' && !(data instanceof Uint8Array))
       throw new TypeError('its encode returned neither a string nor bytes');
-    if (isAbsent) stored = new Shared(undefined);
-    else if (copies) stored = copied(asRead(serializer, data), serializer);
-    else stored = new Shared(serializer.decode(asRead(serializer, ownData(data))));
+    stored = isAbsent ? new Parsed(undefined) : new Decoded(asRead(serializer, data), serializer);
   } catch (cause) {
     const why = cause instanceof Error ? cause.message : String(cause);
     const remedy =
@@ -140,8 +161,8 @@ export function encodeLoaded(
   }
   // 0 would say that no cache has stored the value.
   const leadMs = Math.max(1, Math.ceil(refreshLeadMs(loadMs, freshMs)));
-  if (serializer === jsonSerializer && !isAbsent) context.losses.stored(key, value);
-  const names = tags.length === 0 ? undefined : tags.map((tag) => tagName(context.prefix, tag));
+  if (isBuiltIn(serializer) && !isAbsent) context.losses.stored(key, value);
+  const names = tagNames(context.prefix, tags);
   return {
     stored,
     payload: { data, ttlMs: freshMs + keptMs, freshMs, loadMs: leadMs, isAbsent, tags: names },

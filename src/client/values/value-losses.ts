@@ -1,12 +1,15 @@
 /**
- * Warns when JSON changes a stored value, which TypeScript does not notice: the event `lossyValue`, or without a
- * listener a warning of the process. Each kind of loss is reported once.
+ * Warns when a serializer changes a stored value, which TypeScript does not notice: the event `lossyValue`, or without a
+ * listener a warning of the process. Each kind of loss is reported once. JSON changes many kinds of values, and
+ * `structuredSerializer` only instances of classes.
  *
  * Cost: the first FIRST_VALUES stored values are searched, and then one of SAMPLE_EVERY; at most MAX_PARTS parts each.
  * `npm run bench -- values` measures it.
  */
+
 import { types } from 'node:util';
 import type { Events } from '../cache-events.js';
+import { warnOnce } from '../warnings.js';
 import { pathText } from './value-path.js';
 
 const FIRST_VALUES = 100;
@@ -20,14 +23,14 @@ interface Loss {
   readonly path: (string | number)[];
 }
 
-const warned = new Set<string>();
-
 export class ValueLosses {
   readonly #events: Events;
   readonly #reported = new Set<string>();
+  readonly #isJson: boolean;
   #stored = 0;
 
-  constructor(events: Events) {
+  constructor(events: Events, isJson: boolean) {
+    this.#isJson = isJson;
     this.#events = events;
   }
 
@@ -40,12 +43,21 @@ export class ValueLosses {
     const { becomes, kind } = loss;
     this.#reported.add(kind);
     const path = pathText(loss.path.reverse());
-    if (!this.#events.emit('lossyValue', { key, path, kind, becomes })) warn(key, path, kind, becomes);
+    if (this.#events.emit('lossyValue', { key, path, kind, becomes })) return;
+    const remedy = this.#isJson
+      ? '`serializer: structuredSerializer` keeps most values'
+      : 'Store plain objects, or create the instances after reading';
+    warnOnce({
+      code: 'LOSSY_VALUE',
+      kind,
+      message: `${this.#isJson ? 'JSON' : 'structuredSerializer'} changes the value of '${key}': ${path || 'it'} (${kind}) becomes ${becomes}.`,
+      detail: `Every read of the cache returns that, the first one too. ${remedy}; a listener of the cache's event \`lossyValue\` takes the place of this warning.`,
+    });
   }
 
   #search(value: unknown): Loss | undefined {
     try {
-      return new Search(this.#reported).find(value, false);
+      return new Search(this.#reported, this.#isJson).find(value, false);
     } catch {
       // A getter or proxy threw now, but not when the value was stored.
       return undefined;
@@ -53,27 +65,19 @@ export class ValueLosses {
   }
 }
 
-function warn(key: string, path: string, kind: string, becomes: string): void {
-  if (warned.has(kind) || warned.size >= MAX_KINDS) return;
-  warned.add(kind);
-  process.emitWarning(`JSON changes the value of '${key}': ${path || 'it'} (${kind}) becomes ${becomes}.`, {
-    type: 'NuthatchWarning',
-    code: 'NUTHATCH_LOSSY_VALUE',
-    detail:
-      "Every read of the cache returns that, the first one too. `serializer: structuredSerializer` keeps most values; a listener of the cache's event `lossyValue` takes the place of this warning.",
-  });
-}
-
 class Search {
   readonly #known: ReadonlySet<string>;
+  readonly #isJson: boolean;
   #left = MAX_PARTS;
 
-  constructor(known: ReadonlySet<string>) {
+  constructor(known: ReadonlySet<string>, isJson: boolean) {
+    this.#isJson = isJson;
     this.#known = known;
   }
 
   /** `isItem`: an item of a list, of which JSON omits none. */
   find(value: unknown, isItem: boolean): Loss | undefined {
+    if (!this.#isJson && typeof value !== 'object') return undefined;
     switch (typeof value) {
       case 'number':
         return value - value === 0 ? undefined : this.#loss(String(value), 'null');
@@ -98,6 +102,10 @@ class Search {
         if (loss !== undefined) return within(loss, i);
       }
       return undefined;
+    }
+    if (!this.#isJson && isKeptByStructured(object)) {
+      const isCollection = types.isMap(object) || types.isSet(object);
+      return isCollection && object.size <= this.#left ? this.#findIn([...object]) : undefined;
     }
     const change = isPlain(object) ? undefined : changeOf(object);
     if (change !== undefined) {
@@ -129,6 +137,18 @@ function within(loss: Loss, step: string | number): Loss {
 function isPlain(object: object): boolean {
   const prototype = Object.getPrototypeOf(object);
   return prototype === Object.prototype || prototype === null || Object.getPrototypeOf(prototype) === null;
+}
+
+function isKeptByStructured(object: object): boolean {
+  const checks = [
+    types.isDate,
+    types.isMap,
+    types.isSet,
+    types.isRegExp,
+    types.isNativeError,
+    types.isAnyArrayBuffer,
+  ];
+  return ArrayBuffer.isView(object) || checks.some((isKind) => isKind(object));
 }
 
 interface Change {

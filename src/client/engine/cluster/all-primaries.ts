@@ -4,13 +4,10 @@
  */
 import type { InvalidationKind } from '../../core/index.js';
 import { ClientError } from '../../errors.js';
-import type { TimeSource } from '../../time.js';
 import { allOrError } from '../all-or-error.js';
 import { type Engine, invalidateTag } from '../engine.js';
-import { leftMs } from '../left-ms.js';
 
 export interface AllPrimariesParts {
-  readonly time: TimeSource;
   /** See `ClusterKind.movesKeys`. */
   readonly movesKeys: boolean;
   /** One for each shard, undefined if it has none. Throws while no shard is known. */
@@ -32,13 +29,11 @@ export class AllPrimaries {
 
   /** Resolves to the number of deleted entries. */
   async clear(prefix: string, deadlineMs: number): Promise<number> {
-    const { time, movesKeys } = this.#parts;
     const moves = this.#moves;
-    const endMs = time.now() + deadlineMs;
     const deleted = await this.#clear(prefix, deadlineMs);
     if (this.#moves === moves) return deleted;
     // A key that has moved meanwhile may have been missed at both nodes. It rarely moves twice.
-    if (movesKeys) return deleted + (await this.#clear(prefix, leftMs(endMs, time)));
+    if (this.#parts.movesKeys) return deleted + (await this.#clear(prefix, deadlineMs));
     throw movedMeanwhile(`keys that begin with '${prefix}' were deleted`);
   }
 

@@ -16,7 +16,9 @@
  * - A node without a write lease says so with each answer and heartbeat, and its values are not kept near. So a near
  *   value belongs to the (shard, epoch) under which it was read.
  */
+
 import { textSlot } from '../../../base/index.js';
+import { isOverloaded } from '../../backpressure.js';
 import { connectionDefaults } from '../../connection/connection-options.js';
 import {
   ClusterRoutes,
@@ -99,6 +101,7 @@ export class ClusterEngine extends StartingEngine {
     this.#topologyKnown = new SharedWait({ time: options.time, ms, late });
     this.#tags = this.#kind.newTags?.({
       time: options.time,
+      pending: options.pendingTags,
       at: (tag, ms, call, isChange) =>
         this.#write(textSlot(tag), ms, (_engine, left, node) =>
           this.#nodes.callTag(node, left, (keys) => call(keys, left), isChange),
@@ -112,7 +115,6 @@ export class ClusterEngine extends StartingEngine {
     const placeOf = (node: number): NodePlace => this.#placeOf(node);
     this.#nodes = new ClusterNodes(this.#kind, options, this.#routes, this.#nodeHost, placeOf);
     this.#all = new AllPrimaries({
-      time: options.time,
       movesKeys: this.#kind.movesKeys,
       primaries: () => {
         if (this.#routes.topology === undefined) throw this.#absence;
@@ -274,7 +276,7 @@ export class ClusterEngine extends StartingEngine {
 
   /** Returns the node that the failed one has named for the slot instead, if any. */
   #failed(node: number | undefined, error: unknown, slot?: number): number | undefined {
-    if (!(error instanceof ClientError) || node === undefined) return undefined;
+    if (!(error instanceof ClientError) || isOverloaded(error) || node === undefined) return undefined;
     const named = redirectionOf(error, this.#routes.node(node)?.host ?? '');
     if (named === undefined) {
       if (error.retryable || isUncertain(error)) this.#checkNode(node);

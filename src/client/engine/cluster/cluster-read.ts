@@ -12,6 +12,7 @@
  * of the remaining time, so a primary that hangs costs half a deadline until its circuit opens. If no primary answers,
  * the caller loads without a lease, and stores nothing.
  */
+import { isOverloaded } from '../../backpressure.js';
 import { ClientError } from '../../errors.js';
 import { pause, type TimeSource } from '../../time.js';
 import type { Answer, Engine, Reading, ReadMode } from '../engine.js';
@@ -133,6 +134,8 @@ export class ClusterRead<R> implements Reading<R> {
   }
 
   failed(error: unknown): R | Promise<R> {
+    // The node is well, so the caller waits for room instead of asking a replica.
+    if (isOverloaded(error)) return this.#reading.failed(error);
     if (this.#formerPrimary !== undefined && isRefusedForNow(error)) return this.#askSuccessor();
     // Replicas of the first release refuse mode 'copy'.
     const other = this.#isCopyAsked ? this.#context.primaryOf(this.#slot) : undefined;

@@ -3,16 +3,24 @@
  * leases of a node, so a cache behaves alike over both. Deadlines never pass.
  */
 import { Block } from '../../../base/index.js';
-import type { LeaseAnswer, Ref } from '../../../store/index.js';
+import { incrementCounter, type LeaseAnswer, type Ref, TAG } from '../../../store/index.js';
 import type { InvalidationKind } from '../../core/index.js';
-import { ClientError } from '../../errors.js';
+import { ClientError, ReplyFailure } from '../../errors.js';
 import { realQueueMicrotask } from '../../time.js';
 import type { Serializer } from '../../values/serializer.js';
-import type { Answer, Engine, EngineHost, EngineOptions, Payload, Reading, ReadMode } from '../engine.js';
-import { EARLY_LEASE_MS, readOf } from '../engine.js';
+import type {
+  Answer,
+  CounterOptions,
+  Engine,
+  EngineHost,
+  EngineOptions,
+  Payload,
+  Reading,
+  ReadMode,
+} from '../engine.js';
+import { EARLY_LEASE_MS, NOT_AN_INTEGER, readOf } from '../engine.js';
 import { decodeValue, newAnswer } from '../lease-reply.js';
 import { type CacheMemory, keyBlock, MemoryClient } from './cache-memory.js';
-import { incrementIn } from './increment.js';
 
 const DB = 0;
 const MAX_ERROR_CHARS = 1_024;
@@ -136,6 +144,7 @@ export class MemoryEngine implements Engine {
       do {
         const found: Block[] = [];
         cursor = store.scan(DB, cursor, (ref) => {
+          if (store.type(ref) === TAG) return;
           const key = this.#keyOf(ref);
           if (key.subarray(0, wanted.length).equals(wanted)) found.push(new Block(key));
         });
@@ -158,9 +167,26 @@ export class MemoryEngine implements Engine {
     });
   }
 
-  increment(key: string, by: number, ttlMs: number): Promise<number> {
-    return this.#runOn(key, (block) => {
-      const { sum, wasThere } = incrementIn(this.#memory, block, by, ttlMs);
+  increment(
+    key: string,
+    by: number,
+    ttlMs: number,
+    _deadlineMs?: number,
+    options: CounterOptions = {},
+  ): Promise<number> {
+    return this.#runOn(key, (block, length) => {
+      const { leases, store } = this.#memory;
+      const { tags, isEncoded, decoded } = options;
+      const wasThere = store.find(DB, block, 0, length) !== 0;
+      const sum = incrementCounter(store, leases, DB, block, 0, length, {
+        by,
+        expiry: store.now + Math.max(1, Math.round(ttlMs)),
+        tags: tags?.map(keyBlock),
+        isEncoded,
+        decoded: decoded && { data: new Block(Buffer.from(decoded.data)), value: decoded.value },
+      });
+      if (sum === 'not an integer') throw new ReplyFailure('LEASE.INCR', NOT_AN_INTEGER, 'ERR');
+      if (sum === 'too large') throw tooLarge(key, String(by).length);
       this.#memory.changed(this.#client, key, block, wasThere);
       return sum;
     });

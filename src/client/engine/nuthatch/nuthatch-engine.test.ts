@@ -245,10 +245,13 @@ test('clear voids leases first, then deletes page by page, bytes as they are', a
     assert.deepEqual(await peer.request(), ['LEASE.VOID', 'a*']);
     peer.write(':1\r\n');
     assert.deepEqual(await peer.request(), ['SCAN', '0', 'MATCH', 'a\\**', 'COUNT', '1000']);
-    peer.write('*2\r\n$2\r\n17\r\n*2\r\n$3\r\na*1\r\n$3\r\na*\xff\r\n');
+    // Older nodes also list the entries of tags.
+    peer.write('*2\r\n$2\r\n17\r\n*3\r\n$3\r\na*1\r\n$8\r\na*\0tag:t\r\n$3\r\na*\xff\r\n');
+    assert.deepEqual(await peer.request(), ['INFO', 'server']);
     assert.deepEqual(await peer.request(), ['UNLINK', 'a*1', 'a*\xff']);
+    peer.write('$8\r\nrun_id:1\r\n:2\r\n');
     assert.deepEqual(await peer.request(), ['SCAN', '17', 'MATCH', 'a\\**', 'COUNT', '1000']);
-    peer.write(':2\r\n*2\r\n$1\r\n0\r\n*1\r\n$3\r\na*2\r\n');
+    peer.write('*2\r\n$1\r\n0\r\n*1\r\n$3\r\na*2\r\n');
     assert.deepEqual(await peer.request(), ['UNLINK', 'a*2']);
     peer.write(':1\r\n');
     assert.equal(await cleared, 3);
@@ -261,23 +264,18 @@ test('clear voids leases first, then deletes page by page, bytes as they are', a
   });
 });
 
-test('clear ends at its deadline, and says how far it came', async () => {
-  await withEngine(false, async ({ engine, peer, time }) => {
-    const cleared = assert.rejects(engine.clear('a', 1_000), {
-      code: 'DEADLINE',
-      retryable: true,
-      message: /^1 keys that begin with 'a' were deleted within 1000 ms, and there are more/,
-    });
-    await peer.request();
-    peer.write(':0\r\n');
-    await peer.request();
-    peer.write('*2\r\n$1\r\n9\r\n*1\r\n$1\r\na\r\n');
-    assert.equal((await peer.request())[0], 'UNLINK');
-    assert.equal((await peer.request())[0], 'SCAN');
-    // The answers are read before the timers run.
-    time.holdUp(1_000);
-    peer.write(':1\r\n*2\r\n$1\r\n9\r\n*0\r\n');
-    await cleared;
+test('increments use INCRBY with a node that does not know LEASE.INCR', async () => {
+  await withEngine(false, async ({ engine, peer }) => {
+    const first = engine.increment('k', 2, 5_000, 1_000, { tags: ['t'] });
+    assert.deepEqual(await peer.request(), ['LEASE.INCR', 'k', '2', 'PX', '5000', 'TAGS', '1', 't']);
+    peer.write("-ERR unknown command 'LEASE.INCR'\r\n");
+    for (const count of [() => first, () => engine.increment('k', 2, 5_000, 1_000)]) {
+      const sum = count();
+      assert.deepEqual(await peer.request(), ['INCRBY', 'k', '2']);
+      assert.deepEqual(await peer.request(), ['PEXPIRE', 'k', '5000', 'NX']);
+      peer.write(':7\r\n:1\r\n');
+      assert.equal(await sum, 7);
+    }
   });
 });
 

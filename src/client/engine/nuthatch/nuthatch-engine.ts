@@ -4,24 +4,35 @@
  *   read          LEASE.GET              renew    LEASE.RENEW       beginWrite    LEASE.GET WRITE
  *   fill, put     LEASE.FILL             fail     LEASE.FAIL        markStale     LEASE.EXPIRE
  *   remove        UNLINK                 clear    LEASE.VOID, then SCAN and UNLINK
- *   invalidateTag LEASE.DELTAG, LEASE.EXPIRETAG              increment    INCRBY, PEXPIRE
+ *   invalidateTag LEASE.DELTAG, LEASE.EXPIRETAG              increment    LEASE.INCR
  *
  * `clear` voids the leases first: otherwise a fill between the two steps would stay. Leases are free when the
  * connection ends. A lease that is granted after the deadline is given back.
  */
+
+import { isOverloaded } from '../../backpressure.js';
 import { utf8Text } from '../../connection/bulk-decoders.js';
 import type { Argument } from '../../connection/command-encoder.js';
 import type { Connection } from '../../connection/connection.js';
 import type { InvalidationKind } from '../../core/index.js';
-import { ReplyFailure } from '../../errors.js';
+import { ClientError, isOutOfMemory, isUnknownCommand, ReplyFailure } from '../../errors.js';
 import { hostTime, type TimeSource } from '../../time.js';
 import type { CommandSender } from '../command-sender.js';
-import type { Engine, EngineHost, EngineOptions, Payload, Reading, ReadMode } from '../engine.js';
-import { EARLY_LEASE_MS } from '../engine.js';
+import { callDeadline, deleteByPrefix } from '../delete-by-prefix.js';
+import type {
+  CounterOptions,
+  Engine,
+  EngineHost,
+  EngineOptions,
+  Payload,
+  Reading,
+  ReadMode,
+} from '../engine.js';
+import { EARLY_LEASE_MS, readOf, tagIsPending } from '../engine.js';
 import { addressOf, type EngineServer, openEngineConnection } from '../engine-connection.js';
 import { grantedToken, LeaseReplies, lateToken } from '../lease-reply.js';
-import { leftMs } from '../left-ms.js';
-import { deleteByPrefix } from './delete-by-prefix.js';
+import { tagOffset } from '../tag-name.js';
+import { ValueLimit } from '../value-limit.js';
 import type { LeaseHeartbeat } from './lease-heartbeat.js';
 import { retryingRefused } from './retry-refused.js';
 
@@ -31,7 +42,12 @@ const DEFAULT_LEASE_MS = 5_000;
 const MAX_LEASE_MS = 60_000;
 /** 100 years. */
 const MAX_TTL_MS = 100 * 365 * 86_400_000;
+const MAX_ERROR_CHARS = 1_024;
 const ANY_TOKEN = '*';
+/** The limit for one UNLINK, so that long keys do not fill the connection. */
+const UNLINK_BYTES = 16 * 1024;
+/** How long INCRBY is used for a node that does not know LEASE.INCR. The node may be upgraded meanwhile. */
+const OLD_NODE_MS = 10_000;
 
 export interface NuthatchNode {
   readonly version?: string;
@@ -54,6 +70,9 @@ export class NuthatchEngine implements Engine {
   readonly #isOnDemand: boolean;
   readonly #host: EngineHost;
   readonly #isKeptNear: EngineOptions['isKeptNear'];
+  readonly #pendingTags: EngineOptions['pendingTags'];
+  readonly #valueLimit: ValueLimit;
+  #isOldNodeUntilMs = Number.NEGATIVE_INFINITY;
   /** With the key at index 1. Reused, since `call` copies its arguments. */
   readonly #reads: Readonly<Record<ReadMode, Argument[]>>;
 
@@ -96,6 +115,8 @@ export class NuthatchEngine implements Engine {
     });
     this.#connection = connection;
     this.#leases = leases;
+    this.#pendingTags = options.pendingTags;
+    this.#valueLimit = new ValueLimit(connection, this.#time);
   }
 
   nodeOf(): number {
@@ -121,6 +142,8 @@ export class NuthatchEngine implements Engine {
   }
 
   read<R>(key: string, mode: ReadMode, deadlineMs: number, reading: Reading<R>): Promise<R> {
+    if (this.#pendingTags?.areConfirmedBy(this) === false)
+      return readOf(Promise.reject(tagIsPending()), reading);
     const args = this.#reads[mode];
     args[1] = key;
     const isTracked = this.#isKeptNear === undefined || (this.#isKeptNear(key) && this.#trackNext());
@@ -128,13 +151,15 @@ export class NuthatchEngine implements Engine {
   }
 
   fill(key: string, token: string, payload: Payload, deadlineMs: number): Promise<boolean> {
-    return this.#ask(fillCommand(key, token, payload), deadlineMs, isOne);
+    return this.#store(key, token, payload, deadlineMs, isOne);
   }
 
   fail(key: string, token: string, error: string, errorMs: number, deadlineMs: number): Promise<boolean> {
     const args = ['LEASE.FAIL', key, token];
     const shared =
-      error === '' || errorMs <= 0 ? args : [...args, error, 'PX', wholeMs(errorMs, MAX_LEASE_MS)];
+      error === '' || errorMs <= 0
+        ? args
+        : [...args, error.slice(0, MAX_ERROR_CHARS), 'PX', wholeMs(errorMs, MAX_LEASE_MS)];
     return this.#ask(shared, deadlineMs, isOne);
   }
 
@@ -143,7 +168,7 @@ export class NuthatchEngine implements Engine {
   }
 
   put(key: string, payload: Payload, deadlineMs: number): Promise<void> {
-    return this.#ask(fillCommand(key, ANY_TOKEN, payload), deadlineMs, nothing);
+    return this.#store(key, ANY_TOKEN, payload, deadlineMs, nothing);
   }
 
   remove(key: string, deadlineMs: number): Promise<boolean> {
@@ -167,21 +192,44 @@ export class NuthatchEngine implements Engine {
 
   async clear(prefix: string, deadlineMs: number): Promise<number> {
     const caller = this.#isOfCluster ? retryingRefused(this.#connection, this.#time) : this.#connection;
-    const endMs = this.#time.now() + deadlineMs;
     // Waits for the answer: a void that is refused and repeated would otherwise come after the deletes.
-    await caller.call(['LEASE.VOID', prefix], { deadlineMs });
-    return deleteByPrefix(caller, prefix, leftMs(endMs, this.#time), this.#time, this.#isOfCluster);
+    await caller.call(['LEASE.VOID', prefix], { deadlineMs: callDeadline(deadlineMs) });
+    const remove = (found: Uint8Array[], ms: number): Promise<number>[] => {
+      // Older nodes list the entries of tags, which belong to no slot.
+      const keys = found.filter((key) => tagOffset(key) < 0);
+      // In a cluster the keys of a command must be of one slot.
+      const groups = this.#isOfCluster ? keys.map((key) => [key]) : groupsOf(keys);
+      return groups.map((group) => caller.call(['UNLINK', ...group], { deadlineMs: ms, take: Number }));
+    };
+    return deleteByPrefix(caller, { prefix, deadlineMs, time: this.#time, remove });
   }
 
   async invalidateTag(tag: string, kind: InvalidationKind, deadlineMs: number): Promise<void> {
     const caller = this.#isOfCluster ? retryingRefused(this.#connection, this.#time) : this.#connection;
+    const confirmed = this.#pendingTags?.sending(tag, this);
     await caller.call([kind === 'delete' ? 'LEASE.DELTAG' : 'LEASE.EXPIRETAG', tag], { deadlineMs });
+    confirmed?.();
   }
 
-  increment(key: string, by: number, ttlMs: number, deadlineMs: number): Promise<number> {
+  async increment(
+    key: string,
+    by: number,
+    ttlMs: number,
+    deadlineMs: number,
+    options: CounterOptions = {},
+  ): Promise<number> {
+    const lifetimeMs = wholeMs(ttlMs, MAX_TTL_MS);
+    if (this.#time.now() >= this.#isOldNodeUntilMs) {
+      try {
+        return await this.#ask(incrementCommand(key, by, lifetimeMs, options), deadlineMs, Number);
+      } catch (error) {
+        if (!isUnknownCommand(error)) throw error;
+        this.#isOldNodeUntilMs = this.#time.now() + OLD_NODE_MS;
+      }
+    }
     const sum = this.#ask(['INCRBY', key, by], deadlineMs, Number);
     // If it is lost, the next increment sets the lifetime.
-    this.#ask(['PEXPIRE', key, wholeMs(ttlMs, MAX_TTL_MS), 'NX'], deadlineMs, nothing).catch(() => {});
+    this.#ask(['PEXPIRE', key, lifetimeMs, 'NX'], deadlineMs, nothing).catch(() => {});
     return sum;
   }
 
@@ -194,7 +242,7 @@ export class NuthatchEngine implements Engine {
   #trackNext(): boolean {
     if (this.#isOnDemand && !this.#leases.keepUp()) return false;
     this.#connection.call(['CLIENT', 'CACHING', 'YES']).catch((error) => {
-      if (error instanceof ReplyFailure) this.#host.unsound(this.#node);
+      if (error instanceof ReplyFailure || isOverloaded(error)) this.#host.unsound(this.#node);
     });
     return true;
   }
@@ -203,6 +251,25 @@ export class NuthatchEngine implements Engine {
     this.#connection.call(['LEASE.FAIL', key, token]).catch(() => {
       // The lease expires.
     });
+  }
+
+  #store<R>(
+    key: string,
+    token: string,
+    payload: Payload,
+    deadlineMs: number,
+    take: (reply: unknown) => R,
+  ): Promise<R> {
+    const { data } = payload;
+    const failed = (error: unknown): never => {
+      // A node evicts other keys to make room, so only a value that is larger than its memory gets this error.
+      if (!isOutOfMemory(error)) throw error;
+      const message = `The value of '${key}' has ${Buffer.byteLength(data)} bytes, and does not fit into the memory of ${this.description}. Store less, or raise --max-memory.`;
+      throw new ClientError('TOO_LARGE', message, { cause: error });
+    };
+    return this.#valueLimit.send(key, data, deadlineMs, () =>
+      this.#connection.call(fillCommand(key, token, payload), { deadlineMs, decode: utf8Text, take, failed }),
+    );
   }
 
   #ask<R>(args: readonly Argument[], deadlineMs: number, take: (reply: unknown) => R): Promise<R> {
@@ -219,6 +286,29 @@ function fillCommand(key: string, token: string, payload: Payload): Argument[] {
   if (isAbsent) args.push('ABSENT');
   if (tags !== undefined && tags.length > 0) args.push('TAGS', tags.length, ...tags);
   return args;
+}
+
+function incrementCommand(key: string, by: number, lifetimeMs: number, options: CounterOptions): Argument[] {
+  const { tags = [], isEncoded, decoded } = options;
+  const args: Argument[] = ['LEASE.INCR', key, by, 'PX', lifetimeMs];
+  if (isEncoded) args.push('ENCODED');
+  if (decoded !== undefined) args.push('DECODED', decoded.data, decoded.value);
+  if (tags.length > 0) args.push('TAGS', tags.length, ...tags);
+  return args;
+}
+
+function groupsOf(keys: readonly Uint8Array[]): Uint8Array[][] {
+  const groups: Uint8Array[][] = [];
+  let bytes = UNLINK_BYTES;
+  for (const key of keys) {
+    if (bytes + key.length >= UNLINK_BYTES) {
+      groups.push([]);
+      bytes = 0;
+    }
+    groups.at(-1)?.push(key);
+    bytes += key.length;
+  }
+  return groups;
 }
 
 function wholeMs(ms: number, mostMs: number): number {

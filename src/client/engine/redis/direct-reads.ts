@@ -162,7 +162,7 @@ class DirectRead<R> implements ConnectionCallOptions<unknown, R> {
     const { bytes } = block;
     if (isHeader(block, at, end)) return this.#decodeEntry(block, at, end, owned);
     const { knowsTags, tagged } = this.#all;
-    const currentEnd = knowsTags ? tagged.tags.endOfCurrent(block, at, end) : at;
+    const currentEnd = knowsTags ? tagged.tags.endOfCurrent(block, at, end, this.#sentMs) : at;
     this.#isCurrent = currentEnd > at;
     const first = this.#isCurrent ? currentEnd : tagsEnd(bytes, at, end);
     const value = isHeader(block, first, end) ? this.#decodeEntry(block, first, end, owned) : null;

@@ -10,23 +10,34 @@ import type { Reply } from '../../../resp/index.js';
 import { utf8Text } from '../../connection/bulk-decoders.js';
 import type { Argument } from '../../connection/command-encoder.js';
 import type { InvalidationKind } from '../../core/index.js';
-import { ClientError } from '../../errors.js';
-import type { Answer, Engine, EngineHost, EngineOptions, Payload, Reading, ReadMode } from '../engine.js';
+import { ClientError, ReplyFailure } from '../../errors.js';
+import { callDeadline, deleteByPrefix } from '../delete-by-prefix.js';
+import type {
+  Answer,
+  CounterOptions,
+  Engine,
+  EngineHost,
+  EngineOptions,
+  Payload,
+  Reading,
+  ReadMode,
+} from '../engine.js';
 import { EARLY_LEASE_MS, UNTRACKED } from '../engine.js';
 import { LeaseReplies } from '../lease-reply.js';
 import type { LeaseWaits } from '../lease-waits.js';
 import { leftMs } from '../left-ms.js';
+import { tagOffset } from '../tag-name.js';
+import { ValueLimit } from '../value-limit.js';
 import { DirectReads } from './direct-reads.js';
 import { entryArguments, hasTags, lifeMsOf, type TaggedPayload, wholeMs } from './entry-arguments.js';
 import { LeaseTokens, madeAtMs } from './lease-tokens.js';
 import { RecentFills } from './recent-fills.js';
 import type { RedisEngineParts } from './redis-engine-parts.js';
-import { scanKeys, timeToClear } from './scan-keys.js';
 import { ScriptCalls } from './script-calls.js';
 import { beginWriteScript } from './scripts/begin-write.js';
 import { failScript } from './scripts/fail.js';
 import { fillScript } from './scripts/fill.js';
-import { incrementScript } from './scripts/increment.js';
+import { incrementScript, UNOPENED_TAGS } from './scripts/increment.js';
 import type { LuaScript } from './scripts/lua-script.js';
 import { markStaleScript } from './scripts/mark-stale.js';
 import { putScript } from './scripts/put.js';
@@ -67,6 +78,7 @@ export class RedisEngine implements Engine {
   readonly #leaseMs: number;
   readonly #fills: RecentFills;
   readonly #direct: DirectReads | undefined;
+  readonly #valueLimit: ValueLimit;
 
   constructor(parts: RedisEngineParts, options: EngineOptions, host: EngineHost) {
     this.#parts = parts;
@@ -76,6 +88,7 @@ export class RedisEngine implements Engine {
     this.#leaseMs = wholeMs(options.leaseMs);
     this.#fills = new RecentFills(this.#leaseMs);
     this.#scripts = new ScriptCalls(parts.caller, parts.time, parts.prepare);
+    this.#valueLimit = new ValueLimit(parts.caller, parts.time);
     this.#unused = new UnusedLeases(this.#scripts);
     this.#replies = new LeaseReplies(options.serializer, host, this.#node);
     this.#tokens = new LeaseTokens(parts.time);
@@ -85,6 +98,7 @@ export class RedisEngine implements Engine {
       new TagStates({
         time: parts.time,
         keyPrefix: parts.keyPrefix,
+        pending: options.pendingTags,
         at: (tag, ms, call, isChange = false) => {
           const calls = (): ReturnType<typeof call> => call(this.tagKeys, ms);
           return parts.guardTag === undefined ? calls() : parts.guardTag(tag, ms, calls, isChange);
@@ -162,7 +176,13 @@ export class RedisEngine implements Engine {
     }
   }
 
-  async fill(key: string, token: string, payload: Payload, deadlineMs: number): Promise<boolean> {
+  fill(key: string, token: string, payload: Payload, deadlineMs: number): Promise<boolean> {
+    return this.#valueLimit.send(key, payload.data, deadlineMs, () =>
+      this.#fill(key, token, payload, deadlineMs),
+    );
+  }
+
+  async #fill(key: string, token: string, payload: Payload, deadlineMs: number): Promise<boolean> {
     const { time } = this.#parts;
     const endMs = time.now() + deadlineMs;
     const tags = hasTags(payload) ? await this.#openTags(key, payload, endMs) : undefined;
@@ -193,7 +213,11 @@ export class RedisEngine implements Engine {
     return (await this.#scripts.run(renewScript, key, args, { deadlineMs, take })) === 1;
   }
 
-  async put(key: string, payload: Payload, deadlineMs: number): Promise<void> {
+  put(key: string, payload: Payload, deadlineMs: number): Promise<void> {
+    return this.#valueLimit.send(key, payload.data, deadlineMs, () => this.#put(key, payload, deadlineMs));
+  }
+
+  async #put(key: string, payload: Payload, deadlineMs: number): Promise<void> {
     const { time } = this.#parts;
     const endMs = time.now() + deadlineMs;
     const tags = hasTags(payload) ? await this.#openTags(key, payload, endMs) : undefined;
@@ -214,11 +238,30 @@ export class RedisEngine implements Engine {
     return this.markStale(key, deadlineMs);
   }
 
-  increment(key: string, by: number, ttlMs: number, deadlineMs: number): Promise<number> {
-    const args = [by, wholeMs(Math.max(1, ttlMs))];
-    return this.#tagged.write(deadlineMs, (tags, ms) =>
-      this.#write(incrementScript, key, [...args, ...tags], ms),
-    );
+  async increment(
+    key: string,
+    by: number,
+    ttlMs: number,
+    deadlineMs: number,
+    options: CounterOptions = {},
+  ): Promise<number> {
+    const { tags = [], isEncoded = false, decoded } = options;
+    const { time } = this.#parts;
+    const endMs = time.now() + deadlineMs;
+    const lifeMs = wholeMs(Math.max(1, ttlMs));
+    const add = (header: string): Promise<number> => {
+      const args = [by, lifeMs, header, isEncoded ? 1 : 0, decoded?.data ?? '', decoded?.value ?? ''];
+      return this.#tagged.write(leftMs(endMs, time), (compared, ms) =>
+        this.#write(incrementScript, key, [...args, ...compared], ms),
+      );
+    };
+    try {
+      // Most increments find their counter, and need not open its tags.
+      return await add(tags.length === 0 ? '' : UNOPENED_TAGS);
+    } catch (error) {
+      if (!(error instanceof ReplyFailure) || error.replyCode !== UNOPENED_TAGS) throw error;
+      return add((await this.tags.open(tags, lifeMs, endMs)).header);
+    }
   }
 
   async beginWrite(key: string, deadlineMs: number): Promise<string | undefined> {
@@ -258,15 +301,15 @@ export class RedisEngine implements Engine {
   ): Promise<number> {
     const { time, caller } = this.#parts;
     await this.#scripts.unsent.allSent();
-    let removed = 0;
-    const leftMs = timeToClear(prefix, deadlineMs, time, () => removed);
+    const prefixBytes = Buffer.from(prefix);
+    // A prefix that ends within the marker of a tag's name is meant for keys that only look similar.
+    const isMeant = (key: Uint8Array): boolean => tagOffset(key) < 0 || tagOffset(key) >= prefixBytes.length;
+    const removeAll = (keys: Uint8Array[], ms: number): Promise<number>[] =>
+      keys.filter(isMeant).map((key) => remove(key, ms).then(Number));
     try {
       // Deletes the key that equals the prefix. And a replica, which may lack the keys, refuses this command.
-      if (await remove(Buffer.from(prefix), leftMs())) removed++;
-      for await (const keys of scanKeys(caller, prefix, leftMs)) {
-        const each = await Promise.all(keys.map((key) => remove(key, leftMs())));
-        removed += each.filter((wasThere) => wasThere).length;
-      }
+      const removed = Number(await remove(prefixBytes, callDeadline(deadlineMs)));
+      return removed + (await deleteByPrefix(caller, { prefix, deadlineMs, time, remove: removeAll }));
     } catch (error) {
       if (isLate(error)) this.#changed(undefined);
       throw error;
@@ -274,7 +317,6 @@ export class RedisEngine implements Engine {
       // Keys that are waited for may have been deleted, and the server does not report our own changes.
       this.waits.changed(undefined);
     }
-    return removed;
   }
 
   /** The keys of leases that a successor of this server may still have, by token. They are forgotten here. */

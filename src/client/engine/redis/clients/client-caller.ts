@@ -4,8 +4,10 @@
  * While it is not ready, calls are rejected instead of queued. A call that has failed or was given up is withdrawn: the
  * client must not send it later, when a delete may have been acknowledged.
  */
+
 import { Block } from '../../../../base/index.js';
 import { bulkBytes, type Reply } from '../../../../resp/index.js';
+import { isOverloaded } from '../../../backpressure.js';
 import type { Argument } from '../../../connection/command-encoder.js';
 import type { ConnectionCallOptions } from '../../../connection/connection.js';
 import { ClientError, ReplyFailure } from '../../../errors.js';
@@ -110,7 +112,7 @@ export class ClientCaller implements CommandSender {
     }
     const key = routingKey(words);
     const failed = (error: ClientError): ClientError => {
-      if (error.retryable) this.#troubled(key);
+      if (error.retryable && !isOverloaded(error)) this.#troubled(key);
       return error;
     };
     let sent: SentCommand;

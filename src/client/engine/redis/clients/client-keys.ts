@@ -9,7 +9,15 @@
 import { InvariantError } from '../../../../base/index.js';
 import type { Argument } from '../../../connection/command-encoder.js';
 
-const keyless: ReadonlySet<unknown> = new Set(['CLIENT', 'CLUSTER', 'INFO', 'PING', 'SCRIPT', 'TIME']);
+const keyless: ReadonlySet<unknown> = new Set([
+  'CLIENT',
+  'CLUSTER',
+  'CONFIG',
+  'INFO',
+  'PING',
+  'SCRIPT',
+  'TIME',
+]);
 /** EVAL text 2 key key argument ... */
 const SCRIPT_KEYS = 3;
 

@@ -46,7 +46,7 @@ export function readSlots(caller: CommandSender, deadlineMs: number): Promise<Sl
   return caller.call(['CLUSTER', 'SLOTS'], { deadlineMs, decode: utf8Text, take });
 }
 
-/** Takes only SCAN. */
+/** Takes only SCAN, and rejects other commands. */
 class PrimaryCaller implements CommandSender {
   readonly #caller: CommandSender;
   readonly #primary: ClusterPrimary;
@@ -62,6 +62,7 @@ class PrimaryCaller implements CommandSender {
 
   async call<B, R>(args: readonly Argument[], options: CallOptions<B, R>): Promise<R> {
     const { id, address } = this.#primary;
+    if (args[0] !== 'SCAN') throw new ClientError('ARGUMENT', `Only SCAN can be sent to ${address} alone.`);
     const { take } = options;
     const [, ...words] = this.#keys.sent(args);
     const taken = (reply: Reply<B>): R => {

@@ -34,6 +34,9 @@ export interface IoredisInternals {
     /** The options with which a `Cluster` connects to its nodes. */
     readonly redisOptions?: { readonly stringNumbers?: unknown };
   };
+  /** Only a `Cluster` has these. */
+  nodes?(role: 'master'): readonly unknown[];
+  refreshSlotsCache?(): void;
 }
 
 interface Command {
@@ -86,6 +89,7 @@ export class IoredisAdapter implements ClientAdapter {
   }
 
   send(args: readonly Argument[]): SentCommand {
+    if (this.isCluster) checkPrimaries(this.#client);
     const [name, ...rest] = args.map(toIoredis);
     const wakes = this.#client.status === 'wait';
     this.#isWaking ||= wakes;
@@ -103,6 +107,14 @@ export class IoredisAdapter implements ClientAdapter {
   replyOf(error: unknown): string | undefined {
     return serverErrorIn(textOf(error).replace(GAVE_UP, ''));
   }
+}
+
+/** A `Cluster` that has lost its connections to all primaries would run scripts on a replica, which may be stale. */
+function checkPrimaries(client: IoredisClient): void {
+  const cluster = client as IoredisInternals;
+  if (client.status !== 'ready' || cluster.nodes?.('master').length !== 0) return;
+  cluster.refreshSlotsCache?.();
+  throw new Error("the connection to the primaries of the cluster isn't ready");
 }
 
 class SentIoredisCommand implements SentCommand {

@@ -1,6 +1,6 @@
 /** The engine for a client of the application, which stays open when the engine is closed. */
 
-import { ClientError, ClientOptionsError } from '../../../errors.js';
+import { ClientError, ClientOptionsError, ReplyFailure } from '../../../errors.js';
 import { newRandom } from '../../../new-random.js';
 import { ResponsiveStopwatch } from '../../../responsive-time.js';
 import { hostTime, type TimeSource } from '../../../time.js';
@@ -59,7 +59,12 @@ export function engineOver(
       description: `redis over ${caller.library}`,
       ready: async () => {
         await becomesReady(caller, time);
-        await caller.call(['EVAL', 'return 1', 0], { deadlineMs: READY_MS });
+        const runScript = (...keys: string[]) =>
+          caller.call(['EVAL', 'return 1', keys.length, ...keys], { deadlineMs: READY_MS });
+        // Some services refuse scripts without keys. Others restrict the keys of a user, so that is tried first.
+        await runScript().catch((error) =>
+          error instanceof ReplyFailure ? runScript('ready') : Promise.reject(error),
+        );
       },
       close: () => caller.close(),
     },

@@ -3,26 +3,41 @@ import { luaScript } from './lua-script.js';
 import { openKey, readValue } from './open-key.js';
 import { saveKey } from './save-key.js';
 
+/** Instead of a tag header: a new counter needs tags, whose states the client has not read yet. */
+export const UNOPENED_TAGS = 'UNOPENED';
+
 /**
- * INCRBY, and PEXPIRE with NX: what to add, lifetime, and the arguments of compare-tags.ts. Also for values that a cache
- * has stored. Voids leases.
+ * LEASE.INCR. Voids leases. The arguments are:
+ *
+ *   1     what to add
+ *   2, 3  the lifetime and the tag header of a new counter. For UNOPENED_TAGS the answer is an error of that name
+ *   4     1 if values with a load time are not decimal digits
+ *   5, 6  such a value and the integer that it stands for; '' if none is known
+ *   7...  those of compare-tags.ts
  */
 export const incrementScript = luaScript(
   openKey,
   readValue,
   saveKey,
-  compareTags(3),
+  compareTags(7),
   `
 if alien then return alien end
-local sum = tonumber(ARGV[1])
-if kind ~= '-' then
-  local digits = value and string.match(value, '^%-?%d+$')
-  if not digits or #digits > 16 then return redis.error_reply('ERR value is not an integer or out of range') end
-  sum = sum + tonumber(digits)
+local isNew = kind ~= 'v' or (fresh > 0 and fresh <= now)
+local count = 0
+if isNew then
+  if ARGV[3] == '${UNOPENED_TAGS}' then return redis.error_reply('${UNOPENED_TAGS} tags') end
+elseif ARGV[4] == '1' and load > 0 then
+  count, load = value == ARGV[5] and tonumber(ARGV[6]), 0
+else
+  count = (value == '0' or string.find(value, '^%-?[1-9]%d*$')) and tonumber(value)
+end
+local sum = count and count + tonumber(ARGV[1])
+if not sum or math.max(math.abs(count), math.abs(sum)) > ${Number.MAX_SAFE_INTEGER} then
+  return redis.error_reply('ERR value is not an integer or out of range')
 end
 void()
-if kind == '-' then
-  setEntry('', ARGV[2], 0, 0, '0')
+if isNew then
+  setEntry('', ARGV[2], 0, 0, '0', ARGV[3])
 elseif ends == 0 then
   ends, hasOwnLifetime = now + tonumber(ARGV[2]), false
 end

@@ -28,13 +28,14 @@
  * write.
  */
 
+import { serverClock } from './server-clock.js';
+
 export const openKey = String.raw`
 local MAGIC = '\0nh1 '
 -- More than the longest header: 64 writers, or an error of 1,024 chars.
 local HEAD_BYTES = 4096
 local key = KEYS[1]
-local clock = redis.call('TIME')
-local now = clock[1] * 1000 + math.floor(clock[2] / 1000)
+${serverClock}
 
 local text = redis.pcall('GETRANGE', key, 0, HEAD_BYTES - 1)
 local alien = type(text) == 'table' and text
@@ -68,7 +69,8 @@ local ends, hasOwnLifetime = gone, gone == 0
 if kind ~= '-' then
   local left = redis.call('PTTL', key)
   if left >= 0 and (gone == 0 or now + left < gone) then ends = now + left end
-  if gone > 0 and ends < now then kind, fresh, load, ends = '-', 0, 0, 0 end
+  -- Redis keeps a key during the millisecond in which it expires.
+  if ends > 0 and ends <= now then kind, fresh, load, ends = '-', 0, 0, 0 end
 end
 
 local names, stops, last, failure

@@ -46,7 +46,7 @@ function replaced(text: string, part: string, by: string): string {
 function inTime(script: LuaScript): LuaScript {
   const ask = "redis.call('PTTL', key)";
   const compute =
-    "(function () local e = redis.call('PEXPIRETIME', key) return e < 0 and e or e - now end)()";
+    "(function () local e = redis.call('PEXPIRETIME', key) return e < 0 and e or e - tonumber(ARGV[#ARGV]) end)()";
   const clock = 'clock[1] * 1000 + math.floor(clock[2] / 1000)';
   return luaScript(replaced(replaced(script.source, clock, 'tonumber(ARGV[#ARGV])'), ask, compute));
 }

@@ -8,13 +8,17 @@ import { TAGS_HEAD, writeTagHeader } from './tag-state.js';
 
 let seen: SeenTags;
 let headers: CurrentHeaders;
+let used: string[];
+let nowMs: number;
 
 beforeEach(() => {
   seen = new SeenTags(
-    () => 0,
+    () => nowMs,
     () => {},
   );
-  headers = new CurrentHeaders(seen);
+  used = [];
+  nowMs = 0;
+  headers = new CurrentHeaders(seen, (tag) => used.push(tag));
 });
 
 const see = (tag: string, expiries = 0): number =>
@@ -27,7 +31,7 @@ const lineOf = (tags: readonly string[], expiries = 0): string =>
 function isCurrent(line: string): boolean {
   const at = 3;
   const text = `abc${line}\0nh1 v 0 0\n"v"`;
-  const end = headers.endOf(Block.of(`${text}more`), at, text.length);
+  const end = headers.endOf(Block.of(`${text}more`), at, text.length, nowMs);
   assert.ok(end === at || end === at + line.length, `${end}`);
   return end > at;
 }
@@ -80,8 +84,16 @@ test('other text is no such line', () => {
     'x'.repeat(80),
   ]) {
     const block = Block.of(text);
-    assert.equal(headers.endOf(block, 0, text.length), 0, text);
+    assert.equal(headers.endOf(block, 0, text.length, 0), 0, text);
   }
   // It would throw if it read on.
-  assert.equal(headers.endOf(Block.of('x'.repeat(80)), 0, 1_000), 0, 'its first word is enough');
+  assert.equal(headers.endOf(Block.of('x'.repeat(80)), 0, 1_000, 0), 0, 'its first word is enough');
+});
+
+test('a tag that is in use is reported once every five seconds, however many values have it', () => {
+  for (const tag of ['a', 'b', 'unused']) see(tag);
+  for (; nowMs < 12_000; nowMs += 100)
+    for (const tags of [['a'], ['a', 'b']]) assert.equal(isCurrent(lineOf(tags)), true);
+  const perPeriod = [tagName('', 'a'), tagName('', 'b')];
+  assert.deepEqual(used, [...perPeriod, ...perPeriod]);
 });

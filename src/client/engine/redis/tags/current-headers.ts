@@ -5,6 +5,9 @@
  *   line       \0nh1 - 0 0 0 c ["shop:\u0000tag:red","Xy3.1",2]\n       of tag-state.ts
  *   #lines     [length: uint32][line] [length][line] ...
  *   #places    hash of a line ──> where it stands in #lines
+ *
+ * The server does not see these uses of a tag, and would evict its key before the values. So all lines are forgotten
+ * every TOUCH_MS, and the next use of a tag that the server has not seen for a while is reported.
  */
 import { Block, copyBytes, equalBytes } from '../../../../base/index.js';
 import { latin1Text } from '../../../connection/bulk-decoders.js';
@@ -14,6 +17,7 @@ import { MAGIC, readTagHeader, TAGS_HEAD, tagsEnd } from './tag-state.js';
 /** For some 30,000 lines. When it is full, it is emptied. */
 const MAX_BYTES = 2 * 1024 * 1024;
 const WORD_BYTES = 4;
+const TOUCH_MS = 5_000;
 
 export class CurrentHeaders {
   readonly #seen: SeenTags;
@@ -22,15 +26,19 @@ export class CurrentHeaders {
   #bytes = 0;
   /** `ended` of the tags when the first line was added. */
   #ended = 0;
+  readonly #onIdle: (tag: string) => void;
+  #periodEndMs = Number.NEGATIVE_INFINITY;
 
-  constructor(seen: SeenTags) {
+  constructor(seen: SeenTags, onIdle: (tag: string) => void) {
+    this.#onIdle = onIdle;
     this.#seen = seen;
   }
 
   /** Where the line ends that begins at `at`; `at` if it is no such line. */
-  endOf(block: Block, at: number, end: number): number {
+  endOf(block: Block, at: number, end: number, nowMs: number): number {
     // Another program's value may be long, and in one line.
     if (end - at <= TAGS_HEAD.length || block.view.getInt32(at, true) !== MAGIC) return at;
+    if (nowMs >= this.#periodEndMs) this.#beginPeriod(nowMs);
     if (this.#ended !== this.#seen.ended) this.#clear();
     const hash = hashOf(block, at, end);
     const place = this.#places.get(hash);
@@ -43,6 +51,7 @@ export class CurrentHeaders {
     if (lineEnd === at) return at;
     const tags = readTagHeader(latin1Text(block.bytes, at + TAGS_HEAD.length, lineEnd));
     if (!tags.every((tag) => this.#seen.isCurrent(tag))) return at;
+    for (const { tag } of tags) if (this.#seen.takeIdle(tag)) this.#onIdle(tag);
     this.#add(hash, block, at, lineEnd - at);
     return lineEnd;
   }
@@ -56,6 +65,11 @@ export class CurrentHeaders {
     copyBytes(this.#lines, this.#bytes + WORD_BYTES, block, at, length);
     this.#places.set(hash, this.#bytes);
     this.#bytes += bytes;
+  }
+
+  #beginPeriod(nowMs: number): void {
+    this.#periodEndMs = nowMs + TOUCH_MS;
+    this.#clear();
   }
 
   #clear(): void {

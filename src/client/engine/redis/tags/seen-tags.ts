@@ -23,6 +23,8 @@ interface SeenTag {
   unchangedSinceMs: number;
   /** When it was last seen. UNTIL_REPORTED: it is known. */
   seenMs: number;
+  /** When its key was last read. */
+  readMs: number;
 }
 
 /** The key of a tag lives at least this long after it was opened or changed. Longer than loads take. */
@@ -31,6 +33,8 @@ export const LEAST_LIFE_MS = 3_600_000;
 const LEAST_RATE = 0.95;
 /** Some 200 bytes each, and up to twice as many. */
 const LEAST_SEEN = 20_000;
+/** Redis measures idle times in seconds. */
+const IDLE_MS = 1_000;
 const UNTIL_REPORTED = Number.POSITIVE_INFINITY;
 const MISSING = { generation: '', expiries: 0, changedMs: 0 } as const;
 
@@ -66,6 +70,15 @@ export class SeenTags {
     return seen?.seenMs === UNTIL_REPORTED && seen.generation === generation && seen.expiries === expiries;
   }
 
+  /** Whether the key of the tag has not been read for a while. If so, the caller must read it. */
+  takeIdle(tag: string): boolean {
+    const seen = this.#seen.get(tag);
+    const nowMs = this.#now();
+    if (seen === undefined || nowMs - seen.readMs < IDLE_MS) return false;
+    seen.readMs = nowMs;
+    return true;
+  }
+
   /** The server has reported a change of this key; undefined: it reports none any more. */
   reported(key: string | undefined): void {
     // Also if the tag was forgotten meanwhile.
@@ -85,6 +98,7 @@ export class SeenTags {
     const before = this.#seen.get(tag);
     const unchangedSinceMs = changedMs > 0 ? nowMs - leastAgeMs(changedMs, serverMs) : lostMs(before, nowMs);
     if (before?.generation === generation && before.expiries === expiries) {
+      before.readMs = nowMs;
       before.seenMs = Math.max(before.seenMs, seenMs);
       before.unchangedSinceMs = Math.min(before.unchangedSinceMs, unchangedSinceMs);
       return before.unchangedSinceMs;
@@ -92,7 +106,7 @@ export class SeenTags {
     // A tag that is missing from the start is of no interest.
     if (before === undefined && state === undefined) return unchangedSinceMs;
     if (before !== undefined) this.reported(tag);
-    this.#seen.set(tag, { generation, expiries, unchangedSinceMs, seenMs });
+    this.#seen.set(tag, { generation, expiries, unchangedSinceMs, seenMs, readMs: nowMs });
     if (before !== undefined && before.generation !== MISSING.generation) this.#changed(tag);
     return unchangedSinceMs;
   }

@@ -59,14 +59,15 @@ onEachServer('tags', (connect) => {
     );
   });
 
-  test('without memory for the change of a tag its values are gone, but loads under way are not refused: it fails', async () => {
+  test('a tag is changed even if the server is full and evicts nothing', async () => {
     for (const kind of ['delete', 'expire']) {
+      await at.call('DEL', 't');
       await at.run('openTag', 't', 'g.1', 0);
       await at.call('CONFIG', 'SET', 'maxmemory-policy', 'noeviction', 'maxmemory', '1');
       try {
-        const change = at.run('changeTag', 't', 'g.2', HOUR_MS, kind);
-        await assert.rejects(change, { replyCode: 'OOM', retryable: true });
-        assert.equal(await at.call('EXISTS', 't'), 0);
+        await at.run('changeTag', 't', 'g.2', HOUR_MS, kind);
+        const state = kind === 'delete' ? `g.2 ${START_MS} 0` : `g.1 ${START_MS} 1 ${START_MS}`;
+        assert.equal(await at.call('GET', 't'), `${TAGS_HEAD}${state}\n`);
       } finally {
         await at.call('CONFIG', 'SET', 'maxmemory', '0');
       }

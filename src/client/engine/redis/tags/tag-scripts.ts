@@ -1,5 +1,7 @@
 /** The scripts for the key of a tag. tag-state.ts shows its text. */
+
 import { luaScript } from '../scripts/lua-script.js';
+import { serverClock } from '../scripts/server-clock.js';
 import { MAX_EXPIRIES } from './tag-state.js';
 
 /** GET, for clients that would send that to a replica. */
@@ -8,8 +10,6 @@ export const readTagScript = luaScript("return redis.call('GET', KEYS[1])");
 const begin = String.raw`
 local HEAD = '\0nh1 - 0 0 0 c '
 local key, newGeneration, neededMs = KEYS[1], ARGV[1], tonumber(ARGV[2])
-local clock = redis.call('TIME')
-local now = clock[1] * 1000 + math.floor(clock[2] / 1000)
 `;
 
 const readTag = String.raw`
@@ -39,6 +39,7 @@ local new = HEAD .. newGeneration .. ' 0 0\n'
 write(new, 'NX')
 `,
   readTag,
+  serverClock,
   `
 -- Another program has written the key.
 if not generation then text = new end
@@ -51,12 +52,16 @@ return {text, now}
 );
 
 /**
- * The next generation, ms for which the tag is needed at least, 'delete' or 'expire'. Returns the text. Without memory
- * for it the key is deleted, and with it all values of the tag. But loads under way would be stored, so it fails.
+ * The next generation, ms for which the tag is needed at least, 'delete' or 'expire'. Returns the text.
+ *
+ * The key is deleted before it is written. A server that is full refuses only the first write of a script, and never
+ * refuses a delete. So the tag changes even then, which also keeps loads in flight from being stored.
  */
 export const changeTagScript = luaScript(
   begin,
   readTag,
+  "redis.call('UNLINK', key)",
+  serverClock,
   String.raw`
 if ARGV[3] == 'expire' and generation then
   expiries, times = expiries + 1, times .. ' ' .. now
@@ -65,16 +70,11 @@ else
   generation, expiries, times, left = newGeneration, 0, '', 0
 end
 text = HEAD .. generation .. ' ' .. now .. ' ' .. expiries .. times .. '\n'
-local done
 if left < 0 then
-  done = redis.pcall('SET', key, text)
-elseif left > neededMs then
-  done = redis.pcall('SET', key, text, 'KEEPTTL')
+  redis.call('SET', key, text)
 else
-  done = redis.pcall('SET', key, text, 'PX', neededMs)
+  redis.call('SET', key, text, 'PX', math.max(left, neededMs))
 end
-if not done.err then return text end
-redis.call('UNLINK', key)
-return done
+return text
 `,
 );

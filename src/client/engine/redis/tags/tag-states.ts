@@ -19,11 +19,13 @@
  * Near caches: the server reports writes to keys that this process has read. Most writes to the key of a tag only extend
  * its lifetime, so the tag is read again before near values are dropped.
  */
+
 import type { Block } from '../../../../base/index.js';
-import type { InvalidationKind } from '../../../core/index.js';
+import { isOverloaded } from '../../../backpressure.js';
+import type { InvalidationKind, PendingTags } from '../../../core/index.js';
 import { ClientError } from '../../../errors.js';
 import { leaseClock, type TimeSource } from '../../../time.js';
-import type { EngineHost } from '../../engine.js';
+import { type EngineHost, tagIsPending } from '../../engine.js';
 import { leftMs } from '../../left-ms.js';
 import { LeaseTokens } from '../lease-tokens.js';
 import { CurrentHeaders } from './current-headers.js';
@@ -44,6 +46,8 @@ export interface TagStatesParts {
   readonly at: AtTag;
   /** What the client puts before all keys. Tag headers contain it, for clients with another prefix or none. */
   readonly keyPrefix?: string | undefined;
+  /** Values with one of these tags cannot be read. */
+  readonly pending?: PendingTags | undefined;
   /** Values with the tag are gone or stale; undefined: those of any tag may be. */
   readonly changed: (tag: string | undefined) => void;
 }
@@ -88,15 +92,15 @@ export class TagStates {
     this.#keyPrefix = parts.keyPrefix ?? '';
     this.#generations = new LeaseTokens(parts.time);
     this.#seen = new SeenTags(leaseClock(parts.time), parts.changed);
-    this.#current = new CurrentHeaders(this.#seen);
+    this.#current = new CurrentHeaders(this.#seen, (tag) => this.#touch(tag));
   }
 
   /**
    * For a value that has just been read, in the order of the stream: where its first line ends, if that names tags that
    * are known to be unchanged. Otherwise `at`.
    */
-  endOfCurrent(block: Block, at: number, end: number): number {
-    return this.#current.endOf(block, at, end);
+  endOfCurrent(block: Block, at: number, end: number, nowMs: number): number {
+    return this.#parts.pending?.isEmpty === false ? at : this.#current.endOf(block, at, end, nowMs);
   }
 
   /** The server has reported a change of this key; undefined: it reports none any more. */
@@ -118,6 +122,8 @@ export class TagStates {
 
   async #checkAll(header: string, endMs: number): Promise<CheckedTags> {
     const tags = readTagHeader(header);
+    if (tags.some(({ tag }) => this.#parts.pending?.has(tag.slice(this.#keyPrefix.length))))
+      throw tagIsPending();
     const states = await Promise.all(tags.map(({ tag }) => this.#readStored(tag, endMs)));
     if (tags.every((tag, i) => isCurrent(tag, states[i])))
       return { header, staleMs: CURRENT, newHeader: header };
@@ -187,6 +193,13 @@ export class TagStates {
     return this.#unsound.size === 0;
   }
 
+  /** Reads a tag whose state is known, so that the server does not evict it as unused. */
+  #touch(tag: string): void {
+    this.#read(tag, this.#parts.time.now() + REREAD_MS).catch(() => {
+      // The next period tries again.
+    });
+  }
+
   /** `name`: as values contain it. Tags that this client cannot reach count as missing. */
   #readStored(name: string, endMs: number): Promise<TagState | undefined> | undefined {
     return name.startsWith(this.#keyPrefix)
@@ -241,6 +254,7 @@ export class TagStates {
     const saw: SawTag = (state, isReported) => this.#seen.see(tag, state, undefined, isReported);
     const sent = this.#sent.then(() => at(tag, leftMs(endMs, time), (keys, ms) => keys.read(tag, ms, saw)));
     const read = sent.catch((cause: Error) => {
+      if (isOverloaded(cause)) throw cause;
       throw new ClientError('NODE_DOWN', `the tag '${tag}' cannot be read: ${cause.message}`, { cause });
     });
     this.#reads.set(tag, read);

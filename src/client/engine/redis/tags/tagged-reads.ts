@@ -7,6 +7,7 @@
  * Only its header says which tags a value has. Unless the server reports changes of tags, headers of recently read keys
  * are remembered, so that the next read asks for the value and its tags at once, in one round trip.
  */
+import { isOverloaded } from '../../../backpressure.js';
 import { ReplyFailure } from '../../../errors.js';
 import type { TimeSource } from '../../../time.js';
 import type { Answer, Reading, ReadMode } from '../../engine.js';
@@ -97,7 +98,12 @@ export class TaggedReads {
         return reading.failed(error);
       }
     };
-    return checked.then(compared, (error) => reading.failed(error));
+    // Tags that were asked for together with the value may not have found room on the connection. Now there is some.
+    const failed = (error: unknown): R | Promise<R> =>
+      isOverloaded(error) && checked === expected?.checked
+        ? this.read(header, key, mode, endMs, reading)
+        : reading.failed(error);
+    return checked.then(compared, failed);
   }
 
   /** For a script that writes what it reads. `tags`: its arguments for compare-tags.ts, none at first. */

@@ -1,0 +1,115 @@
+/**
+ * The entry point for all calls that change the cache. It makes each call follow the earlier ones that have not been
+ * sent yet: keys of large batches, and increments that wait for `combineWithin`. From there on, write-order.ts keeps the
+ * order.
+ *
+ * An invalidation of a tag or a prefix waits for the earlier writes that it covers. Later calls do not wait for it.
+ */
+import type { CacheContext } from '../cache-context.js';
+import { noteRejection } from '../cache-errors.js';
+import type { InvalidationKind } from '../core/index.js';
+import { Counters } from '../counters.js';
+import { tagName } from '../engine/tag-name.js';
+import { checkKey, keyOf, nameOf } from '../key-names.js';
+import type { ResolvedIncrement, ResolvedLoadOptions } from '../load-options.js';
+import type { BatchRequest, StartedWrite } from './batches.js';
+import type { Invalidator } from './invalidator.js';
+import { store, type WriteTarget, writeThrough } from './writes.js';
+
+const nothing = (): void => {};
+
+export class Writer {
+  readonly #context: CacheContext;
+  readonly #invalidator: Invalidator;
+  readonly #counters: Counters;
+
+  constructor(context: CacheContext, invalidator: Invalidator) {
+    this.#context = context;
+    this.#invalidator = invalidator;
+    this.#counters = new Counters(context, invalidator);
+  }
+
+  set(name: string, value: unknown, options: ResolvedLoadOptions): Promise<void> {
+    this.#context.batches.sendAhead(name);
+    return this.#set(name, value, options).done.then(nothing);
+  }
+
+  invalidate(name: string, kind: InvalidationKind, allowPending: boolean): Promise<boolean> {
+    this.#context.batches.sendAhead(name);
+    return this.#invalidate(name, kind, allowPending);
+  }
+
+  increment(name: string, by: number, options: ResolvedIncrement): Promise<number> {
+    this.#context.batches.sendAhead(name);
+    return this.#counters.increment(name, by, options);
+  }
+
+  writeThrough<T>(name: string, write: () => Promise<T> | T, options: ResolvedLoadOptions): Promise<T> {
+    this.#context.batches.sendAhead(name);
+    this.#counters.sendPending(name);
+    return writeThrough(this.#context, this.#invalidator, this.#target(name, options), write);
+  }
+
+  /** It empties `values`. */
+  setMany(prefix: string, values: Map<string, unknown>, options: ResolvedLoadOptions): Promise<void> {
+    const start = (name: string, value: unknown): StartedWrite => this.#set(name, value, options);
+    return this.#runBatch('put', { prefix, tags: options.tags, unsent: values, start }).then(nothing);
+  }
+
+  deleteMany(prefix: string, keys: readonly string[], allowPending: boolean): Promise<number> {
+    const unsent = new Map<string, undefined>();
+    for (const key of keys) unsent.set(key, undefined);
+    const start = (name: string): StartedWrite => ({
+      done: this.#invalidate(name, 'delete', allowPending),
+      bytes: 0,
+    });
+    return this.#runBatch('delete', { prefix, tags: [], unsent, start });
+  }
+
+  invalidateTag(tag: string, kind: InvalidationKind, allowPending: boolean): Promise<void> {
+    checkKey(tag, 'tag');
+    const { batches, order, prefix } = this.#context;
+    const name = tagName(prefix, tag);
+    this.#counters.sendPendingWithTag(tag);
+    const earlier = [...order.withTag(name), ...batches.unfinished(({ tags }) => tags.includes(tag))];
+    return this.#invalidator.invalidate({ name, key: tag, kind, allowPending }, earlier).then(nothing);
+  }
+
+  clear(prefix: string): Promise<number> {
+    const { batches, order, writes } = this.#context;
+    const overlaps = (other: BatchRequest<unknown>): boolean =>
+      other.prefix.startsWith(prefix) || prefix.startsWith(other.prefix);
+    this.#counters.sendPendingWithin(prefix);
+    const earlier = [...order.within(prefix), ...batches.unfinished(overlaps)];
+    return writes.add(this.#invalidator.clear(prefix, earlier));
+  }
+
+  #set(name: string, value: unknown, options: ResolvedLoadOptions): StartedWrite {
+    this.#counters.sendPending(name);
+    return store(this.#context, this.#invalidator, this.#target(name, options), value);
+  }
+
+  #invalidate(name: string, kind: InvalidationKind, allowPending: boolean): Promise<boolean> {
+    this.#counters.sendPending(name);
+    return this.#invalidator.invalidate({ name, key: keyOf(this.#context, name), kind, allowPending });
+  }
+
+  #target(name: string, options: ResolvedLoadOptions): WriteTarget {
+    return { name, key: keyOf(this.#context, name), options };
+  }
+
+  /** `request.start` receives the name of each key. An invalid key fails alone. */
+  #runBatch<V>(operation: string, request: BatchRequest<V>): Promise<number> {
+    const start = (key: string, value: V): StartedWrite => {
+      try {
+        const name = nameOf(request.prefix, key);
+        const { done, bytes } = request.start(name, value);
+        return { done, bytes: bytes + name.length };
+      } catch (error) {
+        noteRejection(this.#context, operation, undefined, error);
+        return { done: Promise.reject(error), bytes: 0 };
+      }
+    };
+    return this.#context.batches.run({ ...request, start });
+  }
+}
