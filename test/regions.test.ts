@@ -1,7 +1,9 @@
 /** A cache over one kind of server invalidates the keys of caches over others. */
+
 import assert from 'node:assert/strict';
 import { after, before, describe, test } from 'node:test';
 import { type Cache, createCache } from '#layers/client';
+import { ioredisLibrary } from './engines/existing-clients.js';
 import { missingRedis, startNuthatch, startRedis, type TestServer } from './kit/servers.js';
 
 describe('caches over Nuthatch and Redis that invalidate each other', { skip: missingRedis() }, () => {
@@ -22,6 +24,20 @@ describe('caches over Nuthatch and Redis that invalidate each other', { skip: mi
   after(async () => {
     await Promise.all(caches.map((cache) => cache.close()));
     await Promise.all(servers.map((server) => server.stop()));
+  });
+
+  test('the keyPrefix of an existing client is part of the keys in the other region', async (t) => {
+    const { client, end } = await ioredisLibrary().one(servers[1].port, 'shop:');
+    const alsoInvalidate = [{ url: `redis://127.0.0.1:${servers[0].port}`, databaseLag: 0 }];
+    const here = createCache({ redis: client, deadline: '10s', alsoInvalidate });
+    t.after(() => here.close().then(end));
+    const [there] = caches;
+    await there.setMany({ key: 'old', 'prefix:1': 'old' });
+    await there.set('tagged', 'old', { tags: ['tag'] });
+    await here.ready();
+    await Promise.all([here.delete('key'), here.deleteByPrefix('prefix:'), here.deleteByTag('tag')]);
+    await here.settled();
+    assert.deepEqual(await there.getMany(['key', 'prefix:1', 'tagged']), [undefined, undefined, undefined]);
   });
 
   for (const [at, name] of ['nuthatch', 'redis'].entries()) {

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { CacheWorld, read, settle, watch } from './cache-world.testkit.js';
 import { ClientError } from './errors.js';
-import type { Cache, IncrementOptions } from './index.js';
+import type { Cache, IncrementOptions, Serializer } from './index.js';
 
 test('a counter starts at 0 and expires after the ttl of its first call', async () => {
   const world = new CacheWorld();
@@ -130,5 +130,36 @@ test('wrong arguments are rejected, and the error says which are possible', asyn
   ] as const) {
     const given = options as IncrementOptions;
     await assert.rejects(cache.increment('k', 1, given), { code: 'OPTIONS', message: problem });
+  }
+});
+
+test('counters work with a serializer that does not store digits, even if its bytes look like digits', async () => {
+  // As in MessagePack, a small integer is one byte: 53 is stored as "5".
+  const serializer: Serializer = {
+    name: 'bytes',
+    reads: 'bytes',
+    encode: (value) => Uint8Array.of(typeof value === 'number' ? value : 255),
+    decode: (data) => (data[0] === 255 ? 'text' : data[0]),
+  };
+  for (const near of [false, { maxBytes: '1mb' }] as const) {
+    const cache = new CacheWorld().cache({ serializer, near });
+    await cache.increment('counted', 3);
+    await cache.set('set', 53, { tags: ['t'] });
+    for (const _times of [1, 2]) assert.deepEqual(await cache.getMany(['counted', 'set']), [3, 53]);
+    assert.deepEqual([await cache.increment('set'), await cache.increment('set')], [54, 55]);
+    assert.equal(await cache.get('set'), 55);
+    await cache.deleteByTag('t');
+    assert.equal(await cache.get('set'), undefined, 'it has kept its tag');
+    await cache.set('text', 'text');
+    await assert.rejects(cache.increment('text'), { code: 'REPLY' });
+  }
+});
+
+test('a new counter gets the tags of the cache, the part and the call', async () => {
+  for (const tag of ['cache', 'part', 'call']) {
+    const part = new CacheWorld().cache({ tags: ['cache'] }).part('p:', { tags: ['part'] });
+    await part.increment('k', 5, { tags: ['call'] });
+    await part.deleteByTag(tag);
+    assert.equal(await part.increment('k'), 1, tag);
   }
 });

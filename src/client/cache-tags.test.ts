@@ -75,3 +75,39 @@ test('wrong tags are refused with the value and the limit', async () => {
   assert.match(errors[0] ?? '', /ctx\.tags is "red"/);
   assert.equal(await read(world, cache.get('k'), 0), undefined, 'it was not stored');
 });
+
+test('the tags of the cache, the part, the call and the loader add up', async () => {
+  for (const tag of ['cache', 'part', 'call', 'batch', 'key']) {
+    const cache = new CacheWorld().cache({ tags: ['cache'] });
+    const part = cache.part('p:', { tags: ['part', 'cache'] });
+    await part.getOrLoadMany(
+      ['k'],
+      (_keys, context) => {
+        context.for('k').tags = ['key'];
+        context.tags = ['batch'];
+        assert.deepEqual(context.tags, ['cache', 'part', 'call', 'key', 'batch']);
+        return { k: 1 };
+      },
+      { tags: ['call'] },
+    );
+    assert.equal(await part.get('k'), 1);
+    await cache.deleteByTag(tag);
+    assert.equal(await part.get('k'), undefined, tag);
+  }
+});
+
+test('a value with more than 32 tags in all is returned, reported, and not cached', async () => {
+  const some = (name: string): string[] => Array.from({ length: 17 }, (_, i) => name + i);
+  const cache = new CacheWorld().cache({ tags: some('a') });
+  const errors: string[] = [];
+  cache.on('cacheError', ({ error }) => errors.push(error.message));
+  assert.equal(await cache.getOrLoad('loaded', () => 1, { tags: some('b') }), 1);
+  await cache.set('set', 'old', { tags: some('a') });
+  assert.equal(await cache.get('set'), 'old', 'duplicates count once');
+  await cache.set('set', 'new', { tags: some('b') });
+  assert.deepEqual(await cache.getMany(['loaded', 'set']), [undefined, undefined]);
+  assert.deepEqual(
+    errors.map((message) => /add up to 34/.test(message)),
+    [true, true],
+  );
+});

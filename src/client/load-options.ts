@@ -174,7 +174,7 @@ export function resolveIncrement(
   const resolved = {
     ttlMs: ttl === undefined ? defaults.ttlMs : checkDuration('ttl', ttl, 1, MAX_TTL_MS, problems),
     combineMs: checkDuration('combineWithin', combineWithin, 0, MAX_COMBINE_MS, problems),
-    tags: tags === undefined ? defaults.tags : addTags('tags', defaults.tags, tags, problems),
+    tags: resolveTags(defaults.tags, tags, problems),
   };
   checkTagCount(resolved.tags, problems);
   if (problems.length > 0) throw new ClientOptionsError(problems);
@@ -216,8 +216,7 @@ export function checkLoadOptions(
     problems.push(
       `unsharedErrors must be a function that receives an error, but is ${shown(unsharedErrors)}.`,
     );
-  const tags =
-    options.tags === undefined ? defaults.tags : addTags('tags', defaults.tags, options.tags, problems);
+  const tags = resolveTags(defaults.tags, options.tags, problems);
   const resolved = { ...defaults, jitter, earlyRefresh, group, allowPending, tags, unsharedErrors };
   for (const name in options) {
     const rule = durations.get(name);
@@ -260,13 +259,28 @@ export function addTags(
   problems: string[],
 ): readonly string[] {
   if (Array.isArray(given) && given.every(isTag)) {
-    const all =
-      earlier.length + given.length > 1 ? [...new Set([...earlier, ...given])] : [...earlier, ...given];
-    if (all.length <= MAX_TAGS || new Set(given).size <= MAX_TAGS) return all;
+    const all = earlier.concat(given);
+    return all.length > 1 ? [...new Set(all)] : all;
   }
-  const wanted = `a list of at most ${MAX_TAGS} texts of 1 to ${MAX_TAG_BYTES} bytes`;
-  problems.push(`${name} is ${shown(given)}: give ${wanted}.`);
+  problems.push(wrongTags(name, given));
   return earlier;
+}
+
+/** The option `tags` of a cache, a part or a call. A single list with too many tags can never work, so it is refused. */
+function resolveTags(
+  earlier: readonly string[],
+  given: readonly string[] | undefined,
+  problems: string[],
+): readonly string[] {
+  if (given === undefined) return earlier;
+  const all = addTags('tags', earlier, given, problems);
+  if (all.length > MAX_TAGS && all !== earlier && new Set(given).size > MAX_TAGS)
+    problems.push(wrongTags('tags', given));
+  return all;
+}
+
+function wrongTags(name: string, given: unknown): string {
+  return `${name} is ${shown(given)}: give a list of at most ${MAX_TAGS} texts of 1 to ${MAX_TAG_BYTES} bytes.`;
 }
 
 /** Adds a problem if the tags from all sources are too many for one value. */

@@ -43,6 +43,24 @@ export const counters: Cases = {
     }
   },
 
+  'a counter that is stale starts again from 0, with a new lifetime': async (stage) => {
+    const client = await stage.client();
+    const key = stage.key();
+    await add(client, key, 5);
+    await client.engine.soften(key, DEADLINE_MS);
+    assert.equal(await add(client, key, 1, 2 * TTL_MS), 1);
+    const { status, ms } = await client.read(key, 'look');
+    assert.ok(status === 'hit' && ms > TTL_MS, `${status} for ${ms} ms`);
+  },
+
+  'a sum that is not a safe integer is refused': async (stage) => {
+    const client = await stage.client();
+    const key = stage.key();
+    await add(client, key, 2 ** 52);
+    await assert.rejects(add(client, key, 2 ** 52), failsWith(['REPLY'], false));
+    assert.equal(await client.hit(key), 2 ** 52);
+  },
+
   'a load that began before a counter changed is not stored': async (stage) => {
     const [client, other] = await stage.clients(2);
     const key = stage.key();

@@ -6,6 +6,7 @@ import type { MakeClient, TestClient } from '../engines/existing-clients.js';
 import { RawConnection } from '../kit/connection.js';
 import { eventually, succeeds } from '../kit/eventually.js';
 import { RedisCluster } from '../kit/redis-cluster.js';
+import { startServerlessProxy } from '../kit/serverless-proxy.js';
 import { startNuthatch, startRedis, type TestServer } from '../kit/servers.js';
 
 const MIB = 2 ** 20;
@@ -90,6 +91,8 @@ export interface RedisEngineOptions {
   /** Default: the caches connect by themselves. */
   readonly makeClient?: MakeClient;
   readonly hasKeyPrefix?: boolean;
+  /** Connects through a proxy that refuses TIME in scripts. */
+  readonly isServerless?: boolean;
 }
 
 export async function redisEngine(how: RedisEngineOptions = {}): Promise<ModelEngine> {
@@ -101,6 +104,7 @@ export async function redisEngine(how: RedisEngineOptions = {}): Promise<ModelEn
   const server = isCluster ? undefined : ((await startRedis(args, program)) as TestServer);
   const ports = cluster?.ports.slice(0, 3) ?? [(server as TestServer).port];
   await callAll(cluster?.ports ?? [], 'CONFIG', 'SET', 'cluster-node-timeout', '60000');
+  const proxy = how.isServerless ? await startServerlessProxy(ports[0]) : undefined;
 
   const clients = new Map<string, TestClient>();
   for (const cache of makeClient === undefined ? [] : [0, 1]) {
@@ -114,7 +118,10 @@ export async function redisEngine(how: RedisEngineOptions = {}): Promise<ModelEn
     storage(cache, hasKeyPrefix) {
       const keyPrefix = hasKeyPrefix && how.hasKeyPrefix ? KEY_PREFIX : '';
       const redis = clients.get(`${cache} ${keyPrefix}`)?.client;
-      return { options: redis === undefined ? { url: urlOf(ports[0]) } : { redis }, keyPrefix };
+      return {
+        options: redis === undefined ? { url: urlOf(proxy?.port ?? ports[0]) } : { redis },
+        keyPrefix,
+      };
     },
     async reset() {
       // Existing clients outlive a sequence, so the next one waits until they have recovered.
@@ -131,6 +138,7 @@ export async function redisEngine(how: RedisEngineOptions = {}): Promise<ModelEn
     makeRoom: () => callAll(ports, 'CONFIG', 'SET', 'maxmemory', '0'),
     async stop() {
       for (const { end } of clients.values()) end();
+      proxy?.stop();
       await (cluster ?? server)?.stop();
     },
   };

@@ -96,3 +96,12 @@ test('wrong tags are refused with a reason, and nothing is stored', async () => 
     assert.equal(await client.ask('EXISTS', 'k'), 0);
   });
 });
+
+test('SCAN and KEYS do not list the entries of tags', async () => {
+  await withNode({}, async (node) => {
+    const client = await node.connect();
+    await fill(client, 'a', '1', 'red');
+    assert.deepEqual(await client.ask('KEYS', '*'), ['a']);
+    assert.deepEqual(await client.ask('SCAN', '0', 'COUNT', '10000'), ['0', ['a']]);
+  });
+});

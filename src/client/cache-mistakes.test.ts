@@ -1,0 +1,31 @@
+/** Mistakes that can never have worked are rejected. test/warnings.test.ts has those that cause a warning. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { CacheWorld } from './cache-world.testkit.js';
+
+test('a value that cannot be encoded, such as a promise, rejects, and the old value is deleted', async () => {
+  const cache = new CacheWorld().cache();
+  for (const value of [Promise.resolve(1), 1n]) {
+    await cache.set('k', 'old');
+    await assert.rejects(cache.set('k', value), { code: 'VALUE' });
+    assert.equal(await cache.get('k'), undefined);
+  }
+  await assert.rejects(cache.setMany(Promise.resolve(new Map()) as never), /entries is a promise/);
+});
+
+test('wrap checks its arguments at once', () => {
+  const cache = new CacheWorld().cache();
+  const wrap = cache.wrap.bind(cache) as (...args: unknown[]) => unknown;
+  assert.throws(() => wrap('user', () => 1), { code: 'ARGUMENT', message: /expects a function first/ });
+  assert.throws(() => wrap(() => 1), { code: 'ARGUMENT', message: /key of wrap must be a function/ });
+  assert.throws(() => wrap(() => 1, { key: 'user' }), { code: 'ARGUMENT' });
+  assert.throws(() => wrap(() => 1, { key: String, tll: '1m' }), { code: 'OPTIONS' });
+});
+
+test('messages show the control characters of a key as escapes', async () => {
+  const cache = new CacheWorld().cache();
+  const key = 'a\nb\x1b[2J\u202e';
+  const escaped = /'a\\nb\\u001b\[2J\\u202e'/;
+  await assert.rejects(cache.set(key, 1n), escaped);
+  await assert.rejects(cache.setMany({ [key]: 1n }), escaped);
+});

@@ -1,0 +1,47 @@
+/** Makes each mistake twice, without listeners, and prints the codes of the warnings that each one causes. */
+import { setTimeout as sleep } from 'node:timers/promises';
+import { type Cache, createCache, structuredSerializer } from '#layers/client';
+
+class User {
+  greet(): string {
+    return 'hello';
+  }
+}
+
+const structured = createCache({ memory: { maxBytes: '1mb' }, serializer: structuredSerializer });
+
+const mistakes: Record<string, (cache: Cache) => unknown> = {
+  'no mistake': async (cache) => {
+    await Promise.all(['a', 'b'].map(cache.expire, cache));
+    await cache.set('k', 1, { ttl: 60_000 });
+    await cache.getOrLoadMany(['a', 'b'], () => ({ a: 1, other: 2 }));
+    await structured.set('k', { at: new Date(), all: new Map([[1, new Set([Number.NaN])]]) });
+    await cache.delete(7 as never).catch(() => {});
+    cache.on('cacheError', () => {});
+    void cache.delete(7 as never);
+  },
+  'a number as a tag': (cache) => cache.getOrLoad('a\nb', (context) => (context.tags = [7 as never])),
+  'an unknown duration': (cache) => cache.getOrLoad('k', (context) => (context.ttl = '10 min' as never)),
+  'too many tags': (cache) =>
+    cache.getOrLoad('k', (context) => (context.tags = Array.from({ length: 33 }, (_, i) => `${i}`))),
+  'a value that is too large': (cache) => cache.set('k', 'x'.repeat(2 ** 21)),
+  'a rejection that nothing awaits': (cache) => void cache.delete(7 as never),
+  'a lifetime for expire': (cache) => cache.expire('k', 3_600),
+  'a ttl in seconds': (cache) => cache.set('k', 1, { ttl: 600 }),
+  'keys that were not asked for': (cache) => cache.getOrLoadMany(['user:1'], () => ({ 1: 'Ada' })),
+  'an instance of a class': () => structured.set('k', new Map([['ada', new User()]])),
+  'an unknown event': (cache) => cache.on('error' as never, () => {}),
+};
+
+const warnings: Record<string, string[]> = {};
+for (const [name, mistake] of Object.entries(mistakes)) {
+  warnings[name] = [];
+  process.removeAllListeners('warning');
+  process.on('warning', ({ code, message }: Error & { code?: string }) =>
+    warnings[name].push(`${code} ${message}`),
+  );
+  for (const _times of [1, 2]) await mistake(createCache({ memory: { maxBytes: '1mb' } }));
+  // A rejection is reported by a timer that was set before these.
+  for (const _turns of [1, 2]) await sleep(2);
+}
+console.log(JSON.stringify(warnings));

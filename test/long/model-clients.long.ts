@@ -1,0 +1,20 @@
+/** The model test (model/model-test.ts) over the clients of other libraries, each with one server and with a cluster. */
+import { ioredisLibrary, nodeRedisLibrary, otherLibraries } from '../engines/existing-clients.js';
+import { missingRedis } from '../kit/servers.js';
+import { redisEngine } from '../model/engines.js';
+import { testModel } from '../model/model-test.js';
+
+const RUNS = 60;
+const WITH_KEY_PREFIX = ['ioredis', 'ioredis 5', 'iovalkey', 'node-redis'];
+
+const others = otherLibraries();
+const skip =
+  missingRedis() || (others === undefined && 'other libraries are missing: npm ci --prefix bench/rivals');
+const libraries = { ioredis: ioredisLibrary(), 'node-redis': nodeRedisLibrary(), ...others };
+
+for (const [name, { one, cluster }] of Object.entries(libraries)) {
+  const hasKeyPrefix = WITH_KEY_PREFIX.includes(name);
+  testModel(name, () => redisEngine({ makeClient: one, hasKeyPrefix }), RUNS, skip);
+  const startCluster = () => redisEngine({ isCluster: true, makeClient: cluster, hasKeyPrefix });
+  testModel(`${name} with a cluster`, startCluster, RUNS, skip);
+}
