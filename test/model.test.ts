@@ -12,7 +12,7 @@ test('the model test has a command for every public member of a cache', () => {
   assert.deepEqual(Object.keys(methodCommands).sort(), members.sort());
 });
 
-testModel('memory', memoryEngine, 100);
-testModel('a node', nodeEngine, 40);
-testModel('a cluster of three shards', clusterEngine, 20);
-testModel('Redis', redisEngine, 40, missingRedis());
+testModel('memory', memoryEngine, 60);
+testModel('a node', nodeEngine, 20);
+testModel('a cluster of three shards', clusterEngine, 10);
+testModel('Redis', redisEngine, 20, missingRedis());

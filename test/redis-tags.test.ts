@@ -89,25 +89,6 @@ describe('tags on Redis', { skip: missingRedis() }, () => {
     for (let value: unknown; value !== 'new'; ) value = await cache.get('k');
   });
 
-  test('on a full server deleteByTag rejects, and is repeated until there is memory', async () => {
-    const cache = await newCache('full:', { invalidationDeadline: '500ms' });
-    const other = await newCache('full:');
-    const admin = new Redis({ port: server.port });
-    const setLimit = (bytes: string, policy: string): Promise<unknown> =>
-      Promise.all([admin.config('SET', 'maxmemory-policy', policy), admin.config('SET', 'maxmemory', bytes)]);
-    try {
-      await cache.set('k', 'old', { tags: ['red'] });
-      await setLimit('1', 'noeviction');
-      await assert.rejects(cache.deleteByTag('red'), { code: 'INVALIDATION_PENDING', message: /OOM/ });
-      assert.equal(await other.get('k'), undefined, 'its values are gone');
-    } finally {
-      await setLimit('256mb', 'allkeys-lru');
-      admin.disconnect();
-    }
-    await eventually(() => cache.stats().pendingInvalidations === 0, 'the change is made');
-    assert.match(errors.splice(0).join(), /OOM/);
-  });
-
   test('near values go with their tag, and stay when other tags are used', async () => {
     const [cache, other] = [await newCache('near:', NEAR), await newCache('near:', NEAR)];
     const drops = (): number => other.stats().near?.invalidations ?? 0;

@@ -67,6 +67,7 @@ class World {
   }
 
   async end(): Promise<{ readonly reads: unknown; readonly counts: Readonly<Record<string, number>> }> {
+    await this.#world.pass(0);
     this.#world.failure = undefined;
     await this.#world.pass(10_000);
     assert.ok(this.#reads.every(({ done }) => done));

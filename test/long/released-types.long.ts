@@ -21,8 +21,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
 import { fileURLToPath } from 'node:url';
+import { missingRelease, RELEASES } from '../kit/releases.js';
 
-const RELEASES = ['2c77fa8', 'b02eca97'];
 const ENTRIES = ['client/index', 'lru/index', 'metrics/index', 'node/server', 'testing/index'];
 /** The types whose values applications create. The library creates the others, so those may gain required members. */
 const INPUT_TYPES = /(Options|Behavior|Client|Serializer|Source)$/;
@@ -74,7 +74,9 @@ before(() => {
 after(() => rmSync(folder, { recursive: true, force: true }));
 
 for (const commit of RELEASES) {
-  test(`programs written against the types of ${commit} still compile`, { skip: missing(commit) }, () => {
+  test(`programs written against the types of ${commit} still compile`, {
+    skip: missingRelease(commit),
+  }, () => {
     const sources = join(folder, `sources-${commit}`);
     mkdirSync(sources);
     const archive = execFileSync('git', ['archive', commit, 'src'], { cwd: checkout, maxBuffer: 2 ** 28 });
@@ -88,15 +90,6 @@ for (const commit of RELEASES) {
     const withLines = output.replaceAll(/^\w+\.ts\((\d+),\d+\):/gm, (_, line) => `${lines[line - 1]}\n `);
     assert.ok(output === '', withLines);
   });
-}
-
-/** Returns the reason to skip the test if the commit is not in the history. A shallow clone fetches it first. */
-function missing(commit: string): string | false {
-  const git = (...args: string[]) => spawnSync('git', args, { cwd: checkout, timeout: 60_000 }).status === 0;
-  const exists = () => git('cat-file', '-e', `${commit}^{commit}`);
-  return (
-    !(exists() || (git('fetch', '-q', '--unshallow') && exists())) && `commit ${commit} is not in this clone`
-  );
 }
 
 /** Returns the errors. */

@@ -1,17 +1,16 @@
 /**
- * A cluster of the first release is upgraded node by node while programs of both releases use it: no read fails or is given a deleted value,
- * every delete is acknowledged, and the data folders are taken over.
+ * A cluster of each release is upgraded node by node while programs of both versions use it. No read fails or returns a
+ * deleted value, every delete is acknowledged, and the data directories are taken over.
  */
 import assert from 'node:assert/strict';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { after, test } from 'node:test';
+import { afterEach, test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { pathToFileURL } from 'node:url';
 import { type Cache, createCache } from '#layers/client';
 import { Command, nuthatch } from '../cli/commands.js';
-import { buildRelease, type Release } from '../kit/first-release.js';
+import { buildRelease, missingRelease, RELEASES, type Release } from '../kit/releases.js';
 import { freePort } from '../kit/servers.js';
 
 const SECRET = 'a secret that only these nodes know';
@@ -20,13 +19,14 @@ const KEYS = 50;
 const HEALTHY_WITHIN_MS = 120_000;
 const PAUSE_MS = 20;
 
-const folder = mkdtempSync(join(tmpdir(), 'nuthatch-upgrade-'));
+let folder: string;
 const running = new Map<string, Command>();
 let release: Release | undefined;
 
-after(async () => {
+afterEach(async () => {
   for (const node of running.values()) node.signal('SIGKILL');
   await Promise.all([...running.values()].map((node) => node.ended));
+  running.clear();
   rmSync(folder, { recursive: true, force: true });
   release?.remove();
 });
@@ -92,9 +92,15 @@ class Program {
   }
 }
 
-test('a cluster of the first release is upgraded while it is used', async () => {
-  release = buildRelease();
-  const oldProgram = join(release.dist, 'cli', 'main.js');
+for (const commit of RELEASES)
+  test(`a cluster of ${commit} is upgraded while it is used`, { skip: missingRelease(commit) }, () =>
+    upgrade(commit),
+  );
+
+async function upgrade(commit: string): Promise<void> {
+  folder = mkdtempSync(join(tmpdir(), 'nuthatch-upgrade-'));
+  release = await buildRelease(commit);
+  const oldProgram = release.program;
   const addresses: string[] = [];
   for (let i = 0; i < NODES; i++) addresses.push(`127.0.0.1:${await freePort()}@${await freePort()}`);
   const ports = addresses.map((address) => /:(\d+)@/.exec(address)?.[1] as string);
@@ -104,15 +110,12 @@ test('a cluster of the first release is upgraded while it is used', async () => 
   assert.equal(begun.code, 0, begun.stderr);
   await healthy(ports[0] as string);
 
-  const old = (await import(pathToFileURL(join(release.dist, 'client', 'index.js')).href)) as {
-    createCache: typeof createCache;
-  };
   const nodes = ports.map((port) => `redis://127.0.0.1:${port}`);
   const options = { nodes, invalidationDeadline: '60s', near: { maxBytes: '1mb' } } as const;
-  const caches = [createCache(options), old.createCache(options)];
+  const caches = [createCache(options), release.createCache(options)];
   const programs = caches.map((cache, place) => new Program(cache, `program-${place}`));
   await Promise.all(caches.map((cache) => cache.ready()));
-  await caches[0]?.set('kept', 'since the first release', { ttl: '1d' });
+  await caches[0]?.set('kept', 'from before the upgrade', { ttl: '1d' });
   let isOver = false;
   const work = Promise.all(programs.map((program) => program.run(() => isOver)));
   // A failure is reported when the work is awaited, and ends the upgrade before.
@@ -130,6 +133,6 @@ test('a cluster of the first release is upgraded while it is used', async () => 
   isOver = true;
   await work;
   for (const { reads, changes } of programs) assert.ok(reads > KEYS && changes > KEYS);
-  assert.equal(await caches[1]?.get('kept'), 'since the first release');
+  assert.equal(await caches[1]?.get('kept'), 'from before the upgrade');
   for (const cache of caches) await cache.close();
-});
+}

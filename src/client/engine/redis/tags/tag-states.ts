@@ -99,7 +99,7 @@ export class TagStates {
    * For a value that has just been read, in the order of the stream: where its first line ends, if that names tags that
    * are known to be unchanged. Otherwise `at`.
    */
-  endOfCurrent(block: Block, at: number, end: number, nowMs: number): number {
+  endOfCurrent(block: Block, at: number, end: number, nowMs = this.#parts.time.now()): number {
     return this.#parts.pending?.isEmpty === false ? at : this.#current.endOf(block, at, end, nowMs);
   }
 
