@@ -154,7 +154,7 @@ export const optionsTable = {
     kind: size(optionRanges.maxBulkBytes),
     default: defaults.maxBulkBytes,
     group: 'Memory',
-    help: 'Maximum size of a value, and of any argument of a command. It must fit into max-clients-memory, too',
+    help: 'Maximum size of a value, also after APPEND, SETRANGE, SETBIT and BITFIELD, and of any argument of a command. It must fit into max-clients-memory, too',
   }),
   'tracking-table-max-bytes': option({
     kind: size(optionRanges.trackingTableBytes, { auto: 0 }),
@@ -205,7 +205,7 @@ export const optionsTable = {
     kind: integer(optionRanges.maxClients),
     default: defaults.maxClients,
     group: 'Clients',
-    help: 'Maximum number of client connections; further ones are refused with an error',
+    help: 'Maximum number of client connections; further ones are refused with an error. It is lowered, with a warning, to fit the limit on open files (ulimit -n)',
   }),
   'max-clients-memory': option({
     kind: size(optionRanges.maxClientsBytes, { off: 0, auto: -1 }),
