@@ -4,7 +4,25 @@ import { isBuiltin } from 'node:module';
 import { posix } from 'node:path';
 import { layerOf } from './layers.mjs';
 
+const maxLines = 400;
 const maxPageLines = 250;
+
+/** Files that may be longer than `maxLines`, each with its reason. */
+const longFiles = new Map([
+  ['src/store/store.ts', 'the public face of the store: each method with its description, little behind it'],
+  [
+    'src/client/cache.ts',
+    'the public face of the client: each method with its description, little behind it',
+  ],
+  [
+    'src/client/connection/link.ts',
+    'one socket: sending, answers and deadlines all work on the same pending calls',
+  ],
+  [
+    'src/client/engine/cluster/cluster-engine.ts',
+    'the parent that passes facts between the parts of the cluster client',
+  ],
+]);
 
 /** Generated pages, and the one that grows with each release. */
 const longPages = new Set(['docs/commands.md', 'docs/configuration.md', 'CHANGELOG.md']);
@@ -15,7 +33,7 @@ const hostWords =
   /\b(?:Date|Promise|async|await|performance|globalThis|queueMicrotask|setTimeout|crypto|eval|Math\s*\.\s*random)\b/g;
 
 /** Rules for sources: `.ts` and `.mjs` files. */
-export const sourceRules = [edges, pureWords, exportForms, testForms, fileName];
+export const sourceRules = [edges, pureWords, exportForms, testForms, fileName, fileLength];
 /** Rules for every text file. */
 export const textRules = [lineForm, pageLength, markers, privatePaths];
 
@@ -113,6 +131,19 @@ function* testForms({ path, code }) {
 function* fileName({ path }) {
   const name = posix.basename(path);
   if (catchAllName.test(name)) yield [0, `${name} says nothing: name the file by the one idea in it.`];
+}
+
+function* fileLength({ path, text }) {
+  const lines = text.split('\n').length - 1;
+  const isAllowed = longFiles.has(path);
+  if (lines > maxLines && !isAllowed) {
+    yield [
+      text.length,
+      `${lines} lines, more than ${maxLines}: split it, or give a reason in scripts/tidy-rules.mjs.`,
+    ];
+  }
+  if (lines <= maxLines && isAllowed)
+    yield [0, 'is short again: take it out of longFiles in scripts/tidy-rules.mjs.'];
 }
 
 function* pageLength({ path, text }) {

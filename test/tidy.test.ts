@@ -200,6 +200,7 @@ const faults: [name: string, changes: Record<string, string>, says: RegExp][] = 
     { 'src/base/utils.ts': 'export const x = 1;\n' },
     /utils\.ts:1: utils\.ts says nothing/,
   ],
+  ['a long file', pure('//\n'.repeat(400)), /a\.ts:40\d: 402 lines, more than 400/],
   [
     'a long page',
     { 'docs/a.md': `# One\n## One\n${'\n'.repeat(249)}` },

@@ -81,7 +81,7 @@ export class GlobPattern {
   }
 
   /**
-   * `#search` for a text in which a long part almost matches again and again. This is the shift-and algorithm: bit n of
+   * `#search` for a string in which a long part almost matches again and again. This is the shift-and algorithm: bit n of
    * the state says whether the first n + 1 tokens match the bytes that were read last.
    */
   #searchByBits(first: number, count: number, bytes: Uint8Array, from: number, end: number): number {

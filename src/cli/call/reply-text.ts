@@ -38,7 +38,7 @@ export function shownReply(reply: Reply, indent = ''): string {
   return shownRows(rows, ')', reply instanceof ReplyPush ? '(empty push)' : '(empty array)', indent);
 }
 
-/** Shows a reply that is a text for people, such as that of INFO, without quotes and with its line breaks. */
+/** Shows a reply that is meant for people, such as that of INFO, without quotes and with its line breaks. */
 export function shownText(reply: Reply): string {
   return asUtf8(rawReply(reply), escapedLines);
 }

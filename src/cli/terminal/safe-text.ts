@@ -14,7 +14,7 @@ export function escaped(text: string): string {
   return text.replace(UNSAFE, (char) => shortEscapes[char] ?? unicodeEscape(char));
 }
 
-/** Like `escaped`, but keeps the line breaks of a text that is meant to have several lines. */
+/** Like `escaped`, but keeps the line breaks of a string that is meant to have several lines. */
 export function escapedLines(text: string): string {
   return text.replace(/(?:[^\r\n]|\r(?!\n))+/g, escaped);
 }

@@ -22,7 +22,7 @@ export function painter(hasColor: boolean): Paint {
 }
 
 /**
- * Wraps a text at `columns`. The first line begins with `first`, the others with `indent`. The text often quotes a node,
+ * Wraps text at `columns`. The first line begins with `first`, the others with `indent`. The text often quotes a node,
  * so its control characters are escaped: add colors to the result, not to the text.
  */
 export function wrapped(text: string, columns: number, indent: string, first = ''): string {
