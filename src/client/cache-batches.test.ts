@@ -55,6 +55,37 @@ test('calls after a batch follow it, also for keys that it has not reached', asy
   assert.deepEqual(await cache.getMany(Object.keys(expected)), Object.values(expected));
 });
 
+test('later calls do not overtake getMany', async () => {
+  const cache = new CacheWorld().cache();
+  await cache.setMany(entries({ n: 1 }));
+  const [values] = await Promise.all([
+    cache.getMany([...KEYS, LAST]),
+    cache.set(LAST, 2),
+    cache.deleteMany(KEYS),
+  ]);
+  assert.deepEqual(values, Array(KEYS.length + 1).fill({ n: 1 }));
+  assert.notEqual(values.at(-1), values.at(-2));
+  assert.equal(await cache.get(LAST), undefined);
+});
+
+test('setMany stores the values as they were when it was called', async () => {
+  const cache = new CacheWorld().cache();
+  const row = { n: 1 };
+  const stored = cache.setMany(entries(row));
+  row.n = 2;
+  await stored;
+  assert.deepEqual(await cache.get(LAST), { n: 1 });
+});
+
+test('a batch does not wait for an earlier one with other keys', async () => {
+  const world = new CacheWorld();
+  world.answerMs = 10;
+  const cache = world.cache();
+  void cache.part('other:').setMany(entries(1));
+  void cache.deleteMany(KEYS);
+  assert.equal(count(world, 'remove'), 1_000);
+});
+
 test('deleteByTag, clear, settled and close wait for an earlier batch', async () => {
   for (const method of ['deleteByTag', 'clear', 'settled', 'close'] as const) {
     const world = new CacheWorld();

@@ -3,12 +3,12 @@
 import type { RandomSource } from '../base/index.js';
 import type { AwayNodes } from './away-nodes.js';
 import type { Backpressure } from './backpressure.js';
+import type { Batches } from './batches.js';
 import type { Events } from './cache-events.js';
 import type { CacheCounts } from './cache-stats.js';
 import type { KeptLoads, LoadTable, PendingTags } from './core/index.js';
 import type { Engine, Payload } from './engine/engine.js';
 import { isTagName } from './engine/tag-name.js';
-import type { Batches } from './invalidation/batches.js';
 import type { Regions } from './invalidation/regions.js';
 import type { WriteOrder } from './invalidation/write-order.js';
 import { isEscaped } from './key-names.js';
@@ -91,5 +91,5 @@ export function forgetWhere({ near, kept, table }: CacheContext, isInvalid: (nam
 
 /** False if the value that the server has just read or stored may already be stale because of a call of this cache. */
 export function mayEnterNear({ batches, isPending, order }: CacheContext, name: string): boolean {
-  return !isPending(name) && order.lastOf(name) === undefined && !isEscaped(name) && !batches.has(name);
+  return !isPending(name) && !order.has(name) && !isEscaped(name) && !batches.has(name);
 }

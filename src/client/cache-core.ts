@@ -2,6 +2,7 @@
 import { Random } from '../base/index.js';
 import { AwayNodes, warnUnreachable } from './away-nodes.js';
 import { Backpressure } from './backpressure.js';
+import { Batches } from './batches.js';
 import { type CacheContext, forget, forgetWhere } from './cache-context.js';
 import { noteCacheError } from './cache-errors.js';
 import { Events } from './cache-events.js';
@@ -12,13 +13,12 @@ import type { Engine, EngineHost, EngineOptions } from './engine/engine.js';
 import type { FeedSources } from './fleet/feed-sources.js';
 import { GroupShares } from './fleet/group-shares.js';
 import { InvalidateFeed } from './fleet/invalidate-feed.js';
-import { Batches } from './invalidation/batches.js';
 import { Invalidator } from './invalidation/invalidator.js';
 import type { RegionStorage } from './invalidation/region.js';
 import { startRegions } from './invalidation/regions.js';
 import { WriteOrder } from './invalidation/write-order.js';
 import { Writer } from './invalidation/writer.js';
-import { escapeName, keyOf } from './key-names.js';
+import { keyOf } from './key-names.js';
 import type { ResolvedLoadOptions } from './load-options.js';
 import { GetOrLoad } from './loading/get-or-load.js';
 import { HotReads } from './loading/hot-reads.js';
@@ -115,9 +115,7 @@ export class CacheCore {
       waiters,
       leases: new Set(),
       order: new WriteOrder(backpressure),
-      batches: new Batches(behavior.batchWindow, (start, keys) => {
-        for (const key of keys) forget(this.context, escapeName(start + key));
-      }),
+      batches: new Batches(behavior.batchWindow),
       backpressure,
       pendingTags,
       sharedErrors: new SharedErrors(),

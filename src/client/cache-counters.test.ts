@@ -163,3 +163,15 @@ test('a new counter gets the tags of the cache, the part and the call', async ()
     assert.equal(await part.increment('k'), 1, tag);
   }
 });
+
+test('a serializer that passes strings through returns digits as a string', async () => {
+  const serializer = {
+    name: 'text',
+    reads: 'text',
+    encode: String,
+    decode: (text: unknown) => text,
+  } as const;
+  const cache = new CacheWorld().cache({ serializer });
+  await cache.set('n', 5);
+  assert.deepEqual([await cache.increment('n'), await cache.get('n')], [6, '6']);
+});

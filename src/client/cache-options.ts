@@ -1,7 +1,7 @@
 import { BYTE_SIZE_FORMS, type ByteSize, byteCount, type Duration } from '../base/index.js';
+import type { BatchWindow } from './batches.js';
 import { MIN_NEAR_BYTES } from './core/index.js';
 import { ClientOptionsError } from './errors.js';
-import type { BatchWindow } from './invalidation/batches.js';
 import type { CacheRegion } from './invalidation/cache-region.js';
 import { RESERVED } from './key-names.js';
 import {

@@ -1,6 +1,7 @@
 /** The order of a cache's calls on one key. test/model checks it on real servers, where commands can be reordered. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import type { Cache } from './cache.js';
 import { CacheWorld, read, settle, watch } from './cache-world.testkit.js';
 import { ClientError } from './errors.js';
 
@@ -52,12 +53,95 @@ test('increments behind one in flight share a command, and resolve in order', as
 test('writes behind one without an answer fail with it, and are not sent', async () => {
   const world = slowWorld();
   const cache = world.cache();
-  world.failure = new ClientError('DEADLINE', 'no answer');
+  world.failure = new ClientError('DEADLINE', 'no answer', { mayHaveRun: true });
   void cache.expire('k');
   const counted = watch(cache.increment('k'));
   await world.pass(ANSWER_MS);
-  assert.equal(counted.error, world.failure);
+  const { code, cause, mayHaveRun } = counted.error as ClientError;
+  assert.deepEqual([code, cause, mayHaveRun], ['DEADLINE', world.failure, false]);
   assert.deepEqual(sent(world), ['soften']);
+});
+
+test('an increment behind one without an answer is still sent', async () => {
+  const world = slowWorld();
+  const cache = world.cache();
+  world.failure = new ClientError('DEADLINE', 'no answer');
+  const [first, second] = [watch(cache.increment('k')), cache.increment('k', 5)];
+  world.failure = undefined;
+  assert.equal(await read(world, second), 5);
+  assert.ok(first.error instanceof ClientError);
+});
+
+test('a read between waiting writes sees only the earlier ones', async () => {
+  const world = slowWorld();
+  const cache = world.cache();
+  const reads: Promise<unknown>[] = [];
+  for (const [key, write] of [
+    ['set', (n: number) => cache.set('set', n)],
+    ['counter', () => cache.increment('counter')],
+  ] as const) {
+    void [write(1), write(2)];
+    reads.push(cache.get(key));
+    void [write(3), cache.delete(key)];
+  }
+  assert.deepEqual(await read(world, Promise.all(reads)), [2, 2]);
+});
+
+test('a delete waits a few round trips, however often its key is written', async () => {
+  const patterns = {
+    writeThrough: (cache: Cache) => cache.writeThrough('k', () => 1),
+    'set and expire': (cache: Cache) => Promise.all([cache.set('k', 1), cache.expire('k')]),
+    'delete and expire': (cache: Cache) => Promise.all([cache.delete('k'), cache.expire('k')]),
+    'set and get': (cache: Cache) => Promise.all([cache.set('k', 1), cache.get('k')]),
+  };
+  for (const [name, write] of Object.entries(patterns)) {
+    const world = slowWorld();
+    const cache = world.cache();
+    for (let i = 0; i < 300; i++) {
+      void write(cache);
+      await world.pass(1);
+    }
+    const deleted = watch(cache.delete('k'));
+    await world.pass(10 * ANSWER_MS);
+    assert.deepEqual([deleted.done, cache.stats().cacheErrors], [true, 0], name);
+  }
+});
+
+test('writes that cannot be merged are limited', async () => {
+  const world = slowWorld();
+  const cache = world.cache();
+  const counts = Array.from({ length: 100 }, () => {
+    void cache.delete('k');
+    return cache.increment('k').catch(({ code }) => code);
+  });
+  await world.pass(130 * ANSWER_MS);
+  const results = await Promise.all(counts);
+  assert.deepEqual([results[0], results[63], results[64], results[99]], [1, 1, 'OVERLOADED', 'OVERLOADED']);
+});
+
+test('settled and close wait for a deleteByTag that waits for an earlier write', async () => {
+  for (const method of ['settled', 'close'] as const) {
+    const world = slowWorld();
+    const cache = world.cache({ tags: ['t'] });
+    void cache.set('k', 1);
+    const deleted = watch(cache.deleteByTag('t'));
+    const wasDone = cache[method]().then(() => settle().then(() => deleted.done));
+    assert.deepEqual([await read(world, wasDone), deleted.error], [true, undefined], method);
+  }
+});
+
+test('a write that waits keeps its own copy of the bytes of a serializer', async () => {
+  const world = slowWorld();
+  const reused = Buffer.alloc(1);
+  const serializer = {
+    name: 'reusing',
+    reads: 'bytes',
+    encode: (value: unknown) => reused.fill(value as string),
+    decode: (bytes: string | Uint8Array) => Buffer.from(bytes).toString(),
+  } as const;
+  const cache = world.cache({ serializer });
+  void [cache.delete('a'), cache.set('a', 'A'), cache.set('b', 'B')];
+  assert.deepEqual(await read(world, cache.getMany(['a', 'b'])), ['A', 'B']);
 });
 
 test('a read waits for an earlier write no longer than its deadline', async () => {

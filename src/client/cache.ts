@@ -171,7 +171,7 @@ export class Cache {
   /** `get` for any number of keys. Resolves to the values in the order of the keys. */
   async getMany<T = unknown>(keys: readonly string[]): Promise<(T | undefined)[]> {
     checkKeys(keys);
-    return readInWindows(this.#context, keys, (key) => this.get<T>(key));
+    return readInWindows(this.#context, this.#prefix, keys, (key) => this.get<T>(key));
   }
 
   /**

@@ -52,7 +52,8 @@ export class Counters {
 
   increment(name: string, by: number, options: ResolvedIncrement): Promise<number> {
     const open = this.#batches.get(name);
-    if (open !== undefined && !mayJoin(open, by, options)) this.sendPending(name);
+    if (open !== undefined && !(mayJoin(open, by, options) && this.#context.order.mayExtendLast(name)))
+      this.sendPending(name);
     const joined = this.#batches.get(name);
     const batch = joined ?? { calls: [], sum: 0, options, timer: undefined };
     batch.sum += by;
@@ -96,7 +97,7 @@ export class Counters {
     batch.timer = undefined;
     forget(context, name);
     this.#invalidator.retryFirst(name);
-    context.order.run(name, 'other', send, tags).then(
+    context.order.run(name, 'increment', send, tags).then(
       (last) => {
         close();
         let sum = last - batch.sum;

@@ -1,5 +1,6 @@
 /** The library of the last release and this one share a cache: on a node of either version, and on Redis. */
 import assert from 'node:assert/strict';
+import { once } from 'node:events';
 import { after, before, describe, test } from 'node:test';
 import { type Cache, createCache, type Serializer, structuredSerializer } from '#layers/client';
 import { buildRelease, missingRelease, type Release } from '../kit/releases.js';
@@ -59,6 +60,15 @@ for (const [server, startServer, missing] of [
     }
   });
 }
+
+test('a warning says that a released node cannot tag a counter', { skip }, async (t) => {
+  const node = await startReleasedNode();
+  const cache = createCache({ url: `redis://127.0.0.1:${node.port}`, deadline: '10s', tags: ['t'] });
+  t.after(() => cache.close().then(() => node.stop()));
+  const warned = once(process, 'warning');
+  assert.equal(await cache.increment('count'), 1);
+  assert.equal((await warned)[0].code, 'NUTHATCH_COUNTER_WITHOUT_TAGS');
+});
 
 async function checkSharing(first: Cache, second: Cache, tag: string): Promise<void> {
   await first.set('set', { n: 1 });

@@ -52,9 +52,9 @@ export const methodCommands: Readonly<Record<string, fc.Arbitrary<Command>>> = {
 };
 
 const advanceClock = awaitedCommand('advance the clock', async (world) => {
-  const now = world.tick();
+  const start = world.tick();
   await sleep(SHORT_TTL_MS + ROUNDING_MS);
-  recordForAll(world, 'the clock advances', now, now, model.clockAdvances);
+  recordForAll(world, 'the clock advances', start, world.tick(), model.clockAdvances);
 });
 
 const flushScripts = awaitedCommand('SCRIPT FLUSH', (world) => world.engine.flushScripts());

@@ -3,8 +3,8 @@
  * `proto-max-bulk-len` (`--max-value` of a Nuthatch node), and that would fail the calls of all other keys, too.
  *
  * No server has a limit below 1 MiB, so it is only asked before a larger value is sent. Some do not allow CONFIG GET, and
- * a limit on the memory of a client may be lower. So if the connection breaks while a large value is in flight, values
- * of that size or more count as too large for a minute.
+ * a limit on the memory of a client may be lower. So if the server refuses a large value, or if the connection breaks
+ * for two of them in a row, values of that size or more count as too large for a minute.
  */
 import { ReplyMap } from '../../resp/index.js';
 import { utf8Text } from '../connection/bulk-decoders.js';
@@ -25,6 +25,8 @@ export class ValueLimit {
   #limitBytes = Number.POSITIVE_INFINITY;
   #isReported = false;
   #validUntilMs = Number.NEGATIVE_INFINITY;
+  /** When the connection broke for a large value. Infinity if one has been stored since. */
+  #lostMs = Number.POSITIVE_INFINITY;
 
   constructor(caller: CommandSender, time: TimeSource) {
     this.#caller = caller;
@@ -41,11 +43,18 @@ export class ValueLimit {
   async #sendLarge<T>(key: string, bytes: number, deadlineMs: number, send: () => Promise<T>): Promise<T> {
     if (this.#time.now() >= this.#validUntilMs) await this.#ask(deadlineMs);
     if (bytes > this.#limitBytes) throw this.#tooLarge(key, bytes);
+    const sentMs = this.#time.now();
     try {
-      return await send();
+      const result = await send();
+      this.#lostMs = Number.POSITIVE_INFINITY;
+      return result;
     } catch (error) {
       const isRefused = error instanceof ReplyFailure && error.reply.includes('invalid bulk length');
       if (!isRefused && !(error instanceof ClientError && error.code === 'CONNECTION_LOST')) throw error;
+      // Connections also break for other reasons, and then for all values in flight at once.
+      const isSecondLoss = sentMs > this.#lostMs;
+      this.#lostMs = this.#time.now();
+      if (!isRefused && !isSecondLoss) throw error;
       this.#validUntilMs = this.#time.now() + GUESSED_MS;
       this.#isReported = false;
       this.#limitBytes = Math.min(this.#limitBytes, bytes - 1);

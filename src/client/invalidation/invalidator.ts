@@ -97,7 +97,7 @@ export class Invalidator {
     counts.invalidations++;
     regions?.invalidate(name, kind);
     forget(this.#context, name);
-    if (earlier.length > 0) await writes.add(Promise.allSettled(earlier));
+    if (earlier.length > 0) await Promise.allSettled(earlier);
     const sentMs = time.now();
     const endMs = sentMs + this.#waitMs;
     const isTag = isTagName(name);

@@ -10,34 +10,14 @@
  *   delete(k)       waits ─────────────sent────────answered
  *   get(k)            waits ───────────────────────────────sent──>
  *
- * A queue stays short however often its key is written:
+ * write-queue.ts keeps a queue short by merging the writes that wait.
  *
- * - A waiting `set` is dropped when another `set` or a `delete` follows it, and settles with that one.
- * - Waiting invalidations of the same kind share one command. Increments are added up by counters.ts.
- * - If a write gets no answer, those behind it fail with the same error without being sent.
+ * If a write gets no answer, those behind it fail without being sent, because the delete that follows such a failure
+ * would undo them. A failed increment has no such consequence.
  */
 import type { Backpressure } from '../backpressure.js';
-import { isUnanswered } from '../errors.js';
-
-/** Writes of the first three kinds resolve to a boolean. For an invalidation it says whether there was an entry. */
-export type WriteKind = 'set' | 'delete' | 'expire' | 'other';
-
-class Write {
-  readonly kind: WriteKind;
-  readonly send: () => Promise<unknown>;
-  readonly outcome: Promise<unknown>;
-  resolve!: (result: unknown) => void;
-  reject!: (error: unknown) => void;
-
-  constructor(kind: WriteKind, send: () => Promise<unknown>) {
-    this.kind = kind;
-    this.send = send;
-    this.outcome = new Promise((resolve, reject) => {
-      this.resolve = resolve;
-      this.reject = reject;
-    });
-  }
-}
+import { ClientError, isUnanswered } from '../errors.js';
+import { enqueue, isKeptForRead, Write, type WriteKind } from './write-queue.js';
 
 export class WriteOrder {
   readonly #backpressure: Backpressure;
@@ -60,9 +40,21 @@ export class WriteOrder {
     return outcome as Promise<T>;
   }
 
-  /** Settles when the present writes of the key have ended. Undefined if there are none. */
-  lastOf(name: string): Promise<unknown> | undefined {
-    return this.#queues.size === 0 ? undefined : this.#queues.get(name)?.at(-1)?.outcome;
+  has(name: string): boolean {
+    return this.#queues.size > 0 && this.#queues.has(name);
+  }
+
+  /** Settles when the present writes of the key have ended, so that it can be read. Undefined if there are none. */
+  beforeRead(name: string): Promise<unknown> | undefined {
+    const last = this.#queues.size === 0 ? undefined : this.#queues.get(name)?.at(-1);
+    if (last !== undefined) last.isAwaitedByRead = true;
+    return last?.outcome;
+  }
+
+  /** False if a read waits for the last write of the key, and would see what is added to it. */
+  mayExtendLast(name: string): boolean {
+    const queue = this.#queues.get(name);
+    return queue === undefined || !isKeptForRead(queue, queue.length - 1);
   }
 
   /** The last write of each key that begins with a prefix. */
@@ -82,16 +74,25 @@ export class WriteOrder {
     for (;;) {
       const [write] = queue;
       try {
-        write.resolve(await this.#backpressure.run(write.send));
+        write.resolve(await this.#send(write));
         queue.shift();
       } catch (error) {
-        for (const failed of queue.splice(0, isUnanswered(error) ? queue.length : 1)) failed.reject(error);
+        queue.shift()?.reject(error);
+        if (isUnanswered(error) && write.kind !== 'increment')
+          for (const behind of queue.splice(0)) behind.reject(notSent(error as ClientError));
       }
       if (queue.length === 0) break;
       // Reads that have waited for this write are sent before the next one.
       await undefined;
     }
     this.#queues.delete(name);
+  }
+
+  #send({ send, companions }: Write): Promise<unknown> {
+    const sent = this.#backpressure.run(send);
+    if (companions === undefined) return sent;
+    const others = companions.map((other) => this.#send(other).then(other.resolve, other.reject));
+    return Promise.allSettled([sent, ...others]).then(() => sent);
   }
 
   #noteTagged(tag: string, outcome: Promise<unknown>): void {
@@ -104,17 +105,7 @@ export class WriteOrder {
   }
 }
 
-/** Returns the outcome of the write. */
-function enqueue(queue: Write[], write: Write): Promise<unknown> {
-  const { kind } = write;
-  const waiting = (): Write | undefined => (queue.length > 1 ? queue.at(-1) : undefined);
-  const overwrites = kind === 'set' || kind === 'delete';
-  const dropped = overwrites && waiting()?.kind === 'set' ? queue.pop() : undefined;
-  const same = kind !== 'other' && waiting()?.kind === kind ? waiting() : undefined;
-  if (same === undefined) queue.push(write);
-  const { outcome } = same ?? write;
-  if (dropped !== undefined) outcome.then(() => dropped.resolve(true), dropped.reject);
-  if (kind !== 'delete' || (dropped ?? same) === undefined) return outcome;
-  // The delete would have found the value of the dropped `set`, or else nothing after the earlier delete.
-  return outcome.then(() => dropped !== undefined);
+function notSent(cause: ClientError): ClientError {
+  const message = `The write was not sent, because an earlier write of the key failed: ${cause.message}`;
+  return new ClientError(cause.code, message, { cause, retryable: true });
 }

@@ -5,16 +5,17 @@
  *
  * An invalidation of a tag or a prefix waits for the earlier writes that it covers. Later calls do not wait for it.
  */
-import type { CacheContext } from '../cache-context.js';
+
+import type { BatchRequest, StartedCall } from '../batches.js';
+import { type CacheContext, forget } from '../cache-context.js';
 import { noteRejection } from '../cache-errors.js';
 import type { InvalidationKind } from '../core/index.js';
 import { Counters } from '../counters.js';
 import { tagName } from '../engine/tag-name.js';
-import { checkKey, keyOf, nameOf } from '../key-names.js';
+import { checkKey, escapeName, keyOf, nameOf } from '../key-names.js';
 import type { ResolvedIncrement, ResolvedLoadOptions } from '../load-options.js';
-import type { BatchRequest, StartedWrite } from './batches.js';
 import type { Invalidator } from './invalidator.js';
-import { store, type WriteTarget, writeThrough } from './writes.js';
+import { type Encoding, encodingOf, store, type WriteTarget, writeThrough } from './writes.js';
 
 const nothing = (): void => {};
 
@@ -31,7 +32,8 @@ export class Writer {
 
   set(name: string, value: unknown, options: ResolvedLoadOptions): Promise<void> {
     this.#context.batches.sendAhead(name);
-    return this.#set(name, value, options).done.then(nothing);
+    const encoding = encodingOf(this.#context, keyOf(this.#context, name), options, value);
+    return this.#set(name, encoding, options).done.then(nothing);
   }
 
   invalidate(name: string, kind: InvalidationKind, allowPending: boolean): Promise<boolean> {
@@ -52,14 +54,18 @@ export class Writer {
 
   /** It empties `values`. */
   setMany(prefix: string, values: Map<string, unknown>, options: ResolvedLoadOptions): Promise<void> {
-    const start = (name: string, value: unknown): StartedWrite => this.#set(name, value, options);
-    return this.#runBatch('put', { prefix, tags: options.tags, unsent: values, start }).then(nothing);
+    const part = prefix.slice(this.#context.prefix.length);
+    const unsent = values as Map<string, Encoding>;
+    for (const [key, value] of values)
+      unsent.set(key, encodingOf(this.#context, part + String(key), options, value));
+    const start = (name: string, encoding: Encoding): StartedCall => this.#set(name, encoding, options);
+    return this.#runBatch('put', { prefix, tags: options.tags, unsent, start }).then(nothing);
   }
 
   deleteMany(prefix: string, keys: readonly string[], allowPending: boolean): Promise<number> {
     const unsent = new Map<string, undefined>();
     for (const key of keys) unsent.set(key, undefined);
-    const start = (name: string): StartedWrite => ({
+    const start = (name: string): StartedCall => ({
       done: this.#invalidate(name, 'delete', allowPending),
       bytes: 0,
     });
@@ -68,11 +74,13 @@ export class Writer {
 
   invalidateTag(tag: string, kind: InvalidationKind, allowPending: boolean): Promise<void> {
     checkKey(tag, 'tag');
-    const { batches, order, prefix } = this.#context;
+    const { batches, order, prefix, writes } = this.#context;
     const name = tagName(prefix, tag);
     this.#counters.sendPendingWithTag(tag);
     const earlier = [...order.withTag(name), ...batches.unfinished(({ tags }) => tags.includes(tag))];
-    return this.#invalidator.invalidate({ name, key: tag, kind, allowPending }, earlier).then(nothing);
+    return writes
+      .add(this.#invalidator.invalidate({ name, key: tag, kind, allowPending }, earlier))
+      .then(nothing);
   }
 
   clear(prefix: string): Promise<number> {
@@ -84,9 +92,9 @@ export class Writer {
     return writes.add(this.#invalidator.clear(prefix, earlier));
   }
 
-  #set(name: string, value: unknown, options: ResolvedLoadOptions): StartedWrite {
+  #set(name: string, encoding: Encoding, options: ResolvedLoadOptions): StartedCall {
     this.#counters.sendPending(name);
-    return store(this.#context, this.#invalidator, this.#target(name, options), value);
+    return store(this.#context, this.#invalidator, this.#target(name, options), encoding);
   }
 
   #invalidate(name: string, kind: InvalidationKind, allowPending: boolean): Promise<boolean> {
@@ -100,7 +108,7 @@ export class Writer {
 
   /** `request.start` receives the name of each key. An invalid key fails alone. */
   #runBatch<V>(operation: string, request: BatchRequest<V>): Promise<number> {
-    const start = (key: string, value: V): StartedWrite => {
+    const start = (key: string, value: V): StartedCall => {
       try {
         const name = nameOf(request.prefix, key);
         const { done, bytes } = request.start(name, value);
@@ -110,6 +118,9 @@ export class Writer {
         return { done: Promise.reject(error), bytes: 0 };
       }
     };
-    return this.#context.batches.run({ ...request, start });
+    const done = this.#context.batches.run({ ...request, start });
+    // The keys that have not been sent yet must not be read from the near cache, or from a load in progress.
+    for (const key of request.unsent.keys()) forget(this.#context, escapeName(request.prefix + String(key)));
+    return done;
   }
 }

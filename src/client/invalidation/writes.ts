@@ -1,5 +1,6 @@
 /** Writes of the application: store the new value, or invalidate the old one. */
 
+import type { StartedCall } from '../batches.js';
 import { type CacheContext, forget } from '../cache-context.js';
 import { noteCacheError, noteRejection } from '../cache-errors.js';
 import { throwProblems } from '../cache-options.js';
@@ -9,7 +10,6 @@ import { ClientOptionsError, isUnanswered } from '../errors.js';
 import { checkTagCount, type ResolvedLoadOptions } from '../load-options.js';
 import { Lease, noteNoLease } from '../loading/lease.js';
 import { encodeLoaded } from '../values/stored-value.js';
-import type { StartedWrite } from './batches.js';
 import type { Invalidator } from './invalidator.js';
 import { afterWrite } from './pending-error.js';
 import { canNeverSucceed } from './send-invalidation.js';
@@ -21,8 +21,16 @@ export interface WriteTarget {
   readonly options: ResolvedLoadOptions;
 }
 
+/** The stored form of a value, or why it has none. Undefined if the value is not to be stored. */
+export type Encoding = Payload | { readonly error: unknown } | undefined;
+
 /** Throws a ClientError: VALUE if the value cannot be encoded, or OPTIONS if it has too many tags. */
-function encodeValue(context: CacheContext, { key, options }: WriteTarget, value: unknown): Payload {
+function encodeValue(
+  context: CacheContext,
+  key: string,
+  options: ResolvedLoadOptions,
+  value: unknown,
+): Payload {
   const { ttlMs, jitter, tags } = options;
   const problems: string[] = [];
   checkTagCount(tags, problems);
@@ -31,19 +39,31 @@ function encodeValue(context: CacheContext, { key, options }: WriteTarget, value
   return encodeLoaded(context, key, loaded, jitteredTtl(ttlMs, jitter, context.random), options).payload;
 }
 
+/** Call it before the call returns, since the application may change the value afterwards. */
+export function encodingOf(
+  context: CacheContext,
+  key: string,
+  options: ResolvedLoadOptions,
+  value: unknown,
+): Encoding {
+  try {
+    return options.ttlMs === 0 ? undefined : encodeValue(context, key, options, value);
+  } catch (error) {
+    return { error };
+  }
+}
+
 /** Stores a value. If it cannot be stored, the key is deleted, so that the old value is not served any longer. */
 export function store(
   context: CacheContext,
   invalidator: Invalidator,
   target: WriteTarget,
-  value: unknown,
-): StartedWrite {
+  payload: Encoding,
+): StartedCall {
   const remove = (): Promise<boolean> => invalidator.invalidate(deletionOf(target));
-  if (target.options.ttlMs === 0) return { done: remove(), bytes: 0 };
-  let payload: Payload;
-  try {
-    payload = encodeValue(context, target, value);
-  } catch (error) {
+  if (payload === undefined) return { done: remove(), bytes: 0 };
+  if ('error' in payload) {
+    const { error } = payload;
     if (error instanceof ClientOptionsError) {
       noteCacheError(context, 'put', target.key, error);
       return { done: remove(), bytes: 0 };
@@ -136,7 +156,7 @@ async function beginWrite(
   forget(context, name);
   invalidator.retryFirst(name);
   try {
-    const token = await order.run(name, 'other', () => engine.beginWrite(name, deadlineMs));
+    const token = await order.run(name, 'begin', () => engine.beginWrite(name, deadlineMs));
     if (token !== undefined) return new Lease(context, name, token);
     noteNoLease(context, name);
     return undefined;
@@ -155,7 +175,7 @@ async function fillWritten(
   value: unknown,
 ): Promise<boolean> {
   try {
-    return await lease.fill(encodeValue(context, target, value));
+    return await lease.fill(encodeValue(context, target.key, target.options, value));
   } catch (error) {
     // The next read loads the value.
     void lease.giveBack();

@@ -27,7 +27,7 @@ export abstract class KeyRead<R> implements Reading<R> {
 
   start(): Promise<R> {
     this.context.batches.sendAhead(this.name);
-    const write = this.context.order.lastOf(this.name);
+    const write = this.context.order.beforeRead(this.name);
     return write === undefined ? this.#send() : this.#sendAfter(write);
   }
 

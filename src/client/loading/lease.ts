@@ -33,7 +33,7 @@ export class Lease {
     try {
       const { engine, order, writes } = this.#context;
       const send = (): Promise<boolean> => engine.fill(this.#name, this.#token, payload, deadlineMs);
-      const isAccepted = await writes.add(order.run(this.#name, 'other', send));
+      const isAccepted = await writes.add(order.run(this.#name, 'fill', send));
       if (isAccepted) this.#context.counts.fills++;
       else this.#context.counts.refusedFills++;
       return isAccepted;

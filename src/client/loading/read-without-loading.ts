@@ -2,9 +2,10 @@
  * `get`: reads a fresh value, or one within `staleWhileRevalidate`, and never loads. Costs one object besides the
  * caller's promise.
  */
+import type { StartedCall } from '../batches.js';
 import { type CacheContext, mayEnterNear } from '../cache-context.js';
 import { type Answer, UNTRACKED } from '../engine/engine.js';
-import { keyOf } from '../key-names.js';
+import { checkKey, keyOf } from '../key-names.js';
 import type { ResolvedLoadOptions } from '../load-options.js';
 import { noteUnreadable, readAnswer, type Stored } from '../values/stored-value.js';
 import { KeyRead, noteReadError } from './key-read.js';
@@ -72,14 +73,29 @@ export function enterNear(
 /** `getMany`: reads the keys in windows, so that a long list does not fill the connection. */
 export async function readInWindows<T>(
   { batches }: CacheContext,
+  prefix: string,
   keys: readonly string[],
   read: (key: string) => Promise<T>,
 ): Promise<T[]> {
-  const size = batches.window.keys;
-  if (keys.length <= size) return Promise.all(keys.map(read));
-  const all = [...keys];
-  const values: T[] = [];
-  for (let at = 0; at < all.length; at += size)
-    values.push(...(await Promise.all(all.slice(at, at + size).map(read))));
+  if (keys.length <= batches.window.keys) return Promise.all(keys.map(read));
+  const values = new Array<T>(keys.length);
+  /** The positions of each key in the list. */
+  const unsent = new Map<string, number[]>();
+  for (const [at, key] of keys.entries()) {
+    checkKey(key);
+    const positions = unsent.get(key);
+    if (positions === undefined) unsent.set(key, [at]);
+    else positions.push(at);
+  }
+  const start = (key: string, positions: number[]): StartedCall => {
+    const readInto = async (at: number): Promise<void> => {
+      values[at] = await read(key);
+    };
+    return {
+      done: positions.length === 1 ? readInto(positions[0]) : Promise.all(positions.map(readInto)),
+      bytes: 0,
+    };
+  };
+  await batches.run({ prefix, tags: [], unsent, start });
   return values;
 }

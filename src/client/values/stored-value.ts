@@ -78,11 +78,11 @@ export function readAnswer(context: CacheContext, answer: Answer): Stored | unde
   if (context.decodes && value !== undefined) {
     const data = value as string | Uint8Array;
     const counter = loadMs === 0 ? integerIn(data) : undefined;
-    if (counter !== undefined) return new Parsed(counter);
     try {
-      return new Decoded(data, context.serializer);
+      const decoded = new Decoded(data, context.serializer);
+      return counter === undefined || isPassedThrough(decoded.value, counter) ? decoded : new Parsed(counter);
     } catch {
-      return loadMs > 0 ? undefined : new Parsed(textOf(data));
+      return loadMs > 0 ? undefined : new Parsed(counter ?? textOf(data));
     }
   }
   if (!(value instanceof Unreadable)) return new Parsed(value);
@@ -92,10 +92,15 @@ export function readAnswer(context: CacheContext, answer: Answer): Stored | unde
 /** The integer that an answer contains, with its stored form. Undefined for any other value. */
 export function decodeInteger(context: CacheContext, answer: Answer): CounterOptions['decoded'] {
   const value = readAnswer(context, answer)?.value;
-  // A serializer that passes strings through can only store a number as its digits.
-  const integer = typeof value === 'string' && value === answer.value ? integerIn(value) : value;
-  if (!Number.isSafeInteger(integer)) return undefined;
-  return { data: answer.value as string | Uint8Array, value: integer as number };
+  const data = answer.value as string | Uint8Array;
+  const digits = value === undefined ? undefined : integerIn(data);
+  const integer = digits !== undefined && isPassedThrough(value, digits) ? digits : value;
+  return Number.isSafeInteger(integer) ? { data, value: integer as number } : undefined;
+}
+
+/** True if the serializer returns the digits of an integer unchanged. It has no numbers, and its users expect none. */
+function isPassedThrough(value: unknown, integer: number): boolean {
+  return (typeof value === 'string' || value instanceof Uint8Array) && textOf(value) === String(integer);
 }
 
 function integerIn(data: string | Uint8Array): number | undefined {
@@ -151,6 +156,8 @@ export function encodeLoaded(
     data = serializer.encode(isAbsent ? null : value);
     if (typeof data !== 'string' && !(data instanceof Uint8Array))
       throw new TypeError('its encode returned neither a string nor bytes');
+    // The value may wait before it is sent, and the serializer or the application may reuse the bytes.
+    data = ownData(data);
     stored = isAbsent ? new Parsed(undefined) : new Decoded(asRead(serializer, data), serializer);
   } catch (cause) {
     const why = cause instanceof Error ? cause.message : String(cause);

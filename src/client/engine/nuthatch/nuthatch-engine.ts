@@ -17,6 +17,7 @@ import type { Connection } from '../../connection/connection.js';
 import type { InvalidationKind } from '../../core/index.js';
 import { ClientError, isOutOfMemory, isUnknownCommand, ReplyFailure } from '../../errors.js';
 import { hostTime, type TimeSource } from '../../time.js';
+import { warnOnce } from '../../warnings.js';
 import type { CommandSender } from '../command-sender.js';
 import { callDeadline, deleteByPrefix } from '../delete-by-prefix.js';
 import type {
@@ -226,6 +227,10 @@ export class NuthatchEngine implements Engine {
         if (!isUnknownCommand(error)) throw error;
         this.#isOldNodeUntilMs = this.#time.now() + OLD_NODE_MS;
       }
+    }
+    if (options.tags?.length) {
+      const message = `${this.description} cannot store the tags of counters, so deleteByTag does not delete them. Upgrade the node.`;
+      warnOnce({ code: 'COUNTER_WITHOUT_TAGS', message });
     }
     const sum = this.#ask(['INCRBY', key, by], deadlineMs, Number);
     // If it is lost, the next increment sets the lifetime.

@@ -1,12 +1,12 @@
 /**
- * Runs `setMany` and `deleteMany`. A large batch is sent in windows, each after the answers to the one before, so that
- * it neither fills the connection nor delays other calls. Large batches take turns.
+ * Runs `getMany`, `setMany` and `deleteMany`. A large batch is sent in windows, each after the answers to the one before,
+ * so that it neither fills the connection nor delays other calls.
  *
- * A batch counts as made when it was called. So if a later call concerns a key that the batch has not reached yet, the
- * write of that key is sent ahead of its window.
+ * A batch counts as made when it was called. So if a later call concerns a key that the batch has not reached yet, that
+ * key is sent ahead of its window.
  */
-import { keyOf } from '../key-names.js';
-import { KeysFailed } from '../keys-failed.js';
+import { keyOf } from './key-names.js';
+import { KeysFailed } from './keys-failed.js';
 
 /** The most that a batch has in flight. A window ends after the key that reaches one of the limits. */
 export interface BatchWindow {
@@ -14,7 +14,7 @@ export interface BatchWindow {
   readonly bytes: number;
 }
 
-export interface StartedWrite {
+export interface StartedCall {
   /** Truthy results are counted. */
   readonly done: Promise<unknown>;
   readonly bytes: number;
@@ -25,44 +25,38 @@ export interface BatchRequest<V> {
   readonly prefix: string;
   /** The tags that the values get. */
   readonly tags: readonly string[];
-  /** By key. The batch removes each entry when it starts its write. */
+  /** By key. The batch removes each entry when it starts its call. */
   readonly unsent: Map<string, V>;
-  start(key: string, value: V): StartedWrite;
+  start(key: string, value: V): StartedCall;
 }
 
 export class Batches {
   readonly window: BatchWindow;
   /** The batches with unsent keys, oldest first. */
   readonly #open = new Map<Batch<unknown>, Promise<unknown>>();
-  readonly #forget: (prefix: string, keys: Iterable<string>) => void;
+  /** True while a batch starts the call for a key. That call must not wait for later batches. */
+  #isStarting = false;
 
-  /** `forget` drops what this process keeps of keys that are about to change. */
-  constructor(window: BatchWindow, forget: (prefix: string, keys: Iterable<string>) => void) {
+  constructor(window: BatchWindow) {
     this.window = window;
-    this.#forget = forget;
   }
 
   /** Resolves to the number of truthy results. If some keys fail, it rejects with KeysFailed after all have ended. */
   run<V>(request: BatchRequest<V>): Promise<number> {
     const batch = new Batch(request);
-    const { prefix, unsent } = request;
-    if (this.#open.size === 0 || unsent.size <= this.window.keys) {
-      for (const key of this.#open.size === 0 ? [] : unsent.keys()) this.#sendAhead(prefix + key);
-      batch.sendWindow(this.window);
-    }
-    if (unsent.size === 0) return batch.result();
-    this.#forget(prefix, unsent.keys());
-    const done = this.#finish(batch, [...this.#open.values()].at(-1));
+    this.#sendWindow(batch);
+    if (request.unsent.size === 0) return batch.result();
+    const done = this.#finish(batch);
     this.#open.set(batch, done);
     return done;
   }
 
   /** Call it before any other call about the key. */
   sendAhead(name: string): void {
-    if (this.#open.size > 0) this.#sendAhead(keyOf({ prefix: '' }, name));
+    if (this.#open.size > 0 && !this.#isStarting) this.#sendAhead(keyOf({ prefix: '' }, name));
   }
 
-  /** Whether a batch has yet to write the key. Only for names that are not escaped. */
+  /** Whether a batch has yet to send the key. Only for names that are not escaped. */
   has(name: string): boolean {
     if (this.#open.size === 0) return false;
     return [...this.#open.keys()].some((batch) => batch.unsentKey(name) !== undefined);
@@ -73,18 +67,37 @@ export class Batches {
     return [...this.#open].flatMap(([{ request }, done]) => (matches(request) ? done : []));
   }
 
-  #sendAhead(unescapedName: string): void {
+  /** `before`: the first batch that is left out. */
+  #sendAhead(unescapedName: string, before?: Batch<unknown>): void {
     for (const batch of this.#open.keys()) {
+      if (batch === before) return;
       const key = batch.unsentKey(unescapedName);
-      if (key !== undefined) batch.send(key);
+      if (key !== undefined) this.#send(batch, key);
     }
   }
 
-  async #finish(batch: Batch<unknown>, earlier: Promise<unknown> | undefined): Promise<number> {
-    await Promise.allSettled([earlier]);
+  #sendWindow(batch: Batch<unknown>): void {
+    for (let keys = 0, bytes = 0; keys < this.window.keys && bytes < this.window.bytes; keys++) {
+      const next = batch.keys.next();
+      if (next.done) return;
+      if (this.#open.size > 0) this.#sendAhead(batch.request.prefix + String(next.value), batch);
+      bytes += this.#send(batch, next.value);
+    }
+  }
+
+  #send(batch: Batch<unknown>, key: string): number {
+    this.#isStarting = true;
+    try {
+      return batch.send(key);
+    } finally {
+      this.#isStarting = false;
+    }
+  }
+
+  async #finish(batch: Batch<unknown>): Promise<number> {
     while (batch.request.unsent.size > 0) {
       await batch.answered();
-      batch.sendWindow(this.window);
+      this.#sendWindow(batch);
     }
     this.#open.delete(batch);
     return batch.result();
@@ -94,14 +107,14 @@ export class Batches {
 class Batch<V> {
   readonly request: BatchRequest<V>;
   /** One iterator for all windows: a new one would have to skip all deleted entries of the Map again. */
-  readonly #keys: Iterator<string>;
+  readonly keys: Iterator<string>;
   readonly #errors = new Map<string, unknown>();
   #inFlight: Promise<void>[] = [];
   #count = 0;
 
   constructor(request: BatchRequest<V>) {
     this.request = request;
-    this.#keys = request.unsent.keys();
+    this.keys = request.unsent.keys();
   }
 
   unsentKey(unescapedName: string): string | undefined {
@@ -110,15 +123,7 @@ class Batch<V> {
     return unescapedName.startsWith(prefix) && unsent.has(key) ? key : undefined;
   }
 
-  sendWindow(window: BatchWindow): void {
-    for (let keys = 0, bytes = 0; keys < window.keys && bytes < window.bytes; keys++) {
-      const next = this.#keys.next();
-      if (next.done) return;
-      bytes += this.send(next.value);
-    }
-  }
-
-  /** Returns the size of the write in bytes. */
+  /** Returns the size of the call in bytes. */
   send(key: string): number {
     const { unsent, start } = this.request;
     const value = unsent.get(key) as V;
