@@ -11,7 +11,12 @@ const redisWith = async (...args: string[]) =>
   (await startRedis(['--proto-max-bulk-len', '1mb', ...args])) as TestServer;
 
 async function open(t: TestContext, server: TestServer, options: CacheOptions = {}) {
-  const cache = createCache({ url: `redis://127.0.0.1:${server.port}`, deadline: '10s', ...options });
+  const cache = createCache({
+    url: `redis://127.0.0.1:${server.port}`,
+    deadline: '10s',
+    lease: '30s',
+    ...options,
+  });
   const [codes, losses]: string[][] = [[], []];
   cache.on('cacheError', ({ error }) => codes.push((error as ClientError).code));
   cache.on('reachable', ({ problem }) => problem && losses.push(problem.message));

@@ -92,6 +92,8 @@ test('a delete waits a few round trips, however often its key is written', async
     writeThrough: (cache: Cache) => cache.writeThrough('k', () => 1),
     'set and expire': (cache: Cache) => Promise.all([cache.set('k', 1), cache.expire('k')]),
     'delete and expire': (cache: Cache) => Promise.all([cache.delete('k'), cache.expire('k')]),
+    'delete and increment': (cache: Cache) =>
+      Promise.all([cache.delete('k'), cache.increment('k', 2).then((sum) => assert.equal(sum, 2))]),
     'set and get': (cache: Cache) => Promise.all([cache.set('k', 1), cache.get('k')]),
   };
   for (const [name, write] of Object.entries(patterns)) {
@@ -111,7 +113,7 @@ test('writes that cannot be merged are limited', async () => {
   const world = slowWorld();
   const cache = world.cache();
   const counts = Array.from({ length: 100 }, () => {
-    void cache.delete('k');
+    void cache.set('k', 0);
     return cache.increment('k').catch(({ code }) => code);
   });
   await world.pass(130 * ANSWER_MS);

@@ -97,10 +97,11 @@ export class Counters {
     batch.timer = undefined;
     forget(context, name);
     this.#invalidator.retryFirst(name);
-    context.order.run(name, 'increment', send, tags).then(
+    context.order.run<number | true>(name, 'increment', send, tags).then(
       (last) => {
         close();
-        let sum = last - batch.sum;
+        // It is not sent if it waits between a delete and a write that replaces its result.
+        let sum = last === true ? 0 : last - batch.sum;
         for (const { by, resolve } of batch.calls) resolve((sum += by));
       },
       (error) => {

@@ -2,13 +2,14 @@
  * The queue of writes of one key (write-order.ts). The first is in flight. The others wait, and are merged so that a
  * delete does not wait long, however often the key is written:
  *
- *   waiting          a new write        becomes
- *   set              set, delete        the new write, with which the `set` settles
- *   set, expire      set, delete        the same
- *   delete           delete, expire     one delete
- *   expire           expire             one expiry
- *   begin ...        begin              both are sent together. Writers that overlap store nothing in any order
- *   fill ...         fill               both are sent together. The server refuses a fill that any write has overtaken
+ *   waiting             a new write      becomes
+ *   set                 set, delete      the new write, with which the `set` settles
+ *   set, expire         set, delete      the same
+ *   delete, increment   set, delete      the delete and the new write. The increment has counted from 0
+ *   delete              delete, expire   one delete
+ *   expire              expire           one expiry
+ *   begin ...           begin            both are sent together. Writers that overlap store nothing in any order
+ *   fill ...            fill             both are sent together. The server refuses a fill that a write has overtaken
  *
  * Increments are added up by counters.ts. Some writes cannot be merged if they alternate, so the queue also has a limit.
  */
@@ -16,7 +17,7 @@ import { ClientError } from '../errors.js';
 
 /**
  * `begin` starts a `writeThrough`, and `fill` stores a value under a load lease. Writes of the first three kinds resolve
- * to a boolean. For an invalidation it says whether there was an entry.
+ * to a boolean. For an invalidation it says whether there was an entry. A write that is dropped resolves to true.
  */
 export type WriteKind = 'set' | 'delete' | 'expire' | 'begin' | 'fill' | 'increment' | 'other';
 
@@ -67,7 +68,7 @@ export function enqueue(queue: Write[], write: Write): Promise<unknown> {
   const { outcome } = same ?? write;
   for (const { resolve, reject } of dropped) outcome.then(() => resolve(true), reject);
   if (kind !== 'delete' || (same === undefined && dropped.length === 0)) return outcome;
-  // The delete would have found the value of the dropped `set`, or else nothing after the earlier delete.
+  // The delete would have found the value of the dropped write, or else nothing after the earlier delete.
   return outcome.then(() => dropped.length > 0);
 }
 
@@ -75,13 +76,14 @@ export function isKeptForRead(queue: readonly Write[], at: number): boolean {
   return queue[at].isAwaitedByRead && queue.length <= MAX_KEPT_FOR_READS;
 }
 
-/** Removes the last `set`, with an `expire` behind it, if it still waits and nothing else follows it. */
+/** Removes the last waiting writes if their results are known without sending them. */
 function takeOverwritten(queue: Write[]): Write[] {
   const last = queue.length - 1;
-  const at = queue[last].kind === 'expire' ? last - 1 : last;
-  const isNeeded =
-    at < 1 || queue[at].kind !== 'set' || isKeptForRead(queue, at) || isKeptForRead(queue, last);
-  return isNeeded ? [] : queue.splice(at);
+  const { kind } = queue[last];
+  const before = last > 1 ? queue[last - 1].kind : undefined;
+  const at = kind === 'expire' && before === 'set' ? last - 1 : last;
+  const isKnown = at > 0 && (queue[at].kind === 'set' || (kind === 'increment' && before === 'delete'));
+  return isKnown && !isKeptForRead(queue, at) && !isKeptForRead(queue, last) ? queue.splice(at) : [];
 }
 
 function waitingToJoin(queue: readonly Write[], kind: WriteKind): Write | undefined {
