@@ -69,7 +69,7 @@ local ends, hasOwnLifetime = gone, gone == 0
 if kind ~= '-' then
   local left = redis.call('PTTL', key)
   if left >= 0 and (gone == 0 or now + left < gone) then ends = now + left end
-  -- Redis keeps a key during the millisecond in which it expires.
+  -- Redis keeps a key during the millisecond in which it expires. A value without a stale window would look stale then.
   if ends > 0 and ends <= now then kind, fresh, load, ends = '-', 0, 0, 0 end
 end
 

@@ -54,6 +54,11 @@ class Model {
     this.nowMs += ms;
     this.store.now = this.nowMs;
     this.leases.records.advance(this.nowMs);
+    // The scripts end an entry one millisecond earlier than a node does: see open-key.ts.
+    for (let key = 0; key < KEYS; key++) {
+      const ref = this.ref(`k${key}`);
+      if (ref !== 0 && this.store.expiry(ref) === this.nowMs) this.store.remove(ref);
+    }
   }
 
   ref(key: string): number {
