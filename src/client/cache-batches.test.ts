@@ -55,6 +55,15 @@ test('calls after a batch follow it, also for keys that it has not reached', asy
   assert.deepEqual(await cache.getMany(Object.keys(expected)), Object.values(expected));
 });
 
+test('a batch that is made during a writeThrough does not store its value afterwards', async () => {
+  const world = new CacheWorld();
+  world.answerMs = 10;
+  const cache = world.cache();
+  const written = cache.writeThrough(LAST, () => world.after(1, () => 'new'));
+  await read(world, Promise.all([written, cache.setMany(entries('stale'))]));
+  assert.equal(await read(world, cache.get(LAST)), undefined);
+});
+
 test('later calls do not overtake getMany', async () => {
   const cache = new CacheWorld().cache();
   await cache.setMany(entries({ n: 1 }));

@@ -182,6 +182,9 @@ class Loads {
         const mayBeDropped = isUncertain() || hasRecentTag || this.#storing.kind === 'oversized';
         const dropped = isFailing || mayBeDropped ? [...model.abandonsLoad(load)(state)] : [];
         if (world.wasFull && state.entry?.isStale) dropped.push(...dropped.flatMap(model.evicts));
+        // A load without a value deletes the stale entry in two steps, between which another cache may write.
+        if (!isFailing && entry === undefined && world.isChangedByOther(operation, key))
+          dropped.push(...[...model.abandonsLoad(load)(state)].flatMap(model.evicts));
         return isFailing ? dropped : [...model.endsLoad(load)(state), ...dropped];
       },
     };

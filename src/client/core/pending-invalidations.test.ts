@@ -213,3 +213,13 @@ test('a deletion by prefix that was asked for is kept apart from keys without ro
   assert.deepEqual(scopes(), ['prefix '], 'without room for it, everything is deleted');
   assert.equal(pending.prefixes, 2);
 });
+
+test('a deletion by prefix does not replace the invalidation of a tag whose name begins with it', () => {
+  const pending = newPending({ isUnsent: true });
+  pending.addClear(0, '\0', 0);
+  pending.add(0, '\0tag:red', 'delete', 0, FOR_EVER);
+  assert.deepEqual(
+    pending.takeDue(0, 9).map(({ name }) => name),
+    ['\0', '\0tag:red'],
+  );
+});

@@ -161,7 +161,10 @@ export class PendingInvalidations {
     staleUntilMs: number,
   ): InvalidationAttempt | undefined {
     const ofNode = this.#ofNode(node);
-    const covering = ofNode.prefixes.find((prefix) => !prefix.wasSent && key.startsWith(prefix.name));
+    // A 'clear' covers nothing: the name of a tag may begin with its prefix although the keys of the values do not.
+    const covering = ofNode.prefixes.find(
+      ({ scope, wasSent, name }) => scope === 'prefix' && !wasSent && key.startsWith(name),
+    );
     const known = ofNode.keys.get(key) ?? covering;
     if (known !== undefined) {
       this.#addAgain(known, kind, nowMs, staleUntilMs);

@@ -116,7 +116,7 @@ export async function writeThrough<T>(
   const lease = await beginWrite(context, invalidator, target);
   let value: T;
   try {
-    value = await write();
+    value = await writeAndCatchUp(context, name, write);
   } catch (error) {
     void lease?.giveBack();
     // The database may have written, so loads that began before must not be stored.
@@ -141,6 +141,19 @@ export async function writeThrough<T>(
     if (!canNeverSucceed(error)) throw afterWrite(error);
   }
   return value;
+}
+
+/** A batch that was made meanwhile may have a stale value for the key, which must not arrive after this call has ended. */
+async function writeAndCatchUp<T>(
+  { batches }: CacheContext,
+  name: string,
+  write: () => Promise<T> | T,
+): Promise<T> {
+  try {
+    return await write();
+  } finally {
+    batches.sendAhead(name);
+  }
 }
 
 function deletionOf({ name, key, options }: WriteTarget): Parameters<Invalidator['invalidate']>[0] {

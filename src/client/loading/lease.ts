@@ -31,7 +31,8 @@ export class Lease {
   async fill(payload: Payload, deadlineMs = this.#context.deadlineMs): Promise<boolean> {
     this.#end();
     try {
-      const { engine, order, writes } = this.#context;
+      const { batches, engine, order, writes } = this.#context;
+      batches.sendAhead(this.#name);
       const send = (): Promise<boolean> => engine.fill(this.#name, this.#token, payload, deadlineMs);
       const isAccepted = await writes.add(order.run(this.#name, 'fill', send));
       if (isAccepted) this.#context.counts.fills++;
@@ -60,7 +61,10 @@ export class Lease {
     }
   }
 
-  /** Deletes the key, unless it was changed since the lease was granted: the entry would then be a newer one. */
+  /**
+   * Deletes the key, unless it was changed since the lease was granted: the entry would then be a newer one. A value that
+   * another process stores between the two commands is lost, which only costs a load.
+   */
   async removeEntry(): Promise<void> {
     const { engine, order, writes, deadlineMs } = this.#context;
     const send = async (): Promise<void> => {
