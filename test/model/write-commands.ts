@@ -147,7 +147,8 @@ function recordSet(
   world.invalidated.keys.add(key);
   if (call.isTroubled) recordFailedWrite(world, call, key, text, step);
   else world.record(key, { ...call, orderedAt: call.start, tags: entry?.tags, text, step });
-  if (entry !== undefined || call.isTroubled) return;
+  // A set that is replaced while it waits is never sent, so its size does not matter.
+  if (entry !== undefined || call.isTroubled || world.isContended(call, key)) return;
   const isReported = world.errors.some(
     (event) => event.key === key && event.error instanceof ClientError && event.error.code === 'TOO_LARGE',
   );
