@@ -9,17 +9,19 @@ import type { Answer, Reading, ReadMode } from '../engine/engine.js';
 import { ClientError, isOutOfMemory } from '../errors.js';
 import { keyOf } from '../key-names.js';
 
+/** Every read creates one. It avoids class fields and # members, which make that slower. */
 export abstract class KeyRead<R> implements Reading<R> {
-  protected readonly context: CacheContext;
-  protected readonly name: string;
-  readonly #mode: ReadMode;
+  declare protected readonly context: CacheContext;
+  declare protected readonly name: string;
+  declare private readonly mode: ReadMode;
   /** When the read stops waiting for room on the connection; 0 until it has found none. */
-  #giveUpMs = 0;
+  declare private giveUpMs: number;
 
   constructor(context: CacheContext, name: string, mode: ReadMode) {
     this.context = context;
     this.name = name;
-    this.#mode = mode;
+    this.mode = mode;
+    this.giveUpMs = 0;
   }
 
   abstract answered(answer: Answer): R | Promise<R>;
@@ -28,23 +30,23 @@ export abstract class KeyRead<R> implements Reading<R> {
   start(): Promise<R> {
     this.context.batches.sendAhead(this.name);
     const write = this.context.order.beforeRead(this.name);
-    return write === undefined ? this.#send() : this.#sendAfter(write);
+    return write === undefined ? this.send() : this.sendAfter(write);
   }
 
   failed(error: unknown): R | Promise<R> {
     if (!isOverloaded(error)) return this.unanswered(error);
     const { backpressure, deadlineMs, time } = this.context;
-    this.#giveUpMs ||= time.now() + deadlineMs;
-    if (time.now() >= this.#giveUpMs) return this.unanswered(error);
-    return backpressure.pause().then(() => this.#send());
+    this.giveUpMs ||= time.now() + deadlineMs;
+    if (time.now() >= this.giveUpMs) return this.unanswered(error);
+    return backpressure.pause().then(() => this.send());
   }
 
-  #send(): Promise<R> {
+  private send(): Promise<R> {
     const { engine, deadlineMs } = this.context;
-    return engine.read(this.name, this.#mode, deadlineMs, this);
+    return engine.read(this.name, this.mode, deadlineMs, this);
   }
 
-  #sendAfter(write: Promise<unknown>): Promise<R> {
+  private sendAfter(write: Promise<unknown>): Promise<R> {
     const { deadlineMs, time } = this.context;
     return new Promise((resolve) => {
       let isOver = false;
@@ -62,7 +64,7 @@ export abstract class KeyRead<R> implements Reading<R> {
         if (isOver) return;
         // After a failed invalidation the server may still have the old value.
         if (error instanceof ClientError && error.retryable && !isOutOfMemory(error)) giveUp(error);
-        else resolve(this.#send());
+        else resolve(this.send());
       };
       write.then(() => ended(), ended);
     });
