@@ -13,8 +13,9 @@ const skip =
 const libraries = { ioredis: ioredisLibrary(), 'node-redis': nodeRedisLibrary(), ...others };
 
 for (const [name, { one, cluster }] of Object.entries(libraries)) {
-  const hasKeyPrefix = WITH_KEY_PREFIX.includes(name);
-  testModel(name, () => redisEngine({ makeClient: one, hasKeyPrefix }), RUNS, skip);
-  const startCluster = () => redisEngine({ isCluster: true, makeClient: cluster, hasKeyPrefix });
+  // node-redis 5.12 can hang for ever after a reset of its connection, also without a cache: see docs/existing-clients.md.
+  const how = { hasKeyPrefix: WITH_KEY_PREFIX.includes(name), keepsConnections: name === 'node-redis 5' };
+  testModel(name, () => redisEngine({ makeClient: one, ...how }), RUNS, skip);
+  const startCluster = () => redisEngine({ isCluster: true, makeClient: cluster, ...how });
   testModel(`${name} with a cluster`, startCluster, RUNS, skip);
 }

@@ -93,6 +93,8 @@ export interface RedisEngineOptions {
   readonly hasKeyPrefix?: boolean;
   /** Connects through a proxy that refuses TIME in scripts. */
   readonly isServerless?: boolean;
+  /** For a client that does not always recover from a dropped connection. */
+  readonly keepsConnections?: boolean;
 }
 
 export async function redisEngine(how: RedisEngineOptions = {}): Promise<ModelEngine> {
@@ -130,7 +132,8 @@ export async function redisEngine(how: RedisEngineOptions = {}): Promise<ModelEn
       await callAll(ports, 'FLUSHALL');
     },
     flushScripts: () => callAll(ports, 'SCRIPT', 'FLUSH'),
-    dropConnections() {
+    async dropConnections() {
+      if (how.keepsConnections) return;
       wereDropped = true;
       return callAll(ports, 'CLIENT', 'KILL', 'TYPE', 'normal');
     },
