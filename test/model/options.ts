@@ -94,7 +94,13 @@ export const loading = fc.record({
   delayMs: fc.constantFrom(0, 0, 1, 4),
   outcome: fc.oneof(
     { arbitrary: fc.constant('value' as const), weight: 4 },
-    fc.constantFrom('not found' as const, 'undefined' as const, 'error' as const, '404' as const),
+    fc.constantFrom(
+      'not found' as const,
+      'undefined' as const,
+      'error' as const,
+      '404' as const,
+      'unshared' as const,
+    ),
   ),
 });
 

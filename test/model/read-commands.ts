@@ -159,7 +159,7 @@ class Loads {
     const value = outcome === 'value' ? found : outcome === 'not found' ? outcome : undefined;
     const entry = value === undefined ? undefined : world.entryOf(this.view, value, this.#storing, tags);
     const load = { id, value, entry };
-    const isFailing = outcome === 'error' || outcome === '404';
+    const isFailing = outcome === 'error' || outcome === '404' || outcome === 'unshared';
     const isUncertain = (): boolean => call.isTroubledLater || world.isContended(call, key);
 
     world.record(key, {

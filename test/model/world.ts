@@ -78,6 +78,7 @@ export class World {
       staleWhileRevalidate: own.staleWhileRevalidate ? HOUR : 0,
       staleIfError: own.staleIfError ? HOUR : 0,
       errorTtl: own.sharesErrors ? '1m' : 0,
+      unsharedErrors: (error: unknown) => (error as Error).message === 'unshared',
       allowPending: own.allowPending,
       deadline: '10s',
       invalidationDeadline: '30s',

@@ -63,13 +63,17 @@ export const writeCommands = {
 
   increment: command(
     'increment',
-    { key, by: fc.constantFrom(1, 2, -1), isShortLived: fc.boolean(), isDelayed: fc.boolean() },
-    async (world, { cache, depth, key, by, isShortLived, isDelayed }) => {
+    { key, tags, by: fc.constantFrom(1, 2, -1), isShortLived: fc.boolean(), isDelayed: fc.boolean() },
+    async (world, { cache, depth, key, tags, by, isShortLived, isDelayed }) => {
       const view = world.view(cache, depth, [key]);
-      const options = { ...(isShortLived && { ttl: SHORT_TTL_MS }), ...(isDelayed && { combineWithin: 2 }) };
+      const options = {
+        tags,
+        ...(isShortLived && { ttl: SHORT_TTL_MS }),
+        ...(isDelayed && { combineWithin: 2 }),
+      };
       const increment = () => view.cache.increment(keyIn(view, key), by, options);
       const { call, result, error } = await world.call(view, [key], increment);
-      const entry = world.entryOf(view, 0, { kind: 'integer', tags: [], isShortLived }) as model.Entry;
+      const entry = world.entryOf(view, 0, { kind: 'integer', tags, isShortLived }) as model.Entry;
       const outcome = isNotAnInteger(error) ? 'refused' : result;
       if (outcome === undefined) assertExcused(call, 'increment', error);
       const counts = model.increments(by, { ...entry, hasStaleWindow: false }, outcome);
