@@ -145,6 +145,7 @@ function recordSet(
   error: unknown,
 ): void {
   assertExcused(call, 'set', error);
+  if (storing.kind === 'oversized') world.oversizedKeys.add(key);
   const entry = world.entryOf(view, value, storing);
   const text = `set ${JSON.stringify(entry ?? 'a value that is too large')}`;
   const step = racesWithTags(world, call, key, entry, model.stores(entry));
@@ -194,7 +195,11 @@ async function invalidate(world: World, drawn: Caller & { key: string }, kind: K
   // Redis still has the values whose tags were deleted.
   const isUnknown = call.isTroubled || (result === true && world.engine.isRedis && world.tagChanges > 0);
   const kinds: Kind[] = world.wasFull ? [kind, 'delete'] : [kind];
-  const step = model.either(...kinds.map((each) => model.invalidates(each, isUnknown ? undefined : result)));
+  const step: model.Step = (state) => {
+    const wasThere =
+      isUnknown || (result === true && world.mayReplaceOversized(call, key)) ? undefined : result;
+    return model.either(...kinds.map((each) => model.invalidates(each, wasThere)))(state);
+  };
   recordInvalidation(world, call, key, `${kind} returned ${result}`, step);
   world.invalidated.keys.add(key);
 }
