@@ -20,12 +20,12 @@ const library = {
   client: 'client/index',
   lru: 'lru/index',
   metrics: 'metrics/index',
-  server: 'node/server',
+  server: 'server/server',
   testing: 'testing/index',
 };
 const programs = {
   command: 'cli/main',
-  worker: 'node/cluster/worker/agent-worker',
+  worker: 'server/cluster/worker/agent-worker',
 };
 
 /** Keeps the `import.meta.url` of each module, by which it finds files beside it, such as that of a worker thread. */

@@ -9,9 +9,9 @@ import { delimiter, join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { root } from './setup.mjs';
 
-const own = ['test/engines.test.js', 'test/long/engines-cluster.long.js'];
+const own = ['test/conformance/conformance.test.js', 'test/long/engines-cluster.long.js'];
 const onServers = [
-  'test/engines-redis.test.js',
+  'test/conformance/conformance-redis.test.js',
   'test/long/redis-clusters.long.js',
   'test/long/sentinel.long.js',
   'test/long/engines-redis.long.js',

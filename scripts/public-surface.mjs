@@ -2,7 +2,7 @@
 //
 //   node scripts/public-surface.mjs      writes test/golden/public-surface.txt; build first
 //
-// test/public-surface.test.ts compares the list with the product, so that no public name changes unnoticed.
+// test/project/public-surface.test.ts compares the list with the product, so that no public name changes unnoticed.
 
 import { execFile } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
@@ -18,7 +18,7 @@ export async function publicSurface(root) {
   const [{ clientErrors }, { startNode }, { commandTable }, { optionNames }, metrics] = await Promise.all(
     [
       'client/index.js',
-      'node/server.js',
+      'server/server.js',
       'resp/index.js',
       'cli/options-table.js',
       'metrics/cache-metrics.js',
@@ -40,7 +40,7 @@ export async function publicSurface(root) {
           'nuthatch/testing': 'testing',
         }).map(([name, layer]) => [name, exportsOf(join(root, 'dist', layer, 'index.d.ts'))]),
       ),
-      'nuthatch/server': exportsOf(join(root, 'dist/node/server.d.ts')),
+      'nuthatch/server': exportsOf(join(root, 'dist/server/server.d.ts')),
       'codes of errors': Object.keys(clientErrors),
       'options of nuthatch start': optionNames.flatMap((name) => [`--${name}`, `NUTHATCH_${envName(name)}`]),
       'commands of nuthatch': commandLines(readFileSync(join(root, 'test/golden/help.txt'), 'utf8')),

@@ -58,7 +58,7 @@ try {
 
 /** Starts the shop as soon as the cache listens. Returns false if it cannot be installed. */
 async function addShop() {
-  const { installCatalog, startCatalog } = await import('./catalog.mjs');
+  const { installCatalog, startCatalog } = await import('./shop.mjs');
   const problem = installCatalog();
   if (problem !== undefined) {
     process.stderr.write(`${problem}\n`);

@@ -1,6 +1,6 @@
 // `npm test`: prepares the checkout and runs all tests, or those whose path contains an argument.
 //
-//   npm test                    unit tests (src/, bench/, scenes/, examples/), a process for each layer, and test/*.test.ts
+//   npm test                    all *.test.ts and *.test.mjs files; the unit tests of each layer share a process
 //   npm test -- store resp      only files whose path contains "store" or "resp"
 //   npm run test:long           test/long/*.long.ts, one process each, and *.memory.test.ts
 //
@@ -17,10 +17,10 @@ import { runTestProcess } from './test-process.mjs';
 const PROCESSES = 6;
 /** Long tests also wait half of the time. */
 const LONG_PROCESSES = 3;
-/** Of test/*.test.ts. With one for each file, loading the sources would take 0.7 s of CPU time each. */
+/** For the tests in test/. With one for each file, loading the sources would take 0.7 s of CPU time each. */
 const SHARED_PROCESSES = 12;
 /** Folders with so many tests that they have a process of their own. */
-const LARGE_PARTS = ['src/client/engine', 'src/node/cluster'];
+const LARGE_PARTS = ['src/client/drivers', 'src/client/routing', 'src/server/cluster', 'test/sim'];
 const unitLimitMs = 120_000;
 const processLimitMs = 180_000;
 const longLimitMs = 10 * 60_000;
@@ -52,9 +52,9 @@ process.stdout.write(`${total.passed} passed, ${total.failed} failed, ${total.sk
 process.exitCode = total.failed > 0 ? 1 : 0;
 
 function runAll() {
-  const built = ['src', 'bench', 'scenes'].flatMap((folder) => find(folder, '.test.ts'));
+  const built = ['src', 'test/sim', 'bench', 'demo'].flatMap((folder) => find(folder, '.test.ts'));
   const memory = memoryTests();
-  const units = [...built.filter((file) => !memory.includes(file)), ...find('examples', '.test.mjs')];
+  const units = [...built.filter((file) => !memory.includes(file)), ...find('demo', '.test.mjs')];
   return runEach([...sharedJobs(), ...unitJobs(units)], PROCESSES);
 }
 
@@ -70,7 +70,8 @@ function memoryTests() {
 }
 
 function sharedJobs() {
-  const files = find('test', '.test.ts');
+  const simulator = find('test/sim', '.test.ts');
+  const files = find('test', '.test.ts').filter((file) => !simulator.includes(file));
   const count = Math.min(files.length, SHARED_PROCESSES);
   const shareOf = (job) => files.filter((_, i) => i % count === job);
   return Array.from({ length: count }, (_, job) => jobOf(shareOf(job), processLimitMs));
@@ -128,7 +129,7 @@ function compiledOf(path) {
 
 function sourceOf(file) {
   const path = relative(join(root, 'dist'), file).replace(/\.js$/, '.ts');
-  return join(root, /^(test|bench|scenes)\//.test(path) ? path : join('src', path));
+  return join(root, /^(test|bench|demo)\//.test(path) ? path : join('src', path));
 }
 
 /** The source of a test, relative to the checkout. */

@@ -1,5 +1,5 @@
 /** The text of docs/configuration.md. `scripts/configuration-page.mjs` writes the file. */
-import { configParameters, type Parameter } from '../node/index.js';
+import { configParameters, type Parameter } from '../server/index.js';
 import { exitCodeMeanings } from './exit-codes.js';
 import { defaultText, optionGroups } from './option-spec.js';
 import { type OptionName, optionNames, optionSpec } from './options-table.js';

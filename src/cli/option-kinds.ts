@@ -15,7 +15,7 @@ import {
   parseDurationUs,
   wholeDurationUs,
 } from '../base/index.js';
-import type { OutputLimit } from '../node/index.js';
+import type { OutputLimit } from '../server/index.js';
 import {
   isHostName,
   NODE_ADDRESS_FORM,

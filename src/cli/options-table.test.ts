@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { type optionRanges, resolve } from '../node/index.js';
+import { type optionRanges, resolve } from '../server/index.js';
 import { defaultText, optionGroups } from './option-spec.js';
 import { optionNames, optionSpec, optionsTable } from './options-table.js';
 import { variableOf } from './settings/variables.js';

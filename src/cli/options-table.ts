@@ -4,7 +4,7 @@
  *
  *   max-memory  ──>  --max-memory   NUTHATCH_MAX_MEMORY   max-memory = "2gb"
  *
- * Limits and defaults come from src/node/config/options.ts.
+ * Limits and defaults come from src/server/config/options.ts.
  */
 import {
   ackWrites,
@@ -14,8 +14,8 @@ import {
   defaults,
   MIN_SECRET_LENGTH,
   optionRanges,
-} from '../node/index.js';
-import { MAX_ZONE_LENGTH } from '../ring/index.js';
+} from '../server/index.js';
+import { MAX_ZONE_LENGTH } from '../topology/index.js';
 import {
   choice,
   duration,

@@ -3,7 +3,6 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Cache } from './cache.js';
 import { CacheCore } from './cache-core.js';
-import { resolveBehavior } from './cache-options.js';
 import { CacheWorld, Database, read, settle, watch } from './cache-world.testkit.js';
 import {
   EARLY_LEASE_MS,
@@ -11,9 +10,10 @@ import {
   type EngineHost,
   type EngineOptions,
   plainReading,
-} from './engine/engine.js';
-import { MemoryEngine } from './engine/memory/memory-engine.js';
+} from './drivers/engine.js';
+import { MemoryEngine } from './drivers/memory/memory-driver.js';
 import { ClientError } from './errors.js';
+import { resolveBehavior } from './options.js';
 import { jsonSerializer } from './values/serializer.js';
 
 test('closing lets a fill, a set and a delete under way go out, and resolves then', async () => {

@@ -1,27 +1,29 @@
 /** What the parts of one cache share. */
 
 import type { RandomSource } from '../base/index.js';
-import type { AwayNodes } from './away-nodes.js';
-import type { Backpressure } from './backpressure.js';
-import type { Batches } from './batches.js';
-import type { Events } from './cache-events.js';
-import type { CacheCounts } from './cache-stats.js';
-import type { KeptLoads, LoadTable, PendingTags } from './core/index.js';
-import type { Engine, Payload } from './engine/engine.js';
-import { isTagName } from './engine/tag-name.js';
-import type { Regions } from './invalidation/regions.js';
-import type { WriteOrder } from './invalidation/write-order.js';
+import type { Backpressure } from './batch/backpressure.js';
+import type { Batches } from './batch/batch-windows.js';
+import type { Engine, Payload } from './drivers/engine.js';
+import type { Events } from './events.js';
+import type { PendingTags } from './invalidate/pending-tags.pure.js';
+import type { Regions } from './invalidate/region-set.js';
 import { isEscaped } from './key-names.js';
-import type { Caller } from './loading/caller.js';
-import type { LoadPermit } from './loading/load-permit.js';
-import type { LoadWaiters } from './loading/load-waiters.js';
-import type { Group } from './loading/loader-groups.js';
-import type { NearValues } from './loading/near-values.js';
-import type { OngoingWork } from './loading/ongoing-work.js';
-import type { SharedErrors } from './loading/shared-errors.js';
+import type { LoadPermit } from './limit/load-permit.js';
+import type { Group } from './limit/loader-group.js';
+import type { Caller } from './load/caller.js';
+import type { LoadWaiters } from './load/load-waiters.js';
+import type { OngoingWork } from './load/ongoing-work.js';
+import type { SharedErrors } from './load/shared-errors.js';
+import type { LoadTable } from './load/single-flight.pure.js';
+import type { KeptLoads } from './load/unstored-values.pure.js';
+import type { NearValues } from './near/near-values.js';
+import type { AwayNodes } from './routing/unreachable-nodes.js';
+import type { CacheCounts } from './stats.js';
+import { isTagName } from './tag-names.js';
 import type { TimeSource } from './time.js';
 import type { Serializer } from './values/serializer.js';
 import type { ValueLosses } from './values/value-losses.js';
+import type { WriteOrder } from './write/write-order.js';
 
 export interface CacheContext {
   readonly engine: Engine;

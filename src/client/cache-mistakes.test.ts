@@ -1,4 +1,4 @@
-/** Mistakes that can never have worked are rejected. test/warnings.test.ts has those that cause a warning. */
+/** Mistakes that can never have worked are rejected. test/integration/warnings.test.ts has those that cause a warning. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { CacheWorld } from './cache-world.testkit.js';

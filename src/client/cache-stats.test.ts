@@ -3,11 +3,11 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Cache } from './cache.js';
 import { CacheCore } from './cache-core.js';
-import { resolveBehavior } from './cache-options.js';
 import { CacheWorld, read } from './cache-world.testkit.js';
-import type { EngineHost } from './engine/engine.js';
-import { MemoryEngine } from './engine/memory/memory-engine.js';
+import type { EngineHost } from './drivers/engine.js';
+import { MemoryEngine } from './drivers/memory/memory-driver.js';
 import { ClientError } from './errors.js';
+import { resolveBehavior } from './options.js';
 
 test('get counts hits, stale hits and misses', async () => {
   const world = new CacheWorld();

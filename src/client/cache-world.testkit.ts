@@ -9,7 +9,6 @@ import assert from 'node:assert/strict';
 import { Random } from '../base/index.js';
 import { Cache } from './cache.js';
 import { CacheCore } from './cache-core.js';
-import { type CacheBehavior, resolveBehavior, throwProblems } from './cache-options.js';
 import {
   type Engine,
   type EngineHost,
@@ -18,9 +17,10 @@ import {
   type Reading,
   readOf,
   tagIsPending,
-} from './engine/engine.js';
-import { CacheMemory } from './engine/memory/cache-memory.js';
-import { MemoryEngine } from './engine/memory/memory-engine.js';
+} from './drivers/engine.js';
+import { CacheMemory } from './drivers/memory/cache-memory.js';
+import { MemoryEngine } from './drivers/memory/memory-driver.js';
+import { type CacheBehavior, resolveBehavior, throwProblems } from './options.js';
 import type { Timer, TimeSource } from './time.js';
 
 /** Methods of an engine that send nothing to a server. */

@@ -11,12 +11,11 @@
  * still be served elsewhere.
  */
 import { AsyncResource } from 'node:async_hooks';
-import type { ByKey } from './by-key.js';
+import type { ByKey } from './batch/by-key.js';
 import type { CacheContext } from './cache-context.js';
 import type { CacheCore } from './cache-core.js';
-import { mayGoUnawaited, noteRejection } from './cache-errors.js';
-import type { CacheEventName, CacheListener } from './cache-events.js';
-import { type CacheStats, statsOf } from './cache-stats.js';
+import type { IncrementOptions, LoadOptions, ReadOptions, ResolvedLoadOptions } from './call-options.js';
+import { resolveIncrement, resolveLoadOptions } from './call-options.js';
 import {
   checkEntries,
   checkIncrement,
@@ -26,20 +25,21 @@ import {
   checkWrapped,
   warnOfLifetime,
 } from './check-arguments.js';
-import type { InvalidationKind } from './core/index.js';
-import type { Writer } from './invalidation/writer.js';
+import type { CacheEventName, CacheListener } from './events.js';
+import type { InvalidationKind } from './invalidate/retry-queue.pure.js';
 import { escapeName, nameOf, unescapedNameOf } from './key-names.js';
-import type { IncrementOptions, LoadOptions, ReadOptions, ResolvedLoadOptions } from './load-options.js';
-import { resolveIncrement, resolveLoadOptions } from './load-options.js';
-import { type Explanation, explain, type Peeked, peek } from './loading/explanation.js';
-import { getOrLoadMany } from './loading/get-or-load-many.js';
-import { LoadBatch, type LoaderOfMany } from './loading/load-batch.js';
-import { currentPermit } from './loading/load-permit.js';
-import type { LoadContext, Loader, LoadRequest } from './loading/load-request.js';
-import type { NearValues } from './loading/near-values.js';
-import { NestedWait, waitFor } from './loading/nested-wait.js';
-import { readInWindows, readWithoutLoading } from './loading/read-without-loading.js';
-import { workSettled } from './loading/settle.js';
+import { currentPermit } from './limit/load-permit.js';
+import { readInWindows, readWithoutLoading } from './load/get.js';
+import { getOrLoadMany } from './load/get-or-load-many.js';
+import { LoadBatch, type LoaderOfMany } from './load/load-batch.js';
+import type { LoadContext, Loader, LoadRequest } from './load/load-request.js';
+import { NestedWait, waitFor } from './load/nested-wait.js';
+import { type Explanation, explain, type Peeked, peek } from './load/peek-and-explain.js';
+import { workSettled } from './load/settle.js';
+import type { NearValues } from './near/near-values.js';
+import { mayGoUnawaited, noteRejection } from './report-errors.js';
+import { type CacheStats, statsOf } from './stats.js';
+import type { Writer } from './write/writer.js';
 
 /** Other arguments of a callback, such as the index in `keys.map(cache.delete, cache)`, are ignored. */
 type InvalidationOptions = Pick<LoadOptions, 'allowPending'> | number;

@@ -1,6 +1,6 @@
-import { asMap, type ByKey } from './by-key.js';
+import { asMap, type ByKey } from './batch/by-key.js';
+import { shown } from './call-options.js';
 import { ClientError } from './errors.js';
-import { shown } from './load-options.js';
 import { warnOnce } from './warnings.js';
 import { isThenable } from './watched-promise.js';
 

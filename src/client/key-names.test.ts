@@ -2,8 +2,8 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
 import { CacheWorld } from './cache-world.testkit.js';
-import { isTagName } from './engine/tag-name.js';
 import { keyOf, nameOf } from './key-names.js';
+import { isTagName } from './tag-names.js';
 
 const pieces = fc.array(fc.constantFrom('\0', 'tag', '\0tag', ':', '~', 'a')).map((parts) => parts.join(''));
 

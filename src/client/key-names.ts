@@ -1,7 +1,7 @@
 /**
  * The name of a key is what the server knows: the prefix of the cache, followed by the key.
  *
- * Names that contain `\0tag:` are reserved for tags (engine/tag-name.ts). In a user's key, a `~` is therefore inserted
+ * Names that contain `\0tag:` are reserved for tags (tag-names.ts). In a user's key, a `~` is therefore inserted
  * after each `\0tag` that is followed by `:` or `~`. Different keys keep different names, and a key that begins with a
  * prefix has a name that begins with the name of that prefix.
  */

@@ -2,10 +2,10 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { ManualTime } from './connection/fake-server.testkit.js';
 import { withConnection } from './connection/staged-connection.testkit.js';
-import { silentHost } from './engine/engine.js';
-import { redisEngineOver } from './engine/redis/clients/redis-client-engine.js';
-import { StartupWait } from './engine/startup-wait.js';
+import { silentHost } from './drivers/engine.js';
+import { redisEngineOver } from './drivers/redis/existing-clients/existing-client-driver.js';
 import { responsiveTimer } from './responsive-time.js';
+import { StartupWait } from './routing/startup-wait.js';
 import { jsonSerializer } from './values/serializer.js';
 
 /** The thread is busy for a minute, and then runs the timers that are due. */

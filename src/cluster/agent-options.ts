@@ -1,11 +1,11 @@
 /** The options, messages and disk state of the agent. */
 import type { RandomSource } from '../base/index.js';
-import type { Topology, TopologyChange, TopologyDiff, TopologyNode } from '../ring/index.js';
+import type { Topology, TopologyChange, TopologyDiff, TopologyNode } from '../topology/index.js';
+import type { RegisterDisk, RegisterMessage } from './consensus/messages.js';
+import type { PlanOptions } from './failover/cluster-health.js';
+import type { ExpiryReport } from './failover/expired-grants.js';
 import type { LeaseMessage } from './lease/messages.js';
 import type { SwimMessage } from './membership/messages.js';
-import type { PlanOptions } from './planning/cluster-health.js';
-import type { ExpiryReport } from './planning/expired-grants.js';
-import type { RegisterDisk, RegisterMessage } from './register/messages.js';
 import type { Outbox } from './step.js';
 
 export type AgentMessage =

@@ -18,20 +18,20 @@ import {
   type TopologyChange,
   type TopologyDiff,
   type TopologyNode,
-} from '../ring/index.js';
+} from '../topology/index.js';
 import type { AgentMessage, AgentOptions, AgentOutbox, ClockReading } from './agent-options.js';
+import { EmbeddedRegister, type RegisterRole } from './consensus/embedded-register.js';
+import type { PositionedValue, ProposalOutcome } from './consensus/messages.js';
 import { DuplicateNodeDetector } from './duplicate-nodes.js';
+import { type ClusterHealth, type PlanOptions, planDefaults } from './failover/cluster-health.js';
+import type { ExpiryReport } from './failover/expired-grants.js';
+import { Planner, successorOf } from './failover/failover-planner.js';
+import { NodeWatch } from './failover/node-watch.js';
+import { ShardWatch } from './failover/shard-watch.js';
 import { LeaseGrants } from './lease/lease-grants.js';
 import { WriteLease } from './lease/write-lease.js';
 import { Membership } from './membership/membership.js';
 import { isSwimMessage } from './membership/messages.js';
-import { type ClusterHealth, type PlanOptions, planDefaults } from './planning/cluster-health.js';
-import type { ExpiryReport } from './planning/expired-grants.js';
-import { NodeWatch } from './planning/node-watch.js';
-import { Planner, successorOf } from './planning/planner.js';
-import { ShardWatch } from './planning/shard-watch.js';
-import { EmbeddedRegister, type RegisterRole } from './register/embedded-register.js';
-import type { PositionedValue, ProposalOutcome } from './register/messages.js';
 import { type CallbackSources, StepCallbacks } from './register-callbacks.js';
 import type { Clocks } from './step.js';
 import { topologyKind, voterVersionOfBase } from './topology-kind.js';

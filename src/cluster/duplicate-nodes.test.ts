@@ -1,12 +1,12 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { without } from '#test/sim/mutants/mutants.js';
+import { testRule } from '#test/sim/mutants/rule.testkit.js';
 import { Random } from '../base/index.js';
-import type { NodeId, NodeLife, Topology } from '../ring/index.js';
+import type { NodeId, NodeLife, Topology } from '../topology/index.js';
 import type { AgentMessage, AgentOutbox, AgentState } from './agent-options.js';
 import { ClusterAgent } from './cluster-agent.js';
 import { DuplicateNodeDetector } from './duplicate-nodes.js';
-import { without } from './mutants/mutants.js';
-import { testRule } from './mutants/rule.testkit.js';
 import { clusterOf, nodeOf } from './topology.testkit.js';
 
 const TICK_MS = 50;

@@ -9,7 +9,7 @@
  * Stopping is the only safe answer, since other nodes may have relied on either process. A copy that starts as the next
  * incarnation, while the first process is cut off from all other nodes, cannot be detected.
  */
-import { type Incarnation, lifeNumber, type NodeId, type NodeLife } from '../ring/index.js';
+import { type Incarnation, lifeNumber, type NodeId, type NodeLife } from '../topology/index.js';
 import type { Outbox } from './step.js';
 
 /** As many as membership keeps. The oldest entry is dropped first. */

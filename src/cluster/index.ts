@@ -7,13 +7,13 @@ export type {
   ClockReading,
 } from './agent-options.js';
 export { ClusterAgent } from './cluster-agent.js';
-export { READ_LEASE_GRACE_MS, ReadLeases } from './lease/read-leases.js';
+export type { RegisterRole } from './consensus/embedded-register.js';
+export type { Outcome, ProposalOutcome } from './consensus/messages.js';
+export { READ_LEASE_GRACE_MS, ReadLeases } from './lease/replica-read-leases.js';
 export type { Claim, MemberState } from './membership/member.js';
 export { Membership } from './membership/membership.js';
 export type { SwimMessage } from './membership/messages.js';
 export { membershipTiming } from './membership/timing.js';
-export type { RegisterRole } from './register/embedded-register.js';
-export type { Outcome, ProposalOutcome } from './register/messages.js';
 export { Backlog } from './replication/backlog.js';
 export type { History } from './replication/history.js';
 export type { ReplicationMessage } from './replication/messages.js';

@@ -2,14 +2,14 @@
  * Answers the questions of the register during one step. Each answer is computed only if it is needed, since most cost
  * a pass over all shards or nodes.
  */
-import type { NodeId, Topology, TopologyChange } from '../ring/index.js';
+import type { NodeId, Topology, TopologyChange } from '../topology/index.js';
+import type { VoterReport } from './consensus/leader.js';
+import type { Base } from './consensus/messages.js';
+import type { RegisterCallbacks, Verdict } from './consensus/value-kind.js';
+import { ExpiredGrants, type ExpiryReport } from './failover/expired-grants.js';
+import { mayPublish } from './failover/may-publish.js';
 import type { LeaseGrants } from './lease/lease-grants.js';
 import type { Membership } from './membership/membership.js';
-import { ExpiredGrants, type ExpiryReport } from './planning/expired-grants.js';
-import { mayPublish } from './planning/may-publish.js';
-import type { VoterReport } from './register/leader.js';
-import type { Base } from './register/messages.js';
-import type { RegisterCallbacks, Verdict } from './register/value-kind.js';
 import type { Clocks, Outbox } from './step.js';
 import { voterVersionOfBase } from './topology-kind.js';
 

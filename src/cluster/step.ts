@@ -7,7 +7,7 @@
  * Messages may be lost, delayed, repeated or reordered. Writes to disk are done in order; after a restart the last one
  * that was confirmed is found, or a later one.
  */
-import type { NodeId } from '../ring/index.js';
+import type { NodeId } from '../topology/index.js';
 
 /** The clocks of the host, read once for a step. */
 export interface Clocks {

@@ -8,9 +8,9 @@ import {
   type Topology,
   type TopologyChange,
   type TopologyDiff,
-} from '../ring/index.js';
-import type { Base } from './register/messages.js';
-import type { ValueKind } from './register/value-kind.js';
+} from '../topology/index.js';
+import type { Base } from './consensus/messages.js';
+import type { ValueKind } from './consensus/value-kind.js';
 
 export const topologyKind: ValueKind<Topology, TopologyChange, TopologyDiff> = {
   idOf: ({ clusterId }) => clusterId,

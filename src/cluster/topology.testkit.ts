@@ -1,6 +1,6 @@
 /** A first topology of shards on nodes n01, n02 ... */
 import assert from 'node:assert/strict';
-import { firstTopology, isRefusal, type Topology, type TopologyNode } from '../ring/index.js';
+import { firstTopology, isRefusal, type Topology, type TopologyNode } from '../topology/index.js';
 
 export const LEASE = { leaseMs: 1500, driftPermille: 50, slackMs: 20 };
 

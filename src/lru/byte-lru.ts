@@ -13,7 +13,7 @@
 import { randomFillSync } from 'node:crypto';
 import { KeyHash, Random } from '../base/index.js';
 import { MAX_KEY_BYTES, MAX_VALUE_BYTES, type Ref, Store } from '../store/index.js';
-import { Evictions } from './evictions.js';
+import { Evictions } from './eviction-callbacks.js';
 import { hitRatio, type Lru, type LruStats, remainingOf, type SetOptions } from './lru.js';
 import {
   type ResolvedByteOptions,

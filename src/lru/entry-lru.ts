@@ -12,7 +12,7 @@
  * when they are accessed, and by a hand that passes over all slots.
  */
 import { assert, SlotIndex, SlotOrder } from '../base/index.js';
-import { Evictions } from './evictions.js';
+import { Evictions } from './eviction-callbacks.js';
 import { hitRatio, type Lru, type LruStats, remainingOf, type SetOptions } from './lru.js';
 import { type ResolvedEntryOptions, refuseUndefined, ttlOfEntry } from './options.js';
 import { type Sweeper, Upkeep } from './upkeep.js';

@@ -34,7 +34,7 @@ import {
   STATE,
 } from './layout.js';
 import { Lifetimes } from './lifetimes.js';
-import { LruOrder } from './lru-order.js';
+import { LruOrder } from './lru-eviction-order.js';
 import type { PagesOptions } from './pages.js';
 
 const LONGEST = HEADER_MASK;

@@ -10,7 +10,7 @@
  */
 import { type Ref, STATE, USED_IN_WALK } from './layout.js';
 import type { LiveEntries } from './live-entries.js';
-import type { LruWalk } from './lru-order.js';
+import type { LruWalk } from './lru-eviction-order.js';
 
 const STEPS_AT_ONCE = 1024;
 

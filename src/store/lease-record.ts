@@ -43,7 +43,7 @@ export type LeaseState =
 export class LeaseRecord extends Timed {
   /** The database as one char, then the key as a byte string. */
   readonly id: string;
-  /** In the filter of lease-records.ts. */
+  /** In the filter of lease-table.ts. */
   readonly bucket: number;
   /** Undefined before the first grant and after the end. */
   state: LeaseState | undefined = undefined;

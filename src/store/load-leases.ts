@@ -31,7 +31,7 @@
 import type { Block } from '../base/index.js';
 import type { Ref } from './layout.js';
 import type { Grant, LeaseClient, LeaseRecord, LeaseState } from './lease-record.js';
-import { databaseOf, LeaseRecords, leaseId } from './lease-records.js';
+import { databaseOf, LeaseRecords, leaseId } from './lease-table.js';
 import type { Loaded, Store } from './store.js';
 import { TagChanges } from './tag-changes.js';
 

@@ -12,8 +12,8 @@
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { type NodeOptions, OptionsError, type RunningNode, startNode } from '../node/index.js';
-import { initiatorOf } from '../ring/index.js';
+import { type NodeOptions, OptionsError, type RunningNode, startNode } from '../server/index.js';
+import { initiatorOf } from '../topology/index.js';
 
 const MIB = 2 ** 20;
 const CHECK_EVERY_MS = 20;

@@ -4,9 +4,9 @@
  * one packet between two requests for the epoch: if both answers are equal it was executed in that epoch.
  */
 
-import type { Plain } from '../kit/frames.js';
-import { nowNs, type Rows } from '../kit/rows.js';
-import type { Seeded } from '../kit/seeded.js';
+import type { Plain } from '../harness/frames.js';
+import { nowNs, type Rows } from '../harness/rows.js';
+import type { Seeded } from '../harness/seeded.js';
 import { HOT, keysOfShard, nameOf, OWN } from './keys.js';
 import { Links, NoAnswer, type NodeAddress, Unreachable } from './links.js';
 import { DELETE, DONE, READ, REFUSED, rowOf, UNKNOWN, UNSURE, WRITE } from './operations.js';

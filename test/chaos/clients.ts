@@ -3,10 +3,10 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { fileURLToPath } from 'node:url';
 import type { Load } from './callers.js';
-import type { ClientOrder, ClientReport } from './client.js';
+import type { ClientOrder, ClientReport } from './client-process.js';
 import type { Place } from './network.js';
 
-const program = fileURLToPath(new URL('./client.js', import.meta.url));
+const program = fileURLToPath(new URL('./client-process.js', import.meta.url));
 
 export class Client {
   readonly place: Place;

@@ -1,6 +1,6 @@
 /** The connections of a caller, one per node. A node that did not answer is avoided for a while. */
-import { RawConnection } from '../kit/connection.js';
-import { decode, type Plain, plain } from '../kit/frames.js';
+import { RawConnection } from '../harness/connection.js';
+import { decode, type Plain, plain } from '../harness/frames.js';
 
 export interface NodeAddress {
   readonly host: string;

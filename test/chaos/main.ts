@@ -1,7 +1,7 @@
 /** `npm run chaos`: see run.ts. Exit code 1 for a broken guarantee, 2 if it cannot run. */
 import { parseArgs } from 'node:util';
-import { numberOf, optionsOf } from '../kit/command-line.js';
-import { missing, missingRedis } from '../kit/servers.js';
+import { numberOf, optionsOf } from '../harness/command-line.js';
+import { missing, missingRedis } from '../harness/servers.js';
 import { type FaultName, faultNames, faultWords } from './faults.js';
 import { networkProblem } from './network.js';
 import { runChaos } from './run.js';

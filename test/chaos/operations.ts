@@ -4,7 +4,7 @@
  *
  *   | kind | key | value | start | end | outcome | node | epoch |
  */
-import { eachRow } from '../kit/rows.js';
+import { eachRow } from '../harness/rows.js';
 
 /** Kinds, with the meaning of the value. Values are unique. */
 export const WRITE = 1; // what was written

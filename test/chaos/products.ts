@@ -2,10 +2,10 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { fileURLToPath } from 'node:url';
-import type { ClusterStatus } from '#layers/node';
-import { decodeTopology, isRefusal, type Topology } from '#layers/ring';
-import { RawConnection } from '../kit/connection.js';
-import { decode, type Plain, plain } from '../kit/frames.js';
+import type { ClusterStatus } from '#layers/server';
+import { decodeTopology, isRefusal, type Topology } from '#layers/topology';
+import { RawConnection } from '../harness/connection.js';
+import { decode, type Plain, plain } from '../harness/frames.js';
 import type { NodeAddress } from './links.js';
 import { type Owner, readSlots } from './slots.js';
 

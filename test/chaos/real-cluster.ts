@@ -1,5 +1,5 @@
 /** A cluster of real nodes, and the faults that can be done to it. */
-import { nowNs } from '../kit/rows.js';
+import { nowNs } from '../harness/rows.js';
 import type { Net, Place } from './network.js';
 import { type ChaosNode, Nodes } from './nodes.js';
 import { ask, ownersOf, type Product } from './products.js';

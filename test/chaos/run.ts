@@ -7,8 +7,8 @@
  */
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { nowNs } from '../kit/rows.js';
-import { Seeded } from '../kit/seeded.js';
+import { nowNs } from '../harness/rows.js';
+import { Seeded } from '../harness/seeded.js';
 import type { Load } from './callers.js';
 import { Client } from './clients.js';
 import { Cost, type Fault, type FaultName } from './faults.js';

@@ -1,5 +1,5 @@
 /** Reads the reply of CLUSTER SLOTS. */
-import type { Plain } from '../kit/frames.js';
+import type { Plain } from '../harness/frames.js';
 import type { NodeAddress } from './links.js';
 
 export interface Owner {

@@ -1,7 +1,7 @@
 /** A scenario that sends each command and subcommand of both servers with a wrong number of arguments. */
-import { RawConnection } from '../kit/connection.js';
-import type { Plain } from '../kit/frames.js';
-import type { TestServer } from '../kit/servers.js';
+import { RawConnection } from '../harness/connection.js';
+import type { Plain } from '../harness/frames.js';
+import type { TestServer } from '../harness/servers.js';
 import type { Scenario, Step } from './script.js';
 
 /**

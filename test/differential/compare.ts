@@ -3,7 +3,7 @@
  * whose reply depends on a clock, a random choice, an undefined order or an id. No rule accepts a wrong type or
  * structure.
  */
-import { decode, type Reply, show } from '../kit/frames.js';
+import { decode, type Reply, show } from '../harness/frames.js';
 
 /** Texts that always differ between servers, with the names that replace them, such as `['$id2', '17']`. */
 export type Names = readonly (readonly [name: string, value: string])[];

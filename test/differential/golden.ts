@@ -1,6 +1,6 @@
 /** Plays a scenario whose replies are written in it. */
-import { FrameScanner, show } from '../kit/frames.js';
-import type { TestServer } from '../kit/servers.js';
+import { FrameScanner, show } from '../harness/frames.js';
+import type { TestServer } from '../harness/servers.js';
 import { type Names, rules } from './compare.js';
 import { Side } from './runner.js';
 import type { Scenario, Step } from './script.js';

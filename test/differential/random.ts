@@ -6,7 +6,7 @@
  * `?` makes a word optional. No lifetime ends while the test runs, and no two are equal, so that the result does not
  * depend on the clocks of the two servers.
  */
-import { Seeded } from '../kit/seeded.js';
+import { Seeded } from '../harness/seeded.js';
 import type { Scenario, Step } from './script.js';
 
 const scenarioCount = 30;

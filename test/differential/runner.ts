@@ -5,9 +5,9 @@
  * for a fixed time: a missing reply is a failure after `replyTimeoutMs`. At the end of a scenario each connection sends
  * another PING, which shows unexpected frames.
  */
-import { RawConnection } from '../kit/connection.js';
-import { decode, encodeRequest, plain } from '../kit/frames.js';
-import type { TestServer } from '../kit/servers.js';
+import { RawConnection } from '../harness/connection.js';
+import { decode, encodeRequest, plain } from '../harness/frames.js';
+import type { TestServer } from '../harness/servers.js';
 import { type Context, explain, type Names, rules } from './compare.js';
 import type { Scenario, Step } from './script.js';
 

@@ -1,7 +1,7 @@
 /** Compares the facts that both servers return for COMMAND and INFO. */
-import { RawConnection } from '../kit/connection.js';
-import type { Plain } from '../kit/frames.js';
-import type { TestServer } from '../kit/servers.js';
+import { RawConnection } from '../harness/connection.js';
+import type { Plain } from '../harness/frames.js';
+import type { TestServer } from '../harness/servers.js';
 import { commandEntries } from './arity.js';
 
 /** Commands and subcommands which Redis 7.0 does not have; their replies are in `golden/newer.txt` or in unit tests. */

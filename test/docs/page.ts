@@ -15,9 +15,9 @@ import { chmodSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:f
 import { delimiter, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { parse as parseToml } from 'smol-toml';
-import { RawConnection } from '../kit/connection.js';
-import { decode } from '../kit/frames.js';
-import { freePort, installed, startNuthatch, type TestServer } from '../kit/servers.js';
+import { RawConnection } from '../harness/connection.js';
+import { decode } from '../harness/frames.js';
+import { freePort, installed, startNuthatch, type TestServer } from '../harness/servers.js';
 import { type Block, blocksOf, matches, stepsOf } from './blocks.js';
 import { showReply, splitArguments } from './transcript.js';
 

@@ -1,5 +1,5 @@
 /** Formats replies and splits input lines like redis-cli on a terminal. */
-import type { Reply } from '../kit/frames.js';
+import type { Reply } from '../harness/frames.js';
 
 /** The reply as redis-cli prints it. */
 export function showReply(reply: Reply, indent = ''): string {

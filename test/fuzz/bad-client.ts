@@ -5,8 +5,8 @@
  * requests do not harm other clients, not how many of them a server can handle.
  */
 import { connect, type Socket } from 'node:net';
-import { encodeRequest } from '../kit/frames.js';
-import type { Seeded } from '../kit/seeded.js';
+import { encodeRequest } from '../harness/frames.js';
+import type { Seeded } from '../harness/seeded.js';
 import type { Mutator } from './mutator.js';
 
 const kinds = [

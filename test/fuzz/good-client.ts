@@ -6,7 +6,7 @@
  * Started by `run.ts` with both ports as arguments. Each message of the parent requests a report since the last one.
  */
 import { connect, type Socket } from 'node:net';
-import { encodeRequest, FrameScanner, show } from '../kit/frames.js';
+import { encodeRequest, FrameScanner, show } from '../harness/frames.js';
 
 export interface GoodReport {
   /** Milliseconds from sending to the reply, for each request since the last report. */

@@ -1,6 +1,6 @@
 /** `npm run fuzz -- --minutes 10 --bad 200 --seed 1 --rate 200`: see run.ts. Exits with 1 when the run failed. */
 import { parseArgs } from 'node:util';
-import { numberOf, optionsOf } from '../kit/command-line.js';
+import { numberOf, optionsOf } from '../harness/command-line.js';
 import { runFuzz } from './run.js';
 
 const help = `npm run fuzz -- [options]

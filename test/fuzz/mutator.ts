@@ -3,8 +3,8 @@
  * arguments that have broken servers before), a mutator damages their bytes, and some input is no request at all. The
  * same seed gives the same bytes.
  */
-import { encodeRequest } from '../kit/frames.js';
-import type { Seeded } from '../kit/seeded.js';
+import { encodeRequest } from '../harness/frames.js';
+import type { Seeded } from '../harness/seeded.js';
 
 /**
  * Commands that bad clients do not send, since they are meant to stop the node or other clients. SLOWLOG RESET would

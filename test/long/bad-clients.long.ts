@@ -7,9 +7,9 @@ import { once } from 'node:events';
 import { readdirSync } from 'node:fs';
 import { connect } from 'node:net';
 import { after, before, test } from 'node:test';
-import { RawConnection } from '../kit/connection.js';
-import { encodeRequest } from '../kit/frames.js';
-import { startNuthatch, type TestServer } from '../kit/servers.js';
+import { RawConnection } from '../harness/connection.js';
+import { encodeRequest } from '../harness/frames.js';
+import { startNuthatch, type TestServer } from '../harness/servers.js';
 
 const mib = 1024 * 1024;
 const smallHeap = ['--max-old-space-size=256'];

@@ -10,9 +10,9 @@
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { CacheFleet } from '../client/cache-fleet.js';
-import type { Bucket } from '../client/cache-process.js';
-import { freePort, startNuthatch } from '../kit/servers.js';
+import { freePort, startNuthatch } from '../harness/servers.js';
+import { CacheFleet } from '../integration/client-processes/cache-fleet.js';
+import type { Bucket } from '../integration/client-processes/cache-process.js';
 
 const PROCESSES = 8;
 const CONNECTIONS = 50;

@@ -4,10 +4,10 @@
  */
 import assert from 'node:assert/strict';
 import { after, before, describe, type TestContext, test } from 'node:test';
-import { CacheFleet } from '../client/cache-fleet.js';
-import type { Outcome } from '../client/cache-process.js';
-import { RawConnection } from '../kit/connection.js';
-import { freePort, missingRedis, startNuthatch, startRedis, type TestServer } from '../kit/servers.js';
+import { RawConnection } from '../harness/connection.js';
+import { freePort, missingRedis, startNuthatch, startRedis, type TestServer } from '../harness/servers.js';
+import { CacheFleet } from '../integration/client-processes/cache-fleet.js';
+import type { Outcome } from '../integration/client-processes/cache-process.js';
 
 function quantile(outcomes: readonly Outcome[], share: number): number {
   const ms = outcomes.map((one) => one.ms).sort((a, b) => a - b);

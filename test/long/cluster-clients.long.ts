@@ -8,8 +8,8 @@ import { setTimeout } from 'node:timers/promises';
 import { Cluster, Redis } from 'ioredis';
 import { createCluster } from 'redis';
 import { startTestCluster, type TestCluster } from '#layers/testing';
-import { python, pythonRedisMissing, runProgram } from '../kit/run-program.js';
-import { missing } from '../kit/servers.js';
+import { python, pythonRedisMissing, runProgram } from '../harness/run-program.js';
+import { missing } from '../harness/servers.js';
 
 const PATIENCE_MS = 60_000;
 const RETRY_MS = 10;

@@ -5,10 +5,12 @@ import { after, before, describe, test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { type Cache, createCache } from '#layers/client';
-import { CacheFleet } from '../client/cache-fleet.js';
-import { missingRedis, startNuthatch, startRedis, type TestServer } from '../kit/servers.js';
+import { missingRedis, startNuthatch, startRedis, type TestServer } from '../harness/servers.js';
+import { CacheFleet } from '../integration/client-processes/cache-fleet.js';
 
-const endingProcess = fileURLToPath(new URL('../client/ending-process.js', import.meta.url));
+const endingProcess = fileURLToPath(
+  new URL('../integration/client-processes/ending-process.js', import.meta.url),
+);
 const PATIENT = { deadline: '10s', earlyRefresh: false } as const;
 
 for (const name of ['nuthatch', 'redis'] as const) {

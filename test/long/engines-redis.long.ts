@@ -1,6 +1,6 @@
 /** The engine over Redis and Valkey, over clients of others that an application brings. */
-import { testOnRedis } from '../engines/on-redis.js';
-import { ioredisClients, nodeRedisClients } from '../engines/redis-world.js';
+import { testOnRedis } from '../conformance/on-redis.js';
+import { ioredisClients, nodeRedisClients } from '../conformance/redis-world.js';
 
 testOnRedis({
   ioredis: { make: ioredisClients, tracks: false },

@@ -6,18 +6,18 @@ import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { textSlot } from '#layers/base';
 import { type Cache, type CacheOptions, createCache, type ExistingClient } from '#layers/client';
-import { testEngine } from '../engines/conformance.js';
+import { testEngine } from '../conformance/conformance.js';
 import {
   ioredisLibrary,
   type MakeClient,
   nodeRedisLibrary,
   otherLibraries,
-} from '../engines/existing-clients.js';
-import { existingClients, startProxiedClusterWorld, startRedisWorld } from '../engines/redis-world.js';
-import { SentinelServers } from '../engines/sentinel-world.js';
-import { eventually } from '../kit/eventually.js';
-import { RedisCluster } from '../kit/redis-cluster.js';
-import { missingRedis } from '../kit/servers.js';
+} from '../conformance/existing-clients.js';
+import { existingClients, startProxiedClusterWorld, startRedisWorld } from '../conformance/redis-world.js';
+import { SentinelServers } from '../conformance/sentinel-world.js';
+import { eventually } from '../harness/eventually.js';
+import { RedisCluster } from '../harness/redis-cluster.js';
+import { missingRedis } from '../harness/servers.js';
 
 const PROGRAM = 'redis-server';
 const traits = { freesOnClose: false, readsPlainly: false, tracks: false };

@@ -8,8 +8,8 @@ import { after, before, describe, test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { startTestCluster } from '#layers/testing';
-import { missingRedis, startNuthatch, startRedis, type TestServer } from '../kit/servers.js';
-import { TcpProxy } from '../kit/tcp-proxy.js';
+import { missingRedis, startNuthatch, startRedis, type TestServer } from '../harness/servers.js';
+import { TcpProxy } from '../harness/tcp-proxy.js';
 
 const SPEC = 'fake-timers.spec.cjs';
 const checkout = fileURLToPath(new URL('../../../', import.meta.url));

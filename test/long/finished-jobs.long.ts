@@ -7,7 +7,7 @@ import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import type { CacheOptions } from '#layers/client';
 
-const job = fileURLToPath(new URL('../client/finished-job.js', import.meta.url));
+const job = fileURLToPath(new URL('../integration/client-processes/finished-job.js', import.meta.url));
 /** Distinguishes a hang from a busy machine. */
 const LIMIT_MS = 60_000;
 

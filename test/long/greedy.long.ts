@@ -6,8 +6,8 @@ import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { connect } from 'node:net';
 import { after, before, test } from 'node:test';
-import { RawConnection } from '../kit/connection.js';
-import { startNuthatch, type TestServer } from '../kit/servers.js';
+import { RawConnection } from '../harness/connection.js';
+import { startNuthatch, type TestServer } from '../harness/servers.js';
 
 const mib = 2 ** 20;
 const million = 1_000_000;

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { createCache } from '#layers/client';
-import { missingRedis, startNuthatch, startRedis, type TestServer } from '../kit/servers.js';
+import { missingRedis, startNuthatch, startRedis, type TestServer } from '../harness/servers.js';
 
 const keys = Array.from({ length: 150_000 }, (_, i) => `row:${i}`);
 

@@ -4,8 +4,8 @@
  */
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
-import { RawConnection } from '../kit/connection.js';
-import { startNuthatch, type TestServer } from '../kit/servers.js';
+import { RawConnection } from '../harness/connection.js';
+import { startNuthatch, type TestServer } from '../harness/servers.js';
 
 const long = Buffer.alloc(20_000_000, 'a');
 const digits = Buffer.alloc(20_000_000, '1');

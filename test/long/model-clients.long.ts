@@ -1,6 +1,6 @@
 /** The model test (model/model-test.ts) over the clients of other libraries, each with one server and with a cluster. */
-import { ioredisLibrary, nodeRedisLibrary, otherLibraries } from '../engines/existing-clients.js';
-import { missingRedis } from '../kit/servers.js';
+import { ioredisLibrary, nodeRedisLibrary, otherLibraries } from '../conformance/existing-clients.js';
+import { missingRedis } from '../harness/servers.js';
 import { redisEngine } from '../model/engines.js';
 import { testModel } from '../model/model-test.js';
 

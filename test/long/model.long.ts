@@ -1,5 +1,5 @@
 /** The model test (model/model-test.ts) on all engines to which a cache connects by itself. */
-import { installed, missingRedis } from '../kit/servers.js';
+import { installed, missingRedis } from '../harness/servers.js';
 import { clusterEngine, memoryEngine, nodeEngine, redisEngine } from '../model/engines.js';
 import { testModel } from '../model/model-test.js';
 

@@ -2,10 +2,10 @@
 import assert from 'node:assert/strict';
 import { after, before, describe, test } from 'node:test';
 import { type Cache, Connection, createCache } from '#layers/client';
-import { eventually } from '../kit/eventually.js';
-import { missing, missingRedis, startNuthatch, startRedis, type TestServer } from '../kit/servers.js';
-import { SplicingProxy } from '../kit/splicing-proxy.js';
-import { TcpProxy } from '../kit/tcp-proxy.js';
+import { eventually } from '../harness/eventually.js';
+import { missing, missingRedis, startNuthatch, startRedis, type TestServer } from '../harness/servers.js';
+import { SplicingProxy } from '../harness/splicing-proxy.js';
+import { TcpProxy } from '../harness/tcp-proxy.js';
 
 const KB = 1_024;
 

@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { after, before, test } from 'node:test';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { buildSync, type Format } from 'esbuild';
-import { startNuthatch, type TestServer } from '../kit/servers.js';
+import { startNuthatch, type TestServer } from '../harness/servers.js';
 
 const checkout = fileURLToPath(new URL('../../../', import.meta.url));
 const manifest = JSON.parse(readFileSync(join(checkout, 'package.json'), 'utf8'));
@@ -184,7 +184,7 @@ test('the command, the node and the library report the version in package.json',
   assert.deepEqual(
     versions,
     [manifest.version, manifest.version],
-    'change version.ts in src/client and src/node',
+    'change version.ts in src/client and src/server',
   );
   const command = run(process.execPath, [join(installed, manifest.bin.nuthatch), '--version'], folder);
   assert.ok(command.includes(manifest.version), command);
@@ -205,7 +205,9 @@ test('the thread of a cluster node starts from a module and from CommonJS', () =
 });
 
 test('the thread of the agent runs from the package', () => {
-  const module = pathToFileURL(join(installed, 'dist', 'node', 'cluster', 'thread', 'agent-client.js')).href;
+  const module = pathToFileURL(
+    join(installed, 'dist', 'server', 'cluster', 'thread', 'agent-client.js'),
+  ).href;
   const program = `
     import { AgentClient } from ${JSON.stringify(module)};
     const log = { debug() {}, info() {}, warn: console.error, error: console.error };

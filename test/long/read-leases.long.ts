@@ -6,12 +6,12 @@ import { after, before, describe, test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { type Cache, Connection, createCache } from '#layers/client';
 import { startTestCluster, type TestCluster } from '#layers/testing';
-import { nowNs } from '../kit/rows.js';
-import { startNuthatch, type TestServer } from '../kit/servers.js';
-import { TcpProxy } from '../kit/tcp-proxy.js';
+import { nowNs } from '../harness/rows.js';
+import { startNuthatch, type TestServer } from '../harness/servers.js';
+import { TcpProxy } from '../harness/tcp-proxy.js';
 
 const PATIENT = { deadline: '10s', invalidationDeadline: '60s', ttl: '1h' } as const;
-const PROGRAM = fileURLToPath(new URL('../client/near-reader.js', import.meta.url));
+const PROGRAM = fileURLToPath(new URL('../integration/client-processes/near-reader.js', import.meta.url));
 
 /**
  * Another process has the old value near, and reads it until it may not. Meanwhile the value is invalidated. Returns false if

@@ -3,10 +3,10 @@ import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { textSlot } from '#layers/base';
 import { createCache } from '#layers/client';
-import { eventually } from '../kit/eventually.js';
-import { asOwnProcess } from '../kit/own-process.js';
-import { RedisCluster } from '../kit/redis-cluster.js';
-import { installed, missingRedis } from '../kit/servers.js';
+import { eventually } from '../harness/eventually.js';
+import { asOwnProcess } from '../harness/own-process.js';
+import { RedisCluster } from '../harness/redis-cluster.js';
+import { installed, missingRedis } from '../harness/servers.js';
 import { runTorture } from '../torture/run.js';
 
 const KEYS = Array.from({ length: 60 }, (_, i) => `key:${i}`);

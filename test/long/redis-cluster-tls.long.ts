@@ -6,8 +6,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { type ClientError, createCache } from '#layers/client';
-import { RedisCluster } from '../kit/redis-cluster.js';
-import { missingRedis } from '../kit/servers.js';
+import { RedisCluster } from '../harness/redis-cluster.js';
+import { missingRedis } from '../harness/servers.js';
 
 const folder = mkdtempSync(join(tmpdir(), 'nuthatch-cluster-tls-'));
 const path = (name: string): string => join(folder, name);

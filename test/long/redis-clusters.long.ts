@@ -1,7 +1,7 @@
 /** The engine over real clusters of Redis and Valkey. */
-import { testEngine } from '../engines/conformance.js';
-import { startRedisClusterWorld } from '../engines/redis-cluster-world.js';
-import { installed, missingRedis } from '../kit/servers.js';
+import { testEngine } from '../conformance/conformance.js';
+import { startRedisClusterWorld } from '../conformance/redis-cluster-world.js';
+import { installed, missingRedis } from '../harness/servers.js';
 
 /** More programs can be given, such as NUTHATCH_REDIS_SERVERS=/opt/redis8/bin/redis-server. */
 const given = process.env.NUTHATCH_REDIS_SERVERS?.split(',') ?? [];

@@ -15,9 +15,9 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { setTimeout as passes } from 'node:timers/promises';
 import { type Cache, createCache } from '#layers/client';
-import { type RunningNode, startNode } from '#layers/node';
+import { type RunningNode, startNode } from '#layers/server';
 import { startTestCluster } from '#layers/testing';
-import { FAR_NAME, RegionProxy } from '../kit/region-proxy.js';
+import { FAR_NAME, RegionProxy } from '../harness/region-proxy.js';
 
 const CUT_MS = 1_000 * Number(process.env['NUTHATCH_CUT_SECONDS'] ?? 15);
 const NORMAL_MS = 4_000;

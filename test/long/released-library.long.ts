@@ -3,8 +3,8 @@ import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { after, before, describe, test } from 'node:test';
 import { type Cache, createCache, type Serializer, structuredSerializer } from '#layers/client';
-import { buildRelease, missingRelease, type Release } from '../kit/releases.js';
-import { missingRedis, start, startNuthatch, startRedis, type TestServer } from '../kit/servers.js';
+import { buildRelease, missingRelease, type Release } from '../harness/releases.js';
+import { missingRedis, start, startNuthatch, startRedis, type TestServer } from '../harness/servers.js';
 
 const COMMIT = 'b02eca97';
 const skip = missingRelease(COMMIT);

@@ -21,7 +21,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
 import { fileURLToPath } from 'node:url';
-import { missingRelease, RELEASES } from '../kit/releases.js';
+import { missingRelease, RELEASES } from '../harness/releases.js';
 
 const ENTRIES = ['client/index', 'lru/index', 'metrics/index', 'node/server', 'testing/index'];
 /** The types whose values applications create. The library creates the others, so those may gain required members. */

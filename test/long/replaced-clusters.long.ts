@@ -5,9 +5,9 @@ import { type AddressInfo, connect, createServer } from 'node:net';
 import { describe, test } from 'node:test';
 import { type Cache, createCache } from '#layers/client';
 import { startTestCluster } from '#layers/testing';
-import { eventually } from '../kit/eventually.js';
-import { RedisCluster } from '../kit/redis-cluster.js';
-import { missingRedis } from '../kit/servers.js';
+import { eventually } from '../harness/eventually.js';
+import { RedisCluster } from '../harness/redis-cluster.js';
+import { missingRedis } from '../harness/servers.js';
 
 const portOf = (url: string): number => Number(new URL(url).port);
 

@@ -9,9 +9,9 @@ import { join } from 'node:path';
 import { afterEach, test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type Cache, createCache } from '#layers/client';
-import { Command, nuthatch } from '../cli/commands.js';
-import { buildRelease, missingRelease, RELEASES, type Release } from '../kit/releases.js';
-import { freePort } from '../kit/servers.js';
+import { buildRelease, missingRelease, RELEASES, type Release } from '../harness/releases.js';
+import { Command, nuthatch } from '../harness/run-nuthatch.js';
+import { freePort } from '../harness/servers.js';
 
 const SECRET = 'a secret that only these nodes know';
 const NODES = 4;

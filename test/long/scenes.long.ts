@@ -6,13 +6,13 @@ import { test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { networkProblem } from '../chaos/network.js';
-import { missingRedis } from '../kit/servers.js';
+import { missingRedis } from '../harness/servers.js';
 
 type Facts = Readonly<Record<string, number>>;
 
-const program = fileURLToPath(new URL('../../scenes/main.js', import.meta.url));
+const program = fileURLToPath(new URL('../../demo/scenes/main.js', import.meta.url));
 const benches = fileURLToPath(new URL('../../bench/main.js', import.meta.url));
-const shopPackages = fileURLToPath(new URL('../../../examples/catalog/node_modules', import.meta.url));
+const shopPackages = fileURLToPath(new URL('../../../demo/shop/node_modules', import.meta.url));
 /** Far above what a scene takes. */
 const limitMs = 240_000;
 
@@ -73,7 +73,7 @@ test('partition: both sides never accept writes at the same time, and no deleted
 });
 
 test('redis-cluster: no old price is seen while a slot moves and a primary is dead', {
-  skip: noRedis || (!existsSync(shopPackages) && 'examples/catalog is not installed: npm run example'),
+  skip: noRedis || (!existsSync(shopPackages) && 'demo/shop is not installed: npm run example'),
 }, async () => {
   const [ours, usual] = await show('redis-cluster', 'nuthatch', 'get-then-set');
   assert.ok((ours['requests'] as number) > 0 && (ours['prices changed'] as number) > 0);

@@ -2,10 +2,10 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { type Cache, ClientError, createCache, utf8Text } from '#layers/client';
-import { testEngine } from '../engines/conformance.js';
-import { type GroupMember, SentinelServers, startSentinelWorld } from '../engines/sentinel-world.js';
-import { eventually } from '../kit/eventually.js';
-import { installed, missingRedis } from '../kit/servers.js';
+import { testEngine } from '../conformance/conformance.js';
+import { type GroupMember, SentinelServers, startSentinelWorld } from '../conformance/sentinel-world.js';
+import { eventually } from '../harness/eventually.js';
+import { installed, missingRedis } from '../harness/servers.js';
 
 const DOWN_AFTER_MS = 1_000;
 const KEYS = Array.from({ length: 20 }, (_, i) => `price:${i}`);

@@ -3,9 +3,9 @@ import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
 import { test } from 'node:test';
 import { fileURLToPath } from 'node:url';
-import { FAULT_KINDS } from '#layers/sim';
+import { FAULT_KINDS } from '../sim/index.js';
 
-const MAIN = fileURLToPath(new URL('../sim/main.js', import.meta.url));
+const MAIN = fileURLToPath(new URL('../sim/command/main.js', import.meta.url));
 
 function sim(...words: string[]): {
   readonly code: number | null;

@@ -4,10 +4,10 @@
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { regressionSeedsOf } from '../sim/known-seeds.js';
-import { runMutants, runSeeds, type SeedsOptions } from '../sim/seeds.js';
-import { describeTally } from '../sim/tally.js';
-import { mutantsFoundBy, worldNamed, worldNames } from '../sim/worlds.js';
+import { mutantsFoundBy, worldNamed, worldNames } from '../sim/command/experiments.js';
+import { regressionSeedsOf } from '../sim/command/known-seeds.js';
+import { runMutants, runSeeds, type SeedsOptions } from '../sim/command/seeds.js';
+import { describeTally } from '../sim/command/tally.js';
 
 const SEEDS = { from: 1, to: 501 };
 const TWICE = { from: 1, to: 21 };

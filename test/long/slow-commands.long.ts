@@ -4,10 +4,10 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { nuthatch } from '../cli/commands.js';
-import { RawConnection } from '../kit/connection.js';
-import { eventually } from '../kit/eventually.js';
-import { freePort, startNuthatch, type TestServer } from '../kit/servers.js';
+import { RawConnection } from '../harness/connection.js';
+import { eventually } from '../harness/eventually.js';
+import { nuthatch } from '../harness/run-nuthatch.js';
+import { freePort, startNuthatch, type TestServer } from '../harness/servers.js';
 
 /** The write lease lasts 1.5 s. */
 const BLOCKED_MS = 4000;

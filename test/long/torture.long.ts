@@ -4,7 +4,7 @@
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { missing, missingRedis } from '../kit/servers.js';
+import { missing, missingRedis } from '../harness/servers.js';
 import { runTorture, type TortureVerdict } from '../torture/run.js';
 import type { EngineName } from '../torture/server.js';
 

@@ -1,8 +1,8 @@
 /** A transaction whose replies are more than a client may be given: it is done whole, and the client is closed. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { RawConnection } from '../kit/connection.js';
-import { startNuthatch } from '../kit/servers.js';
+import { RawConnection } from '../harness/connection.js';
+import { startNuthatch } from '../harness/servers.js';
 
 test('EXEC executes all commands, even if there is no room for their replies', async () => {
   const node = await startNuthatch(['--max-clients-memory', 'off']);

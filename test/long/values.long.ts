@@ -7,8 +7,8 @@ import { createHash } from 'node:crypto';
 import { once } from 'node:events';
 import { connect } from 'node:net';
 import { test } from 'node:test';
-import { RawConnection } from '../kit/connection.js';
-import { startNuthatch } from '../kit/servers.js';
+import { RawConnection } from '../harness/connection.js';
+import { startNuthatch } from '../harness/servers.js';
 
 const mib = 2 ** 20;
 const maxValueBytes = 512 * mib;

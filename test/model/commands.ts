@@ -3,8 +3,8 @@
 import assert from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';
 import fc from 'fast-check';
-import { succeeds } from '../kit/eventually.js';
-import { awaitedCommand, type Command, command } from './command.js';
+import { succeeds } from '../harness/eventually.js';
+import { awaitedCommand, type Command, command } from './command-base.js';
 import * as model from './key-model.js';
 import { KEYS, SHORT_TTL_MS } from './options.js';
 import { readCommands, readOften } from './read-commands.js';

@@ -2,12 +2,12 @@
 
 import { CacheMemory, type CacheOptions, createCache, type ExistingClient } from '#layers/client';
 import { startTestCluster } from '#layers/testing';
-import type { MakeClient, TestClient } from '../engines/existing-clients.js';
-import { RawConnection } from '../kit/connection.js';
-import { eventually, succeeds } from '../kit/eventually.js';
-import { RedisCluster } from '../kit/redis-cluster.js';
-import { startServerlessProxy } from '../kit/serverless-proxy.js';
-import { startNuthatch, startRedis, type TestServer } from '../kit/servers.js';
+import type { MakeClient, TestClient } from '../conformance/existing-clients.js';
+import { RawConnection } from '../harness/connection.js';
+import { eventually, succeeds } from '../harness/eventually.js';
+import { RedisCluster } from '../harness/redis-cluster.js';
+import { startServerlessProxy } from '../harness/serverless-proxy.js';
+import { startNuthatch, startRedis, type TestServer } from '../harness/servers.js';
 
 const MIB = 2 ** 20;
 /** No engine accepts a value of this size. */

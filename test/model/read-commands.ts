@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { ClientError, KeysFailed, type LoadContext, type Peeked } from '#layers/client';
-import { command, errorOf, keyIn, optionsOf } from './command.js';
+import { command, errorOf, keyIn, optionsOf } from './command-base.js';
 import type { Operation } from './history.js';
 import * as model from './key-model.js';
 import { key, keys, type Loading, loading, type Storing, storing } from './options.js';

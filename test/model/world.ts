@@ -1,7 +1,7 @@
 /** The two caches of one sequence of commands, and the record of what they did. */
 import assert from 'node:assert/strict';
 import { type Cache, type CacheEvents, type CacheOptions, ClientError, createCache } from '#layers/client';
-import { eventually, succeeds } from '../kit/eventually.js';
+import { eventually, succeeds } from '../harness/eventually.js';
 import { type ModelEngine, OVERSIZED_BYTES } from './engines.js';
 import { checkHistory, type Operation } from './history.js';
 import type { Entry, Value } from './key-model.js';

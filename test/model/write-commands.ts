@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';
 import fc from 'fast-check';
 import { ClientError } from '#layers/client';
-import { assertExcused, type Caller, command, errorOf, keyIn, optionsOf } from './command.js';
+import { assertExcused, type Caller, command, errorOf, keyIn, optionsOf } from './command-base.js';
 import * as model from './key-model.js';
 import { KEYS, key, keys, SHORT_TTL_MS, type Storing, storing, TAGS, tags } from './options.js';
 import { type Call, isNotAnInteger, type View, type World } from './world.js';

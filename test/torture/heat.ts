@@ -5,7 +5,7 @@
 import { connect } from 'node:net';
 import type { NodeAddress } from '../chaos/links.js';
 import { pause } from '../chaos/real-cluster.js';
-import { encodeRequest } from '../kit/frames.js';
+import { encodeRequest } from '../harness/frames.js';
 import { nameOf } from './operations.js';
 
 const HOT_KEYS = 4;

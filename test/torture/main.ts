@@ -2,7 +2,7 @@
  * `npm run torture -- --engine nuthatch --interleavings 1000000 --seed 1`: see run.ts. Exits with 1 after a failure.
  */
 import { parseArgs } from 'node:util';
-import { numberOf, optionsOf } from '../kit/command-line.js';
+import { numberOf, optionsOf } from '../harness/command-line.js';
 import { runTorture } from './run.js';
 import { ENGINES, type EngineName } from './server.js';
 

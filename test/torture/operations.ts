@@ -11,8 +11,8 @@
  * Half of the keys have a tag, which they share with others.
  */
 import type { Cache, LoadContext, LoadOptions } from '#layers/client';
-import { nowNs } from '../kit/rows.js';
-import type { Seeded } from '../kit/seeded.js';
+import { nowNs } from '../harness/rows.js';
+import type { Seeded } from '../harness/seeded.js';
 import type { Answers } from './answers.js';
 import { INVALIDATED, NEAR, READ, READ_FAILED, READ_NOTHING, type Recorder } from './records.js';
 import type { RowClient } from './rows.js';

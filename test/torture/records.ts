@@ -6,7 +6,7 @@
  * The start is read before an operation begins and the end after it has resolved. So if one row ends before another
  * starts, the operations were executed in this order, also in different processes.
  */
-import { eachRow, nowNs, Rows } from '../kit/rows.js';
+import { eachRow, nowNs, Rows } from '../harness/rows.js';
 
 /** Kinds of operations; what a row's version says. */
 export const READ = 1; // the value's

@@ -13,7 +13,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { connect, createServer, type Server, type Socket } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { nowNs } from '../kit/rows.js';
+import { nowNs } from '../harness/rows.js';
 
 const READ_ROW = 1;
 const WRITE_ROW = 2;

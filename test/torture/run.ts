@@ -11,9 +11,9 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { fileURLToPath } from 'node:url';
-import { RawConnection } from '../kit/connection.js';
-import { nowNs } from '../kit/rows.js';
-import { Seeded } from '../kit/seeded.js';
+import { RawConnection } from '../harness/connection.js';
+import { nowNs } from '../harness/rows.js';
+import { Seeded } from '../harness/seeded.js';
 import { History } from './history.js';
 import { isNothing } from './operations.js';
 import { RowServer } from './rows.js';

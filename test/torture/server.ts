@@ -1,6 +1,6 @@
 /** The server in a process of its own, or the cluster. */
-import { Seeded } from '../kit/seeded.js';
-import { startNuthatch, startRedis, type TestServer } from '../kit/servers.js';
+import { Seeded } from '../harness/seeded.js';
+import { startNuthatch, startRedis, type TestServer } from '../harness/servers.js';
 import { TorturedCluster } from './tortured-cluster.js';
 import { TorturedRedisCluster } from './tortured-redis-cluster.js';
 

@@ -13,7 +13,7 @@ import { type Net, Network, networkProblem } from '../chaos/network.js';
 import type { ChaosNode } from '../chaos/nodes.js';
 import { nuthatch, type Product } from '../chaos/products.js';
 import { RealCluster, until } from '../chaos/real-cluster.js';
-import type { Seeded } from '../kit/seeded.js';
+import type { Seeded } from '../harness/seeded.js';
 import { heat } from './heat.js';
 import type { ServerOrder, TorturedServer } from './server.js';
 

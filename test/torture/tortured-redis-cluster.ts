@@ -7,9 +7,9 @@
  * may be affected. No slot moves while it is replaced, since Redis does not keep the state of a move through that.
  */
 import { textSlot } from '#layers/base';
-import { RedisCluster } from '../kit/redis-cluster.js';
-import { nowNs } from '../kit/rows.js';
-import type { Seeded } from '../kit/seeded.js';
+import { RedisCluster } from '../harness/redis-cluster.js';
+import { nowNs } from '../harness/rows.js';
+import type { Seeded } from '../harness/seeded.js';
 import { namesOf } from './operations.js';
 import type { TorturedServer } from './server.js';
 

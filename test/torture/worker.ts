@@ -3,8 +3,8 @@
  * stop it at any time, and gets its rows.
  */
 import { type Cache, CacheMemory, createCache } from '#layers/client';
-import { nowNs } from '../kit/rows.js';
-import { Seeded } from '../kit/seeded.js';
+import { nowNs } from '../harness/rows.js';
+import { Seeded } from '../harness/seeded.js';
 import { Answers } from './answers.js';
 import { Operations } from './operations.js';
 import { Recorder } from './records.js';

@@ -14,7 +14,7 @@ import {
   type Shard,
   type SlotRange,
   type Topology,
-} from '../../ring/index.js';
+} from '../../topology/index.js';
 import { NOTHING_LISTENS, OUT_OF_REACH } from '../connection/node-connection.js';
 import type { ClusterView, NodeReport } from './cluster-view.js';
 

@@ -4,8 +4,8 @@
  *   asked node ─> its status and topology ─> all nodes that these name, AT_ONCE at a time ─> their statuses, newer topologies
  */
 import { addressText, splitAddress } from '../../base/index.js';
-import type { ClusterStatus } from '../../node/index.js';
-import { decodeTopology, isRefusal, type NodeId, type Topology } from '../../ring/index.js';
+import type { ClusterStatus } from '../../server/index.js';
+import { decodeTopology, isRefusal, type NodeId, type Topology } from '../../topology/index.js';
 import type { AskedNode } from '../connection/flag-reader.js';
 import { GreetingError } from '../connection/greeting.js';
 import { reachableHost } from '../connection/node-address.js';

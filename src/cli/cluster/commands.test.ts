@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { after, describe, it } from 'node:test';
-import { applyChange, isRefusal } from '../../ring/index.js';
+import { applyChange, isRefusal } from '../../topology/index.js';
 import { viewCluster } from './cluster-view.js';
 import { clockProblem, handOver, planHandOver } from './failover.js';
 import {

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import type { Topology, TopologyNode } from '../../ring/index.js';
+import type { Topology, TopologyNode } from '../../topology/index.js';
 import { painter } from '../terminal/text-style.js';
 import { summarize } from './cluster-summary.js';
 import { doctorText, examine } from './doctor.js';

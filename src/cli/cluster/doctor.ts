@@ -5,7 +5,7 @@
  *   risky   all works, but the next failure does more harm than it needs to
  */
 import { formatBytes, readableBytes, readableSeconds } from '../../base/index.js';
-import type { NodeId, Topology, TopologyNode } from '../../ring/index.js';
+import type { NodeId, Topology, TopologyNode } from '../../topology/index.js';
 import { type Paint, wrapped } from '../terminal/text-style.js';
 import {
   type ClusterSummary,

@@ -4,7 +4,7 @@
  *   CLUSTER HANDOVER ─> the primary stops writing, waits for the replica, releases its lease ─> the replica is primary
  */
 import { addressText, readableSeconds } from '../../base/index.js';
-import { isRefusal, type NodeLife, type Refusal, type Topology } from '../../ring/index.js';
+import { isRefusal, type NodeLife, type Refusal, type Topology } from '../../topology/index.js';
 import type { AskedNode } from '../connection/flag-reader.js';
 import { reachableHost } from '../connection/node-address.js';
 import { ask, connectToNode } from '../connection/node-client.js';

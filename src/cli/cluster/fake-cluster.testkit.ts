@@ -1,8 +1,8 @@
 /** Fakes a cluster for tests: a topology, the statuses of its nodes, and small servers that return them. */
 import { createServer, type Server, type Socket } from 'node:net';
 import { Block } from '../../base/index.js';
-import type { ClusterStatus, TimelineEntry } from '../../node/index.js';
 import { NEED_MORE, READY, ReplyReader } from '../../resp/index.js';
+import type { ClusterStatus, TimelineEntry } from '../../server/index.js';
 import {
   encodeTopology,
   firstTopology,
@@ -11,7 +11,7 @@ import {
   type Topology,
   type TopologyNode,
   topologyDefaults,
-} from '../../ring/index.js';
+} from '../../topology/index.js';
 import type { ClusterView, NodeReport } from './cluster-view.js';
 
 export interface FakeShape {

@@ -1,7 +1,7 @@
 /** `nuthatch cluster init`: creates a cluster from nodes that were started for it. */
 import { readableSeconds, splitAddress } from '../../base/index.js';
-import type { ClusterStatus } from '../../node/index.js';
-import { initiatorOf, type Refusal, type TopologyNode } from '../../ring/index.js';
+import type { ClusterStatus } from '../../server/index.js';
+import { initiatorOf, type Refusal, type TopologyNode } from '../../topology/index.js';
 import type { Access } from '../connection/flag-reader.js';
 import { type NodeAddress, nodeAddressText, reachableHost } from '../connection/node-address.js';
 import { ask, askText, connectToNode } from '../connection/node-client.js';

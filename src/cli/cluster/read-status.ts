@@ -8,7 +8,7 @@ import type {
   FollowerStatus,
   MemberStatus,
   TimelineEntry,
-} from '../../node/index.js';
+} from '../../server/index.js';
 
 /** Most members, and most entries of the timeline; no node sends more. */
 const MAX_ITEMS = 10_000;

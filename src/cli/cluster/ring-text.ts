@@ -8,7 +8,7 @@
  *   14:03:07.250  shard 1: primary 127.0.0.1:7000 -> 127.0.0.1:7003 (epoch 2)
  */
 import { readableShare } from '../../base/index.js';
-import { type SlotRange, withAddresses } from '../../ring/index.js';
+import { type SlotRange, withAddresses } from '../../topology/index.js';
 import { type Paint, wrapped } from '../terminal/text-style.js';
 import type { ClusterSummary, ShardSummary } from './cluster-summary.js';
 import { clockText, type HistoryEntry } from './timeline.js';

@@ -1,5 +1,5 @@
 /** Runs the commands of `nuthatch cluster`: reads the flags, prints the result, returns the exit code. */
-import { isRefusal, MAX_REPLICAS, MAX_SHARDS } from '../../ring/index.js';
+import { isRefusal, MAX_REPLICAS, MAX_SHARDS } from '../../topology/index.js';
 import { FlagReader, type TextFlags } from '../connection/flag-reader.js';
 import {
   type NodeAddress,

@@ -4,7 +4,7 @@
  * Several nodes record the same event some ms apart: it is shown once, with the earliest time. Times are converted to
  * our clock.
  */
-import type { NodeId } from '../../ring/index.js';
+import type { NodeId } from '../../topology/index.js';
 import type { NodeReport } from './cluster-view.js';
 
 /** Equal texts of two nodes within this time are one event. */

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { resolve } from '../../node/index.js';
+import { resolve } from '../../server/index.js';
 import { clusterOptions } from './cluster-settings.js';
 import { type Flags, loadSettings, SettingsError } from './settings.js';
 import type { Variables } from './variables.js';

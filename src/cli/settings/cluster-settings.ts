@@ -1,6 +1,6 @@
 /** Checks the settings of a cluster node. Without `cluster`, `join` or `voter` the others have no effect. */
 import { addressText, BUS_PORT_OFFSET, MAX_PORT } from '../../base/index.js';
-import { type ClusterOptions, isAnyAddress, isLoopback } from '../../node/index.js';
+import { type ClusterOptions, isAnyAddress, isLoopback } from '../../server/index.js';
 import { type OptionName, optionNames, optionSpec, type Settings } from '../options-table.js';
 
 export function isOfCluster(settings: Settings): boolean {

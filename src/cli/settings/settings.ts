@@ -7,7 +7,7 @@
  */
 import { isDeepStrictEqual } from 'node:util';
 import { nearestName } from '../../base/index.js';
-import { isLoopback, type TlsOptions } from '../../node/index.js';
+import { isLoopback, type TlsOptions } from '../../server/index.js';
 import { file as fileKind } from '../option-kinds.js';
 import { flagOf, type OptionName, optionNames, optionSpec, type Settings } from '../options-table.js';
 import { escaped, shownValue } from '../terminal/safe-text.js';

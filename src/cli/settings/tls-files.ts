@@ -1,6 +1,6 @@
 /** Reads the certificate, the key and the authorities of a node: at the start, and again on SIGHUP. */
 import { readFileSync } from 'node:fs';
-import { type TlsOptions, type TlsProblem, tlsProblems } from '../../node/index.js';
+import { type TlsOptions, type TlsProblem, tlsProblems } from '../../server/index.js';
 import type { OptionName, Settings } from '../options-table.js';
 import { reasonOf } from './file-problem.js';
 

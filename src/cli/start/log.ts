@@ -8,7 +8,7 @@
  */
 import { writeSync } from 'node:fs';
 import { setTimeout as delay } from 'node:timers/promises';
-import type { Log } from '../../node/index.js';
+import type { Log } from '../../server/index.js';
 import { escaped, escapedJson } from '../terminal/safe-text.js';
 import type { Screen } from '../terminal/screen.js';
 

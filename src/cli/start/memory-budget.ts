@@ -1,5 +1,5 @@
 import { readableBytes } from '../../base/index.js';
-import { type MemoryLimit, memoryLimit } from '../../node/index.js';
+import { type MemoryLimit, memoryLimit } from '../../server/index.js';
 import type { MemoryAmount, Range } from '../option-kinds.js';
 
 export interface MemoryBudget {

@@ -8,7 +8,7 @@
  */
 import { constants } from 'node:os';
 import { readableSeconds } from '../../base/index.js';
-import { JoinError, type RunningNode } from '../../node/index.js';
+import { JoinError, type RunningNode } from '../../server/index.js';
 import { ExitCode } from '../exit-codes.js';
 import type { Variables } from '../settings/variables.js';
 import type { NodeLog } from './log.js';

@@ -10,7 +10,7 @@ import {
   type RunningNode,
   startNode,
   type TlsOptions,
-} from '../../node/index.js';
+} from '../../server/index.js';
 import { ExitCode } from '../exit-codes.js';
 import { flagOf, type Settings } from '../options-table.js';
 import { clusterOptions, isOfCluster } from '../settings/cluster-settings.js';

@@ -1,6 +1,6 @@
 /** `nuthatch start --status`: the traffic of a node, as a line at the bottom of the terminal or in the log. */
 import { readableBytes, readableCount, readableShare } from '../../base/index.js';
-import type { RunningNode } from '../../node/index.js';
+import type { RunningNode } from '../../server/index.js';
 import type { Screen } from '../terminal/screen.js';
 import { painter } from '../terminal/text-style.js';
 import type { NodeLog } from './log.js';

@@ -4,7 +4,7 @@ import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, describe, it } from 'node:test';
-import { makeFolder } from '../../node/index.js';
+import { makeFolder } from '../../server/index.js';
 import { LogFile, shownLogLine } from './node-logs.js';
 import { freeRow, takenPort } from './ports.js';
 import { readShape, writeShape } from './up-shape.js';

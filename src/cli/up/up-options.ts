@@ -1,8 +1,8 @@
 /** The options of `nuthatch up`, and the nodes that it starts. */
 import { availableParallelism } from 'node:os';
 import { BUS_PORT_OFFSET } from '../../base/index.js';
-import { optionRanges } from '../../node/index.js';
-import { MAX_REPLICAS, MAX_SHARDS, type Refusal } from '../../ring/index.js';
+import { optionRanges } from '../../server/index.js';
+import { MAX_REPLICAS, MAX_SHARDS, type Refusal } from '../../topology/index.js';
 import { counted } from '../cluster/cluster-summary.js';
 import { FlagReader, type TextFlags } from '../connection/flag-reader.js';
 import { DEFAULT_PORT } from '../connection/node-address.js';

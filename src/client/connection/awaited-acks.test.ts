@@ -1,9 +1,9 @@
 /** Answers that are acknowledged later, by pushes. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { utf8Text } from './bulk-decoders.js';
 import { eventually } from './fake-server.testkit.js';
 import { code, withReady } from './staged-connection.testkit.js';
+import { utf8Text } from './string-decoders.js';
 
 const TEXT = { decode: utf8Text };
 const awaited = (number: number, answer: string): string => `|1\r\n+ack\r\n:${number}\r\n${answer}`;

@@ -3,7 +3,7 @@ import { createSecureContext, type ConnectionOptions as TlsConnectionOptions } f
 import { addressText, type RandomSource } from '../../base/index.js';
 import { type Reply, type ReplyLimits, replyLimits } from '../../resp/index.js';
 import { ClientOptionsError } from '../errors.js';
-import { newRandom } from '../new-random.js';
+import { newRandom } from '../random.js';
 import { hostTime, type TimeSource } from '../time.js';
 import type { Argument } from './command-encoder.js';
 import type { Connection } from './connection.js';

@@ -13,12 +13,12 @@ import { type Reply, ReplyMap, ReplyVerbatim } from '../../resp/index.js';
 import { ClientError, ReplyFailure } from '../errors.js';
 import { realQueueMicrotask } from '../time.js';
 import { LIBRARY_NAME, LIBRARY_VERSION } from '../version.js';
-import { utf8Text } from './bulk-decoders.js';
 import type { Argument } from './command-encoder.js';
 import type { ServerGreeting } from './connection-event.js';
 import type { PasswordSource, ResolvedConnectionOptions } from './connection-options.js';
 import type { Link } from './link.js';
 import type { LinkCallOptions } from './pending-calls.js';
+import { utf8Text } from './string-decoders.js';
 
 const SHOWN_CHARS = 200;
 

@@ -34,7 +34,6 @@ import {
 import { ClientError, ReplyFailure } from '../errors.js';
 import { realNextTick, type Timer } from '../time.js';
 import { ACK, AwaitedAcks } from './awaited-acks.js';
-import { skipBulk, utf8Text } from './bulk-decoders.js';
 import { type Argument, argumentProblem, TOO_LARGE } from './command-encoder.js';
 import type { ResolvedConnectionOptions } from './connection-options.js';
 import { dropSocket, isWithoutTls, openSocket } from './open-socket.js';
@@ -46,6 +45,7 @@ import {
   PendingCalls,
   type Settle,
 } from './pending-calls.js';
+import { skipBulk, utf8Text } from './string-decoders.js';
 
 const TICK_MS = 10;
 /** 5 s, longer than usual deadlines. */

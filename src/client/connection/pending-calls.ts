@@ -6,7 +6,7 @@
  */
 import { NOT_IN_WHEEL, type WheelItem } from '../../base/index.js';
 import type { BulkDecoder } from '../../resp/index.js';
-import { skipBulk } from './bulk-decoders.js';
+import { skipBulk } from './string-decoders.js';
 
 export type Settle = (value: unknown) => void;
 

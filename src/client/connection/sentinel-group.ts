@@ -16,7 +16,7 @@ import type { ServerGreeting } from './connection-event.js';
 import { type ConnectionOptions, connectionDefaults, serverText } from './connection-options.js';
 import type { Endpoint, ServerPlace } from './endpoint.js';
 import { retryRoundsOf } from './retry-rounds.js';
-import { Sentinel, type SentinelServer } from './sentinel.js';
+import { Sentinel, type SentinelServer } from './sentinel-connection.js';
 
 const PORT = 26_379;
 const HEAD_START_MS = 250;

@@ -1,6 +1,6 @@
-import type { ClientAdapter } from '../engine/redis/clients/client-adapter.js';
-import { adapterFor, type ExistingClient } from '../engine/redis/clients/existing-client.js';
-import { hasOwnCircuits, redisEngineOver } from '../engine/redis/clients/redis-client-engine.js';
+import type { ClientAdapter } from '../drivers/redis/existing-clients/client-adapter.js';
+import { adapterFor, type ExistingClient } from '../drivers/redis/existing-clients/existing-client.js';
+import { hasOwnCircuits, redisEngineOver } from '../drivers/redis/existing-clients/existing-client-driver.js';
 import { guarded, problemsOf, type Storage } from './storage.js';
 
 /** Returns undefined and adds to `problems` if the client cannot be used. */

@@ -1,8 +1,8 @@
 import { BYTE_SIZE_FORMS, type ByteSize, byteCount } from '../../base/index.js';
-import { CacheMemory } from '../engine/memory/cache-memory.js';
-import { MemoryEngine } from '../engine/memory/memory-engine.js';
-import { changesOfMemory } from '../fleet/change-feed.js';
-import { shown } from '../load-options.js';
+import { shown } from '../call-options.js';
+import { CacheMemory } from '../drivers/memory/cache-memory.js';
+import { MemoryEngine } from '../drivers/memory/memory-driver.js';
+import { changesOfMemory } from '../invalidate/change-feed.js';
 import { problemsOf, type Storage } from './storage.js';
 
 /** Returns undefined and adds to `problems` if the size is invalid. */

@@ -5,26 +5,28 @@
  *                  ├─> RoutedEngine ───> a GuardedEngine for each server   independent servers
  *                  └─> ClusterEngine ──> a GuardedEngine for each node     a cluster
  */
-import { Ring, type RingNode } from '../../ring/index.js';
-import { checkObject } from '../cache-options.js';
+
+import type { CacheConnection } from '../connection/cache-connection.js';
 import type { ConnectionOptions } from '../connection/connection-options.js';
-import type { ReadsFrom } from '../core/index.js';
-import type { EngineMakers } from '../engine/choose-engine.js';
-import { ClusterEngine } from '../engine/cluster/cluster-engine.js';
-import { redisCluster } from '../engine/cluster/redis/redis-cluster.js';
-import { DetectEngine } from '../engine/detect-engine.js';
-import { type Engine, type EngineHost, type EngineOptions, mayKeepNear } from '../engine/engine.js';
-import { addressOf } from '../engine/engine-connection.js';
-import { makeRedisEngine } from '../engine/redis/redis-server-engine.js';
-import { RoutedEngine } from '../engine/routed-engine.js';
-import { type ServerFound, ServersEngine } from '../engine/servers-engine.js';
-import { changesOfServers } from '../fleet/change-feed.js';
-import { FeedServers, fleetIdOf } from '../fleet/feed-servers.js';
-import { Fleet } from '../fleet/fleet.js';
-import { newRandom } from '../new-random.js';
+import { serverAt } from '../connection/server-address.js';
+import { addressOf } from '../drivers/driver-connection.js';
+import { type Engine, type EngineHost, type EngineOptions, mayKeepNear } from '../drivers/engine.js';
+import { makeRedisEngine } from '../drivers/redis/connect-redis.js';
+import { changesOfServers } from '../invalidate/change-feed.js';
+import { Fleet } from '../limit/process-counter.js';
+import { checkObject } from '../options.js';
+import { newRandom } from '../random.js';
+import { ClusterEngine } from '../routing/cluster/cluster-router.js';
+import type { ReadsFrom } from '../routing/cluster/cluster-routes.pure.js';
+import { redisCluster } from '../routing/cluster/redis/redis-cluster.js';
+import { DetectEngine } from '../routing/detect-engine.js';
+import { type ServerFound, ServersEngine } from '../routing/discovery.js';
+import { FeedServers, fleetIdOf } from '../routing/feed-servers.js';
+import { Ring } from '../routing/ring/hash-ring.pure.js';
+import type { RingNode } from '../routing/ring/ring-nodes.pure.js';
+import { RoutedEngine } from '../routing/ring/ring-router.js';
+import type { EngineMakers } from '../routing/server-kind.js';
 import { hostTime } from '../time.js';
-import type { CacheConnection } from './cache-connection.js';
-import { serverAt } from './server-address.js';
 import { guarded, type Storage } from './storage.js';
 
 /** One of several independent servers. */

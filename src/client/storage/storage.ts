@@ -1,8 +1,8 @@
-import type { Engine, EngineHost, EngineOptions } from '../engine/engine.js';
-import { GuardedEngine } from '../engine/guarded-engine.js';
+import type { Engine, EngineHost, EngineOptions } from '../drivers/engine.js';
 import { ClientOptionsError } from '../errors.js';
-import type { FeedSources } from '../fleet/feed-sources.js';
-import { newRandom } from '../new-random.js';
+import { newRandom } from '../random.js';
+import type { FeedSources } from '../routing/feed-sources.js';
+import { GuardedEngine } from '../routing/server-node.js';
 import { hostTime } from '../time.js';
 
 /** Where the values of a cache are. */

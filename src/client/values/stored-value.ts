@@ -6,14 +6,15 @@
  * have no load time either, and consist of decimal digits with any serializer.
  */
 import type { CacheContext } from '../cache-context.js';
-import { noteCacheError } from '../cache-errors.js';
-import { JsonCopier, refreshLeadMs } from '../core/index.js';
-import type { Answer, CounterOptions, Payload } from '../engine/engine.js';
-import { tagNames } from '../engine/tag-name.js';
+import type { ResolvedLoadOptions } from '../call-options.js';
+import type { Answer, CounterOptions, Payload } from '../drivers/engine.js';
 import { ClientError } from '../errors.js';
-import type { ResolvedLoadOptions } from '../load-options.js';
-import type { NearValue } from '../loading/near-values.js';
-import type { Loaded } from '../loading/run-loader.js';
+import { refreshLeadMs } from '../load/early-refresh.pure.js';
+import type { Loaded } from '../load/run-loader.js';
+import { JsonCopier } from '../near/json-cloner.pure.js';
+import type { NearValue } from '../near/near-values.js';
+import { noteCacheError } from '../report-errors.js';
+import { tagNames } from '../tag-names.js';
 import { isThenable } from '../watched-promise.js';
 import { asRead, jsonSerializer, ownData, type Serializer, textOf, Unreadable } from './serializer.js';
 import { structuredSerializer } from './structured-serializer.js';

@@ -2,8 +2,8 @@ import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { test } from 'node:test';
 import type { Cache } from '../cache.js';
-import type { CacheEvents } from '../cache-events.js';
 import { CacheWorld, read } from '../cache-world.testkit.js';
+import type { CacheEvents } from '../events.js';
 import { jsonSerializer } from './serializer.js';
 import { structuredSerializer } from './structured-serializer.js';
 

@@ -8,7 +8,7 @@
  */
 
 import { types } from 'node:util';
-import type { Events } from '../cache-events.js';
+import type { Events } from '../events.js';
 import { warnOnce } from '../warnings.js';
 import { pathText } from './value-path.js';
 

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { graceMs, type NodeLife, type Shard, type Topology } from '../../ring/index.js';
-import { testRule } from '../mutants/rule.testkit.js';
+import { testRule } from '#test/sim/mutants/rule.testkit.js';
+import { graceMs, type NodeLife, type Shard, type Topology } from '../../topology/index.js';
 import { LeaseGrants } from './lease-grants.js';
 import type { LeaseAnswer, LeaseHeartbeat } from './messages.js';
 import { deposalsOfOneShard, oneShard, SHARD } from './one-shard.testkit.js';

@@ -7,9 +7,9 @@
  *
  * Time is the monotonic clock's: if it stands still, grants only last longer. Nothing is kept on disk.
  */
-import { graceMs, type LeaseTerms, type NodeId, type Shard, type Topology } from '../../ring/index.js';
+import { graceMs, type LeaseTerms, type NodeId, type Shard, type Topology } from '../../topology/index.js';
 import type { Clocks, Outbox } from '../step.js';
-import { type Deposal, epochOf, type FindDeposals, namesPrimary } from './deposal.js';
+import { type Deposal, epochOf, type FindDeposals, namesPrimary } from './deposed-primaries.js';
 import type { LeaseAnswer, LeaseHeartbeat, LeaseRelease } from './messages.js';
 
 export interface LeaseGrantsOptions {

@@ -1,6 +1,6 @@
 /** For tests of the lease. */
-import type { LeaseTerms, NodeId, NodeLife, Topology } from '../../ring/index.js';
-import type { Deposal } from './deposal.js';
+import type { LeaseTerms, NodeId, NodeLife, Topology } from '../../topology/index.js';
+import type { Deposal } from './deposed-primaries.js';
 
 export const SHARD = 0;
 

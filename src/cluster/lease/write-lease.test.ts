@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { testRule } from '#test/sim/mutants/rule.testkit.js';
 import { HolderClock } from '../../base/index.js';
-import type { NodeId, NodeLife, Topology } from '../../ring/index.js';
-import { testRule } from '../mutants/rule.testkit.js';
+import type { NodeId, NodeLife, Topology } from '../../topology/index.js';
 import type { LeaseAnswer, LeaseHeartbeat, LeaseRelease } from './messages.js';
 import { oneShard, SHARD } from './one-shard.testkit.js';
 import { WriteLease } from './write-lease.js';

@@ -7,7 +7,13 @@
  *      ^                                                 │                                   │
  *      └── topology names another ── released <── no lease for L ──┴───── hand-over ─────────┘
  */
-import { isSameLife, type LeaseTerms, type NodeId, type NodeLife, type Topology } from '../../ring/index.js';
+import {
+  isSameLife,
+  type LeaseTerms,
+  type NodeId,
+  type NodeLife,
+  type Topology,
+} from '../../topology/index.js';
 import type { Clocks, Outbox } from '../step.js';
 import type { LeaseAnswer, LeaseHeartbeat, LeaseRelease } from './messages.js';
 

@@ -2,7 +2,7 @@
  * Claims that travel with other messages. Each is sent `RESENDS` x log10(members + 1) times, the least sent first, so
  * that with a high probability all members hear it. Only the newest claim about a node is kept.
  */
-import type { NodeId } from '../../ring/index.js';
+import type { NodeId } from '../../topology/index.js';
 import type { Claim } from './member.js';
 
 /** Claims per message, which keeps messages below a few KB. */

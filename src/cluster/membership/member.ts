@@ -18,7 +18,7 @@ import {
   type NodeId,
   type NodeLife,
   type TopologyNode,
-} from '../../ring/index.js';
+} from '../../topology/index.js';
 
 export type MemberState = 'alive' | 'suspect' | 'dead' | 'left';
 

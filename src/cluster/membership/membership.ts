@@ -9,7 +9,7 @@
  * Source: A. Das et al., SWIM (2002); A. Dadgar et al., Lifeguard (2017).
  */
 import { addressText, assert, type RandomSource } from '../../base/index.js';
-import type { NodeId, NodeLife, TopologyNode } from '../../ring/index.js';
+import type { NodeId, NodeLife, TopologyNode } from '../../topology/index.js';
 import type { Clocks, Outbox } from '../step.js';
 import { Gossip } from './gossip.js';
 import { type Claim, compareLives, isDuplicate, isNewer, type MemberState } from './member.js';

@@ -1,5 +1,5 @@
 /** The messages of the membership. All of them carry claims as `news`. */
-import type { Incarnation, NodeId } from '../../ring/index.js';
+import type { Incarnation, NodeId } from '../../topology/index.js';
 import type { Claim } from './member.js';
 
 export type SwimMessage =

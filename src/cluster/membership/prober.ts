@@ -7,7 +7,7 @@
  * Members are probed in a random order that is drawn again each round.
  */
 import type { RandomSource } from '../../base/index.js';
-import type { Incarnation, NodeId, NodeLife } from '../../ring/index.js';
+import type { Incarnation, NodeId, NodeLife } from '../../topology/index.js';
 import type { Claim } from './member.js';
 import type { UnsentMessage } from './messages.js';
 import { membershipTiming } from './timing.js';

@@ -7,7 +7,7 @@
  *
  * Source: A. Dadgar et al., Lifeguard (2017), local health aware suspicion.
  */
-import type { NodeId } from '../../ring/index.js';
+import type { NodeId } from '../../topology/index.js';
 
 /** Longest over shortest time. */
 const LONGEST_FACTOR = 6;

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import type { NodeId, NodeLife } from '../../ring/index.js';
-import { testRule } from '../mutants/rule.testkit.js';
+import { testRule } from '#test/sim/mutants/rule.testkit.js';
+import type { NodeId, NodeLife } from '../../topology/index.js';
 import { Backlog } from './backlog.js';
 import { MapStore, type Write } from './map-store.testkit.js';
 import type { ReplicationMessage } from './messages.js';

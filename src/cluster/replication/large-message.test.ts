@@ -1,7 +1,7 @@
 /** A message that takes longer than a primary may be silent. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import type { NodeLife } from '../../ring/index.js';
+import type { NodeLife } from '../../topology/index.js';
 import { Backlog } from './backlog.js';
 import { MapStore, type Write } from './map-store.testkit.js';
 import type { ReplicationMessage } from './messages.js';

@@ -1,5 +1,5 @@
 /** What a primary knows about its replicas. */
-import type { NodeLife } from '../../ring/index.js';
+import type { NodeLife } from '../../topology/index.js';
 import type { StoreWalk } from './store.js';
 
 /** Stands for no offset, and for no time. */

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { testRule } from '../mutants/rule.testkit.js';
+import { testRule } from '#test/sim/mutants/rule.testkit.js';
 import { Backlog } from './backlog.js';
 import { MapStore, newOutbox, type Write } from './map-store.testkit.js';
 import type { ReplicationMessage } from './messages.js';

@@ -8,7 +8,7 @@
  */
 
 import { READ_LEASE_MS } from '../../base/index.js';
-import { isSameLife, type NodeLife } from '../../ring/index.js';
+import { isSameLife, type NodeLife } from '../../topology/index.js';
 import type { Clocks, Outbox } from '../step.js';
 import type { Backlog } from './backlog.js';
 import type { History } from './history.js';

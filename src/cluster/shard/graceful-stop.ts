@@ -8,7 +8,7 @@
  *        ├── there is no replica, and none is expected ───> stop
  *        └── timeout ─────────────────────────────────────> stop
  */
-import type { NodeId, Topology } from '../../ring/index.js';
+import type { NodeId, Topology } from '../../topology/index.js';
 import type { Clocks } from '../step.js';
 import type { ReplicaStatus, ShardCopy } from './shard-copy.js';
 

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { isRefusal, type Shard } from '../../ring/index.js';
-import { testRule } from '../mutants/rule.testkit.js';
+import { testRule } from '#test/sim/mutants/rule.testkit.js';
+import { isRefusal, type Shard } from '../../topology/index.js';
 import { type HandedOver, HandOver } from './hand-over.js';
 
 const at = (monotonicMs: number) => ({ monotonicMs, holderMs: 0 });

@@ -9,7 +9,7 @@
  * the hand-over began. Otherwise a dead replica could become primary, and this node would clear the last copy to follow
  * it. If the change is refused after the release, this node continues in a new epoch.
  */
-import type { Change, NodeId, NodeLife, Refusal, Replica, Shard } from '../../ring/index.js';
+import type { Change, NodeId, NodeLife, Refusal, Replica, Shard } from '../../topology/index.js';
 import type { History } from '../replication/history.js';
 import type { Clocks } from '../step.js';
 

@@ -16,7 +16,7 @@ import {
   type Shard,
   type Topology,
   type TopologyChange,
-} from '../../ring/index.js';
+} from '../../topology/index.js';
 import type { PrimaryStream } from '../replication/primary-stream.js';
 import type { Clocks } from '../step.js';
 

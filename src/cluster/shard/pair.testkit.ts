@@ -1,5 +1,5 @@
 /** A primary and its replica. Tests set the topology and deliver the messages. */
-import type { NodeLife, Replica, Topology, TopologyChange } from '../../ring/index.js';
+import type { NodeLife, Replica, Topology, TopologyChange } from '../../topology/index.js';
 import { MapStore, type Write } from '../replication/map-store.testkit.js';
 import type { ReplicationMessage } from '../replication/messages.js';
 import { clusterOf } from '../topology.testkit.js';

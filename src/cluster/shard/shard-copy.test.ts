@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import type { NodeLife } from '../../ring/index.js';
-import { testRule } from '../mutants/rule.testkit.js';
+import { testRule } from '#test/sim/mutants/rule.testkit.js';
+import type { NodeLife } from '../../topology/index.js';
 import { type Letter, type Node, Pair } from './pair.testkit.js';
 
 function lateAttach(): Pair {

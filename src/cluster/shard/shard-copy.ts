@@ -14,7 +14,7 @@ import {
   type Shard,
   type Topology,
   type TopologyChange,
-} from '../../ring/index.js';
+} from '../../topology/index.js';
 import { Backlog } from '../replication/backlog.js';
 import type { History } from '../replication/history.js';
 import type { ReplicationMessage } from '../replication/messages.js';

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { testRule } from '../mutants/rule.testkit.js';
+import { testRule } from '#test/sim/mutants/rule.testkit.js';
 import { SharedKeys } from './shared-keys.js';
 
 const HOT = new Set(['k']);

@@ -8,7 +8,7 @@
  * Clients must hear of each change of the readable keys before any later reply. Times are monotonic.
  */
 
-/** Longer than a client trusts its list of hot keys: KNOWN_MS in client/core/known-hot-keys.ts. */
+/** Longer than a client trusts its list of hot keys: KNOWN_MS in client/routing/cluster/known-hot-keys.pure.ts. */
 const LINGER_MS = 5_000;
 
 export interface ReplicationProgress {

@@ -1,0 +1,131 @@
+/** Batches that are larger than a window. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { CacheWorld, read, settle, watch } from '../cache-world.testkit.js';
+import { ClientError } from '../errors.js';
+
+const KEYS = Array.from({ length: 2_500 }, (_, i) => `k${i}`);
+const LAST = KEYS[KEYS.length - 1];
+const entries = (value: unknown, keys = KEYS) => new Map(keys.map((key) => [key, value]));
+const count = (world: CacheWorld, name: string): number => world.calls.filter((call) => call === name).length;
+
+test('at most 1,000 keys of a batch are in flight', async () => {
+  const world = new CacheWorld();
+  world.answerMs = 10;
+  const cache = world.cache();
+  const steps = [
+    ['put', () => cache.setMany(entries(1)), undefined],
+    ['read', () => cache.getMany(KEYS), KEYS.map(() => 1)],
+    ['remove', () => cache.deleteMany(KEYS), KEYS.length],
+  ] as const;
+  for (const [name, batch, result] of steps) {
+    const running: Promise<unknown> = batch();
+    await settle();
+    assert.equal(count(world, name), 1_000, name);
+    world.answerMs = 0;
+    assert.deepEqual(await read(world, running), result);
+    world.answerMs = 10;
+  }
+});
+
+test('large values make the window smaller', async () => {
+  const world = new CacheWorld();
+  world.answerMs = 10;
+  const stored = world.cache().setMany(entries('x'.repeat(100_000), KEYS.slice(0, 60)));
+  await settle();
+  assert.equal(count(world, 'put'), 21);
+  await read(world, stored);
+});
+
+test('calls after a batch follow it, also for keys that it has not reached', async () => {
+  const cache = new CacheWorld().cache({ near: { maxBytes: '1mb' } });
+  await cache.getOrLoad(LAST, () => 'before');
+  const given = entries(1);
+  const batches = [cache.setMany(given), cache.setMany(entries(2))];
+  given.clear();
+  const later = [
+    cache.get(LAST),
+    cache.increment('k2400'),
+    cache.delete('k2401'),
+    cache.deleteMany(['k2402']),
+  ];
+  assert.deepEqual(await Promise.all(later), [2, 3, true, 1]);
+  await Promise.all(batches);
+  const expected = { k0: 2, k1500: 2, k2400: 3, k2401: undefined, k2402: undefined };
+  assert.deepEqual(await cache.getMany(Object.keys(expected)), Object.values(expected));
+});
+
+test('a batch that is made during a writeThrough does not store its value afterwards', async () => {
+  const world = new CacheWorld();
+  world.answerMs = 10;
+  const cache = world.cache();
+  const written = cache.writeThrough(LAST, () => world.after(1, () => 'new'));
+  await read(world, Promise.all([written, cache.setMany(entries('stale'))]));
+  assert.equal(await read(world, cache.get(LAST)), undefined);
+});
+
+test('later calls do not overtake getMany', async () => {
+  const cache = new CacheWorld().cache();
+  await cache.setMany(entries({ n: 1 }));
+  const [values] = await Promise.all([
+    cache.getMany([...KEYS, LAST]),
+    cache.set(LAST, 2),
+    cache.deleteMany(KEYS),
+  ]);
+  assert.deepEqual(values, Array(KEYS.length + 1).fill({ n: 1 }));
+  assert.notEqual(values.at(-1), values.at(-2));
+  assert.equal(await cache.get(LAST), undefined);
+});
+
+test('setMany stores the values as they were when it was called', async () => {
+  const cache = new CacheWorld().cache();
+  const row = { n: 1 };
+  const stored = cache.setMany(entries(row));
+  row.n = 2;
+  await stored;
+  assert.deepEqual(await cache.get(LAST), { n: 1 });
+});
+
+test('a batch does not wait for an earlier one with other keys', async () => {
+  const world = new CacheWorld();
+  world.answerMs = 10;
+  const cache = world.cache();
+  void cache.part('other:').setMany(entries(1));
+  void cache.deleteMany(KEYS);
+  assert.equal(count(world, 'remove'), 1_000);
+});
+
+test('deleteByTag, clear, settled and close wait for an earlier batch', async () => {
+  for (const method of ['deleteByTag', 'clear', 'settled', 'close'] as const) {
+    const world = new CacheWorld();
+    const cache = world.cache({ tags: ['t'] });
+    void cache.setMany(entries(1));
+    await cache[method]('t');
+    assert.equal(
+      await world.cache().get(LAST),
+      method === 'settled' || method === 'close' ? 1 : undefined,
+      method,
+    );
+  }
+});
+
+test('calls wait while the connection is overloaded, and nothing is reported or deleted', async () => {
+  const world = new CacheWorld();
+  const cache = world.cache();
+  await cache.set('read', 'cached');
+  world.failure = new ClientError('OVERLOADED', 'too many calls');
+  const calls = Promise.all([cache.set('k', 1), cache.get('read'), cache.getOrLoad('read', () => 'loaded')]);
+  await world.pass(100);
+  world.failure = undefined;
+  assert.deepEqual(await read(world, calls), [undefined, 'cached', 'cached']);
+  assert.deepEqual([await cache.get('k'), cache.stats().cacheErrors], [1, 0]);
+});
+
+test('calls do not wait for ever on a connection that stays overloaded', async () => {
+  const world = new CacheWorld();
+  const cache = world.cache({ deadline: '50ms', invalidationDeadline: '100ms' });
+  world.failure = new ClientError('OVERLOADED', 'too many calls');
+  const [counted, got] = [watch(cache.increment('k')), watch(cache.get('other'))];
+  await world.pass(110);
+  assert.deepEqual([counted.error, got.done], [world.failure, true]);
+});

@@ -1,0 +1,50 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { CacheWorld, read } from '../cache-world.testkit.js';
+import { ClientError } from '../errors.js';
+import { failure } from './many-keys.testkit.js';
+
+const noAnswer = new ClientError('DEADLINE', 'no answer');
+
+test('setMany and deleteMany handle all keys at once, and report which failed', async () => {
+  const world = new CacheWorld();
+  const cache = world.cache({ jitter: 0, invalidationDeadline: '1s' });
+  await read(
+    world,
+    cache.setMany(
+      new Map([
+        ['a', 'A'],
+        ['b', 'B'],
+      ]),
+      { ttl: '10s' },
+    ),
+  );
+  await read(world, cache.setMany({ c: 'C' }));
+  assert.deepEqual(await cache.getMany(['a', 'b', 'c']), ['A', 'B', 'C']);
+  assert.equal((await cache.peek('a'))?.ms, 8_000);
+  assert.equal(await read(world, cache.deleteMany(['a', 'b', 'a', 'x'])), 2);
+  assert.deepEqual(await cache.getMany(['a', 'b', 'c']), [undefined, undefined, 'C']);
+  const unwritable = await failure(world, cache.setMany({ d: 1n, e: 'E' }));
+  assert.deepEqual([...unwritable.errors.keys()], ['d']);
+  assert.match(unwritable.message, /^'d' failed: the value of 'd' cannot be written as json/);
+  assert.equal(await cache.get('e'), 'E');
+  world.failure = noAnswer;
+  const pending = await failure(world, cache.deleteMany(['c', 'e']), 3_000);
+  assert.deepEqual([...pending.errors.keys()], ['c', 'e']);
+  assert.ok(pending.retryable && pending.mayHaveRun);
+  assert.equal(await read(world, cache.deleteMany(['c'], { allowPending: true }), 3_000), 1);
+  world.failure = undefined;
+  await world.pass(2_000);
+  assert.deepEqual(await cache.getMany(['c', 'e']), [undefined, undefined]);
+});
+
+test('a wrong argument of setMany or deleteMany is rejected at once, and reported to listeners', async () => {
+  const cache = new CacheWorld().cache();
+  const told: string[] = [];
+  cache.on('cacheError', ({ operation }) => told.push(operation));
+  await assert.rejects(cache.setMany([['a', 1]] as never), /entries is .*: give a Map, or an object/);
+  await assert.rejects(cache.setMany({ a: 1 }, { ttl: 'soon' } as never), /ttl is "soon"/);
+  await assert.rejects(cache.deleteMany('a' as never), /keys is "a": give a list of keys/);
+  cache.setMany(undefined as never);
+  assert.deepEqual(told, ['put', 'put', 'delete', 'put']);
+});

@@ -1,0 +1,35 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { createCache } from '../index.js';
+import { type CacheSentinel, sentinelUrlOf } from './cache-sentinel.js';
+import { FakeServer } from './fake-server.testkit.js';
+
+test('the options of a group that Sentinels watch become its URL', () => {
+  const hosts = ['10.0.0.1', 'b.example:26380', '[::1]:1'];
+  assert.equal(
+    sentinelUrlOf({ hosts, group: 'shop', database: 2 }, []),
+    'redis+sentinel://10.0.0.1,b.example:26380,[::1]:1/shop/2',
+  );
+  for (const [given, problem] of [
+    [{ hosts: [], group: 'shop' }, /^sentinel\.hosts is \[\]: give a list/],
+    [{ hosts: '10.0.0.1', group: 'shop' }, /^sentinel\.hosts is "10\.0\.0\.1": give a list/],
+    [{ hosts: ['redis://a'], group: 'shop' }, /^sentinel\.hosts is \["redis:\/\/a"\]/],
+    [{ hosts }, /^sentinel\.group is undefined: give the name/],
+    [{ hosts, group: 'shop', database: -1 }, /^sentinel\.database is -1: give/],
+    [{ hosts, group: 'shop', name: 'shop' }, /^sentinel\.name is not an option/],
+  ] as [CacheSentinel, RegExp][]) {
+    const problems: string[] = [];
+    sentinelUrlOf(given, problems);
+    assert.equal(problems.length, 1, problems.join(' '));
+    assert.match(problems[0], problem);
+    assert.throws(() => createCache({ sentinel: given }), { name: 'ClientOptionsError' });
+  }
+});
+
+test('a cache asks the Sentinels of its options', async () => {
+  const sentinel = await FakeServer.start();
+  const cache = createCache({ sentinel: { hosts: [`127.0.0.1:${sentinel.port}`], group: 'shop' } });
+  assert.deepEqual((await (await sentinel.peer()).request())[0], 'HELLO');
+  await cache.close();
+  await sentinel.stop();
+});

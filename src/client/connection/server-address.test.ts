@@ -1,0 +1,88 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { type CacheConnection, Connection, createCache } from '../index.js';
+import { eventually, FakeServer } from './fake-server.testkit.js';
+import { serverAt } from './server-address.js';
+
+/** The first word of what a Sentinel is sent, and the user and password in it. */
+async function greetingTo(url: string, connection: CacheConnection): Promise<string[]> {
+  const sentinel = await FakeServer.start();
+  const problems: string[] = [];
+  const server = serverAt(url.replace('SENTINEL', `127.0.0.1:${sentinel.port}`), problems, connection);
+  assert.deepEqual(problems, []);
+  const toPrimary = new Connection(server);
+  toPrimary.connect();
+  try {
+    return await (await sentinel.peer()).request();
+  } finally {
+    toPrimary.close();
+    await sentinel.stop();
+  }
+}
+
+test('Sentinels get their own user and password, and never those of the servers', async () => {
+  const url = 'redis+sentinel://app:secret@SENTINEL/shop';
+  const given: readonly [string, CacheConnection, string[]][] = [
+    [url, { clientName: 'web' }, ['HELLO', '3']],
+    [url, { sentinel: { password: 'q' } }, ['HELLO', '3', 'AUTH', 'default', 'q']],
+    [`${url}?sentinel_username=w&sentinel_password=p`, {}, ['HELLO', '3', 'AUTH', 'w', 'p']],
+    [
+      url,
+      { sentinel: { username: 'w', password: async () => 'token' } },
+      ['HELLO', '3', 'AUTH', 'w', 'token'],
+    ],
+  ];
+  for (const [at, connection, greeting] of given)
+    assert.deepEqual(await greetingTo(at, connection), greeting);
+});
+
+test('Sentinels are connected to with the same TLS, unless they have their own', async () => {
+  for (const [sentinel, isSecure] of [
+    [undefined, true],
+    [{ tls: false }, false],
+  ] as const) {
+    const server = await FakeServer.start();
+    const url = `rediss+sentinel://127.0.0.1:${server.port}/shop`;
+    const toPrimary = new Connection(serverAt(url, [], sentinel === undefined ? {} : { sentinel }));
+    toPrimary.connect();
+    const { socket } = await server.peer();
+    let first: number | undefined;
+    socket.once('data', (bytes: Buffer) => {
+      first = bytes[0];
+    });
+    await eventually(() => first !== undefined, 'it sends something');
+    // The first byte of a TLS handshake is 22.
+    assert.equal(first === 22, isSecure);
+    toPrimary.close();
+    await server.stop();
+  }
+});
+
+test('wrong options for Sentinels are problems', () => {
+  const url = 'redis+sentinel://a/shop';
+  const wrong: readonly [string, object, RegExp][] = [
+    ['redis://a', { password: 'p' }, /^connection\.sentinel is given, and the URL is of no Sentinels: write/],
+    [
+      url,
+      { host: 'b' },
+      /^connection\.sentinel\.host is not an option; the options are username, password, tls/,
+    ],
+    [url, { username: 'w' }, /username is 'w' and there is no password/],
+    [url, { tls: { cert: 'none' } }, /tls cannot be used/],
+    [`${url}?x=1`, {}, /parameter 'x'/],
+  ];
+  for (const [at, sentinel, problem] of wrong) {
+    const problems: string[] = [];
+    serverAt(at, problems, { sentinel });
+    assert.equal(problems.length, 1);
+    assert.match(problems[0], problem);
+  }
+});
+
+test('several groups of Sentinels share the keys by their names', async () => {
+  const sentinel = await FakeServer.start();
+  const nodes = ['shop-1', 'shop-2'].map((group) => `redis+sentinel://127.0.0.1:${sentinel.port}/${group}`);
+  await createCache({ nodes }).close();
+  assert.throws(() => createCache({ nodes: [nodes[0], nodes[0]] }), /shop-1/);
+  await sentinel.stop();
+});

@@ -1,0 +1,266 @@
+/**
+ * The engine over memory of this process, for tests and for programs without a server. It uses the store and the load
+ * leases of a node, so a cache behaves alike over both. Deadlines never pass.
+ */
+import { Block } from '../../../base/index.js';
+import { incrementCounter, type LeaseAnswer, type Ref, TAG } from '../../../store/index.js';
+import { ClientError, ReplyFailure } from '../../errors.js';
+import type { InvalidationKind } from '../../invalidate/retry-queue.pure.js';
+import { realQueueMicrotask } from '../../time.js';
+import type { Serializer } from '../../values/serializer.js';
+import type {
+  Answer,
+  CounterOptions,
+  Engine,
+  EngineHost,
+  EngineOptions,
+  Payload,
+  Reading,
+  ReadMode,
+} from '../engine.js';
+import { EARLY_LEASE_MS, NOT_AN_INTEGER, readOf } from '../engine.js';
+import { decodeValue, newAnswer } from '../lease-reply.js';
+import { type CacheMemory, keyBlock, MemoryClient } from './cache-memory.js';
+
+const DB = 0;
+const MAX_ERROR_CHARS = 1_024;
+
+export class MemoryEngine implements Engine {
+  readonly description: string;
+  readonly #memory: CacheMemory;
+  readonly #client: MemoryClient;
+  readonly #serializer: Serializer;
+  readonly #leaseMs: number;
+  #closed: ClientError | undefined;
+
+  constructor(memory: CacheMemory, options: EngineOptions, host: EngineHost) {
+    const { serializer, leaseMs, tracks, node = 0 } = options;
+    this.description = `${memory.maxBytes} bytes of memory in this process`;
+    this.#memory = memory;
+    this.#serializer = serializer;
+    this.#leaseMs = leaseMs;
+    this.#client = new MemoryClient(host, tracks, node);
+    memory.join(this.#client);
+    // Later, as with a connection.
+    realQueueMicrotask(() => {
+      if (this.#closed === undefined) host.reachable(undefined, node);
+    });
+  }
+
+  nodeOf(): number {
+    return this.#client.node;
+  }
+
+  homeOf(): number {
+    return this.nodeOf();
+  }
+
+  ready(): Promise<void> {
+    return this.#closed === undefined ? Promise.resolve() : Promise.reject(this.#closed);
+  }
+
+  read<R>(key: string, mode: ReadMode, _deadlineMs: number, reading: Reading<R>): Promise<R> {
+    const isEarly = mode === 'early';
+    const options = {
+      leaseMs: isEarly ? Math.min(this.#leaseMs, EARLY_LEASE_MS) : this.#leaseMs,
+      early: isEarly,
+      lookOnly: mode === 'look',
+      waits: true,
+    };
+    const asked = this.#runOn(key, (block, length, nowMs) =>
+      this.#answer(this.#memory.leases.ask(this.#client, DB, block, 0, length, options, nowMs)),
+    );
+    return readOf(asked, reading);
+  }
+
+  fill(key: string, token: string, payload: Payload): Promise<boolean> {
+    return this.#runOn(key, (block, length, nowMs) => {
+      const loaded = this.#loaded(payload);
+      const outcome = this.#memory.leases.fill(DB, block, 0, length, token, loaded, nowMs);
+      if (outcome === 'too large') throw tooLarge(key, loaded.length);
+      if (outcome === 'accepted') this.#memory.changed(this.#client, key, block, true);
+      return outcome === 'accepted';
+    });
+  }
+
+  fail(key: string, token: string, error: string, errorMs: number): Promise<boolean> {
+    const shared = error.slice(0, MAX_ERROR_CHARS);
+    return this.#runOn(key, (block, length, nowMs) =>
+      this.#memory.leases.fail(DB, block, 0, length, token, shared, errorMs, nowMs),
+    );
+  }
+
+  renew(key: string, token: string): Promise<boolean> {
+    return this.#runOn(key, (block, length, nowMs) =>
+      this.#memory.leases.renew(DB, block, 0, length, token, this.#leaseMs, nowMs),
+    );
+  }
+
+  put(key: string, payload: Payload): Promise<void> {
+    return this.#runOn(key, (block, length) => {
+      const loaded = this.#loaded(payload);
+      const outcome = this.#memory.leases.put(DB, block, 0, length, loaded);
+      if (outcome !== 'accepted') throw tooLarge(key, loaded.length);
+      this.#memory.changed(this.#client, key, block, true);
+    });
+  }
+
+  remove(key: string): Promise<boolean> {
+    return this.#runOn(key, (block) => this.#remove(key, block));
+  }
+
+  markStale(key: string): Promise<boolean> {
+    return this.#runOn(key, (block, length) => {
+      const { store } = this.#memory;
+      const ref = store.find(DB, block, 0, length);
+      const freshUntil = ref === 0 ? 0 : store.freshUntil(ref);
+      const isFresh = ref !== 0 && (freshUntil === 0 || freshUntil > store.now);
+      if (isFresh && store.setFreshUntil(ref, store.now) === 0)
+        store.remove(store.find(DB, block, 0, length));
+      this.#memory.changed(this.#client, key, block, ref !== 0);
+      return ref !== 0;
+    });
+  }
+
+  /** @deprecated Call `markStale`. */
+  soften(key: string): Promise<boolean> {
+    return this.markStale(key);
+  }
+
+  beginWrite(key: string): Promise<string | undefined> {
+    return this.#runOn(key, (block, length, nowMs) => {
+      this.#remove(key, block);
+      return this.#memory.leases.askToWrite(this.#client, DB, block, 0, length, this.#leaseMs, nowMs);
+    });
+  }
+
+  clear(prefix: string): Promise<number> {
+    return this.#run(() => {
+      const wanted = keyBlock(prefix).bytes as Buffer;
+      const { leases, store } = this.#memory;
+      leases.changedPrefix(DB, new Block(wanted), 0, wanted.length);
+      let deleted = 0;
+      let cursor = 0;
+      do {
+        const found: Block[] = [];
+        cursor = store.scan(DB, cursor, (ref) => {
+          if (store.type(ref) === TAG) return;
+          const key = this.#keyOf(ref);
+          if (key.subarray(0, wanted.length).equals(wanted)) found.push(new Block(key));
+        });
+        for (const key of found) if (this.#remove((key.bytes as Buffer).toString('utf8'), key)) deleted++;
+      } while (cursor !== 0);
+      return deleted;
+    });
+  }
+
+  invalidateTag(tag: string, kind: InvalidationKind): Promise<void> {
+    return this.#runOn(tag, (block, length) => {
+      const { leases, store } = this.#memory;
+      const ref = store.find(DB, block, 0, length);
+      leases.tagChanged(DB, block, 0, length);
+      if (ref === 0) return;
+      if (kind === 'delete') store.remove(ref);
+      else store.expireTag(ref);
+      // Any value may have had the tag.
+      this.#memory.changed(this.#client, tag, block, true);
+    });
+  }
+
+  increment(
+    key: string,
+    by: number,
+    ttlMs: number,
+    _deadlineMs?: number,
+    options: CounterOptions = {},
+  ): Promise<number> {
+    return this.#runOn(key, (block, length) => {
+      const { leases, store } = this.#memory;
+      const { tags, isEncoded, decoded } = options;
+      const wasThere = store.find(DB, block, 0, length) !== 0;
+      const sum = incrementCounter(store, leases, DB, block, 0, length, {
+        by,
+        expiry: store.now + Math.max(1, Math.round(ttlMs)),
+        tags: tags?.map(keyBlock),
+        isEncoded,
+        decoded: decoded && { data: new Block(Buffer.from(decoded.data)), value: decoded.value },
+      });
+      if (sum === 'not an integer') throw new ReplyFailure('LEASE.INCR', NOT_AN_INTEGER, 'ERR');
+      if (sum === 'too large') throw tooLarge(key, String(by).length);
+      this.#memory.changed(this.#client, key, block, wasThere);
+      return sum;
+    });
+  }
+
+  close(): void {
+    if (this.#closed !== undefined) return;
+    this.#closed = new ClientError('CLOSED', 'this engine was closed');
+    this.#memory.leave(this.#client);
+  }
+
+  async #run<T>(work: () => T): Promise<T> {
+    if (this.#closed !== undefined) throw this.#closed;
+    return this.#memory.run(work);
+  }
+
+  #runOn<T>(key: string, work: (block: Block, length: number, nowMs: number) => T): Promise<T> {
+    return this.#run(() => {
+      const block = keyBlock(key);
+      return work(block, block.bytes.length, this.#memory.time.now());
+    });
+  }
+
+  #remove(key: string, block: Block): boolean {
+    const { store } = this.#memory;
+    const ref = store.find(DB, block, 0, block.bytes.length);
+    if (ref !== 0) store.remove(ref);
+    this.#memory.changed(this.#client, key, block, ref !== 0);
+    return ref !== 0;
+  }
+
+  #keyOf(ref: Ref): Buffer {
+    const { store } = this.#memory;
+    const key = Buffer.allocUnsafe(store.keyLength(ref));
+    store.copyKey(ref, new Block(key), 0);
+    return key;
+  }
+
+  #loaded({ data, ttlMs, freshMs, loadMs, isAbsent, tags }: Payload) {
+    const value = new Block(typeof data === 'string' ? Buffer.from(data, 'utf8') : data);
+    const { now } = this.#memory.store;
+    const until = (ms: number): number =>
+      ms === Number.POSITIVE_INFINITY ? 0 : now + Math.max(1, Math.round(ms));
+    const freshUntil = freshMs < ttlMs ? until(freshMs) : 0;
+    const loaded = { value, at: 0, length: value.bytes.length, expiry: until(ttlMs), freshUntil };
+    const names = tags === undefined || tags.length === 0 ? undefined : tags.map(keyBlock);
+    return { ...loaded, loadMs: Math.round(loadMs), isAbsent, tags: names };
+  }
+
+  #answer({ status, ref, token, ms, leaseMs, error }: LeaseAnswer): Answer {
+    const { host, node } = this.#client;
+    const { store } = this.#memory;
+    const isThere = ref !== 0;
+    const isValue = isThere && !store.isAbsent(ref);
+    const bytes = isValue ? store.valueLength(ref) : 0;
+    const value = isValue ? this.#value(ref, bytes) : undefined;
+    const left = ms < 0 ? Number.POSITIVE_INFINITY : ms;
+    const loadMs = isThere ? store.loadMs(ref) : 0;
+    const ticket = host.drawTicket(node);
+    const entry = [isThere, value, bytes, left, loadMs] as const;
+    return newAnswer(status, ...entry, token, leaseMs, error, ticket, node, undefined);
+  }
+
+  #value(ref: Ref, length: number): unknown {
+    const { store } = this.#memory;
+    const span = store.valueSpan(ref);
+    if (span !== undefined) return decodeValue(this.#serializer, span.block, span.at, length, false);
+    const copy = Block.ofLength(length);
+    store.copyValue(ref, 0, length, copy, 0);
+    return decodeValue(this.#serializer, copy, 0, length, true);
+  }
+}
+
+function tooLarge(key: string, length: number): ClientError {
+  const message = `the value of '${key}', ${length} bytes, does not fit into the memory; raise maxBytes, or store less`;
+  return new ClientError('TOO_LARGE', message);
+}

@@ -1,0 +1,324 @@
+/**
+ * The engine for a Nuthatch node. Its methods use these commands (docs/protocol.md), all over one connection:
+ *
+ *   read          LEASE.GET              renew    LEASE.RENEW       beginWrite    LEASE.GET WRITE
+ *   fill, put     LEASE.FILL             fail     LEASE.FAIL        markStale     LEASE.EXPIRE
+ *   remove        UNLINK                 clear    LEASE.VOID, then SCAN and UNLINK
+ *   invalidateTag LEASE.DELTAG, LEASE.EXPIRETAG              increment    LEASE.INCR
+ *
+ * `clear` voids the leases first: otherwise a fill between the two steps would stay. Leases are free when the
+ * connection ends. A lease that is granted after the deadline is given back.
+ */
+
+import { isOverloaded } from '../../batch/backpressure.js';
+import type { Argument } from '../../connection/command-encoder.js';
+import type { Connection } from '../../connection/connection.js';
+import { utf8Text } from '../../connection/string-decoders.js';
+import { ClientError, isOutOfMemory, isUnknownCommand, ReplyFailure } from '../../errors.js';
+import type { InvalidationKind } from '../../invalidate/retry-queue.pure.js';
+import { tagOffset } from '../../tag-names.js';
+import { hostTime, type TimeSource } from '../../time.js';
+import { warnOnce } from '../../warnings.js';
+import type { CommandSender } from '../command-sender.js';
+import { callDeadline, deleteByPrefix } from '../delete-by-prefix.js';
+import { addressOf, type EngineServer, openEngineConnection } from '../driver-connection.js';
+import type {
+  CounterOptions,
+  Engine,
+  EngineHost,
+  EngineOptions,
+  Payload,
+  Reading,
+  ReadMode,
+} from '../engine.js';
+import { EARLY_LEASE_MS, readOf, tagIsPending } from '../engine.js';
+import { grantedToken, LeaseReplies, lateToken } from '../lease-reply.js';
+import { ValueLimit } from '../value-limit.js';
+import type { LeaseHeartbeat } from './read-lease-heartbeat.js';
+import { retryingRefused } from './retry-refused.js';
+
+/** The node's default, which is not sent. */
+const DEFAULT_LEASE_MS = 5_000;
+/** Limits of the node. */
+const MAX_LEASE_MS = 60_000;
+/** 100 years. */
+const MAX_TTL_MS = 100 * 365 * 86_400_000;
+const MAX_ERROR_CHARS = 1_024;
+const ANY_TOKEN = '*';
+/** The limit for one UNLINK, so that long keys do not fill the connection. */
+const UNLINK_BYTES = 16 * 1024;
+/** How long INCRBY is used for a node that does not know LEASE.INCR. The node may be upgraded meanwhile. */
+const OLD_NODE_MS = 10_000;
+
+export interface NuthatchNode {
+  readonly version?: string;
+  /** Replicas answer reads too, and the keys of a command must be of one slot. */
+  readonly isOfCluster?: boolean;
+  readonly topologyChanged?: (version: number) => void;
+  readonly hotKeysChanged?: (keys: readonly string[]) => void;
+}
+
+export class NuthatchEngine implements Engine {
+  readonly description: string;
+  readonly #connection: Connection;
+  readonly #replies: LeaseReplies;
+  readonly #time: TimeSource;
+  readonly #leaseMs: number;
+  readonly #node: number;
+  readonly #isOfCluster: boolean;
+  readonly #leases: LeaseHeartbeat;
+  /** Leases begin with the first read of a key that `isKeptNear`. */
+  readonly #isOnDemand: boolean;
+  readonly #host: EngineHost;
+  readonly #isKeptNear: EngineOptions['isKeptNear'];
+  readonly #pendingTags: EngineOptions['pendingTags'];
+  readonly #valueLimit: ValueLimit;
+  #isOldNodeUntilMs = Number.NEGATIVE_INFINITY;
+  /** With the key at index 1. Reused, since `call` copies its arguments. */
+  readonly #reads: Readonly<Record<ReadMode, Argument[]>>;
+
+  constructor(server: EngineServer, options: EngineOptions, host: EngineHost, known: NuthatchNode = {}) {
+    const { version, isOfCluster = false, topologyChanged, hotKeysChanged } = known;
+    const { isKeptNear } = options;
+    this.#isKeptNear = isKeptNear;
+    this.#host = host;
+    this.#isOfCluster = isOfCluster;
+    this.description = `nuthatch${version === undefined ? '' : ` ${version}`} at ${addressOf(server)}`;
+    this.#isOnDemand = isKeptNear !== undefined && !options.tracks;
+    this.#node = options.node ?? 0;
+    this.#time = server.time ?? hostTime;
+    this.#leaseMs = wholeMs(options.leaseMs, MAX_LEASE_MS);
+    const giveBack = (key: string, token: string): void => this.#giveBack(key, token);
+    this.#replies = new LeaseReplies(options.serializer, host, this.#node, giveBack);
+    const lasting = this.#leaseMs === DEFAULT_LEASE_MS ? [] : ['LEASE', String(this.#leaseMs)];
+    this.#reads = {
+      lease: ['LEASE.GET', '', ...lasting],
+      early: ['LEASE.GET', '', 'EARLY', 'LEASE', Math.min(this.#leaseMs, EARLY_LEASE_MS)],
+      look: ['LEASE.GET', '', 'NOLEASE'],
+      copy: ['LEASE.GET', '', 'COPY'],
+    };
+    const tracking = ['CLIENT', 'TRACKING', 'ON', 'NOLOOP', ...(isKeptNear === undefined ? [] : ['OPTIN'])];
+    const { connection, leases } = openEngineConnection(server, options, host, {
+      setup: [
+        ...(isOfCluster ? [['READONLY'], ['CLUSTER', 'TOPOLOGY', 'PUSH']] : []),
+        ...(options.tracks ? [tracking] : []),
+      ],
+      optionalSetup: [['LEASE.ACKS', 'PUSH']],
+      tracking,
+      pushed: ([kind, what, key]) => {
+        if (kind === 'lease') host.woken(String(what));
+        else if (kind === 'topology') topologyChanged?.(Number(what));
+        else if (kind === 'copies' && Array.isArray(what)) hotKeysChanged?.(what.map(String));
+        else if (kind === 'busy' && (what === 'reads' || what === 'writes'))
+          host.busy?.(String(key), what, addressOf(server));
+      },
+      heartbeat: ['LEASE.PUSHES'],
+    });
+    this.#connection = connection;
+    this.#leases = leases;
+    this.#pendingTags = options.pendingTags;
+    this.#valueLimit = new ValueLimit(connection, this.#time);
+  }
+
+  nodeOf(): number {
+    return this.#node;
+  }
+
+  homeOf(): number {
+    return this.nodeOf();
+  }
+
+  /** Undefined while the node is not connected. */
+  get caller(): CommandSender | undefined {
+    return this.#connection.state === 'ready' ? this.#connection : undefined;
+  }
+
+  ready(): Promise<void> {
+    return this.#connection.ready();
+  }
+
+  /** See `Connection.hurry`. */
+  hurry(): void {
+    this.#connection.hurry();
+  }
+
+  read<R>(key: string, mode: ReadMode, deadlineMs: number, reading: Reading<R>): Promise<R> {
+    if (this.#pendingTags?.areConfirmedBy(this) === false)
+      return readOf(Promise.reject(tagIsPending()), reading);
+    const args = this.#reads[mode];
+    args[1] = key;
+    const isTracked = this.#isKeptNear === undefined || (this.#isKeptNear(key) && this.#trackNext());
+    return this.#connection.call(args, this.#replies.next(key, deadlineMs, reading, isTracked));
+  }
+
+  fill(key: string, token: string, payload: Payload, deadlineMs: number): Promise<boolean> {
+    return this.#store(key, token, payload, deadlineMs, isOne);
+  }
+
+  fail(key: string, token: string, error: string, errorMs: number, deadlineMs: number): Promise<boolean> {
+    const args = ['LEASE.FAIL', key, token];
+    const shared =
+      error === '' || errorMs <= 0
+        ? args
+        : [...args, error.slice(0, MAX_ERROR_CHARS), 'PX', wholeMs(errorMs, MAX_LEASE_MS)];
+    return this.#ask(shared, deadlineMs, isOne);
+  }
+
+  renew(key: string, token: string, deadlineMs: number): Promise<boolean> {
+    return this.#ask(['LEASE.RENEW', key, token, 'LEASE', this.#leaseMs], deadlineMs, isOne);
+  }
+
+  put(key: string, payload: Payload, deadlineMs: number): Promise<void> {
+    return this.#store(key, ANY_TOKEN, payload, deadlineMs, nothing);
+  }
+
+  remove(key: string, deadlineMs: number): Promise<boolean> {
+    return this.#ask(['UNLINK', key], deadlineMs, isOne);
+  }
+
+  markStale(key: string, deadlineMs: number): Promise<boolean> {
+    return this.#ask(['LEASE.EXPIRE', key], deadlineMs, isOne);
+  }
+
+  /** @deprecated Call `markStale`. */
+  soften(key: string, deadlineMs: number): Promise<boolean> {
+    return this.markStale(key, deadlineMs);
+  }
+
+  beginWrite(key: string, deadlineMs: number): Promise<string | undefined> {
+    const args = ['LEASE.GET', key, 'WRITE', 'LEASE', this.#leaseMs];
+    const late = lateToken((token) => this.#giveBack(key, token));
+    return this.#connection.call(args, { deadlineMs, decode: utf8Text, take: grantedToken, late });
+  }
+
+  async clear(prefix: string, deadlineMs: number): Promise<number> {
+    const caller = this.#isOfCluster ? retryingRefused(this.#connection, this.#time) : this.#connection;
+    // Waits for the answer: a void that is refused and repeated would otherwise come after the deletes.
+    await caller.call(['LEASE.VOID', prefix], { deadlineMs: callDeadline(deadlineMs) });
+    const remove = (found: Uint8Array[], ms: number): Promise<number>[] => {
+      // Older nodes list the entries of tags, which belong to no slot.
+      const keys = found.filter((key) => tagOffset(key) < 0);
+      // In a cluster the keys of a command must be of one slot.
+      const groups = this.#isOfCluster ? keys.map((key) => [key]) : groupsOf(keys);
+      return groups.map((group) => caller.call(['UNLINK', ...group], { deadlineMs: ms, take: Number }));
+    };
+    return deleteByPrefix(caller, { prefix, deadlineMs, time: this.#time, remove });
+  }
+
+  async invalidateTag(tag: string, kind: InvalidationKind, deadlineMs: number): Promise<void> {
+    const caller = this.#isOfCluster ? retryingRefused(this.#connection, this.#time) : this.#connection;
+    const confirmed = this.#pendingTags?.sending(tag, this);
+    await caller.call([kind === 'delete' ? 'LEASE.DELTAG' : 'LEASE.EXPIRETAG', tag], { deadlineMs });
+    confirmed?.();
+  }
+
+  async increment(
+    key: string,
+    by: number,
+    ttlMs: number,
+    deadlineMs: number,
+    options: CounterOptions = {},
+  ): Promise<number> {
+    const lifetimeMs = wholeMs(ttlMs, MAX_TTL_MS);
+    if (this.#time.now() >= this.#isOldNodeUntilMs) {
+      try {
+        return await this.#ask(incrementCommand(key, by, lifetimeMs, options), deadlineMs, Number);
+      } catch (error) {
+        if (!isUnknownCommand(error)) throw error;
+        this.#isOldNodeUntilMs = this.#time.now() + OLD_NODE_MS;
+      }
+    }
+    if (options.tags?.length) {
+      const message = `${this.description} cannot store the tags of counters, so deleteByTag does not delete them. Upgrade the node.`;
+      warnOnce({ code: 'COUNTER_WITHOUT_TAGS', message });
+    }
+    const sum = this.#ask(['INCRBY', key, by], deadlineMs, Number);
+    // If it is lost, the next increment sets the lifetime.
+    this.#ask(['PEXPIRE', key, lifetimeMs, 'NX'], deadlineMs, nothing).catch(() => {});
+    return sum;
+  }
+
+  close(): void {
+    // Otherwise deletes of what was near here would wait until the read lease is over.
+    this.#connection.close(this.#leases.isTracking ? ['CLIENT', 'TRACKING', 'OFF'] : undefined);
+  }
+
+  /** The node then reports the next change of what the next command reads. False: it grants no read leases. */
+  #trackNext(): boolean {
+    if (this.#isOnDemand && !this.#leases.keepUp()) return false;
+    this.#connection.call(['CLIENT', 'CACHING', 'YES']).catch((error) => {
+      if (error instanceof ReplyFailure || isOverloaded(error)) this.#host.unsound(this.#node);
+    });
+    return true;
+  }
+
+  #giveBack(key: string, token: string): void {
+    this.#connection.call(['LEASE.FAIL', key, token]).catch(() => {
+      // The lease expires.
+    });
+  }
+
+  #store<R>(
+    key: string,
+    token: string,
+    payload: Payload,
+    deadlineMs: number,
+    take: (reply: unknown) => R,
+  ): Promise<R> {
+    const { data } = payload;
+    const failed = (error: unknown): never => {
+      // A node evicts other keys to make room, so only a value that is larger than its memory gets this error.
+      if (!isOutOfMemory(error)) throw error;
+      const message = `The value of '${key}' has ${Buffer.byteLength(data)} bytes, and does not fit into the memory of ${this.description}. Store less, or raise --max-memory.`;
+      throw new ClientError('TOO_LARGE', message, { cause: error });
+    };
+    return this.#valueLimit.send(key, data, deadlineMs, () =>
+      this.#connection.call(fillCommand(key, token, payload), { deadlineMs, decode: utf8Text, take, failed }),
+    );
+  }
+
+  #ask<R>(args: readonly Argument[], deadlineMs: number, take: (reply: unknown) => R): Promise<R> {
+    return this.#connection.call(args, { deadlineMs, decode: utf8Text, take });
+  }
+}
+
+function fillCommand(key: string, token: string, payload: Payload): Argument[] {
+  const { data, ttlMs, freshMs, loadMs, isAbsent, tags } = payload;
+  const args: Argument[] = ['LEASE.FILL', key, token, data];
+  if (ttlMs <= MAX_TTL_MS) args.push('PX', wholeMs(ttlMs, MAX_TTL_MS));
+  if (freshMs < ttlMs && freshMs <= MAX_TTL_MS) args.push('FRESH', wholeMs(freshMs, MAX_TTL_MS));
+  if (loadMs > 0) args.push('LOAD', wholeMs(loadMs, MAX_TTL_MS));
+  if (isAbsent) args.push('ABSENT');
+  if (tags !== undefined && tags.length > 0) args.push('TAGS', tags.length, ...tags);
+  return args;
+}
+
+function incrementCommand(key: string, by: number, lifetimeMs: number, options: CounterOptions): Argument[] {
+  const { tags = [], isEncoded, decoded } = options;
+  const args: Argument[] = ['LEASE.INCR', key, by, 'PX', lifetimeMs];
+  if (isEncoded) args.push('ENCODED');
+  if (decoded !== undefined) args.push('DECODED', decoded.data, decoded.value);
+  if (tags.length > 0) args.push('TAGS', tags.length, ...tags);
+  return args;
+}
+
+function groupsOf(keys: readonly Uint8Array[]): Uint8Array[][] {
+  const groups: Uint8Array[][] = [];
+  let bytes = UNLINK_BYTES;
+  for (const key of keys) {
+    if (bytes + key.length >= UNLINK_BYTES) {
+      groups.push([]);
+      bytes = 0;
+    }
+    groups.at(-1)?.push(key);
+    bytes += key.length;
+  }
+  return groups;
+}
+
+function wholeMs(ms: number, mostMs: number): number {
+  return Math.min(mostMs, Math.max(1, Math.round(ms)));
+}
+
+const isOne = (reply: unknown): boolean => reply === 1;
+const nothing = (): void => {};

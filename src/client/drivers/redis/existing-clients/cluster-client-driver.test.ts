@@ -1,0 +1,176 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { textSlot } from '../../../../base/index.js';
+import { eventually, ManualTime } from '../../../connection/fake-server.testkit.js';
+import { circuitDefaults } from '../../../routing/circuit-breaker.pure.js';
+import { slotOf } from '../../../routing/cluster/slot-of.js';
+import { jsonSerializer } from '../../../values/serializer.js';
+import { type Answer, plainReading } from '../../engine.js';
+import { notingHost } from '../../engine-host.testkit.js';
+import { ClusterClientEngine } from './cluster-client-driver.js';
+import { engineOver } from './existing-client-driver.js';
+import { FakeClient, type FakeCommand } from './fake-client.testkit.js';
+
+const HALF = 8_192;
+const [LOW, HIGH] = [(slot: number) => slot < HALF, (slot: number) => slot >= HALF].map(
+  (isWanted) => ['a', 'b', 'c', 'd', 'e', 'f'].find((key) => isWanted(textSlot(key))) as string,
+);
+
+/** A cluster of two servers. The second one answers only while `isWell`. */
+class Stage {
+  readonly time = new ManualTime();
+  readonly told: string[] = [];
+  readonly sent: string[] = [];
+  isWell = true;
+  tellsSlots = true;
+  /** Questions for the slots. */
+  asked = 0;
+  second = 'second';
+  readonly engine: ClusterClientEngine;
+
+  constructor() {
+    const client = new FakeClient((command) => this.#answer(command), true);
+    const options = { serializer: jsonSerializer, leaseMs: 5_000, tracks: false };
+    const host = {
+      ...notingHost([]),
+      reachable: (problem: Error | undefined, _: number, server = 'all') =>
+        this.told.push(`${server} ${problem === undefined ? 'reachable' : 'unreachable'}`),
+    };
+    this.engine = new ClusterClientEngine(client, options, host, this.time, engineOver);
+  }
+
+  read(key: string): Promise<Answer> {
+    return this.engine.read(key, 'look', 100, plainReading);
+  }
+
+  #answer({ args, key }: FakeCommand): unknown {
+    if (args[0] === 'CLUSTER') {
+      this.asked++;
+      if (!this.tellsSlots) return undefined;
+      const second = ['h', 2, this.second];
+      return [
+        [0, HALF - 1, ['h', 1, 'first']],
+        [HALF, 16_383, second],
+      ];
+    }
+    if (key !== undefined && !this.isWell && slotOf(key) >= HALF) return undefined;
+    if (args[1] === 'return 1') return 1;
+    this.sent.push(String(key));
+    return [Buffer.from('miss')];
+  }
+}
+
+async function withFailedServer(body: (stage: Stage) => Promise<void>): Promise<void> {
+  const stage = new Stage();
+  const { engine, time } = stage;
+  try {
+    await engine.ready();
+    time.advance(1);
+    await eventually(() => engine.nodeOf(LOW) !== engine.nodeOf(HIGH), 'the slots are known');
+    assert.deepEqual(stage.told.splice(0), ['all reachable']);
+    stage.isWell = false;
+    for (let i = 0; i < circuitDefaults.maxFailuresInRow; i++) {
+      const read = assert.rejects(stage.read(HIGH), { code: 'DEADLINE' });
+      time.advance(130);
+      await read;
+    }
+    await assert.rejects(stage.read(HIGH), { code: 'NODE_DOWN' });
+    await body(stage);
+  } finally {
+    engine.close();
+  }
+}
+
+/** Time passes until something is so. */
+function passUntil({ time }: Stage, condition: () => boolean, what: string): Promise<void> {
+  return eventually(() => {
+    time.advance(100);
+    return condition();
+  }, what);
+}
+
+test('a server that does not answer fails only the calls for its own keys', async () => {
+  await withFailedServer(async (stage) => {
+    assert.equal((await stage.read(LOW)).status, 'miss');
+    await assert.rejects(stage.read(HIGH), { code: 'NODE_DOWN' });
+    assert.deepEqual(stage.sent, [LOW]);
+  });
+});
+
+test('the tags of a value are read only from servers that answer, but changed on all', async () => {
+  await withFailedServer(async ({ engine, time }) => {
+    const value = { data: '1', ttlMs: 1_000, freshMs: 1_000, loadMs: 0, isAbsent: false, tags: [HIGH] };
+    await assert.rejects(engine.put(LOW, value, 100), { code: 'NODE_DOWN' });
+    const changed = assert.rejects(engine.invalidateTag(HIGH, 'delete', 100), { code: 'DEADLINE' });
+    time.advance(130);
+    await changed;
+  });
+});
+
+test('a server is reported when it does not answer, and used again as soon as it does', async () => {
+  await withFailedServer(async (stage) => {
+    const { told } = stage;
+    await passUntil(stage, () => told.length > 0, 'it is away');
+    assert.deepEqual(told.splice(0), ['h:2 unreachable']);
+    stage.isWell = true;
+    await passUntil(stage, () => told.length > 0, 'it is back');
+    assert.deepEqual(told, ['h:2 reachable']);
+    assert.equal((await stage.read(HIGH)).status, 'miss');
+  });
+});
+
+test('if no server answers before the slots are known, the cluster is reported as unreachable until they are', async () => {
+  const stage = new Stage();
+  const { engine, told } = stage;
+  stage.tellsSlots = false;
+  try {
+    await engine.ready();
+    await passUntil(stage, () => told.length > 1, 'it is away');
+    stage.tellsSlots = true;
+    await passUntil(stage, () => told.length > 2, 'it is back');
+    assert.deepEqual(told, ['all reachable', 'all unreachable', 'all reachable']);
+    assert.notEqual(engine.nodeOf(LOW), engine.nodeOf(HIGH));
+  } finally {
+    engine.close();
+  }
+});
+
+test('when another server takes over the slots, that is used at once', async () => {
+  await withFailedServer(async (stage) => {
+    const before = stage.engine.nodeOf(HIGH);
+    stage.isWell = true;
+    stage.second = 'third';
+    await passUntil(stage, () => stage.engine.nodeOf(HIGH) !== before, 'the slots were read again');
+    assert.equal((await stage.read(HIGH)).status, 'miss');
+  });
+});
+
+test('a closed engine reports nothing about servers that it still pings', async () => {
+  await withFailedServer(async (stage) => {
+    stage.time.advance(250);
+    await new Promise(setImmediate);
+    stage.engine.close();
+    await new Promise(setImmediate);
+    assert.deepEqual(stage.told, []);
+  });
+});
+
+test('when all servers answer, none is pinged any more', async () => {
+  await withFailedServer(async (stage) => {
+    const passSeconds = async (count: number): Promise<void> => {
+      for (let i = 0; i < count; i++) {
+        stage.time.advance(1_000);
+        await new Promise(setImmediate);
+      }
+    };
+    await passSeconds(5);
+    const before = stage.asked;
+    await passSeconds(5);
+    assert.ok(stage.asked > before, 'while one is away');
+    stage.isWell = true;
+    await passSeconds(5);
+    const after = stage.asked;
+    await passSeconds(50);
+    assert.equal(stage.asked, after);
+  });
+});

@@ -1,0 +1,87 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { textSlot } from '../../../../base/index.js';
+import { slotOf } from '../../../routing/cluster/slot-of.js';
+import { SlotMap } from './slot-map.js';
+
+const node = (port: number, id = `id${port}`): [string, number, string] => ['10.0.0.1', port, id];
+
+test('each slot belongs to the first node of its range', () => {
+  const slots = new SlotMap([
+    [0, 99, node(1), node(3)],
+    [100, 199, node(2)],
+    [200, 16383, node(1)],
+  ]);
+  assert.deepEqual(slots.primaries, [
+    { id: 'id1', address: '10.0.0.1:1' },
+    { id: 'id2', address: '10.0.0.1:2' },
+  ]);
+  assert.deepEqual(
+    [0, 99, 100, 199, 200, 16383].map((slot) => slots.ownerOf(slot)?.id),
+    ['id1', 'id1', 'id2', 'id2', 'id1', 'id1'],
+  );
+});
+
+test('two maps are equal if all slots have the same primaries, in whatever order they were named', () => {
+  const slots = new SlotMap([
+    [0, 9, node(1)],
+    [10, 16383, node(2)],
+  ]);
+  assert.ok(
+    slots.equals(
+      new SlotMap([
+        [10, 16383, node(2)],
+        [0, 9, node(1), node(3)],
+      ]),
+    ),
+  );
+  assert.ok(
+    !slots.equals(
+      new SlotMap([
+        [0, 10, node(1)],
+        [11, 16383, node(2)],
+      ]),
+    ),
+  );
+  assert.ok(!slots.equals(new SlotMap([[0, 9, node(1)]])));
+});
+
+test('each primary is reached by a key with the prefix', () => {
+  const slots = new SlotMap([
+    [0, 8191, node(1)],
+    [8192, 16382, node(2)],
+    [16383, 16383, node(3)],
+  ]);
+  for (const prefix of ['', 'shop:', 'a{', 'a{}']) {
+    const keys = [...slots.keysWith(Buffer.from(prefix))];
+    assert.deepEqual(keys.map(([{ id }]) => id).sort(), ['id1', 'id2', 'id3']);
+    for (const [primary, key] of keys) {
+      assert.ok(key.toString().startsWith(prefix));
+      assert.equal(slots.ownerOf(slotOf(key)), primary);
+    }
+  }
+});
+
+test('with a hash tag in the prefix there is one primary, and other slots may lack theirs', () => {
+  const prefix = '{shop}:';
+  const slot = textSlot(prefix);
+  const [[primary, key], ...others] = new SlotMap([[slot, slot, node(1)]]).keysWith(Buffer.from(prefix));
+  assert.equal(primary.id, 'id1');
+  assert.equal(slotOf(key), slot);
+  assert.equal(others.length, 0);
+  const without = new SlotMap([
+    [0, slot - 1, node(1)],
+    [slot + 1, 16383, node(2)],
+  ]);
+  assert.throws(() => without.keysWith(Buffer.from(prefix)), {
+    code: 'NODE_DOWN',
+    message: new RegExp(`slot ${slot} `),
+  });
+  assert.throws(() => without.keysWith(Buffer.from('shop:')), { code: 'NODE_DOWN', retryable: true });
+  assert.throws(() => new SlotMap([]).keysWith(Buffer.from('')), { code: 'NODE_DOWN' });
+});
+
+test('any other reply than slots is an error', () => {
+  for (const reply of [null, 'OK', [1], [[0, 1]]])
+    assert.throws(() => new SlotMap(reply), { code: 'PROTOCOL' });
+});

@@ -1,0 +1,99 @@
+import assert from 'node:assert/strict';
+import { beforeEach, test } from 'node:test';
+import { Block } from '../../../../base/index.js';
+import { tagName } from '../../../tag-names.js';
+import { CurrentHeaders } from './current-headers.js';
+import { SeenTags } from './seen-tags.js';
+import { TAGS_HEAD, writeTagHeader } from './tag-format.js';
+
+let seen: SeenTags;
+let headers: CurrentHeaders;
+let used: string[];
+let nowMs: number;
+
+beforeEach(() => {
+  seen = new SeenTags(
+    () => nowMs,
+    () => {},
+  );
+  used = [];
+  nowMs = 0;
+  headers = new CurrentHeaders(seen, (tag) => used.push(tag));
+});
+
+const see = (tag: string, expiries = 0): number =>
+  seen.see(tagName('', tag), { generation: 'g', changedMs: 0, expiries, expiredMs: [] }, undefined, true);
+
+const lineOf = (tags: readonly string[], expiries = 0): string =>
+  `${TAGS_HEAD}${writeTagHeader(tags.map((tag) => ({ tag: tagName('', tag), generation: 'g', expiries })))}\n`;
+
+/** Whether the line is known to be current, when it stands in the middle of other bytes. */
+function isCurrent(line: string): boolean {
+  const at = 3;
+  const text = `abc${line}\0nh1 v 0 0\n"v"`;
+  const end = headers.endOf(Block.of(`${text}more`), at, text.length, nowMs);
+  assert.ok(end === at || end === at + line.length, `${end}`);
+  return end > at;
+}
+
+test('a line is current while all its tags are known to be unchanged', () => {
+  see('a');
+  see('b');
+  for (let times = 0; times < 2; times++) {
+    assert.equal(isCurrent(lineOf(['a', 'b'])), true);
+    assert.equal(isCurrent(lineOf(['a'])), true);
+    assert.equal(isCurrent(lineOf(['a', 'c'])), false);
+    assert.equal(isCurrent(lineOf(['a'], 1)), false);
+  }
+  seen.reported(tagName('', 'b'));
+  assert.deepEqual([isCurrent(lineOf(['a', 'b'])), isCurrent(lineOf(['a']))], [false, true]);
+  see('b', 1);
+  assert.deepEqual([isCurrent(lineOf(['b'])), isCurrent(lineOf(['b'], 1))], [false, true]);
+});
+
+test('lines are told apart wherever they differ, and however long they are', () => {
+  for (let length = 1; length < 40; length++) {
+    const tag = 'x'.repeat(length);
+    see(tag);
+    assert.equal(isCurrent(lineOf([tag])), true);
+    for (let at = 0; at < length; at++)
+      assert.equal(isCurrent(lineOf([`${tag.slice(0, at)}y${tag.slice(at + 1)}`])), false);
+  }
+});
+
+test('it goes on when its memory is full, and without room for a line', () => {
+  const tags = Array.from({ length: 5_000 }, (_, i) => `${i}`.padStart(500, '-'));
+  for (let times = 0; times < 2; times++)
+    for (const tag of tags) {
+      see(tag);
+      assert.equal(isCurrent(lineOf([tag])), true);
+    }
+  const large = lineOf(Array.from({ length: 4_200 }, () => tags[0] as string));
+  assert.ok(large.length > 2 * 1024 ** 2);
+  assert.equal(isCurrent(large), true);
+});
+
+test('other text is no such line', () => {
+  see('a');
+  for (const text of [
+    '',
+    '\n',
+    TAGS_HEAD,
+    `${TAGS_HEAD}TOKEN 1\n`,
+    lineOf(['a']).slice(0, -1),
+    'x'.repeat(80),
+  ]) {
+    const block = Block.of(text);
+    assert.equal(headers.endOf(block, 0, text.length, 0), 0, text);
+  }
+  // It would throw if it read on.
+  assert.equal(headers.endOf(Block.of('x'.repeat(80)), 0, 1_000, 0), 0, 'its first word is enough');
+});
+
+test('a tag that is in use is reported once every five seconds, however many values have it', () => {
+  for (const tag of ['a', 'b', 'unused']) see(tag);
+  for (; nowMs < 12_000; nowMs += 100)
+    for (const tags of [['a'], ['a', 'b']]) assert.equal(isCurrent(lineOf(tags)), true);
+  const perPeriod = [tagName('', 'a'), tagName('', 'b')];
+  assert.deepEqual(used, [...perPeriod, ...perPeriod]);
+});

@@ -1,0 +1,116 @@
+import assert from 'node:assert/strict';
+import { beforeEach, test } from 'node:test';
+import { tagName } from '../../../tag-names.js';
+import { SeenTags } from './seen-tags.js';
+import type { TagState } from './tag-format.js';
+
+const HOUR_MS = 3_600_000;
+const SERVER_MS = 1_764_041_158_000;
+
+let nowMs: number;
+let told: string[];
+let seen: SeenTags;
+
+beforeEach(() => {
+  nowMs = 10_000;
+  told = [];
+  seen = new SeenTags(
+    () => nowMs,
+    (tag) => told.push(tag),
+  );
+});
+
+const state = (generation: string, changedMs = 0, expiries = 0): TagState => ({
+  ...{ generation, changedMs, expiries, expiredMs: [] },
+});
+/** Until now, at the latest. */
+const assertUnchangedSince = (actual: number, sinceMs: number): void =>
+  assert.ok(actual >= sinceMs && actual <= sinceMs + 0.05 * (nowMs - sinceMs) + 2, `${actual}, ${sinceMs}`);
+
+test('a tag that was seen before is unchanged since then, whatever the clock of its server says', () => {
+  seen.see('t', state('a', SERVER_MS));
+  nowMs += 500;
+  assert.equal(seen.see('t', state('a', SERVER_MS), SERVER_MS + 1), 10_000);
+  seen.see('t', state('a', SERVER_MS + 400, 1));
+  assert.equal(seen.see('t', state('a', SERVER_MS + 400, 1), SERVER_MS + 400), 10_500);
+});
+
+test('when another one was changed, its server knows', () => {
+  assertUnchangedSince(seen.see('t', state('a', SERVER_MS), SERVER_MS + 3_000), 7_000);
+  assert.equal(seen.see('now', state('a', SERVER_MS), SERVER_MS), nowMs);
+  seen.see('first read', state('a', SERVER_MS));
+  nowMs += 100;
+  assertUnchangedSince(seen.see('first read', state('a', SERVER_MS), SERVER_MS + 1_100), 9_000);
+});
+
+test('a new tag was never changed; one whose key was lost may have been until then', () => {
+  assert.ok(seen.see('t', state('a')) < 0);
+  nowMs += 100;
+  assert.equal(seen.see('t', state('b')), nowMs, 'another process has made it again');
+  nowMs += 100;
+  assert.equal(seen.see('t', undefined), nowMs);
+  nowMs += 100;
+  seen.see('t', undefined);
+  assert.equal(seen.see('t', state('c')), nowMs - 100, 'when it was first missing');
+  nowMs += 100;
+  assert.equal(seen.see('t', state('c')), nowMs - 200);
+});
+
+test('a key that was not used for an hour has ended, and is not lost', () => {
+  seen.see('t', state('a'));
+  nowMs += HOUR_MS - 1;
+  seen.see('t', state('a'));
+  nowMs += HOUR_MS - 1;
+  assert.equal(seen.see('t', state('b')), nowMs);
+  nowMs += HOUR_MS;
+  assert.ok(seen.see('t', state('c')) < 0);
+});
+
+test('it reports tags with another state than before, and each loss once', () => {
+  seen.see('t', undefined);
+  seen.see('t', state('a'));
+  seen.see('t', state('a'));
+  assert.deepEqual(told, []);
+  seen.see('t', state('a', SERVER_MS, 1));
+  seen.see('t', undefined);
+  assert.deepEqual(told, ['t', 't']);
+  seen.see('t', undefined);
+  seen.see('t', state('b'));
+  assert.deepEqual(told, ['t', 't'], 'nothing has its new state yet');
+});
+
+test('a state is known until the server reports a change, and counts as seen until then', () => {
+  const tag = tagName('shop:', 't');
+  const stored = { tag, generation: 'a', expiries: 1 };
+  seen.see(tag, state('a', 0, 1));
+  assert.equal(seen.isCurrent(stored), false, 'the server reports nothing');
+  seen.see(tag, state('a', 0, 1), undefined, true);
+  seen.see(tag, state('a', 0, 1));
+  assert.equal(seen.isCurrent(stored), true);
+  assert.equal(seen.isCurrent({ ...stored, generation: 'b' }), false);
+  assert.equal(seen.isCurrent({ ...stored, expiries: 0 }), false);
+  nowMs += 2 * HOUR_MS;
+  seen.reported('key');
+  assert.equal(seen.ended, 0);
+  seen.reported(tag);
+  assert.deepEqual([seen.isCurrent(stored), seen.ended], [false, 1]);
+  assert.equal(seen.see(tag, state('b')), nowMs, 'it was lost just now');
+});
+
+test('no state is known when the server reports nothing any more, or another state is seen', () => {
+  const [a, b] = ['a', 'b'].map((name) => ({ tag: tagName('', name), generation: 'g', expiries: 0 }));
+  for (const { tag } of [a, b]) seen.see(tag, state('g'), undefined, true);
+  const { ended } = seen;
+  seen.see(a.tag, state('h'));
+  assert.ok(seen.ended > ended);
+  assert.deepEqual([seen.isCurrent(a), seen.isCurrent(b)], [false, true]);
+  seen.reported(undefined);
+  assert.ok(seen.ended > ended + 1);
+  assert.equal(seen.isCurrent(b), false);
+});
+
+test('it remembers the last 20,000', () => {
+  assert.equal(seen.isEmpty, true);
+  for (let i = 0; i < 100_000; i++) seen.see(`${i}`, state('a'));
+  assert.deepEqual([seen.has('59999'), seen.has('80000'), seen.isEmpty], [false, true, false]);
+});

@@ -1,0 +1,25 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { readTagHeader, readTagState, staleForMs, TAGS_HEAD, writeTagHeader } from './tag-format.js';
+
+test('what a value says of its tags is ASCII without blanks, and is read as it was written', () => {
+  const names = ['red', 'größe 5', 'a\nb', '\u{1f426}', '"[\\]"', 'p:\0tag:x'];
+  const header = names.map((tag, i) => ({ tag, generation: `g.${i}`, expiries: i }));
+  const text = writeTagHeader(header);
+  assert.match(text, /^\[[!-~]+\]$/);
+  assert.deepEqual(readTagHeader(text), header);
+});
+
+test('the state of a tag; other texts are none', () => {
+  const state = { generation: 'g.1', changedMs: 30, expiries: 2, expiredMs: [20, 30] };
+  assert.deepEqual(readTagState(`${TAGS_HEAD}g.1 30 2 20 30\n`), state);
+  for (const text of ['', 'g.1 30 2', `${TAGS_HEAD}g.1 30\n`])
+    assert.equal(readTagState(text), undefined, text);
+});
+
+test('a value is stale since the first expiry that it does not know, and gone if that is forgotten', () => {
+  const state = { generation: 'g', changedMs: 90, expiries: 10, expiredMs: [20, 30, 40, 50, 60, 70, 80, 90] };
+  const knowing = (expiries: number): number | undefined =>
+    staleForMs({ tag: 't', generation: 'g', expiries }, state, 100);
+  assert.deepEqual([9, 8, 2, 1].map(knowing), [10, 20, 80, undefined]);
+});

@@ -1,0 +1,125 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import type { FakePeer } from '../../../connection/fake-server.testkit.js';
+import { tagName } from '../../../tag-names.js';
+import { plainReading } from '../../engine.js';
+import { readScript } from '../lua/read.js';
+import { called, invalidate, MISS, type Stage, withEngine } from '../redis-driver.testkit.js';
+import { TAGS_HEAD, writeTagHeader } from './tag-format.js';
+
+const NOW_MS = 1_764_041_158_000;
+const bulk = (text: string): string => `$${text.length}\r\n${text}\r\n`;
+const header = writeTagHeader([{ tag: 't', generation: 'g.1', expiries: 0 }]);
+const value = `\0nh1 v ${NOW_MS + 60_000} 42\n"v"`;
+const tagged = bulk(`${TAGS_HEAD}${header}\n${value}`);
+const tag = (generation: string): string => bulk(`${TAGS_HEAD}${generation} 0 0\n`);
+
+/** Receives these commands, without answering. */
+async function asked(peer: FakePeer, ...commands: string[][]): Promise<void> {
+  for (const command of commands) assert.deepEqual(await peer.request(), command);
+}
+
+test('a value with tags takes a second round trip at first, and then one', async () => {
+  await withEngine(false, async ({ engine, peer, time }) => {
+    // Then the server is asked what time it is.
+    time.advance(1_000);
+    const read = () => engine.read('k', 'lease', 5_000, plainReading);
+    const first = read();
+    await asked(peer, ['TIME'], ['GET', 'k']);
+    peer.write(`*2\r\n${bulk(String(NOW_MS / 1_000))}${bulk('0')}${tagged}`);
+    await asked(peer, ['GET', 't']);
+    peer.write(tag('g.1'));
+    assert.equal((await first).value, 'v');
+
+    const second = read();
+    await asked(peer, ['GET', 'k'], ['GET', 't']);
+    peer.write(tagged + tag('g.1'));
+    assert.equal((await second).status, 'hit');
+
+    const untagged = read();
+    await asked(peer, ['GET', 'k'], ['GET', 't']);
+    peer.write(bulk(value) + tag('g.2'));
+    assert.equal((await untagged).status, 'hit', 'its tags do not matter any more');
+    const last = read();
+    await asked(peer, ['GET', 'k']);
+    peer.write(bulk(value));
+    assert.equal((await last).status, 'hit');
+    assert.equal(peer.unread, 0);
+  });
+});
+
+test('the server is asked about tags only after it has reported a change', async () => {
+  const TAG = tagName('', 't');
+  const line = `${TAGS_HEAD}${writeTagHeader([{ tag: TAG, generation: 'g.1', expiries: 0 }])}\n`;
+  const named = bulk(`${line}${value}`);
+  const body = async ({ engine, peer, time }: Stage): Promise<void> => {
+    time.advance(1_000);
+    const read = () => engine.read('k', 'lease', 5_000, plainReading);
+    const first = read();
+    await asked(peer, ['TIME'], ['GET', 'k']);
+    peer.write(`*2\r\n${bulk(String(NOW_MS / 1_000))}${bulk('0')}${named}`);
+    await asked(peer, ['CLIENT', 'CACHING', 'YES'], ['GET', TAG]);
+    // The next read is answered right behind.
+    const second = read();
+    await asked(peer, ['GET', 'k']);
+    peer.write(`+OK\r\n${tag('g.1')}${named}`);
+    assert.deepEqual([(await first).value, (await second).value], ['v', 'v']);
+
+    const stale = read();
+    await asked(peer, ['GET', 'k']);
+    peer.write(bulk(`${line}\0nh1 v ${NOW_MS} 42\n"v"`));
+    assert.equal((await called(peer, readScript, 'k'))[4], '-1');
+    peer.write(MISS);
+    await stale;
+
+    const third = read();
+    await asked(peer, ['GET', 'k']);
+    peer.write(`${invalidate(TAG)}${named}`);
+    await asked(peer, ['CLIENT', 'CACHING', 'YES'], ['GET', TAG]);
+    peer.write(`+OK\r\n${tag('g.2')}`);
+    assert.equal((await called(peer, readScript, 'k'))[4], 'gone');
+    peer.write(MISS);
+    assert.equal((await third).status, 'miss');
+
+    const refused = read();
+    await asked(peer, ['GET', 'k']);
+    peer.write(named);
+    await asked(peer, ['CLIENT', 'CACHING', 'YES'], ['GET', TAG]);
+    peer.write(`-NOPERM no\r\n${tag('g.1')}`);
+    assert.equal((await refused).value, 'v');
+    const last = read();
+    await asked(peer, ['GET', 'k'], ['GET', TAG]);
+    peer.write(named + tag('g.1'));
+    assert.equal((await last).value, 'v', 'nothing is reported');
+  };
+  await withEngine(false, body, 5_000, '+OK', true);
+});
+
+test('the script hears that a tag was deleted, and asks about tags that it finds instead', async () => {
+  await withEngine(false, async ({ engine, peer }) => {
+    const other = writeTagHeader([{ tag: 'u', generation: 'g.7', expiries: 0 }]);
+    const read = engine.read('k', 'lease', 5_000, plainReading);
+    await asked(peer, ['GET', 'k']);
+    peer.write(tagged);
+    await asked(peer, ['GET', 't']);
+    peer.write('_\r\n');
+    assert.deepEqual((await called(peer, readScript, 'k')).slice(3), [header, 'gone', header]);
+    peer.write(`-TAGGED ${other}\r\n`);
+    await asked(peer, ['GET', 'u']);
+    peer.write(tag('g.7'));
+    assert.deepEqual((await called(peer, readScript, 'k')).slice(3), [other, '-1', other]);
+    peer.write('*3\r\n$4\r\nload\r\n$1\r\nt\r\n:5000\r\n');
+    assert.equal((await read).status, 'load');
+  });
+});
+
+test('if the tags cannot be read, the value is not served', async () => {
+  await withEngine(false, async ({ engine, peer }) => {
+    const read = assert.rejects(engine.read('k', 'lease', 5_000, plainReading), { code: 'NODE_DOWN' });
+    await asked(peer, ['GET', 'k']);
+    peer.write(tagged);
+    await asked(peer, ['GET', 't']);
+    peer.write('-NOPERM no\r\n');
+    await read;
+  });
+});

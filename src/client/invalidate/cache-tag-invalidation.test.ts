@@ -1,0 +1,79 @@
+/** Invalidating by tag. Values get their tags from the engine here. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import type { Cache } from '../cache.js';
+import { CacheWorld, Database, read, settle, watch } from '../cache-world.testkit.js';
+import type { EngineHost } from '../drivers/engine.js';
+import { MemoryEngine } from '../drivers/memory/memory-driver.js';
+import { ClientError, InvalidationPending } from '../errors.js';
+import { tagName } from '../tag-names.js';
+import { jsonSerializer } from '../values/serializer.js';
+
+const PREFIX = 'p:';
+const noAnswer = new ClientError('DEADLINE', 'no answer');
+
+class TaggedWorld extends CacheWorld {
+  readonly #engine = new MemoryEngine(
+    this.memory,
+    { serializer: jsonSerializer, leaseMs: 3_000, tracks: false },
+    new Proxy({}, { get: () => () => 0 }) as EngineHost,
+  );
+
+  async store(key: string, data: string, ...tags: string[]): Promise<void> {
+    const payload = { data, ttlMs: 3_600_000, freshMs: 3_600_000, loadMs: 0, isAbsent: false };
+    await this.#engine.put(PREFIX + key, { ...payload, tags: tags.map((tag) => tagName(PREFIX, tag)) });
+  }
+}
+
+for (const kind of ['deleteByTag', 'expireByTag'] as const) {
+  test(`${kind} invalidates the values that have the tag, near ones too, and no others`, async () => {
+    const world = new TaggedWorld();
+    const near = { maxBytes: '1mb', ttl: '1h' } as const;
+    const [cache, other] = [world.cache({ prefix: PREFIX, near }), world.cache({ prefix: PREFIX, near })];
+    await world.store('a', '1', 'team:1', 'admins');
+    await world.store('b', '1', 'team:2');
+    const values = (of: Cache) => read(world, Promise.all([of.get('a'), of.get('b')]), 1);
+    for (const one of [cache, other]) assert.deepEqual(await values(one), [1, 1]);
+    assert.equal(await read(world, cache.part('part:')[kind]('team:1'), 1), undefined);
+    for (const one of [cache, other]) assert.deepEqual(await values(one), [undefined, 1]);
+  });
+}
+
+test('while the invalidation of a tag is pending, values that may have it are read without the cache, and it is retried', async () => {
+  const world = new TaggedWorld();
+  const database = new Database(world, 10);
+  const cache = world.cache({ prefix: PREFIX });
+  await world.store('a', '0', 'team:1');
+  world.failure = noAnswer;
+  const waiting = watch(cache.deleteByTag('team:1'));
+  await world.pass(1_000);
+  world.failure = undefined;
+  assert.equal(await read(world, cache.getOrLoad('a', database.load), 11), 1, 'not what the node still has');
+  await world.pass(1_000);
+  assert.deepEqual([waiting.done, waiting.error], [true, undefined]);
+  assert.equal(await read(world, cache.get('a')), undefined);
+
+  world.failure = noAnswer;
+  const late = watch(cache.expireByTag('team:1'));
+  await world.pass(5_001);
+  assert.ok(late.error instanceof InvalidationPending && late.error.key === 'team:1');
+  assert.equal(await read(world, cache.deleteByTag('team:1', { allowPending: true })), undefined);
+  assert.equal(cache.stats().pendingInvalidations, 1);
+  world.failure = undefined;
+  await world.pass(2_000);
+  assert.equal(cache.stats().pendingInvalidations, 0);
+});
+
+test('calls with tags are refused at once by a server without tags, and all others work', async () => {
+  const world = new TaggedWorld();
+  const cache = world.cache({ prefix: PREFIX });
+  world.failure = new ClientError('UNSUPPORTED_SERVER', 'redis 7.0 has no tags');
+  const refused = watch(cache.deleteByTag('team:1'));
+  await settle();
+  assert.equal(refused.error, world.failure);
+  assert.equal(cache.stats().pendingInvalidations, 0);
+  await assert.rejects(cache.deleteByTag(5 as never), {
+    code: 'ARGUMENT',
+    message: /^a tag is of type number/,
+  });
+});

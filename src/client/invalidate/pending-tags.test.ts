@@ -1,0 +1,29 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { PendingTags } from './pending-tags.pure.js';
+
+const [a, b] = [{}, {}];
+const readable = (tags: PendingTags): boolean[] => [tags.areConfirmedBy(a), tags.areConfirmedBy(b)];
+
+test('only the nodes that have not confirmed a failed change are unreadable', () => {
+  const tags = new PendingTags();
+  tags.begin('t');
+  tags.sending('t', a)();
+  assert.deepEqual([readable(tags), tags.has('t')], [[true, true], false]);
+  tags.failed('t');
+  tags.end('t');
+  assert.deepEqual([readable(tags), tags.has('t')], [[true, false], true]);
+  tags.acknowledged('t');
+  assert.deepEqual([readable(tags), tags.isEmpty], [[true, true], true]);
+});
+
+test('the confirmation of an earlier change does not count for a later one', () => {
+  const tags = new PendingTags();
+  tags.failed('t');
+  const [early, late] = [tags.sending('t', a), tags.sending('t', b)];
+  early();
+  assert.deepEqual(readable(tags), [true, false]);
+  tags.begin('t');
+  late();
+  assert.deepEqual(readable(tags), [false, false]);
+});

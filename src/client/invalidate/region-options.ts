@@ -1,0 +1,60 @@
+/** The option `alsoInvalidate`. */
+
+import { checkDuration } from '../call-options.js';
+import { type CacheConnection, connectionNames } from '../connection/cache-connection.js';
+import { checkObject } from '../options.js';
+import type { Storage } from '../storage/storage.js';
+import type { CacheRegion } from './cache-region.js';
+import type { RegionStorage } from './region.js';
+
+/** Makes a storage from a URL, and adds to the problems. */
+type MakeStorage = (
+  options: Pick<CacheRegion, 'url' | 'connection'>,
+  problems: string[],
+) => Storage | undefined;
+
+const DATABASE_LAG_MS = 2_000;
+const MAX_DATABASE_LAG_MS = 10 * 60_000;
+const regionNames: readonly (keyof CacheRegion)[] = ['url', 'databaseLag', 'connection'];
+
+export function resolveRegions(
+  given: readonly (string | CacheRegion)[] | undefined,
+  connection: CacheConnection | undefined,
+  makeStorage: MakeStorage,
+  problems: string[],
+): RegionStorage[] {
+  if (given === undefined) return [];
+  if (!Array.isArray(given)) {
+    problems.push('alsoInvalidate is not a list: give [URL, ...].');
+    return [];
+  }
+  const regions = new Map<string, RegionStorage>();
+  for (const [index, one] of given.entries()) {
+    const of = `alsoInvalidate[${index}]`;
+    const region: CacheRegion = typeof one === 'object' ? one : { url: one };
+    if (!checkObject(of, region, regionNames, problems)) continue;
+    const databaseLagMs =
+      region.databaseLag === undefined
+        ? DATABASE_LAG_MS
+        : checkDuration(`${of}.databaseLag`, region.databaseLag, 0, MAX_DATABASE_LAG_MS, problems);
+    if (region.connection !== undefined)
+      checkObject(`${of}.connection`, region.connection, connectionNames, problems);
+    const found: string[] = [];
+    const login = region.connection ?? connection;
+    const storage = makeStorage(
+      { url: region.url, ...(login !== undefined && { connection: login }) },
+      found,
+    );
+    problems.push(...found.map((problem) => `${of}: ${problem}`));
+    if (storage === undefined || found.length > 0) continue;
+    const name = withoutLogin(region.url);
+    if (regions.has(name)) problems.push(`${of} is ${name} again: give each cache once.`);
+    regions.set(name, { name, startEngine: storage.startEngine, databaseLagMs });
+  }
+  return [...regions.values()];
+}
+
+/** The URL without user and password. */
+function withoutLogin(url: string): string {
+  return url.replace(/^((?:[\w+.-]+:\/\/)?).*@/s, '$1').replace(/([?&])(?:user|pass)\w*=[^&#]*/g, '$1');
+}

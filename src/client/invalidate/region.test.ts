@@ -1,0 +1,247 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { Random } from '../../base/index.js';
+import { Backpressure } from '../batch/backpressure.js';
+import { CacheWorld, watch } from '../cache-world.testkit.js';
+import { type Engine, type EngineHost, plainReading } from '../drivers/engine.js';
+import { CacheMemory } from '../drivers/memory/cache-memory.js';
+import { MemoryEngine } from '../drivers/memory/memory-driver.js';
+import { ClientError, ReplyFailure } from '../errors.js';
+import { type CacheEvents, Events } from '../events.js';
+import { tagName } from '../tag-names.js';
+import { Region } from './region.js';
+
+const notConnected = new ClientError('NOT_CONNECTED', 'there is no connection');
+const payload = { data: '1', ttlMs: 3_600_000, freshMs: 3_600_000, loadMs: 0, isAbsent: false };
+const MINUTE_MS = 60_000;
+
+interface StageOptions {
+  readonly prefix?: string;
+  readonly databaseLagMs?: number;
+  readonly waitMs?: number;
+}
+
+/** A region over memory. Its answers take 80 ms. */
+class Stage {
+  readonly world = new CacheWorld();
+  readonly events = new Events();
+  readonly region: Region;
+  /** Set, every call fails with it. */
+  failure: Error | undefined;
+  /** Each call that was made, such as 'remove a'. */
+  readonly calls: string[] = [];
+  readonly reports: CacheEvents['regionReachable'][] = [];
+  readonly lost: CacheEvents['invalidationsLost'][] = [];
+  #host: EngineHost | undefined;
+  #engine: Engine | undefined;
+
+  constructor({ prefix = 'p:', databaseLagMs = 0, waitMs = 5_000 }: StageOptions = {}) {
+    const { time } = this.world;
+    const random = new Random(7);
+    const memory = new CacheMemory({ maxBytes: 2 ** 24, time, random });
+    this.events.on('regionReachable', (event) => this.reports.push(event));
+    this.events.on('invalidationsLost', (event) => this.lost.push(event));
+    const backpressure = new Backpressure(time, 1_000, 1_000);
+    const context = {
+      prefix,
+      events: this.events,
+      time,
+      random,
+      backpressure,
+      waitMs,
+      longestMs: () => MINUTE_MS,
+    };
+    this.region = new Region(
+      {
+        name: 'redis://far',
+        databaseLagMs,
+        startEngine: (host, options) => {
+          this.#host = host;
+          this.#engine = new MemoryEngine(memory, options, host);
+          return this.#late(this.#engine);
+        },
+      },
+      context,
+    );
+  }
+
+  pass(ms: number): Promise<void> {
+    return this.world.pass(ms);
+  }
+
+  cut(): void {
+    this.failure = notConnected;
+    this.#host?.reachable(notConnected, 0, 'far:6379');
+  }
+
+  heal(): void {
+    this.failure = undefined;
+    this.#host?.reachable(undefined, 0, 'far:6379');
+  }
+
+  /** Somebody in the region has loaded these keys. */
+  async fill(...names: string[]): Promise<void> {
+    for (const name of names) await this.#engine?.put(name, payload, 100);
+  }
+
+  async has(name: string): Promise<boolean | undefined> {
+    return (await this.#engine?.read(name, 'look', 100, plainReading))?.isThere;
+  }
+
+  #late(engine: Engine): Engine {
+    return new Proxy(engine, {
+      get: (_, name) => {
+        const value = Reflect.get(engine, name, engine) as unknown;
+        if (typeof value !== 'function') return value;
+        if (name === 'close') return value.bind(engine);
+        return async (...args: unknown[]) => {
+          this.calls.push(`${String(name)} ${String(args[0])}`);
+          if (this.failure !== undefined) throw this.failure;
+          await this.world.after(40, () => {});
+          const result = await (value as (...args: unknown[]) => unknown).apply(engine, args);
+          return this.world.after(40, () => result);
+        };
+      },
+    });
+  }
+}
+
+test('deletes and expiries are sent in the background, and once more if the key changes meanwhile', async () => {
+  const stage = new Stage();
+  await stage.fill('p:a', 'p:b');
+  stage.region.invalidate('p:a', 'delete');
+  stage.region.invalidate('p:b', 'expire');
+  await stage.pass(41);
+  assert.deepEqual([await stage.has('p:a'), await stage.has('p:b')], [false, true]);
+  assert.deepEqual(stage.region.stats(), { pendingInvalidations: 2, oldestPendingMs: 41 });
+  for (let i = 0; i < 9; i++) stage.region.invalidate('p:a', 'delete');
+  await stage.pass(1_000);
+  assert.deepEqual(stage.calls, ['remove p:a', 'soften p:b', 'remove p:a']);
+  assert.deepEqual(stage.region.stats(), { pendingInvalidations: 0, oldestPendingMs: 0 });
+});
+
+test('when a region is back after ten seconds, all changed keys are deleted within three round trips', async () => {
+  const stage = new Stage();
+  const keys = Array.from({ length: 1_100 }, (_, i) => `p:user:${i}`);
+  await stage.fill(...keys, 'p:other');
+  stage.cut();
+  for (const key of keys) stage.region.invalidate(key, 'delete');
+  await stage.pass(10_000);
+  assert.deepEqual(stage.region.stats(), { pendingInvalidations: 1_100, oldestPendingMs: 10_000 });
+  // Connections are made by themselves, so attempts would only cost time.
+  assert.ok(stage.calls.length < 2_100, `${stage.calls.length} attempts`);
+  stage.heal();
+  await stage.pass(3 * 81);
+  assert.equal(stage.region.stats().pendingInvalidations, 0);
+  for (const key of keys) assert.equal(await stage.has(key), false, key);
+  assert.equal(await stage.has('p:other'), true);
+  assert.deepEqual(
+    stage.reports.map(({ region, node, problem }) => [region, node, problem]),
+    [
+      ['redis://far', 'far:6379', notConnected],
+      ['redis://far', 'far:6379', undefined],
+    ],
+  );
+});
+
+test('an old value that the region loads from a late database replica is deleted after the replication lag', async () => {
+  const stage = new Stage({ databaseLagMs: 2_000 });
+  stage.region.invalidate('p:a', 'delete');
+  await stage.pass(500);
+  await stage.fill('p:a');
+  assert.deepEqual(stage.region.stats(), { pendingInvalidations: 0, oldestPendingMs: 0 });
+  const settled = watch(stage.region.settled());
+  await stage.pass(1_400);
+  assert.deepEqual([await stage.has('p:a'), settled.done], [true, false]);
+  await stage.pass(200);
+  assert.deepEqual([await stage.has('p:a'), settled.done], [false, true]);
+});
+
+const LONG = 9_000_000;
+
+test('if there is no room for a key, all keys with its prefix are cleared in the region', async () => {
+  const stage = new Stage();
+  await stage.fill('p:user:1', 'p:org:1');
+  stage.cut();
+  for (const letter of 'ab') stage.region.invalidate(`p:user:${letter.repeat(LONG)}`, 'delete');
+  await stage.pass(1_000);
+  stage.heal();
+  await stage.pass(100);
+  assert.deepEqual([await stage.has('p:user:1'), await stage.has('p:org:1')], [false, true]);
+  assert.equal(stage.region.stats().pendingInvalidations, 0);
+});
+
+test('without a prefix of the cache, only keys that the application names are cleared', async () => {
+  const stage = new Stage({ prefix: '' });
+  await stage.fill('user:1', 'org:1');
+  stage.cut();
+  for (const letter of 'ab') stage.region.invalidate(`user:${letter.repeat(LONG)}`, 'delete');
+  stage.region.clear('org:');
+  stage.heal();
+  await stage.pass(MINUTE_MS - 1);
+  assert.deepEqual([await stage.has('user:1'), await stage.has('org:1')], [true, false]);
+  assert.equal(stage.region.stats().pendingInvalidations, 1);
+  await stage.pass(MINUTE_MS / 2);
+  assert.equal(stage.region.stats().pendingInvalidations, 0, 'everything from then has expired');
+});
+
+test('closing waits for calls under way, and reports what the region has not acknowledged', async () => {
+  const stage = new Stage({ waitMs: 3_000 });
+  stage.region.invalidate('p:a', 'delete');
+  const closed = watch(stage.region.close());
+  await stage.pass(50);
+  assert.equal(closed.done, false);
+  await stage.pass(100);
+  assert.deepEqual([closed, stage.lost], [{ done: true, value: undefined }, []]);
+
+  const other = new Stage({ waitMs: 3_000 });
+  other.cut();
+  other.region.invalidate('p:a', 'delete');
+  other.region.clear('p:user:');
+  const late = watch(other.region.close());
+  await other.pass(2_900);
+  assert.equal(late.done, false);
+  await other.pass(200);
+  assert.deepEqual(late, { done: true, value: undefined });
+  other.region.invalidate('p:b', 'expire');
+  assert.deepEqual(other.lost, [
+    { region: 'redis://far', keys: ['a'], prefixes: ['user:'] },
+    { region: 'redis://far', keys: ['b'], prefixes: [] },
+  ]);
+});
+
+test('a region that refuses invalidations is reported once, and gets them when it accepts them', async () => {
+  const stage = new Stage();
+  stage.failure = new ReplyFailure('UNLINK', 'NOPERM this user has no permissions', 'NOPERM');
+  for (const key of ['p:a', 'p:b']) stage.region.invalidate(key, 'delete');
+  await stage.pass(20_000);
+  assert.deepEqual(
+    stage.reports.map(({ problem }) => problem),
+    [stage.failure],
+  );
+  stage.failure = undefined;
+  await stage.pass(10_100);
+  assert.equal(stage.region.stats().pendingInvalidations, 0);
+  assert.equal(stage.reports.at(-1)?.problem, undefined);
+});
+
+test('the invalidation of a key that the region refuses permanently is not repeated', async () => {
+  const stage = new Stage();
+  stage.failure = new ReplyFailure('EVAL', 'WRONGTYPE Operation against a key', 'WRONGTYPE');
+  stage.region.invalidate('p:list', 'delete');
+  await stage.pass(MINUTE_MS);
+  assert.deepEqual(stage.calls, ['remove p:list']);
+});
+
+test('a tag is sent like a key, and if there is no room for tags, the whole region is cleared', async () => {
+  const stage = new Stage();
+  stage.region.invalidate(tagName('p:', 'team:1'), 'expire');
+  await stage.pass(100);
+  assert.deepEqual(stage.calls, ['invalidateTag p:\0tag:team:1']);
+  await stage.fill('p:user:1', 'other');
+  stage.cut();
+  for (const letter of 'ab') stage.region.invalidate(tagName('p:', `team:${letter.repeat(LONG)}`), 'delete');
+  stage.heal();
+  await stage.pass(100);
+  assert.deepEqual([await stage.has('p:user:1'), await stage.has('other')], [false, true]);
+});

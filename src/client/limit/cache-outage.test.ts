@@ -1,0 +1,379 @@
+/** What callers are told while nodes acknowledge no invalidation. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { Cache } from '../cache.js';
+import { CacheCore } from '../cache-core.js';
+import { CacheWorld, Database, read, settle, watch } from '../cache-world.testkit.js';
+import type { Engine } from '../drivers/engine.js';
+import { MemoryEngine } from '../drivers/memory/memory-driver.js';
+import { ClientError, InvalidationPending } from '../errors.js';
+import { type CacheBehavior, resolveBehavior, throwProblems } from '../options.js';
+
+const noAnswer = new ClientError('DEADLINE', 'no answer');
+
+/** Writes of a key `k`, each of which invalidates. */
+const writes: Readonly<Record<string, (cache: Cache, key: string) => Promise<unknown>>> = {
+  delete: (cache, key) => cache.delete(key),
+  expire: (cache, key) => cache.expire(key),
+  set: (cache, key) => cache.set(key, 1),
+  writeThrough: (cache, key) => cache.writeThrough(key, () => 1),
+};
+
+/** A cache over several nodes. Keys begin with the number of their node. */
+class SeveralNodes {
+  readonly world = new CacheWorld();
+  /** Nodes that refuse at once, and nodes that say nothing. */
+  readonly down = new Set<number>();
+  readonly hanging = new Set<number>();
+  /** Which node has taken over from another one. */
+  readonly heirs = new Map<number, number>();
+  readonly cache: Cache;
+
+  constructor(behavior: CacheBehavior, isCluster: boolean) {
+    const problems: string[] = [];
+    const resolved = resolveBehavior(behavior, problems);
+    throwProblems(problems);
+    const { time, memory } = this.world;
+    const nodeOf = (key: string): number => this.heirs.get(Number(key[0])) ?? Number(key[0]);
+    const replaced: Record<string, unknown> = {
+      nodeOf,
+      homeOf: isCluster ? () => 0 : nodeOf,
+      cluster: isCluster ? { stats: () => undefined, placeOf: () => undefined } : undefined,
+    };
+    const calls = ['remove', 'markStale', 'put', 'beginWrite'];
+    const engineOf = (engine: Engine): Engine =>
+      new Proxy(engine, {
+        get: (_, name) => {
+          if (name in replaced) return replaced[String(name)];
+          const value = Reflect.get(engine, name, engine) as unknown;
+          if (typeof value !== 'function') return value;
+          return (...args: unknown[]) => {
+            const node = calls.includes(String(name)) ? nodeOf(String(args[0])) : Number.NaN;
+            if (this.down.has(node)) return Promise.reject(noAnswer);
+            if (this.hanging.has(node)) return this.#late(Number(args.at(-1)));
+            return (value as (...args: unknown[]) => unknown).apply(engine, args);
+          };
+        },
+      });
+    this.cache = new Cache(
+      new CacheCore(resolved, (host, options) => engineOf(new MemoryEngine(memory, options, host)), time, 1),
+    );
+  }
+
+  #late(deadlineMs: number): Promise<never> {
+    return this.world.after(deadlineMs, () => {
+      throw noAnswer;
+    });
+  }
+}
+
+for (const [name, write] of Object.entries(writes)) {
+  test(`${name} waits in an outage that is not known, and is told at once in one that is`, async () => {
+    const world = new CacheWorld();
+    const cache = world.cache();
+    world.failure = noAnswer;
+    const first = watch(write(cache, 'a'));
+    await world.pass(4_000);
+    const second = watch(write(cache, 'b'));
+    await world.pass(999);
+    assert.ok(!first.done && !second.done);
+    await world.pass(1);
+    assert.ok(first.error instanceof InvalidationPending);
+    assert.ok(second.error instanceof InvalidationPending, 'the outage is as old for all who wait');
+    const pending: string[] = [];
+    cache.on('invalidationPending', ({ key }) => pending.push(key));
+    await world.pass(60_000);
+    const later = watch(write(cache, 'c'));
+    await settle();
+    assert.ok(later.error instanceof InvalidationPending && later.error.key === 'c');
+    assert.match(
+      later.error.message,
+      /the node of 'c' has acknowledged no invalidation for 65000 ms \(no answer\); it is/,
+    );
+    assert.equal(later.error.cause, noAnswer);
+    assert.deepEqual(pending, ['c']);
+    assert.equal(cache.stats().pendingInvalidations, 3);
+    world.failure = undefined;
+    await world.pass(1_000);
+    assert.equal(cache.stats().pendingInvalidations, 0, 'all are repeated');
+    world.failure = noAnswer;
+    const next = watch(write(cache, 'd'));
+    await world.pass(4_999);
+    assert.ok(!next.done, 'it is another outage');
+  });
+}
+
+test('an invalidation is rejected at once by a node that refuses the client, and repeated', async () => {
+  const world = new CacheWorld();
+  const cache = world.cache();
+  const cause = new ClientError('AUTHENTICATION', 'wrong password');
+  world.failure = new ClientError('NOT_CONNECTED', 'no connection: wrong password', { cause });
+  const [deletion, clearing] = [watch(cache.delete('a')), watch(cache.clear())];
+  await settle();
+  assert.ok(deletion.error instanceof InvalidationPending);
+  assert.match(
+    deletion.error.message,
+    /^the node of 'a' refuses this client \(no connection: wrong password\); it is repeated/,
+  );
+  assert.equal(clearing.error, world.failure);
+  world.failure = undefined;
+  await world.pass(1_000);
+  assert.equal(cache.stats().pendingInvalidations, 0);
+});
+
+test('the first invalidation after an outage succeeds, even if nothing has reported the end of the outage', async () => {
+  const world = new CacheWorld();
+  const cache = world.cache();
+  world.failure = noAnswer;
+  const first = watch(cache.delete('a'));
+  await world.pass(5_000);
+  assert.ok(first.error instanceof InvalidationPending);
+  world.failure = undefined;
+  assert.equal(await cache.delete('b'), false);
+});
+
+test('in a known outage, an invalidation waits for a node that does not answer no longer than a deadline', async () => {
+  const { cache, world, hanging } = new SeveralNodes({ deadline: '150ms' }, false);
+  hanging.add(1);
+  const first = watch(cache.delete('1:a'));
+  await world.pass(5_000);
+  assert.ok(first.error instanceof InvalidationPending);
+  const second = watch(cache.delete('1:b'));
+  await world.pass(149);
+  assert.ok(!second.done);
+  await world.pass(1);
+  assert.ok(second.error instanceof InvalidationPending);
+  const behind = watch(cache.delete('1:c', { allowPending: true }));
+  await world.pass(150);
+  assert.equal(behind.value, true);
+});
+
+test('the outage of one node does not affect the others', async () => {
+  const { cache, world, down } = new SeveralNodes({}, false);
+  down.add(1);
+  const first = watch(cache.delete('1:a'));
+  await world.pass(5_000);
+  assert.ok(first.error instanceof InvalidationPending);
+  assert.equal(await cache.delete('2:a'), false);
+  down.add(2);
+  const [known, unknown] = [watch(cache.delete('1:b')), watch(cache.delete('2:b'))];
+  await world.pass(1);
+  assert.ok(known.error instanceof InvalidationPending);
+  assert.ok(!unknown.done);
+  down.delete(2);
+  await world.pass(1_000);
+  assert.equal(unknown.value, true);
+});
+
+test('while a replica takes over, every invalidation waits for it, however little time its caller allows', async () => {
+  const { cache, world, down, heirs } = new SeveralNodes({ invalidationDeadline: '1500ms' }, true);
+  down.add(1);
+  const first = watch(cache.delete('1:a'));
+  await world.pass(1_500);
+  assert.ok(first.error instanceof InvalidationPending);
+  const second = watch(cache.delete('1:b'));
+  await world.pass(500);
+  assert.ok(!second.done);
+  heirs.set(1, 2);
+  await world.pass(1_000);
+  assert.equal(second.value, true);
+  // The heir is lost soon after: what was known of the other node says nothing of it.
+  down.add(2);
+  const third = watch(cache.delete('1:c'));
+  await world.pass(1_499);
+  assert.ok(!third.done);
+  await world.pass(10_000);
+  const known = watch(cache.delete('1:d'));
+  await world.pass(1);
+  assert.ok(known.error instanceof InvalidationPending, 'no replica has taken over');
+});
+
+test('with allowPending an invalidation resolves as soon as it is recorded for repetition', async () => {
+  for (const options of [{ allowPending: true }, undefined]) {
+    const world = new CacheWorld();
+    const cache = world.cache({ allowPending: options === undefined });
+    const other = world.cache();
+    const keys = ['a', 'b', 'c', 'd'];
+    for (const key of keys) await read(world, other.set(key, 'old'));
+    world.failure = noAnswer;
+    const pending: string[] = [];
+    cache.on('invalidationPending', ({ key }) => pending.push(key));
+    const calls = [
+      watch<unknown>(cache.delete('a', options)),
+      watch<unknown>(cache.expire('b', options)),
+      watch<unknown>(cache.set('c', 1, options)),
+      watch<unknown>(cache.writeThrough('d', () => 1, options)),
+    ];
+    await settle();
+    assert.deepEqual(
+      calls.map(({ value }) => value),
+      [true, true, undefined, 1],
+    );
+    assert.ok(calls.every(({ done }) => done));
+    assert.deepEqual(pending.sort(), keys);
+    assert.equal(cache.stats().pendingInvalidations, 4);
+    world.failure = undefined;
+    assert.equal(
+      await read(
+        world,
+        cache.getOrLoad('a', () => 'new'),
+        0,
+      ),
+      'new',
+      'it is read around the cache',
+    );
+    await world.pass(1_000);
+    assert.equal(cache.stats().pendingInvalidations, 0);
+    for (const key of keys) assert.equal(await read(world, other.get(key)), undefined);
+  }
+});
+
+test('allowPending of a call overrides that of the cache, and must be a boolean', async () => {
+  const world = new CacheWorld();
+  const cache = world.cache({ allowPending: true });
+  await assert.rejects(
+    cache.delete('k', { allowPending: 'no' as never }),
+    /allowPending is "no": give true or false/,
+  );
+  assert.throws(() => world.cache({ allowPending: 1 as never }), /allowPending is 1/);
+  world.failure = noAnswer;
+  const strict = watch(cache.delete('k', { allowPending: false }));
+  await settle();
+  assert.ok(!strict.done);
+});
+
+test('allowPending does not resolve an invalidation that will not be repeated', async () => {
+  const world = new CacheWorld();
+  const cache = world.cache({ allowPending: true });
+  world.failure = noAnswer;
+  // There is no room for the second key, and without a prefix the cache cannot delete what begins alike.
+  const large = ['a', 'b'].map((letter) => `user:${letter.repeat(1_500_000)}`);
+  const [kept, dropped] = large.map((key) => watch(cache.delete(key)));
+  await world.pass(5_000);
+  assert.equal(kept.value, true);
+  assert.ok(dropped.error instanceof InvalidationPending);
+  assert.match(dropped.error.message, /it is not repeated, since too many are pending/);
+  world.failure = undefined;
+  cache.close();
+  await assert.rejects(cache.delete('k'), { code: 'CLOSED' });
+});
+
+test('keys can be deleted with `map`, which also passes their index', async () => {
+  const cache = new CacheWorld().cache();
+  const remove = cache.delete as (key: string) => Promise<boolean>;
+  assert.deepEqual(await Promise.all(['a', 'b'].map(remove, cache)), [false, false]);
+});
+
+test('an invalidation that a node refuses permanently is no longer repeated', async () => {
+  const world = new CacheWorld();
+  const cache = world.cache();
+  world.failure = noAnswer;
+  const done = watch(cache.delete('k'.repeat(100_000)));
+  await world.pass(1_000);
+  assert.equal(cache.stats().pendingInvalidations, 1);
+  world.failure = undefined;
+  await world.pass(1_000);
+  assert.ok(done.error instanceof ClientError && done.error.code === 'TOO_LARGE');
+  assert.equal(cache.stats().pendingInvalidations, 0);
+});
+
+test('a writeThrough that is rejected says whether the database was written', async () => {
+  const world = new CacheWorld();
+  const cache = world.cache();
+  let written = 0;
+  const write = (): number => ++written;
+  await assert.rejects(cache.writeThrough('k', write, { jitter: 2 }), { code: 'OPTIONS' });
+  await assert.rejects(cache.writeThrough(7 as never, write), { code: 'ARGUMENT' });
+  assert.equal(written, 0);
+  // No node takes such a key, so nothing old is anywhere.
+  assert.equal(await cache.writeThrough('k'.repeat(100_000), write), 1);
+  world.failure = noAnswer;
+  const pending = watch(cache.writeThrough('k', write));
+  await world.pass(5_000);
+  assert.equal(written, 2);
+  assert.ok(pending.error instanceof InvalidationPending);
+  assert.match(
+    pending.error.message,
+    /^the database was written, but no node has acknowledged the invalidation of 'k'/,
+  );
+  assert.match(String(pending.error.stack), /the database was written/);
+  cache.close();
+  await assert.rejects(cache.writeThrough('k', write), {
+    code: 'CLOSED',
+    message: /^the database was written, but /,
+  });
+  assert.equal(written, 3);
+});
+
+test('events report the errors of a write whose promise is not awaited', async () => {
+  const world = new CacheWorld();
+  const cache = world.cache();
+  const told: unknown[] = [];
+  cache.on('cacheError', ({ operation, key, error }) =>
+    told.push([operation, key, (error as ClientError).code]),
+  );
+  void cache.delete(7 as never);
+  void cache.expire('\ud800');
+  void cache.set('k', 1n);
+  void cache.set('k', 1, { jitter: 2 });
+  await settle();
+  assert.deepEqual(told, [
+    ['delete', undefined, 'ARGUMENT'],
+    ['expire', '\ud800', 'ARGUMENT'],
+    ['put', 'k', 'VALUE'],
+    ['put', 'k', 'OPTIONS'],
+  ]);
+});
+
+test('a key that is written repeatedly while the cache is down has one loader at a time', async () => {
+  const world = new CacheWorld();
+  const cache = world.cache({ allowPending: true });
+  const database = new Database(world, 100);
+  world.failure = noAnswer;
+  const reads: { readonly value?: number; readonly least: number }[] = [];
+  for (let i = 0; i < 20; i++) {
+    database.value++;
+    await read(world, cache.delete('k'), 0);
+    reads.push(Object.assign(watch(cache.getOrLoad('k', database.load)), { least: database.value }));
+    await world.pass(10);
+  }
+  await world.pass(200);
+  assert.equal(database.mostRunning, 1);
+  assert.ok(reads.every(({ value = 0, least }) => value >= least));
+});
+
+test('while the cache is down, no loader runs for a refresh without a waiting caller', async () => {
+  const world = new CacheWorld();
+  const cache = world.cache({ near: { maxBytes: '1mb', ttl: '1s' } });
+  const database = new Database(world, 0);
+  await read(world, cache.getOrLoad('k', database.load), 0);
+  world.failure = noAnswer;
+  for (let i = 0; i < 99; i++) {
+    await world.pass(10);
+    assert.equal(await read(world, cache.getOrLoad('k', database.load), 0), 1);
+  }
+  assert.ok(cache.stats().cacheErrors > 0, 'the node was asked');
+  assert.equal(database.queries, 1);
+  assert.equal(cache.stats().loading, 0);
+});
+
+test('operations that exceeded their deadline are counted apart from other failures', async () => {
+  const world = new CacheWorld();
+  const cache = world.cache();
+  const deadlineMisses = (): number => cache.stats().deadlineMisses;
+  world.failure = noAnswer;
+  await read(world, cache.get('k'));
+  assert.equal(deadlineMisses(), 1);
+  assert.equal(
+    await read(
+      world,
+      cache.getOrLoad('k', () => 1),
+    ),
+    1,
+  );
+  assert.equal(deadlineMisses(), 2);
+  world.failure = new ClientError('NOT_CONNECTED', 'no node');
+  await read(world, cache.get('k'));
+  assert.equal(deadlineMisses(), 2);
+  assert.equal(cache.stats().cacheErrors, 3);
+});

@@ -1,0 +1,223 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import fc from 'fast-check';
+import { type LoadAdmission, LoaderGroup } from './concurrency-limit.pure.js';
+
+interface Task {
+  deadlineMs: number;
+  state: 'waits' | 'runs' | 'away' | 'ended' | 'shed' | 'expired';
+  /** The load resumes, or another load waits for it. */
+  isResumed: boolean;
+  readonly isNested: boolean;
+}
+
+const isInFront = ({ isResumed, isNested }: Task): boolean => isResumed || isNested;
+
+/** A naive group in a plain array. The test starts and ends its loads. */
+class ModelGroup {
+  share: number;
+  running = 0;
+  paused = 0;
+  waiting: Task[] = [];
+  readonly #maxQueued: number;
+
+  constructor(share: number, maxQueued: number) {
+    this.share = share;
+    this.#maxQueued = maxQueued;
+  }
+
+  get takesNew(): boolean {
+    return this.running + this.paused < this.share || this.running === 0;
+  }
+
+  get inFront(): number {
+    return this.waiting.filter(isInFront).length;
+  }
+
+  enter(task: Task, nowMs: number): LoadAdmission {
+    const { isNested, deadlineMs } = task;
+    const isFirst = (isNested ? this.inFront : this.waiting.length) === 0;
+    const hasRoom = this.running < this.share && (isNested || this.takesNew);
+    if (deadlineMs > nowMs && isFirst && hasRoom) {
+      this.running++;
+      return 'run';
+    }
+    // Only a full queue looks for deadlines that have passed.
+    if (this.waiting.length >= this.#maxQueued) this.expire(nowMs);
+    if (deadlineMs <= nowMs || this.waiting.length >= this.#maxQueued) return 'shed';
+    this.waiting.splice(isNested ? this.inFront : this.waiting.length, 0, task);
+    return 'queued';
+  }
+
+  resume(task: Task): LoadAdmission {
+    if (this.running < this.share && this.inFront === 0) {
+      this.running++;
+      this.paused--;
+      return 'run';
+    }
+    this.waiting.splice(this.inFront, 0, task);
+    return 'queued';
+  }
+
+  expire(nowMs: number): void {
+    this.waiting = this.waiting.filter((task) => task.deadlineMs > nowMs);
+  }
+
+  fill(nowMs: number): void {
+    while (this.running < this.share && this.waiting.length > 0) {
+      if (!isInFront(this.waiting[0]) && !this.takesNew) return;
+      const task = this.waiting.shift() as Task;
+      if (task.deadlineMs <= nowMs) continue;
+      this.running++;
+      if (task.isResumed) this.paused--;
+    }
+  }
+}
+
+const step = fc.oneof(
+  {
+    weight: 5,
+    arbitrary: fc.record({
+      op: fc.constant('enter' as const),
+      forMs: fc.oneof(fc.integer({ min: 0, max: 20 }), fc.constant(Number.POSITIVE_INFINITY)),
+      isNested: fc.boolean(),
+    }),
+  },
+  { weight: 4, arbitrary: fc.record({ op: fc.constant('leave' as const), which: fc.nat() }) },
+  { weight: 2, arbitrary: fc.record({ op: fc.constant('away' as const), which: fc.nat() }) },
+  { weight: 2, arbitrary: fc.record({ op: fc.constant('back' as const), which: fc.nat() }) },
+  { weight: 1, arbitrary: fc.record({ op: fc.constant('end away' as const), which: fc.nat() }) },
+  {
+    weight: 2,
+    arbitrary: fc.record({ op: fc.constant('wait' as const), ms: fc.integer({ min: 1, max: 8 }) }),
+  },
+  fc.record({ op: fc.constant('expire' as const) }),
+  fc.record({
+    op: fc.constant('share' as const),
+    cap: fc.integer({ min: 1, max: 8 }),
+    processes: fc.integer({ min: 1, max: 9 }),
+  }),
+);
+
+test('every run agrees with a plain queue: no more than the share, first come first served, nothing lost', () => {
+  let mostOver = 0;
+  let mostBack = 0;
+  fc.assert(
+    fc.property(
+      fc.integer({ min: 1, max: 4 }),
+      fc.integer({ min: 0, max: 5 }),
+      fc.array(step, { maxLength: 120, size: 'max' }),
+      (share, maxQueued, steps) => {
+        let nowMs = 0;
+        const tasks: Task[] = [];
+        const order: Task[] = [];
+        const group: LoaderGroup<Task> = new LoaderGroup<Task>({
+          share,
+          maxQueued,
+          start: (task) => {
+            assert.equal(task.state, 'waits');
+            assert.ok(task.deadlineMs > nowMs, 'none begins after its deadline');
+            const { running, share } = group.stats();
+            assert.ok(running <= share, `${running} run of ${share}`);
+            task.state = 'runs';
+            if (!isInFront(task)) order.push(task);
+          },
+          expired: (task) => {
+            assert.equal(task.state, 'waits');
+            assert.ok(task.deadlineMs <= nowMs, 'none expires before its deadline');
+            task.state = 'expired';
+          },
+        });
+        const model = new ModelGroup(share, maxQueued);
+        const inState = (state: Task['state']) => tasks.filter((task) => task.state === state);
+        for (const step of steps) {
+          switch (step.op) {
+            case 'wait':
+              nowMs += step.ms;
+              break;
+            case 'enter': {
+              const { forMs, isNested } = step;
+              const task: Task = { deadlineMs: nowMs + forMs, state: 'waits', isResumed: false, isNested };
+              tasks.push(task);
+              const admission = group.enter(task, task.deadlineMs, nowMs, isNested);
+              assert.equal(admission, model.enter(task, nowMs));
+              if (admission === 'run') task.state = 'runs';
+              if (admission === 'shed') task.state = 'shed';
+              break;
+            }
+            case 'end away': {
+              const paused = inState('away');
+              if (paused.length === 0) break;
+              paused[step.which % paused.length].state = 'ended';
+              model.paused--;
+              group.endPaused(nowMs);
+              model.fill(nowMs);
+              break;
+            }
+            case 'back': {
+              const paused = inState('away');
+              if (paused.length === 0) break;
+              const task = paused[step.which % paused.length];
+              task.state = 'waits';
+              const admission = group.resume(task);
+              assert.equal(admission, model.resume(task));
+              if (admission === 'run') task.state = 'runs';
+              mostBack = Math.max(mostBack, model.waiting.filter(({ isResumed }) => isResumed).length);
+              break;
+            }
+            case 'away':
+            case 'leave': {
+              const running = inState('runs');
+              if (running.length === 0) break;
+              const task = running[step.which % running.length];
+              task.state = step.op === 'away' ? 'away' : 'ended';
+              if (step.op === 'away')
+                Object.assign(task, { isResumed: true, deadlineMs: Number.POSITIVE_INFINITY });
+              model.running--;
+              if (step.op === 'away') model.paused++;
+              if (step.op === 'away') group.pause(nowMs);
+              else group.leave(nowMs);
+              model.fill(nowMs);
+              break;
+            }
+            case 'expire':
+              if (model.waiting.some((task) => task.deadlineMs <= nowMs)) {
+                assert.ok(nowMs >= group.nextDeadlineMs, 'it names no moment too late');
+              }
+              group.expire(nowMs);
+              model.expire(nowMs);
+              break;
+            case 'share':
+              group.setShare(step.cap, step.processes, nowMs);
+              model.share = Math.max(1, Math.floor(step.cap / step.processes));
+              model.fill(nowMs);
+          }
+          const stats = group.stats();
+          mostOver = Math.max(mostOver, stats.running - stats.share);
+          assert.equal(stats.share, model.share);
+          assert.equal(stats.running, model.running);
+          assert.equal(stats.running, inState('runs').length);
+          assert.equal(stats.queued, inState('waits').length);
+          const waiting = inState('waits');
+          assert.ok(
+            waiting.length === model.waiting.length && waiting.every((task) => model.waiting.includes(task)),
+          );
+          const fresh = waiting.filter(({ isResumed }) => !isResumed);
+          assert.equal(stats.shed, inState('shed').length);
+          assert.equal(stats.expired, inState('expired').length);
+          assert.ok(fresh.length <= maxQueued && stats.queued <= stats.peakQueued);
+          const hasRoom = stats.running < stats.share && (model.inFront > 0 || model.takesNew);
+          assert.ok(stats.queued === 0 || !hasRoom, 'no load waits while there is room');
+        }
+        assert.deepEqual(
+          order,
+          tasks.filter((task) => order.includes(task)),
+          'first come, first served',
+        );
+      },
+    ),
+    { numRuns: 500 },
+  );
+  assert.ok(mostOver > 0, 'a share was lowered below what ran');
+  assert.ok(mostBack > 1, 'several came back at once');
+});

@@ -1,0 +1,32 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { ManualTime } from '../connection/fake-server.testkit.js';
+import { Group, groupDefaults } from './loader-group.js';
+
+const options = { ...groupDefaults, cap: 1, maxQueued: 1 };
+
+test('a group does not keep the process alive once its queue is empty', async () => {
+  const time = new ManualTime();
+  const group = new Group('default', options, time);
+  const first = await group.enter('a', false);
+  const second = group.enter('b', false);
+  assert.equal(time.alive, 1);
+  first.end();
+  (await second).end();
+  assert.equal(time.alive, 0);
+});
+
+test('groups that share a queue have one limit, and each counts its own loads', async () => {
+  const time = new ManualTime();
+  const [first, second] = [new Group('default', options, time), new Group('default', options, time)];
+  second.queue = first.queue;
+  const running = await first.enter('a', false);
+  const expired = assert.rejects(second.enter('b', false), /it waited 5000 ms/);
+  await assert.rejects(first.enter('c', false), /1 loads wait already/);
+  time.advance(5_000);
+  await expired;
+  const none = { share: 1, running: 0, queued: 0, shed: 0, expired: 0, peakRunning: 0, peakQueued: 0 };
+  assert.deepEqual(first.stats(), { ...none, running: 1, shed: 1, peakRunning: 1 });
+  assert.deepEqual(second.stats(), { ...none, expired: 1, peakQueued: 1 });
+  running.end();
+});

@@ -1,0 +1,112 @@
+/** Lifetimes that programs compute: what is over, what ends now, and what lasts for ever. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { CacheWorld, Database, read } from '../cache-world.testkit.js';
+import type { ClientError } from '../errors.js';
+import type { LoadContext } from './load-request.js';
+
+const WEEK_MS = 7 * 86_400_000;
+
+test('if a loader says not to store its value, its callers get the value, and the next caller loads', async () => {
+  for (const ttl of [0, -250, 0.4, Number.NEGATIVE_INFINITY, '0s', '-5m'] as const) {
+    const world = new CacheWorld();
+    const [cache, other] = [world.cache({ near: { maxBytes: '1mb' } }), world.cache()];
+    const database = new Database(world);
+    const token = () =>
+      cache.getOrLoad('token', (ctx) => {
+        ctx.ttl = ttl;
+        return database.load();
+      });
+    const both = await read(world, Promise.all([token(), token()]), 60);
+    assert.deepEqual(both, [1, 1], `ctx.ttl = ${ttl}`);
+    assert.equal(database.queries, 1, 'callers at the same time share it');
+    assert.equal(await read(world, other.get('token')), undefined);
+    assert.equal(await read(world, token()), 1);
+    assert.equal(database.queries, 2);
+  }
+});
+
+test('a ttl of 0 or less also counts as an option of a call, for `notFound`, and in a background refresh', async () => {
+  const world = new CacheWorld();
+  const cache = world.cache({ jitter: 0, staleWhileRevalidate: '1h' });
+  let loads = 0;
+  const load = () => ++loads;
+  for (const expected of [1, 2]) {
+    assert.equal(await read(world, cache.getOrLoad('option', load, { ttl: -1 })), expected);
+    await read(
+      world,
+      cache.getOrLoad('absent', (ctx) => {
+        loads += 10;
+        return ctx.notFound({ ttl: 0 });
+      }),
+    );
+    loads -= 10;
+  }
+  await read(world, cache.set('stale', 'old', { ttl: '10s' }));
+  await world.pass(11_000);
+  assert.equal(await read(world, cache.getOrLoad('stale', load, { ttl: 0 })), 'old');
+  assert.equal(await read(world, cache.get('stale')), undefined, 'the old value goes, too');
+});
+
+test('storing a value with a lifetime of 0 or less deletes the key', async () => {
+  const world = new CacheWorld();
+  const cache = world.cache();
+  for (const store of [
+    () => cache.set('k', 'new', { ttl: 0 }),
+    () => cache.writeThrough('k', () => 'new', { ttl: -1_000 }),
+  ]) {
+    await read(world, cache.set('k', 'old'));
+    await read(world, store());
+    assert.equal(await read(world, cache.get('k')), undefined);
+  }
+});
+
+test('a lifetime longer than a year is shortened to a year', async () => {
+  const world = new CacheWorld();
+  const cache = world.cache({ jitter: 0 });
+  for (const ttl of [Number.POSITIVE_INFINITY, '4000d'] as const) {
+    await read(world, cache.set('k', 1, { ttl }));
+    assert.ok(((await cache.peek('k'))?.ms ?? 0) > 52 * WEEK_MS);
+    await read(world, cache.delete('k'));
+  }
+});
+
+test('an invalid lifetime is reported, and the callers get their value', async () => {
+  const world = new CacheWorld();
+  const cache = world.cache();
+  const errors: Error[] = [];
+  cache.on('cacheError', ({ error }) => errors.push(error));
+  const load = () =>
+    cache.getOrLoad('k', (ctx) => {
+      ctx.ttl = Number.parseInt('no max-age', 10);
+      return 'value';
+    });
+  assert.equal(await read(world, load()), 'value');
+  assert.equal(await read(world, cache.get('k')), undefined);
+  assert.match(errors.map(({ message }) => message).join(), /ctx\.ttl is NaN: give milliseconds/);
+  assert.equal((errors[0] as ClientError).code, 'OPTIONS');
+});
+
+test('whatever a loader sets as lifetime, its callers get the value', async () => {
+  const circle: Record<string, unknown> = {};
+  circle.again = circle;
+  for (const [ttl, shown] of [
+    [3_600n, '3600n'],
+    [circle, 'an object that refers to itself'],
+    [null, 'null'],
+    ['3600', '"3600"'],
+  ] as const) {
+    const world = new CacheWorld();
+    const cache = world.cache();
+    const problems: string[] = [];
+    cache.on('cacheError', ({ error }) => problems.push(error.message));
+    const load = async (ctx: LoadContext) => {
+      ctx.ttl = ttl as never;
+      return 1;
+    };
+    assert.equal(await read(world, cache.getOrLoad('k', load)), 1);
+    assert.equal(problems.length, 1);
+    assert.ok(problems[0]?.includes(`ctx.ttl is ${shown}: give milliseconds`), problems[0]);
+    await assert.rejects(cache.getOrLoad('k', load, { ttl: ttl as never }), { code: 'OPTIONS' });
+  }
+});

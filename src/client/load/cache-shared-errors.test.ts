@@ -1,0 +1,57 @@
+/** Which errors of a loader later callers get. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import type { Cache } from '../cache.js';
+import { CacheWorld, settle } from '../cache-world.testkit.js';
+import { ClientError } from '../errors.js';
+
+async function failWith(cache: Cache, error: unknown): Promise<unknown> {
+  const thrown = await cache.getOrLoad('k', () => Promise.reject(error)).catch((caught) => caught);
+  await settle();
+  return thrown;
+}
+
+const errorWith = (fields: object): Error => Object.assign(new Error('it failed'), fields);
+
+test('after an error with a status from 400 to 499, the next caller runs its own loader', async () => {
+  for (const fields of [{ status: 400 }, { status: 404 }, { statusCode: 499 }]) {
+    const world = new CacheWorld();
+    const cache = world.cache();
+    for (const caller of [cache, cache, world.cache()]) {
+      const own = errorWith(fields);
+      assert.equal(await failWith(caller, own), own);
+    }
+  }
+});
+
+test('other errors are shared as LOAD_FAILED, with the cause in the process that has it', async () => {
+  for (const fields of [{}, { status: 399 }, { statusCode: 500 }]) {
+    const world = new CacheWorld();
+    const [cache, other] = [world.cache(), world.cache()];
+    const first = errorWith(fields);
+    await failWith(cache, first);
+    const [here, there] = [await failWith(cache, 'not run'), await failWith(other, 'not run')];
+    assert.ok(here instanceof ClientError && there instanceof ClientError);
+    assert.deepEqual([here.code, there.code], ['LOAD_FAILED', 'LOAD_FAILED']);
+    assert.ok(here.cause === first && there.cause === undefined);
+  }
+});
+
+test('an earlier error of this process is not given as the cause of another one', async () => {
+  const world = new CacheWorld();
+  const [cache, other] = [world.cache(), world.cache()];
+  await failWith(cache, new Error('first'));
+  await world.pass(2_000);
+  await failWith(other, new Error('second'));
+  assert.equal(((await failWith(cache, 'not run')) as Error).cause, undefined);
+});
+
+test('unsharedErrors selects further errors', async () => {
+  const cache = new CacheWorld().cache({ unsharedErrors: (error) => Object(error).digest === 'NOT_FOUND' });
+  for (const fields of [{ digest: 'NOT_FOUND' }, { status: 404 }, {}]) {
+    const own = errorWith(fields);
+    assert.equal(await failWith(cache, own), own);
+  }
+  assert.equal(((await failWith(cache, 'not run')) as ClientError).code, 'LOAD_FAILED');
+  assert.throws(() => cache.part('p', { unsharedErrors: true as never }), /must be a function/);
+});

@@ -1,0 +1,148 @@
+/** When a near entry is renewed, and by whom: so that nobody waits for a key that is read often. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { CacheWorld, Database, read, settle, watch } from '../cache-world.testkit.js';
+
+/** Reads every 20 ms for this time. Returns how many reads had to wait. */
+async function waitsOf(world: CacheWorld, ms: number, ask: () => Promise<unknown>): Promise<number> {
+  let waits = 0;
+  for (let leftMs = ms; leftMs > 0; leftMs -= 20) {
+    const one = watch(ask());
+    await settle();
+    if (!one.done) waits++;
+    await world.pass(20);
+  }
+  return waits;
+}
+
+test('a `get` renews a near value whose entry on the node lives longer', async () => {
+  const world = new CacheWorld();
+  const cache = world.cache({ near: { maxBytes: '1mb', ttl: '1s' } });
+  world.answerMs = 5;
+  await read(world, cache.set('k', 1));
+  const waits = await waitsOf(world, 20_000, () => cache.get('k'));
+  assert.equal(waits, 1, 'the first');
+  const { hits } = cache.stats();
+  assert.ok(hits > 20 && hits < 80, `it was read ${hits} times in 20 s, for a second each`);
+  await read(world, cache.set('k', 2));
+  assert.equal(await read(world, cache.get('k')), 2);
+});
+
+test('a `get` of a near value that is due for a refresh leaves that to the next `getOrLoad`, and does not ask the node', async () => {
+  const world = new CacheWorld();
+  const cache = world.cache({ ttl: '2s', jitter: 0, near: { maxBytes: '1mb', ttl: '1m' } });
+  const database = new Database(world, 20);
+  world.answerMs = 5;
+  await read(world, cache.getOrLoad('k', database.load), 100);
+  const before = cache.stats().hits;
+  const waits = await waitsOf(world, 1_800, () => cache.get('k'));
+  assert.deepEqual([waits, cache.stats().hits], [0, before]);
+  const last = watch(cache.getOrLoad('k', database.load));
+  await world.pass(60);
+  assert.ok(last.done);
+  assert.deepEqual([database.queries, cache.stats().earlyRefreshes], [2, 1]);
+});
+
+test('a near value is dropped when the node evicts the key, since its delete would not be reported', async () => {
+  const world = new CacheWorld();
+  const [a, b] = [world.cache({ near: { maxBytes: '8mb' } }), world.cache()];
+  await read(
+    world,
+    a.getOrLoad('k', () => 'old'),
+    0,
+  );
+  for (let i = 0; i < 200; i++) await read(world, b.set(`other:${i}`, 'x'.repeat(100_000)), 0);
+  await read(world, b.delete('k'), 0);
+  assert.equal(await read(world, a.get('k'), 0), undefined);
+});
+
+test('`explain` changes nothing', async () => {
+  const world = new CacheWorld();
+  const cache = world.cache({ near: { maxBytes: '1mb', ttl: '1s' } });
+  await read(world, cache.set('k', 1), 0);
+  assert.equal((await cache.explain('k')).isNear, false);
+  await read(world, cache.get('k'), 990);
+  const { near } = cache.stats();
+  assert.equal((await cache.explain('k')).isNear, true);
+  assert.deepEqual(cache.stats().near, near);
+  const { hits } = cache.stats();
+  assert.equal(await cache.get('k'), 1);
+  await settle();
+  assert.equal(cache.stats().hits, hits + 1, 'whoever reads next renews it');
+});
+
+test('a key that would change when it is sent is refused', async () => {
+  const cache = new CacheWorld().cache({ near: { maxBytes: '1mb' } });
+  for (const key of [undefined, 5, ['a', 'b'], 'half \ud83d'] as string[]) {
+    const error = { code: 'ARGUMENT', message: /^a key is .*; give a string/ };
+    await assert.rejects(
+      cache.getOrLoad(key, () => 1),
+      error,
+    );
+    for (const ask of ['get', 'peek', 'delete', 'expire'] as const)
+      await assert.rejects(cache[ask](key), error);
+    await assert.rejects(cache.set(key, 1), error);
+  }
+});
+
+test('options that are not an object are refused, too', async () => {
+  const cache = new CacheWorld().cache();
+  for (const wrong of [null, 5_000, '5m', ['5m']]) {
+    const ask = cache.getOrLoad('k', () => 1, wrong as unknown as { ttl: '5m' });
+    await assert.rejects(ask, { code: 'OPTIONS', message: /give an object, such as \{ ttl: '5m' \}/ });
+  }
+});
+
+test('wrong options reject the call that uses them, and are never thrown', async () => {
+  const world = new CacheWorld();
+  const cache = world.cache({ near: { maxBytes: '1mb', ttl: '1s' } });
+  const wrong = { ttl: 'soon' } as unknown as { ttl: '1s' };
+  const ask = () => watch(cache.getOrLoad('k', () => 1, wrong));
+  const miss = ask();
+  await settle();
+  assert.equal((miss.error as { code?: string }).code, 'OPTIONS');
+  await read(world, cache.set('k', 1), 0);
+  await read(world, cache.get('k'), 100);
+  const hit = ask();
+  await world.pass(890);
+  assert.equal(hit.value, 1, 'a near hit asks for no options');
+  const due = ask();
+  await settle();
+  assert.equal((due.error as { code?: string }).code, 'OPTIONS');
+  assert.equal(
+    await read(
+      world,
+      cache.getOrLoad('k', () => 2),
+    ),
+    1,
+    'nothing is the worse for it',
+  );
+});
+
+test('a closed cache has no near values, since it hears of no changes', async () => {
+  const world = new CacheWorld();
+  const cache = world.cache({ near: { maxBytes: '1mb', ttl: '1h' }, ttl: '1h' });
+  const database = new Database(world, 20);
+  await read(world, cache.getOrLoad('k', database.load), 100);
+  cache.close();
+  database.value = 2;
+  assert.equal(await read(world, cache.getOrLoad('k', database.load), 1_000), 2);
+});
+
+test('a value that its node marks as possibly outdated is not kept near', async () => {
+  const world = new CacheWorld();
+  await read(world, world.cache().set('k', 1));
+  const cache = world.cache({ near: { maxBytes: '1mb' } });
+  for (const staleMs of [100, undefined]) {
+    world.staleMs = staleMs;
+    assert.equal(await read(world, cache.get('k')), 1);
+    assert.equal(
+      await read(
+        world,
+        cache.getOrLoad('k', () => 2),
+      ),
+      1,
+    );
+    assert.equal(cache.stats().nearHits, staleMs === undefined ? 1 : 0);
+  }
+});

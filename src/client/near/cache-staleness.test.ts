@@ -1,0 +1,211 @@
+/** How far behind a near cache says that it may be, against a node that answers when the test says so. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { Cache } from '../cache.js';
+import { CacheCore } from '../cache-core.js';
+import { CacheWorld } from '../cache-world.testkit.js';
+import { eventually, type FakePeer, FakeServer, ManualTime } from '../connection/fake-server.testkit.js';
+import { NuthatchEngine } from '../drivers/nuthatch/nuthatch-driver.js';
+import { resolveBehavior } from '../options.js';
+
+/** How often a node is asked, and for how long a near value may be served after that. */
+const BEAT_MS = 250;
+const LEASE_MS = 500;
+const ASKED = ['LEASE.PUSHES', '0'];
+const HIT = '*4\r\n$3\r\nhit\r\n$1\r\n7\r\n:-1\r\n:0\r\n';
+
+class Stage {
+  readonly cache: Cache;
+  readonly peer: FakePeer;
+  readonly time: ManualTime;
+  #flushes = 0;
+
+  private constructor(cache: Cache, peer: FakePeer, time: ManualTime) {
+    this.cache = cache;
+    this.peer = peer;
+    this.time = time;
+  }
+
+  static async run(ttl: `${number}s`, body: (stage: Stage) => Promise<void>): Promise<void> {
+    const server = await FakeServer.start();
+    const time = new ManualTime();
+    const behavior = resolveBehavior({ near: { maxBytes: '1mb', ttl }, deadline: '10s' }, []);
+    const cache = new Cache(
+      new CacheCore(
+        behavior,
+        (host, options) => new NuthatchEngine({ port: server.port, time }, options, host),
+        time,
+        1,
+      ),
+    );
+    try {
+      const peer = await server.peer();
+      await peer.greet(2);
+      await cache.ready();
+      assert.deepEqual(await peer.request(), ASKED);
+      const stage = new Stage(cache, peer, time);
+      time.advance(1);
+      await stage.answer(1);
+      await stage.asked(BEAT_MS - 1);
+      await stage.answer(0);
+      await body(stage);
+    } finally {
+      cache.close();
+      await server.stop();
+    }
+  }
+
+  get near(): NonNullable<ReturnType<Cache['stats']>['near']> {
+    const { near } = this.cache.stats();
+    assert.ok(near !== undefined);
+    return near;
+  }
+
+  get bounds(): [nowMs: number, largestMs: number] {
+    const { stalenessMs, largestStalenessMs } = this.near;
+    return [stalenessMs, largestStalenessMs];
+  }
+
+  /** Reads the key from the node. */
+  async fetch(): Promise<void> {
+    await (await this.ask())();
+  }
+
+  /** Asks the node for the key. The returned function answers, behind all earlier questions. */
+  async ask(): Promise<() => Promise<void>> {
+    const read = this.cache.get('k');
+    assert.deepEqual(await this.peer.request(), ['LEASE.GET', 'k', 'NOLEASE']);
+    return async () => {
+      this.peer.write(HIT);
+      assert.equal(await read, 7);
+    };
+  }
+
+  async hit(): Promise<void> {
+    const { hits } = this.near;
+    assert.equal(await this.cache.get('k'), 7);
+    assert.equal(this.near.hits, hits + 1);
+  }
+
+  /** Time passes, and then the node is asked. */
+  async asked(afterMs: number): Promise<void> {
+    this.time.advance(afterMs);
+    assert.deepEqual(await this.peer.request(), ASKED);
+  }
+
+  async answer(sentMsAgo: number): Promise<void> {
+    this.peer.write(':0\r\n');
+    await eventually(() => this.near.stalenessMs === sentMsAgo, 'the answer was read');
+  }
+
+  flushed(): boolean {
+    const { flushes } = this.near;
+    const isMore = flushes > this.#flushes;
+    this.#flushes = flushes;
+    return isMore;
+  }
+}
+
+test('the bound counts from when the node was asked, and the largest bound from times in which near values were served', async () => {
+  await Stage.run('60s', async (stage) => {
+    stage.time.advance(100);
+    assert.deepEqual(stage.bounds, [100, 0], 'since the connection is there');
+    await stage.fetch();
+    assert.deepEqual(stage.bounds, [100, 0], 'a read from the node is no near hit');
+    await stage.hit();
+    assert.deepEqual(stage.bounds, [100, 100]);
+    await stage.asked(150);
+    stage.time.advance(40);
+    await stage.answer(40);
+    assert.deepEqual(stage.bounds, [40, 290]);
+    stage.time.advance(1);
+    assert.deepEqual(stage.bounds, [41, 290], 'nothing was served since');
+  });
+});
+
+test('near values are not served while the lease has expired, and are served again after the next answer', async () => {
+  await Stage.run('60s', async (stage) => {
+    await stage.fetch();
+    await stage.asked(BEAT_MS);
+    await stage.answer(0);
+    await stage.asked(BEAT_MS);
+    stage.time.advance(LEASE_MS - BEAT_MS - 1);
+    await stage.hit();
+    assert.deepEqual(stage.bounds, [LEASE_MS - 1, LEASE_MS - 1]);
+    // Reads may share a look at the clock for 5 ms.
+    stage.time.advance(5);
+    const fetched = await stage.ask();
+    assert.deepEqual(stage.bounds, [LEASE_MS, LEASE_MS]);
+    await stage.answer(BEAT_MS + 4);
+    await stage.hit();
+    await fetched();
+    assert.equal(stage.flushed(), false);
+  });
+});
+
+test('however late answers come, no served value is more than a lease behind', async () => {
+  await Stage.run('60s', async (stage) => {
+    const { time } = stage;
+    await stage.fetch();
+    let soundMs = time.now();
+    let largestMs = 0;
+    let hidden = 0;
+    let nextBeatMs = soundMs;
+    for (const answerMs of [0, 100, 740, 0, 490, 510, 240, 750, 990, 600, 0, 300]) {
+      // To the next beat at which it is asked.
+      do nextBeatMs += BEAT_MS;
+      while (nextBeatMs <= time.now());
+      await stage.asked(nextBeatMs - time.now());
+      const askedMs = time.now();
+      let fetched: (() => Promise<void>) | undefined;
+      for (let ms = 0; ms < answerMs; ms += 10) {
+        time.advance(10);
+        if (time.now() - soundMs < LEASE_MS) {
+          await stage.hit();
+          largestMs = Math.max(largestMs, time.now() - soundMs);
+        } else if (fetched === undefined) {
+          hidden++;
+          fetched = await stage.ask();
+        }
+      }
+      await stage.answer(Math.min(answerMs, LEASE_MS));
+      await fetched?.();
+      soundMs = askedMs;
+    }
+    assert.equal(largestMs, LEASE_MS - 10);
+    assert.ok(hidden > 0, 'some of the answers were too late');
+    assert.equal(stage.flushed(), false);
+  });
+});
+
+test('no near value is older than its ttl, whatever the node answers', async () => {
+  await Stage.run('0.3s', async (stage) => {
+    await stage.fetch();
+    await stage.hit();
+    stage.time.holdUp(5_000);
+    assert.deepEqual(stage.bounds, [300, 300]);
+  });
+});
+
+test('a node without a connection has no staleness, since none of its near values are served', async () => {
+  await Stage.run('60s', async (stage) => {
+    stage.time.advance(200);
+    assert.deepEqual(stage.bounds, [200, 0]);
+    stage.peer.close();
+    await eventually(() => stage.flushed(), 'it is gone');
+    stage.time.advance(30);
+    assert.deepEqual(stage.bounds, [0, 0]);
+  });
+});
+
+test('over memory, changes are reported before they are acknowledged', async () => {
+  const world = new CacheWorld();
+  const cache = world.cache({ near: { maxBytes: '1mb' } });
+  await cache.set('k', 1);
+  await cache.get('k');
+  await world.pass(2_000);
+  assert.equal(await cache.get('k'), 1);
+  const { near } = cache.stats();
+  assert.deepEqual([near?.hits, near?.stalenessMs, near?.largestStalenessMs], [1, 0, 0]);
+  cache.close();
+});

@@ -1,0 +1,203 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import fc from 'fast-check';
+import { Random } from '../../base/index.js';
+import { type HotKey, HotKeys, MAX_HOT_KEYS } from './hot-key-detector.pure.js';
+
+/** `hot` follows from the events, which must alternate for each key. */
+class World {
+  nowMs = 0;
+  readonly hot = new Set<string>();
+  changes = 0;
+  readonly keys: HotKeys;
+
+  constructor() {
+    const note = ({ key }: HotKey, wasHot: boolean): void => {
+      assert.equal(this.hot.has(key), wasHot);
+      if (wasHot) this.hot.delete(key);
+      else this.hot.add(key);
+      this.changes++;
+    };
+    const host = {
+      now: () => this.nowMs,
+      heated: (key: HotKey) => note(key, false),
+      cooled: (key: HotKey) => note(key, true),
+    };
+    this.keys = new HotKeys(host, new Random(1));
+  }
+
+  read(key: string, times = 1): void {
+    for (let i = 0; i < times; i++) this.keys.readRemote(key);
+  }
+
+  tick(ms = 1_000): boolean {
+    this.nowMs += ms;
+    return this.keys.tick();
+  }
+}
+
+test('a key is hot only after 32 reads, surely after 50, and cools down', () => {
+  const key = fc.integer({ min: 0, max: 400 }).map((i) => `key:${i}`);
+  const step = fc.oneof(
+    { weight: 5, arbitrary: fc.tuple(fc.constant('remote' as const), key, fc.integer({ min: 1, max: 150 })) },
+    { weight: 3, arbitrary: fc.tuple(fc.constant('near' as const), key, fc.integer({ min: 1, max: 500 })) },
+    {
+      weight: 1,
+      arbitrary: fc.tuple(fc.constant('tick' as const), key, fc.integer({ min: 900, max: 3_000 })),
+    },
+  );
+  fc.assert(
+    fc.property(fc.array(step, { maxLength: 600 }), (steps) => {
+      const world = new World();
+      /** Reads since the start, or until the key was hot, halved by each tick. */
+      const reads = new Map<string, number>();
+      for (const [what, name, count] of steps) {
+        if (what === 'tick') {
+          world.tick(count);
+          for (const [each, sum] of reads) reads.set(each, sum / 2);
+        } else if (what === 'near') {
+          const counted = world.keys.find(name);
+          assert.equal(counted !== undefined, world.hot.has(name));
+          if (counted !== undefined) counted.nearReads += count;
+        } else {
+          const wasHot = world.keys.has(name);
+          world.read(name, count);
+          const sum = (reads.get(name) ?? 0) + count;
+          reads.set(name, sum);
+          if (world.keys.has(name)) assert.ok(wasHot || sum >= 32, `${name} is hot after ${sum} reads`);
+          else assert.ok(sum < 50, `${name} is not hot after ${sum} reads`);
+        }
+        for (const each of world.hot) assert.ok(world.keys.has(each));
+        world.keys.verify();
+      }
+      for (let left = true; left; ) left = world.tick();
+      assert.equal(world.hot.size, 0, 'all cool down');
+    }),
+    { numRuns: 200 },
+  );
+});
+
+test('a key that is read 50 times a second is hot within a second, one that is read 20 times never is', () => {
+  const world = new World();
+  for (let second = 0; second < 20; second++) {
+    world.read('often', 50);
+    world.read('rarely', 20);
+    assert.deepEqual([...world.hot], ['often']);
+    world.tick();
+  }
+  const [often] = world.keys.all();
+  assert.equal(often.sinceMs, 0);
+  assert.ok(Math.abs(often.remotePerSecond - 50) < 1 && often.nearPerSecond === 0);
+  let seconds = 0;
+  for (; world.hot.size > 0; seconds++) world.tick();
+  assert.ok(seconds >= 2 && seconds <= 5, `it is cool after ${seconds} s`);
+  while (world.tick()) seconds++;
+  assert.ok(seconds < 20, 'and forgotten soon');
+});
+
+test('near reads keep a key hot', () => {
+  const world = new World();
+  world.read('k', 100);
+  for (let second = 0; second < 20; second++) {
+    const counted = world.keys.find('k');
+    assert.ok(counted !== undefined);
+    counted.nearReads += 1_000;
+    world.tick();
+  }
+  assert.ok(Math.abs(world.keys.all()[0].nearPerSecond - 1_000) < 1);
+});
+
+test('no key is hot under a uniform load, and one with a hundredth of the reads soon is', () => {
+  for (const perSecond of [1_000, 10_000, 300_000]) {
+    const world = new World();
+    const random = new Random(1);
+    const pass = (seconds: number, isFamous: boolean): void => {
+      for (let second = 0; second < seconds; second++) {
+        for (let i = 0; i < perSecond; i++) {
+          // Every second read is the same kind of thing, as in a loop of a program.
+          const isChosen = isFamous && i % 2 === 0 && random.below(50) === 0;
+          world.read(isChosen ? 'famous' : `product:${random.below(1_000_000)}:page`);
+        }
+        world.tick();
+      }
+    };
+    pass(4, false);
+    assert.equal(world.changes, 0);
+    pass(2, true);
+    if (perSecond > 1_000) assert.deepEqual([...world.hot], ['famous']);
+    pass(5, false);
+    assert.equal(world.hot.size, 0);
+  }
+});
+
+test('the number of hot keys is limited, and much hotter ones replace the coldest', () => {
+  const world = new World();
+  const keys = Array.from({ length: MAX_HOT_KEYS + 50 }, (_, i) => `key:${i}`);
+  const pass = (seconds: number, alsoRead: (i: number) => void = () => {}): void => {
+    for (; seconds > 0; seconds--) {
+      for (let i = 0; i < 100; i++) {
+        for (const key of keys) world.read(key);
+        alsoRead(i);
+      }
+      world.tick();
+      world.keys.verify();
+    }
+  };
+  pass(20);
+  assert.equal(world.hot.size, MAX_HOT_KEYS);
+  const { changes } = world;
+  let passing = 0;
+  pass(10, () => {
+    for (let i = 0; i < 100; i++) world.read(`passing:${passing++}`);
+  });
+  assert.equal(world.changes, changes, 'keys that are read equally often do not replace each other');
+  pass(2, () => world.read('famous', 10));
+  assert.ok(world.hot.has('famous'));
+  assert.equal(world.changes, changes + 2);
+});
+
+test('near reads are taken once, those of the hottest keys first', () => {
+  const world = new World();
+  for (const [key, reads] of [
+    ['a', 5],
+    ['b', 9],
+    ['c', 7],
+    ['d', 0],
+  ] as const) {
+    world.read(key, 100);
+    const counted = world.keys.find(key);
+    assert.ok(counted !== undefined);
+    counted.nearReads += reads;
+  }
+  const all = (): boolean => true;
+  assert.deepEqual(
+    world.keys.takeNearReads(1, (key) => key !== 'b'),
+    [['c', 7]],
+  );
+  assert.deepEqual(world.keys.takeNearReads(9, all), [
+    ['b', 9],
+    ['a', 5],
+  ]);
+  assert.deepEqual(world.keys.takeNearReads(9, all), []);
+});
+
+test('a hot key that changes all the time is not kept near, and is tried again later', () => {
+  const world = new World();
+  world.read('k', 60);
+  const second = (near: number, remote: number, changes: number): boolean => {
+    const counted = world.keys.find('k');
+    assert.ok(counted !== undefined, 'it stays hot');
+    counted.nearReads += near;
+    counted.changes += changes;
+    world.read('k', remote);
+    world.tick();
+    return world.keys.isKept('k');
+  };
+  for (let i = 0; i < 10; i++) assert.ok(second(100, 20, 20));
+  assert.ok(second(0, 100, 0), 'a server that grants no lease for a moment is no reason');
+  assert.ok(!second(100, 50, 50));
+  let seconds = 0;
+  while (!second(0, 150, 0)) seconds++;
+  assert.ok(seconds > 20 && seconds < 40, `${seconds} s`);
+  for (let i = 0; i < 10; i++) assert.ok(second(150, 1, 1));
+});

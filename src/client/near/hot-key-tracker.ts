@@ -1,0 +1,46 @@
+/** The keys that are read often, and the timer that lets them cool down. It runs while there is something to forget. */
+import type { RandomSource } from '../../base/index.js';
+import type { Events } from '../events.js';
+import { keyOf } from '../key-names.js';
+import type { Timer, TimeSource } from '../time.js';
+import { HotKeys, type HotKeysHost } from './hot-key-detector.pure.js';
+
+const TICK_MS = 1_000;
+
+export class HotReads {
+  readonly keys: HotKeys;
+  readonly #time: TimeSource;
+  #timer: Timer | undefined;
+  #isClosed = false;
+
+  constructor(cache: { readonly prefix: string }, events: Events, time: TimeSource, random: RandomSource) {
+    const host: HotKeysHost = {
+      now: () => time.now(),
+      heated: ({ key }) => events.emit('hot', { key: keyOf(cache, key) }),
+      cooled: ({ key, sinceMs }) =>
+        events.emit('cooled', { key: keyOf(cache, key), hotMs: time.now() - sinceMs }),
+    };
+    this.keys = new HotKeys(host, random);
+    this.#time = time;
+  }
+
+  /** Counts a read of the server. Returns whether the key is hot. */
+  readRemote(key: string): boolean {
+    if (this.#timer === undefined && !this.#isClosed) this.#planTick();
+    return this.keys.readRemote(key);
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    this.#timer?.cancel();
+  }
+
+  #planTick(): void {
+    this.#timer = this.#time.later(this.#tick, TICK_MS, false);
+  }
+
+  readonly #tick = (): void => {
+    this.#timer = undefined;
+    if (this.keys.tick()) this.#planTick();
+  };
+}

@@ -1,0 +1,96 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { Random } from '../../base/index.js';
+import { Events } from '../events.js';
+import { hostTime, type TimeSource } from '../time.js';
+import { jsonSerializer } from '../values/serializer.js';
+import { HotReads } from './hot-key-tracker.js';
+import { NearValues } from './near-values.js';
+
+const times = { node: 0, freshMs: 60_000, loadMs: 0, refreshes: false };
+
+test('a process that was stopped between two events gets no expired values', async () => {
+  let nowMs = 1_000;
+  const time = { ...hostTime, now: () => nowMs, leaseNow: () => nowMs };
+  const near = new NearValues(
+    { maxBytes: 65_536, ttlMs: 1_000, copy: false, keys: 'all' as const },
+    jsonSerializer,
+    time,
+    new Random(1),
+  );
+  const shared = near.share({ value: 1, data: undefined });
+  near.enter('k', shared, { ...times, sentMs: nowMs }, near.drawTicket());
+  assert.equal(await near.get('k', true), 1);
+  // The process is stopped while it waits for the next event, so no timer runs.
+  await new Promise((resolve) => process.nextTick(() => queueMicrotask(() => setImmediate(resolve))));
+  nowMs += 1_500;
+  assert.equal(near.get('k', true), undefined);
+});
+
+test('a loop that reads a hot key lets other events be handled', async () => {
+  const world = { nowMs: 1_000, ends: [] as (() => void)[] };
+  const time: TimeSource = {
+    now: () => world.nowMs,
+    later: () => ({ cancel: () => {} }),
+    endOfEvent: (run) => world.ends.push(run),
+  };
+  const hot = new HotReads({ prefix: '' }, new Events(), time, new Random(1));
+  const options = { maxBytes: 65_536, ttlMs: 60_000, copy: false, keys: 'hot' as const };
+  const near = new NearValues(options, jsonSerializer, time, new Random(1), hot);
+  for (let i = 0; i < 100; i++) near.askedAt('k');
+  near.enterRead('k', { value: 1, data: undefined }, { ...times, sentMs: world.nowMs }, near.drawTicket());
+  for (let event = 0; event < 3; event++) {
+    let reads = 0;
+    while (near.get('k', true) !== undefined) {
+      assert.ok(++reads < 2_000, 'it goes to the server after some time');
+      world.nowMs += 0.01;
+    }
+    assert.ok(reads > 900, `${reads} reads were answered near`);
+    for (const end of world.ends.splice(0)) end();
+  }
+});
+
+/** With the hot key `k`, whose node has granted a lease of 500 ms. No event ends. */
+function withHotKey(value: unknown) {
+  const world = { nowMs: 1_000 };
+  const time: TimeSource = { now: () => world.nowMs, later: () => ({ cancel: () => {} }) };
+  const hot = new HotReads({ prefix: '' }, new Events(), time, new Random(1));
+  const options = { maxBytes: 8 * 2 ** 20, ttlMs: 60_000, copy: false, keys: 'hot' as const };
+  const near = new NearValues(options, jsonSerializer, time, new Random(1), hot);
+  near.sound(0, world.nowMs, world.nowMs + 500);
+  for (let i = 0; i < 100; i++) near.askedAt('k');
+  near.enterRead('k', { value, data: undefined }, { ...times, sentMs: world.nowMs }, near.drawTicket());
+  return { world, near };
+}
+
+test('a hot key is not served after a synchronous call that took longer than its lease', async () => {
+  const { world, near } = withHotKey(1);
+  assert.equal(await near.get('k', true), 1);
+  world.nowMs += 600;
+  assert.equal(near.get('k', true), undefined);
+});
+
+test('a hot value of many small objects is kept near', async () => {
+  const value = Array.from({ length: 12_000 }, (_, id) => ({ id, name: `user ${id}` }));
+  const { near } = withHotKey(value);
+  assert.deepEqual(await near.get('k', true), value);
+});
+
+test('near values are immutable in depth with any serializer', () => {
+  const decode = (data: string | Uint8Array): unknown => new Map([['made of', { text: data }]]);
+  const serializers = [jsonSerializer, { ...jsonSerializer, name: 'maps', decode }];
+  for (const serializer of serializers) {
+    const options = { maxBytes: 65_536, ttlMs: 1_000, copy: false, keys: 'all' as const };
+    const near = new NearValues(options, serializer, hostTime, new Random(1));
+    const value = serializer.decode('{"deep":[{"list":[1]}]}');
+    const shared = near.share({ value, data: undefined });
+    assert.ok(shared !== undefined && shared.valueBytes > 0, serializer.name);
+    const parts =
+      value instanceof Map ? [value, ...value.values()] : [value, ...Object.values(value as object)];
+    for (const part of parts) assert.ok(Object.isFrozen(part), serializer.name);
+    if (value instanceof Map) assert.throws(() => value.set('another', 1), TypeError);
+    if (serializer === jsonSerializer) continue;
+    const bytes = { value: [new Uint8Array(1)], data: undefined };
+    assert.equal(near.share(bytes), undefined, 'its readers could change it for each other');
+  }
+});

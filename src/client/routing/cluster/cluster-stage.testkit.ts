@@ -1,0 +1,110 @@
+/** An engine that is a client of a cluster of one shard, played by servers of the test. */
+import assert from 'node:assert/strict';
+import { setTimeout as sleep, setImmediate as turn } from 'node:timers/promises';
+import { Random } from '../../../base/index.js';
+import { ManualTime } from '../../connection/fake-server.testkit.js';
+import { type Answer, plainReading, type ReadMode } from '../../drivers/engine.js';
+import { notingHost } from '../../drivers/engine-host.testkit.js';
+import type { ClientError } from '../../errors.js';
+import { jsonSerializer } from '../../values/serializer.js';
+import { ClusterEngine } from './cluster-router.js';
+import type { ReadsFrom } from './cluster-routes.pure.js';
+import { FakeCluster, type FakeNode } from './fake-cluster.testkit.js';
+
+export const KEY = 'k';
+
+export interface Stage {
+  readonly engine: ClusterEngine;
+  readonly cluster: FakeCluster;
+  /** The primary, and a replica. */
+  readonly p: FakeNode;
+  readonly r: FakeNode;
+  readonly time: ManualTime;
+  readonly told: string[];
+  readonly sinceMs: number[];
+  read(mode?: ReadMode): Promise<Answer>;
+  /** Advances time until the condition holds. */
+  passes(until: () => boolean, what: string): Promise<void>;
+}
+
+/**
+ * How much faster than real time it may pass. If it were more, all deadlines would pass while a busy machine delays the
+ * replies.
+ */
+const SPEED = 5;
+const MAX_WAIT_MS = 30_000;
+
+/** Advances time, a little in each turn of the loop, until the condition holds. */
+export async function timePasses(time: ManualTime, until: () => boolean, what: string): Promise<void> {
+  const startMs = performance.now();
+  for (let passedMs = 0; !until(); ) {
+    const elapsedMs = performance.now() - startMs;
+    assert.ok(elapsedMs < MAX_WAIT_MS, `it did not happen: ${what}`);
+    if (passedMs > elapsedMs * SPEED) {
+      await sleep(1);
+    } else {
+      passedMs++;
+      time.advance(1);
+      await turn();
+    }
+  }
+}
+
+/** A client of a cluster of one shard: a primary and a replica, both of which answer that there is nothing. */
+export async function withCluster(
+  body: (stage: Stage) => Promise<void>,
+  { reads = 'primary', tracks = false }: { reads?: ReadsFrom; tracks?: boolean } = {},
+): Promise<void> {
+  const cluster = await FakeCluster.start(2);
+  const time = new ManualTime();
+  const told: string[] = [];
+  const sinceMs: number[] = [];
+  cluster.agree(cluster.first());
+  const options = { serializer: jsonSerializer, leaseMs: 5_000, tracks };
+  const seeds = cluster.nodes.map(({ port }) => ({ port, time, random: new Random(1) }));
+  const engine = new ClusterEngine(
+    { ...options, seeds, reads, time, random: new Random(1) },
+    notingHost(told, sinceMs),
+  );
+  const passes: Stage['passes'] = (until, what) => timePasses(time, until, what);
+  try {
+    let isReady = false;
+    const ready = engine.ready().then(() => {
+      isReady = true;
+    });
+    await passes(() => isReady, 'the engine is ready');
+    await ready;
+    const read = (mode: ReadMode = 'lease'): Promise<Answer> => engine.read(KEY, mode, 200, plainReading);
+    const [p, r] = cluster.nodes;
+    await body({ engine, cluster, p, r, time, told, sinceMs, read, passes });
+  } finally {
+    engine.close();
+    await cluster.stop();
+  }
+}
+
+export interface Outcome<T> {
+  readonly value?: T;
+  readonly error?: ClientError;
+}
+
+/** The outcome of a promise that settles while time stands still. */
+export function outcome<T>(promise: Promise<T>): Promise<Outcome<T>> {
+  return promise.then(
+    (value) => ({ value }),
+    (error: ClientError) => ({ error }),
+  );
+}
+
+/** The outcome of a promise that settles while time passes. */
+export async function lateOutcome<T>(
+  { passes }: Pick<Stage, 'passes'>,
+  promise: Promise<T>,
+): Promise<Outcome<T>> {
+  let settled: Outcome<T> | undefined;
+  void outcome(promise).then((end) => {
+    settled = end;
+  });
+  await passes(() => settled !== undefined, 'a call is settled');
+  return settled!;
+}

@@ -1,0 +1,20 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { KnownHotKeys } from './known-hot-keys.pure.js';
+
+test('the keys of a primary replace its earlier ones, and not those of others', () => {
+  const known = new KnownHotKeys();
+  known.learn(0, ['a', 'b']);
+  known.learn(1, ['c']);
+  known.learn(0, ['b']);
+  assert.deepEqual([known.primaryOf('a'), known.primaryOf('b'), known.primaryOf('c')], [undefined, 0, 1]);
+});
+
+test('replicas are read for 4 s after a request that their primary has answered', () => {
+  const known = new KnownHotKeys();
+  assert.equal(known.mayReadReplicas(0, 0), false);
+  known.answered(0, 1_000);
+  assert.equal(known.mayReadReplicas(0, 4_999), true);
+  assert.equal(known.mayReadReplicas(0, 5_000), false);
+  assert.equal(known.mayReadReplicas(1, 1_000), false);
+});

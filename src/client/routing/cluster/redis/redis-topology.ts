@@ -1,0 +1,155 @@
+/**
+ * The topology of a Redis or Valkey cluster, from CLUSTER SLOTS and CLUSTER NODES.
+ *
+ * It has no version. But each primary has a config epoch, and a slot belongs to the claimant with the highest one: so a
+ * node lags behind if it names an owner with a lower epoch than a known one. If CLUSTER NODES is refused, epochs are 0,
+ * and what was read last counts.
+ *
+ * Nodes are called by their address, as in MOVED and ASK, and shards by their first slot.
+ */
+import { SLOT_COUNT } from '../../../../base/index.js';
+import { type Reply, ReplyMap } from '../../../../resp/index.js';
+import { lifeOf } from '../../../../topology/index.js';
+import { ClientError } from '../../../errors.js';
+import {
+  type ClusterTopology,
+  type RoutedNode,
+  type RoutedShard,
+  serverName,
+} from '../cluster-routes.pure.js';
+import { NAMELESS } from '../redirection.js';
+
+/**
+ * `host`: of the node that answered. `readsReplicas`: whether they may answer reads. Throws a ClientError if the reply
+ * cannot be read.
+ */
+export function redisTopology(
+  slots: Reply<string>,
+  nodesText: string,
+  host: string,
+  version: number,
+  readsReplicas: boolean,
+): ClusterTopology {
+  const epochs = configEpochs(nodesText);
+  const nodes = new Map<string, RoutedNode>();
+  const shards = new Map<string, RoutedShard>();
+  const owned = slotRanges(slots, host).map(({ first, last, copies: [primary, ...others] }) => {
+    const replicas = others.filter((node) => node !== undefined).sort(byName);
+    for (const node of [primary, ...replicas]) if (node !== undefined) nodes.set(node.node, node);
+    const epoch = epochs.get(primary?.incarnation ?? '') ?? 0;
+    const owner = primary?.node ?? `slot ${first}`;
+    const shard = shards.get(owner) ?? {
+      id: first,
+      epoch,
+      primary: primary && lifeOf(primary),
+      replicas: replicas.map((node) => ({ ...lifeOf(node), isInSync: readsReplicas })),
+    };
+    shards.set(owner, shard);
+    return { first, last, shard: shard.id };
+  });
+  const all = [...nodes.values()].sort(byName);
+  return { clusterId: '', version, nodes: all, shards: [...shards.values()], slots: owned };
+}
+
+export interface SlotCopies {
+  readonly first: number;
+  readonly last: number;
+  /** The primary first. Undefined: its address is unknown. */
+  readonly copies: readonly (RoutedNode | undefined)[];
+}
+
+/**
+ * Reads a reply to CLUSTER SLOTS, in the order of the slots. `host`: of the node that answered. Throws a ClientError if
+ * the reply is invalid.
+ */
+export function slotRanges(slots: Reply<string>, host: string): SlotCopies[] {
+  const ranges = entriesOf(slots).map(([first, last, ...copies]) => ({
+    first: Number(first),
+    last: Number(last),
+    copies: copies.map((copy) => readNode(copy, host)),
+  }));
+  return ranges.sort((a, b) => a.first - b.first);
+}
+
+/** Whether a slot has an owner there that was replaced by the known one. */
+export function isOutdated(topology: ClusterTopology, known: ClusterTopology): boolean {
+  const epochs = epochsBySlot(topology);
+  return epochsBySlot(known).some((epoch, slot) => epochs[slot] < epoch);
+}
+
+/** A Redis Cluster has no id of its own, but the ids of its nodes are random, so two clusters have none in common. */
+export function isOtherCluster(topology: ClusterTopology, known: ClusterTopology): boolean {
+  const ids = new Set(known.nodes.map(({ incarnation }) => incarnation));
+  return !topology.nodes.some(({ incarnation }) => ids.has(incarnation));
+}
+
+/** What CLUSTER NODES says about the node that answers. */
+export interface OwnLine {
+  readonly isPrimary: boolean;
+  /** A slot is being moved from or to it. */
+  readonly isMoving: boolean;
+  /** Such as "0-5460 5462-5462". */
+  readonly slots: string;
+}
+
+export function ownLine(nodesText: string): OwnLine | undefined {
+  const line = nodesText.split('\n').find((one) => one.split(' ')[FLAGS]?.split(',').includes('myself'));
+  if (line === undefined) return undefined;
+  const slots = line.trim().split(' ').slice(FIRST_SLOTS);
+  return {
+    isPrimary: line.split(' ')[FLAGS].split(',').includes('master'),
+    isMoving: slots.some((one) => one.startsWith('[')),
+    slots: slots
+      .filter((one) => !one.startsWith('['))
+      .map((one) => (one.includes('-') ? one : `${one}-${one}`))
+      .join(' '),
+  };
+}
+
+// ID ADDRESS FLAGS PRIMARY PING PONG EPOCH LINK SLOTS...
+const FLAGS = 2;
+const EPOCH = 6;
+const FIRST_SLOTS = 8;
+
+/** By id. */
+function configEpochs(nodesText: string): Map<string, number> {
+  const lines = nodesText.split('\n').map((line) => line.split(' '));
+  return new Map(lines.map((words) => [words[0], Number(words[EPOCH]) || 0]));
+}
+
+function epochsBySlot({ shards, slots }: ClusterTopology): Float64Array {
+  const epochs = new Float64Array(SLOT_COUNT);
+  const ofShard = new Map(shards.map(({ id, epoch }) => [id, epoch]));
+  for (const { first, last, shard } of slots) epochs.fill(ofShard.get(shard) ?? 0, first, last + 1);
+  return epochs;
+}
+
+function entriesOf(slots: Reply<string>): Reply<string>[][] {
+  const isList = Array.isArray(slots) && slots.every((entry) => Array.isArray(entry) && entry.length > 2);
+  if (isList) return slots as Reply<string>[][];
+  throw new ClientError('PROTOCOL', 'CLUSTER SLOTS was not answered with ranges of slots and their nodes');
+}
+
+/**
+ * Reads an entry such as ['10.0.0.1', 6379, ID, { hostname: 'a.example' }]. An empty or null host is that of the node
+ * which answered. Undefined if the address is unknown.
+ */
+function readNode(entry: Reply<string>, answering: string): RoutedNode | undefined {
+  if (!Array.isArray(entry)) return undefined;
+  const [endpoint, port, id, more] = entry;
+  const named = endpoint === null || endpoint === '' ? answering : String(endpoint);
+  const host = named === NAMELESS ? otherAddress(more) : named;
+  if (host === undefined || !(Number(port) > 0)) return undefined;
+  const node = serverName(host, Number(port));
+  return { node, incarnation: String(id), host, port: Number(port), holdsData: true };
+}
+
+function otherAddress(more: Reply<string> | undefined): string | undefined {
+  const items = more instanceof ReplyMap ? more.items : Array.isArray(more) ? more : [];
+  const at = items.indexOf('ip');
+  return at < 0 ? undefined : String(items[at + 1]);
+}
+
+function byName(a: { readonly node: string }, b: { readonly node: string }): number {
+  return a.node < b.node ? -1 : a.node > b.node ? 1 : 0;
+}

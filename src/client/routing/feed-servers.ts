@@ -1,0 +1,93 @@
+/**
+ * The servers that a cache can ask about other caches and about changes: those it was given, or the primaries of their
+ * cluster.
+ */
+import { SentinelGroup, sentinelAddresses } from '../connection/sentinel-group.js';
+import { addressOf, type EngineServer } from '../drivers/driver-connection.js';
+
+export class FeedServers {
+  #all: readonly EngineServer[];
+  #holderOf: ((channel: string) => EngineServer | undefined) | undefined;
+  readonly #listeners = new Set<() => void>();
+
+  constructor(servers: readonly EngineServer[]) {
+    this.#all = servers;
+  }
+
+  get all(): readonly EngineServer[] {
+    return this.#all;
+  }
+
+  /** The servers where caches meet on these channels: in a cluster the primaries of the channels, else all servers. */
+  serversOf(channels: readonly string[]): readonly EngineServer[] {
+    const holderOf = this.#holderOf;
+    if (holderOf === undefined) return this.#all;
+    const holders = channels.flatMap((channel) => holderOf(channel) ?? []);
+    return [...new Map(holders.map((server) => [nameOf(server), server])).values()];
+  }
+
+  /** The servers turned out to be a cluster, or its topology has changed. */
+  follow(primaries: readonly EngineServer[], holderOf: (channel: string) => EngineServer | undefined): void {
+    this.#all = primaries;
+    this.#holderOf = holderOf;
+    for (const listener of this.#listeners) listener();
+  }
+
+  /** Returns a function that removes the listener. */
+  onChange(listener: () => void): () => void {
+    this.#listeners.add(listener);
+    return () => this.#listeners.delete(listener);
+  }
+}
+
+/** Objects are made when their server is added, and closed when it is removed. */
+export class PerServer<T extends { close(): void }> {
+  readonly #make: (server: EngineServer) => T;
+  readonly #kept = new Map<string, T>();
+
+  constructor(make: (server: EngineServer) => T) {
+    this.#make = make;
+  }
+
+  get values(): readonly T[] {
+    return [...this.#kept.values()];
+  }
+
+  /** Returns the new objects. */
+  keep(servers: readonly EngineServer[]): readonly T[] {
+    const names = new Set(servers.map(nameOf));
+    for (const [name, kept] of this.#kept) {
+      if (names.has(name)) continue;
+      this.#kept.delete(name);
+      kept.close();
+    }
+    const made: T[] = [];
+    for (const server of servers) {
+      const name = nameOf(server);
+      if (this.#kept.has(name)) continue;
+      const one = this.#make(server);
+      this.#kept.set(name, one);
+      made.push(one);
+    }
+    return made;
+  }
+
+  close(): void {
+    this.keep([]);
+  }
+}
+
+/** See `FeedSources.fleetId`. */
+export function fleetIdOf(servers: readonly EngineServer[]): string {
+  const ids = servers.map((server) => {
+    const { username, clientName, endpoint } = server;
+    // The address of a group is only its name, and unrelated groups are often all called `mymaster`.
+    const sentinels = endpoint instanceof SentinelGroup ? sentinelAddresses(endpoint) : [];
+    return [addressOf(server), sentinels, username, clientName];
+  });
+  return JSON.stringify(ids);
+}
+
+function nameOf(server: EngineServer): string {
+  return `${addressOf(server)}/${server.database ?? 0}`;
+}

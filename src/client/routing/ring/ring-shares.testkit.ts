@@ -1,0 +1,27 @@
+/** Lists of nodes with typical names, and how evenly a ring distributes keys over them. */
+import { Random } from '../../../base/index.js';
+import { Ring } from './hash-ring.pure.js';
+import type { RingNode } from './ring-nodes.pure.js';
+
+const random = new Random(7);
+const randomNames = Array.from({ length: 101 }, () => `${random.uint32().toString(36)}:6379`);
+
+/** The name of node `number`, 1 to 100, in different styles. */
+export const nameSets: Record<string, (number: number) => string> = {
+  addresses: (number) => `10.0.0.${number}:6379`,
+  hosts: (number) => `cache-${number}.internal:6379`,
+  ports: (number) => `127.0.0.1:${7000 + number}`,
+  letters: (number) => `n${number}`,
+  random: (number) => randomNames[number],
+};
+
+export function nodesOf(set: string, count: number): RingNode[] {
+  return Array.from({ length: count }, (_, i) => ({ id: nameSets[set](i + 1) }));
+}
+
+/** The largest share per weight, relative to the mean. */
+export function largestShare(nodes: readonly RingNode[]): number {
+  const shares = new Ring(nodes).shares();
+  const totalWeight = nodes.reduce((sum, { weight = 1 }) => sum + weight, 0);
+  return Math.max(...nodes.map(({ id, weight = 1 }) => (shares.get(id)! / weight) * totalWeight));
+}

@@ -1,0 +1,195 @@
+/** The order of a cache's calls on one key. test/model checks it on real servers, where commands can be reordered. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import type { Cache } from '../cache.js';
+import { CacheWorld, read, settle, watch } from '../cache-world.testkit.js';
+import { ClientError } from '../errors.js';
+
+const ANSWER_MS = 10;
+
+function slowWorld(): CacheWorld {
+  const world = new CacheWorld();
+  world.answerMs = ANSWER_MS;
+  return world;
+}
+
+const sent = (world: CacheWorld): string[] =>
+  world.calls.filter((call) => ['put', 'remove', 'read', 'increment', 'soften'].includes(call));
+
+test('a key has one write in flight, and other keys do not wait for it', async () => {
+  const world = slowWorld();
+  const cache = world.cache();
+  const calls = [cache.set('k', 1), cache.delete('k'), cache.get('k'), cache.set('other', 2)];
+  await settle();
+  assert.deepEqual(sent(world), ['put', 'put']);
+  assert.deepEqual(await read(world, Promise.all(calls)), [undefined, true, undefined, undefined]);
+  assert.deepEqual(sent(world), ['put', 'put', 'remove', 'read']);
+});
+
+test('a burst of writes of one key takes a few round trips, and each call gets its own result', async () => {
+  const world = slowWorld();
+  const cache = world.cache();
+  const deletes: Promise<boolean>[] = [];
+  for (let i = 0; i < 500; i++) {
+    void cache.set('k', i);
+    deletes.push(cache.delete('k'), cache.delete('k'));
+  }
+  await read(world, cache.set('k', 'last'), 3 * ANSWER_MS);
+  assert.deepEqual(
+    await Promise.all(deletes),
+    Array.from(deletes, (_, i) => i % 2 === 0),
+  );
+  assert.equal(await read(world, cache.get('k')), 'last');
+});
+
+test('increments behind one in flight share a command, and resolve in order', async () => {
+  const world = slowWorld();
+  const cache = world.cache();
+  const sums = Promise.all([1, 2, 3, 4].map((by) => cache.increment('k', by)));
+  assert.deepEqual(await read(world, sums), [1, 3, 6, 10]);
+  assert.deepEqual(sent(world), ['increment', 'increment']);
+});
+
+test('writes behind one without an answer fail with it, and are not sent', async () => {
+  const world = slowWorld();
+  const cache = world.cache();
+  world.failure = new ClientError('DEADLINE', 'no answer', { mayHaveRun: true });
+  void cache.expire('k');
+  const counted = watch(cache.increment('k'));
+  await world.pass(ANSWER_MS);
+  const { code, cause, mayHaveRun } = counted.error as ClientError;
+  assert.deepEqual([code, cause, mayHaveRun], ['DEADLINE', world.failure, false]);
+  assert.deepEqual(sent(world), ['soften']);
+});
+
+test('an increment behind one without an answer is still sent', async () => {
+  const world = slowWorld();
+  const cache = world.cache();
+  world.failure = new ClientError('DEADLINE', 'no answer');
+  const [first, second] = [watch(cache.increment('k')), cache.increment('k', 5)];
+  world.failure = undefined;
+  assert.equal(await read(world, second), 5);
+  assert.ok(first.error instanceof ClientError);
+});
+
+test('a read between waiting writes sees only the earlier ones', async () => {
+  const world = slowWorld();
+  const cache = world.cache();
+  const reads: Promise<unknown>[] = [];
+  for (const [key, write] of [
+    ['set', (n: number) => cache.set('set', n)],
+    ['counter', () => cache.increment('counter')],
+  ] as const) {
+    void [write(1), write(2)];
+    reads.push(cache.get(key));
+    void [write(3), cache.delete(key)];
+  }
+  assert.deepEqual(await read(world, Promise.all(reads)), [2, 2]);
+});
+
+test('a delete waits a few round trips, however often its key is written', async () => {
+  const patterns = {
+    writeThrough: (cache: Cache) => cache.writeThrough('k', () => 1),
+    'set and expire': (cache: Cache) => Promise.all([cache.set('k', 1), cache.expire('k')]),
+    'delete and expire': (cache: Cache) => Promise.all([cache.delete('k'), cache.expire('k')]),
+    'delete and increment': (cache: Cache) =>
+      Promise.all([cache.delete('k'), cache.increment('k', 2).then((sum) => assert.equal(sum, 2))]),
+    'set and get': (cache: Cache) => Promise.all([cache.set('k', 1), cache.get('k')]),
+  };
+  for (const [name, write] of Object.entries(patterns)) {
+    const world = slowWorld();
+    const cache = world.cache();
+    for (let i = 0; i < 300; i++) {
+      void write(cache);
+      await world.pass(1);
+    }
+    const deleted = watch(cache.delete('k'));
+    await world.pass(10 * ANSWER_MS);
+    assert.deepEqual([deleted.done, cache.stats().cacheErrors], [true, 0], name);
+  }
+});
+
+test('writes that cannot be merged are limited', async () => {
+  const world = slowWorld();
+  const cache = world.cache();
+  const counts = Array.from({ length: 100 }, () => {
+    void cache.set('k', 0);
+    return cache.increment('k').catch(({ code }) => code);
+  });
+  await world.pass(130 * ANSWER_MS);
+  const results = await Promise.all(counts);
+  assert.deepEqual([results[0], results[63], results[64], results[99]], [1, 1, 'OVERLOADED', 'OVERLOADED']);
+});
+
+test('settled and close wait for a deleteByTag that waits for an earlier write', async () => {
+  for (const method of ['settled', 'close'] as const) {
+    const world = slowWorld();
+    const cache = world.cache({ tags: ['t'] });
+    void cache.set('k', 1);
+    const deleted = watch(cache.deleteByTag('t'));
+    const wasDone = cache[method]().then(() => settle().then(() => deleted.done));
+    assert.deepEqual([await read(world, wasDone), deleted.error], [true, undefined], method);
+  }
+});
+
+test('a write that waits keeps its own copy of the bytes of a serializer', async () => {
+  const world = slowWorld();
+  const reused = Buffer.alloc(1);
+  const serializer = {
+    name: 'reusing',
+    reads: 'bytes',
+    encode: (value: unknown) => reused.fill(value as string),
+    decode: (bytes: string | Uint8Array) => Buffer.from(bytes).toString(),
+  } as const;
+  const cache = world.cache({ serializer });
+  void [cache.delete('a'), cache.set('a', 'A'), cache.set('b', 'B')];
+  assert.deepEqual(await read(world, cache.getMany(['a', 'b'])), ['A', 'B']);
+});
+
+test('a read waits for an earlier write no longer than its deadline', async () => {
+  const world = new CacheWorld();
+  world.answerMs = 900;
+  const cache = world.cache({ deadline: '200ms' });
+  void cache.delete('k');
+  const loading = cache.getOrLoad('k', () => 'from the database');
+  assert.equal(await read(world, loading, 200), 'from the database');
+  assert.equal(cache.stats().deadlineMisses, 1);
+});
+
+test('the retry of a failed delete does not remove a later value', async () => {
+  for (const write of ['set', 'increment'] as const) {
+    const world = new CacheWorld();
+    const cache = world.cache({ allowPending: true });
+    await cache.set('k', 100);
+    world.failure = new ClientError('CONNECTION_LOST', 'the connection broke');
+    await cache.delete('k');
+    world.failure = undefined;
+    await cache[write]('k', 7);
+    await world.pass(5_000);
+    assert.equal(await cache.get('k'), 7, write);
+  }
+});
+
+test('a loader that finds nothing does not remove a value that was set meanwhile', async () => {
+  const world = new CacheWorld();
+  const [cache, other] = [world.cache(), world.cache()];
+  await cache.set('k', 'stale');
+  await cache.expire('k');
+  const loading = cache.getOrLoad('k', () => world.after(50, () => undefined));
+  await world.pass(10);
+  await other.set('k', 'new');
+  await read(world, loading);
+  assert.equal(await cache.get('k'), 'new');
+});
+
+test('deleteByTag and clear cover the writes that were made before them and still wait', async () => {
+  for (const method of ['deleteByTag', 'deleteByPrefix'] as const) {
+    const world = slowWorld();
+    const cache = world.cache({ tags: ['k'] });
+    void cache.set('k1', 'first');
+    void cache.set('k1', 'second');
+    void cache.increment('k2', 1, { combineWithin: '500ms' });
+    await read(world, cache[method]('k'));
+    assert.deepEqual(await read(world, cache.getMany(['k1', 'k2'])), [undefined, undefined], method);
+  }
+});

@@ -1,0 +1,384 @@
+/**
+ * A replicated register: one value, agreed by voters that the value itself names. docs/internals.md draws the roles
+ * and lists the rules; terms, votes and quorums are Raft's. This class has all control flow; its parts do not call
+ * back. A node without a vote is a follower that never asks for votes.
+ *
+ * Source: D. Ongaro, Consensus: Bridging Theory and Practice (2014), chapters 3, 4, 6 and 9.
+ */
+
+import { assert } from '../../base/index.js';
+import type { NodeId } from '../../topology/index.js';
+import { Acceptor } from './acceptor.js';
+import { Candidate, PreCandidate } from './candidate.js';
+import { CommitTracker } from './commit-tracker.js';
+import type { Electorate } from './electorate.js';
+import { Leader, type LeaderParts, type VoterReport } from './leader.js';
+import {
+  type PositionedValue,
+  type ProposalOutcome,
+  type Propose,
+  type RegisterMessage,
+  termOf,
+} from './messages.js';
+import { registerTiming } from './options.js';
+import { OwnProposals } from './own-proposals.js';
+import { isLater, type Position } from './position.js';
+import { RegisterContext, type RegisterParts, type Step } from './register-context.js';
+import { answerPreVote, answerVote } from './vote-answers.js';
+
+const RETRY_MS = 1_000;
+
+interface Follower {
+  readonly kind: 'follower';
+  electionAtMs: number | undefined;
+}
+
+type Role<V, C, D, R> = Follower | PreCandidate<V, C, D, R> | Candidate<V, C, D, R> | Leader<V, C, D, R>;
+
+export type RegisterRole = Role<never, never, never, never>['kind'];
+
+export class EmbeddedRegister<V, C, D, R> {
+  readonly #context: RegisterContext<V, C, D>;
+  readonly #parts: LeaderParts<V, C, D, R>;
+  readonly #acceptor: Acceptor<V, C, D, R>;
+  readonly #commits: CommitTracker<V, C, D, R>;
+  readonly #proposals: OwnProposals<V, C, D, R>;
+  #role: Role<V, C, D, R> = { kind: 'follower', electionAtMs: undefined };
+  #heardLeaderMs = Number.NEGATIVE_INFINITY;
+  #rounds = 0;
+  #retryAtMs = 0;
+
+  constructor(parts: RegisterParts<V, C, D>) {
+    this.#context = new RegisterContext(parts);
+    this.#acceptor = new Acceptor(this.#context);
+    this.#commits = new CommitTracker(this.#context);
+    this.#proposals = new OwnProposals(this.#context);
+    this.#parts = {
+      context: this.#context,
+      acceptor: this.#acceptor,
+      commits: this.#commits,
+      proposals: this.#proposals,
+    };
+  }
+
+  get committed(): V | undefined {
+    return this.#context.committed?.value;
+  }
+
+  /** The last accepted value, committed or not; it may still be on its way to disk. */
+  get accepted(): V | undefined {
+    return this.#context.voterState.accepted?.value;
+  }
+
+  /** What this voter must stick to: the last accepted value that is on disk or committed. */
+  get binding(): PositionedValue<V> | undefined {
+    const { voterState, adopted } = this.#context;
+    const { valueOnDisk } = voterState;
+    return isLater(valueOnDisk?.position, adopted?.position) ? valueOnDisk : adopted;
+  }
+
+  /** A later one that is on its way to disk. */
+  get accepting(): V | undefined {
+    const { accepted } = this.#context.voterState;
+    return isLater(accepted?.position, this.binding?.position) ? accepted?.value : undefined;
+  }
+
+  /** The term of the newest known committed value; -1 without one. */
+  get committedTerm(): number {
+    return this.#context.position?.term ?? -1;
+  }
+
+  /** What may not be accepted yet. */
+  get pending(): V | undefined {
+    return this.#context.voterState.pending?.value;
+  }
+
+  get term(): number {
+    return this.#context.voterState.term;
+  }
+
+  get role(): RegisterRole {
+    return this.#role.kind;
+  }
+
+  /** The last reports of the other voters in this term; empty unless this node leads. */
+  get reports(): ReadonlyMap<NodeId, VoterReport<R>> {
+    return this.#role.kind === 'leader' ? this.#role.reports : NO_REPORTS;
+  }
+
+  tick(step: Step<V, C, D, R>): void {
+    this.#proposals.tick(step);
+    if (this.#context.voterState.isBroken && step.nowMs >= this.#retryAtMs)
+      this.#context.voterState.retry(step.outbox);
+    this.#commits.adopt(step.outbox);
+    if (this.#context.voterState.pending !== undefined) this.#acceptor.tryAccept(step);
+    const role = this.#role;
+    if (role.kind === 'leader') {
+      if (!role.tick(step)) this.#stepDown('no quorum answers', step);
+    } else {
+      if (role.kind === 'follower') role.electionAtMs ??= step.nowMs + this.#context.electionMs();
+      const untilMs = role.kind === 'follower' ? role.electionAtMs! : role.untilMs;
+      if (step.nowMs >= untilMs) this.#onTimeout(role, step);
+      if (step.nowMs >= this.#heardLeaderMs + registerTiming.pollMs) this.#commits.poll(step);
+    }
+    this.#updateRole(step);
+  }
+
+  receive(from: NodeId, message: RegisterMessage<V, C, D, R>, step: Step<V, C, D, R>): void {
+    if (message.kind === 'register/committed') {
+      this.#commits.receive(from, message, step);
+    } else {
+      this.#enter(termOf(message), step);
+      this.#dispatch(from, message, step);
+      // This message may have carried that very value.
+      this.#commits.noteCommitted(from, message.committed, step);
+    }
+    this.#updateRole(step);
+  }
+
+  /** A message of another protocol says that this position is committed. */
+  noteCommitted(from: NodeId, position: Position, step: Step<V, C, D, R>): void {
+    this.#commits.noteCommitted(from, position, step);
+    this.#updateRole(step);
+  }
+
+  persisted(number: number, step: Step<V, C, D, R>): void {
+    this.#context.voterState.persisted(number);
+    if (this.#role.kind === 'leader') this.#role.persisted(step);
+    this.#updateRole(step);
+  }
+
+  /**
+   * The write failed. Until a later one succeeds this node neither votes nor accepts; it still learns committed values.
+   */
+  persistFailed(number: number, step: Step<V, C, D, R>): void {
+    if (!this.#context.voterState.isBroken)
+      step.outbox.note(`write ${number} to disk failed: neither votes nor accepts until one succeeds`);
+    this.#context.voterState.failed(number);
+    this.#retryAtMs = step.nowMs + RETRY_MS;
+    if (this.#role.kind !== 'follower') this.#stepDown('its disk failed', step);
+  }
+
+  /** Returns the id under which `takeOutcomes` reports the outcome. */
+  propose(changes: readonly C[], step: Step<V, C, D, R>): number {
+    const id = this.#proposals.nextId();
+    if (this.#role.kind === 'leader') this.#role.propose(this.#context.self, id, changes, step);
+    else this.#proposals.send(id, changes, step);
+    this.#updateRole(step);
+    return id;
+  }
+
+  takeOutcomes(): readonly ProposalOutcome[] {
+    return this.#proposals.takeOutcomes();
+  }
+
+  /**
+   * Starts a cluster with this value, on one of its voters; false if this node has a cluster. The value is accepted in
+   * term 0, and committed by the first leader like any other. See `VoterState` for why that is safe.
+   */
+  begin(value: V, { nowMs, outbox }: Pick<Step<V, C, D, R>, 'nowMs' | 'outbox'>): boolean {
+    const { voterState, kind, self } = this.#context;
+    if (voterState.accepted !== undefined || !voterState.canPromise) return false;
+    assert(kind.votersOf(value).flat().includes(self), 'a cluster is started on one of its voters');
+    const position = { term: 0, version: kind.versionOf(value) };
+    voterState.accept({ position, base: { version: 0, voterSets: [] }, value }, outbox);
+    outbox.note('starts a cluster');
+    this.#role = { kind: 'follower', electionAtMs: nowMs };
+    return true;
+  }
+
+  /** Hands leadership over, for a node that is about to stop. */
+  resign(step: Step<V, C, D, R>): void {
+    this.#resign('it was told to', step);
+  }
+
+  /** No leader was heard, or the election took too long. */
+  #onTimeout(
+    role: Follower | PreCandidate<V, C, D, R> | Candidate<V, C, D, R>,
+    step: Step<V, C, D, R>,
+  ): void {
+    if (!this.#canLead()) {
+      this.#becomeFollower(step);
+    } else {
+      if (role.kind === 'follower') step.outbox.note('hears no leader: starts a pre-vote');
+      const preCandidate = new PreCandidate(this.#context, ++this.#rounds, step);
+      this.#role = preCandidate;
+      if (preCandidate.hasQuorum) this.#becomeCandidate(preCandidate.newestTerm + 1, step);
+    }
+  }
+
+  /**
+   * A node can lead if it takes part in the quorum of its accepted value or, once that value is committed, is one of
+   * its voters. It must have accepted everything that it knows to be committed.
+   */
+  #canLead(): boolean {
+    const { voterState, position } = this.#context;
+    const { accepted, electorate } = voterState;
+    if (!voterState.canPromise || accepted === undefined || electorate === undefined) return false;
+    if (isLater(position, accepted.position)) return false;
+    return this.isVoter(accepted, electorate);
+  }
+
+  protected isVoter({ position: { version }, value }: PositionedValue<V>, electorate: Electorate): boolean {
+    const { self, position } = this.#context;
+    return version === position?.version ? this.#context.isVoterOf(value) : electorate.has(self);
+  }
+
+  #becomeCandidate(term: number, step: Step<V, C, D, R>): void {
+    this.#role = new Candidate(this.#context, term, step);
+  }
+
+  #becomeLeader(term: number, step: Step<V, C, D, R>): void {
+    const { self } = this.#context;
+    this.#context.leader = { node: self, term };
+    this.#role = new Leader(this.#parts, term, step);
+    this.#role.tick(step);
+  }
+
+  #becomeFollower({ nowMs }: Step<V, C, D, R>): void {
+    this.#role = { kind: 'follower', electionAtMs: nowMs + this.#context.electionMs() };
+  }
+
+  #stepDown(why: string, step: Step<V, C, D, R>): void {
+    const role = this.#role;
+    this.#becomeFollower(step);
+    if (role.kind !== 'leader') return;
+    step.outbox.note(`steps down: ${why}`);
+    role.end(step);
+  }
+
+  #resign(why: string, step: Step<V, C, D, R>): void {
+    if (this.#role.kind !== 'leader') return;
+    const { term, successor } = this.#role;
+    this.#stepDown(why, step);
+    if (successor === undefined) return;
+    step.outbox.note(`asks ${successor} to lead`);
+    step.outbox.send(successor, { kind: 'register/stand', committed: this.#context.position, term });
+    // This node must not compete with its successor.
+    this.#role = { kind: 'follower', electionAtMs: step.nowMs + 2 * registerTiming.electionMaxMs };
+  }
+
+  #enter(term: number, step: Step<V, C, D, R>): void {
+    if (this.#context.voterState.enterTerm(term)) this.#dropOldRole(step);
+  }
+
+  #dropOldRole(step: Step<V, C, D, R>): void {
+    const role = this.#role;
+    if (role.kind !== 'candidate' && role.kind !== 'leader') return;
+    if (role.term < this.term) this.#stepDown(`term ${this.term} has begun`, step);
+  }
+
+  /** Changes of role after a step: a newer term, a won election, a leader that lost its vote. */
+  #updateRole(step: Step<V, C, D, R>): void {
+    this.#dropOldRole(step);
+    const role = this.#role;
+    if (role.kind === 'candidate' && role.isElected) this.#becomeLeader(role.term, step);
+    if (this.#role.kind === 'leader' && this.#role.mustStepDown)
+      this.#resign('it has no vote any more', step);
+  }
+
+  #dispatch(from: NodeId, message: RegisterMessage<V, C, D, R>, step: Step<V, C, D, R>): void {
+    const role = this.#role;
+    const isOfTerm = termOf(message) === this.term;
+    switch (message.kind) {
+      case 'register/pre-vote':
+        answerPreVote(this.#context, from, message, this.hearsLeader(step.nowMs), step);
+        return;
+      case 'register/pre-vote-answer':
+        if (role.kind !== 'pre-candidate') return;
+        role.receivePreVote(from, message);
+        if (role.hasQuorum && this.#canLead()) this.#becomeCandidate(role.newestTerm + 1, step);
+        return;
+      case 'register/vote':
+        // A node that was about to become a candidate itself lets the candidate try first.
+        if (
+          answerVote(this.#context, from, message, step) &&
+          role.kind !== 'candidate' &&
+          role.kind !== 'leader'
+        ) {
+          this.#becomeFollower(step);
+        }
+        return;
+      case 'register/vote-answer':
+        if (role.kind === 'candidate' && isOfTerm && message.isGranted) role.receiveVote(from);
+        return;
+      case 'register/publish':
+        if (this.#followLeader(from, message.position.term, step))
+          this.#acceptor.receive(from, message, step);
+        return;
+      case 'register/check':
+        if (this.#followLeader(from, message.term, step)) this.#acceptor.answerCheck(from, message, step);
+        return;
+      case 'register/check-answer':
+        if (role.kind === 'leader' && isOfTerm) role.receiveCheckAnswer(from, message, step);
+        return;
+      case 'register/accepted':
+        if (role.kind === 'leader') role.receiveAccepted(from, message.position, step);
+        return;
+      case 'register/needs-whole':
+        if (role.kind === 'leader') role.sendWhole(from, message.position, step);
+        return;
+      case 'register/fetch':
+        this.#commits.answerFetch(from, message.committed, step);
+        return;
+      case 'register/propose':
+        this.#propose(from, message, step);
+        return;
+      case 'register/outcome':
+        if (message.outcome.kind === 'not-leader') this.#context.noteLeader(message.outcome.leader);
+        this.#proposals.receiveOutcome(from, message.id, message.outcome);
+        return;
+      case 'register/stand':
+        if (isOfTerm && role.kind !== 'leader' && this.#canLead()) this.#becomeCandidate(this.term + 1, step);
+        return;
+      case 'register/outdated':
+      case 'register/committed':
+        // Their term and position were handled above.
+        return;
+    }
+  }
+
+  /** While this is true, this node gives no pre-vote. */
+  protected hearsLeader(nowMs: number): boolean {
+    return this.#role.kind === 'leader' || nowMs < this.#heardLeaderMs + registerTiming.electionMinMs;
+  }
+
+  /** Whether the sender leads this term; a leader of an older term is told about the newer one. */
+  #followLeader(from: NodeId, term: number, step: Step<V, C, D, R>): boolean {
+    if (this.isOutdated(term)) {
+      step.outbox.send(from, {
+        kind: 'register/outdated',
+        committed: this.#context.position,
+        term: this.term,
+      });
+      return false;
+    }
+    assert(this.#role.kind !== 'leader', 'a term has one leader');
+    this.#context.noteLeader({ node: from, term });
+    this.#heardLeaderMs = step.nowMs;
+    this.#becomeFollower(step);
+    return true;
+  }
+
+  protected isOutdated(term: number): boolean {
+    return term < this.term;
+  }
+
+  protected isForThisTerm(term: number): boolean {
+    return term === this.term;
+  }
+
+  #propose(from: NodeId, message: Propose<C>, step: Step<V, C, D, R>): void {
+    const role = this.#role;
+    const { leader, self } = this.#context;
+    if (role.kind === 'leader' && this.isForThisTerm(message.term)) {
+      role.propose(message.proposer, message.id, message.changes, step);
+    } else if (from === message.proposer && leader?.term === message.term && leader.node !== self) {
+      step.outbox.send(leader.node, message);
+    } else {
+      this.#proposals.refuse(message, step);
+    }
+  }
+}
+
+const NO_REPORTS: ReadonlyMap<NodeId, never> = new Map<NodeId, never>();

@@ -1,0 +1,121 @@
+/**
+ * Which nodes should vote: 3 of 3 or 4 nodes, 5 of more, in as many zones and hosts as possible. One change at a time,
+ * each settled before the next. If two of five voters are lost and no node can replace them, the other three remain,
+ * which can lose one more. The number is never reduced to 1: only an operator can do that.
+ */
+import {
+  chooseVoters,
+  type NodeId,
+  type Topology,
+  type TopologyChange,
+  type TopologyNode,
+  voterCount,
+} from '../../topology/index.js';
+import { type ClusterHealth, type PlanOptions, whyGivenUp } from './cluster-health.js';
+
+export class VoterPlanner {
+  readonly #topology: Topology;
+  readonly #health: ClusterHealth;
+  readonly #options: PlanOptions;
+  readonly #present: readonly TopologyNode[];
+
+  constructor(topology: Topology, health: ClusterHealth, options: PlanOptions) {
+    this.#topology = topology;
+    this.#health = health;
+    this.#options = options;
+    this.#present = topology.nodes.filter(({ node }) => health.aliveAs(node) !== undefined);
+  }
+
+  settle(): TopologyChange[] {
+    const { voters, voterVersion } = this.#topology;
+    if (!this.#isUnderWay) return [];
+    return [
+      {
+        kind: 'settle-voters',
+        voterVersion,
+        reason: `the change to the voters ${voters.join(' ')} is committed`,
+      },
+    ];
+  }
+
+  plan(): TopologyChange[] {
+    const { voters, voterVersion } = this.#topology;
+    if (this.#isUnderWay) return [];
+    const whyGone = this.whyGone();
+    const gone = [...whyGone.keys()];
+    const wanted = this.mayGrow ? Math.max(voters.length, voterCount(this.#present.length)) : voters.length;
+    if (gone.length === 0 && wanted === voters.length) return this.mayGrow ? this.spread() : [];
+    const next = this.#nextVoters(gone, wanted);
+    const there = next.filter((id) => this.#present.some(({ node }) => node === id));
+    if (next.join() === voters.join() || 2 * there.length <= next.length) return [];
+    const added = next.filter((id) => !voters.includes(id)).join(' and ');
+    const replaced = voters.filter((id) => !next.includes(id));
+    const reason =
+      replaced.length > 0
+        ? `${[...whyGone].map(([id, why]) => `${id} ${why}`).join(', ')}: ${added || 'nobody'} votes instead`
+        : `${this.#present.length} nodes are alive: ${added} votes, too`;
+    return [{ kind: 'set-voters', voterVersion, voters: next, reason }];
+  }
+
+  /** Voters to replace, each with the reason. */
+  protected whyGone(): ReadonlyMap<NodeId, string> {
+    const { nodes, voters } = this.#topology;
+    const found = new Map<NodeId, string>();
+    for (const node of nodes) {
+      if (!voters.includes(node.node)) continue;
+      const why = whyGivenUp(node, this.#health, this.#options.replaceVoterAfterMs, this.#options);
+      if (why !== undefined) found.set(node.node, why);
+    }
+    return found;
+  }
+
+  /** An operator who set the voters has as long to remove the other nodes. */
+  protected get mayGrow(): boolean {
+    return this.#health.votersForMs() >= this.#options.replaceVoterAfterMs;
+  }
+
+  /** The replacement of a voter may share a zone with another one, and keeps its vote when the first one comes back. */
+  protected spread(): TopologyChange[] {
+    const { voters, voterVersion } = this.#topology;
+    const voting = this.#present.filter(({ node }) => voters.includes(node));
+    if (voting.length < voters.length) return [];
+    for (const place of ['zone', 'host'] as const) {
+      const votersAt = (one: string): number => voting.filter((node) => node[place] === one).length;
+      const crowded = voting.reduce((a, b) => (votersAt(b[place]) > votersAt(a[place]) ? b : a));
+      const most = votersAt(crowded[place]);
+      if (!this.#present.some((node) => votersAt(node[place]) <= most - 2)) continue;
+      const others = voters.filter((id) => id !== crowded.node);
+      const next = chooseVoters(this.#present, voters.length, others);
+      const added = next.find((id) => !voters.includes(id));
+      if (added === undefined) continue;
+      const reason = `${most} voters have the ${place} '${crowded[place]}': ${added} votes instead of ${crowded.node}`;
+      return [{ kind: 'set-voters', voterVersion, voters: next, reason }];
+    }
+    return [];
+  }
+
+  /** The voters that can lose most nodes; among equals the larger set, since those that are gone may come back. */
+  #nextVoters(gone: readonly NodeId[], wanted: number): readonly NodeId[] {
+    const { voters, nodes } = this.#topology;
+    const present = this.#present;
+    const kept = voters.filter((id) => !gone.includes(id));
+    const usable = nodes.filter((node) => kept.includes(node.node) || present.includes(node));
+    /** How many more it can lose. */
+    const spare = (set: readonly NodeId[]): number =>
+      set.filter((id) => !gone.includes(id)).length - Math.ceil(set.length / 2);
+    let best = voters;
+    for (const count of [3, 5]) {
+      if (count > wanted) continue;
+      const chosen = kept.length <= count ? chooseVoters(usable, count, kept) : chooseVoters(present, count);
+      const next = [...chosen, ...gone.slice(0, count - chosen.length)].sort();
+      const [more, before] = [spare(next), spare(best)];
+      if (more > before || (more === before && next.length > best.length)) best = next;
+    }
+    return best;
+  }
+
+  get #isUnderWay(): boolean {
+    const { voters, previousVoters } = this.#topology;
+    return voters.join() !== previousVoters.join();
+  }
+}

@@ -1,0 +1,312 @@
+/**
+ * Connections between nodes. A message arrives whole and in order, from the node that it names, or it is lost.
+ *
+ *   send(n2, m)           ─> link to n2 ─> queue ─> connection dialed by this node ─> n2: message(n1, m)
+ *   send(@host:port, m)   ─> the same; once that node is known to be n2, this is the link to n2
+ *   openStream(n2, kind)  ─> a connection of its own ─> n2: stream(n1, bytes, kind)
+ *
+ * Each direction has its own connection, dialed by the sender. So simultaneous dials are no special case, and both
+ * nodes learn whether they can reach each other. The price is a second socket per pair.
+ */
+import { randomBytes } from 'node:crypto';
+import { once } from 'node:events';
+import { connect, createServer, type Server, type Socket } from 'node:net';
+import { setTimeout as sleep } from 'node:timers/promises';
+import {
+  addressText,
+  Backoff,
+  type BackoffShape,
+  type RandomSource,
+  splitAddress,
+} from '../../base/index.js';
+import type { NodeId } from '../../topology/index.js';
+import type { Log } from '../config/options.js';
+import { isLoopback } from '../connection/addresses.js';
+import { BusError } from './bus-error.js';
+import { ByteStream } from './byte-stream.js';
+import { Channel, type ChannelEvents } from './channel.js';
+import type { ClusterSecret } from './cluster-secret.js';
+import { type Frame, FrameType, MAX_MESSAGE_BYTES } from './frame.js';
+import { Handshake, type PeerInfo, type Purpose, type StreamPurpose } from './handshake.js';
+import { Link } from './link.js';
+import type { SharedBytes } from './outgoing-queue.js';
+import { RepeatFilter } from './repeat-filter.js';
+
+/** The largest cluster has 1,000 nodes, each known by its id and perhaps by an address. */
+const MAX_LINKS = 2_048;
+/** Messages and publications of all nodes, and replication of some. */
+const MAX_INCOMING = 4_096;
+/** Connections in their handshake, which takes milliseconds. Beyond this the oldest is closed. */
+const MAX_HANDSHAKES = 128;
+const LOG_AGAIN_MS = 600_000;
+
+const REDIAL_BACKOFF: BackoffShape = { firstMs: 100, maxMs: 3_000, jitter: 'equal' };
+
+export interface BusEvents {
+  /** Any JSON object of that node. */
+  message(from: NodeId, message: object): void;
+  stream(from: NodeId, stream: ByteStream, purpose: StreamPurpose): void;
+}
+
+export interface BusOptions {
+  readonly node: NodeId;
+  readonly secret: ClusterSecret;
+  readonly random: RandomSource;
+  readonly log: Log;
+  /** Undefined until this node belongs to a cluster. */
+  readonly cluster: () => string | undefined;
+  /** HOST:PORT of a node's bus, if known. */
+  readonly addressOf: (node: NodeId) => string | undefined;
+  readonly events: BusEvents;
+}
+
+export interface BusAddress {
+  readonly host: string;
+  readonly port: number;
+  /** The host at which other nodes reach this one. */
+  readonly announced: string;
+}
+
+/** How long a port may be in use by a node that is still stopping, or by a program that looks for free ports. */
+const PORT_WAIT_MS = 1_000;
+const PORT_RETRY_MS = 50;
+
+export class Bus {
+  readonly #options: BusOptions;
+  readonly #instance = randomBytes(8).toString('hex');
+  readonly #server: Server;
+  readonly #links = new Map<string, Link>();
+  readonly #shared: SharedBytes = { bytes: 0 };
+  readonly #handshaking = new Set<Channel>();
+  /** Connections dialed by others, and streams. */
+  readonly #channels = new Set<Channel>();
+  /** For each node the connection on which its messages come, and its address. */
+  readonly #senders = new Map<NodeId, { readonly channel: Channel; readonly address: string }>();
+  readonly #logged = new RepeatFilter(LOG_AGAIN_MS);
+  #nowMs = 0;
+  #address = '';
+  #isClosed = false;
+
+  constructor(options: BusOptions) {
+    this.#options = options;
+    this.#server = createServer((socket) => this.#accept(socket));
+  }
+
+  /** Resolves with the port. A bus without a secret listens on loopback only. */
+  async listen({ host, port, announced }: BusAddress): Promise<number> {
+    if (!this.#options.secret.isGiven && !isLoopback(host)) {
+      throw new Error(
+        `the bus does not listen on ${host} without a cluster secret, since anyone who can connect could take over the cluster: ` +
+          'give all nodes the same secret (openssl rand -hex 32), or listen on 127.0.0.1',
+      );
+    }
+    const server = this.#server;
+    const giveUpMs = performance.now() + PORT_WAIT_MS;
+    while (!server.listening) {
+      try {
+        server.listen({ host, port });
+        await once(server, 'listening');
+      } catch (error) {
+        const isInUse = (error as NodeJS.ErrnoException).code === 'EADDRINUSE';
+        if (!isInUse || performance.now() >= giveUpMs) throw error;
+        await sleep(PORT_RETRY_MS);
+      }
+    }
+    server.on('error', ({ message }) => this.#options.log.error(`accepting a node failed: ${message}`));
+    const bound = server.address();
+    const actual = bound !== null && typeof bound === 'object' ? bound.port : port;
+    this.#address = addressText(announced, actual);
+    return actual;
+  }
+
+  get queuedBytes(): number {
+    return this.#shared.bytes;
+  }
+
+  /** Each link once, although it may have several names. */
+  get links(): readonly Link[] {
+    return [...new Set(this.#links.values())];
+  }
+
+  /** To a node, or to the unknown node at '@HOST:PORT'. Messages that cannot be sent are dropped. */
+  send(to: NodeId, message: object): void {
+    if (this.#isClosed || to === this.#options.node) return;
+    const body = Buffer.from(JSON.stringify(message));
+    if (body.length <= MAX_MESSAGE_BYTES) this.#linkTo(to)?.send(body);
+    else this.#options.log.error(`a message of ${body.length} bytes to ${to} is dropped, as it is too long`);
+  }
+
+  /** Rejects with a BusError if the node is not reached. */
+  openStream(to: NodeId, purpose: StreamPurpose): Promise<ByteStream> {
+    return new Promise((resolve, reject) => {
+      let stream: ByteStream | undefined;
+      const channel = this.#dial(to, purpose, {
+        opened: () => {
+          stream = new ByteStream(channel as Channel);
+          resolve(stream);
+        },
+        frame: (frame) => stream?.frame(frame),
+        drained: () => stream?.drained(),
+        closed: (why) => {
+          if (channel !== undefined) this.#channels.delete(channel);
+          stream?.lost(why);
+          reject(why);
+        },
+      });
+      if (channel === undefined) reject(new BusError('lost', `the address of ${to} is unknown`));
+      else this.#channels.add(channel);
+    });
+  }
+
+  tick(nowMs: number): void {
+    this.#nowMs = nowMs;
+    for (const link of this.links) {
+      link.tick(nowMs);
+      if (link.isIdle) this.#remove(link);
+    }
+    for (const channel of [...this.#handshaking, ...this.#channels]) channel.tick(nowMs);
+  }
+
+  async close(): Promise<void> {
+    this.#isClosed = true;
+    const closed = new Promise<void>((resolve) => this.#server.close(() => resolve()));
+    const why = new BusError('lost', 'the node shuts down');
+    for (const link of this.#links.values()) link.close(why);
+    for (const channel of [...this.#handshaking, ...this.#channels]) channel.close(why);
+    await closed;
+  }
+
+  #linkTo(target: string): Link | undefined {
+    const known = this.#links.get(target);
+    if (known !== undefined || this.#links.size >= MAX_LINKS) return known;
+    const link = new Link(target, this.#shared, new Backoff(REDIAL_BACKOFF, this.#options.random), {
+      dial: (dialing, events) => this.#dial(dialing.target, 'messages', events),
+      opened: (dialed, { node }) => this.#identified(dialed, node),
+      failed: (dialed, why) => this.#fail(dialed, why),
+    });
+    this.#links.set(target, link);
+    return link;
+  }
+
+  #dial(target: string, purpose: Purpose, events: ChannelEvents): Channel | undefined {
+    const address = target.startsWith('@') ? target.slice(1) : this.#addressOf(target);
+    const targetAddress = address === undefined ? undefined : splitAddress(address);
+    if (targetAddress === undefined || this.#isClosed) return undefined;
+    const to = target.startsWith('@') ? undefined : target;
+    const handshake = new Handshake('dialer', this.#options.secret, this.#ownInfo(purpose, to));
+    return new Channel(connect(targetAddress), handshake, events);
+  }
+
+  #addressOf(node: NodeId): string | undefined {
+    return this.#options.addressOf(node) ?? this.#senders.get(node)?.address;
+  }
+
+  /** The node at a dialed address is now known. This link replaces an older one to it. */
+  #identified(link: Link, node: NodeId): void {
+    const address = link.target;
+    if (address === node) return;
+    const older = this.#links.get(node);
+    link.target = node;
+    const addresses = [address, ...(older?.aliases ?? [])];
+    if (older !== undefined) {
+      link.take(older.queue);
+      this.#remove(older);
+      older.close(new BusError('lost', 'it was dialed again'));
+    }
+    for (const one of addresses) {
+      link.aliases.add(one);
+      this.#links.set(one, link);
+    }
+    this.#links.set(node, link);
+  }
+
+  /** Another node may take its addresses. */
+  #fail(link: Link, why: BusError): void {
+    for (const alias of link.aliases) this.#links.delete(alias);
+    link.aliases.clear();
+    this.#logFailure(link.target, why);
+  }
+
+  #remove(link: Link): void {
+    for (const name of [link.target, ...link.aliases]) {
+      if (this.#links.get(name) === link) this.#links.delete(name);
+    }
+    link.aliases.clear();
+  }
+
+  #accept(socket: Socket): void {
+    const from = `${socket.remoteAddress ?? 'an unknown address'}`;
+    if (this.#channels.size >= MAX_INCOMING) {
+      socket.destroy();
+      this.#logFailure(from, new BusError('full'));
+      return;
+    }
+    const self = this.#ownInfo('messages', undefined);
+    const handshake = new Handshake('acceptor', this.#options.secret, self);
+    let receive: ((frame: Frame) => void) | undefined;
+    let stream: ByteStream | undefined;
+    const channel: Channel = new Channel(socket, handshake, {
+      opened: (peer) => {
+        this.#handshaking.delete(channel);
+        this.#channels.add(channel);
+        if (peer.purpose === 'messages') {
+          this.#receivesFrom(peer, channel);
+          receive = (frame) => this.#receive(peer.node, channel, frame);
+        } else {
+          stream = new ByteStream(channel);
+          receive = (frame) => stream?.frame(frame);
+          this.#options.events.stream(peer.node, stream, peer.purpose);
+        }
+      },
+      frame: (frame) => receive?.(frame),
+      drained: () => stream?.drained(),
+      closed: (why) => {
+        this.#handshaking.delete(channel);
+        this.#channels.delete(channel);
+        for (const [node, one] of this.#senders) if (one.channel === channel) this.#senders.delete(node);
+        stream?.lost(why);
+        this.#logFailure(from, why);
+      },
+    });
+    this.#handshaking.add(channel);
+    const [oldest] = this.#handshaking;
+    if (this.#handshaking.size > MAX_HANDSHAKES) oldest?.close(new BusError('full'));
+  }
+
+  /** A node sends on one connection: the older one is of an earlier incarnation, or broken. */
+  #receivesFrom({ node, address }: PeerInfo, channel: Channel): void {
+    const older = this.#senders.get(node);
+    this.#senders.set(node, { channel, address });
+    older?.channel.close(new BusError('lost', 'it has dialed again'));
+  }
+
+  #receive(from: NodeId, channel: Channel, { type, body }: Frame): void {
+    const message = type === FrameType.MESSAGE ? parseObject(body) : undefined;
+    if (message === undefined) {
+      channel.close(new BusError('garbage', `a frame of type ${type} from ${from}, which is not a message`));
+    } else this.#options.events.message(from, message);
+  }
+
+  #ownInfo(purpose: Purpose, to: NodeId | undefined): PeerInfo {
+    const { node, cluster } = this.#options;
+    return { node, instance: this.#instance, address: this.#address, cluster: cluster(), purpose, to };
+  }
+
+  /** Lost connections are normal, and reported by membership. */
+  #logFailure(peer: string, why: BusError): void {
+    const { log } = this.#options;
+    const isNormal = why.code === 'lost' || why.code === 'silent' || why.code === 'self';
+    const text = `no connection with ${peer.replace(/^@/, '')}: ${why.message}`;
+    if (isNormal) log.debug(text);
+    else if (this.#logged.passes(`${peer} ${why.code}`, this.#nowMs)) log.warn(text);
+  }
+}
+
+function parseObject(body: Buffer): object | undefined {
+  try {
+    const value: unknown = JSON.parse(body.toString('utf8'));
+    return typeof value === 'object' && value !== null ? value : undefined;
+  } catch {
+    return undefined;
+  }
+}

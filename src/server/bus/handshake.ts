@@ -1,0 +1,136 @@
+/**
+ * The handshake of a connection: both nodes identify themselves and prove that they know the cluster secret.
+ *
+ *   DIALER                                                        ACCEPTOR
+ *     hello: id, address, cluster, purpose, wanted node, challenge ──>    wrong cluster or node: refused
+ *     <── hello: id, address, cluster, challenge
+ *     proof: HMAC(secret, 'dialer', T) ──>                                wrong: refused
+ *     <── proof: HMAC(secret, 'acceptor', T)
+ *     then a key for each direction: HKDF(secret, T)            T = SHA-256 of both hellos
+ *
+ * The dialer proves first, so that strangers get nothing to guess the secret from. T has both challenges and
+ * identities, so a proof is valid for one connection and side only.
+ */
+import { createHash, randomBytes } from 'node:crypto';
+import { aString, fields, isNodeId, isRefusal, optional, parseData } from '../../topology/index.js';
+import { BusError, busErrorOf } from './bus-error.js';
+import type { ClusterSecret, Side } from './cluster-secret.js';
+import { BUS_VERSION, type Frame, FrameType, frameOf } from './frame.js';
+import { FrameMac } from './frame-mac.js';
+
+/** `stream` is replication. */
+export type StreamPurpose = 'stream' | 'publications';
+export type Purpose = 'messages' | StreamPurpose;
+
+const purposes: readonly Purpose[] = ['messages', 'stream', 'publications'];
+
+export interface PeerInfo {
+  readonly node: string;
+  /** Random for each process: tells a connection to itself from one to a copy of the node. */
+  readonly instance: string;
+  /** HOST:PORT of its bus. */
+  readonly address: string;
+  readonly cluster: string | undefined;
+  readonly purpose: Purpose;
+  /** The node that the dialer expects; undefined: any. */
+  readonly to: string | undefined;
+}
+
+type Hello = PeerInfo & { readonly challenge: string };
+
+const CHALLENGE_BYTES = 32;
+const challengeForm = /^[0-9a-f]{64}$/;
+
+const helloSchema = fields<Hello>({
+  node: aString,
+  instance: aString,
+  address: aString,
+  cluster: optional(aString),
+  purpose: aString as never,
+  to: optional(aString),
+  challenge: aString,
+});
+
+export interface HandshakeResult {
+  readonly peer: PeerInfo;
+  readonly sending: FrameMac;
+  readonly receiving: FrameMac;
+}
+
+export class Handshake {
+  readonly #side: Side;
+  readonly #secret: ClusterSecret;
+  readonly #self: PeerInfo;
+  readonly #hello: Buffer;
+  #peer: Hello | undefined;
+  #transcript: Buffer | undefined;
+
+  constructor(side: Side, secret: ClusterSecret, self: PeerInfo) {
+    this.#side = side;
+    this.#secret = secret;
+    this.#self = self;
+    const hello: Hello = { ...self, challenge: randomBytes(CHALLENGE_BYTES).toString('hex') };
+    this.#hello = Buffer.from(JSON.stringify(hello));
+  }
+
+  begin(): readonly Buffer[] {
+    return this.#side === 'dialer' ? [frameOf(FrameType.HELLO, this.#hello)] : [];
+  }
+
+  /** Frames to send in reply, and the result once it is complete. Throws BusError. */
+  receive({ type, body }: Frame): { readonly replies: readonly Buffer[]; readonly result?: HandshakeResult } {
+    if (type === FrameType.REFUSED) throw busErrorOf(body.toString('latin1'));
+    if (this.#transcript === undefined) return { replies: this.#receiveHello(type, body) };
+    const { side, other } = this.#sides();
+    if (type !== FrameType.PROOF) throw new BusError('garbage', `a frame of type ${type} instead of a proof`);
+    if (!this.#secret.isProof(body, other, this.#transcript)) throw new BusError('secret');
+    const { challenge: _, ...peer } = this.#peer as Hello;
+    return {
+      replies: this.#side === 'acceptor' ? [this.#proof()] : [],
+      result: {
+        peer,
+        sending: new FrameMac(this.#secret.frameKey(side, this.#transcript)),
+        receiving: new FrameMac(this.#secret.frameKey(other, this.#transcript)),
+      },
+    };
+  }
+
+  #receiveHello(type: number, body: Buffer): Buffer[] {
+    if (type !== FrameType.HELLO) throw new BusError('garbage', `a frame of type ${type} instead of a hello`);
+    const peer = readHello(body);
+    this.#check(peer);
+    this.#peer = peer;
+    const hellos = this.#side === 'dialer' ? [this.#hello, body] : [body, this.#hello];
+    const hash = createHash('sha256').update(`nuthatch bus ${BUS_VERSION}\n`);
+    for (const hello of hellos) hash.update(`${hello.length}\n`).update(hello);
+    this.#transcript = hash.digest();
+    return this.#side === 'dialer' ? [this.#proof()] : [frameOf(FrameType.HELLO, this.#hello)];
+  }
+
+  #check(peer: Hello): void {
+    const self = this.#self;
+    if (peer.node === self.node) throw new BusError(peer.instance === self.instance ? 'self' : 'same-id');
+    const isOther = peer.cluster !== undefined && self.cluster !== undefined && peer.cluster !== self.cluster;
+    if (isOther) throw new BusError('cluster');
+    const [wanted, found] = this.#side === 'dialer' ? [self.to, peer.node] : [peer.to, self.node];
+    if (wanted !== undefined && wanted !== found)
+      throw new BusError('not-me', this.#side === 'dialer' ? '' : 'it expects the node that was here before');
+  }
+
+  #proof(): Buffer {
+    return frameOf(FrameType.PROOF, this.#secret.proof(this.#side, this.#transcript as Buffer));
+  }
+
+  #sides(): { readonly side: Side; readonly other: Side } {
+    return { side: this.#side, other: this.#side === 'dialer' ? 'acceptor' : 'dialer' };
+  }
+}
+
+function readHello(body: Buffer): Hello {
+  const hello = parseData(helloSchema, body.toString('utf8'), 'hello');
+  if (isRefusal(hello)) throw new BusError('garbage', hello.refused);
+  const isValid =
+    isNodeId(hello.node) && challengeForm.test(hello.challenge) && purposes.includes(hello.purpose);
+  if (!isValid) throw new BusError('garbage', 'a hello with an invalid node, purpose or challenge');
+  return hello;
+}

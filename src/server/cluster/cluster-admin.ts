@@ -1,0 +1,183 @@
+/** What operators ask of a node: CLUSTER STATUS, INIT and HANDOVER. */
+import { randomUUID } from 'node:crypto';
+import { addressText, Block, keySlot } from '../../base/index.js';
+import {
+  firstTopology,
+  initiatorOf,
+  isRefusal,
+  type NodeId,
+  type TopologyNode,
+  topologyDefaults,
+} from '../../topology/index.js';
+import { isLoopback } from '../connection/addresses.js';
+import type { DiskProbe } from '../data-directory/disk-probe.js';
+import { NUTHATCH_VERSION } from '../version.js';
+import type { HandOverMember } from './hand-over.js';
+import { type ClusterStatus, type CopyStatus, roleNames } from './serving/cluster-status.js';
+import { TopologyView } from './serving/topology-view.js';
+import type { AgentClient } from './thread/agent-client.js';
+import type { AgentStatus } from './thread/thread-messages.js';
+
+/** Nodes that have just started need time to find each other. */
+const WAIT_MS = 10_000;
+const CHECK_EVERY_MS = 50;
+
+export interface FirstPlan {
+  readonly shards: number;
+  readonly replicas: number;
+  /** HOST:PORT of each node, or HOST:PORT@BUSPORT. */
+  readonly addresses: readonly string[];
+}
+
+export interface AdministeredMember extends HandOverMember {
+  readonly agent: HandOverMember['agent'] & Pick<AgentClient, 'status' | 'begin'>;
+}
+
+export class ClusterAdmin {
+  readonly #member: AdministeredMember;
+  readonly #disk: DiskProbe | undefined;
+
+  constructor(member: AdministeredMember, disk?: DiskProbe) {
+    this.#member = member;
+    this.#disk = disk;
+  }
+
+  get busPort(): number {
+    return this.#member.self.busPort;
+  }
+
+  primaryOf(key: string): string | undefined {
+    const { topology, self, deadNodes } = this.#member;
+    if (topology === undefined) return undefined;
+    const bytes = new Block(Buffer.from(key));
+    const slot = keySlot(bytes, 0, bytes.bytes.length);
+    const { primary } = new TopologyView(topology, self, deadNodes).routeOf(slot);
+    return primary && addressOf(primary);
+  }
+
+  async status(): Promise<ClusterStatus> {
+    const probed = await this.#disk?.problem();
+    const agent = await this.#member.agent.status();
+    const diskProblem = agent.diskProblem ?? probed;
+    const { self } = this.#member;
+    const copy = this.#copyStatus(agent);
+    return {
+      node: self.node,
+      incarnation: self.incarnation,
+      address: addressOf(self),
+      nuthatch: NUTHATCH_VERSION,
+      zone: self.zone,
+      holdsData: self.holdsData,
+      ...(agent.clusterId !== undefined && { clusterId: agent.clusterId }),
+      wallMs: Date.now(),
+      role: roleNames[agent.role],
+      term: agent.term,
+      version: agent.committedVersion,
+      acceptedVersion: agent.acceptedVersion,
+      members: agent.members.map((claim) => {
+        const { node, incarnation, state } = claim;
+        return { node, incarnation, address: addressOf(claim), state };
+      }),
+      ...(copy !== undefined && { copy }),
+      ...(diskProblem !== undefined && { diskProblem }),
+      timeline: agent.timeline,
+    };
+  }
+
+  /** Creates a cluster of these nodes. Resolves with undefined once it is agreed, otherwise with the reason. */
+  async begin({ shards, replicas, addresses }: FirstPlan): Promise<string | undefined> {
+    const found = await this.#find(addresses);
+    if (typeof found === 'string') return found;
+    const first = firstTopology({
+      clusterId: randomUUID(),
+      nodes: found,
+      shards,
+      replicasPerShard: replicas,
+      ...topologyDefaults,
+    });
+    if (isRefusal(first)) return first.refused;
+    const initiator = first.nodes.find(({ node }) => node === initiatorOf(found));
+    if (initiator !== undefined && initiator.node !== this.#member.self.node)
+      return `only ${addressOf(initiator)} can create a cluster of these nodes, so that there is never a second one: send the request there`;
+    const refusal = await this.#member.agent.begin(first);
+    return refusal === undefined ? this.#agreed() : refusal.refused;
+  }
+
+  async #agreed(): Promise<string | undefined> {
+    for (let waitedMs = 0; this.#member.topology === undefined; waitedMs += CHECK_EVERY_MS) {
+      if (waitedMs >= WAIT_MS)
+        return `the cluster is created, but a majority of its voters has not agreed within ${WAIT_MS / 1000} s: CLUSTER STATUS shows when it has`;
+      await new Promise((resolve) => setTimeout(resolve, CHECK_EVERY_MS));
+    }
+    return undefined;
+  }
+
+  handOver(to?: NodeId): Promise<string | undefined> {
+    return this.#member.handOver(to);
+  }
+
+  /** The nodes at these addresses, in the same order, or a message that names the missing ones. */
+  async #find(addresses: readonly string[]): Promise<TopologyNode[] | string> {
+    const { agent } = this.#member;
+    for (let waitedMs = 0; ; waitedMs += CHECK_EVERY_MS) {
+      const { members } = await agent.status();
+      const alive = members.filter(({ state }) => state === 'alive');
+      const found = addresses.map(
+        (address) =>
+          alive.find((one) => isAt(one, address)) ?? alive.find((one) => isAtByLoopback(one, address)),
+      );
+      const missing = addresses.filter((_, i) => found[i] === undefined);
+      if (missing.length === 0) return found.flatMap((one) => (one === undefined ? [] : [topologyNode(one)]));
+      if (waitedMs >= WAIT_MS) {
+        const known = alive.map(addressOf).join(', ');
+        return `this node knows ${known}, but not ${missing.join(', ')}: start each node with --join and the same cluster secret, and use the addresses that they announce; the logs show refused connections`;
+      }
+      await new Promise((resolve) => setTimeout(resolve, CHECK_EVERY_MS));
+    }
+  }
+
+  #copyStatus({ lease }: AgentStatus): CopyStatus | undefined {
+    const member = this.#member;
+    const { role, shard } = member;
+    if (role === 'none' || shard === undefined) return undefined;
+    return {
+      shard: shard.id,
+      epoch: shard.epoch,
+      role,
+      leaseLeftMs: member.holdsLease() ? (lease?.leftMs ?? 0) : 0,
+      offset: member.offset,
+      confirmed: Math.max(0, member.confirmed),
+      // JSON has no Infinity.
+      staleMs: Math.min(Number.MAX_SAFE_INTEGER, Math.round(member.staleMs())),
+      followers: member.followers.map((one) => ({ ...one, node: one.node as NodeId })),
+    };
+  }
+}
+
+/** Without the other fields of a claim. */
+function topologyNode(claim: TopologyNode): TopologyNode {
+  const { node, incarnation, host, port, busPort, zone, holdsData } = claim;
+  return { node, incarnation, host, port, busPort, zone, holdsData };
+}
+
+function addressOf({ host, port }: TopologyNode): string {
+  return addressText(host, port);
+}
+
+function isAt(node: TopologyNode, address: string): boolean {
+  return isAtPorts(node, address) && hostOf(address) === node.host;
+}
+
+/** `localhost` equals 127.0.0.1. Exact matches come first, since nodes may use several loopback addresses. */
+function isAtByLoopback(node: TopologyNode, address: string): boolean {
+  return isAtPorts(node, address) && isLoopback(hostOf(address)) && isLoopback(node.host);
+}
+
+function isAtPorts(node: TopologyNode, address: string): boolean {
+  const [, port, busPort] = /:(\d+)(?:@(\d+))?$/.exec(address) ?? [];
+  return Number(port) === node.port && (busPort === undefined || Number(busPort) === node.busPort);
+}
+
+function hostOf(address: string): string {
+  return address.replace(/:\d+(@\d+)?$/, '').replace(/^\[(.*)\]$/, '$1');
+}

@@ -1,0 +1,94 @@
+/** Hands this node's shard over to a replica: on request, or before the node shuts down. */
+import { setTimeout as sleep } from 'node:timers/promises';
+import { GracefulStop, type HandedOver, HandOver } from '../../cluster/index.js';
+import { isRefusal, type NodeId } from '../../topology/index.js';
+import type { ClusterMember } from './cluster-member.js';
+import type { AgentClient } from './thread/agent-client.js';
+
+const CHECK_MS = 2;
+const REPLICA_CHECK_MS = 50;
+/** How long to wait for the voters, which may be shutting down too. */
+const ANSWER_MS = 2_000;
+const NOT_AGREED = 'the voters have not agreed to it in time';
+
+type HandOverAgent = Pick<AgentClient, 'self' | 'log' | 'lease' | 'release' | 'propose'>;
+
+/** What a hand-over needs of the node that drives it. */
+export interface HandOverSource {
+  readonly agent: HandOverAgent;
+  readonly copy: HandedOver;
+  holdsLease(): boolean;
+  flush(): void;
+  released(): void;
+}
+
+/** A node that can hand its shard over. */
+export interface HandOverMember extends ClusterMember {
+  readonly agent: HandOverAgent;
+  handOver(to?: NodeId): Promise<string | undefined>;
+}
+
+/** Resolves with the reason if it fails. The caller blocks writes from before the call until `released`. */
+export async function handOver(member: HandOverSource, to: NodeId | undefined): Promise<string | undefined> {
+  const { agent, copy } = member;
+  if (copy.role === 'primary' && !member.holdsLease())
+    return 'this node does not hold the lease of its shard';
+  member.flush();
+  const begun = HandOver.begin(agent.self, copy, to, agent.lease.readClocks());
+  if (isRefusal(begun)) return begun.refused;
+  member.flush();
+  let next = begun.outcome(copy, agent.lease.readClocks());
+  for (; next === undefined; next = begun.outcome(copy, agent.lease.readClocks()))
+    await new Promise((resolve) => setTimeout(resolve, CHECK_MS));
+  if (isRefusal(next)) return next.refused;
+  await agent.release();
+  member.released();
+  const outcome = await agent.propose([next]);
+  if (outcome.kind === 'done') return undefined;
+  const why = outcome.kind === 'not-leader' ? 'no voter leads at present' : outcome.why;
+  return `the register refused the change: ${why}`;
+}
+
+/** Hands over before a shutdown: waits up to `withinMs` for a replica that has everything. */
+export async function handOverBeforeShutdown(
+  member: HandOverMember,
+  withinMs: number,
+): Promise<string | undefined> {
+  const { agent } = member;
+  const begun = agent.lease.readClocks();
+  const stop = new GracefulStop(begun, withinMs);
+  const endMs = begun.monotonicMs + withinMs;
+  let refusal = 'no replica is up to date';
+  let attempt: Promise<string | undefined> | undefined;
+  let hasWaited = false;
+  for (;;) {
+    const clocks = agent.lease.readClocks();
+    const { role, followers, topology } = member;
+    const isDead = (node: NodeId) => member.deadNodes.has(node);
+    const [self, holdsLease] = [member.self.node, member.holdsLease()];
+    const next = stop.next({ self, role, followers, topology, holdsLease, isDead }, clocks);
+    if (next === 'end') return role === 'primary' ? refusal : undefined;
+    if (next === 'hand over') {
+      // Refused while an operator's hand-over is in progress, and then tried again.
+      attempt ??= member.handOver();
+      const problem = await inTime(attempt, endMs - clocks.monotonicMs);
+      if (problem === undefined) return undefined;
+      if (problem !== NOT_AGREED) attempt = undefined;
+      refusal = problem;
+    }
+    if (!hasWaited) agent.log.info('delays the shutdown until a replica is up to date and can take over');
+    hasWaited = true;
+    await sleep(REPLICA_CHECK_MS);
+  }
+}
+
+/** The outcome, or NOT_AGREED after ANSWER_MS or `withinMs`. */
+async function inTime(outcome: Promise<string | undefined>, withinMs: number): Promise<string | undefined> {
+  const timer = new AbortController();
+  const limit = sleep(Math.min(ANSWER_MS, withinMs), NOT_AGREED, { signal: timer.signal });
+  try {
+    return await Promise.race([outcome, limit]);
+  } finally {
+    timer.abort();
+  }
+}

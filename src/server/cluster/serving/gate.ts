@@ -1,0 +1,380 @@
+/**
+ * Decides whether this node serves a command.
+ *
+ *   command ─┬─ keys in different slots ──────────────────────────────> -CROSSSLOT
+ *            ├─ slot of another shard; replica without READONLY ──────> -MOVED slot host:port
+ *            ├─ slot without a primary ───────────────────────────────> -CLUSTERDOWN
+ *            ├─ write without a lease, or replicas do not answer ─────> -CLUSTERDOWN, nothing was written
+ *            ├─ read of data older than maxStaleMs ───────────────────> -CLUSTERDOWN
+ *            └─ executed ──> acknowledgements.ts
+ *
+ * One lease check serves up to CHECKED_WRITES writes of an event: they take some 100 us, and the lease has a margin of
+ * 20 ms. It is repeated after a command that may have taken long, and before replies leave. When shard, epoch or role
+ * change, all that depends on them ends: held replies, blocked clients, WATCH, client-side caches, shard channels.
+ */
+import { type Block, keySlot } from '../../../base/index.js';
+import { CommandKeys, type Request } from '../../../resp/index.js';
+import type { TopologyNode } from '../../../topology/index.js';
+import { storesWithoutLease, tokenArgument } from '../../commands/data/lease-tokens.js';
+import type { Config } from '../../config/config.js';
+import type { Clock } from '../../config/options.js';
+import type { Session } from '../../connection/session.js';
+import { type CommandTraits, Trait } from '../../dispatch/command-traits.js';
+import type { Pauses } from '../../dispatch/pauses.js';
+import type { Waits } from '../../dispatch/waits.js';
+import type { Leases } from '../../keyspace/load-leases.js';
+import type { Tracking } from '../../keyspace/tracking.js';
+import type { Watches } from '../../keyspace/watches.js';
+import type { PubSub } from '../../pubsub/pubsub.js';
+import type { ClusterMember, Follower, MemberListener } from '../cluster-member.js';
+import type { Acknowledgements } from './acknowledgements.js';
+import { clusterErrors, movedError, temporaryRefusals } from './cluster-errors.js';
+import { ClusterReplies } from './cluster-replies.js';
+import { CopyReads, type CopyReadsNode } from './copy-reads.js';
+import { changesData, readsOnly, writes } from './data-changes.js';
+import type { HeldReplies } from './held-replies.js';
+import { ReplicaWaits } from './replica-waits.js';
+import { TopologySubscribers, type TopologySubscribersNode } from './topology-subscribers.js';
+import { TopologyView } from './topology-view.js';
+
+/** Writes of one event that share a lease check. */
+const CHECKED_WRITES = 64;
+/** A new primary has its lease and answers of its replicas within this time. */
+const NEW_PRIMARY_MS = 300;
+/** How often to check whether waiting clients can continue. */
+const RETRY_MS = 5;
+
+const NO_SLOT = -1;
+const CROSS_SLOT = -2;
+
+/** Some clients fail on an empty reply to these, but ask another node after an error. */
+const discoveryCommands: ReadonlySet<string> = new Set(['cluster|slots', 'cluster|shards', 'cluster|nodes']);
+
+export interface GateNode extends TopologySubscribersNode, CopyReadsNode {
+  readonly acks: Acknowledgements;
+  readonly clock: Clock;
+  readonly config: Pick<Config, 'maxStaleMs'>;
+  readonly leases: Pick<Leases, 'moved' | 'table'>;
+  readonly pauses: Pick<Pauses, 'release'>;
+  readonly pubsub: Pick<PubSub, 'leaveShardChannels'>;
+  readonly tracking: Pick<Tracking, 'flushed'>;
+  readonly waits: Waits;
+  readonly watches: Pick<Watches, 'breakAll'>;
+  beginEvent(session: undefined): void;
+  endEvent(): void;
+}
+
+export class Gate implements MemberListener {
+  readonly member: ClusterMember;
+  readonly replicaWaits: ReplicaWaits;
+  readonly subscribers: TopologySubscribers;
+  readonly copyReads: CopyReads;
+  replies: ClusterReplies;
+  view: TopologyView | undefined;
+  /** Raised when shard, epoch or role change. */
+  roleVersion = 0;
+  readonly #node: GateNode;
+  readonly #keys = new CommandKeys();
+  /** As of the last change. */
+  #role: ClusterMember['role'] = 'none';
+  #shard: ClusterMember['shard'];
+  /** The primary of the only shard serves every slot, so it need not compute them. */
+  #servesAll = false;
+
+  /** Writes of this event that need no further lease check. */
+  #checkedWrites = 0;
+  /** How stale reads of this event are; undefined until it is needed. */
+  #staleMs: number | undefined;
+  /** As of the last tick. */
+  #couldRead = true;
+  /** Until then clients wait instead of getting a temporary error. Monotonic ms. */
+  #changeExpectedUntilMs = 0;
+  #retryTimer: NodeJS.Timeout | undefined;
+
+  constructor(node: GateNode, member: ClusterMember) {
+    this.#node = node;
+    this.member = member;
+    this.replicaWaits = new ReplicaWaits(node.waits, member);
+    this.subscribers = new TopologySubscribers(node);
+    this.copyReads = new CopyReads(node, member, this.subscribers);
+    this.replies = new ClusterReplies(member.self, undefined);
+    member.listener = this;
+  }
+
+  get held(): HeldReplies {
+    return this.#node.acks.held;
+  }
+
+  get isReplica(): boolean {
+    return this.#role === 'replica';
+  }
+
+  /** Whether reads are fresh enough here; true for a node without a shard. */
+  get canRead(): boolean {
+    return this.#role === 'none' || this.#readError() === '';
+  }
+
+  /** On a replica: whether it has recently had everything that its primary wrote. */
+  get isCaughtUp(): boolean {
+    return this.member.staleMs() <= (this.view?.topology.maxUnreplicatedMs ?? 0);
+  }
+
+  /** The replicas of this primary, with addresses. */
+  followers(): (Follower & Pick<TopologyNode, 'host' | 'port'>)[] {
+    const nodes = this.view?.own?.replicas ?? [];
+    return this.member.followers.flatMap((follower) => {
+      const node = nodes.find((one) => one.node === follower.node);
+      return node === undefined ? [] : [{ ...follower, host: node.host, port: node.port }];
+    });
+  }
+
+  /**
+   * Announces that role or lease will change soon. Until then clients wait instead of getting a temporary error, which
+   * most of them would pass on to the application.
+   */
+  expectChange(withinMs: number): void {
+    this.#changeExpectedUntilMs = this.#node.clock.monotonicMs() + withinMs;
+  }
+
+  /** Whether the request waits instead of getting this error. Subscribers of the topology know when to retry. */
+  shouldWait(session: Session, refusal: string): boolean {
+    // The replicas answer, but are slow: soon they have caught up or leave the in-sync set.
+    if (refusal === clusterErrors.silentReplicas && this.member.isFull) return true;
+    if (this.#node.clock.monotonicMs() >= this.#changeExpectedUntilMs) return false;
+    if (!temporaryRefusals.has(refusal) || this.subscribers.has(session)) return false;
+    this.#retryTimer ??= setInterval(() => this.#retryWaiting(), RETRY_MS).unref();
+    return true;
+  }
+
+  #retryWaiting(): void {
+    const isPrimary = this.#role === 'primary';
+    const isSettled = this.view !== undefined && !(isPrimary && this.member.writeProblem() !== undefined);
+    if (!isSettled && this.#node.clock.monotonicMs() < this.#changeExpectedUntilMs) return;
+    this.#changeExpectedUntilMs = 0;
+    clearInterval(this.#retryTimer);
+    this.#retryTimer = undefined;
+    this.hasRoom();
+  }
+
+  /** Requests that waited are tried again. */
+  hasRoom(): void {
+    this.#node.beginEvent(undefined);
+    this.#node.pauses.release();
+    this.#node.endEvent();
+  }
+
+  beginEvent(): void {
+    this.#checkedWrites = 0;
+    this.#staleMs = undefined;
+    this.replicaWaits.beginEvent();
+    this.member.setInEvent(true);
+  }
+
+  endEvent(): void {
+    this.member.setInEvent(false);
+  }
+
+  /** Called after a command that may have taken long: earlier lease checks have expired. */
+  recheckLease(): void {
+    this.#checkedWrites = 0;
+    this.#staleMs = undefined;
+  }
+
+  /** The error if the command cannot be served here, MOVED included; '' if it can. */
+  routingError(session: Session, command: CommandTraits, request: Request): string {
+    const { flags, keyAt } = command;
+    if (keyAt === 0 || (flags & Trait.MAY_TAKE_AWAY) !== 0)
+      return this.#unusualRoutingError(session, command, request);
+    const slot = this.#servesAll ? 0 : keySlot(request.block, request.starts[keyAt], request.lengths[keyAt]);
+    const changes = (flags & Trait.CHANGES) !== 0;
+    const refusal = this.#errorFor(session, slot, flags, changes);
+    // An unconditional store must not be skipped, so the client is told to try again.
+    return refusal === clusterErrors.fillRefused && storesWithoutLease(request)
+      ? clusterErrors.noLease
+      : refusal;
+  }
+
+  #unusualRoutingError(session: Session, command: CommandTraits, request: Request): string {
+    const { flags } = command;
+    if ((flags & Trait.EXECUTES) !== 0) return this.#transactionError(session);
+    if (this.view === undefined && discoveryCommands.has(command.name)) return clusterErrors.noTopology;
+    return this.#errorFor(session, this.#slotOf(command, request), flags, changesData(command, request));
+  }
+
+  /** A replica executes no writes, not even those without keys. */
+  readOnlyError(session: Session, command: CommandTraits, request: Request): string {
+    return this.#role === 'replica' && writes(session, command, request) ? clusterErrors.readOnlyReplica : '';
+  }
+
+  /** Whether this write waits until replicas have caught up. */
+  mustWaitForReplicas(session: Session, command: CommandTraits, request: Request): boolean {
+    return this.member.isFull && writes(session, command, request);
+  }
+
+  #transactionError(session: Session): string {
+    const { transaction } = session;
+    if (transaction === undefined) return '';
+    let slot = NO_SLOT;
+    let changes = false;
+    let onlyReads = true;
+    let flags: number = Trait.MEASURED;
+    for (let i = 0; i < transaction.commands.length; i++) {
+      const command = transaction.commands[i];
+      const request = transaction.request(i);
+      const own = this.#slotOf(command, request);
+      if (own !== NO_SLOT) slot = slot === NO_SLOT || slot === own ? own : CROSS_SLOT;
+      const changesToo = changesData(command, request);
+      changes ||= changesToo;
+      flags |= command.flags & Trait.READONLY;
+      onlyReads &&= readsOnly(command.flags, changesToo);
+    }
+    return this.#errorFor(session, slot, flags, changes, onlyReads);
+  }
+
+  #slotOf(command: CommandTraits, request: Request): number {
+    if (command.spec.keys === undefined) return NO_SLOT;
+    const count = this.#keys.locate(command.spec, request, true);
+    let slot = NO_SLOT;
+    for (let k = 0; k < count; k++) {
+      const i = this.#keys.arguments[k];
+      const own = keySlot(request.block, request.starts[i], request.lengths[i]);
+      if (slot !== NO_SLOT && slot !== own) return CROSS_SLOT;
+      slot = own;
+    }
+    return slot;
+  }
+
+  #errorFor(session: Session, slot: number, flags: number, changes: boolean, onlyReads?: boolean): string {
+    if (slot < 0) {
+      if (slot === CROSS_SLOT) return clusterErrors.crossSlot;
+      if (changes) return this.#role === 'replica' ? '' : this.#writeError(flags);
+      // For example SCAN, which reads local data.
+      return (flags & Trait.READONLY) !== 0 && this.#role !== 'none' ? this.#readError() : '';
+    }
+    const { view } = this;
+    if (view === undefined) return clusterErrors.noTopology;
+    const route = view.routeOf(slot);
+    // Needs no lease: clients subscribe where the slot is listed, and are unsubscribed when it moves.
+    if ((flags & Trait.SHARD_CHANNEL) !== 0 && route.listed.node === view.self.node) return '';
+    if (route === view.own) {
+      if (this.#role === 'primary') return changes ? this.#writeError(flags) : this.#readError();
+      const canBeHere = onlyReads ?? readsOnly(flags, changes);
+      if (this.#role === 'replica' && session.readOnly && canBeHere) return this.#readError();
+    }
+    const { primary } = route;
+    // Clients cannot be sent to a former incarnation of this node.
+    if (primary === undefined || primary.node === view.self.node) return clusterErrors.notServed;
+    return movedError(slot, primary);
+  }
+
+  #writeError(flags: number): string {
+    if (this.#checkedWrites > 0) {
+      this.#checkedWrites--;
+      return '';
+    }
+    if (this.#role !== 'primary')
+      return this.view === undefined ? clusterErrors.noTopology : clusterErrors.noShard;
+    const problem = this.member.writeProblem();
+    if (problem !== undefined) {
+      if ((flags & Trait.ADDS) !== 0) return clusterErrors.fillRefused;
+      return problem === 'lease' ? clusterErrors.noLease : clusterErrors.silentReplicas;
+    }
+    this.#checkedWrites = (flags & Trait.MEASURED) === 0 ? CHECKED_WRITES - 1 : 0;
+    return '';
+  }
+
+  /** A refused fill ends its load: clients that wait for it need not wait until the load lease expires. */
+  failLoad(session: Session, request: Request): void {
+    const { block, starts, lengths, count } = request;
+    if (count < 3) return;
+    const { leases, clock } = this.#node;
+    const token = tokenArgument(request, 2);
+    leases.table.fail(session.db, block, starts[1], lengths[1], token, '', 0, clock.monotonicMs());
+  }
+
+  #readError(): string {
+    this.#staleMs ??= this.member.staleMs();
+    if (!Number.isFinite(this.#staleMs)) return clusterErrors.incompleteCopy;
+    return this.#staleMs <= this.#node.config.maxStaleMs ? '' : clusterErrors.stale;
+  }
+
+  /**
+   * How stale a read may be now, in whole ms; undefined if it is current: on a primary with a lease, and on a replica with a
+   * read lease if writes of the key wait for replicas.
+   */
+  possibleStalenessMs(isAwaited: boolean): number | undefined {
+    if (isAwaited && this.#role === 'replica' && this.member.hasReadLease()) return undefined;
+    this.#staleMs ??= this.member.staleMs();
+    if (this.#staleMs === 0 && this.#role === 'primary') return undefined;
+    return Number.isFinite(this.#staleMs) ? Math.ceil(this.#staleMs) : Number.MAX_SAFE_INTEGER;
+  }
+
+  confirmed(): void {
+    const node = this.#node;
+    node.beginEvent(undefined);
+    this.held.release();
+    this.replicaWaits.askAgain();
+    node.endEvent();
+  }
+
+  changed(): void {
+    const node = this.#node;
+    const { role, shard, topology, self, deadNodes } = this.member;
+    const before = this.view;
+    node.beginEvent(undefined);
+    if (topology !== undefined && (topology !== before?.topology || deadNodes !== before.deadNodes)) {
+      this.view = new TopologyView(topology, self, deadNodes);
+      this.replies = new ClusterReplies(self, this.view);
+      if (topology !== before?.topology) this.subscribers.push(topology.version);
+    }
+    const hasNewRole =
+      role !== this.#role || shard?.id !== this.#shard?.id || shard?.epoch !== this.#shard?.epoch;
+    this.#role = role;
+    this.#servesAll = role === 'primary' && this.view?.own !== undefined && this.view.routes.length === 1;
+    this.#shard = shard === undefined ? undefined : { id: shard.id, epoch: shard.epoch };
+    if (hasNewRole) {
+      this.roleVersion++;
+      node.leases.moved(shard?.id ?? 0, shard?.epoch ?? 0);
+      this.replicaWaits.askAgain();
+      if (role === 'primary') {
+        this.expectChange(NEW_PRIMARY_MS);
+        // The first primary of a cluster has no predecessor whose values could still be read.
+        if (topology?.version !== 1) {
+          node.acks.begin();
+          this.copyReads.tookOver();
+        }
+      }
+    }
+    if (hasNewRole || (before !== undefined && this.view !== undefined && before.losesSlotsTo(this.view))) {
+      // Keys may change elsewhere from now on.
+      node.tracking.flushed();
+      node.watches.breakAll();
+    }
+    if (hasNewRole || this.view !== before)
+      node.pubsub.leaveShardChannels((channel) => this.#hasChannel(channel));
+    // Last, since released sessions continue at once and must see the new state.
+    if (hasNewRole) this.held.fail();
+    else this.held.check();
+    node.endEvent();
+  }
+
+  /** Called regularly. When reads end here, values that clients cached from here are invalidated too. */
+  tick(): void {
+    this.held.check();
+    const { canRead } = this;
+    if (this.#couldRead && !canRead) this.#node.tracking.flushed();
+    this.#couldRead = canRead;
+    this.copyReads.update();
+  }
+
+  /** The session is closed or reset. */
+  forget(session: Session): void {
+    this.subscribers.forget(session);
+    this.replicaWaits.forget(session);
+  }
+
+  #hasChannel(channel: Block): boolean {
+    const { view } = this;
+    return view?.routeOf(keySlot(channel, 0, channel.bytes.length)).listed.node === view?.self.node;
+  }
+}

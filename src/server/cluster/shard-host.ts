@@ -1,0 +1,344 @@
+/**
+ * A node's copy of a shard: connects the agent, the replication protocol (ShardCopy) and the store. The simulator
+ * drives the same parts in test/sim/cluster/simulated-node.ts.
+ *
+ *   AgentClient ──topology, messages──> ShardCopy ──role, writes to apply──> ShardStore
+ *               <──messages, proposals──    │    <──captured changes────────
+ *                                           └──confirmed, changed──> gate
+ *
+ * - All changes since the last flush are one write of the stream.
+ * - Changes are flushed before ShardCopy learns a new epoch, so that no change counts in a later epoch than its own.
+ * - The permission to write is never remembered: each use checks the lease.
+ */
+import { setTimeout as sleep } from 'node:timers/promises';
+import { type Clocks, type Outbox, type ReplicationMessage, ShardCopy } from '../../cluster/index.js';
+import type { NodeId, NodeLife, Topology, TopologyNode } from '../../topology/index.js';
+import { BusError } from '../bus/bus-error.js';
+import type { Publication } from '../pubsub/publication-codec.js';
+import { Publications, type PublicationsNode } from '../pubsub/publications.js';
+import type { ClusterMember, Follower, MemberListener } from './cluster-member.js';
+import { handOver } from './hand-over.js';
+import { type EffectGroup, groupBytes, groupMemory, releaseGroup } from './replication/effects.js';
+import { FlushScheduler } from './replication/flush-scheduler.js';
+import { encodeToSend, ReplicationDecoder } from './replication/replication-codec.js';
+import { backlogBudget, ShardStore, type ShardStoreNode } from './replication/shard-store.js';
+import type { AgentClient } from './thread/agent-client.js';
+
+const TICK_MS = 50;
+/** A hand-over succeeds or fails within this time. */
+const HAND_OVER_MS = 1_000;
+/** How long a node that shuts down waits for the register. */
+const RETIRE_MS = 2 * HAND_OVER_MS;
+/** All nodes know a committed change within this time. */
+const COMMIT_MS = 250;
+
+type Message = ReplicationMessage<EffectGroup>;
+export type ShardAgent = Pick<AgentClient, keyof AgentClient>;
+
+const noListener: MemberListener = { confirmed() {}, hasRoom() {}, changed() {} };
+
+export interface ShardHostNode extends ShardStoreNode, PublicationsNode {
+  readonly gate: { recheckLease(): void; expectChange(withinMs: number): void } | undefined;
+  beginEvent(session: undefined): void;
+  endEvent(): void;
+}
+
+export class ShardHost implements ClusterMember {
+  readonly self: TopologyNode;
+  readonly agent: ShardAgent;
+  readonly copy: ShardCopy<EffectGroup>;
+  listener: MemberListener = noListener;
+  deadNodes: ReadonlySet<string> = new Set();
+  isFull = false;
+  readonly #node: ShardHostNode;
+  readonly #store: ShardStore;
+  readonly #decoder = new ReplicationDecoder();
+  readonly #publications: Publications;
+  readonly #outbox: Outbox<Message>;
+  /** Attach requests to be answered in the next turn of the loop. */
+  readonly #attaches = new Map<NodeId, { readonly from: NodeLife; readonly message: Message }>();
+  #timer: NodeJS.Timeout | undefined;
+  readonly #flushes = new FlushScheduler(() => this.flush());
+  /** What the gate was told last. */
+  #confirmed = -1;
+  #heldLease = false;
+  #handOver: Promise<string | undefined> | undefined;
+  /** Writes are blocked until the lease is released. */
+  #isHandingOver = false;
+
+  constructor(node: ShardHostNode, agent: ShardAgent) {
+    this.#node = node;
+    this.agent = agent;
+    this.self = agent.self;
+    const backlogBytes = backlogBudget(node.store.maxBytes);
+    this.#store = new ShardStore(node, backlogBytes);
+    this.#store.onChanged = () => this.#flushes.wrote(this.#store.changeCount);
+    this.#store.takesReads = () => !this.#isHandingOver && this.holdsLease();
+    this.copy = new ShardCopy<EffectGroup>({
+      self: agent.self,
+      store: this.#store,
+      sizeOf: groupBytes,
+      memoryOf: groupMemory,
+      dropped: releaseGroup,
+      backlogBytes,
+    });
+    this.#store.backlog = this.copy.backlog;
+    this.#outbox = {
+      send: (to, message) =>
+        agent.sendReplication(
+          to,
+          encodeToSend(message, (bytes) => agent.roomForReplication(bytes)),
+        ),
+      persist() {},
+      sendAfterPersist() {},
+      note: (text) => agent.log.info(text),
+    };
+    agent.onTopology = (topology) => this.#learn(topology);
+    agent.onReplication = (from, bytes) => this.#receive(from, bytes);
+    agent.onReplicationProgress = (from) => this.copy.arriving(from, this.#clocks());
+    this.#publications = new Publications(node, agent.log, (to, batch) => agent.sendPublications(to, batch));
+    agent.onPublications = (from, batch) => {
+      const deliver = this.#publications.receive(from, batch);
+      return () => this.#event(deliver);
+    };
+    agent.onPublicationsDropped = (count) => void (node.stats.publicationsDropped += count);
+    agent.onDeadNodes = (nodes) => {
+      this.deadNodes = new Set(nodes);
+      this.#updateReceivers();
+      this.listener.changed();
+    };
+  }
+
+  start(): void {
+    if (this.agent.topology !== undefined) this.#learn(this.agent.topology);
+    this.#timer = setInterval(() => this.#tick(), TICK_MS);
+  }
+
+  get topology(): Topology | undefined {
+    return this.agent.topology;
+  }
+
+  get role(): 'none' | 'primary' | 'replica' {
+    return this.copy.role;
+  }
+
+  get shard(): { readonly id: number; readonly epoch: number } | undefined {
+    return this.copy.shard;
+  }
+
+  setInEvent(isInEvent: boolean): void {
+    this.agent.setInEvent(isInEvent);
+  }
+
+  holdsLease(): boolean {
+    const { role, shard } = this.copy;
+    return role === 'primary' && shard !== undefined && this.agent.lease.mayWrite(shard.id, shard.epoch);
+  }
+
+  writeProblem(): 'lease' | 'replicas' | undefined {
+    if (!this.holdsLease()) return 'lease';
+    return !this.#isHandingOver && this.copy.mayWrite(this.agent.lease) ? undefined : 'replicas';
+  }
+
+  staleMs(): number {
+    return this.holdsLease() ? 0 : this.copy.staleMs(this.#clocks());
+  }
+
+  hasReadLease(): boolean {
+    return this.copy.hasReadLease(this.#clocks());
+  }
+
+  get offset(): number {
+    return this.#store.isPrimary ? this.#store.offset : (this.copy.held?.offset ?? 0);
+  }
+
+  get confirmed(): number {
+    return this.copy.confirmed;
+  }
+
+  get followers(): readonly Follower[] {
+    return this.copy.followers(this.#clocks());
+  }
+
+  forward(publication: Publication): void {
+    this.#publications.forward(publication);
+  }
+
+  /** Hands the shard over to `to`, or to any in-sync replica. Resolves with the reason if it fails. */
+  async handOver(to?: NodeId): Promise<string | undefined> {
+    if (this.#handOver !== undefined) return 'a hand-over is in progress already';
+    // Writes are blocked before the hand-over begins.
+    this.#isHandingOver = true;
+    this.#node.gate?.expectChange(HAND_OVER_MS);
+    this.#handOver = Promise.resolve().then(() => handOver(this, to));
+    try {
+      return await this.#handOver;
+    } finally {
+      this.#handOver = undefined;
+      this.#isHandingOver = false;
+    }
+  }
+
+  /** From now on the lease decides about writes: a new one may come before the outcome of the hand-over. */
+  released(): void {
+    this.#isHandingOver = false;
+  }
+
+  /**
+   * Leaves the in-sync set before a shutdown, so that no primary waits for this replica or hands its shard over to it.
+   * It may have become primary before that.
+   */
+  async retire(): Promise<void> {
+    const changes = this.copy.retire();
+    if (changes.length === 0) return;
+    const late = sleep(RETIRE_MS, undefined, { ref: false });
+    const outcome = await Promise.race([this.agent.propose(changes), late]);
+    // Refused because the shard has a new epoch, of which this node will hear soon.
+    if (outcome?.kind !== 'done') await sleep(COMMIT_MS);
+  }
+
+  close(): Promise<void> {
+    this.#stop();
+    return this.agent.close();
+  }
+
+  kill(): Promise<void> {
+    this.#stop();
+    return this.agent.kill();
+  }
+
+  #stop(): void {
+    clearInterval(this.#timer);
+    this.#flushes.stop();
+  }
+
+  #tick(): void {
+    this.agent.alive();
+    const holdsLease = this.#updateLease();
+    const isLost = this.#heldLease && !holdsLease;
+    this.#heldLease = holdsLease;
+    if (isLost) this.listener.changed();
+    this.flush();
+  }
+
+  /** Tells the copy how long the lease lasts, by the clocks that were read for it. */
+  #updateLease(): boolean {
+    const { lease } = this.agent;
+    const holdsLease = this.holdsLease();
+    if (holdsLease) this.copy.learnLease(lease.leftMs, lease);
+    return holdsLease;
+  }
+
+  #learn(topology: Topology): void {
+    this.#updateReceivers();
+    this.#event(() => {
+      this.#updateLease();
+      this.#store.flush();
+      const { role, shard: before } = this.copy;
+      this.copy.learn(topology, this.#clocks());
+      const { shard } = this.copy;
+      if (this.copy.role !== role || shard?.id !== before?.id || shard?.epoch !== before?.epoch)
+        this.#takeRole();
+      this.listener.changed();
+    });
+    this.flush();
+  }
+
+  /** Publications go to all other live nodes that hold data. */
+  #updateReceivers(): void {
+    const nodes = this.topology?.nodes ?? [];
+    this.#publications.nodes = nodes
+      .filter(({ node, holdsData }) => holdsData && node !== this.self.node && !this.deadNodes.has(node))
+      .map(({ node }) => node);
+  }
+
+  #takeRole(): void {
+    this.#confirmed = -1;
+    this.#heldLease = false;
+    this.#store.setRole(this.copy.role === 'primary' ? (group) => this.#append(group) : undefined);
+  }
+
+  #append(group: EffectGroup): number {
+    const offset = this.copy.append(group);
+    if (!this.isFull && this.copy.isFull(this.#clocks(), false)) {
+      this.isFull = true;
+      this.flushSoon();
+    }
+    return offset;
+  }
+
+  /** Never called within a command, since waiting clients continue at once. */
+  #updateIsFull(): void {
+    const wasFull = this.isFull;
+    this.isFull = this.copy.isFull(this.#clocks(), wasFull);
+    if (wasFull && !this.isFull) this.listener.hasRoom();
+  }
+
+  #receive(from: NodeLife, bytes: Uint8Array<ArrayBuffer>): void {
+    let message: Message;
+    try {
+      message = this.#decoder.decode(bytes);
+    } catch (error) {
+      if (!(error instanceof BusError)) throw error;
+      this.agent.log.warn(`an invalid replication message of ${from.node} is ignored: ${error.message}`);
+      return;
+    }
+    if (message.kind === 'replication/attach') this.#queueAttach(from, message);
+    else this.#handle(from, message);
+  }
+
+  #handle(from: NodeLife, message: Message): void {
+    this.#event(() => {
+      // The message may cut a slice of a full sync. All changes that the slice shows must be in the stream before it,
+      // or the replica would report a lower offset than its data has, and continue from there if promoted.
+      if (this.#store.isSyncing || message.kind === 'replication/attach') this.#store.flush();
+      this.copy.receive(from, message, this.#clocks(), this.#outbox);
+      if (this.copy.role === 'primary') this.listener.confirmed();
+    });
+    this.#updateIsFull();
+  }
+
+  /**
+   * Answers the last attach request of each node, in the next turn. A replica repeats its request while this thread is
+   * busy, for example with a very large value; answering each with that value would keep it busy.
+   */
+  #queueAttach(from: NodeLife, message: Message): void {
+    if (this.#attaches.size === 0) {
+      setImmediate(() => {
+        const attaches = [...this.#attaches.values()];
+        this.#attaches.clear();
+        for (const attach of attaches) this.#handle(attach.from, attach.message);
+      });
+    }
+    this.#attaches.set(from.node, { from, message });
+  }
+
+  flushSoon(): void {
+    this.#flushes.flushSoon();
+  }
+
+  /** Sends all changes to replicas, and proposes the topology changes that the copy asks for. */
+  flush(): void {
+    this.#store.flush();
+    this.#advance();
+    this.#updateIsFull();
+  }
+
+  #advance(): void {
+    for (const change of this.copy.tick(this.#clocks(), this.#outbox)) void this.agent.propose([change]);
+    if (this.copy.role !== 'primary' || this.copy.confirmed === this.#confirmed) return;
+    this.#confirmed = this.copy.confirmed;
+    this.listener.confirmed();
+  }
+
+  #event<T>(work: () => T): T {
+    this.#node.beginEvent(undefined);
+    const result = work();
+    this.#node.endEvent();
+    return result;
+  }
+
+  #clocks(): Clocks {
+    return this.agent.lease.readClocks();
+  }
+}

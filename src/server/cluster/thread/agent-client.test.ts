@@ -1,0 +1,187 @@
+import assert from 'node:assert/strict';
+import { cpSync } from 'node:fs';
+import { createServer } from 'node:net';
+import { type TestContext, test } from 'node:test';
+import { recordingLog } from '../../data-directory/states.testkit.js';
+import { addressOf, closeAtEnd, eventually, firstOf, hostOptions } from '../clusters.testkit.js';
+import { JoinError } from '../join-error.js';
+import { AgentClient } from './agent-client.js';
+import type { AgentHostOptions } from './thread-messages.js';
+
+/** Interval of the main thread's heartbeats, in ms. */
+const ALIVE_MS = 50;
+
+async function started(t: TestContext, place: AgentHostOptions): Promise<AgentClient> {
+  const thread = await AgentClient.start(place, recordingLog());
+  const timer = setInterval(() => thread.alive(), ALIVE_MS);
+  closeAtEnd(t, async () => {
+    clearInterval(timer);
+    await thread.close();
+  });
+  return thread;
+}
+
+function mayWrite({ self, topology, lease }: AgentClient): boolean {
+  const shard = topology?.shards.find(({ primary }) => primary?.node === self.node);
+  return shard !== undefined && lease.mayWrite(shard.id, shard.epoch);
+}
+
+/** A message with a number and this total length. */
+function numbered(number: number, bytes: number): Uint8Array {
+  const message = new Uint8Array(Buffer.alloc(bytes, number & 255).buffer.slice(0, bytes));
+  new DataView(message.buffer).setUint32(0, number);
+  return message;
+}
+
+test('three worker threads create a cluster, hold leases and replicate in both directions in order, also after one has died', async (t) => {
+  const a = await started(t, hostOptions(t));
+  const seeds = [addressOf(a.self)];
+  const [b, c] = [
+    await started(t, hostOptions(t, { seeds })),
+    await started(t, hostOptions(t, { seeds, holdsData: false })),
+  ];
+  const all = [a, b, c];
+  const first = firstOf(
+    all.map(({ self }) => self),
+    1,
+    1,
+  );
+  assert.equal(await a.begin(first), undefined);
+  assert.match((await a.begin(first))?.refused ?? '', /belongs to the cluster/);
+  await eventually(() => all.some(mayWrite));
+  const [primary, replica] = mayWrite(a) ? [a, b] : [b, a];
+
+  const heard: { readonly from: string; readonly number: number; readonly bytes: number }[] = [];
+  for (const one of [a, b]) {
+    one.onReplication = ({ node, incarnation }, message) => {
+      const number = new DataView(message.buffer).getUint32(0);
+      heard.push({ from: `${node}/${incarnation}`, number, bytes: message.length });
+      if (one === replica) one.sendReplication(primary.self.node, numbered(number, 100));
+    };
+  }
+  const sizes = [4, 60, 64 * 1024, 64 * 1024 + 1, 5, 3 * 1024 * 1024 + 17, 1000];
+  // The first one opens the stream. Messages may be lost until it is open.
+  await eventually(() => {
+    if (heard.length === 0) primary.sendReplication(replica.self.node, numbered(0, 10));
+    return heard.length > 1;
+  });
+  await eventually(() => heard.filter(({ number }) => number === 0).length % 2 === 0);
+  heard.length = 0;
+  sizes.forEach((bytes, i) => {
+    primary.sendReplication(replica.self.node, numbered(i + 1, bytes));
+  });
+  await eventually(() => heard.filter(({ number }) => number > 0).length === 2 * sizes.length);
+  const life = ({ self }: AgentClient): string => `${self.node}/${self.incarnation}`;
+  const of = (sender: AgentClient) => heard.filter(({ from, number }) => from === life(sender) && number > 0);
+  assert.deepEqual(
+    of(primary).map(({ number, bytes }) => [number, bytes]),
+    sizes.map((bytes, i) => [i + 1, bytes]),
+  );
+  assert.deepEqual(
+    of(replica).map(({ number }) => number),
+    sizes.map((_, i) => i + 1),
+  );
+
+  // The shared memory is used again when its messages are sent: together these are much larger than it.
+  for (let number = 1; number <= 20; number++) {
+    heard.length = 0;
+    const message = numbered(number, 300_000);
+    const room = primary.roomForReplication(message.length) ?? assert.fail(`no room for message ${number}`);
+    room.set(message);
+    primary.sendReplication(replica.self.node, room);
+    await eventually(() => of(replica).length > 0);
+    assert.deepEqual(of(primary), [{ from: life(primary), number, bytes: message.length }]);
+  }
+
+  // Unfinished publications do not delay replication.
+  let isHeld = true;
+  let arrived = 0;
+  replica.onPublications = () => {
+    arrived++;
+    return () => !isHeld;
+  };
+  await eventually(() => {
+    primary.sendPublications([replica.self.node], numbered(1, 100));
+    return arrived > 0;
+  });
+  heard.length = 0;
+  await eventually(() => {
+    primary.sendReplication(replica.self.node, numbered(9, 10));
+    return of(primary).length > 0;
+  });
+  isHeld = false;
+
+  const { version } = primary.topology ?? assert.fail('the node has a topology');
+  await primary.kill();
+  assert.equal(mayWrite(primary), false);
+  await eventually(() => mayWrite(replica));
+  assert.ok((replica.topology?.version ?? 0) > version);
+  await eventually(() => replica.deadNodes.has(primary.self.node));
+  const status = await replica.status();
+  assert.ok(status.timeline.some(({ text }) => text.startsWith('has the write lease of shard 1')));
+  assert.equal(status.lease?.shard, 1);
+  assert.ok((status.lease?.leftMs ?? 0) > 0);
+
+  // Only a new version. The leader may change meanwhile.
+  let outcome = await replica.propose([]);
+  while (outcome.kind !== 'done') outcome = await replica.propose([]);
+  await replica.release();
+  assert.equal(mayWrite(replica), false);
+});
+
+test('a worker that cannot start reports why, and leaves no lock behind', async (t) => {
+  const taken = createServer();
+  await new Promise<void>((resolve) => taken.listen(0, '127.0.0.1', resolve));
+  t.after(() => taken.close());
+  const { port } = taken.address() as { port: number };
+  const place = hostOptions(t);
+  await assert.rejects(AgentClient.start({ ...place, bus: { ...place.bus, port } }, recordingLog()), {
+    code: 'EADDRINUSE',
+    message: `the bus cannot listen on port ${port} of 127.0.0.1: another program or node uses it. Choose another port or bus port`,
+  });
+  await assert.rejects(
+    AgentClient.start({ ...place, secret: undefined, bus: { host: '0.0.0.0', port: 0 } }, recordingLog()),
+    /does not listen on 0\.0\.0\.0 without a cluster secret/,
+  );
+  await assert.rejects(
+    AgentClient.start({ ...place, secret: 'short' }, recordingLog()),
+    /has 5 characters: it has at least 16/,
+  );
+  // The folder was released each time.
+  const first = await started(t, place);
+  await assert.rejects(AgentClient.start(place, recordingLog()), { code: 'META_LOCKED' });
+  const { node } = first.self;
+  await first.close();
+  const second = await started(t, place);
+  assert.equal(second.self.node, node);
+  assert.match(second.self.incarnation, /^4-/);
+});
+
+test('the death of a worker is reported with its error, and pending calls are rejected', async (t) => {
+  const thread = await started(t, hostOptions(t));
+  const death = new Promise<Error>((resolve) => {
+    thread.onDeath = resolve;
+  });
+  const question = thread.begin(undefined as never);
+  await assert.rejects(question, /the cluster thread has ended/);
+  assert.match((await death).message, /the cluster thread has ended: Cannot .*undefined/);
+  await assert.rejects(thread.status(), /the cluster thread has ended/);
+  assert.equal((await thread.propose([])).kind, 'unknown');
+  await thread.close();
+});
+
+test('if two threads use copies of one folder, both end with an error that says what to do', async (t) => {
+  const place = hostOptions(t);
+  await (await AgentClient.start(place, recordingLog())).close();
+  const copy = hostOptions(t);
+  cpSync(place.folder, copy.folder, { recursive: true });
+  // A third node hears of both, and tells each about the other.
+  const seeds = [addressOf((await started(t, hostOptions(t))).self)];
+  const [first, second] = [await started(t, { ...place, seeds }), await started(t, { ...copy, seeds })];
+  assert.equal(first.self.node, second.self.node);
+  const deaths = [first, second].map((thread) => new Promise((resolve) => (thread.onDeath = resolve)));
+  for (const error of await Promise.all(deaths)) {
+    assert.ok(error instanceof JoinError);
+    assert.match(error.message, /from a copy of the data folder.*Give one of them an empty folder/);
+  }
+});

@@ -1,0 +1,112 @@
+/**
+ * Everything that the main thread and the agent's worker send each other. Memory that they share: shared-state.ts.
+ *
+ *   MAIN                                  WORKER
+ *     begin, propose, release, status ──>
+ *     <───────────────────────── answer        to each question, by number
+ *     replication, publications ────────>      bytes are transferred, not copied
+ *     sharedReplication ────────────────>      bytes are in shared-messages.ts
+ *     <──────────── started, or refused        once
+ *     <─ topology, deadNodes, replication, replicationProgress, publications, publicationsDropped, log
+ *     close ────────────────────────────>      answered when all is closed; then the worker ends
+ */
+import type { Claim, Outcome, RegisterRole } from '../../../cluster/index.js';
+import type {
+  NodeId,
+  NodeLife,
+  Refusal,
+  Topology,
+  TopologyChange,
+  TopologyNode,
+} from '../../../topology/index.js';
+import type { TimelineEntry } from '../timeline.js';
+
+export interface AgentHostOptions {
+  /** The meta folder; created if missing. */
+  readonly folder: string;
+  /** Address by which others reach this node. */
+  readonly host: string;
+  /** Port for clients. */
+  readonly port: number;
+  /** Where the bus listens; port 0: any free one. */
+  readonly bus: { readonly host: string; readonly port: number };
+  /** Undefined: none, which is allowed on loopback only. */
+  readonly secret: string | undefined;
+  readonly zone: string;
+  /** False for a witness, which only votes. */
+  readonly holdsData: boolean;
+  /** Bus addresses of other nodes, HOST:PORT. */
+  readonly seeds: readonly string[];
+}
+
+export interface WorkerData {
+  readonly options: AgentHostOptions;
+  readonly memory: SharedArrayBuffer;
+  /** Of `SharedMessages`. */
+  readonly messages: SharedArrayBuffer;
+}
+
+/** What the agent reports to users: CLUSTER STATUS, `nuthatch cluster status` and `doctor`. */
+export interface AgentStatus {
+  readonly role: RegisterRole;
+  readonly term: number;
+  readonly clusterId: string | undefined;
+  /** 0: none. */
+  readonly committedVersion: number;
+  /** Above `committedVersion`: a change is in progress. */
+  readonly acceptedVersion: number;
+  /** All known nodes, this one first. */
+  readonly members: readonly Claim[];
+  /** The shard that this node may write, and for how long without a renewal. */
+  readonly lease: { readonly shard: number; readonly epoch: number; readonly leftMs: number } | undefined;
+  /** The main thread hangs, so no lease is requested. */
+  readonly isMainHung: boolean;
+  /** While the disk fails the agent grants nothing. */
+  readonly diskProblem: string | undefined;
+  /** Oldest first. */
+  readonly timeline: readonly TimelineEntry[];
+}
+
+/** What each kind of question carries, and its answer. */
+export interface Questions {
+  readonly begin: { readonly asked: Topology; readonly answer: Refusal | undefined };
+  readonly propose: { readonly asked: readonly TopologyChange[]; readonly answer: Outcome };
+  readonly release: { readonly asked: undefined; readonly answer: undefined };
+  readonly status: { readonly asked: undefined; readonly answer: AgentStatus };
+  /** Whether the other nodes are told. */
+  readonly close: { readonly asked: { readonly leaves: boolean }; readonly answer: undefined };
+}
+
+export type QuestionKind = keyof Questions;
+
+export type Question = {
+  readonly [K in QuestionKind]: {
+    readonly kind: K;
+    readonly number: number;
+    readonly asked: Questions[K]['asked'];
+  };
+}[QuestionKind];
+
+export type ToWorker =
+  | Question
+  | { readonly kind: 'replication'; readonly to: NodeId; readonly bytes: Uint8Array }
+  | { readonly kind: 'sharedReplication'; readonly to: NodeId; readonly at: number; readonly length: number }
+  | { readonly kind: 'publications'; readonly to: readonly NodeId[]; readonly bytes: Uint8Array };
+
+export type FromWorker =
+  | { readonly kind: 'started'; readonly self: TopologyNode }
+  | { readonly kind: 'refused'; readonly message: string; readonly code: string | undefined }
+  | { readonly kind: 'answer'; readonly number: number; readonly answer: Questions[QuestionKind]['answer'] }
+  | { readonly kind: 'topology'; readonly topology: Topology }
+  | { readonly kind: 'deadNodes'; readonly nodes: readonly NodeId[] }
+  | { readonly kind: 'replication'; readonly from: NodeLife; readonly bytes: Uint8Array<ArrayBuffer> }
+  /** More of a large replication message has arrived. */
+  | { readonly kind: 'replicationProgress'; readonly from: NodeLife }
+  | { readonly kind: 'publications'; readonly from: NodeId; readonly bytes: Uint8Array<ArrayBuffer> }
+  /** Counted per receiving node. */
+  | { readonly kind: 'publicationsDropped'; readonly count: number }
+  | { readonly kind: 'log'; readonly level: 'debug' | 'info' | 'warn' | 'error'; readonly message: string };
+
+export type MessageHandlers<T extends { readonly kind: string }> = {
+  readonly [K in T['kind']]: (message: Extract<T, { readonly kind: K }>) => void;
+};

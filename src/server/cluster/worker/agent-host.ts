@@ -1,0 +1,191 @@
+/**
+ * The parts of a node that run beside its main thread: meta folder, bus, agent, streams. It has no thread and no timer
+ * of its own, so that tests can drive it.
+ */
+import { randomInt } from 'node:crypto';
+import { Random } from '../../../base/index.js';
+import type { NodeId, NodeLife, TopologyNode } from '../../../topology/index.js';
+import { Bus } from '../../bus/bus.js';
+import { ClusterSecret } from '../../bus/cluster-secret.js';
+import { MessageStreams } from '../../bus/message-streams.js';
+import { PUBLICATIONS, REPLICATION } from '../../bus/stream-kinds.js';
+import type { Log } from '../../config/options.js';
+import { MetaFolder } from '../../data-directory/meta-folder.js';
+import { publicationCount } from '../../pubsub/publication-codec.js';
+import { PublicationFan } from '../../pubsub/publication-fan.js';
+import { hostClocks } from '../host-clocks.js';
+import { HangDetector } from '../thread/hang-detector.js';
+import type { SharedState } from '../thread/shared-state.js';
+import type { AgentHostOptions, AgentStatus } from '../thread/thread-messages.js';
+import { AgentLoop, type AgentLoopEvents } from './agent-loop.js';
+
+export const TICK_MS = 50;
+const SEEDS = 2 ** 32;
+
+export interface AgentHostEvents extends AgentLoopEvents {
+  /** Takes over a replication message; returns false if there is no room. */
+  replication(from: NodeLife, message: Uint8Array<ArrayBuffer>): boolean;
+  /** More of a large replication message has arrived. */
+  replicationProgress(from: NodeLife): void;
+  /** A message for another node was sent or dropped, so its memory may be used again. */
+  replicationSettled(message: Uint8Array): void;
+  /** Takes over a batch of publications; returns false if there is no room. */
+  publications(from: NodeId, batch: Uint8Array<ArrayBuffer>): boolean;
+  /** Counted per receiving node. */
+  publicationsDropped(count: number): void;
+}
+
+export class AgentHost {
+  readonly self: TopologyNode;
+  readonly loop: AgentLoop;
+  readonly bus: Bus;
+  readonly #folder: MetaFolder;
+  readonly replication: MessageStreams;
+  readonly #publications: MessageStreams;
+  readonly #fan: PublicationFan;
+  readonly #events: AgentHostEvents;
+  readonly #hangs: HangDetector;
+
+  /** Rejects with a reason that says what to do, and leaves nothing open. */
+  static async start(
+    options: AgentHostOptions,
+    shared: SharedState,
+    log: Log,
+    events: AgentHostEvents,
+  ): Promise<AgentHost> {
+    const secret = new ClusterSecret(options.secret);
+    const folder = await MetaFolder.open(options.folder);
+    let host: AgentHost | undefined;
+    const bus = new Bus({
+      node: folder.node,
+      secret,
+      random: new Random(randomInt(SEEDS)),
+      log,
+      cluster: () => host?.loop.clusterId,
+      addressOf: (node) => host?.loop.addressOf(node),
+      events: {
+        // Messages before the agent exists are lost, which is allowed.
+        message: (from, message) => host?.loop.receive(from, message),
+        stream: (from, stream, purpose) => {
+          if (host === undefined) stream.destroy();
+          else if (purpose === 'publications') host.#publications.accept(from, stream);
+          else host.replication.accept(from, stream);
+        },
+      },
+    });
+    let busPort: number;
+    try {
+      busPort = await bus.listen({ ...options.bus, announced: options.host });
+    } catch (error) {
+      await folder.close();
+      throw listenProblem(error as Error, options);
+    }
+    const { node, incarnation } = folder;
+    const { host: announced, port, zone, holdsData } = options;
+    const self = { node, incarnation, host: announced, port, busPort, zone, holdsData };
+    host = new AgentHost(self, options, bus, folder, shared, log, events);
+    return host;
+  }
+
+  private constructor(
+    self: TopologyNode,
+    { seeds }: AgentHostOptions,
+    bus: Bus,
+    folder: MetaFolder,
+    shared: SharedState,
+    log: Log,
+    events: AgentHostEvents,
+  ) {
+    this.self = self;
+    this.bus = bus;
+    this.#folder = folder;
+    this.#hangs = new HangDetector(shared);
+    this.loop = new AgentLoop({
+      self,
+      saved: folder.saved,
+      disk: folder,
+      bus,
+      clocks: hostClocks,
+      random: new Random(randomInt(SEEDS)),
+      seeds,
+      shared,
+      log,
+      events,
+    });
+    this.#events = events;
+    const common = {
+      life: self.incarnation,
+      cluster: () => this.loop.clusterId,
+      random: new Random(randomInt(SEEDS)),
+      log,
+    };
+    this.replication = new MessageStreams({
+      ...common,
+      kind: REPLICATION,
+      open: (to) => bus.openStream(to, REPLICATION.purpose),
+      take: (from, message) => events.replication(from, message),
+      progress: (from) => events.replicationProgress(from),
+      settled: (message) => events.replicationSettled(message),
+    });
+    this.#fan = new PublicationFan((to, batch) => this.#publications.send(to, batch));
+    this.#publications = new MessageStreams({
+      ...common,
+      kind: PUBLICATIONS,
+      open: (to) => bus.openStream(to, PUBLICATIONS.purpose),
+      take: ({ node }, batch) => {
+        // The stream stays open: there may be room for the next batch.
+        if (!events.publications(node, batch)) events.publicationsDropped(publicationCount(batch));
+        return true;
+      },
+      progress: () => {},
+      settled: (batch, isSent) => this.#fan.settled(batch, isSent),
+    });
+  }
+
+  tick(): void {
+    const { monotonicMs } = hostClocks();
+    this.bus.tick(monotonicMs);
+    this.replication.tick(monotonicMs);
+    this.#publications.tick(monotonicMs);
+    const dropped = this.#fan.takeDropped();
+    if (dropped > 0) this.#events.publicationsDropped(dropped);
+    this.loop.tick(this.#hangs.isHung(monotonicMs));
+  }
+
+  /** Takes over the message, which may be lost. */
+  sendReplication(to: NodeId, message: Uint8Array): void {
+    this.replication.send(to, message);
+  }
+
+  /** Takes over the batch, which may be lost on its way to any node. */
+  sendPublications(to: readonly NodeId[], batch: Uint8Array): void {
+    this.#fan.send(to, batch);
+  }
+
+  status(): AgentStatus {
+    return this.loop.status();
+  }
+
+  /** With `leaves`, the other nodes are told; otherwise they notice as after a crash. */
+  async close(leaves: boolean): Promise<void> {
+    if (leaves) this.loop.leave();
+    await this.loop.idle();
+    this.replication.close();
+    this.#publications.close();
+    await this.bus.close();
+    await this.#folder.close();
+  }
+}
+
+function listenProblem(error: Error, { bus: { host, port } }: AgentHostOptions): Error {
+  const { code = '' } = error as NodeJS.ErrnoException;
+  const advice: Record<string, string> = {
+    EADDRINUSE: 'another program or node uses it. Choose another port or bus port',
+    EACCES: 'this user may not use it. Choose a bus port from 1024 on',
+    EADDRNOTAVAIL: 'this machine does not have the address. Choose one of its addresses',
+    ENOTFOUND: 'the name has no address. Give an address, such as 127.0.0.1',
+  };
+  if (!Object.hasOwn(advice, code)) return error;
+  const message = `the bus cannot listen on port ${port} of ${host}: ${advice[code]}`;
+  return Object.assign(new Error(message, { cause: error }), { code });
+}

@@ -1,0 +1,340 @@
+/**
+ * Drives the agent on a real host, as test/sim/cluster/simulated-node.ts does on a simulated one.
+ *
+ *   tick, message, disk is done, question ─> clocks read ─> agent ─┬─> messages ─> bus
+ *                                                                  ├─> state ─> disk ─> messages that waited for it
+ *                                                                  ├─> notes ─> timeline
+ *                                                                  └─> lease ─> shared memory
+ *
+ * Each step is one call of the agent. A changed lease is shared before anything else of the step is reported.
+ */
+import { addressText, type RandomSource } from '../../../base/index.js';
+import {
+  type AgentMessage,
+  type AgentOutbox,
+  type AgentState,
+  ClusterAgent,
+  type ProposalOutcome,
+} from '../../../cluster/index.js';
+import {
+  describeChanges,
+  isRefusal,
+  type NodeId,
+  type Refusal,
+  type Topology,
+  type TopologyChange,
+  type TopologyNode,
+  topologyProblems,
+} from '../../../topology/index.js';
+import { RepeatFilter } from '../../bus/repeat-filter.js';
+import type { Log } from '../../config/options.js';
+import { RegisterWriter, type StateDisk } from '../../data-directory/register-writer.js';
+import type { HostClocks } from '../host-clocks.js';
+import { JoinError } from '../join-error.js';
+import type { SharedState } from '../thread/shared-state.js';
+import type { AgentStatus } from '../thread/thread-messages.js';
+import { Timeline } from '../timeline.js';
+import { contradictionWith, type Envelope, readEnvelope } from './agent-message.js';
+
+/** Changes of one version that are described in the timeline. */
+const MAX_DESCRIBED_CHANGES = 50;
+/** Nodes that start together have found each other by then. */
+const ALONE_WARNING_MS = 10_000;
+
+export interface AgentLoopEvents {
+  topology(topology: Topology): void;
+  deadNodes(nodes: readonly NodeId[]): void;
+  /** The outcome of a proposal, by the id from `propose`. */
+  outcome(outcome: ProposalOutcome): void;
+}
+
+export interface AgentLoopOptions {
+  readonly self: TopologyNode;
+  readonly saved: AgentState;
+  readonly disk: StateDisk;
+  readonly bus: { send(to: NodeId, message: object): void };
+  readonly clocks: HostClocks;
+  readonly random: RandomSource;
+  readonly seeds: readonly string[];
+  readonly shared: SharedState;
+  readonly log: Log;
+  readonly events: AgentLoopEvents;
+}
+
+/** A message that waits until the state with this number is on disk. */
+interface DeferredSend {
+  readonly number: number;
+  readonly to: NodeId;
+  readonly envelope: Envelope;
+}
+
+export class AgentLoop {
+  readonly #options: AgentLoopOptions;
+  readonly #agent: ClusterAgent;
+  readonly #writer: RegisterWriter;
+  readonly #timeline = new Timeline();
+  readonly #outbox: AgentOutbox;
+  readonly #loggedSenders = new RepeatFilter();
+  /** A node that is cut off repeats its proposals twice a second, which would fill the timeline. */
+  readonly #notedProposals = new RepeatFilter();
+  #deferredSends: DeferredSend[] = [];
+  /** A primary that votes sends its requests to itself too. */
+  readonly #toSelf: Envelope[] = [];
+  #topology: Topology | undefined;
+  /** The lease that was written last, on the holder's clock. */
+  #sharedUntilMs = Number.NEGATIVE_INFINITY;
+  #jumpsKnown = 0;
+  #isMainHung = false;
+  #deadNodes: readonly NodeId[] = [];
+  #hasLeft = false;
+  /** When to warn that no other node was found. */
+  #aloneAtMs: number | undefined;
+
+  constructor(options: AgentLoopOptions) {
+    this.#options = options;
+    const { self, saved, disk, clocks, random, seeds, log } = options;
+    this.#agent = new ClusterAgent({ self, saved, random, seeds }, clocks());
+    this.#writer = new RegisterWriter(disk, log, {
+      persisted: (number) => this.#persisted(number),
+      persistFailed: (number) => this.#persistFailed(number),
+    });
+    this.#outbox = this.#newOutbox();
+    if (seeds.length > 0) this.#aloneAtMs = clocks().monotonicMs + ALONE_WARNING_MS;
+  }
+
+  get clusterId(): string | undefined {
+    return this.#agent.clusterId;
+  }
+
+  /** HOST:PORT of a node's bus. Cost: a scan of all members. */
+  addressOf(node: NodeId): string | undefined {
+    for (const claim of this.#agent.membership.claims()) {
+      if (claim.node === node) return addressText(claim.host, claim.busPort);
+    }
+    const known = this.#agent.committed?.nodes.find((one) => one.node === node);
+    return known && addressText(known.host, known.busPort);
+  }
+
+  /** Called every 50 ms or so. Throws if another process runs as this node. */
+  tick(isMainHung: boolean): void {
+    if (this.#agent.hasEnded) throw new JoinError(`${this.#timeline.entries.at(-1)?.text}`);
+    if (isMainHung !== this.#isMainHung) {
+      this.#isMainHung = isMainHung;
+      this.#agent.setHung(isMainHung);
+      this.#note(
+        isMainHung
+          ? 'the main thread hangs: requests no lease until it responds'
+          : 'the main thread responds again: requests a lease',
+      );
+    }
+    this.#step((reading) => this.#agent.tick(reading, this.#outbox));
+    this.#checkDeadNodes();
+    if (this.#aloneAtMs !== undefined) this.#checkIsAlone(this.#aloneAtMs);
+  }
+
+  /** A JSON object from another node. */
+  receive(from: NodeId, message: object): void {
+    const envelope = readEnvelope(message);
+    if (isRefusal(envelope)) {
+      this.#warn(from, `${envelope.refused}. Do both nodes run the same version of Nuthatch?`);
+      return;
+    }
+    const { life, cluster, body } = envelope;
+    const { committed, role, term } = this.#agent;
+    const contradiction = contradictionWith(body, { committed, isLeader: role === 'leader', term });
+    if (contradiction !== undefined) {
+      this.#warn(from, `it contradicts what this node knows: ${contradiction}`);
+      return;
+    }
+    const sender = { node: from, incarnation: life };
+    this.#step((reading) => this.#agent.receive(sender, cluster, body, reading, this.#outbox));
+  }
+
+  /** Creates a cluster. Must run on a voter of its first topology. */
+  begin(first: Topology): Refusal | undefined {
+    const { node } = this.#options.self;
+    const problems = topologyProblems(first);
+    if (problems.length > 0) return { refused: problems.join('; ') };
+    if (!first.voters.includes(node))
+      return {
+        refused: `${node} is not a voter of this cluster: create it on one of ${first.voters.join(', ')}`,
+      };
+    const { clusterId } = this;
+    let isBegun = false;
+    this.#step((reading) => {
+      isBegun = this.#agent.begin(first, reading, this.#outbox);
+    });
+    if (isBegun) return undefined;
+    return {
+      refused:
+        clusterId === undefined
+          ? `${node} cannot save its votes: check its disk, and try again`
+          : `${node} belongs to the cluster ${clusterId} already`,
+    };
+  }
+
+  /** Proposes changes, all or none. `began` gets the id for the outcome, which may come before this returns. */
+  propose(changes: readonly TopologyChange[], began: (id: number) => void): void {
+    for (const { kind, reason } of changes) this.#note(`wants ${kind}: ${reason}`);
+    this.#step((reading) => began(this.#agent.propose(changes, reading, this.#outbox)));
+  }
+
+  /** Gives up writing in this epoch. Shared memory shows it before anybody is told. */
+  release(): void {
+    this.#options.shared.writeLease(undefined, this.#jumpsKnown);
+    this.#step((reading) => this.#agent.release(reading, this.#outbox));
+  }
+
+  /** Tells the other nodes that this one shuts down. Later calls do nothing. */
+  leave(): void {
+    if (this.#hasLeft) return;
+    this.#step((reading) => this.#agent.leave(reading, this.#outbox));
+    this.#hasLeft = true;
+    this.#options.shared.writeLease(undefined, this.#jumpsKnown);
+  }
+
+  /** Resolves when the disk has everything. */
+  idle(): Promise<void> {
+    return this.#writer.idle();
+  }
+
+  status(): AgentStatus {
+    const agent = this.#agent;
+    const { shared, clocks } = this.#options;
+    const { writable } = agent;
+    const leftMs = Math.max(0, shared.deadlineMs - clocks().monotonicMs);
+    return {
+      role: agent.role,
+      term: agent.term,
+      clusterId: agent.clusterId,
+      committedVersion: agent.committed?.version ?? 0,
+      acceptedVersion: agent.acceptedVersion,
+      members: [...agent.membership.claims()],
+      lease: writable && { ...writable, leftMs },
+      isMainHung: this.#isMainHung,
+      diskProblem: this.#writer.problem,
+      timeline: this.#timeline.entries,
+    };
+  }
+
+  #step(act: (reading: ReturnType<HostClocks>) => void): void {
+    if (this.#hasLeft) return;
+    const { shared, clocks, events } = this.#options;
+    const reading = clocks();
+    const { jumps } = shared;
+    if (jumps !== this.#jumpsKnown) {
+      this.#agent.drop('the clocks of the main thread jumped', reading, this.#outbox);
+      this.#jumpsKnown = jumps;
+    }
+    act(reading);
+    for (let own = this.#toSelf.shift(); own !== undefined; own = this.#toSelf.shift())
+      this.#agent.receive(this.#options.self, own.cluster, own.body, clocks(), this.#outbox);
+    this.#shareLease();
+    const { committed } = this.#agent;
+    if (committed !== undefined && committed !== this.#topology) {
+      this.#describe(committed, reading.wallMs);
+      this.#topology = committed;
+      this.#notedProposals.clear();
+      events.topology(committed);
+    }
+    for (const outcome of this.#agent.takeOutcomes()) events.outcome(outcome);
+  }
+
+  /** Writes the lease to shared memory if it has changed. */
+  #shareLease(): void {
+    const { shared, clocks } = this.#options;
+    const agent = this.#agent;
+    const { writable, writableUntilMs } = agent;
+    const isSame =
+      writableUntilMs === this.#sharedUntilMs &&
+      (writable?.shard ?? 0) === shared.shard &&
+      (writable?.epoch ?? 0) === shared.epoch &&
+      shared.jumpsKnown === this.#jumpsKnown;
+    if (isSame) return;
+    const deadlineMs = agent.writableDeadlineMs(clocks(), this.#outbox);
+    shared.writeLease(writable && { ...writable, deadlineMs }, this.#jumpsKnown);
+    this.#sharedUntilMs = agent.writableUntilMs;
+  }
+
+  #checkDeadNodes(): void {
+    const dead: NodeId[] = [];
+    for (const { node, state } of this.#agent.membership.claims()) {
+      if (state === 'dead' || state === 'left') dead.push(node);
+    }
+    if (dead.join() === this.#deadNodes.join()) return;
+    this.#deadNodes = dead;
+    this.#options.events.deadNodes(dead);
+  }
+
+  /**
+   * Failed connections are normal while nodes start. If no node was ever found, the configuration is probably wrong.
+   */
+  #checkIsAlone(aloneAtMs: number): void {
+    const { seeds, clocks, log } = this.#options;
+    const isFound = [...this.#agent.membership.claims()].length > 1;
+    if (!isFound && clocks().monotonicMs < aloneAtMs) return;
+    this.#aloneAtMs = undefined;
+    if (isFound) return;
+    log.warn(
+      `no other node answered within ${ALONE_WARNING_MS / 1000} s at ${seeds.join(', ')}; still trying. ` +
+        'Check these bus addresses, and whether nodes run there with open bus ports.',
+    );
+  }
+
+  #persisted(number: number): void {
+    const due = this.#deferredSends.filter((one) => one.number <= number);
+    this.#deferredSends = this.#deferredSends.filter((one) => one.number > number);
+    for (const { to, envelope } of due) this.#send(to, envelope);
+    this.#step((reading) => this.#agent.persisted(number, reading, this.#outbox));
+  }
+
+  /** Messages that waited for this state are never sent. */
+  #persistFailed(number: number): void {
+    this.#deferredSends = this.#deferredSends.filter((one) => one.number > number);
+    this.#step((reading) => this.#agent.persistFailed(number, reading, this.#outbox));
+  }
+
+  #newOutbox(): AgentOutbox {
+    return {
+      send: (to, message) => this.#send(to, this.#envelope(message)),
+      sendAfterPersist: (number, to, message) => {
+        this.#deferredSends.push({ number, to, envelope: this.#envelope(message) });
+      },
+      persist: (state, number) => this.#writer.persist(state, number),
+      note: (text) => this.#note(text),
+    };
+  }
+
+  #send(to: NodeId, envelope: Envelope): void {
+    if (to === this.#options.self.node) this.#toSelf.push(envelope);
+    else this.#options.bus.send(to, envelope);
+  }
+
+  #envelope(body: AgentMessage): Envelope {
+    return { life: this.#options.self.incarnation, cluster: this.#agent.clusterId, body };
+  }
+
+  #note(text: string): void {
+    const { log, clocks } = this.#options;
+    const isProposal = text.startsWith('wants ');
+    if (isProposal && !this.#notedProposals.passes(text.replace(/\d+ ms/g, ''))) return;
+    this.#timeline.add(clocks().wallMs, text);
+    if (isProposal) log.info(text);
+    else log.debug(text);
+  }
+
+  /** Describes the new version in the timeline. The first topology after a start has nothing to compare with. */
+  #describe(next: Topology, wallMs: number): void {
+    const { version, nodes, shards } = next;
+    const changes = this.#topology
+      ? describeChanges(this.#topology, next)
+      : [`knows version ${version} of the topology (shards: ${shards.length}, nodes: ${nodes.length})`];
+    for (const text of changes.slice(0, MAX_DESCRIBED_CHANGES))
+      this.#timeline.add(wallMs, text, this.#topology && version);
+  }
+
+  #warn(from: NodeId, problem: string): void {
+    if (this.#loggedSenders.passes(from))
+      this.#options.log.warn(`invalid messages of ${from} are ignored: ${problem}`);
+  }
+}

@@ -1,0 +1,82 @@
+import type { CommandName } from '../../../resp/index.js';
+import { OutputOverflow } from '../../connection/outbox.js';
+import { Mode } from '../../connection/session.js';
+import type { Command } from '../../dispatch/command.js';
+import type { CommandSession, Handler } from '../../dispatch/command-node.js';
+import { Trait } from '../../dispatch/command-traits.js';
+import { discard, executeWithCare } from '../../dispatch/dispatch.js';
+import { Transaction } from '../../dispatch/transaction-queue.js';
+
+export const transactionHandlers = {
+  multi(session) {
+    if (session.transaction !== undefined) return session.out.error('ERR MULTI calls can not be nested');
+    session.transaction = new Transaction();
+    session.modes |= Mode.TRANSACTION;
+    session.out.ok();
+  },
+
+  discard(session) {
+    if (session.transaction === undefined) return session.out.error('ERR DISCARD without MULTI');
+    discard(session);
+    session.out.ok();
+  },
+
+  exec(session) {
+    const { transaction, node } = session;
+    if (transaction === undefined) return session.out.error('ERR EXEC without MULTI');
+    const isBroken = node.watches.isBroken(session, node.store);
+    discard(session);
+    if (transaction.broken) session.out.error('EXECABORT Transaction discarded because of previous errors.');
+    else if (isBroken) session.out.nilArray();
+    else executeAll(session, transaction);
+  },
+
+  watch(session, request) {
+    if (session.transaction !== undefined) return session.out.error('ERR WATCH inside MULTI is not allowed');
+    const { node, db } = session;
+    for (let i = 1; i < request.count && !session.closed; i++) {
+      node.watches.watch(session, node.store, db, request.block, request.starts[i], request.lengths[i]);
+      node.limits.account(session);
+    }
+    session.out.ok();
+  },
+
+  unwatch(session) {
+    session.node.watches.forget(session);
+    session.node.limits.account(session);
+    session.out.ok();
+  },
+} satisfies Partial<Record<CommandName, Handler>>;
+
+/** One more value must fit into the writer. */
+const MAX_REPLY_BYTES = 1023 * 1024 * 1024;
+
+/** Makes all queued changes, even if the client must be closed because its replies are too large. */
+function executeAll(session: CommandSession, transaction: Transaction<Command>): void {
+  const { outbox, limits } = session.node;
+  const { commands } = transaction;
+  session.out.array(commands.length);
+  session.inExec = true;
+  // In a cluster the caller has deferred pushes already.
+  const defers = session.deferred === undefined;
+  if (defers) outbox.defer(session);
+  for (let i = 0; i < commands.length; i++) {
+    // The client has killed itself: the rest is executed without replies.
+    if (session.closeAfterReply && session.unmuted === undefined) outbox.mute(session);
+    if (session.out.length > MAX_REPLY_BYTES) limits.overflowed(session);
+    else limits.admitsReply(session, 0);
+    // Nobody would receive the reply, which is all that such a command produces.
+    if (session.closed && (commands[i].flags & Trait.READONLY) !== 0) continue;
+    try {
+      executeWithCare(session, commands[i], transaction.request(i));
+    } catch (error) {
+      // Only replies of many values can overflow, and their commands change nothing.
+      if (!(error instanceof OutputOverflow)) throw error;
+      limits.overflowed(session);
+    }
+    if (session.closed) outbox.discarded.reset();
+  }
+  session.inExec = false;
+  if (session.closeAfterReply) outbox.unmute(session);
+  if (defers) outbox.undefer(session);
+}

@@ -1,0 +1,248 @@
+/**
+ * Limits what clients may take of the node's memory and time.
+ *
+ *   limit                          | of                                 | at the limit
+ *   -------------------------------|------------------------------------|------------------------------
+ *   outputPauseBytes               | one client's unsent output         | its requests wait
+ *   half of the backlog            | writes not yet sent to replicas    | writes wait
+ *   client-output-buffer-limit     | unsent output, by class            | closed
+ *   client-query-buffer-limit      | one client's unexecuted input      | closed
+ *   maxmemory-clients              | input, output and state of all     | the largest client is closed
+ *   timeout, authTimeoutMs         | idle time                          | closed
+ *
+ * Before authentication the limits are lower. The sum over all clients is updated with each change. A reply that can be
+ * much larger than its request is also checked while it is built: see `admitsReply`.
+ */
+import type { Config } from '../config/config.js';
+import type { Log, OutputLimit } from '../config/options.js';
+import type { Stats } from '../observe/stats.js';
+import { type OutputOwner, unsentBytes } from './outbox.js';
+import { Hold, Mode, type Session } from './session.js';
+import type { Sessions } from './session-table.js';
+
+const UNAUTHENTICATED_OUTPUT_BYTES = 16 * 1024;
+/** The limit of pushes to a client whose class has none: a writer must still hold them. */
+const MAX_PUSHED_BYTES = 512 * 1024 * 1024;
+const UNAUTHENTICATED_QUERY_BYTES = 1024 * 1024;
+/**
+ * Input that is read from a client whose requests wait, at most half of the query limit. Many clients send a whole
+ * pipeline before they read, and a closed connection is noticed only while reading.
+ */
+const WAITING_INPUT_BYTES = 64 * 1024 * 1024;
+/** Approximate size of an idle session. */
+const SESSION_BYTES = 2048;
+/** Less output is checked only when it is sent, since the kernel may take all of it at once. */
+const UNCHECKED_REPLY_BYTES = 1024 * 1024;
+
+export interface LimitsNode {
+  readonly config: Config;
+  readonly options: { readonly authTimeoutMs: number };
+  readonly log: Log;
+  readonly stats: Stats;
+  readonly sessions: Sessions;
+  readonly intake: { resume(session: Session): void };
+  readonly tickMs: number;
+}
+
+export class Limits implements OutputOwner {
+  /** Memory of all clients, without that of idle sessions. */
+  clientsBytes = 0;
+  readonly #node: LimitsNode;
+
+  constructor(node: LimitsNode) {
+    this.#node = node;
+  }
+
+  outputGrew(session: Session): void {
+    const unsent = unsentBytes(session);
+    if (this.#exceedsOutput(session, unsent)) {
+      this.#node.stats.outputLimitCloses++;
+      this.#closeFor(session, 'its unsent output exceeds the limit of its class', unsent);
+      return;
+    }
+    if (unsent > this.#node.config.outputPauseBytes) session.holds |= Hold.OUTPUT;
+    this.account(session);
+  }
+
+  outputDrained(session: Session): void {
+    session.softLimitSinceMs = 0;
+    this.account(session);
+    if ((session.holds & Hold.OUTPUT) === 0) return;
+    session.holds &= ~Hold.OUTPUT;
+    this.#node.intake.resume(session);
+  }
+
+  overflowed(session: Session): void {
+    this.#closeFor(session, 'the replies to its requests are too large', unsentBytes(session));
+  }
+
+  outputFinished(session: Session): void {
+    this.#node.sessions.finish(session);
+  }
+
+  /** Returns false after closing a client that would exceed its hard limit. */
+  admitsPush(session: Session, bytes: number): boolean {
+    const { hardBytes } = this.#classLimit(session);
+    const unsent = unsentBytes(session) + bytes;
+    if (unsent <= (hardBytes === 0 ? MAX_PUSHED_BYTES : hardBytes)) return true;
+    this.#node.stats.outputLimitCloses++;
+    this.#closeFor(session, 'a message would exceed the output limit of its class', unsent);
+    return false;
+  }
+
+  /**
+   * Called before `bytes` are added to a reply of many parts. Returns false if the client is closed, as it is when the
+   * reply would exceed one of its limits. The caller must then stop writing. No other client is closed meanwhile.
+   */
+  admitsReply(session: Session, bytes: number): boolean {
+    if (session.closed) return false;
+    return session.out.length + bytes <= UNCHECKED_REPLY_BYTES || this.#admitsLargeReply(session, bytes);
+  }
+
+  #admitsLargeReply(session: Session, bytes: number): boolean {
+    const { config, stats } = this.#node;
+    const { hardBytes } = this.#classLimit(session);
+    const unsent = unsentBytes(session) + bytes;
+    if (hardBytes !== 0 && unsent > hardBytes) {
+      stats.outputLimitCloses++;
+      this.#closeFor(
+        session,
+        `a reply would exceed its client-output-buffer-limit of ${hardBytes} bytes`,
+        unsent,
+      );
+    } else if (config.maxClientsBytes > 0 && !session.noEvict && unsent > config.maxClientsBytes) {
+      stats.evictedClients++;
+      const reason = `a reply would exceed maxmemory-clients (${config.maxClientsBytes} bytes); request less at once, or raise the limit`;
+      this.#closeFor(session, reason, unsent);
+    }
+    return !session.closed;
+  }
+
+  #exceedsOutput(session: Session, unsent: number): boolean {
+    if ((session.modes & Mode.UNAUTHENTICATED) !== 0) return unsent > UNAUTHENTICATED_OUTPUT_BYTES;
+    const { hardBytes, softBytes, softSeconds } = this.#classLimit(session);
+    if (hardBytes !== 0 && unsent > hardBytes) return true;
+    if (softBytes === 0 || unsent <= softBytes) {
+      session.softLimitSinceMs = 0;
+      return false;
+    }
+    const now = this.#node.tickMs;
+    if (session.softLimitSinceMs === 0) session.softLimitSinceMs = now;
+    return now - session.softLimitSinceMs > softSeconds * 1000;
+  }
+
+  #classLimit(session: Session): OutputLimit {
+    const { normal, replica, pubsub } = this.#node.config.outputLimits;
+    // Unlike in Redis: monitors receive the commands of all clients.
+    if ((session.modes & Mode.MONITOR) !== 0) return replica;
+    return session.subscriptions === undefined ? normal : pubsub;
+  }
+
+  /** Called when unexecuted input is left. Returns false if the session was closed for it. */
+  inputKept(session: Session): boolean {
+    const pending = session.reader.pendingBytes;
+    const queued = session.transaction === undefined ? 0 : session.transaction.bytes;
+    const isUnauthenticated = (session.modes & Mode.UNAUTHENTICATED) !== 0;
+    const most = isUnauthenticated ? UNAUTHENTICATED_QUERY_BYTES : this.#node.config.maxQueryBytes;
+    if (pending + queued > most) {
+      this.#node.stats.queryLimitCloses++;
+      this.#closeFor(session, 'its requests exceed the limit of the query buffer', pending + queued);
+      return false;
+    }
+    if (session.holds !== 0 && pending > this.#mostWaiting(session, most)) session.socket.pause();
+    this.account(session);
+    return !session.closed;
+  }
+
+  /**
+   * How much input is read from a client whose requests wait: none if they wait for the node while all clients together
+   * take much memory.
+   */
+  #mostWaiting({ holds }: Session, most: number): number {
+    if (holds === Hold.TURN) return 0;
+    const bound = this.#node.config.maxClientsBytes;
+    const isMuch = bound > 0 && this.clientsBytes > bound / 4;
+    return holds === Hold.PAUSED && isMuch ? 0 : Math.min(WAITING_INPUT_BYTES, most / 2);
+  }
+
+  /** Updates the client's share of the sum. */
+  account(session: Session): void {
+    const bytes = session.closed ? 0 : clientBytes(session);
+    this.clientsBytes += bytes - session.accountedBytes;
+    session.accountedBytes = bytes;
+    const bound = this.#node.config.maxClientsBytes;
+    while (bound > 0 && this.clientsBytes > bound) {
+      const largest = this.#largest();
+      if (largest === undefined) return;
+      this.#node.stats.evictedClients++;
+      const reason = 'all clients together exceed maxmemory-clients, and it is the largest';
+      this.#closeFor(largest, reason, largest.accountedBytes);
+    }
+  }
+
+  forget(session: Session): void {
+    this.clientsBytes -= session.accountedBytes;
+    session.accountedBytes = 0;
+  }
+
+  #largest(): Session | undefined {
+    let largest: Session | undefined;
+    for (const session of this.#node.sessions.all()) {
+      if (session.noEvict || session.accountedBytes === 0) continue;
+      if (largest === undefined || session.accountedBytes > largest.accountedBytes) largest = session;
+    }
+    return largest;
+  }
+
+  closeIdle(): void {
+    const { idleTimeoutMs, password } = this.#node.config;
+    const { authTimeoutMs } = this.#node.options;
+    const guards = password !== undefined && authTimeoutMs > 0;
+    const now = this.#node.tickMs;
+    for (const session of this.#node.sessions.all()) {
+      const silence = now - session.lastActiveMs;
+      if (guards && (session.modes & Mode.UNAUTHENTICATED) !== 0 && silence > authTimeoutMs) {
+        this.#closeFor(session, 'it has not authenticated in time', silence);
+      } else if (idleTimeoutMs > 0 && silence > idleTimeoutMs && mayTimeOut(session)) {
+        this.#closeFor(session, 'it has been idle for too long', silence);
+      } else if (session.softLimitSinceMs !== 0) {
+        this.outputGrew(session);
+      }
+    }
+  }
+
+  #closeFor(session: Session, reason: string, amount: number): void {
+    this.#node.log.warn(`client closed: ${reason}`, { client: session.id, address: session.address, amount });
+    this.#node.sessions.close(session);
+  }
+}
+
+/** Memory of the session, without that of an idle one. */
+export function clientBytes(session: Session): number {
+  const { reader, marks, postponed, transaction, subscriptions, watched, tracking } = session;
+  return (
+    reader.pendingCapacity +
+    reader.pendingPositionBytes +
+    (postponed === undefined ? 0 : postponed.block.bytes.length + postponed.positionBytes) +
+    session.inFlightBytes +
+    (session.inFlightBytes > 0 ? session.out.block.bytes.length : session.out.length) +
+    (marks === undefined ? 0 : marks.bytes) +
+    (transaction === undefined ? 0 : transaction.bytes) +
+    (subscriptions === undefined ? 0 : subscriptions.bytes) +
+    (watched === undefined ? 0 : watched.bytes) +
+    (tracking === undefined ? 0 : tracking.bytes)
+  );
+}
+
+/** As in CLIENT LIST. */
+export function totalClientBytes(session: Session): number {
+  return SESSION_BYTES + clientBytes(session);
+}
+
+function mayTimeOut(session: Session): boolean {
+  return (
+    session.subscriptions === undefined &&
+    (session.modes & Mode.MONITOR) === 0 &&
+    (session.holds & Hold.BLOCKED) === 0
+  );
+}

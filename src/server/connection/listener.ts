@@ -1,0 +1,146 @@
+/**
+ * Listens, and opens a session for each connection, if there are not too many. With a certificate only TLS is accepted.
+ */
+import { createServer, type Server, type Socket } from 'node:net';
+import { Block } from '../../base/index.js';
+import { SPARE_DESCRIPTORS } from '../config/descriptor-limit.js';
+import type { CommandNode, CommandSession } from '../dispatch/command-node.js';
+import { type Receive, serveConnections } from './fast-sockets.js';
+import type { Intake } from './intake.js';
+import { OnceLog } from './log-once.js';
+import { Handshakes } from './tls-acceptor.js';
+import { type TlsOptions, validityWarning } from './tls-options.js';
+import { TlsWire, type Wire } from './wire.js';
+
+/** The first byte of a TLS handshake; no command begins with it. */
+const TLS_HANDSHAKE = 0x16;
+const NO_TLS = '-ERR this port does not speak TLS\r\n';
+
+type ListenerNode = Pick<CommandNode, 'options' | 'clock' | 'log' | 'config' | 'stats' | 'sessions'> & {
+  readonly intake: Intake;
+};
+
+export class Listener {
+  /** Whether connections use private interfaces of Node.js. */
+  usesFastSockets = false;
+  readonly #node: ListenerNode;
+  readonly #server: Server;
+  readonly #complaints: OnceLog;
+  readonly #handshakes: Handshakes | undefined;
+
+  constructor(node: ListenerNode) {
+    this.#node = node;
+    const { tls, log } = node.options;
+    this.#complaints = new OnceLog(log);
+    // A client may end its side before it has all replies.
+    this.#server = createServer({ noDelay: true, allowHalfOpen: true });
+    this.#handshakes =
+      tls &&
+      new Handshakes(tls, {
+        secured: (socket) => this.#acceptSecured(socket),
+        refused: (address, reason) => this.#complaints.refused(address, reason),
+      });
+    if (tls === undefined) return;
+    this.#warnOfValidity(tls);
+    // A connection takes a file descriptor during its handshake, before it counts as a client.
+    const { clients, descriptors } = node.config.capacity;
+    this.#server.maxConnections = clients + SPARE_DESCRIPTORS / 2;
+    this.#server.on('drop', (peer) => {
+      node.stats.rejectedConnections++;
+      this.#complaints.refused(
+        peer?.remoteAddress,
+        `this process may open only ${descriptors} files (ulimit -n)`,
+      );
+    });
+  }
+
+  /** Resolves with the port; rejects with the system's error. */
+  async listen(port: number): Promise<number> {
+    const server = this.#server;
+    const { host, backlog, publicSocketsOnly } = this.#node.options;
+    await new Promise<void>((resolve, reject) => {
+      server.once('error', reject);
+      server.listen({ host, port, backlog }, () => {
+        server.off('error', reject);
+        resolve();
+      });
+    });
+    server.on('error', (error) => this.#node.log.error(`accepting a connection failed: ${error.message}`));
+    const handshakes = this.#handshakes;
+    if (handshakes !== undefined) server.on('connection', (socket) => handshakes.begin(socket));
+    else
+      this.usesFastSockets = serveConnections(server, publicSocketsOnly, (socket, wire) =>
+        this.#acceptPlain(socket, wire),
+      );
+    const address = server.address();
+    return address !== null && typeof address === 'object' ? address.port : port;
+  }
+
+  close(): void {
+    this.#server.close();
+  }
+
+  closeHandshakes(): void {
+    this.#handshakes?.closeAll();
+  }
+
+  renewTls(tls: TlsOptions): void {
+    this.#handshakes?.renew(tls);
+    this.#warnOfValidity(tls);
+  }
+
+  #warnOfValidity(tls: TlsOptions): void {
+    const warning = validityWarning(tls, this.#node.clock.wallMs());
+    if (warning !== undefined) this.#node.log.warn(warning);
+  }
+
+  #acceptPlain(socket: Socket, wire: Wire): Receive {
+    const session = this.#open(socket, wire);
+    if (session === undefined) return ignore;
+    const { intake } = this.#node;
+    const receive: Receive = (block, end) => intake.receive(session, block, end);
+    let take: Receive = (block, end) => {
+      take = block.bytes[0] === TLS_HANDSHAKE ? ignore : receive;
+      if (take === ignore) this.#refuseTls(socket);
+      take(block, end);
+    };
+    return (block, end) => take(block, end);
+  }
+
+  #refuseTls(socket: Socket): void {
+    this.#complaints.refused(
+      socket.remoteAddress,
+      'it uses TLS, but this node has no certificate (--tls-cert)',
+    );
+    socket.end(NO_TLS);
+    socket.destroySoon();
+  }
+
+  #acceptSecured(socket: Socket): void {
+    const session = this.#open(socket, new TlsWire(socket));
+    if (session === undefined) return;
+    const { intake } = this.#node;
+    socket.on('data', (chunk: Buffer) => intake.receive(session, new Block(chunk), chunk.length));
+  }
+
+  #open(socket: Socket, wire: Wire): CommandSession | undefined {
+    const node = this.#node;
+    socket.on('error', ignore);
+    if (node.sessions.size >= node.config.maxClients) {
+      node.stats.rejectedConnections++;
+      socket.end('-ERR max number of clients reached\r\n');
+      socket.destroySoon();
+      return undefined;
+    }
+    node.stats.connections++;
+    socket.setNoDelay(true);
+    if (node.config.tcpKeepAliveMs > 0) socket.setKeepAlive(true, node.config.tcpKeepAliveMs);
+    const session = node.sessions.open(socket, wire);
+    socket.on('end', () => node.intake.end(session));
+    socket.on('close', () => node.sessions.close(session));
+    return session;
+  }
+}
+
+/** The 'close' event follows. */
+function ignore(): void {}

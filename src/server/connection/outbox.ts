@@ -1,0 +1,283 @@
+/**
+ * Output: from the handlers' writers to the sockets.
+ *
+ *   pool --push--> session.out --flush--> wire.write(view) --the kernel took all--> pool
+ *                       ^                       |
+ *                  gathers later output         +--it did not--> the wire holds the bytes until it calls `sent`
+ *
+ * - Replies and pushes go the same way. node-runtime.ts says when they are flushed.
+ * - At most one write is in flight per session. So a client's unsent bytes are exactly `inFlightBytes + out.length`,
+ *   and many small pushes to a slow client do not pin many large buffers.
+ * - After a flush no session is dirty, and a session without unsent output owns no buffer.
+ *
+ * In a cluster, replies to writes may be held back with all that follows them: server/cluster/serving/held-replies.ts.
+ */
+import { Block } from '../../base/index.js';
+import {
+  type BlockPool,
+  type BlockSource,
+  freshBlocks,
+  LARGEST_POOLED_BYTES,
+  ReplyWriter,
+} from '../../resp/index.js';
+import { NO_BLOCK, type Session } from './session.js';
+
+/** Enough for the replies of an ordinary event. */
+const INITIAL_BYTES = 16 * 1024;
+/** One large reply must not pin memory. */
+const LARGEST_KEPT_BYTES = 512 * 1024;
+/** The limit for all free writers together. */
+const KEPT_BYTES = 4 * 1024 * 1024;
+/** How many clients, and how much output, may wait for the end of a turn. More would not fit into the CPU's cache. */
+const MOST_GATHERED = 64;
+const MOST_GATHERED_BYTES = 256 * 1024;
+/** Output is sent when it reaches this size. The margin lets the last reply fit into a writer that is reused. */
+export const FLUSH_BYTES = LARGEST_KEPT_BYTES - 32 * 1024;
+/** For the largest transaction and one more value of maximum size. */
+const MAX_WRITER_BYTES = 1536 * 1024 * 1024;
+
+/** The replies are too large, so the client is closed. */
+export class OutputOverflow extends Error {
+  constructor(bytes: number) {
+    super(`replies of ${bytes} bytes are more than ${MAX_WRITER_BYTES}`);
+    this.name = 'OutputOverflow';
+  }
+}
+
+export interface OutputOwner {
+  outputGrew(session: Session): void;
+  outputDrained(session: Session): void;
+  /** All output is sent, and the session is to be closed. */
+  outputFinished(session: Session): void;
+  /** Returns false after closing a client that would exceed its limit. */
+  admitsPush(session: Session, bytes: number): boolean;
+}
+
+export class Outbox {
+  /** `session.out` of idle sessions. */
+  readonly idle: ReplyWriter = new ReplyWriter(freshBlocks, 0);
+  /** Takes the replies to muted and closed sessions. */
+  readonly discarded: ReplyWriter;
+  bytesOut = 0;
+  readonly #owner: OutputOwner;
+  readonly #blocks: BlockSource;
+  readonly #free: ReplyWriter[] = [];
+  #freeBytes = 0;
+  /** From `#flushed` to `#dirtyCount`. The array keeps its length, or V8 would allocate it anew for each turn. */
+  readonly #dirty: (Session | undefined)[] = [];
+  #flushed = 0;
+  #dirtyCount = 0;
+  /** Output since the last flush, also what was written meanwhile. */
+  #gatheredBytes = 0;
+  #flushes = 0;
+  #lastServed = 0;
+
+  constructor(owner: OutputOwner, pool: BlockPool) {
+    this.#owner = owner;
+    this.#blocks = new ReplyBlocks(pool);
+    this.discarded = new ReplyWriter(this.#blocks, INITIAL_BYTES);
+  }
+
+  /** The writer for a reply or push to any session. The session is dirty until the next `flush`. */
+  push(session: Session): ReplyWriter {
+    if (session.out === this.idle) session.out = this.#take(session);
+    if (!session.dirty) {
+      session.dirty = true;
+      this.#dirty[this.#dirtyCount++] = session;
+    }
+    return session.deferred ?? session.unmuted ?? session.out;
+  }
+
+  /** `push`, unless the client is closed because `bytes` more would exceed its limit. */
+  tryPush(session: Session, bytes: number): ReplyWriter | undefined {
+    return this.#owner.admitsPush(session, bytes) ? this.push(session) : undefined;
+  }
+
+  flushLarge(session: Session): void {
+    if (
+      session.out.length >= MOST_GATHERED_BYTES &&
+      session.deferred === undefined &&
+      session.unmuted === undefined
+    ) {
+      this.write(session);
+    }
+  }
+
+  /** During EXEC pushes to its session must wait, as they cannot be within its reply. */
+  defer(session: Session): void {
+    session.deferred = this.#take(session);
+  }
+
+  undefer(session: Session): void {
+    const writer = session.deferred;
+    if (writer === undefined) return;
+    session.deferred = undefined;
+    (session.unmuted ?? session.out).raw(writer.block, 0, writer.length);
+    this.#giveBack(writer);
+  }
+
+  /** Drops replies, but not pushes. */
+  mute(session: Session): void {
+    session.unmuted = session.out;
+    this.discarded.protocol = session.protocol;
+    session.out = this.discarded;
+  }
+
+  /** Also called by requests whose reply is then sent. */
+  unmute(session: Session): void {
+    if (session.unmuted === undefined) return;
+    session.out = session.unmuted;
+    session.unmuted = undefined;
+    this.discarded.reset();
+  }
+
+  /** Sends the output, unless a write is in flight. The session keeps its writer. */
+  write(session: Session): void {
+    const writer = session.out;
+    const { marks } = session;
+    if (writer.length === 0 || session.closed) return;
+    if (session.inFlightBytes === 0) {
+      // Writes to a broken socket seem to succeed, so all waiting requests would be executed before its 'close' event.
+      if (!session.socket.writable) {
+        this.#owner.outputFinished(session);
+        return;
+      }
+      const length = marks === undefined ? writer.length : marks.sendable(writer);
+      if (length > 0) this.#hand(session, length);
+      if (writer.length === 0 && session.inFlightBytes === 0) return;
+    }
+    marks?.lingers();
+    this.#owner.outputGrew(session);
+  }
+
+  /** Sends the output as far as it may be sent. If that is all, the session gives its writer back, and goes on. */
+  release(session: Session): void {
+    this.write(session);
+    if (this.#settle(session) && !session.closeAfterReply) this.#owner.outputDrained(session);
+  }
+
+  /** Sends the output of all dirty sessions. */
+  flush(): void {
+    const dirty = this.#dirty;
+    this.#flushes++;
+    // A session that goes on flushes, too, so the position is not a local variable.
+    while (this.#flushed < this.#dirtyCount) {
+      const session = dirty[this.#flushed] as Session;
+      dirty[this.#flushed++] = undefined;
+      session.dirty = false;
+      this.release(session);
+    }
+    this.#flushed = 0;
+    this.#dirtyCount = 0;
+    this.#gatheredBytes = 0;
+  }
+
+  /** The number of the flush that is under way. */
+  get currentFlush(): number | undefined {
+    return this.#flushed === 0 ? undefined : this.#flushes;
+  }
+
+  get dirtySessions(): Session[] {
+    return this.#dirty.filter((session) => session !== undefined);
+  }
+
+  /** Counts the output of a session that was served. Returns whether more may gather before the next `flush`. */
+  gathers(session: Session): boolean {
+    this.#gatheredBytes += session.out.length;
+    // A client that is served twice in a row is probably the only one. Waiting would cost it 4 us of CPU.
+    if (session.id === this.#lastServed) return false;
+    this.#lastServed = session.id;
+    return this.#dirtyCount < MOST_GATHERED && this.#gatheredBytes < MOST_GATHERED_BYTES;
+  }
+
+  sent(session: Session): void {
+    if (session.inFlightBytes === 0 || session.closed) return;
+    session.inFlightBytes = 0;
+    this.#blocks.give(session.inFlight);
+    session.inFlight = NO_BLOCK;
+    this.release(session);
+  }
+
+  drop(session: Session): void {
+    session.inFlightBytes = 0;
+    session.inFlight = NO_BLOCK;
+    this.unmute(session);
+    this.#release(session);
+    session.out = this.discarded;
+  }
+
+  #hand(session: Session, length: number): void {
+    const writer = session.out;
+    this.bytesOut += length;
+    this.#gatheredBytes += length;
+    if (session.wire.write(writer.written(length))) {
+      writer.drop(length);
+    } else {
+      session.inFlightBytes = length;
+      session.inFlight = writer.renew(length);
+    }
+    session.marks?.moved(length);
+  }
+
+  /** Returns whether everything is sent. */
+  #settle(session: Session): boolean {
+    if (session.closed) {
+      this.discarded.reset();
+      return false;
+    }
+    if (session.inFlightBytes > 0 || session.out.length > 0) return false;
+    this.#release(session);
+    if (session.closeAfterReply) this.#owner.outputFinished(session);
+    return true;
+  }
+
+  #release(session: Session): void {
+    const writer = session.out;
+    if (writer === this.idle) return;
+    session.out = this.idle;
+    this.#giveBack(writer);
+  }
+
+  #take({ protocol }: Session): ReplyWriter {
+    let writer = this.#free.pop();
+    if (writer === undefined) writer = new ReplyWriter(this.#blocks, INITIAL_BYTES);
+    else this.#freeBytes -= writer.block.bytes.length;
+    writer.protocol = protocol;
+    return writer;
+  }
+
+  #giveBack(writer: ReplyWriter): void {
+    writer.truncate(0);
+    const bytes = writer.block.bytes.length;
+    if (bytes > LARGEST_KEPT_BYTES || this.#freeBytes + bytes > KEPT_BYTES) {
+      this.#blocks.give(writer.block);
+      return;
+    }
+    this.#freeBytes += bytes;
+    this.#free.push(writer);
+  }
+}
+
+/** What the client has not taken yet, and the marks in it. */
+export function unsentBytes(session: Session): number {
+  return session.inFlightBytes + session.out.length + (session.marks?.bytes ?? 0);
+}
+
+/** Beyond the sizes of the pool, new blocks are not filled with zeros. */
+class ReplyBlocks implements BlockSource {
+  readonly #pool: BlockPool;
+
+  constructor(pool: BlockPool) {
+    this.#pool = pool;
+  }
+
+  take(bytes: number, least = bytes): Block {
+    if (bytes <= LARGEST_POOLED_BYTES) return this.#pool.take(bytes);
+    if (least > MAX_WRITER_BYTES) throw new OutputOverflow(least);
+    return new Block(Buffer.allocUnsafeSlow(Math.min(bytes, MAX_WRITER_BYTES)));
+  }
+
+  give(block: Block): void {
+    this.#pool.give(block);
+  }
+}

@@ -1,0 +1,30 @@
+import type { Refusal } from '../../topology/index.js';
+import type { NewerFormat } from './format.js';
+
+/** Why a meta folder cannot be used. The message says what to do. */
+export class MetaError extends Error {
+  override readonly name = 'MetaError';
+  readonly code: 'META_LOCKED' | 'META_DAMAGED' | 'META_NEWER' | 'META_IO';
+
+  constructor(code: MetaError['code'], message: string, options?: ErrorOptions) {
+    super(message, options);
+    this.code = code;
+  }
+}
+
+/** A voter that has lost its votes could vote twice, so it must come back as a new node. */
+export function damaged(folder: string, problem: string): MetaError {
+  return new MetaError(
+    'META_DAMAGED',
+    `${folder}: ${problem}. Its votes may be lost, so this node cannot keep its identity. ` +
+      'Remove the folder and start the node again: it joins the cluster as a new one.',
+  );
+}
+
+export function unreadable(folder: string, file: string, why: Refusal | NewerFormat): MetaError {
+  if (!('isNewer' in why)) return damaged(folder, `${file} is damaged: ${why.refused}`);
+  return new MetaError(
+    'META_NEWER',
+    `${folder}: ${file} ${why.refused}. A newer Nuthatch wrote it: start this node with that version, and keep the folder, which has its votes.`,
+  );
+}

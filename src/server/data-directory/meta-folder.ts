@@ -1,0 +1,119 @@
+/**
+ * What a node keeps on disk:
+ *
+ *   identity     the node's id, drawn at its first start, and a counter of starts
+ *   register     the state of the register: term, vote, accepted topology
+ *   lock.*       the process that uses the folder (folder-lock.ts)
+ *   *.new        a file that is being written, or was left by a crash
+ *
+ * If one of the first two is missing or damaged, votes may have been lost, so the folder is refused. At the first start
+ * the register is written first, so an identity without a register is never the result of a crash.
+ */
+import { randomBytes } from 'node:crypto';
+import { join } from 'node:path';
+import type { AgentState } from '../../cluster/index.js';
+import { type Incarnation, isRefusal, type NodeId } from '../../topology/index.js';
+import { FolderLock } from './folder-lock.js';
+import { type Identity, readIdentity, writeIdentity } from './identity-file.js';
+import { damaged, MetaError, unreadable } from './meta-error.js';
+import { errorCode, hostFiles, isLeftover, type MetaFiles, replaceFile } from './meta-files.js';
+import { readRegister, writeRegister } from './register-file.js';
+
+const IDENTITY = 'identity';
+const REGISTER = 'register';
+
+/** Among 1,000 nodes two have the same id once in 560 million clusters. */
+const NODE_ID_BYTES = 6;
+/** Distinguishes two starts from copies of one folder. */
+const LIFE_BYTES = 4;
+
+const nothing: AgentState = { term: 0, votedFor: undefined, accepted: undefined };
+
+export class MetaFolder {
+  readonly node: NodeId;
+  readonly incarnation: Incarnation;
+  /** What the register had promised before this start. */
+  readonly saved: AgentState;
+  readonly #folder: string;
+  readonly #files: MetaFiles;
+  readonly #lock: FolderLock;
+
+  private constructor(
+    folder: string,
+    files: MetaFiles,
+    lock: FolderLock,
+    { node, starts }: Identity,
+    saved: AgentState,
+  ) {
+    this.node = node;
+    this.incarnation = `${starts}-${randomBytes(LIFE_BYTES).toString('hex')}`;
+    this.saved = saved;
+    this.#folder = folder;
+    this.#files = files;
+    this.#lock = lock;
+  }
+
+  /** Opens the folder and counts the start. Throws MetaError. */
+  static async open(folder: string, files: MetaFiles = hostFiles): Promise<MetaFolder> {
+    try {
+      await files.makeFolder(folder);
+      const lock = await FolderLock.take(files, folder);
+      try {
+        return await begin(folder, files, lock);
+      } catch (error) {
+        await lock.release();
+        throw error;
+      }
+    } catch (error) {
+      if (error instanceof MetaError || errorCode(error) === undefined) throw error;
+      throw new MetaError(
+        'META_IO',
+        `${folder} cannot be used: ${(error as Error).message}. Give a folder with room, which this user may write.`,
+        { cause: error },
+      );
+    }
+    async function begin(folder: string, files: MetaFiles, lock: FolderLock): Promise<MetaFolder> {
+      for (const name of await files.list(folder)) {
+        if (isLeftover(name)) await files.remove(join(folder, name));
+      }
+      const { identity, saved } = await readFolder(folder, files);
+      if (identity === undefined) await replaceFile(files, folder, REGISTER, writeRegister(saved));
+      const node = identity?.node ?? `n-${randomBytes(NODE_ID_BYTES).toString('hex')}`;
+      const current = { node, starts: (identity?.starts ?? 0) + 1 };
+      await replaceFile(files, folder, IDENTITY, writeIdentity(current));
+      return new MetaFolder(folder, files, lock, current, saved);
+    }
+  }
+
+  /** Resolves when the state is on disk. After an error the disk has this state or the previous one. */
+  write(state: AgentState): Promise<void> {
+    return replaceFile(this.#files, this.#folder, REGISTER, writeRegister(state));
+  }
+
+  close(): Promise<void> {
+    return this.#lock.release();
+  }
+}
+
+async function readFolder(
+  folder: string,
+  files: MetaFiles,
+): Promise<{ readonly identity: Identity | undefined; readonly saved: AgentState }> {
+  const identityText = await files.read(join(folder, IDENTITY));
+  const registerText = await files.read(join(folder, REGISTER));
+  const saved = registerText === undefined ? undefined : readRegister(registerText);
+  if (saved !== undefined && isRefusal(saved)) throw unreadable(folder, REGISTER, saved);
+  if (identityText === undefined) {
+    if (saved === undefined || isUntouched(saved)) return { identity: undefined, saved: nothing };
+    throw damaged(folder, `${IDENTITY} is missing beside ${REGISTER}`);
+  }
+  const identity = readIdentity(identityText);
+  if (isRefusal(identity)) throw unreadable(folder, IDENTITY, identity);
+  if (saved === undefined) throw damaged(folder, `${REGISTER} is missing beside ${IDENTITY}`);
+  return { identity, saved };
+}
+
+/** As written by a first start, before the identity. */
+function isUntouched({ term, votedFor, accepted }: AgentState): boolean {
+  return term === 0 && votedFor === undefined && accepted === undefined;
+}

@@ -1,0 +1,84 @@
+/** What commands can use: their session, and through it these parts of the node. */
+import type { Request } from '../../resp/index.js';
+import type { Store } from '../../store/index.js';
+import type { ClusterAdmin } from '../cluster/cluster-admin.js';
+import type { ShardStore } from '../cluster/replication/shard-store.js';
+import type { Acknowledgements } from '../cluster/serving/acknowledgements.js';
+import type { Gate } from '../cluster/serving/gate.js';
+import type { Config } from '../config/config.js';
+import type { Clock, Log, ResolvedNodeOptions } from '../config/options.js';
+import type { Limits } from '../connection/limits.js';
+import type { Outbox } from '../connection/outbox.js';
+import type { Session } from '../connection/session.js';
+import type { Sessions } from '../connection/session-table.js';
+import type { HotKeys } from '../keyspace/hot-keys.js';
+import type { Keyspace } from '../keyspace/keyspace.js';
+import type { Leases } from '../keyspace/load-leases.js';
+import type { Tracking } from '../keyspace/tracking.js';
+import type { Watches } from '../keyspace/watches.js';
+import type { Latency } from '../observe/latency.js';
+import type { Monitors } from '../observe/monitors.js';
+import type { Slowlog } from '../observe/slowlog.js';
+import type { Stats } from '../observe/stats.js';
+import type { PubSub } from '../pubsub/pubsub.js';
+import type { Command, CommandSet } from './command.js';
+import type { Pauses } from './pauses.js';
+import type { Waits } from './waits.js';
+
+/** Executes a request and writes its reply to `session.out`. `request` is reused afterwards. */
+export type Handler = (session: CommandSession, request: Request) => void;
+
+export type CommandSession = Session<CommandNode, Command>;
+
+export interface CommandNode {
+  readonly options: ResolvedNodeOptions;
+  readonly clock: Clock;
+  readonly log: Log;
+  logLevel: string;
+  readonly runId: string;
+  readonly nodeId: string;
+  readonly shardId: string;
+  readonly startedWallMs: number;
+  readonly startedMs: number;
+  readonly tickMs: number;
+  readonly port: number;
+  readonly commandCount: number;
+  readonly keyCount: number;
+  readonly config: Config;
+  readonly store: Store;
+  readonly keyspace: Keyspace;
+  readonly watches: Watches;
+  readonly tracking: Tracking;
+  readonly leases: Leases;
+  readonly hotKeys: HotKeys;
+  readonly pubsub: PubSub;
+  readonly commands: CommandSet;
+  readonly sessions: Sessions<CommandSession>;
+  readonly limits: Limits;
+  readonly outbox: Outbox;
+  readonly pauses: Pauses;
+  readonly waits: Waits;
+  readonly stats: Stats;
+  readonly monitors: Monitors;
+  readonly slowlog: Slowlog;
+  readonly latency: Latency;
+  readonly acks: Acknowledgements;
+  readonly current: Session | undefined;
+  /** Undefined, as the next two, outside of a cluster. */
+  readonly gate: Gate | undefined;
+  readonly admin: ClusterAdmin | undefined;
+  readonly shardStore: ShardStore | undefined;
+  readonly modes: number;
+  /** Wall ms up to which this event's time is attributed to commands. */
+  markMs: number;
+  /** By measured commands of this event. */
+  measuredMs: number;
+  beginEvent(session: Session | undefined): void;
+  endEvent(): void;
+  endRead(session: Session): void;
+  accountExternalBytes(): void;
+  refreshMeasuring(): void;
+  resetStatistics(): void;
+  setMaxMemory(bytes: number): void;
+  requestShutdown(): void;
+}

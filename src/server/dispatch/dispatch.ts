@@ -1,0 +1,316 @@
+/**
+ * From a request to its handler.
+ *
+ *   dispatch --no special mode--> resolve --> execute --> handler
+ *      |
+ *      +--special mode of session or node--> (mute) --> resolve --> admit --> queue | execute
+ *                                                                     |
+ *                                       password, MULTI, subscriptions, MONITOR, CLIENT PAUSE
+ *
+ * In a cluster the gate (server/cluster/serving/gate.ts) is asked before. Replies to writes may have to wait:
+ * server/cluster/serving/acknowledgements.ts.
+ *
+ * An ordinary request costs one test of `modes`, the lookup of its name, a test of its arity and the call.
+ *
+ * Two clock reads take a third of the time of a GET. So only large requests, and commands whose work can grow, are
+ * always timed; of the others, samples. With a threshold below 1 ms for the slow log or LATENCY all are timed. A large
+ * reply is noticed only afterwards: its command is charged the time since the last measurement of this event.
+ *
+ * The order of checks and all error texts are those of Redis 7.0, `processCommand`.
+ */
+import type { Request } from '../../resp/index.js';
+import { Mode, muteReplies, NodeMode, ReplyMode } from '../connection/session.js';
+import { absenceOf } from './absent-commands.js';
+import type { Command } from './command.js';
+import type { CommandSession } from './command-node.js';
+import { SPEAKS_OF_WRITES, Trait } from './command-traits.js';
+
+/** Larger requests and replies take noticeable time. */
+const LARGE_BYTES = 256 * 1024;
+/** So do more keys. */
+const MANY_ARGUMENTS = 100;
+/** A longer sample was delayed by garbage collection or the machine. */
+const PAUSE_MS = 1;
+/** The longest part of names and arguments in an error text. */
+const ECHOED_BYTES = 128;
+const MINUS = 0x2d;
+
+/** Executes a request, refuses it, or keeps it in `session.postponed`. */
+export function dispatch(session: CommandSession, request: Request): void {
+  if (needsCare(session)) {
+    dispatchWithCare(session, request);
+    return;
+  }
+  const command = resolve(session, request);
+  if (command !== undefined) dispatchKnown(session, command, request);
+}
+
+/** `dispatch` for a request whose command is known, and takes that many arguments. */
+export function dispatchKnown(session: CommandSession, command: Command, request: Request): void {
+  if ((session.modes | session.node.modes) === 0) execute(session, command, request);
+  else if (needsCare(session)) dispatchWithCare(session, request);
+  else if (passesGate(session, command, request)) executeHolding(session, command, request);
+}
+
+function needsCare({ modes, node }: CommandSession): boolean {
+  return ((modes | node.modes) & ~NodeMode.HOLDS_REPLIES) !== 0;
+}
+
+/** Returns false if the request was refused or postponed. */
+function passesGate(session: CommandSession, command: Command, request: Request): boolean {
+  const { gate } = session.node;
+  if (gate === undefined) return true;
+  const elsewhere = gate.routingError(session, command, request);
+  const refusal = elsewhere === '' ? gate.readOnlyError(session, command, request) : '';
+  const isServed = elsewhere === '' && refusal === '';
+  if (isServed && !gate.mustWaitForReplicas(session, command, request)) return true;
+  if (isServed || gate.shouldWait(session, elsewhere)) {
+    session.node.pauses.postpone(session, request);
+    return false;
+  }
+  if ((command.flags & Trait.ADDS) !== 0) gate.failLoad(session, request);
+  reject(session, command, elsewhere || refusal, elsewhere !== '');
+  return false;
+}
+
+/** Executes the command, and marks replies that must wait for the lease, replicas or near caches. */
+function executeHolding(session: CommandSession, command: Command, request: Request): void {
+  const { acks, outbox, shardStore, modes } = session.node;
+  if ((modes & NodeMode.HOLDS_REPLIES) === 0 || (command.flags & SPEAKS_OF_WRITES) === 0) {
+    execute(session, command, request);
+    return;
+  }
+  // A push within the reply would be lost if an error replaces the reply.
+  const mayPush = session.leases !== undefined || (command.flags & Trait.EXECUTES) !== 0;
+  const defers = mayPush && session.deferred === undefined;
+  const from = session.out.length;
+  if (defers) outbox.defer(session);
+  // The commands of a transaction go to replicas together.
+  const isWhole = !session.inExec;
+  if (isWhole) shardStore?.beginAtomic();
+  execute(session, command, request);
+  if (isWhole) shardStore?.endAtomic();
+  acks.executed(session, command, request, from);
+  if (defers) outbox.undefer(session);
+}
+
+export function execute(session: CommandSession, command: Command, request: Request): void {
+  const { hotKeys } = session.node;
+  session.lastCommand = command;
+  const before = session.out.length;
+  if (
+    (command.flags & Trait.MEASURED) !== 0 ||
+    isLarge(request) ||
+    (session.node.modes & NodeMode.MEASURE_ALL) !== 0
+  ) {
+    const elapsedMs = timed(session, command, request);
+    took(session, command, request, elapsedMs);
+    hotKeys.measured(command, request, elapsedMs, session.out.length - before);
+  } else if (command.calls >= command.nextSample) {
+    sample(session, command, request);
+  } else {
+    command.handler(session, request);
+    command.calls++;
+    if (session.out.length - before > LARGE_BYTES) measureSinceMark(session, command, request);
+  }
+  const out = session.out;
+  if ((command.flags & Trait.COUNTED) !== 0 && --hotKeys.untilSample < 0)
+    hotKeys.sample(session.db, command, request, out.length - before);
+  if (out.length > before && out.block.bytes[before] === MINUS) {
+    command.failed++;
+    session.node.stats.countErrorReply(out.block, before);
+  }
+}
+
+function isLarge({ starts, lengths, count }: Request): boolean {
+  return count > MANY_ARGUMENTS || starts[count - 1] + lengths[count - 1] - starts[0] > LARGE_BYTES;
+}
+
+/** Times the call as a sample, unless it was large or delayed. */
+function sample(session: CommandSession, command: Command, request: Request): void {
+  const before = session.out.length;
+  const elapsedMs = timed(session, command, request);
+  command.drawNextSample();
+  if (session.out.length - before > LARGE_BYTES) measureSinceMark(session, command, request);
+  else if (elapsedMs < PAUSE_MS) command.sampled(1000 * elapsedMs);
+  else command.took(1000 * elapsedMs);
+}
+
+function timed(session: CommandSession, command: Command, request: Request): number {
+  const { clock } = session.node;
+  const startMs = clock.monotonicMs();
+  command.handler(session, request);
+  const elapsedMs = clock.monotonicMs() - startMs;
+  command.calls++;
+  return Math.max(0, elapsedMs);
+}
+
+function measureSinceMark(session: CommandSession, command: Command, request: Request): void {
+  const { node } = session;
+  const nowMs = node.clock.wallMs();
+  const elapsedMs = nowMs - node.markMs;
+  node.markMs = nowMs;
+  took(session, command, request, Math.max(0, elapsedMs));
+}
+
+function took(session: CommandSession, command: Command, request: Request, elapsedMs: number): void {
+  const { node } = session;
+  node.gate?.recheckLease();
+  node.measuredMs += elapsedMs;
+  const elapsedUs = Math.round(elapsedMs * 1000);
+  command.took(1000 * elapsedMs);
+  if ((command.flags & Trait.SKIP_SLOWLOG) === 0) node.slowlog.add(session, command, request, elapsedUs);
+  node.latency.add('command', elapsedUs / 1000);
+}
+
+/** Returns undefined after an error reply. */
+function resolve(session: CommandSession, request: Request): Command | undefined {
+  const { block, starts, lengths, count } = request;
+  let command = session.node.commands.index.find(block, starts[0], lengths[0]);
+  if (command === undefined) {
+    const isBrowser = request.is(0, 'POST') || request.is(0, 'HOST:');
+    return isBrowser ? turnAway(session) : reject(session, undefined, unknownCommand(request));
+  }
+  if (command.subcommands !== undefined && count > 1) {
+    const parent = command;
+    command = parent.subcommands?.find(block, starts[1], lengths[1]);
+    if (command === undefined) return reject(session, undefined, unknownSubcommand(parent, request));
+  }
+  if (!command.takes(count))
+    return reject(session, command, `ERR wrong number of arguments for '${command.name}' command`);
+  return command;
+}
+
+function dispatchWithCare(session: CommandSession, request: Request): void {
+  if ((session.modes & Mode.MUTED) === 0) {
+    dispatchHeard(session, request);
+    return;
+  }
+  const { outbox } = session.node;
+  const skips = session.replyMode === ReplyMode.SKIP;
+  if (skips) {
+    // Cleared first, since the request may be CLIENT REPLY SKIP itself.
+    session.replyMode = ReplyMode.ON;
+    session.modes &= ~Mode.MUTED;
+  }
+  outbox.mute(session);
+  dispatchHeard(session, request);
+  outbox.unmute(session);
+  // The postponed request will have no reply either.
+  if (skips && session.postponed !== undefined) muteReplies(session, ReplyMode.SKIP);
+}
+
+function dispatchHeard(session: CommandSession, request: Request): void {
+  const command = resolve(session, request);
+  if (command !== undefined) admit(session, command, request);
+  // CLIENT CACHING ends with the next request, or with the transaction.
+  const { tracking } = session;
+  if (tracking === undefined || session.transaction !== undefined || session.postponed !== undefined) return;
+  if (command === undefined || (command.flags & Trait.KEEPS_CACHING) === 0) tracking.caching = false;
+}
+
+function admit(session: CommandSession, command: Command, request: Request): void {
+  const { node, transaction } = session;
+  const refusal = refusalOf(session, command);
+  if (refusal === '' && !passesGate(session, command, request)) return;
+  const error = refusal || refusalInMode(session, command);
+  if (error !== '') {
+    reject(session, command, error);
+  } else if ((node.modes & NodeMode.PAUSED) !== 0 && node.pauses.catches(session, command)) {
+    node.pauses.postpone(session, request);
+  } else if (transaction !== undefined && (command.flags & Trait.NEVER_QUEUED) === 0) {
+    session.lastCommand = command;
+    transaction.queue(command, request);
+    node.limits.inputKept(session);
+    session.out.queued();
+  } else {
+    executeWithCare(session, command, request);
+    node.tracking.afterCommand();
+  }
+}
+
+/** Ends MULTI without execution, and WATCH with it. */
+export function discard(session: CommandSession): void {
+  session.transaction = undefined;
+  session.modes &= ~Mode.TRANSACTION;
+  session.node.watches.forget(session);
+  session.node.limits.account(session);
+}
+
+/** Executes the command, and serves clients that track keys or use MONITOR. */
+export function executeWithCare(session: CommandSession, command: Command, request: Request): void {
+  const { node } = session;
+  executeHolding(session, command, request);
+  if ((session.modes & Mode.TRACKING) !== 0 && (command.flags & Trait.READS_KEYS) !== 0) {
+    node.tracking.remember(session, command, request);
+  }
+  if ((node.modes & NodeMode.MONITORED) !== 0) node.monitors.show(session, command, request);
+}
+
+/** The error, or '' if the session may use the command. */
+function refusalOf({ modes, transaction }: CommandSession, { flags }: Command): string {
+  if ((modes & Mode.UNAUTHENTICATED) !== 0 && (flags & Trait.NO_AUTH) === 0)
+    return 'NOAUTH Authentication required.';
+  const isAllowed = transaction === undefined || (flags & Trait.NO_MULTI) === 0;
+  return isAllowed ? '' : 'ERR Command not allowed inside a transaction';
+}
+
+/** The error if the session is subscribed or monitors, or ''. */
+function refusalInMode({ modes }: CommandSession, { flags, name }: Command): string {
+  if ((modes & Mode.SUBSCRIBED) !== 0 && (flags & Trait.WHILE_SUBSCRIBED) === 0)
+    return `ERR Can't execute '${name}': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this context`;
+  if ((modes & Mode.MONITOR) !== 0 && (flags & (Trait.READONLY | Trait.WRITE | Trait.PUBLISHES)) !== 0)
+    return "ERR Replica can't interact with the keyspace";
+  return '';
+}
+
+/** In MULTI the transaction fails, too. An error that redirects to another node must not become an EXECABORT. */
+function reject(
+  session: CommandSession,
+  command: Command | undefined,
+  text: string,
+  redirects = false,
+): undefined {
+  const { out, node, transaction } = session;
+  const before = out.length;
+  if (transaction !== undefined) transaction.broken = true;
+  if (command !== undefined) command.rejected++;
+  const isExec = command !== undefined && (command.flags & Trait.EXECUTES) !== 0;
+  const aborts = isExec && !redirects;
+  out.error(aborts ? `EXECABORT Transaction discarded because of: ${text.replace(/^ERR /, '')}` : text);
+  if (isExec) discard(session);
+  node.stats.countErrorReply(out.block, before);
+}
+
+/** Web pages may try to reach servers through their visitors' browsers, with commands in the following lines. */
+function turnAway(session: CommandSession): undefined {
+  const { log, sessions } = session.node;
+  log.warn(
+    'closed a client that speaks HTTP: a web page may have tried to reach this port through a browser',
+    {
+      address: session.address,
+    },
+  );
+  sessions.close(session);
+}
+
+function unknownCommand(request: Request): string {
+  let args = '';
+  for (let i = 1; i < request.count && args.length < ECHOED_BYTES; i++) {
+    args += `'${untilNul(request.text(i)).slice(0, ECHOED_BYTES - args.length)}' `;
+  }
+  const name = untilNul(request.text(0)).slice(0, ECHOED_BYTES);
+  return `ERR unknown command '${name}', with args beginning with: ${args}${absenceOf(name)}`;
+}
+
+function unknownSubcommand(parent: Command, request: Request): string {
+  const name = untilNul(request.text(1)).slice(0, ECHOED_BYTES);
+  const absence = absenceOf(`${parent.name}|${name}`);
+  const text = `ERR unknown subcommand '${name}'. Try ${parent.name.toUpperCase()} HELP.`;
+  return absence === '' ? text : `${text} ${absence}`;
+}
+
+function untilNul(text: string): string {
+  const end = text.indexOf('\0');
+  return end < 0 ? text : text.slice(0, end);
+}

@@ -1,0 +1,48 @@
+export { DEFAULT_STOP_MS } from '../cluster/index.js';
+export { MIN_SECRET_LENGTH } from './bus/cluster-secret.js';
+export {
+  type ClusterOptions,
+  clusterDefaults,
+  type ResolvedClusterOptions,
+} from './cluster/cluster-options.js';
+export { JoinError } from './cluster/join-error.js';
+export type {
+  ClusterStatus,
+  CopyStatus,
+  FollowerStatus,
+  MemberStatus,
+} from './cluster/serving/cluster-status.js';
+export type { TimelineEntry } from './cluster/timeline.js';
+export type { Parameter } from './config/config-parameter.js';
+export { parameters as configParameters } from './config/config-table.js';
+export {
+  DEFAULT_MEMORY_SHARE,
+  defaultMemoryBytes,
+  type MemoryLimit,
+  memoryLimit,
+} from './config/memory-limit.js';
+export {
+  type AckWrites,
+  ackWrites,
+  type Clock,
+  defaults,
+  type Log,
+  type NodeOptions,
+  OptionsError,
+  type OutputLimit,
+  type OutputLimits,
+  optionRanges,
+  type ResolvedNodeOptions,
+  resolve,
+  systemClock,
+} from './config/options.js';
+export { isAnyAddress, isLoopback } from './connection/addresses.js';
+export {
+  type ClientCertificates,
+  clientCertificates,
+  type TlsOptions,
+  type TlsProblem,
+  tlsProblems,
+} from './connection/tls-options.js';
+export { makeFolder } from './data-directory/make-folder.js';
+export { type ClusterControl, type NodeTraffic, type RunningNode, startNode } from './node.js';

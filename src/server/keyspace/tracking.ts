@@ -1,0 +1,337 @@
+/**
+ * CLIENT TRACKING: tells clients that cache values when these change.
+ *
+ *   default  a tracking client reads a key    its id is added to the key in the table
+ *            the key changes or is removed     each of these clients gets a message, and the key leaves the table
+ *   BCAST    keys change                       one message per prefix and client at the end of the event
+ *
+ * A message is a RESP3 push `invalidate [keys]`, or goes to the channel `__redis__:invalidate` for RESP2 subscribers
+ * with REDIRECT. Without keys it means that everything has changed.
+ *
+ * - A client that has read an entry with tags is sent the name of a tag when that is deleted or expired.
+ * - A client may be told of keys that it no longer caches, but never misses a change of one that it does.
+ * - Clients that confirm their messages by LEASE.PUSHES have a read lease: replies to deletes wait for them, also some
+ *   time after their connection has closed. cluster/lease/replica-read-leases.ts knows for how long.
+ * - The session that executes a command gets its own invalidations after the reply; others get theirs at once.
+ * - NOLOOP hides only keys that the client changed itself, not what its command expired or evicted from the table. With
+ *   a read lease it hides a key only if the client remains its reader, as after LEASE.FILL. Otherwise others' deletes
+ *   would not wait for this client, although an older value may still be on its way to it.
+ * - Each message is counted before anything can prevent its delivery. So a client finds lost ones by LEASE.PUSHES.
+ * - Databases are ignored, as in Redis. Unlike in Redis, SWAPDB invalidates everything.
+ */
+import { type Block, byteString, type Random } from '../../base/index.js';
+import type { ReadLeases } from '../../cluster/index.js';
+import { CommandKeys, type ReplyWriter, type Request } from '../../resp/index.js';
+import { MAX_KEY_BYTES, type Store } from '../../store/index.js';
+import type { Clock } from '../config/options.js';
+import type { Limits } from '../connection/limits.js';
+import type { Outbox } from '../connection/outbox.js';
+import {
+  Mode,
+  NodeMode,
+  type Session,
+  type TrackingOptions,
+  type TrackingState,
+} from '../connection/session.js';
+import type { Sessions } from '../connection/session-table.js';
+import { type CommandTraits, Trait } from '../dispatch/command-traits.js';
+import { Confirmations } from './confirmations.js';
+import { Broadcasts } from './tracking-broadcasts.js';
+import { type Readers, TrackingTable } from './tracking-table.js';
+
+export interface TrackingNode {
+  readonly store: Pick<Store, 'hasTags' | 'peek' | 'visitTags'>;
+  readonly sessions: Sessions;
+  readonly limits: Limits;
+  readonly outbox: Outbox;
+  readonly gate: { recheckLease(): void } | undefined;
+  readonly current: Session | undefined;
+  readonly clock: Clock;
+  readonly readLeases: ReadLeases;
+  modes: number;
+  accountExternalBytes(): void;
+}
+
+/** Approximately, without the text. */
+const PREFIX_BYTES = 400;
+const INVALIDATE_CHANNEL = '__redis__:invalidate';
+
+type Invalidation = readonly string[] | 'everything';
+
+export class Tracking {
+  /** Called when the first session begins to track, and when the last one ends. */
+  onListening: (change: 1 | -1) => void = () => {};
+  readonly table: TrackingTable;
+  readonly #node: TrackingNode;
+  readonly #sessions = new Set<Session>();
+  #isListening = false;
+  readonly #broadcasts = new Broadcasts();
+  readonly #keys = new CommandKeys();
+  /** Sent after the reply of the current command. */
+  readonly #pending: { readonly session: Session; readonly what: Invalidation }[] = [];
+
+  constructor(node: TrackingNode, tableBytes: number, random: Random) {
+    this.#node = node;
+    const isReader = (id: number): boolean => this.#reader(id) !== undefined || node.readLeases.isHolder(id);
+    this.table = new TrackingTable(tableBytes, random, isReader);
+    // No session changed the key, so even NOLOOP clients are told.
+    this.table.onEvicted = (key, readers) => this.#tellReaders(key, readers, undefined);
+  }
+
+  get clientCount(): number {
+    return this.#sessions.size;
+  }
+
+  get prefixCount(): number {
+    return this.#broadcasts.prefixCount;
+  }
+
+  get usedBytes(): number {
+    return this.#isListening ? this.table.usedBytes : 0;
+  }
+
+  /** Adds prefixes to those that the session has. */
+  enable(session: Session, options: TrackingOptions, prefixes: readonly string[]): void {
+    const before = session.tracking;
+    const state: TrackingState = {
+      ...options,
+      prefixes: before?.prefixes ?? new Set(),
+      bytes: before?.bytes ?? 0,
+      // It applies to the next read, even if tracking is changed in between.
+      caching: before?.caching ?? false,
+      brokenRedirect: false,
+      confirmations: before?.confirmations,
+    };
+    session.tracking = state;
+    if (options.broadcast) {
+      session.modes |= Mode.BROADCAST;
+      for (const prefix of prefixes.length > 0 ? prefixes : ['']) {
+        if (state.prefixes.has(prefix)) continue;
+        state.prefixes.add(prefix);
+        state.bytes += PREFIX_BYTES + prefix.length;
+        this.#broadcasts.add(session, prefix);
+      }
+    } else {
+      session.modes |= Mode.TRACKING;
+    }
+    const target = this.#node.sessions.find(options.redirect);
+    if (target !== undefined) target.modes |= Mode.REDIRECTED_TO;
+    this.#sessions.add(session);
+    if (!this.#isListening) this.onListening(1);
+    this.#isListening = true;
+    this.#node.limits.account(session);
+  }
+
+  /** The session is closed, or has stopped tracking. In the second case its client keeps no values any more. */
+  forget(session: Session): void {
+    const { tracking } = session;
+    if (tracking === undefined) return;
+    this.#broadcasts.remove(session, tracking.prefixes);
+    session.tracking = undefined;
+    this.#node.limits.account(session);
+    session.modes &= ~(Mode.TRACKING | Mode.BROADCAST);
+    this.#sessions.delete(session);
+    const { readLeases } = this.#node;
+    if (session.closed) readLeases.closed(session.id);
+    else readLeases.released(session.id);
+  }
+
+  /**
+   * Called regularly: empties the table when nobody can have a value that was read here. Not when the last session is closed,
+   * since that may happen while a key is evicted from the table: its reader is told, and has too much unsent output.
+   */
+  forgetHolders(nowMs: number): void {
+    const { readLeases } = this.#node;
+    readLeases.forgetLapsed(nowMs);
+    if (!this.#isListening || this.#sessions.size > 0 || readLeases.hasHolders) return;
+    this.#isListening = false;
+    this.onListening(-1);
+    this.table.clear();
+  }
+
+  /**
+   * The client says how many invalidations it has read. Returns whether it gets a read lease: it may serve the values that
+   * it keeps for some time, and replies to deletes wait for it. `mayGrant`: if it reads them in time.
+   */
+  confirm(session: Session, read: number, mayGrant: boolean): boolean {
+    const { tracking, invalidations, id } = session;
+    if (tracking === undefined) return false;
+    const { readLeases, clock } = this.#node;
+    tracking.confirmations ??= new Confirmations();
+    const nowMs = clock.monotonicMs();
+    const isGranted = tracking.confirmations.areInTime(read, invalidations, nowMs) && mayGrant;
+    readLeases.heartbeat(id, read, isGranted, nowMs);
+    if (isGranted) this.#node.modes |= NodeMode.HOLDS_REPLIES;
+    return isGranted;
+  }
+
+  remember(session: Session, command: CommandTraits, request: Request): void {
+    if (command.spec.keys === undefined || !this.remembersReads(session)) return;
+    const { block, starts, lengths } = request;
+    const count = this.#keys.locate(command.spec, request);
+    for (let k = 0; k < count; k++) {
+      const i = this.#keys.arguments[k];
+      this.#rememberRead(session, block, starts[i], lengths[i]);
+    }
+    this.#node.accountExternalBytes();
+  }
+
+  remembersReads(session: Session): boolean {
+    const state = session.tracking;
+    if (state === undefined || state.broadcast) return false;
+    return !(state.optIn && !state.caching) && !(state.optOut && state.caching);
+  }
+
+  /** For a command that is answered later, if `remembersReads` was true when it began. */
+  rememberLater(session: Session, request: Request, i: number): void {
+    if (session.tracking === undefined || session.tracking.broadcast) return;
+    this.#rememberRead(session, request.block, request.starts[i], request.lengths[i]);
+    this.#node.accountExternalBytes();
+  }
+
+  #rememberRead(session: Session, block: Block, at: number, length: number): void {
+    this.#rememberKey(session, block, at, length);
+    const { store } = this.#node;
+    if (!store.hasTags) return;
+    const ref = store.peek(session.db, block, at, length);
+    if (ref !== 0) store.visitTags(ref, (tag, from, bytes) => this.#rememberKey(session, tag, from, bytes));
+  }
+
+  #rememberKey(session: Session, block: Block, at: number, length: number): void {
+    if (length > MAX_KEY_BYTES) return;
+    if (this.table.add(block, at, length, session.id)) return;
+    // There is no room for another reader.
+    this.#invalidate(undefined, block, at, length);
+    this.#tell(session, [byteString(block, at, length)]);
+  }
+
+  /** `session` is undefined if the key expired or was evicted. */
+  changed(session: Session | undefined, block: Block, at: number, length: number): void {
+    if (this.#broadcasts.prefixCount > 0) this.#broadcasts.changed(session, byteString(block, at, length));
+    this.#invalidate(session, block, at, length);
+  }
+
+  flushed(): void {
+    this.table.clear();
+    this.#node.readLeases.flushed();
+    for (const session of this.#sessions) this.#tell(session, 'everything');
+  }
+
+  afterCommand(): void {
+    if (this.#pending.length === 0) return;
+    for (const { session, what } of this.#pending.splice(0)) {
+      if (session.tracking !== undefined) this.#send(session, session.tracking, what);
+    }
+  }
+
+  get hasBroadcasts(): boolean {
+    return this.#broadcasts.hasPending;
+  }
+
+  broadcast(): void {
+    this.#broadcasts.send((session, keys) => {
+      if (session.tracking !== undefined) this.#send(session, session.tracking, keys);
+    });
+  }
+
+  #invalidate(changedBy: Session | undefined, block: Block, at: number, length: number): void {
+    const readers = this.table.take(block, at, length);
+    if (readers !== undefined) this.#tellReaders(byteString(block, at, length), readers, changedBy);
+  }
+
+  #tellReaders(key: string, readers: Readers, changedBy: Session | undefined): void {
+    const { readLeases, clock, gate } = this.#node;
+    const keys = [key];
+    for (let i = 0; i < readers.count; i++) {
+      const id = readers.id(i);
+      const session = this.#reader(id);
+      // Its connection is closed, but it may have the key.
+      if (session === undefined) readLeases.pushed(id, key, 0, clock.monotonicMs());
+      else if (session !== changedBy || !this.#hidesOwn(session)) this.#tell(session, keys);
+    }
+    // There may be thousands of readers.
+    gate?.recheckLease();
+  }
+
+  /** Whether the session is not told of a key that it changes with its current command. */
+  #hidesOwn(session: Session): boolean {
+    const { tracking, lastCommand } = session;
+    if (tracking?.noLoop !== true) return false;
+    if (tracking.confirmations === undefined) return true;
+    // It has stored a value and is its reader, so the next change is told to it.
+    return ((lastCommand?.flags ?? 0) & Trait.ADDS) !== 0 && this.remembersReads(session);
+  }
+
+  /** Undefined if it does not track in default mode any more. */
+  #reader(id: number): Session | undefined {
+    const session = this.#node.sessions.find(id);
+    return session !== undefined && (session.modes & Mode.TRACKING) !== 0 ? session : undefined;
+  }
+
+  #tell(session: Session, what: Invalidation): void {
+    const { tracking } = session;
+    if (tracking === undefined) return;
+    const { current } = this.#node;
+    const isAtWork = session === current || (current !== undefined && tracking.redirect === current.id);
+    if (isAtWork) this.#pending.push({ session, what });
+    else this.#send(session, tracking, what);
+  }
+
+  #send(session: Session, state: TrackingState, what: Invalidation): void {
+    const target = state.redirect === 0 ? session : this.#node.sessions.find(state.redirect);
+    if (target !== undefined) target.invalidations++;
+    if (state.confirmations !== undefined) {
+      // A client with a read lease must find that it has missed what it redirected.
+      if (target !== session) session.invalidations++;
+      this.#expectConfirmation(session, what);
+    }
+    if (target === undefined) {
+      state.brokenRedirect = true;
+      if (session.protocol === 3) this.#sayBroken(session, state.redirect);
+      return;
+    }
+    const isSubscriber = target.subscriptions !== undefined;
+    // RESP2 clients need REDIRECT, even to themselves, and a subscription.
+    if (target.protocol === 2 && (state.redirect === 0 || !isSubscriber)) return;
+    const out = this.#node.outbox.tryPush(target, messageBytes(what));
+    if (out === undefined) return;
+    if (target.protocol === 3) {
+      out.push(2);
+      out.bulkText('invalidate');
+    } else {
+      out.array(3);
+      out.bulkText('message');
+      out.bulkText(INVALIDATE_CHANNEL);
+    }
+    writeKeys(out, what);
+  }
+
+  #expectConfirmation({ id, invalidations }: Session, what: Invalidation): void {
+    const { readLeases, clock } = this.#node;
+    const nowMs = clock.monotonicMs();
+    if (what === 'everything') readLeases.pushed(id, undefined, invalidations, nowMs);
+    else for (const key of what) readLeases.pushed(id, key, invalidations, nowMs);
+  }
+
+  #sayBroken(session: Session, redirect: number): void {
+    const out = this.#node.outbox.push(session);
+    out.push(2);
+    out.bulkText('tracking-redir-broken');
+    out.integer(redirect);
+  }
+}
+
+function writeKeys(out: ReplyWriter, what: Invalidation): void {
+  if (what === 'everything') {
+    out.nil();
+    return;
+  }
+  out.array(what.length);
+  for (const key of what) out.bulkText(key);
+}
+
+function messageBytes(what: Invalidation): number {
+  let bytes = 64;
+  if (what !== 'everything') for (const key of what) bytes += 16 + key.length;
+  return bytes;
+}

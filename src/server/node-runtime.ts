@@ -1,0 +1,294 @@
+/**
+ * Puts the parts of one node together. Only this file and node.ts know all of them.
+ *
+ *   listener --> sessions --> intake --> dispatch --> commands --> store
+ *                                                        |           | evicted, expired
+ *                   outbox <-- limits                    +--> keyspace --> watches, tracking, leases --> outbox
+ *                                                        +--> pubsub, monitors ----------------> outbox
+ *
+ * Each event (received bytes, a tick) is enclosed in `beginEvent`, which reads the clock, and `endEvent`, which sends its
+ * output. The output for received bytes waits for the end of the turn of the event loop, as in Redis: a client that is
+ * woken once for many replies costs less than one that is woken for each.
+ */
+import { randomBytes, randomInt } from 'node:crypto';
+import type { Socket } from 'node:net';
+import { KeyHash, Random } from '../base/index.js';
+import { ReadLeases } from '../cluster/index.js';
+import { BlockPool, type RequestReader } from '../resp/index.js';
+import { DATABASE_COUNT, Store } from '../store/index.js';
+import type { ClusterAdmin } from './cluster/cluster-admin.js';
+import type { ClusterMember } from './cluster/cluster-member.js';
+import type { ShardStore } from './cluster/replication/shard-store.js';
+import { Acknowledgements } from './cluster/serving/acknowledgements.js';
+import { Gate } from './cluster/serving/gate.js';
+import { handlers } from './commands/handlers.js';
+import { Config, trackingBudget } from './config/config.js';
+import type { Clock, Log, ResolvedNodeOptions } from './config/options.js';
+import { Intake } from './connection/intake.js';
+import { Limits } from './connection/limits.js';
+import { Outbox } from './connection/outbox.js';
+import { NodeMode, Session } from './connection/session.js';
+import { Sessions } from './connection/session-table.js';
+import type { Wire } from './connection/wire.js';
+import { Cron } from './cron.js';
+import { buildCommands } from './dispatch/command.js';
+import type { CommandNode, CommandSession } from './dispatch/command-node.js';
+import { Pauses } from './dispatch/pauses.js';
+import { Waits } from './dispatch/waits.js';
+import { pushBusyKey } from './keyspace/busy-key.js';
+import { HotKeys } from './keyspace/hot-keys.js';
+import { Keyspace } from './keyspace/keyspace.js';
+import { Leases } from './keyspace/load-leases.js';
+import { Tracking } from './keyspace/tracking.js';
+import { ALL_DATABASES, Watches } from './keyspace/watches.js';
+import { Latency } from './observe/latency.js';
+import { Monitors } from './observe/monitors.js';
+import { Slowlog } from './observe/slowlog.js';
+import { Stats } from './observe/stats.js';
+import { PubSub } from './pubsub/pubsub.js';
+
+/** With a lower threshold every command is measured. */
+const MEASURE_ALL_BELOW_US = 1000;
+
+/** Slices of reclaiming after memory outside the store has grown; the cron does the rest. */
+const EXTERNAL_SLICES = 4;
+
+export class NodeRuntime implements CommandNode {
+  readonly options: ResolvedNodeOptions;
+  readonly clock: Clock;
+  readonly log: Log;
+  readonly runId = randomBytes(20).toString('hex');
+  readonly nodeId = randomBytes(20).toString('hex');
+  readonly shardId = randomBytes(20).toString('hex');
+  readonly startedWallMs: number;
+  readonly startedMs: number;
+
+  readonly config: Config;
+  readonly stats = new Stats();
+  readonly store: Store;
+  readonly watches = new Watches();
+  /** None was granted before: see `Acknowledgements.begin`. */
+  readonly readLeases = new ReadLeases(Number.NEGATIVE_INFINITY);
+  readonly tracking: Tracking;
+  readonly leases: Leases;
+  readonly keyspace: Keyspace;
+  readonly hotKeys: HotKeys;
+  readonly pubsub: PubSub;
+  readonly commands = buildCommands(handlers);
+  readonly blocks = new BlockPool();
+  readonly sessions: Sessions<CommandSession>;
+  readonly limits = new Limits(this);
+  readonly outbox = new Outbox(this.limits, this.blocks);
+  readonly intake = new Intake(this);
+  readonly monitors = new Monitors(this);
+  readonly pauses = new Pauses(this);
+  readonly waits = new Waits(this);
+  readonly slowlog = new Slowlog(this);
+  readonly latency: Latency;
+  readonly cron = new Cron(this);
+
+  /** Undefined, as the next two, outside of a cluster. */
+  shardStore: ShardStore | undefined;
+  modes = 0;
+  acks = new Acknowledgements(this);
+  gate: Gate | undefined = undefined;
+  admin: ClusterAdmin | undefined = undefined;
+  current: Session | undefined = undefined;
+  markMs = 0;
+  measuredMs = 0;
+  /** Monotonic ms, which cost nothing to read. */
+  tickMs: number;
+  port = 0;
+  /** Set by `startNode`. */
+  requestShutdown: () => void = () => {};
+  logLevel = 'notice';
+  readonly #resumable: CommandSession[] = [];
+  #isResuming = false;
+  #turnEnd: NodeJS.Immediate | undefined = undefined;
+
+  constructor(options: ResolvedNodeOptions, maxMemoryBytes: number) {
+    this.options = options;
+    this.clock = options.clock;
+    this.log = options.log;
+    this.startedWallMs = this.clock.wallMs();
+    this.startedMs = this.clock.monotonicMs();
+    this.tickMs = this.startedMs;
+    const random = new Random(randomInt(2 ** 32));
+    this.config = new Config(options, maxMemoryBytes);
+    const hash = new KeyHash(randomInt(2 ** 32) | 0, randomInt(2 ** 32) | 0);
+    this.store = new Store({ maxBytes: maxMemoryBytes, hash, random });
+    this.store.now = this.startedWallMs;
+    const trackingBytes = trackingBudget(options.trackingTableBytes, maxMemoryBytes);
+    this.tracking = new Tracking(this, trackingBytes, random);
+    this.leases = new Leases(this, maxMemoryBytes);
+    this.keyspace = new Keyspace(this.store, this.watches, this.tracking, this.leases.table);
+    this.hotKeys = new HotKeys(this, hash, random);
+    this.hotKeys.busyKey.onWarning = (found) => pushBusyKey(found, this.sessions.all(), this.outbox);
+    this.keyspace.onFlushing = (db) => this.hotKeys.forget(db === ALL_DATABASES ? undefined : db);
+    this.pubsub = new PubSub(this);
+    this.sessions = new Sessions(this);
+    this.latency = new Latency(options.latencyThresholdMs, () => this.clock.wallMs());
+    this.refreshMeasuring();
+  }
+
+  enterCluster(member: ClusterMember, admin?: ClusterAdmin): void {
+    this.admin = admin;
+    this.acks = new Acknowledgements(this, member);
+    this.gate = new Gate(this, member);
+    this.modes |= NodeMode.HOLDS_REPLIES;
+    this.gate.changed();
+  }
+
+  /** `session` is undefined for the node's own work. */
+  beginEvent(session: Session | undefined): void {
+    this.store.now = this.clock.wallMs();
+    this.markMs = this.store.now;
+    this.measuredMs = 0;
+    this.current = session;
+    this.gate?.beginEvent();
+  }
+
+  endEvent(): void {
+    this.#notify();
+    this.flush();
+    this.gate?.endEvent();
+  }
+
+  /** `endEvent` for received bytes: other clients of this turn are served before the output is sent. */
+  endRead(session: Session): void {
+    this.#notify();
+    if (this.outbox.gathers(session)) this.#turnEnd ??= setImmediate(this.#endTurn);
+    else this.flush();
+    this.gate?.endEvent();
+  }
+
+  /** Sends all output, and continues with the sessions that have waited. */
+  flush(): void {
+    this.outbox.flush();
+    if (this.#resumable.length > 0 && !this.#isResuming) this.#resumeAll();
+  }
+
+  /** Continues with the session's requests after the current event. */
+  resumeLater(session: CommandSession): void {
+    this.#resumable.push(session);
+  }
+
+  /** The tracking table, the load leases and the backlog count in the memory budget. */
+  accountExternalBytes(): void {
+    const { shardStore } = this;
+    // A replica needs the same room for keys as its primary, whatever its own clients track.
+    const clientBytes =
+      shardStore?.isPrimary === false ? 0 : this.tracking.usedBytes + this.leases.accountedBytes;
+    const bytes = clientBytes + (shardStore?.accountedBytes ?? 0);
+    if (bytes === this.store.externalBytes) return;
+    this.store.setExternalBytes(bytes);
+    // Many entries may have to go for one page.
+    for (let slice = 0; slice < EXTERNAL_SLICES && this.store.reclaim(); slice++);
+  }
+
+  setMaxMemory(bytes: number): void {
+    this.store.setMaxBytes(bytes);
+    this.config.budgetChanged(bytes);
+    const { table } = this.tracking;
+    table.setMaxBytes(trackingBudget(table.maxBytes, bytes));
+    this.leases.budgetChanged(bytes);
+    this.shardStore?.budgetChanged(bytes);
+    this.accountExternalBytes();
+  }
+
+  refreshMeasuring(): void {
+    const { slowlogThresholdUs } = this.config;
+    const isSlowlogFine = slowlogThresholdUs >= 0 && slowlogThresholdUs < MEASURE_ALL_BELOW_US;
+    const isLatencyFine =
+      this.latency.thresholdMs > 0 && this.latency.thresholdMs * 1000 < MEASURE_ALL_BELOW_US;
+    const isMeasured = this.hotKeys.session?.isActive === true;
+    if (isSlowlogFine || isLatencyFine || isMeasured) this.modes |= NodeMode.MEASURE_ALL;
+    else this.modes &= ~NodeMode.MEASURE_ALL;
+  }
+
+  get commandCount(): number {
+    let count = 0;
+    for (const command of this.commands.list) {
+      count += command.calls;
+      for (const child of command.children) count += child.calls;
+    }
+    return count;
+  }
+
+  get keyCount(): number {
+    let count = 0;
+    for (let db = 0; db < DATABASE_COUNT; db++) count += this.store.count(db);
+    return count;
+  }
+
+  createSession(id: number, socket: Socket, wire: Wire, reader: RequestReader): CommandSession {
+    const { outbox, sessions, tickMs } = this;
+    const session: CommandSession = new Session(this, tickMs, id, socket, wire, reader, outbox.idle);
+    wire.onSent = (error) => {
+      if (error) sessions.close(session);
+      else outbox.sent(session);
+    };
+    return session;
+  }
+
+  forgetSession(session: Session): void {
+    const { pubsub, watches, tracking, leases, monitors, pauses, waits, limits } = this;
+    for (const part of [pubsub, watches, tracking, leases, monitors, pauses, waits, limits])
+      part.forget(session);
+    session.transaction = undefined;
+    session.postponed = undefined;
+    session.marks?.clear();
+    this.gate?.forget(session);
+    this.outbox.drop(session);
+  }
+
+  endWaits(nowMs: number): void {
+    this.pauses.check(nowMs);
+    this.waits.check(nowMs);
+  }
+
+  everyTick(nowMs: number): void {
+    const { stats, store } = this;
+    this.gate?.tick();
+    this.tracking.forgetHolders(nowMs);
+    this.acks.tick();
+    this.hotKeys.tick(nowMs);
+    this.leases.table.records.advance(nowMs);
+    // Leases also end without a command, for example when a client is gone.
+    this.accountExternalBytes();
+    stats.commandRate.sample(this.commandCount, nowMs);
+    stats.inputRate.sample(stats.bytesIn, nowMs);
+    stats.outputRate.sample(this.outbox.bytesOut, nowMs);
+    stats.evictionRate.sample(store.stats.evicted, nowMs);
+    stats.expiryRate.sample(store.stats.expired, nowMs);
+    stats.peakMemoryBytes = Math.max(stats.peakMemoryBytes, store.usedBytes);
+  }
+
+  resetStatistics(): void {
+    this.stats.reset();
+    this.outbox.bytesOut = 0;
+    Object.assign(this.store.stats, { hits: 0, misses: 0, expired: 0, evicted: 0 });
+    for (const command of this.commands.list) command.resetStatistics();
+  }
+
+  /** Tells other sessions what the event has changed. */
+  #notify(): void {
+    this.current = undefined;
+    if (this.leases.hasWoken) this.leases.answerWoken();
+    if (this.tracking.hasBroadcasts) this.tracking.broadcast();
+    if (this.acks.isDue) this.acks.release();
+  }
+
+  readonly #endTurn = (): void => {
+    this.#turnEnd = undefined;
+    this.flush();
+  };
+
+  #resumeAll(): void {
+    this.#isResuming = true;
+    for (let session = this.#resumable.shift(); session !== undefined; session = this.#resumable.shift()) {
+      this.intake.resume(session);
+    }
+    this.#isResuming = false;
+  }
+}

@@ -1,0 +1,79 @@
+export { applyChange, assertValid, changeTopology } from './apply-change.js';
+export { readChange } from './change-schema.js';
+export type { Change, TopologyChange } from './changes.js';
+export { checkedText, withChecksum } from './checksummed-text.js';
+export { Circle, MAX_OWNERS, POSITIONS } from './circle.js';
+export {
+  aBoolean,
+  aNumber,
+  aString,
+  byKind,
+  fields,
+  list,
+  optional,
+  parseData,
+  readData,
+  type Schema,
+  textOfAtMost,
+} from './data-schema.js';
+export { type Deposal, deposals } from './deposals.js';
+export { type ClusterPlan, firstTopology, topologyDefaults } from './first-topology.js';
+export { isIncarnation, isLaterLife, lifeNumber } from './incarnation.js';
+export { murmur3, murmur3Text } from './murmur3.js';
+export { withAddresses } from './node-names.js';
+export {
+  addShard,
+  type PlacedShard,
+  type Placement,
+  placeFirst,
+  placementOf,
+  removeShard,
+  reweighShard,
+  type WeighedShard,
+} from './placement.js';
+export { isRefusal, type Refusal, shown } from './refusal.js';
+export { MAX_SHARD_ID, SlotTable } from './slots.js';
+export {
+  graceMs,
+  type Incarnation,
+  isQuorum,
+  isSameLife,
+  type LeaseTerms,
+  lifeOf,
+  type NodeId,
+  type NodeLife,
+  type Replica,
+  type Shard,
+  type SlotRange,
+  type Topology,
+  type TopologyNode,
+} from './topology.js';
+export {
+  decodeTopology,
+  encodeTopology,
+  MAX_TOPOLOGY_BYTES,
+  readTopology,
+  TOPOLOGY_FORMAT,
+} from './topology-codec.js';
+export { describeChanges } from './topology-description.js';
+export {
+  applyDiff,
+  diffTopologies,
+  readDiff,
+  type TopologyDiff,
+  type TopologyName,
+  topologyName,
+} from './topology-diff.js';
+export { topologyHash } from './topology-hash.js';
+export {
+  isNodeId,
+  MAX_REPLICAS,
+  MAX_SHARDS,
+  MAX_TOPOLOGY_NODES,
+  MAX_VOTERS,
+  MAX_ZONE_LENGTH,
+  nodeProblems,
+  topologyProblems,
+} from './topology-problems.js';
+export { nodeFields } from './topology-schema.js';
+export { chooseVoters, initiatorOf, voterCount } from './voter-choice.js';

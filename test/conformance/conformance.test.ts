@@ -1,0 +1,10 @@
+/** Runs the common test suite of all engines. test/long runs it on clusters, too. */
+import { testEngine } from './conformance.js';
+import { memoryWorld } from './memory-world.js';
+import { startNuthatchWorld } from './nuthatch-world.js';
+
+const traits = { freesOnClose: true, readsPlainly: true, tracks: true };
+
+testEngine('memory of this process', memoryWorld('one'), traits);
+testEngine('memory of three nodes', memoryWorld('a', 'b', 'c'), traits);
+testEngine('a Nuthatch node', startNuthatchWorld, traits);

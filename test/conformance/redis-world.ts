@@ -1,0 +1,114 @@
+/** For the suite of engines: Redis or Valkey behind a proxy, over our connection or another client. */
+import {
+  Connection,
+  DetectEngine,
+  type Engine,
+  type EngineHost,
+  type EngineOptions,
+  makeRedisEngine,
+  redisEngineOver,
+  utf8Text,
+} from '#layers/client';
+import { startRedis } from '../harness/servers.js';
+import { TcpProxy } from '../harness/tcp-proxy.js';
+import {
+  ioredisLibrary,
+  type MakeClient,
+  nodeRedisLibrary,
+  RETRY_MS,
+  type TestClient,
+} from './existing-clients.js';
+import { startProxiedCluster } from './proxied-cluster.js';
+import { DEADLINE_MS, type EngineWorld } from './world.js';
+
+export interface Way {
+  connect(port: number, options: EngineOptions, host: EngineHost): Engine;
+  start?(port: number): Promise<void>;
+  /** Ends what the engines do not close. */
+  end?(): Promise<void>;
+}
+
+/** They know only the address, and have to ask what the server is. */
+export function ownConnections(): Way {
+  return {
+    connect: (port, options, host) =>
+      new DetectEngine({ port, connectDeadlineMs: DEADLINE_MS, maxRetryMs: RETRY_MS }, options, host, {
+        redis: makeRedisEngine,
+      }),
+  };
+}
+
+/** One for each engine, or one for all if it takes a moment to make. */
+export function existingClients(make: MakeClient): Way {
+  const clients: Promise<TestClient>[] = [];
+  let shared: TestClient | undefined;
+  const made = (port: number): TestClient | Promise<TestClient> => {
+    const client = make(port);
+    clients.push(Promise.resolve(client));
+    return client;
+  };
+  return {
+    async start(port) {
+      const first = made(port);
+      if (first instanceof Promise) shared = await first;
+    },
+    connect(port, options, host) {
+      const { client } = shared ?? (made(port) as TestClient);
+      return redisEngineOver(client, options, host);
+    },
+    async end() {
+      for (const client of clients) (await client).end();
+    },
+  };
+}
+
+export function ioredisClients(): Way {
+  return existingClients(ioredisLibrary().one);
+}
+
+export function nodeRedisClients(protocol: 2 | 3): Way {
+  return existingClients(nodeRedisLibrary(undefined, { RESP: protocol }).one);
+}
+
+/** Its clock cannot be moved, so the test waits. */
+export async function startRedisWorld(program: string, way: Way): Promise<EngineWorld> {
+  const server = await startRedis([], program);
+  if (server === undefined) throw new Error(`${program} is not installed`);
+  const proxy = await TcpProxy.start(server.port);
+  const other = new Connection({ port: server.port, deadlineMs: DEADLINE_MS });
+  await other.ready();
+  await way.start?.(proxy.port);
+  return {
+    connect: (options, host) => way.connect(proxy.port, options, host),
+    pass: (ms) => new Promise((resolve) => setTimeout(resolve, ms)),
+    plain: (...words) => other.call(words, { decode: utf8Text }),
+    network: proxy,
+    async stop() {
+      await way.end?.();
+      other.close();
+      await proxy.stop();
+      await server.stop();
+    },
+  };
+}
+
+/** A cluster of three primaries. */
+export async function startProxiedClusterWorld(program: string, way: Way): Promise<EngineWorld> {
+  const cluster = await startProxiedCluster(program);
+  const proxies = cluster.nodes.map(({ proxy }) => proxy);
+  await way.start?.(proxies[0].port);
+  return {
+    connect: (options, host) => way.connect(proxies[0].port, options, host),
+    pass: (ms) => new Promise((resolve) => setTimeout(resolve, ms)),
+    plain: (...words) => cluster.plain(words),
+    network: {
+      hang: () => void proxies.map((proxy) => proxy.hang()),
+      resume: () => void proxies.map((proxy) => proxy.resume()),
+      cut: () => void proxies.map((proxy) => proxy.cut()),
+    },
+    async stop() {
+      await way.end?.();
+      await cluster.stop();
+    },
+  };
+}

@@ -1,0 +1,12 @@
+/** The program for other languages, which checks itself against keys that src/client/routing/ring/hash-ring.test.ts has, too. */
+import { existsSync } from 'node:fs';
+import { join } from 'node:path';
+import { test } from 'node:test';
+import { checkout } from '../docs/page.js';
+import { python, runProgram } from '../harness/run-program.js';
+
+const skip = !existsSync(python) && 'Python is not installed: apt-get install python3';
+
+test('examples/consistent-hashing.py finds the servers of known keys', { skip }, async () => {
+  await runProgram(python, [join(checkout, 'examples', 'consistent-hashing.py')]);
+});

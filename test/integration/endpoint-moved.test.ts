@@ -1,0 +1,213 @@
+/**
+ * A managed Redis service fails over without closing connections: its endpoint then leads to the new primary, and the
+ * old primary continues as a replica.
+ */
+import assert from 'node:assert/strict';
+import { once } from 'node:events';
+import { mkdtempSync, rmSync } from 'node:fs';
+import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { test } from 'node:test';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { Connection, createCache, utf8Text } from '#layers/client';
+import { missingRedis, startRedis, type TestServer } from '../harness/servers.js';
+
+const DEADLINE_MS = 10_000;
+
+/** An address that leads to one server, and later to another one. Open connections stay where they are. */
+class Endpoint {
+  /** The port to which new connections lead. */
+  target = 0;
+  /** The number of connections that were opened. */
+  connections = 0;
+  readonly #server = createServer((client) => {
+    this.connections++;
+    const server = connect(this.target, '127.0.0.1');
+    client.pipe(server).pipe(client);
+    for (const socket of [client, server]) {
+      this.#sockets.add(socket);
+      socket.on('error', () => {});
+      socket.on('close', () => {
+        this.#sockets.delete(socket);
+        // After a reset `pipe` would leave the other one open.
+        client.destroySoon();
+        server.destroySoon();
+      });
+    }
+  });
+  readonly #sockets = new Set<Socket>();
+
+  get port(): number {
+    return (this.#server.address() as AddressInfo).port;
+  }
+
+  async listen(): Promise<void> {
+    await once(this.#server.listen(0, '127.0.0.1'), 'listening');
+  }
+
+  async stop(): Promise<void> {
+    for (const socket of this.#sockets) socket.destroy();
+    await once(this.#server.close(), 'close');
+  }
+}
+
+/** Two servers, the second a replica of the first, and an endpoint, whose new connections lead to the primary. */
+class ManagedRedis {
+  readonly endpoint = new Endpoint();
+  readonly #folder: string;
+  readonly #servers: readonly TestServer[];
+  readonly #admins: readonly Connection[];
+
+  private constructor(folder: string, servers: readonly TestServer[], admins: readonly Connection[]) {
+    this.#folder = folder;
+    this.endpoint.target = servers[0].port;
+    this.#servers = servers;
+    this.#admins = admins;
+  }
+
+  static async start(): Promise<ManagedRedis> {
+    // A primary writes a snapshot for a new replica.
+    const folder = mkdtempSync(join(tmpdir(), 'nuthatch-'));
+    const start = (name: string) =>
+      startRedis(['--dir', folder, '--dbfilename', name, '--repl-diskless-sync-delay', '0']);
+    const servers = (await Promise.all([start('first.rdb'), start('second.rdb')])) as TestServer[];
+    const admins = servers.map(({ port }) => new Connection({ port, deadlineMs: DEADLINE_MS }));
+    const redis = new ManagedRedis(folder, servers, admins);
+    await redis.endpoint.listen();
+    await Promise.all(admins.map((admin) => admin.ready()));
+    await redis.#follow(1, 0);
+    return redis;
+  }
+
+  /** The second server becomes the primary; the endpoint says so only when `move` is called. */
+  async failOver(): Promise<void> {
+    // The replica has acknowledged this write, and with it all earlier ones.
+    await this.#admins[0].call(['SET', 'last', '']);
+    while ((await this.#admins[0].call(['WAIT', 1, 1_000])) !== 1);
+    await this.#admins[1].call(['REPLICAOF', 'NO', 'ONE']);
+    await this.#follow(0, 1);
+  }
+
+  move(): void {
+    this.endpoint.target = this.#servers[1].port;
+  }
+
+  /** The number of connections with this name to one of the servers. */
+  async clients(server: number, name: string): Promise<number> {
+    const list = await this.#admins[server].call(['CLIENT', 'LIST'], { decode: utf8Text });
+    return JSON.stringify(list).split(` name=${name} `).length - 1;
+  }
+
+  async stop(): Promise<void> {
+    for (const admin of this.#admins) admin.close();
+    await this.endpoint.stop();
+    await Promise.all(this.#servers.map((server) => server.stop()));
+    rmSync(this.#folder, { recursive: true });
+  }
+
+  /** Resolves when the replica has all data of the primary. */
+  async #follow(replica: number, primary: number): Promise<void> {
+    await this.#admins[replica].call(['REPLICAOF', '127.0.0.1', this.#servers[primary].port]);
+    const info = { decode: utf8Text };
+    const isUp = async (): Promise<boolean> =>
+      /master_link_status:up/.test(
+        JSON.stringify(await this.#admins[replica].call(['INFO', 'replication'], info)),
+      );
+    while (!(await isUp())) await sleep(10);
+  }
+}
+
+for (const count of [1, 2]) {
+  test(`after a failover, a cache over ${count} such endpoints reaches the new primary with its first delete`, {
+    skip: missingRedis(),
+  }, async (t) => {
+    const all = await Promise.all(Array.from({ length: count }, () => ManagedRedis.start()));
+    const urls = all.map(({ endpoint }) => `redis://127.0.0.1:${endpoint.port}`);
+    const where = count === 1 ? { url: urls[0] } : { nodes: urls };
+    const options = { ...where, deadline: DEADLINE_MS, invalidationDeadline: 60_000 } as const;
+    const near = { maxBytes: '1mb' } as const;
+    const cache = createCache({ ...options, near, connection: { clientName: 'old' } });
+    const keys = Array.from({ length: 20 }, (_, i) => `price:${i}`);
+    t.after(async () => {
+      cache.close();
+      await Promise.all(all.map((each) => each.stop()));
+    });
+    await cache.ready();
+    // Each server has some of the keys, so the cache is connected to all of them.
+    for (const key of keys) await cache.getOrLoad(key, () => 1);
+    for (const each of all) {
+      await each.failOver();
+      each.move();
+    }
+    const fresh = createCache(options);
+    t.after(() => fresh.close());
+    await fresh.ready();
+    await Promise.all(keys.map((key) => cache.delete(key)));
+    assert.deepEqual(
+      await fresh.getMany(keys),
+      keys.map(() => undefined),
+    );
+    await Promise.all(keys.map((key) => cache.set(key, 2)));
+    assert.deepEqual(
+      await fresh.getMany(keys),
+      keys.map(() => 2),
+    );
+    // Connections that write nothing have moved as well.
+    for (const each of all) while ((await each.clients(0, 'old')) > 0) await sleep(10);
+  });
+}
+
+test('while the endpoint leads to the old primary, the cache reads its values and opens few connections', {
+  skip: missingRedis(),
+}, async (t) => {
+  const redis = await ManagedRedis.start();
+  const url = `redis://127.0.0.1:${redis.endpoint.port}`;
+  const cache = createCache({ url, deadline: DEADLINE_MS, invalidationDeadline: 60_000 });
+  t.after(async () => {
+    cache.close();
+    await redis.stop();
+  });
+  await cache.ready();
+  await cache.set('kept', 1);
+  await cache.set('gone', 1);
+  await redis.failOver();
+  const before = redis.endpoint.connections;
+  const deleted = cache.delete('gone');
+  const startMs = performance.now();
+  let hits = 0;
+  while (hits < 100) {
+    if ((await cache.get('kept')) === 1) hits++;
+    await sleep(10);
+  }
+  const seconds = (performance.now() - startMs) / 1_000;
+  const made = redis.endpoint.connections - before;
+  // Each attempt opens three connections: for values, to detect the kind of server, and for events.
+  assert.ok(made <= 3 * (4 + seconds), `${made} connections in ${seconds} s`);
+  redis.move();
+  await deleted;
+  assert.equal(await cache.get('gone'), undefined);
+  assert.equal(await cache.get('kept'), 1);
+});
+
+test('a cache that only reads also moves to the new primary, and shares its loads again', {
+  skip: missingRedis(),
+}, async (t) => {
+  const redis = await ManagedRedis.start();
+  const options = { url: `redis://127.0.0.1:${redis.endpoint.port}`, deadline: DEADLINE_MS } as const;
+  const cache = createCache(options);
+  t.after(async () => {
+    await cache.close();
+    await redis.stop();
+  });
+  await cache.ready();
+  await redis.failOver();
+  redis.move();
+  const fresh = createCache(options);
+  t.after(() => fresh.close());
+  await fresh.ready();
+  for (let i = 0; (await fresh.get(`${i - 1}`)) === undefined; i++) {
+    assert.equal(await cache.getOrLoad(`${i}`, () => i), i);
+    await sleep(10);
+  }
+});

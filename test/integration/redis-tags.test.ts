@@ -1,0 +1,125 @@
+/** Tags of caches over a real redis-server. test/conformance/tags.ts tests what all engines do. */
+import assert from 'node:assert/strict';
+import { after, afterEach, before, describe, test } from 'node:test';
+import { Redis } from 'ioredis';
+import { type Cache, type CacheOptions, createCache } from '#layers/client';
+import { eventually } from '../harness/eventually.js';
+import { missingRedis, startRedis, type TestServer } from '../harness/servers.js';
+
+const NEAR = { near: { maxBytes: '1mb', ttl: '1h' }, earlyRefresh: false } as const;
+
+describe('tags on Redis', { skip: missingRedis() }, () => {
+  let server: TestServer;
+  const caches: Cache[] = [];
+  const errors: string[] = [];
+
+  before(async () => {
+    server = (await startRedis()) as TestServer;
+  });
+  afterEach(async () => {
+    await Promise.all(caches.splice(0).map((cache) => cache.close()));
+    assert.deepEqual(errors.splice(0), []);
+  });
+  after(() => server?.stop());
+
+  async function newCache(prefix: string, options: CacheOptions = {}): Promise<Cache> {
+    const where = options.redis === undefined ? { url: `redis://127.0.0.1:${server.port}` } : {};
+    const cache = createCache({ ...where, prefix, ttl: '1h', deadline: '10s', ...options });
+    cache.on('cacheError', ({ error }) => errors.push(error.message));
+    caches.push(cache);
+    await cache.ready();
+    return cache;
+  }
+
+  test('values get tags by an option, by their loader, by set and writeThrough, and go with them', async () => {
+    const [cache, other] = [await newCache('all:'), await newCache('all:')];
+    const tagged = { tags: ['red'] };
+    const load = (context: { tags: readonly string[] }): number => {
+      context.tags = [...context.tags, 'größe 5'];
+      return 2;
+    };
+    await cache.getOrLoad('a', () => 1, tagged);
+    await cache.getOrLoad('b', load);
+    await cache.set('c', 3, tagged);
+    await cache.writeThrough('d', () => 4, tagged);
+    await cache.getOrLoad('e', (context) => context.notFound(), tagged);
+    await cache.set('f', 6);
+    await cache.settled();
+    const values = (): Promise<unknown[]> => other.getMany(['a', 'b', 'c', 'd', 'f']);
+    assert.deepEqual(await values(), [1, 2, 3, 4, 6]);
+    assert.equal(await other.getOrLoad('e', () => 'no'), undefined);
+    await other.deleteByTag('red');
+    assert.deepEqual(await values(), [undefined, 2, undefined, undefined, 6]);
+    assert.equal(await cache.getOrLoad('e', () => 'new'), 'new');
+    await other.deleteByTag('größe 5');
+    assert.deepEqual(await values(), [undefined, undefined, undefined, undefined, 6]);
+    assert.equal(await cache.getOrLoad('a', () => 'new', tagged), 'new');
+    await cache.settled();
+    assert.equal(await other.get('a'), 'new', 'the tag is used again');
+  });
+
+  test('a client with a prefix of its own shares tagged values with a cache of that prefix', async () => {
+    const [redis, whole] = ['app:', 'app:shop:'].map(
+      (keyPrefix) => new Redis({ port: server.port, keyPrefix }),
+    );
+    try {
+      const caches = [
+        await newCache('app:shop:'),
+        await newCache('shop:', { redis }),
+        await newCache('', { redis: whole }),
+      ];
+      const values = (): Promise<unknown[]> => Promise.all(caches.map((cache) => cache.get('k')));
+      for (const [i, cache] of caches.entries()) {
+        await cache.set('k', i, { tags: ['red'] });
+        assert.deepEqual(await values(), [i, i, i]);
+        await caches[(i + 1) % caches.length].deleteByTag('red');
+        assert.deepEqual(await values(), [undefined, undefined, undefined]);
+      }
+    } finally {
+      for (const client of [redis, whole]) client.disconnect();
+    }
+  });
+
+  test('after expireByTag the old value is served while one loads', async () => {
+    const cache = await newCache('expire:');
+    const options = { tags: ['red'], staleWhileRevalidate: '1h' } as const;
+    await cache.getOrLoad('k', () => 'old', options);
+    await cache.expireByTag('red');
+    assert.equal(await cache.getOrLoad('k', () => 'new', options), 'old');
+    for (let value: unknown; value !== 'new'; ) value = await cache.get('k');
+  });
+
+  test('near values go with their tag, and stay when other tags are used', async () => {
+    const [cache, other] = [await newCache('near:', NEAR), await newCache('near:', NEAR)];
+    const drops = (): number => other.stats().near?.invalidations ?? 0;
+    await cache.getOrLoad('k', () => 'old', { tags: ['red'] });
+    await cache.settled();
+    assert.equal(await other.get('k'), 'old');
+    const before = drops();
+    await cache.getOrLoad('l', () => 1, { tags: ['blue'] });
+    await cache.getOrLoad('m', () => 1, { tags: ['red', 'green'], ttl: '3h' });
+    await cache.settled();
+    // What the server has reported comes before these answers.
+    for (const key of ['a', 'b', 'c']) await other.get(key);
+    assert.equal(drops(), before, 'a tag that is new or lives longer changes no value');
+    await cache.deleteByTag('red');
+    await eventually(() => drops() > before, 'the other process is told');
+    const left = await Promise.all([cache, other].map((one) => one.getMany(['k', 'l', 'm'])));
+    assert.deepEqual(left, Array(2).fill([undefined, 1, undefined]));
+  });
+
+  test('the event `invalidate` reports a tag that is deleted, not one that is new', async () => {
+    const [cache, other] = [await newCache('event:'), await newCache('event:')];
+    const keys: (string | undefined)[] = [];
+    const off = other.on('invalidate', ({ key }) => keys.push(key));
+    await eventually(() => keys.length === 1, 'it is connected');
+    await cache.set('a', 1, { tags: ['red'] });
+    await cache.set('b', 1);
+    await eventually(() => keys.includes('b'), 'all before it is reported');
+    assert.deepEqual(keys.splice(0), [undefined, 'a', 'b']);
+    await cache.deleteByTag('red');
+    await eventually(() => keys.length > 0, 'any key may have changed');
+    assert.deepEqual(keys, [undefined]);
+    off();
+  });
+});

@@ -1,0 +1,18 @@
+/** A short run of the model test (model-test.ts). The long tests run it on all engines, with more sequences. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { Cache } from '#layers/client';
+import { missingRedis } from '../harness/servers.js';
+import { methodCommands } from './commands.js';
+import { clusterEngine, memoryEngine, nodeEngine, redisEngine } from './engines.js';
+import { testModel } from './model-test.js';
+
+test('the model test has a command for every public member of a cache', () => {
+  const members = Object.getOwnPropertyNames(Cache.prototype).filter((name) => name !== 'constructor');
+  assert.deepEqual(Object.keys(methodCommands).sort(), members.sort());
+});
+
+testModel('memory', memoryEngine, 60);
+testModel('a node', nodeEngine, 20);
+testModel('a cluster of three shards', clusterEngine, 10);
+testModel('Redis', redisEngine, 20, missingRedis());

@@ -1,0 +1,79 @@
+/**
+ * When all faults, or all but one, have ended, every shard has a primary that accepts writes within BOUND_MS, and keeps
+ * one.
+ */
+import type { Topology } from '#layers/topology';
+import { type Checker, type Moment, Violation } from '../../checker.js';
+import type { ClusterFact } from '../facts.js';
+
+const BOUND_MS = 10_000;
+/** Between two reports that a shard accepts writes. They come every 500 ms; a failed hand-over takes longer. */
+const MAX_GAP_MS = 4_000;
+
+export class AllWritable implements Checker<ClusterFact> {
+  readonly name = 'all-writable';
+  readonly #mayLackVoters: boolean;
+  /** By shard, since #sinceMs. */
+  readonly #firstMs = new Map<number, number>();
+  readonly #lastMs = new Map<number, number>();
+  readonly #nodes = new Set<string>();
+  #newest: Topology | undefined;
+  #sinceMs = Number.POSITIVE_INFINITY;
+  #after = 'the last fault';
+
+  /** `mayLackVoters`: operators change the voters, so that a majority may be missing. */
+  constructor(mayLackVoters: boolean) {
+    this.#mayLackVoters = mayLackVoters;
+  }
+
+  onFact(fact: ClusterFact, { nowMs }: Moment): void {
+    if (fact.kind === 'committed' && fact.topology.version > (this.#newest?.version ?? 0))
+      this.#newest = fact.topology;
+    if (fact.kind !== 'holds' || !fact.mayWrite || nowMs < this.#sinceMs) return;
+    if (!this.#firstMs.has(fact.shard)) this.#firstMs.set(fact.shard, nowMs);
+    this.#lastMs.set(fact.shard, nowMs);
+  }
+
+  onStart({ node }: Moment): void {
+    this.#nodes.add(node);
+  }
+
+  onLastFault(nowMs: number): void {
+    // A voter that is lost for good and another one with a fault are too many of three, until the first is replaced.
+    const voters = [this.#newest?.voters ?? [], this.#newest?.previousVoters ?? []].flat();
+    const isVoterGone = voters.some((voter) => this.#nodes.has(`${voter}-2`));
+    if (!isVoterGone && !this.#mayLackVoters) this.#begin(nowMs, 'all faults but one');
+  }
+
+  onHeal(nowMs: number): void {
+    if (this.#sinceMs < nowMs) this.#check(nowMs);
+    this.#begin(nowMs, 'the last fault');
+  }
+
+  onEnd(nowMs: number): void {
+    // Only n1 starts a cluster, and not after it lost its disk.
+    if (this.#newest === undefined && !this.#nodes.has('n1-2'))
+      throw new Violation('the cluster was never started');
+    this.#check(nowMs);
+  }
+
+  #begin(nowMs: number, after: string): void {
+    this.#sinceMs = nowMs;
+    this.#after = after;
+    this.#firstMs.clear();
+    this.#lastMs.clear();
+  }
+
+  #check(nowMs: number): void {
+    for (const { id } of this.#newest?.shards ?? []) {
+      const afterMs = (this.#firstMs.get(id) ?? Number.POSITIVE_INFINITY) - this.#sinceMs;
+      if (afterMs > BOUND_MS)
+        throw new Violation(`shard ${id} accepts writes only ${Math.round(afterMs)} ms after ${this.#after}`);
+      const agoMs = nowMs - (this.#lastMs.get(id) ?? 0);
+      if (agoMs > MAX_GAP_MS)
+        throw new Violation(
+          `shard ${id} has accepted no writes for ${Math.round(agoMs)} ms, long after ${this.#after}`,
+        );
+    }
+  }
+}

@@ -1,0 +1,130 @@
+/** What nodes and clients of the simulated cluster report to the checkers. */
+import type { History } from '#layers/cluster';
+import type { NodeId, NodeLife, Topology } from '#layers/topology';
+
+export type ClusterFact =
+  /** A node knows that this topology is committed. */
+  | { readonly kind: 'committed'; readonly term: number; readonly topology: Topology }
+  /**
+   * A node begins to write a topology to disk, or finds it there. `base`: the voters of the topology from which it was
+   * derived.
+   */
+  | {
+      readonly kind: 'accepts';
+      readonly topology: Topology;
+      readonly baseVoterSets: readonly (readonly NodeId[])[];
+    }
+  /** It is on disk. */
+  | { readonly kind: 'kept'; readonly term: number; readonly version: number }
+  /** A vote is on disk. */
+  | { readonly kind: 'voted'; readonly term: number; readonly candidate: NodeId }
+  | { readonly kind: 'leads'; readonly term: number }
+  /** A write failed, and may have been kept. */
+  | { readonly kind: 'not-kept' }
+  /** A primary asks for its lease. `sentAtMs` identifies the heartbeat. */
+  | { readonly kind: 'asks-lease'; readonly sentAtMs: number }
+  /** A voter grants it. */
+  | {
+      readonly kind: 'promises';
+      readonly shard: number;
+      readonly epoch: number;
+      readonly voterVersion: number;
+    }
+  /** The grant arrives. */
+  | {
+      readonly kind: 'was-promised';
+      readonly voter: NodeId;
+      readonly shard: number;
+      readonly epoch: number;
+      readonly voterVersion: number;
+      readonly sentAtMs: number;
+    }
+  /** A primary releases its epoch. */
+  | { readonly kind: 'released'; readonly shard: number; readonly epoch: number }
+  /** A primary starts a hand-over, and stops writing. */
+  | { readonly kind: 'begins-hand-over' }
+  | { readonly kind: 'hands-over'; readonly shard: number; readonly epoch: number; readonly to: NodeLife }
+  /** A node becomes primary with the data that it holds. */
+  | {
+      readonly kind: 'took-over';
+      readonly shard: number;
+      readonly epoch: number;
+      readonly from: History;
+      /** If some did not fit into its memory: what it has. */
+      readonly part: ReadonlyMap<string, number> | undefined;
+    }
+  /** A replica holds everything up to this point; undefined during a full sync. */
+  | { readonly kind: 'has'; readonly shard: number; readonly held: History | undefined }
+  /** A primary executed a write; without a value, a delete. */
+  | {
+      readonly kind: 'wrote';
+      readonly shard: number;
+      readonly epoch: number;
+      readonly offset: number;
+      readonly key: string;
+      readonly value: number | undefined;
+      readonly monotonicMs: number;
+    }
+  /** A delete of a key that the primary does not have. */
+  | {
+      readonly kind: 'deleted-nothing';
+      readonly shard: number;
+      readonly epoch: number;
+      readonly offset: number;
+      readonly key: string;
+    }
+  /** `byAll`: by the whole in-sync set. */
+  | {
+      readonly kind: 'acknowledged';
+      readonly shard: number;
+      readonly epoch: number;
+      readonly key: string;
+      readonly value: number | undefined;
+      readonly byAll: boolean;
+      readonly offset: number;
+    }
+  | { readonly kind: 'read-began'; readonly id: number; readonly key: string }
+  | {
+      readonly kind: 'read';
+      readonly id: number;
+      readonly key: string;
+      readonly value: number | undefined;
+      readonly isUnderLease: boolean;
+      /** If a near cache answered, or a replica for a hot key: the epoch of the primary that gave it the value. */
+      readonly copyOfEpoch?: number;
+    }
+  /** A client may load the key and fill it with this token, until `endsMs` on the node's clock. */
+  | { readonly kind: 'granted'; readonly key: string; readonly token: string; readonly endsMs: number }
+  /** A fill was accepted; it is executed like other writes. */
+  | { readonly kind: 'filled'; readonly key: string; readonly token: string; readonly monotonicMs: number }
+  /** A client waits for another one's load, at most until `endsMs`; then it is woken. */
+  | {
+      readonly kind: 'waits';
+      readonly client: NodeId;
+      readonly id: number;
+      readonly shard: number;
+      readonly epoch: number;
+      readonly endsMs: number;
+    }
+  | { readonly kind: 'woken'; readonly client: NodeId; readonly id: number }
+  /** A client changed the source, then the key was deleted. */
+  | { readonly kind: 'invalidated'; readonly key: string; readonly version: number }
+  /** The node's clock, and the shard and epoch of which it is primary, or 0. */
+  | {
+      readonly kind: 'clock';
+      readonly monotonicMs: number;
+      readonly shard: number;
+      readonly epoch: number;
+    }
+  /** The contents of a copy, from time to time. */
+  | {
+      readonly kind: 'holds';
+      readonly shard: number;
+      readonly role: 'primary' | 'replica';
+      /** It is primary and accepts writes. */
+      readonly mayWrite: boolean;
+      readonly entries: ReadonlyMap<string, number>;
+      /** Some did not fit into its memory. */
+      readonly isPart: boolean;
+      readonly held: { readonly epoch: number; readonly offset: number } | undefined;
+    };

@@ -1,0 +1,220 @@
+/** The rules that can be left out in the simulated cluster. */
+
+import { LoadLeases } from '#layers/store';
+import type { Shard } from '#layers/topology';
+import { KnownHotKeys } from '#src/client/routing/cluster/known-hot-keys.pure.js';
+import { always, type Mutants, clusterMutants as machineMutants, mutant } from '../mutants/mutants.js';
+import type { HostClocks } from '../program.js';
+import { MapStore, type Write } from './map-store.js';
+import { type NearConnection, NearReader } from './near/near-reader.js';
+import { NodeTracking } from './near/node-tracking.js';
+import { type LoadEffects, NodeLoadLeases } from './node-load-leases.js';
+import { NodeService } from './node-service.js';
+
+/** Whether the lease of each connection lasted when its timer last ran. */
+const timers = new WeakMap<NearConnection, boolean>();
+let timerMs = 0;
+
+const nearMutants: Mutants = {
+  'near-since-answer': mutant(
+    'a read lease counts from the heartbeat, not from its answer',
+    class extends NearReader {
+      protected override answered(connection: NearConnection, _sentMs: number, count: number, nowMs: number) {
+        super.answered(connection, nowMs, count, nowMs);
+      }
+    },
+  ),
+  'near-by-timer': mutant(
+    'a client checks its read lease at each use',
+    class extends NearReader {
+      override tick(...args: Parameters<NearReader['tick']>) {
+        super.tick(...args);
+        for (const connection of this.connections)
+          if (connection !== undefined) timers.set(connection, connection.lease.holds(timerMs));
+      }
+
+      protected override answered(...args: Parameters<NearReader['answered']>) {
+        super.answered(...args);
+        timers.set(args[0], true);
+      }
+
+      protected override holds({ connection }: { readonly connection: NearConnection }, nowMs: number) {
+        timerMs = nowMs;
+        return timers.get(connection) === true;
+      }
+    },
+  ),
+  'near-without-ticket': mutant(
+    'a value that was deleted while it was decoded is not kept near',
+    always(NearReader, 'drawTicket', Number.POSITIVE_INFINITY),
+  ),
+  'near-after-reconnect': mutant(
+    'near values are dropped with their connection',
+    always(NearReader, 'drop', undefined),
+    class extends NearReader {
+      protected override holds({ connection }: { readonly connection: NearConnection }, nowMs: number) {
+        return this.connections[connection.node]?.lease.holds(nowMs) === true;
+      }
+    },
+  ),
+  'evicted-readers-untold': mutant(
+    'readers are told when the tracking table has no room for their key',
+    always(NodeTracking, 'tellEvicted', undefined),
+  ),
+  'epoch-untold': mutant(
+    'at a new epoch clients drop all near values',
+    always(NodeTracking, 'flush', undefined),
+  ),
+  'read-lease-by-wall-clock': mutant(
+    'a node counts read leases on its monotonic clock',
+    class extends NodeTracking {
+      protected override now({ holderMs }: HostClocks) {
+        return holderMs;
+      }
+    },
+  ),
+  'reads-granted-without-lease': mutant(
+    'only a primary under its write lease grants read leases',
+    always(NodeService, 'grantsReads', true),
+  ),
+  'writes-before-confirmation': mutant(
+    'the reply to a plain write also waits until clients have dropped the value',
+    class extends NodeService {
+      protected override waitsForNear(needsAll: boolean) {
+        return needsAll;
+      }
+    },
+  ),
+  'hot-keys-known-for-ever': mutant(
+    'a client reads hot keys from replicas only while their primary answers it',
+    always(KnownHotKeys, 'mayReadReplicas', true),
+  ),
+};
+
+const serviceMutants: Mutants = {
+  'delete-of-one': mutant(
+    'a delete is acknowledged by the in-sync set',
+    class extends NodeService {
+      protected override waitsForAll(findsNothing: boolean) {
+        return findsNothing;
+      }
+    },
+  ),
+  'nothing-deleted-by-one': mutant(
+    'a delete of a missing key also waits for the in-sync set, since other nodes may have the key',
+    class extends NodeService {
+      protected override waitsForAll(findsNothing: boolean) {
+        return !findsNothing;
+      }
+    },
+  ),
+  'any-slot': mutant('a node serves the slots of its own shard', always(NodeService, 'serves', true)),
+  'reads-never-end': mutant(
+    'reads without the lease stop after maxStale',
+    always(NodeService, 'isTooStale', false),
+  ),
+  'reads-unmarked': mutant(
+    'the reply to a read without the lease says so',
+    always(NodeService, 'saysLease', true),
+  ),
+  'late-slice': mutant(
+    'a slice of a full sync is not older than the writes sent before it',
+    class extends MapStore {
+      override walk() {
+        const walk = super.walk();
+        let late: readonly Write[] | undefined = [];
+        const next = () => {
+          const slice = late;
+          late = walk.next();
+          return slice;
+        };
+        return { next, end: walk.end };
+      }
+    },
+  ),
+  'fills-without-token': mutant(
+    'a fill needs a valid token',
+    class extends LoadLeases {
+      override fill(...args: Parameters<LoadLeases['fill']>) {
+        super.fill(...args);
+        return 'accepted' as const;
+      }
+    },
+  ),
+  'tokens-survive-epoch': mutant(
+    'a new epoch voids all tokens',
+    class extends LoadLeases {
+      override serve() {}
+    },
+  ),
+  'cut-off-fills': mutant(
+    'a fill needs the write lease',
+    class extends NodeLoadLeases {
+      override fill(key: string, token: string, _: boolean, clocks: HostClocks, effects: LoadEffects) {
+        return super.fill(key, token, true, clocks, effects);
+      }
+    },
+  ),
+  'delete-keeps-token': mutant(
+    'a delete voids the token of its key, even if the key is missing',
+    class extends NodeLoadLeases {
+      override changed(key: string, isDelete: boolean, effects: LoadEffects) {
+        if (!isDelete) super.changed(key, isDelete, effects);
+      }
+    },
+  ),
+  'load-lease-never-ends': mutant(
+    'a load lease expires',
+    class extends LoadLeases {
+      override ask(...args: Parameters<LoadLeases['ask']>) {
+        const options = args[5];
+        args[5] = { ...options, leaseMs: 100 * options.leaseMs };
+        return super.ask(...args);
+      }
+    },
+  ),
+  'waiters-of-epoch-forgotten': mutant(
+    'a new epoch wakes clients that wait for a load',
+    class extends NodeLoadLeases {
+      override serve(shard: Shard | undefined) {
+        super.serve(shard, { report: () => {}, say: () => {} });
+      }
+    },
+  ),
+};
+
+export const clusterMutants: Mutants = { ...machineMutants, ...serviceMutants, ...nearMutants };
+
+/** The mutants that no seed notices, and why. All mutants of src/cluster have a unit test. */
+export const UNNOTICED: Readonly<Record<string, string>> = {
+  'replaced-voters-count': 'a voter must be lost for good, and another one before the next change',
+  'pending-outlives-term': 'the leader of the next term publishes at once',
+  'repeat-applies-twice': 'a repeated change is refused here, since all changes are conditional',
+  'no-prevote': 'it only disturbs leaders',
+  'prevote-despite-leader': 'it only disturbs leaders',
+  'no-check-quorum': 'it only costs time during faults',
+  'publish-without-asking': 'it only costs time during faults',
+  'proposal-of-any-term': 'a late change is refused here, since all changes are conditional',
+  'proposes-to-leader-only': 'it only costs time during faults',
+  'renews-at-once': 'it only costs time during faults',
+  'deaf-counts-out': 'it costs time, and data if the shard starts empty',
+  'current-without-lease': 'clients seldom read from a replica that is cut off together with its primary',
+  'no-handover': 'it only costs the time of an election',
+  'any-cluster': 'the simulator has only one cluster',
+  'heartbeat-without-lease-extends': 'it only costs time while answers are lost',
+  'no-voter-silence': 'a change of voters, a lost lease and a deposal must meet within two seconds',
+  'duplicates-count': 'data folders are not copied',
+  'voters-stay-together':
+    'the replacement of a voter must share a zone with another one, as in one seed of 300',
+  'replicas-stay': 'all nodes run again when the faults have ended',
+  'counts-before-begun': 'a full sync must be overtaken by an attach and arrive a quarter of a second later',
+  'unheard-in-epoch': 'a replica must be silent for several epochs, and then be promoted',
+  'attach-chases': 'no round trip takes that long when faults have ended',
+  'current-when-received': 'a read right after a pause shows it, in one seed of 12,000',
+  'any-life-attaches': 'a message must outlive a restart and the full sync that follows',
+  'hot-keys-known-for-ever':
+    'a client must be stopped for 5 s, and read right after a write. The scenario of this name detects it',
+  'hand-over-at-once':
+    'another replica must lag, and the successor fail at once. The scenario of this name detects it',
+  'voter-wall-clock': 'the clocks of a majority must be set forward within a lease',
+};

@@ -1,0 +1,44 @@
+/** What clients that keep values near exchange with nodes, over connections. */
+import type { NodeId } from '#layers/topology';
+import type { Segment } from './reliable-stream.js';
+
+/** The keys that are kept near, and become hot. Other clients write them most. */
+export const NEAR_KEYS: readonly string[] = ['k0', 'k1', 'k2', 'k3'];
+
+export type NearQuestion =
+  /** LEASE.PUSHES. `sentMs`, on the clock of the client, comes back. */
+  | { readonly kind: 'beat'; readonly sentMs: number; readonly pushes: number }
+  | { readonly kind: 'read'; readonly id: number; readonly key: string; readonly sentMs: number }
+  /** The client serves nothing more that came over this connection, and closes it. */
+  | { readonly kind: 'end' };
+
+export type NearAnswer =
+  /** `count`: the pushes so far; undefined if the node grants no lease. */
+  | { readonly kind: 'beat'; readonly sentMs: number; readonly count: number | undefined }
+  | {
+      readonly kind: 'read';
+      readonly id: number;
+      readonly key: string;
+      readonly sentMs: number;
+      readonly epoch: number;
+      readonly value: number | undefined;
+      /** It is as good as an answer of the primary under its write lease. */
+      readonly isUnderLease: boolean;
+      /** The client may keep the value, and is told when it changes. */
+      readonly mayKeep: boolean;
+      readonly primary: NodeId | undefined;
+    }
+  /** The hot keys that may be read from these replicas. */
+  | { readonly kind: 'copies'; readonly keys: readonly string[]; readonly replicas: readonly NodeId[] }
+  /** The key has changed; without a key, everything. */
+  | { readonly kind: 'push'; readonly key: string | undefined };
+
+export type NearMessage =
+  | {
+      readonly kind: 'near/question';
+      readonly connection: string;
+      readonly segment: Segment<NearQuestion>;
+    }
+  | { readonly kind: 'near/answer'; readonly connection: string; readonly segment: Segment<NearAnswer> }
+  /** From the node: it has no such connection. */
+  | { readonly kind: 'near/closed'; readonly connection: string };

@@ -1,0 +1,201 @@
+/**
+ * What a simulated node remembers of clients that keep values near: their connections, who has read which key, and their
+ * read leases. As in the product
+ *
+ * - readers of a key are told when it changes, and when the table has no room for it
+ * - a new epoch tells everybody that everything has changed
+ */
+
+import { Random } from '#layers/base';
+import { ReadLeases } from '#layers/cluster';
+import type { NodeId } from '#layers/topology';
+import type { HostClocks } from '../../program.js';
+import { textHash } from '../../random-streams.js';
+import type { NearAnswer, NearMessage, NearQuestion } from './messages.js';
+import { ReliableStream } from './reliable-stream.js';
+
+/** Fewer than clients read, so that keys are evicted. */
+const MAX_KEYS = 3;
+/** Share of pushes at which the connection breaks, so that the push is lost. */
+const BREAK_PERCENT = 8;
+/** The client may hear of it so much later: the lease is over before. */
+const HALF_OPEN_MS = 1_000;
+const SILENT_MS = 2_000;
+
+export interface TrackingStep {
+  readonly clocks: HostClocks;
+  mark(name: string): void;
+  tell(client: NodeId, message: NearMessage): void;
+}
+
+interface Session {
+  readonly id: number;
+  readonly client: NodeId;
+  readonly connection: string;
+  readonly stream: ReliableStream<NearAnswer, NearQuestion>;
+  pushes: number;
+  /** The hot keys and replicas that it was told last, joined. */
+  hotKeys: string;
+  heardMs: number;
+}
+
+export class NodeTracking {
+  readonly #leases: ReadLeases;
+  /** By client and connection, and by id. */
+  readonly #sessions = new Map<string, Session>();
+  readonly #byId = new Map<number, Session>();
+  #lastId = 0;
+  /** By name: when the client of a former connection can hear of its end. */
+  readonly #former = new Map<string, number>();
+  /** Oldest first. */
+  readonly #readers = new Map<string, Set<number>>();
+
+  readonly #random: Random;
+
+  /** `life` is unique for each start of a node. */
+  constructor(life: string, clocks: HostClocks) {
+    this.#random = new Random(textHash(life));
+    this.#leases = new ReadLeases(this.now(clocks));
+  }
+
+  /** `answer` serves a question that was read from a connection; undefined needs no answer. */
+  receive(
+    client: NodeId,
+    message: Extract<NearMessage, { kind: 'near/question' }>,
+    answer: (session: number, question: NearQuestion) => NearAnswer | undefined,
+    step: TrackingStep,
+  ): void {
+    const { connection, segment } = message;
+    const name = `${client} ${connection}`;
+    let session = this.#sessions.get(name);
+    if (session === undefined) {
+      const formerMs = this.#former.get(name);
+      if (segment.number !== 1 || formerMs !== undefined) {
+        if (step.clocks.monotonicMs >= (formerMs ?? 0))
+          step.tell(client, { kind: 'near/closed', connection });
+        return;
+      }
+      const stream = new ReliableStream<NearAnswer, NearQuestion>();
+      session = { id: ++this.#lastId, client, connection, stream, pushes: 0, hotKeys: '', heardMs: 0 };
+      this.#sessions.set(name, session);
+      this.#byId.set(session.id, session);
+    }
+    session.heardMs = step.clocks.monotonicMs;
+    for (const question of session.stream.take(segment)) {
+      const answered = answer(session.id, question);
+      if (answered !== undefined) this.#send(session, answered, step);
+      if (question.kind === 'end') this.#forget(session, 0);
+    }
+  }
+
+  tick(step: TrackingStep): void {
+    const { monotonicMs } = step.clocks;
+    for (const session of this.#sessions.values()) {
+      const { client, connection, stream, heardMs } = session;
+      if (monotonicMs - heardMs >= SILENT_MS || stream.isStuck) {
+        this.#close(session, step);
+        continue;
+      }
+      const segment = stream.again(monotonicMs);
+      if (segment !== undefined) step.tell(client, { kind: 'near/answer', connection, segment });
+    }
+  }
+
+  /** Returns the count for the answer to a heartbeat. */
+  heartbeat(id: number, pushes: number, isGranted: boolean, { clocks }: TrackingStep): number | undefined {
+    this.#leases.heartbeat(id, pushes, isGranted, this.now(clocks));
+    return isGranted ? this.#byId.get(id)?.pushes : undefined;
+  }
+
+  /** The client serves nothing more that came over this connection. */
+  end(id: number): void {
+    this.#leases.released(id);
+  }
+
+  /** Tells each client that does not know them. */
+  tellHotKeys(keys: readonly string[], replicas: readonly NodeId[], step: TrackingStep): void {
+    const joined = keys.length === 0 ? '' : [...keys, ...replicas].join();
+    for (const session of this.#sessions.values()) {
+      if (session.hotKeys !== joined) this.#send(session, { kind: 'copies', keys, replicas }, step);
+      session.hotKeys = joined;
+    }
+  }
+
+  /** For `isSettled`: what the reply to a change of the key waits for. `knownOnly`: not for leases of former epochs. */
+  waitFor(key: string, knownOnly: boolean, { clocks }: TrackingStep): number {
+    return this.#leases.waitFor([key], this.now(clocks), knownOnly);
+  }
+
+  isSettled(wait: number, { clocks }: TrackingStep): boolean {
+    return this.#leases.isSettled(wait, this.now(clocks));
+  }
+
+  /** The clock for leases. */
+  protected now({ monotonicMs }: HostClocks): number {
+    return monotonicMs;
+  }
+
+  /** This connection has read the key. */
+  remember(id: number, key: string, step: TrackingStep): void {
+    const readers = this.#readers.get(key) ?? new Set();
+    readers.add(id);
+    this.#readers.delete(key);
+    this.#readers.set(key, readers);
+    const [oldest] = this.#readers;
+    if (this.#readers.size <= MAX_KEYS || oldest === undefined) return;
+    this.#readers.delete(oldest[0]);
+    this.tellEvicted(...oldest, step);
+  }
+
+  /** Without room for the key they would not hear of later changes. */
+  protected tellEvicted(key: string, readers: ReadonlySet<number>, step: TrackingStep): void {
+    for (const id of readers) this.#push(id, key, step);
+  }
+
+  changed(key: string, step: TrackingStep): void {
+    const readers = this.#readers.get(key);
+    this.#readers.delete(key);
+    for (const id of readers ?? []) this.#push(id, key, step);
+  }
+
+  /** This node is primary at a new epoch. */
+  begin(step: TrackingStep): void {
+    this.#leases.begin(this.now(step.clocks));
+    this.flush(step);
+  }
+
+  protected flush(step: TrackingStep): void {
+    this.#readers.clear();
+    for (const id of this.#byId.keys()) this.#push(id, undefined, step);
+    this.#leases.flushed();
+  }
+
+  #push(id: number, key: string | undefined, step: TrackingStep): void {
+    const session = this.#byId.get(id);
+    if (session !== undefined) session.pushes++;
+    this.#leases.pushed(id, key, session?.pushes ?? 0, this.now(step.clocks));
+    if (session === undefined) return;
+    if (this.#random.below(100) < BREAK_PERCENT) this.#close(session, step);
+    else this.#send(session, { kind: 'push', key }, step);
+  }
+
+  #close(session: Session, step: TrackingStep): void {
+    const { id, client, connection } = session;
+    this.#leases.closed(id);
+    const isHalfOpen = this.#random.below(2) === 0;
+    this.#forget(session, isHalfOpen ? step.clocks.monotonicMs + HALF_OPEN_MS : 0);
+    if (isHalfOpen) step.mark('half-open');
+    else step.tell(client, { kind: 'near/closed', connection });
+  }
+
+  #send({ client, connection, stream }: Session, answer: NearAnswer, { clocks, tell }: TrackingStep): void {
+    tell(client, { kind: 'near/answer', connection, segment: stream.next(answer, clocks.monotonicMs) });
+  }
+
+  #forget({ id, client, connection }: Session, tellsFromMs: number): void {
+    const name = `${client} ${connection}`;
+    this.#former.set(name, tellsFromMs);
+    this.#sessions.delete(name);
+    this.#byId.delete(id);
+  }
+}

@@ -1,0 +1,398 @@
+/**
+ * What a simulated node answers to its clients: `moved` for another shard, `down` without the lease or while a member
+ * of the in-sync set is silent. Reads are marked if they may be stale. Deletes, and writes with `needsAll`, are
+ * acknowledged when the in-sync set has them, and `uncertain` if the lease ends before. Other writes wait for near caches
+ * that have the key, and for replicas if `SharedKeys` says so.
+ */
+import { type AgentOutbox, type ClusterAgent, HandOver, type ShardCopy } from '#layers/cluster';
+import {
+  isRefusal,
+  type NodeId,
+  type NodeLife,
+  type Shard,
+  SlotTable,
+  type Topology,
+} from '#layers/topology';
+import type { HostClocks } from '../program.js';
+import type { ClusterFact } from './facts.js';
+import type { MapStore, Write } from './map-store.js';
+import type { ClientAnswer, ClientQuestion } from './messages.js';
+import type { NearAnswer, NearMessage, NearQuestion } from './near/messages.js';
+import { NodeHotKeys } from './near/node-hot-keys.js';
+import { NodeTracking, type TrackingStep } from './near/node-tracking.js';
+import { NodeLoadLeases } from './node-load-leases.js';
+import { ReplicaReads } from './replica-reads.js';
+import { slotOf } from './slot-of.js';
+
+/** Shorter than in the product. */
+export const MAX_STALE_MS = 3_000;
+
+export interface ServiceStep extends TrackingStep {
+  readonly agentOutbox: AgentOutbox;
+  report(fact: ClusterFact): void;
+  say(client: NodeId, answer: ClientAnswer): void;
+}
+
+export interface ServiceParts {
+  readonly self: NodeLife;
+  readonly agent: ClusterAgent;
+  readonly copy: ShardCopy<Write>;
+  readonly store: MapStore;
+  /** Whether keys become hot. */
+  readonly hasHotKeys: boolean;
+}
+
+/** For the in-sync set, and for clients that keep the key near. */
+interface Waiting {
+  readonly client: NodeId;
+  readonly id: number;
+  readonly shard: number;
+  readonly epoch: number;
+  readonly offset: number;
+  readonly write: Write;
+  /** The client was promised that all copies have it. */
+  readonly byAll: boolean;
+  readonly waitsForReplicas: boolean;
+  /** For `ReadLeases`. */
+  readonly wait: number;
+}
+
+type Done = Pick<Waiting, 'shard' | 'epoch' | 'offset' | 'write'>;
+type KeyQuestion = Exclude<
+  Extract<ClientQuestion, { readonly key: string }>,
+  { readonly kind: 'client/read-copy' }
+>;
+
+export class NodeService {
+  readonly #parts: ServiceParts;
+  readonly #loadLeases: NodeLoadLeases;
+  readonly #replicaReads: ReplicaReads;
+  readonly #tracking: NodeTracking;
+  readonly #hotKeys: NodeHotKeys | undefined;
+  /** The epoch in which this node is or was primary last. */
+  #epoch = 0;
+  #topology: Topology | undefined;
+  #slots: SlotTable | undefined;
+  #waiting: Waiting[] = [];
+  /** Until replicas have caught up. */
+  #postponed: { readonly client: NodeId; readonly question: ClientQuestion }[] = [];
+  #handOver: HandOver | undefined;
+  #handedOver: number | undefined;
+
+  constructor(parts: ServiceParts, clocks: HostClocks) {
+    const { self, store } = parts;
+    this.#parts = parts;
+    const life = `${self.node}-${self.incarnation}`;
+    this.#loadLeases = new NodeLoadLeases(store, life, clocks);
+    this.#tracking = new NodeTracking(life, clocks);
+    this.#replicaReads = new ReplicaReads(parts.copy, store, (key) => this.#isHere(key));
+    if (parts.hasHotKeys) this.#hotKeys = new NodeHotKeys(life);
+  }
+
+  /** The copy must have learnt it before. */
+  learn(topology: Topology, step: ServiceStep): void {
+    this.#topology = topology;
+    this.#slots = new SlotTable(topology.slots);
+    const { copy } = this.#parts;
+    const { role, shard } = copy;
+    this.#loadLeases.serve(role === 'primary' ? shard : undefined, step);
+    if (role === 'primary' && shard !== undefined && shard.epoch !== this.#epoch) {
+      this.#epoch = shard.epoch;
+      this.#tracking.begin(step);
+      if (topology.version > 1) this.#hotKeys?.shared.tookOver(step.clocks.monotonicMs);
+    }
+    this.acknowledge(step);
+  }
+
+  tick(step: ServiceStep): void {
+    this.#loadLeases.tick(step.clocks, step);
+    this.#tracking.tick(step);
+    this.#shareHotKeys(step);
+    if (this.#parts.copy.role === 'replica') this.#replicaReads.tick(step);
+    this.#continueHandOver(step);
+    this.answerWaiting(step);
+  }
+
+  /** Replicas may have caught up. */
+  answerWaiting(step: ServiceStep): void {
+    this.acknowledge(step);
+    if (this.#postponed.length === 0 || this.#parts.copy.isFull(step.clocks, true)) return;
+    const postponed = this.#postponed;
+    this.#postponed = [];
+    for (const { client, question } of postponed) this.answer(client, question, step);
+  }
+
+  answer(client: NodeId, question: ClientQuestion, step: ServiceStep): void {
+    const { clocks, agentOutbox } = step;
+    if (question.kind === 'client/hand-over') {
+      this.handOver(step);
+      return;
+    }
+    if (question.kind === 'client/voters') {
+      const voterVersion = this.#topology?.voterVersion;
+      if (voterVersion === undefined) return;
+      step.mark('change-voters');
+      const { voters } = question;
+      const change = { kind: 'set-voters', voterVersion, voters, reason: 'told to' } as const;
+      this.#parts.agent.propose([change], clocks, agentOutbox);
+      return;
+    }
+    if (question.kind === 'client/read-copy') {
+      this.#replicaReads.readHotKey(question.id, question.key, step);
+      return;
+    }
+    const answer = this.#serve(client, question, step);
+    if (answer !== undefined) step.say(client, answer);
+    else this.acknowledge(step);
+  }
+
+  /** A client that keeps values near. */
+  answerNear(
+    client: NodeId,
+    message: Extract<NearMessage, { kind: 'near/question' }>,
+    step: ServiceStep,
+  ): void {
+    const answer = (session: number, question: NearQuestion): NearAnswer | undefined => {
+      if (question.kind === 'read') return this.#readForNear(session, question, step);
+      if (question.kind === 'end') {
+        this.#tracking.end(session);
+        return undefined;
+      }
+      const { sentMs, pushes } = question;
+      const isGranted = this.grantsReads(this.holdsLease(step));
+      return { kind: 'beat', sentMs, count: this.#tracking.heartbeat(session, pushes, isGranted, step) };
+    };
+    this.#tracking.receive(client, message, answer, step);
+    this.acknowledge(step);
+  }
+
+  /** If this is a primary with a replica in sync. */
+  handOver(step: ServiceStep): void {
+    const { self, copy } = this.#parts;
+    if (this.isHandingOver) return;
+    const begun = HandOver.begin(self, copy, undefined, step.clocks);
+    if (isRefusal(begun)) return;
+    step.mark('hand-over');
+    step.report({ kind: 'begins-hand-over' });
+    this.#handOver = begun;
+    this.#continueHandOver(step);
+  }
+
+  get isHandingOver(): boolean {
+    return this.#handOver !== undefined || this.#handedOver !== undefined;
+  }
+
+  settled(proposal: number): void {
+    if (proposal === this.#handedOver) this.#handedOver = undefined;
+  }
+
+  /** Answers writes that the in-sync set has, and those that were lost with their epoch. */
+  acknowledge(step: ServiceStep): void {
+    if (this.#waiting.length === 0) return;
+    const { copy } = this.#parts;
+    const { shard, confirmed } = copy;
+    this.#waiting = this.#waiting.filter((one) => {
+      const isOurs = copy.role === 'primary' && shard?.id === one.shard && shard.epoch === one.epoch;
+      const { id, epoch, offset, write, byAll } = one;
+      const isReplicated = !one.waitsForReplicas || confirmed >= offset;
+      if (isOurs && (!isReplicated || !this.#tracking.isSettled(one.wait, step))) return true;
+      if (isOurs && this.#isUnderLease(one.shard, epoch, step)) {
+        step.report({ kind: 'acknowledged', shard: one.shard, epoch, ...write, byAll, offset });
+        step.say(one.client, { kind: 'client/done', id, value: undefined, isUnderLease: true });
+      } else {
+        step.say(one.client, { kind: 'client/uncertain', id });
+      }
+      return false;
+    });
+  }
+
+  tellLease(step: ServiceStep): void {
+    if (!this.holdsLease(step)) return;
+    const { copy, agent } = this.#parts;
+    const { clocks, agentOutbox } = step;
+    copy.learnLease(agent.writableDeadlineMs(clocks, agentOutbox) - clocks.monotonicMs, clocks);
+  }
+
+  holdsLease(step: ServiceStep): boolean {
+    const { role, shard } = this.#parts.copy;
+    return role === 'primary' && shard !== undefined && this.#isUnderLease(shard.id, shard.epoch, step);
+  }
+
+  mayWrite({ id, epoch }: Shard, step: ServiceStep): boolean {
+    return this.#isUnderLease(id, epoch, step) && this.#takesWrites(step);
+  }
+
+  /** Undefined if it is acknowledged later. */
+  #serve(client: NodeId, question: KeyQuestion, step: ServiceStep): ClientAnswer | undefined {
+    const { self, copy, store } = this.#parts;
+    const { id, key } = question;
+    const { shard } = copy;
+    const owner = this.#slots?.ownerOf(slotOf(key));
+    const primary = this.#topology?.shards.find((one) => one.id === owner)?.primary;
+    const isOurs = this.serves(owner) && copy.role === 'primary';
+    if (question.kind === 'client/read' && question.atReplica && shard?.id === owner && !isOurs) {
+      const isExact = this.#replicaReads.isExact(question.key, step);
+      return this.#read(question, isExact ? 0 : copy.staleMs(step.clocks), isExact, step);
+    }
+    if (!isOurs && primary !== undefined && primary.node !== self.node) {
+      return { kind: 'client/moved', id, to: primary.node };
+    }
+    if (!isOurs || shard === undefined) return { kind: 'client/down', id };
+    const isUnderLease = this.#isUnderLease(shard.id, shard.epoch, step);
+    const writes = question.kind !== 'client/read' && question.kind !== 'client/load';
+    if (writes && isUnderLease && copy.isFull(step.clocks, this.#postponed.length > 0)) {
+      step.mark('write-postponed');
+      this.#postponed.push({ client, question });
+      return undefined;
+    }
+    switch (question.kind) {
+      case 'client/read':
+        return this.#readHere(question, isUnderLease, step);
+      case 'client/load':
+        if (store.entries.has(key)) return this.#readHere(question, isUnderLease, step);
+        step.mark(isUnderLease ? 'load' : 'load-without-lease');
+        return this.#loadLeases.ask(client, id, key, step.clocks, step);
+      case 'client/fill': {
+        const mayFill = isUnderLease && this.#takesWrites(step);
+        const isAccepted = this.#loadLeases.fill(key, question.token, mayFill, step.clocks, step);
+        step.mark(isAccepted ? 'fill' : 'fill-refused');
+        if (isAccepted)
+          this.#acknowledgeAlone(this.#execute({ key, value: question.value }, shard, step), step);
+        return { kind: 'client/filled', id, isAccepted };
+      }
+    }
+    if (!isUnderLease || !this.#takesWrites(step)) return { kind: 'client/down', id };
+    const value = question.kind === 'client/write' ? question.value : undefined;
+    const findsNothing = value === undefined && !store.entries.has(key);
+    const done = findsNothing
+      ? this.#deleteNothing(key, shard, step)
+      : this.#execute({ key, value }, shard, step);
+    const needsAll = question.kind === 'client/delete' || question.needsAll;
+    const isHot = this.#hotKeys?.shared.mustWait(key) === true;
+    const waitsForReplicas = needsAll ? this.waitsForAll(findsNothing) : isHot;
+    const wait = this.waitsForNear(needsAll) ? this.#tracking.waitFor(key, !needsAll, step) : 0;
+    if (waitsForReplicas || wait !== 0) {
+      this.#waiting.push({ client, id, ...done, byAll: needsAll, waitsForReplicas, wait });
+      return undefined;
+    }
+    this.#acknowledgeAlone(done, step, needsAll);
+    return { kind: 'client/done', id, value: undefined, isUnderLease };
+  }
+
+  /** Whether a heartbeat is answered with a read lease. */
+  protected grantsReads(isUnderLease: boolean): boolean {
+    return isUnderLease;
+  }
+
+  protected serves(shard: number | undefined): boolean {
+    return this.#parts.copy.shard?.id === shard;
+  }
+
+  protected waitsForAll(_findsNothing: boolean): boolean {
+    return true;
+  }
+
+  protected waitsForNear(_needsAll: boolean): boolean {
+    return true;
+  }
+
+  protected isTooStale(staleMs: number): boolean {
+    return staleMs > MAX_STALE_MS;
+  }
+
+  protected saysLease(isUnderLease: boolean): boolean {
+    return isUnderLease;
+  }
+
+  #isHere(key: string): boolean {
+    const { shard } = this.#parts.copy;
+    return shard !== undefined && this.#slots?.ownerOf(slotOf(key)) === shard.id;
+  }
+
+  #shareHotKeys(step: ServiceStep): void {
+    if (this.#hotKeys === undefined) return;
+    const { copy } = this.#parts;
+    const followers = copy.followers(step.clocks);
+    const hasCopies = followers.some(({ isInSync }) => isInSync);
+    const keys = this.#hotKeys.tick(copy, (key) => hasCopies && this.#isHere(key), step.clocks);
+    this.#tracking.tellHotKeys(
+      keys,
+      followers.map(({ node }) => node),
+      step,
+    );
+  }
+
+  #readForNear(
+    session: number,
+    question: Extract<NearQuestion, { kind: 'read' }>,
+    step: ServiceStep,
+  ): NearAnswer {
+    const { key } = question;
+    const { copy } = this.#parts;
+    const owner = this.#slots?.ownerOf(slotOf(key));
+    const primary = this.#topology?.shards.find((one) => one.id === owner)?.primary?.node;
+    const isPrimary = this.#isHere(key) && this.holdsLease(step);
+    const isUnderLease = isPrimary || this.#replicaReads.isExact(key, step);
+    const value = isUnderLease ? this.#parts.store.entries.get(key) : undefined;
+    if (isPrimary) this.#tracking.remember(session, key, step);
+    if (isUnderLease && !isPrimary) step.mark('replica-read');
+    return { ...question, epoch: copy.shard?.epoch ?? 0, value, isUnderLease, mayKeep: isPrimary, primary };
+  }
+
+  #readHere(question: KeyQuestion, isUnderLease: boolean, step: ServiceStep): ClientAnswer {
+    const staleMs = isUnderLease ? 0 : this.#parts.copy.staleMs(step.clocks);
+    return this.#read(question, staleMs, isUnderLease, step);
+  }
+
+  #read({ id, key }: KeyQuestion, staleMs: number, isUnderLease: boolean, step: ServiceStep): ClientAnswer {
+    if (!isUnderLease && this.isTooStale(staleMs)) return { kind: 'client/down', id };
+    if (!isUnderLease) step.mark('stale-read');
+    const value = this.#parts.store.entries.get(key);
+    return { kind: 'client/done', id, value, isUnderLease: this.saysLease(isUnderLease) };
+  }
+
+  #execute(write: Write, shard: Shard, step: ServiceStep): Done {
+    const { store, copy } = this.#parts;
+    store.do(write);
+    const offset = copy.append(write);
+    const of = { shard: shard.id, epoch: shard.epoch, offset };
+    step.report({ kind: 'wrote', ...of, ...write, monotonicMs: step.clocks.monotonicMs });
+    this.#loadLeases.changed(write.key, write.value === undefined, step);
+    this.#tracking.changed(write.key, step);
+    this.#hotKeys?.written(write.key, step.clocks);
+    return { ...of, write };
+  }
+
+  /** Other nodes may still have the key, so they must confirm this, too. */
+  #deleteNothing(key: string, shard: Shard, step: ServiceStep): Done {
+    const of = { shard: shard.id, epoch: shard.epoch, offset: this.#parts.copy.held?.offset ?? 0 };
+    step.report({ kind: 'deleted-nothing', ...of, key });
+    this.#loadLeases.changed(key, true, step);
+    this.#tracking.changed(key, step);
+    return { ...of, write: { key, value: undefined } };
+  }
+
+  #acknowledgeAlone({ write, ...of }: Done, step: ServiceStep, byAll = false): void {
+    step.report({ kind: 'acknowledged', ...of, ...write, byAll });
+  }
+
+  /** Releases the lease and asks for the next primary in one step. */
+  #continueHandOver({ clocks, agentOutbox, report }: ServiceStep): void {
+    const { agent, copy } = this.#parts;
+    const next = this.#handOver?.outcome(copy, clocks);
+    if (next === undefined) return;
+    this.#handOver = undefined;
+    if (isRefusal(next)) return;
+    report({ kind: 'hands-over', shard: next.shard, epoch: next.epoch, to: next.to });
+    agent.release(clocks, agentOutbox);
+    this.#handedOver = agent.propose([next], clocks, agentOutbox);
+  }
+
+  #takesWrites({ clocks }: ServiceStep): boolean {
+    return this.#handOver === undefined && this.#parts.copy.mayWrite(clocks);
+  }
+
+  #isUnderLease(shard: number, epoch: number, { clocks, agentOutbox }: ServiceStep): boolean {
+    return this.#parts.agent.mayWrite(shard, epoch, clocks, agentOutbox);
+  }
+}

@@ -1,0 +1,25 @@
+/** All mutants of this layer, for the simulator: the one file beside `index.ts` that another layer imports. */
+import { assert } from '#layers/base';
+import { agentMutants } from './agent-mutants.js';
+import { type Mutants, withMutants } from './define-mutant.js';
+import { leaseMutants } from './lease-mutants.js';
+import { readLeaseMutants } from './read-lease-mutants.js';
+import { registerMutants } from './register-mutants.js';
+import { replicationMutants } from './replication-mutants.js';
+
+export { always, type Mutants, mutant, withMutants } from './define-mutant.js';
+
+export const clusterMutants: Mutants = {
+  ...registerMutants,
+  ...leaseMutants,
+  ...readLeaseMutants,
+  ...replicationMutants,
+  ...agentMutants,
+};
+
+/** Runs this without one rule. */
+export function without<T>(name: string, run: () => T): T {
+  const found = clusterMutants[name];
+  assert(found !== undefined, `there is no mutant '${name}'`);
+  return withMutants([found], run);
+}
