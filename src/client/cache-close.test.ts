@@ -7,11 +7,11 @@ import { CacheWorld, Database, read, settle, watch } from './cache-world.testkit
 import {
   EARLY_LEASE_MS,
   type Engine,
-  type EngineHost,
+  type EngineListener,
   type EngineOptions,
-  plainReading,
+  returnAnswer,
 } from './drivers/engine.js';
-import { MemoryEngine } from './drivers/memory/memory-driver.js';
+import { MemoryDriver } from './drivers/memory/memory-driver.js';
 import { ClientError } from './errors.js';
 import { resolveBehavior } from './options.js';
 import { jsonSerializer } from './values/serializer.js';
@@ -127,10 +127,16 @@ test('a process that is frozen during an early refresh delays other processes on
   await read(world, cache.set('k', 'old', { ttl: '10s' }), 9_900);
   // It asks for the lease, and then neither fills nor renews it.
   const ignore = (): void => {};
-  const host = { woken: ignore, invalidated: ignore, unsound: ignore, sound: ignore, reachable: ignore };
+  const host = {
+    onLoadFinished: ignore,
+    onInvalidated: ignore,
+    onUntrusted: ignore,
+    onTrusted: ignore,
+    onReachability: ignore,
+  };
   const options = { serializer: jsonSerializer, leaseMs: 60_000, tracks: false };
-  const frozen = new MemoryEngine(world.memory, options, { ...host, drawTicket: () => 0 });
-  assert.equal((await frozen.read('k', 'early', 200, plainReading)).status, 'refresh');
+  const frozen = new MemoryDriver(world.memory, options, { ...host, drawTicket: () => 0 });
+  assert.equal((await frozen.read('k', 'early', 200, returnAnswer)).status, 'refresh');
   await world.pass(105);
   const waiting = watch(cache.getOrLoad('k', () => 'new'));
   await settle();
@@ -142,15 +148,15 @@ test('a process that is frozen during an early refresh delays other processes on
 test('a lease that is granted while the cache is being closed is given back before the connections are closed', async () => {
   const world = new CacheWorld();
   const steps: string[] = [];
-  class SlowEngine extends MemoryEngine {
+  class SlowEngine extends MemoryDriver {
     override async read<R>(...[key, mode, deadlineMs, reading]: Parameters<Engine['read']>): Promise<R> {
-      const answer = await super.read(key, mode, deadlineMs, plainReading);
+      const answer = await super.read(key, mode, deadlineMs, returnAnswer);
       return world.after(50, () => {
         steps.push(answer.status);
-        return reading.answered(answer) as R;
+        return reading.onAnswer(answer) as R;
       });
     }
-    override fail(...args: Parameters<MemoryEngine['fail']>): Promise<boolean> {
+    override fail(...args: Parameters<MemoryDriver['fail']>): Promise<boolean> {
       steps.push('given back');
       return super.fail(...args);
     }
@@ -159,7 +165,7 @@ test('a lease that is granted while the cache is being closed is given back befo
       super.close();
     }
   }
-  const startEngine = (host: EngineHost, options: EngineOptions) =>
+  const startEngine = (host: EngineListener, options: EngineOptions) =>
     new SlowEngine(world.memory, options, host);
   const cache = new Cache(new CacheCore(resolveBehavior({}, []), startEngine, world.time, 1));
   const loaded = watch(cache.getOrLoad('k', () => world.after(1_000, () => 1)));

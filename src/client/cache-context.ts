@@ -2,22 +2,22 @@
 
 import type { RandomSource } from '../base/index.js';
 import type { Backpressure } from './batch/backpressure.js';
-import type { Batches } from './batch/batch-windows.js';
+import type { BatchWindows } from './batch/batch-windows.js';
 import type { Engine, Payload } from './drivers/engine.js';
 import type { Events } from './events.js';
 import type { PendingTags } from './invalidate/pending-tags.pure.js';
-import type { Regions } from './invalidate/region-set.js';
+import type { RegionSet } from './invalidate/region-set.js';
 import { isEscaped } from './key-names.js';
 import type { LoadPermit } from './limit/load-permit.js';
-import type { Group } from './limit/loader-group.js';
+import type { LoaderGroup } from './limit/loader-group.js';
 import type { Caller } from './load/caller.js';
 import type { LoadWaiters } from './load/load-waiters.js';
 import type { OngoingWork } from './load/ongoing-work.js';
 import type { SharedErrors } from './load/shared-errors.js';
-import type { LoadTable } from './load/single-flight.pure.js';
-import type { KeptLoads } from './load/unstored-values.pure.js';
+import type { SingleFlight } from './load/single-flight.pure.js';
+import type { UnstoredValues } from './load/unstored-values.pure.js';
 import type { NearValues } from './near/near-values.js';
-import type { AwayNodes } from './routing/unreachable-nodes.js';
+import type { UnreachableNodes } from './routing/unreachable-nodes.js';
 import type { CacheCounts } from './stats.js';
 import { isTagName } from './tag-names.js';
 import type { TimeSource } from './time.js';
@@ -27,21 +27,21 @@ import type { WriteOrder } from './write/write-order.js';
 
 export interface CacheContext {
   readonly engine: Engine;
-  readonly away: AwayNodes;
+  readonly away: UnreachableNodes;
   /** The prefix of the cache, without that of a part. */
   readonly prefix: string;
   readonly serializer: Serializer;
   /** Whether answers contain values in stored form, which are decoded here and not by the engine. */
   readonly decodes: boolean;
   readonly near: NearValues | undefined;
-  readonly table: LoadTable<Caller>;
+  readonly table: SingleFlight<Caller>;
   /** What this process has loaded while its node could store nothing. */
-  readonly kept: KeptLoads<Payload>;
+  readonly kept: UnstoredValues<Payload>;
   readonly waiters: LoadWaiters;
   /** Leases of loads and writes under way. That of a write is kept until the write has ended, also after `close`. */
   readonly leases: Set<{ giveBack(): Promise<boolean> }>;
   readonly order: WriteOrder;
-  readonly batches: Batches;
+  readonly batches: BatchWindows;
   readonly backpressure: Backpressure;
   readonly pendingTags: PendingTags;
   readonly sharedErrors: SharedErrors;
@@ -49,7 +49,7 @@ export interface CacheContext {
   readonly writes: OngoingWork;
   /** Loads and refreshes under way. */
   readonly loading: OngoingWork;
-  readonly groups: ReadonlyMap<string, Group>;
+  readonly groups: ReadonlyMap<string, LoaderGroup>;
   /** Running loaders, by name of the key. */
   readonly loaders: Map<string, LoadPermit>;
   /** How many loaders read a key, by its name. */
@@ -57,7 +57,7 @@ export interface CacheContext {
   readonly events: Events;
   readonly counts: CacheCounts;
   /** Undefined without `alsoInvalidate`. */
-  readonly regions: Regions | undefined;
+  readonly regions: RegionSet | undefined;
   readonly losses: ValueLosses;
   readonly time: TimeSource;
   readonly random: RandomSource;

@@ -1,32 +1,32 @@
 /** What a cache and its parts share: the engine, the near cache, loads, invalidations, events and counters. */
 import { Random } from '../base/index.js';
 import { Backpressure } from './batch/backpressure.js';
-import { Batches } from './batch/batch-windows.js';
+import { BatchWindows } from './batch/batch-windows.js';
 import { type CacheContext, forget, forgetWhere } from './cache-context.js';
 import type { ResolvedLoadOptions } from './call-options.js';
-import type { Engine, EngineHost, EngineOptions } from './drivers/engine.js';
+import type { Engine, EngineListener, EngineOptions } from './drivers/engine.js';
 import { Events } from './events.js';
-import { InvalidateFeed } from './invalidate/invalidate-event.js';
+import { InvalidateEvent } from './invalidate/invalidate-event.js';
 import { Invalidator } from './invalidate/invalidator.js';
 import { PendingTags } from './invalidate/pending-tags.pure.js';
 import type { RegionStorage } from './invalidate/region.js';
 import { startRegions } from './invalidate/region-set.js';
 import { keyOf } from './key-names.js';
-import { GroupShares } from './limit/limit-sharing.js';
-import { Group } from './limit/loader-group.js';
+import { LimitSharing } from './limit/limit-sharing.js';
+import { LoaderGroup } from './limit/loader-group.js';
 import { GetOrLoad } from './load/get-or-load.js';
 import { LoadWaiters } from './load/load-waiters.js';
 import { OngoingWork } from './load/ongoing-work.js';
 import { leasesGivenBack } from './load/settle.js';
 import { SharedErrors } from './load/shared-errors.js';
-import { LoadTable } from './load/single-flight.pure.js';
-import { KeptLoads } from './load/unstored-values.pure.js';
-import { HotReads } from './near/hot-key-tracker.js';
+import { SingleFlight } from './load/single-flight.pure.js';
+import { UnstoredValues } from './load/unstored-values.pure.js';
+import { HotKeyTracker } from './near/hot-key-tracker.js';
 import { NearValues } from './near/near-values.js';
 import type { ResolvedBehavior } from './options.js';
 import { noteCacheError } from './report-errors.js';
 import type { FeedSources } from './routing/feed-sources.js';
-import { AwayNodes, warnUnreachable } from './routing/unreachable-nodes.js';
+import { UnreachableNodes, warnUnreachable } from './routing/unreachable-nodes.js';
 import { CacheCounts } from './stats.js';
 import type { TimeSource } from './time.js';
 import { asStored, CacheSerializer, jsonSerializer } from './values/serializer.js';
@@ -41,13 +41,13 @@ export class CacheCore {
   readonly reader: GetOrLoad;
   readonly invalidator: Invalidator;
   readonly writer: Writer;
-  readonly #groupShares: GroupShares;
-  readonly #invalidateFeed: InvalidateFeed;
+  readonly #groupShares: LimitSharing;
+  readonly #invalidateFeed: InvalidateEvent;
   #closing: Promise<void> | undefined;
 
   constructor(
     behavior: ResolvedBehavior,
-    startEngine: (host: EngineHost, options: EngineOptions) => Engine,
+    startEngine: (host: EngineListener, options: EngineOptions) => Engine,
     time: TimeSource,
     seed: number,
     sources: FeedSources = {},
@@ -62,7 +62,7 @@ export class CacheCore {
     const hot =
       nearOptions === undefined || nearOptions.keys === 'all'
         ? undefined
-        : new HotReads(behavior, events, time, random);
+        : new HotKeyTracker(behavior, events, time, random);
     const near =
       nearOptions === undefined ? undefined : new NearValues(nearOptions, serializer, time, random, hot);
     // Clones of a value are made from its stored form, unless that is JSON.
@@ -70,24 +70,24 @@ export class CacheCore {
     const pendingTags = new PendingTags();
     const backpressure = new Backpressure(time, behavior.invalidationDeadlineMs, behavior.batchWindow.keys);
     const waiters = new LoadWaiters();
-    const away = new AwayNodes();
-    const table: CacheContext['table'] = new LoadTable();
-    const host: EngineHost = {
-      woken: (key) => waiters.wake(key),
-      invalidated: (name) => {
+    const away = new UnreachableNodes();
+    const table: CacheContext['table'] = new SingleFlight();
+    const host: EngineListener = {
+      onLoadFinished: (key) => waiters.wake(key),
+      onInvalidated: (name) => {
         if (name === undefined) forgetWhere(this.context, () => true);
         else forget(this.context, name);
       },
-      unsound: (node) => near?.unsound(node),
-      sound: (sinceMs, node, leasedUntilMs) => near?.sound(node, sinceMs, leasedUntilMs),
-      offersLeases: (isOffered, node) => near?.offersLeases(isOffered, node),
-      nearRefused: (error) => noteCacheError(this.context, 'near', undefined, error),
-      busy: (name, by, node) => {
+      onUntrusted: (node) => near?.unsound(node),
+      onTrusted: (sinceMs, node, leasedUntilMs) => near?.sound(node, sinceMs, leasedUntilMs),
+      onReadLeasesOffered: (isOffered, node) => near?.offersLeases(isOffered, node),
+      onTrackingRefused: (error) => noteCacheError(this.context, 'near', undefined, error),
+      onBusyKey: (name, by, node) => {
         if (name.startsWith(prefix)) events.emit('busyKey', { key: keyOf(behavior, name), by, node });
       },
       drawTicket: () => near?.drawTicket() ?? 0,
       takeNearReads: (node, most) => near?.takeReads(most, (name) => engine.nodeOf(name) === node) ?? [],
-      reachable: (problem, home, node) => {
+      onReachability: (problem, home, node) => {
         // The node no longer knows which reads wait for a load.
         waiters.wakeAll();
         if (problem === undefined) this.invalidator.hasten(home);
@@ -103,7 +103,7 @@ export class CacheCore {
       tracks: near !== undefined && nearOptions?.keys !== 'hot if exact',
     });
     const groups = new Map(
-      [...behavior.groups].map(([name, options]) => [name, new Group(name, options, time)]),
+      [...behavior.groups].map(([name, options]) => [name, new LoaderGroup(name, options, time)]),
     );
     this.context = {
       engine,
@@ -113,11 +113,11 @@ export class CacheCore {
       decodes,
       near,
       table,
-      kept: new KeptLoads(),
+      kept: new UnstoredValues(),
       waiters,
       leases: new Set(),
       order: new WriteOrder(backpressure),
-      batches: new Batches(behavior.batchWindow),
+      batches: new BatchWindows(behavior.batchWindow),
       backpressure,
       pendingTags,
       sharedErrors: new SharedErrors(),
@@ -146,8 +146,8 @@ export class CacheCore {
       longestMs: ttlMs + Math.max(staleWhileRevalidateMs, staleIfErrorMs),
       unansweredReads: 0,
     };
-    this.#groupShares = new GroupShares(this.context, sources);
-    this.#invalidateFeed = new InvalidateFeed(this.context, sources);
+    this.#groupShares = new LimitSharing(this.context, sources);
+    this.#invalidateFeed = new InvalidateEvent(this.context, sources);
     this.reader = new GetOrLoad(this.context);
     this.invalidator = new Invalidator(this.context, prefix, behavior.invalidationDeadlineMs);
     this.writer = new Writer(this.context, this.invalidator);

@@ -4,8 +4,8 @@ import { test } from 'node:test';
 import { Cache } from './cache.js';
 import { CacheCore } from './cache-core.js';
 import { CacheWorld, read } from './cache-world.testkit.js';
-import type { EngineHost } from './drivers/engine.js';
-import { MemoryEngine } from './drivers/memory/memory-driver.js';
+import type { EngineListener } from './drivers/engine.js';
+import { MemoryDriver } from './drivers/memory/memory-driver.js';
 import { ClientError } from './errors.js';
 import { resolveBehavior } from './options.js';
 
@@ -44,12 +44,12 @@ test('reads that get the error of another process are counted', async () => {
 
 test('servers that cannot be reached are listed', () => {
   const { memory, time } = new CacheWorld();
-  const hosts: EngineHost[] = [];
+  const hosts: EngineListener[] = [];
   const core = new CacheCore(
     resolveBehavior({}, []),
     (host, options) => {
       hosts.push(host);
-      return new MemoryEngine(memory, options, host);
+      return new MemoryDriver(memory, options, host);
     },
     time,
     1,
@@ -58,7 +58,7 @@ test('servers that cannot be reached are listed', () => {
   cache.on('reachable', () => {});
   const problem = new ClientError('CONNECTION_LOST', 'gone');
   const reported = (error: ClientError | undefined, server?: string): readonly string[] => {
-    hosts[0]?.reachable(error, 0, server);
+    hosts[0]?.onReachability(error, 0, server);
     return cache.stats().unreachable;
   };
   assert.deepEqual(cache.stats().unreachable, []);

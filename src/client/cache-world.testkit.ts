@@ -11,15 +11,15 @@ import { Cache } from './cache.js';
 import { CacheCore } from './cache-core.js';
 import {
   type Engine,
-  type EngineHost,
+  type EngineListener,
   type EngineOptions,
-  plainReading,
-  type Reading,
-  readOf,
+  handleRead,
+  type ReadHandler,
+  returnAnswer,
   tagIsPending,
 } from './drivers/engine.js';
 import { CacheMemory } from './drivers/memory/cache-memory.js';
-import { MemoryEngine } from './drivers/memory/memory-driver.js';
+import { MemoryDriver } from './drivers/memory/memory-driver.js';
 import { type CacheBehavior, resolveBehavior, throwProblems } from './options.js';
 import type { Timer, TimeSource } from './time.js';
 
@@ -75,7 +75,7 @@ export class CacheWorld {
   /** If set, answers say that they may be this old, as those of a node without its write lease. */
   staleMs: number | undefined;
   /** The hosts and options of the engines, in the order of the caches. */
-  readonly hosts: EngineHost[] = [];
+  readonly hosts: EngineListener[] = [];
   readonly options: EngineOptions[] = [];
   /** The calls of engines. */
   readonly calls: string[] = [];
@@ -108,10 +108,10 @@ export class CacheWorld {
     });
   }
 
-  #engine(host: EngineHost, options: EngineOptions): Engine {
+  #engine(host: EngineListener, options: EngineOptions): Engine {
     this.hosts.push(host);
     this.options.push(options);
-    const engine = new MemoryEngine(this.memory, options, host);
+    const engine = new MemoryDriver(this.memory, options, host);
     return new Proxy(engine, {
       get: (target, name) => {
         const value = Reflect.get(target, name, target) as unknown;
@@ -120,7 +120,7 @@ export class CacheWorld {
           this.calls.push(String(name));
           // As a node does, which cannot tell the tags of a value.
           if (name === 'read' && options.pendingTags?.isEmpty === false)
-            return readOf(Promise.reject(tagIsPending()), args[3] as Reading<unknown>);
+            return handleRead(Promise.reject(tagIsPending()), args[3] as ReadHandler<unknown>);
           if (name === 'read') return this.#read(target, ...(args as Parameters<Engine['read']>));
           const isCall = !notCalls.has(String(name));
           if (isCall && this.failure !== undefined && this.isDown(String(args[0])))
@@ -139,16 +139,17 @@ export class CacheWorld {
   }
 
   #read(engine: Engine, ...[key, mode, deadlineMs, reading]: Parameters<Engine['read']>): Promise<unknown> {
-    if (this.failure !== undefined && this.isDown(key)) return readOf(Promise.reject(this.failure), reading);
+    if (this.failure !== undefined && this.isDown(key))
+      return handleRead(Promise.reject(this.failure), reading);
     const { staleMs } = this;
     if (staleMs !== undefined)
-      return readOf(
-        engine.read(key, mode, deadlineMs, plainReading).then((answer) => ({ ...answer, staleMs })),
+      return handleRead(
+        engine.read(key, mode, deadlineMs, returnAnswer).then((answer) => ({ ...answer, staleMs })),
         reading,
       );
     if (this.answerMs === 0) return engine.read(key, mode, deadlineMs, reading);
-    const asked = engine.read(key, mode, deadlineMs, plainReading);
-    return readOf(
+    const asked = engine.read(key, mode, deadlineMs, returnAnswer);
+    return handleRead(
       asked.then((answer) => this.after(this.answerMs, () => answer)),
       reading,
     );

@@ -19,7 +19,7 @@ import { ClientOptionsError } from './errors.js';
 import { resolveRegions } from './invalidate/region-options.js';
 import type { CacheBehavior } from './options.js';
 import { checkNames, checkObject, resolveBehavior, throwProblems } from './options.js';
-import { newRandom } from './random.js';
+import { createRandom } from './random.js';
 import { READS_FROM, type ReadsFrom } from './routing/cluster/cluster-routes.pure.js';
 import { clientStorage } from './storage/client-storage.js';
 import { memoryStorage, newMemoryStorage } from './storage/memory-storage.js';
@@ -81,7 +81,7 @@ export function createCache(where: string | CacheOptions): Cache {
   // Only a cache that never waits for a server can follow the fake timers of a test.
   const time = options.memory !== undefined && regions.length === 0 ? localTime : hostTime;
   return new Cache(
-    new CacheCore(behavior, startEngine, time, newRandom().uint32(), feeds, regions, keyPrefix),
+    new CacheCore(behavior, startEngine, time, createRandom().uint32(), feeds, regions, keyPrefix),
   );
 }
 

@@ -18,25 +18,25 @@ export { SentinelGroup } from './connection/sentinel-group.js';
 export { utf8Text } from './connection/string-decoders.js';
 export type { CacheNode, CacheOptions } from './create-cache.js';
 export { createCache } from './create-cache.js';
-export type { EngineServer } from './drivers/driver-connection.js';
+export type { DriverServer as EngineServer } from './drivers/driver-connection.js';
 export {
   type Answer,
   type AnswerStatus,
   type ClusterStats,
   type Engine,
   type EngineCluster,
-  type EngineHost,
+  type EngineListener as EngineHost,
   type EngineOptions,
   type KeyPlace,
   type Payload,
-  plainReading,
-  type Reading,
+  type ReadHandler as Reading,
   type ReadMode,
+  returnAnswer as plainReading,
 } from './drivers/engine.js';
 export { CacheMemory, type CacheMemoryOptions } from './drivers/memory/cache-memory.js';
-export { MemoryEngine } from './drivers/memory/memory-driver.js';
-export { NuthatchEngine } from './drivers/nuthatch/nuthatch-driver.js';
-export { makeRedisEngine } from './drivers/redis/connect-redis.js';
+export { MemoryDriver as MemoryEngine } from './drivers/memory/memory-driver.js';
+export { NuthatchDriver as NuthatchEngine } from './drivers/nuthatch/nuthatch-driver.js';
+export { createRedisDriver as makeRedisEngine } from './drivers/redis/connect-redis.js';
 export type {
   ExistingClient,
   GlideClient,
@@ -45,7 +45,7 @@ export type {
   NodeRedisCluster,
   NodeRedisSentinel,
 } from './drivers/redis/existing-clients/existing-client.js';
-export { redisEngineOver } from './drivers/redis/existing-clients/existing-client-driver.js';
+export { createExistingClientDriver as redisEngineOver } from './drivers/redis/existing-clients/existing-client-driver.js';
 export {
   ClientError,
   type ClientErrorCode,
@@ -64,10 +64,16 @@ export type { LoadContext, Loader } from './load/load-request.js';
 export type { Explanation, Peeked } from './load/peek-and-explain.js';
 export type { CacheBehavior, NearCacheOptions } from './options.js';
 export type { ClusterKind } from './routing/cluster/cluster-kind.js';
-export { ClusterEngine, type ClusterEngineOptions } from './routing/cluster/cluster-router.js';
+export {
+  ClusterRouter as ClusterEngine,
+  type ClusterRouterOptions as ClusterEngineOptions,
+} from './routing/cluster/cluster-router.js';
 export { redisCluster } from './routing/cluster/redis/redis-cluster.js';
 export { DetectEngine } from './routing/detect-engine.js';
-export { RoutedEngine, type RoutedEngineOptions } from './routing/ring/ring-router.js';
+export {
+  RingRouter as RoutedEngine,
+  type RingRouterOptions as RoutedEngineOptions,
+} from './routing/ring/ring-router.js';
 export type { EngineMaker, EngineMakers, FoundServer } from './routing/server-kind.js';
 export type { CacheStats, HotKeyStats } from './stats.js';
 export type { CacheServer } from './storage/server-storage.js';

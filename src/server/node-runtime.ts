@@ -28,7 +28,7 @@ import { Intake } from './connection/intake.js';
 import { Limits } from './connection/limits.js';
 import { Outbox } from './connection/outbox.js';
 import { NodeMode, Session } from './connection/session.js';
-import { Sessions } from './connection/session-table.js';
+import { SessionTable } from './connection/session-table.js';
 import type { Wire } from './connection/wire.js';
 import { Cron } from './cron.js';
 import { buildCommands } from './dispatch/command.js';
@@ -76,7 +76,7 @@ export class NodeRuntime implements CommandNode {
   readonly pubsub: PubSub;
   readonly commands = buildCommands(handlers);
   readonly blocks = new BlockPool();
-  readonly sessions: Sessions<CommandSession>;
+  readonly sessions: SessionTable<CommandSession>;
   readonly limits = new Limits(this);
   readonly outbox = new Outbox(this.limits, this.blocks);
   readonly intake = new Intake(this);
@@ -126,7 +126,7 @@ export class NodeRuntime implements CommandNode {
     this.hotKeys.busyKey.onWarning = (found) => pushBusyKey(found, this.sessions.all(), this.outbox);
     this.keyspace.onFlushing = (db) => this.hotKeys.forget(db === ALL_DATABASES ? undefined : db);
     this.pubsub = new PubSub(this);
-    this.sessions = new Sessions(this);
+    this.sessions = new SessionTable(this);
     this.latency = new Latency(options.latencyThresholdMs, () => this.clock.wallMs());
     this.refreshMeasuring();
   }

@@ -2,12 +2,12 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Block } from '../base/index.js';
 import { LeaseClient } from './lease-record.js';
-import { LeaseRecords, leaseId } from './lease-table.js';
+import { LeaseTable, leaseId } from './lease-table.js';
 
 const idOf = (db: number, key: string): string => leaseId(db, Block.of(key), 0, key.length);
 
 test('a record is found by the bytes of its key until it ends, also among more records than the filter has buckets', () => {
-  const records = new LeaseRecords('t', 2 ** 30, 0);
+  const records = new LeaseTable('t', 2 ** 30, 0);
   const client = new LeaseClient();
   const keys = Array.from({ length: 10_000 }, (_, n) => (n === 0 ? '' : `k\xff${n}`));
   const grants = keys.map((key) => records.open(idOf(3, key), 'loading', client, 1_000, 0));
@@ -20,7 +20,7 @@ test('a record is found by the bytes of its key until it ends, also among more r
 });
 
 test('a record ends once, although its client is closed while all records end', () => {
-  const records = new LeaseRecords('t', 2 ** 20, 0);
+  const records = new LeaseTable('t', 2 ** 20, 0);
   let listeners = 0;
   records.onListening = (change) => void (listeners += change);
   records.onWake = (client) => records.release(client);

@@ -22,7 +22,7 @@ const WHEEL = { tickMs: 16, slots: 512 };
 const BUCKET_BITS = 12;
 export type WakeReason = 'filled' | 'failed' | 'freed';
 
-export class LeaseRecords {
+export class LeaseTable {
   /** Called with 1 for the first record, and with -1 after the last one. */
   onListening: (change: 1 | -1) => void = () => {};
   onWake: (client: LeaseClient, db: number, key: string, reason: WakeReason) => void = () => {};

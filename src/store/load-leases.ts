@@ -31,7 +31,7 @@
 import type { Block } from '../base/index.js';
 import type { Ref } from './layout.js';
 import type { Grant, LeaseClient, LeaseRecord, LeaseState } from './lease-record.js';
-import { databaseOf, LeaseRecords, leaseId } from './lease-table.js';
+import { databaseOf, LeaseTable, leaseId } from './lease-table.js';
 import type { Loaded, Store } from './store.js';
 import { TagChanges } from './tag-changes.js';
 
@@ -81,7 +81,7 @@ export type LeasedStore = Readonly<
 export type FillOutcome = 'accepted' | 'refused' | 'too large';
 
 export class LoadLeases {
-  readonly records: LeaseRecords;
+  readonly records: LeaseTable;
   /** Called after the entry of a tag was made. */
   onNewTag: (db: number, name: Block) => void = () => {};
   readonly #tagChanges = new TagChanges();
@@ -93,7 +93,7 @@ export class LoadLeases {
   constructor(store: LeasedStore, incarnation: string, maxBytes: number, nowMs: number) {
     this.#store = store;
     this.#incarnation = incarnation;
-    this.records = new LeaseRecords(`${incarnation}.0.0.`, maxBytes, nowMs);
+    this.records = new LeaseTable(`${incarnation}.0.0.`, maxBytes, nowMs);
   }
 
   /**

@@ -1,7 +1,11 @@
 /** For the suite of engines: a cluster in this process, of two shards with a replica each. */
 import { Random } from '#layers/base';
-import { ClusterEngine, Connection, hostTime, ReplyFailure, utf8Text } from '#layers/client';
+import { ReplyFailure } from '#layers/client';
 import { startTestCluster, type TestCluster } from '#layers/testing';
+import { Connection } from '#src/client/connection/connection.js';
+import { utf8Text } from '#src/client/connection/string-decoders.js';
+import { ClusterRouter } from '#src/client/routing/cluster/cluster-router.js';
+import { hostTime } from '#src/client/time.js';
 import { DEADLINE_MS, type EngineWorld } from './world.js';
 
 const MAX_HOPS = 5;
@@ -22,7 +26,7 @@ export async function startClusterWorld(): Promise<EngineWorld> {
   let seed = 1;
   return {
     connect: (options, host) =>
-      new ClusterEngine(
+      new ClusterRouter(
         { ...options, seeds, reads: 'primary', time: hostTime, random: new Random(seed++) },
         host,
       ),

@@ -1,13 +1,9 @@
 /** For the suite of engines: memory of this process, of one node or several, with a clock that a test moves. */
-import {
-  CacheMemory,
-  type Engine,
-  type EngineHost,
-  type EngineOptions,
-  MemoryEngine,
-  RoutedEngine,
-  type TimeSource,
-} from '#layers/client';
+import { CacheMemory } from '#layers/client';
+import type { Engine, EngineListener, EngineOptions } from '#src/client/drivers/engine.js';
+import { MemoryDriver } from '#src/client/drivers/memory/memory-driver.js';
+import { RingRouter } from '#src/client/routing/ring/ring-router.js';
+import type { TimeSource } from '#src/client/time.js';
 import { Seeded } from '../harness/seeded.js';
 import type { EngineWorld } from './world.js';
 
@@ -18,11 +14,11 @@ export function memoryWorld(...ids: readonly string[]): () => Promise<EngineWorl
   return async () => {
     const { time, pass } = movableTime();
     const memories = new Map(ids.map((id) => [id, new CacheMemory({ maxBytes: MAX_BYTES, time })]));
-    const connect = (options: EngineOptions, host: EngineHost): Engine => {
-      const make = (id: string, node: number, inner: EngineHost): Engine =>
-        new MemoryEngine(memories.get(id) as CacheMemory, { ...options, node }, inner);
+    const connect = (options: EngineOptions, host: EngineListener): Engine => {
+      const make = (id: string, node: number, inner: EngineListener): Engine =>
+        new MemoryDriver(memories.get(id) as CacheMemory, { ...options, node }, inner);
       if (ids.length === 1) return make(ids[0], 0, host);
-      return new RoutedEngine({ nodes: ids.map((id) => ({ id })), make, time, random }, host);
+      return new RingRouter({ nodes: ids.map((id) => ({ id })), make, time, random }, host);
     };
     return {
       connect,

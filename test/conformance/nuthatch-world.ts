@@ -1,6 +1,10 @@
 /** For the suite of engines: a node in this process, behind a proxy, with a clock that a test moves. */
-import { Connection, DetectEngine, type EngineServer, utf8Text } from '#layers/client';
+
 import { startNode } from '#layers/server';
+import { Connection } from '#src/client/connection/connection.js';
+import { utf8Text } from '#src/client/connection/string-decoders.js';
+import type { DriverServer } from '#src/client/drivers/driver-connection.js';
+import { DetectEngine } from '#src/client/routing/detect-engine.js';
 import { TcpProxy } from '../harness/tcp-proxy.js';
 import { DEADLINE_MS, type EngineWorld } from './world.js';
 
@@ -16,7 +20,7 @@ export async function startNuthatchWorld(): Promise<EngineWorld> {
   };
   const node = await startNode({ port: 0, maxMemoryBytes: MAX_MEMORY_BYTES, clock, log: silent });
   const proxy = await TcpProxy.start(node.port);
-  const server: EngineServer = { port: proxy.port, connectDeadlineMs: DEADLINE_MS, maxRetryMs: 50 };
+  const server: DriverServer = { port: proxy.port, connectDeadlineMs: DEADLINE_MS, maxRetryMs: 50 };
   const other = new Connection({ port: node.port, deadlineMs: DEADLINE_MS });
   await other.ready();
   return {

@@ -1,6 +1,8 @@
 /** For the suite of engines: a real cluster of Redis or Valkey servers. */
 import { Random, textSlot } from '#layers/base';
-import { ClusterEngine, hostTime, redisCluster } from '#layers/client';
+import { ClusterRouter } from '#src/client/routing/cluster/cluster-router.js';
+import { redisCluster } from '#src/client/routing/cluster/redis/redis-cluster.js';
+import { hostTime } from '#src/client/time.js';
 import { RedisCluster } from '../harness/redis-cluster.js';
 import { DEADLINE_MS, type EngineWorld } from './world.js';
 
@@ -11,7 +13,7 @@ export async function startRedisClusterWorld(program: string): Promise<EngineWor
   let seed = 1;
   return {
     connect: (options, host) =>
-      new ClusterEngine(
+      new ClusterRouter(
         {
           ...options,
           ...{ seeds, reads: 'primary', time: hostTime, random: new Random(seed++) },

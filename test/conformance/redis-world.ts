@@ -1,14 +1,10 @@
 /** For the suite of engines: Redis or Valkey behind a proxy, over our connection or another client. */
-import {
-  Connection,
-  DetectEngine,
-  type Engine,
-  type EngineHost,
-  type EngineOptions,
-  makeRedisEngine,
-  redisEngineOver,
-  utf8Text,
-} from '#layers/client';
+import { Connection } from '#src/client/connection/connection.js';
+import { utf8Text } from '#src/client/connection/string-decoders.js';
+import type { Engine, EngineListener, EngineOptions } from '#src/client/drivers/engine.js';
+import { createRedisDriver } from '#src/client/drivers/redis/connect-redis.js';
+import { createExistingClientDriver } from '#src/client/drivers/redis/existing-clients/existing-client-driver.js';
+import { DetectEngine } from '#src/client/routing/detect-engine.js';
 import { startRedis } from '../harness/servers.js';
 import { TcpProxy } from '../harness/tcp-proxy.js';
 import {
@@ -22,7 +18,7 @@ import { startProxiedCluster } from './proxied-cluster.js';
 import { DEADLINE_MS, type EngineWorld } from './world.js';
 
 export interface Way {
-  connect(port: number, options: EngineOptions, host: EngineHost): Engine;
+  connect(port: number, options: EngineOptions, host: EngineListener): Engine;
   start?(port: number): Promise<void>;
   /** Ends what the engines do not close. */
   end?(): Promise<void>;
@@ -33,7 +29,7 @@ export function ownConnections(): Way {
   return {
     connect: (port, options, host) =>
       new DetectEngine({ port, connectDeadlineMs: DEADLINE_MS, maxRetryMs: RETRY_MS }, options, host, {
-        redis: makeRedisEngine,
+        redis: createRedisDriver,
       }),
   };
 }
@@ -54,7 +50,7 @@ export function existingClients(make: MakeClient): Way {
     },
     connect(port, options, host) {
       const { client } = shared ?? (made(port) as TestClient);
-      return redisEngineOver(client, options, host);
+      return createExistingClientDriver(client, options, host);
     },
     async end() {
       for (const client of clients) (await client).end();

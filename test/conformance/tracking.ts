@@ -1,6 +1,6 @@
 /** What a near cache relies on: after a read, each change by others is reported, in the order of the answers. */
 import assert from 'node:assert/strict';
-import type { Answer } from '#layers/client';
+import type { Answer } from '#src/client/drivers/engine.js';
 import { eventually } from '../harness/eventually.js';
 import type { Cases } from './conformance.js';
 import { newTag } from './tags.js';

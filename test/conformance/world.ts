@@ -9,17 +9,16 @@
  * and lifetimes, or waits if it cannot move its server's clock.
  */
 import assert from 'node:assert/strict';
+import { ClientError, jsonSerializer } from '#layers/client';
 import {
   type Answer,
-  ClientError,
   type Engine,
-  type EngineHost,
+  type EngineListener,
   type EngineOptions,
-  jsonSerializer,
   type Payload,
-  plainReading,
   type ReadMode,
-} from '#layers/client';
+  returnAnswer,
+} from '#src/client/drivers/engine.js';
 import { eventually } from '../harness/eventually.js';
 
 /** For calls that must not fail on a busy machine. */
@@ -29,7 +28,7 @@ const LONG_LEASE_MS = 30_000;
 
 export interface EngineWorld {
   /** Another client of the cache. */
-  connect(options: EngineOptions, host: EngineHost): Engine;
+  connect(options: EngineOptions, host: EngineListener): Engine;
   /** Lets this time pass for leases and lifetimes. */
   pass(ms: number): Promise<void>;
   /** Runs a command as another client of the server. Resolves to its reply, bulks as text. */
@@ -63,7 +62,7 @@ interface Told {
 }
 
 /** An engine, and a host that records everything. */
-export class EngineClient implements EngineHost {
+export class EngineClient implements EngineListener {
   readonly engine: Engine;
   readonly told: Told[] = [];
   /** Answers and reports so far. A ticket is the number at its answer. */
@@ -75,7 +74,7 @@ export class EngineClient implements EngineHost {
   }
 
   read(key: string, mode: ReadMode = 'lease'): Promise<Answer> {
-    return this.engine.read(key, mode, DEADLINE_MS, plainReading);
+    return this.engine.read(key, mode, DEADLINE_MS, returnAnswer);
   }
 
   /** Reads a key that is to be loaded. Returns the token. */
@@ -144,21 +143,21 @@ export class EngineClient implements EngineHost {
     await eventually(() => this.count(what, key) >= times, `${what} ${key ?? ''} was told`);
   }
 
-  woken(key: string): void {
+  onLoadFinished(key: string): void {
     this.#note('woken', key);
   }
 
-  invalidated(key: string | undefined): void {
+  onInvalidated(key: string | undefined): void {
     this.#note('invalidated', key);
   }
 
-  unsound(): void {
+  onUntrusted(): void {
     this.#note('unsound');
   }
 
-  sound(): void {}
+  onTrusted(): void {}
 
-  reachable(problem: Error | undefined): void {
+  onReachability(problem: Error | undefined): void {
     this.#note(problem === undefined ? 'reachable' : 'unreachable');
   }
 

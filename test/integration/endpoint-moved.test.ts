@@ -10,7 +10,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { Connection, createCache, utf8Text } from '#layers/client';
+import { createCache } from '#layers/client';
+import { Connection } from '#src/client/connection/connection.js';
+import { utf8Text } from '#src/client/connection/string-decoders.js';
 import { missingRedis, startRedis, type TestServer } from '../harness/servers.js';
 
 const DEADLINE_MS = 10_000;

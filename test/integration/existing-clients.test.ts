@@ -7,13 +7,12 @@ import {
   type Cache,
   ClientOptionsError,
   createCache,
-  type Engine,
   type ExistingClient,
   jsonSerializer,
   type NodeRedisClient,
-  plainReading,
-  redisEngineOver,
 } from '#layers/client';
+import { type Engine, returnAnswer } from '#src/client/drivers/engine.js';
+import { createExistingClientDriver } from '#src/client/drivers/redis/existing-clients/existing-client-driver.js';
 import { ioredisLibrary, nodeRedisLibrary } from '../conformance/existing-clients.js';
 import { existingClients, startRedisWorld } from '../conformance/redis-world.js';
 import { DEADLINE_MS, EngineClient, failsWith, Stage } from '../conformance/world.js';
@@ -21,7 +20,14 @@ import { freePort, missingRedis, startNuthatch, startRedis, type TestServer } fr
 
 const skip = missingRedis();
 const options = { serializer: jsonSerializer, leaseMs: 5_000, tracks: false };
-const host = { woken() {}, invalidated() {}, unsound() {}, sound() {}, drawTicket: () => 0, reachable() {} };
+const host = {
+  onLoadFinished() {},
+  onInvalidated() {},
+  onUntrusted() {},
+  onTrusted() {},
+  drawTicket: () => 0,
+  onReachability() {},
+};
 const DEADLINE = '10s';
 
 interface PrefixedClient {
@@ -192,10 +198,10 @@ test('a client object that is connected to a Nuthatch node is refused, with the 
   await nodeRedis.connect();
   try {
     for (const client of [ioredis, nodeRedis]) {
-      const engine = redisEngineOver(client, options, host);
+      const engine = createExistingClientDriver(client, options, host);
       const error = { code: 'UNSUPPORTED_SERVER', message: /give createCache its URL/ };
       await assert.rejects(engine.ready(), error);
-      await assert.rejects(engine.read('k', 'lease', DEADLINE_MS, plainReading), error);
+      await assert.rejects(engine.read('k', 'lease', DEADLINE_MS, returnAnswer), error);
       engine.close();
     }
   } finally {
@@ -238,9 +244,9 @@ describe('client objects that the application passes', { skip }, () => {
     absent.on('error', () => {});
     const notYet = createClient({ socket: { port } });
     for (const client of [absent, notYet]) {
-      const engine = redisEngineOver(client, options, host);
+      const engine = createExistingClientDriver(client, options, host);
       await assert.rejects(
-        engine.read('k', 'lease', DEADLINE_MS, plainReading),
+        engine.read('k', 'lease', DEADLINE_MS, returnAnswer),
         failsWith(['NOT_CONNECTED'], true),
       );
       const ready = engine.ready();
@@ -258,7 +264,7 @@ describe('client objects that the application passes', { skip }, () => {
     await Promise.all([ioredis.ping(), nodeRedis.connect()]);
     for (const client of [ioredis, nodeRedis] as (ExistingClient & { eventNames(): unknown[] })[]) {
       const before = client.eventNames().length;
-      const used = new EngineClient((all, its) => redisEngineOver(client, all, its), {});
+      const used = new EngineClient((all, its) => createExistingClientDriver(client, all, its), {});
       await used.engine.ready();
       await used.hears('reachable');
       const under = assert.rejects(used.read('k'), failsWith(['CLOSED'], false));
@@ -277,7 +283,7 @@ describe('client objects that the application passes', { skip }, () => {
   test('with auto-pipelining, the client sends our commands as all others', async () => {
     const server = await startRedis();
     const client = new Redis({ port: server?.port ?? 0, enableAutoPipelining: true });
-    const used = new EngineClient((all, its) => redisEngineOver(client, all, its), {});
+    const used = new EngineClient((all, its) => createExistingClientDriver(client, all, its), {});
     try {
       await used.engine.ready();
       await used.put('k', 1);
@@ -297,7 +303,7 @@ describe('client objects that the application passes', { skip }, () => {
       createCluster({ rootNodes: [] }),
       createSentinel({ name: 'main', sentinelRootNodes: [] }),
     ];
-    for (const client of clients) redisEngineOver(client, options, host).close();
+    for (const client of clients) createExistingClientDriver(client, options, host).close();
   });
 
   test('unsupported clients and options are refused, with an alternative', () => {
@@ -313,7 +319,8 @@ describe('client objects that the application passes', { skip }, () => {
       ['redis://:secret@localhost', false, /^client is a string; give .* or a URL as url\.$/],
     ];
     for (const [client, tracks, problem] of refused) {
-      const make = (): Engine => redisEngineOver(client as ExistingClient, { ...options, tracks }, host);
+      const make = (): Engine =>
+        createExistingClientDriver(client as ExistingClient, { ...options, tracks }, host);
       assert.throws(make, (error: unknown) => {
         assert.ok(error instanceof ClientOptionsError);
         assert.match(error.problems.join(' '), problem);

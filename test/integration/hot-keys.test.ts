@@ -1,7 +1,9 @@
 /** `near: 'hot'` over a real node: the reads of a hot key that reach it. */
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
-import { type Cache, Connection, createCache, utf8Text } from '#layers/client';
+import { type Cache, createCache } from '#layers/client';
+import { Connection } from '#src/client/connection/connection.js';
+import { utf8Text } from '#src/client/connection/string-decoders.js';
 import { startNuthatch, type TestServer } from '../harness/servers.js';
 
 const CACHES = 8;

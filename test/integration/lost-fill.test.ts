@@ -1,7 +1,8 @@
 /** A failover of Redis can lose the value of a load, and keep its lease: replication is asynchronous. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { Connection, createCache } from '#layers/client';
+import { createCache } from '#layers/client';
+import { Connection } from '#src/client/connection/connection.js';
 import { missingRedis, startRedis, type TestServer } from '../harness/servers.js';
 import { TcpProxy } from '../harness/tcp-proxy.js';
 

@@ -1,15 +1,12 @@
 /** A node and its client count the same number of invalidations, whatever is read and written. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import {
-  Connection,
-  jsonSerializer,
-  NuthatchEngine,
-  plainReading,
-  type Timer,
-  type TimeSource,
-  utf8Text,
-} from '#layers/client';
+import { jsonSerializer } from '#layers/client';
+import { Connection } from '#src/client/connection/connection.js';
+import { utf8Text } from '#src/client/connection/string-decoders.js';
+import { returnAnswer } from '#src/client/drivers/engine.js';
+import { NuthatchDriver } from '#src/client/drivers/nuthatch/nuthatch-driver.js';
+import type { Timer, TimeSource } from '#src/client/time.js';
 import { eventually } from '../harness/eventually.js';
 import { startNuthatch } from '../harness/servers.js';
 
@@ -44,17 +41,17 @@ class TestTime implements TimeSource {
 test('the client notices that it has received all invalidations, under load', async () => {
   const node = await startNuthatch();
   const time = new TestTime();
-  const told = { invalidated: 0, unsound: 0, sound: 0 };
+  const told = { invalidated: 0, untrusted: 0, trusted: 0 };
   const host = {
-    woken() {},
-    invalidated: () => void told.invalidated++,
-    unsound: () => void told.unsound++,
-    sound: () => void told.sound++,
+    onLoadFinished() {},
+    onInvalidated: () => void told.invalidated++,
+    onUntrusted: () => void told.untrusted++,
+    onTrusted: () => void told.trusted++,
     drawTicket: () => 0,
-    reachable() {},
+    onReachability() {},
   };
   const options = { serializer: jsonSerializer, leaseMs: 5_000, tracks: true };
-  const engine = new NuthatchEngine({ port: node.port, time }, options, host);
+  const engine = new NuthatchDriver({ port: node.port, time }, options, host);
   const other = new Connection({ port: node.port, deadlineMs: DEADLINE_MS });
   try {
     await Promise.all([engine.ready(), other.ready()]);
@@ -64,7 +61,7 @@ test('the client notices that it has received all invalidations, under load', as
     for (let round = 1; round <= ROUNDS; round++) {
       const work: Promise<unknown>[] = [];
       for (let i = 0; i < 100; i++) {
-        work.push(engine.read(key(), 'look', DEADLINE_MS, plainReading));
+        work.push(engine.read(key(), 'look', DEADLINE_MS, returnAnswer));
         if (i % 5 === 0) work.push(engine.put(key(), payload, DEADLINE_MS));
         if (i % 7 === 0) work.push(other.call(['MSET', key(), '2', key(), '3']));
         if (i % 30 === 0) work.push(other.call(['UNLINK', key(), key()]));
@@ -72,15 +69,15 @@ test('the client notices that it has received all invalidations, under load', as
         if (i === 50) time.pass(BEAT_MS);
       }
       if (round % 10 === 0) work.push(other.call(['FLUSHDB']));
-      const before = told.sound;
+      const before = told.trusted;
       await Promise.all(work);
-      await eventually(() => told.sound > before, 'the node has returned the number of its invalidations');
+      await eventually(() => told.trusted > before, 'the node has returned the number of its invalidations');
     }
     assert.ok(told.invalidated > ROUNDS);
-    assert.equal(told.unsound, 0);
+    assert.equal(told.untrusted, 0);
     const info = JSON.stringify(await other.call(['INFO', 'commandstats'], { decode: utf8Text }));
     const [, asked] = /cmdstat_lease\.pushes:calls=(\d+),/.exec(info) ?? [];
-    assert.ok(Number(asked) >= told.sound, 'the counts were compared each time');
+    assert.ok(Number(asked) >= told.trusted, 'the counts were compared each time');
   } finally {
     engine.close();
     other.close();

@@ -7,7 +7,9 @@ import { join } from 'node:path';
 import { after, before, describe, it } from 'node:test';
 import { connect } from 'node:tls';
 import { promisify } from 'node:util';
-import { Connection, createCache, utf8Text } from '#layers/client';
+import { createCache } from '#layers/client';
+import { Connection } from '#src/client/connection/connection.js';
+import { utf8Text } from '#src/client/connection/string-decoders.js';
 import { Command, nuthatch, withNode } from '../harness/run-nuthatch.js';
 import { freePort, missing } from '../harness/servers.js';
 

@@ -1,14 +1,9 @@
 /** Over real servers: values of another serializer count as missing, and values that others SET are read as text. */
 import assert from 'node:assert/strict';
 import { after, before, describe, test } from 'node:test';
-import {
-  type Cache,
-  type CacheBehavior,
-  Connection,
-  createCache,
-  type Serializer,
-  utf8Text,
-} from '#layers/client';
+import { type Cache, type CacheBehavior, createCache, type Serializer } from '#layers/client';
+import { Connection } from '#src/client/connection/connection.js';
+import { utf8Text } from '#src/client/connection/string-decoders.js';
 import { missingRedis, startNuthatch, startRedis, type TestServer } from '../harness/servers.js';
 
 /** JSON with a required mark before it. */

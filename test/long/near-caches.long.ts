@@ -1,7 +1,8 @@
 /** Near caches over real servers: lost and delayed invalidations, and the limit of their size. */
 import assert from 'node:assert/strict';
 import { after, before, describe, test } from 'node:test';
-import { type Cache, Connection, createCache } from '#layers/client';
+import { type Cache, createCache } from '#layers/client';
+import { Connection } from '#src/client/connection/connection.js';
 import { eventually } from '../harness/eventually.js';
 import { missing, missingRedis, startNuthatch, startRedis, type TestServer } from '../harness/servers.js';
 import { SplicingProxy } from '../harness/splicing-proxy.js';

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Random } from '#layers/base';
-import { Ring } from '#src/client/routing/ring/hash-ring.pure.js';
+import { HashRing } from '#src/client/routing/ring/hash-ring.pure.js';
 
 const random = new Random(7);
 const randomNames = Array.from({ length: 101 }, () => `${random.uint32().toString(36)}:6379`);
@@ -20,7 +20,7 @@ for (const [name, nameOf, worst, count] of sets) {
   test(`from 3 to 100 nodes no share exceeds 1.10 times the mean: ${name}`, () => {
     const largest = new Map<number, number>();
     for (let nodes = 3; nodes <= 100; nodes++) {
-      const ring = new Ring(Array.from({ length: nodes }, (_, i) => ({ id: nameOf(i + 1) })));
+      const ring = new HashRing(Array.from({ length: nodes }, (_, i) => ({ id: nameOf(i + 1) })));
       largest.set(nodes, Math.max(...ring.shares().values()) * nodes);
     }
     const [[at, share]] = [...largest].sort((a, b) => b[1] - a[1]);

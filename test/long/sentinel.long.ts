@@ -1,7 +1,8 @@
 /** Caches over servers that Sentinels watch: the suite of engines, and failovers. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { type Cache, ClientError, createCache, utf8Text } from '#layers/client';
+import { type Cache, ClientError, createCache } from '#layers/client';
+import { utf8Text } from '#src/client/connection/string-decoders.js';
 import { testEngine } from '../conformance/conformance.js';
 import { type GroupMember, SentinelServers, startSentinelWorld } from '../conformance/sentinel-world.js';
 import { eventually } from '../harness/eventually.js';

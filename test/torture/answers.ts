@@ -9,7 +9,9 @@
  *
  * Simultaneous reads of one key are not distinguished: an answer to one counts for all.
  */
-import { type Answer, ClusterEngine, NuthatchEngine, type Reading, type ReadMode } from '#layers/client';
+import type { Answer, ReadHandler, ReadMode } from '#src/client/drivers/engine.js';
+import { NuthatchDriver } from '#src/client/drivers/nuthatch/nuthatch-driver.js';
+import { ClusterRouter } from '#src/client/routing/cluster/cluster-router.js';
 
 export interface Heard {
   staleMs: number;
@@ -24,43 +26,43 @@ export class Answers {
 
   /** Records all engines of this process from now on. */
   listen(): void {
-    const { read } = ClusterEngine.prototype;
+    const { read } = ClusterRouter.prototype;
     this.#countReplicas();
     const heard = (key: string, staleMs: number): void => this.#hear(key, staleMs);
-    ClusterEngine.prototype.read = function <R>(
-      this: ClusterEngine,
+    ClusterRouter.prototype.read = function <R>(
+      this: ClusterRouter,
       key: string,
       mode: ReadMode,
       deadlineMs: number,
-      reading: Reading<R>,
+      reading: ReadHandler<R>,
     ): Promise<R> {
-      const answered = (answer: Answer): R | Promise<R> => {
+      const onAnswer = (answer: Answer): R | Promise<R> => {
         heard(key, answer.staleMs ?? 0);
-        return reading.answered(answer);
+        return reading.onAnswer(answer);
       };
-      const failed = (error: unknown): R | Promise<R> => {
+      const onError = (error: unknown): R | Promise<R> => {
         heard(key, Number.POSITIVE_INFINITY);
-        return reading.failed(error);
+        return reading.onError(error);
       };
-      return read.call(this, key, mode, deadlineMs, { answered, failed }) as Promise<R>;
+      return read.call(this, key, mode, deadlineMs, { onAnswer, onError }) as Promise<R>;
     };
   }
 
   #countReplicas(): void {
-    const { read } = NuthatchEngine.prototype;
+    const { read } = NuthatchDriver.prototype;
     const count = (): void => void this.fromReplicas++;
-    NuthatchEngine.prototype.read = function <R>(
-      this: NuthatchEngine,
+    NuthatchDriver.prototype.read = function <R>(
+      this: NuthatchDriver,
       key: string,
       mode: ReadMode,
       deadlineMs: number,
-      reading: Reading<R>,
+      reading: ReadHandler<R>,
     ): Promise<R> {
-      const answered = (answer: Answer): R | Promise<R> => {
+      const onAnswer = (answer: Answer): R | Promise<R> => {
         if (answer.status === 'hit' && answer.staleMs === undefined) count();
-        return reading.answered(answer);
+        return reading.onAnswer(answer);
       };
-      const counted = { answered, failed: (error: unknown) => reading.failed(error) };
+      const counted = { onAnswer, onError: (error: unknown) => reading.onError(error) };
       return read.call(this, key, mode, deadlineMs, mode === 'copy' ? counted : reading) as Promise<R>;
     };
   }

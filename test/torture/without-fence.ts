@@ -5,7 +5,10 @@
  *   redis      the script that fills     ->  the script that puts, with the same arguments but the token
  *   memory     fill                              ->  put
  */
-import { type Argument, type CacheMemory, Connection } from '#layers/client';
+
+import type { CacheMemory } from '#layers/client';
+import type { Argument } from '#src/client/connection/command-encoder.js';
+import { Connection } from '#src/client/connection/connection.js';
 
 type Call = (args: readonly Argument[], options?: object) => Promise<unknown>;
 

@@ -30,7 +30,7 @@ export interface BatchRequest<V> {
   start(key: string, value: V): StartedCall;
 }
 
-export class Batches {
+export class BatchWindows {
   readonly window: BatchWindow;
   /** The batches with unsent keys, oldest first. */
   readonly #open = new Map<Batch<unknown>, Promise<unknown>>();

@@ -3,7 +3,7 @@ import { createSecureContext, type ConnectionOptions as TlsConnectionOptions } f
 import { addressText, type RandomSource } from '../../base/index.js';
 import { type Reply, type ReplyLimits, replyLimits } from '../../resp/index.js';
 import { ClientOptionsError } from '../errors.js';
-import { newRandom } from '../random.js';
+import { createRandom } from '../random.js';
 import { hostTime, type TimeSource } from '../time.js';
 import type { Argument } from './command-encoder.js';
 import type { Connection } from './connection.js';
@@ -185,7 +185,7 @@ export function resolveConnectionOptions(options: ConnectionOptions = {}): Resol
   ];
   const tls = resolveTls(all, problems);
   if (problems.length > 0) throw new ClientOptionsError(problems);
-  const random = all.random ?? newRandom();
+  const random = all.random ?? createRandom();
   return Object.freeze({
     ...all,
     tls,

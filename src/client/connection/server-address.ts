@@ -1,6 +1,6 @@
 /** From what the application writes, a URL and the option `connection`, to the options of a connection. */
 import { checkObject } from '../options.js';
-import { newRandom } from '../random.js';
+import { createRandom } from '../random.js';
 import { problemsOf } from '../storage/storage.js';
 import { type CacheConnection, ofSentinels } from './cache-connection.js';
 import type { ConnectionOptions, TlsOptions } from './connection-options.js';
@@ -28,7 +28,7 @@ export function serverAt(
         'connection.sentinel is given, and the URL is of no Sentinels: write redis+sentinel://HOST,HOST/GROUP.',
       );
     const endpoint =
-      group === undefined ? new PrimaryEndpoint(newRandom()) : sentinelsOf(group, server.tls, sentinel);
+      group === undefined ? new PrimaryEndpoint(createRandom()) : sentinelsOf(group, server.tls, sentinel);
     resolveConnectionOptions({ ...server, endpoint });
     return { ...server, endpoint };
   } catch (error) {

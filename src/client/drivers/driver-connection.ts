@@ -18,11 +18,11 @@ import { Connection } from '../connection/connection.js';
 import type { ConnectionEvent } from '../connection/connection-event.js';
 import { type ConnectionOptions, connectionDefaults, serverText } from '../connection/connection-options.js';
 import { hostTime } from '../time.js';
-import { type EngineHost, type EngineOptions, mayKeepNear } from './engine.js';
+import { type EngineListener, type EngineOptions, mayUseNearCache } from './engine.js';
 import { Heartbeat } from './heartbeat.js';
-import { LeaseHeartbeat, type LeaseReports } from './nuthatch/read-lease-heartbeat.js';
+import { type LeaseReports, ReadLeaseHeartbeat } from './nuthatch/read-lease-heartbeat.js';
 
-export type EngineServer = Omit<ConnectionOptions, 'setup' | 'onPush' | 'onEvent'>;
+export type DriverServer = Omit<ConnectionOptions, 'setup' | 'onPush' | 'onEvent'>;
 
 export interface EngineConnectionNeeds {
   readonly setup: readonly (readonly Argument[])[];
@@ -42,43 +42,43 @@ export interface EngineConnectionNeeds {
 
 export interface EngineConnection {
   readonly connection: Connection;
-  readonly leases: LeaseHeartbeat;
+  readonly leases: ReadLeaseHeartbeat;
 }
 
-export function openEngineConnection(
-  server: EngineServer,
+export function openDriverConnection(
+  server: DriverServer,
   options: EngineOptions,
-  host: EngineHost,
+  host: EngineListener,
   needs: EngineConnectionNeeds,
 ): EngineConnection {
   const { tracks, node = 0 } = options;
-  const isOnDemand = !tracks && needs.tracking !== undefined && mayKeepNear(options);
+  const isOnDemand = !tracks && needs.tracking !== undefined && mayUseNearCache(options);
   const time = server.time ?? hostTime;
   let pushes = 0;
   const onEvent = (event: ConnectionEvent): void => {
     heartbeat.stop();
     leases.stop();
     if (event.kind === 'ready') {
-      if (isOnDemand) host.offersLeases?.(true, node);
+      if (isOnDemand) host.onReadLeasesOffered?.(true, node);
       if (isOnDemand || (tracks && needs.tracking !== undefined)) leases.start();
       else if (tracks) startUnleased();
-      host.reachable(undefined, node, addressOf(server));
+      host.onReachability(undefined, node, addressOf(server));
     } else if (event.kind === 'broken') {
       pushes = 0;
-      if ((tracks || isOnDemand) && event.wasReady) host.unsound(node);
-      host.reachable(event.error, node, addressOf(server));
+      if ((tracks || isOnDemand) && event.wasReady) host.onUntrusted(node);
+      host.onReachability(event.error, node, addressOf(server));
     }
   };
   const onPush = (items: Reply<string>[]): void => {
     if ((tracks || isOnDemand) && items[0] === 'invalidate') {
       pushes++;
       if (needs.isOwn?.(items[1]) === true) return;
-      tellInvalidated(items[1], (key) => host.invalidated(key, node));
+      tellInvalidated(items[1], (key) => host.onInvalidated(key, node));
       leases.pushed();
     }
     needs.pushed(items);
   };
-  const onReached = (): void => host.reached?.();
+  const onReached = (): void => host.onSocketConnected?.();
   const { setup, optionalSetup = [] } = needs;
   const connection = new Connection({ ...server, setup, optionalSetup, onReached, onEvent, onPush });
   const heartbeat = new Heartbeat(connection, time, {
@@ -86,28 +86,28 @@ export function openEngineConnection(
     answered: (reply, sentMs) => {
       if (typeof reply === 'number' && reply !== pushes) {
         pushes = reply;
-        host.unsound(node);
+        host.onUntrusted(node);
       }
-      if (needs.hasMissed?.(reply) === true) host.unsound(node);
-      if (reply === null) host.unsound(node);
-      else host.sound(sentMs, node);
+      if (needs.hasMissed?.(reply) === true) host.onUntrusted(node);
+      if (reply === null) host.onUntrusted(node);
+      else host.onTrusted(sentMs, node);
     },
-    lapsed: () => host.unsound(node),
+    lapsed: () => host.onUntrusted(node),
   });
   const startUnleased = (): void => {
     heartbeat.start();
-    host.sound(time.now(), node);
+    host.onTrusted(time.now(), node);
   };
   const reports: LeaseReports = {
-    granted: (sentMs, untilMs) => host.sound(sentMs, node, untilMs),
-    lost: () => host.unsound(node),
+    granted: (sentMs, untilMs) => host.onTrusted(sentMs, node, untilMs),
+    lost: () => host.onUntrusted(node),
     refused: () => {
-      if (isOnDemand) host.offersLeases?.(false, node);
+      if (isOnDemand) host.onReadLeasesOffered?.(false, node);
       else startUnleased();
     },
     takeNearReads: (most) => host.takeNearReads?.(node, most) ?? [],
   };
-  const leases = new LeaseHeartbeat(connection, time, reports, isOnDemand ? needs.tracking : undefined);
+  const leases = new ReadLeaseHeartbeat(connection, time, reports, isOnDemand ? needs.tracking : undefined);
   connection.connect();
   return { connection, leases };
 }
@@ -123,6 +123,6 @@ export function addressOf({
   host = connectionDefaults.host,
   port = connectionDefaults.port,
   endpoint,
-}: EngineServer): string {
+}: DriverServer): string {
   return endpoint?.name ?? serverText(host, port);
 }

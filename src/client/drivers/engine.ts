@@ -49,7 +49,7 @@ export interface Answer {
   /** Rest of the lease, in ms: of the granted one, or of that which others hold. */
   readonly leaseMs: number;
   readonly error: string;
-  /** From `EngineHost.drawTicket`, or `UNTRACKED`. */
+  /** From `EngineListener.drawTicket`, or `UNTRACKED`. */
   readonly ticket: number;
   readonly node: number;
   /**
@@ -60,23 +60,23 @@ export interface Answer {
 }
 
 /** Converts the outcome of a read to the result of its promise, which saves a second promise. */
-export interface Reading<R> {
+export interface ReadHandler<R> {
   /** Called in the order of the stream, before later pushes are handled. What it throws goes to `failed`. */
-  answered(answer: Answer): R | Promise<R>;
+  onAnswer(answer: Answer): R | Promise<R>;
   /** Called later. What it throws rejects the promise. */
-  failed(error: unknown): R | Promise<R>;
+  onError(error: unknown): R | Promise<R>;
 }
 
-export const plainReading: Reading<Answer> = {
-  answered: (answer) => answer,
-  failed: (error) => {
+export const returnAnswer: ReadHandler<Answer> = {
+  onAnswer: (answer) => answer,
+  onError: (error) => {
     throw error;
   },
 };
 
 /** For answers that do not come from a stream. */
-export function readOf<R>(promise: Promise<Answer>, reading: Reading<R>): Promise<R> {
-  return promise.then((answer) => reading.answered(answer)).catch((error) => reading.failed(error));
+export function handleRead<R>(promise: Promise<Answer>, reading: ReadHandler<R>): Promise<R> {
+  return promise.then((answer) => reading.onAnswer(answer)).catch((error) => reading.onError(error));
 }
 
 export interface Payload {
@@ -117,27 +117,27 @@ export type ReadMode =
   | 'copy';
 
 /** What an engine reports to the cache. All methods are called synchronously, in the order of the stream of answers. */
-export interface EngineHost {
+export interface EngineListener {
   /** The load that a reader waits for has ended. */
-  woken(key: string): void;
+  onLoadFinished(key: string): void;
   /** Another client has changed the key, or (undefined) any key of the node may have changed. Only with `tracks`. */
-  invalidated(key: string | undefined, node: number): void;
+  onInvalidated(key: string | undefined, node: number): void;
   /** Invalidations of this node may have been lost: keep nothing of it near until `sound`. Only with `tracks`. */
-  unsound(node: number): void;
+  onUntrusted(node: number): void;
   /**
    * All changes on this node before `sinceMs`, on the engine's clock, were reported. Only with `tracks`. `leasedUntilMs`:
    * the node waits for this process with deletes until then, on the `leaseClock`, and near values may not be served
    * later. Undefined: it grants no read leases.
    */
-  sound(sinceMs: number, node: number, leasedUntilMs?: number): void;
+  onTrusted(sinceMs: number, node: number, leasedUntilMs?: number): void;
   /**
    * Whether the node grants read leases to those who want to keep a value. Only without `tracks`, and with `isKeptNear`.
    */
-  offersLeases?(isOffered: boolean, node: number): void;
+  onReadLeasesOffered?(isOffered: boolean, node: number): void;
   /** The server does not report changes. Nothing of it is kept near until the next connection. Only with `tracks`. */
-  nearRefused?(error: ClientError, node: number): void;
+  onTrackingRefused?(error: ClientError, node: number): void;
   /** The reads or the writes of this key keep a server busy. `server`: HOST:PORT. */
-  busy?(key: string, by: 'reads' | 'writes', server: string): void;
+  onBusyKey?(key: string, by: 'reads' | 'writes', server: string): void;
   /** Called when an answer is read. */
   drawTicket(node: number): number;
   /** The near reads of at most `most` keys of this node since the last call. The most read first. */
@@ -148,37 +148,40 @@ export interface EngineHost {
    * Nodes with this home (see `homeOf`) can be reached (undefined), or not. Called for each attempt. `server`:
    * HOST:PORT; undefined: all with this home.
    */
-  reachable(problem: Error | undefined, home: number, server?: string): void;
+  onReachability(problem: Error | undefined, home: number, server?: string): void;
   /** A server has accepted a connection, which is not ready yet. */
-  reached?(): void;
+  onSocketConnected?(): void;
 }
 
 const ignore = (): void => {};
 
 /** Ignores all reports. */
-export const silentHost: EngineHost = Object.freeze({
-  woken: ignore,
-  invalidated: ignore,
-  unsound: ignore,
-  sound: ignore,
+export const silentListener: EngineListener = Object.freeze({
+  onLoadFinished: ignore,
+  onInvalidated: ignore,
+  onUntrusted: ignore,
+  onTrusted: ignore,
   drawTicket: () => 0,
-  reachable: ignore,
+  onReachability: ignore,
 });
 
 /** For an engine within another one, which handles `reachable` itself. */
-export function hostWithin(host: EngineHost, reachable: EngineHost['reachable']): EngineHost {
+export function forwardingListener(
+  host: EngineListener,
+  reachable: EngineListener['onReachability'],
+): EngineListener {
   return {
-    woken: (key) => host.woken(key),
-    invalidated: (key, node) => host.invalidated(key, node),
-    unsound: (node) => host.unsound(node),
-    sound: (sinceMs, node, leasedUntilMs) => host.sound(sinceMs, node, leasedUntilMs),
-    offersLeases: (isOffered, node) => host.offersLeases?.(isOffered, node),
-    nearRefused: (error, node) => host.nearRefused?.(error, node),
-    busy: (key, by, server) => host.busy?.(key, by, server),
+    onLoadFinished: (key) => host.onLoadFinished(key),
+    onInvalidated: (key, node) => host.onInvalidated(key, node),
+    onUntrusted: (node) => host.onUntrusted(node),
+    onTrusted: (sinceMs, node, leasedUntilMs) => host.onTrusted(sinceMs, node, leasedUntilMs),
+    onReadLeasesOffered: (isOffered, node) => host.onReadLeasesOffered?.(isOffered, node),
+    onTrackingRefused: (error, node) => host.onTrackingRefused?.(error, node),
+    onBusyKey: (key, by, server) => host.onBusyKey?.(key, by, server),
     drawTicket: (node) => host.drawTicket(node),
     takeNearReads: (node, most) => host.takeNearReads?.(node, most) ?? [],
-    reached: () => host.reached?.(),
-    reachable,
+    onSocketConnected: () => host.onSocketConnected?.(),
+    onReachability: reachable,
   };
 }
 
@@ -227,7 +230,7 @@ export interface Engine {
   /** Resolves when the first call can be made. Rejects if that is not possible in time. */
   ready(): Promise<void>;
 
-  read<R>(key: string, mode: ReadMode, deadlineMs: number, reading: Reading<R>): Promise<R>;
+  read<R>(key: string, mode: ReadMode, deadlineMs: number, reading: ReadHandler<R>): Promise<R>;
   /** Stores a loaded value. Resolves to false if the key was invalidated meanwhile. */
   fill(key: string, token: string, payload: Payload, deadlineMs: number): Promise<boolean>;
   /** Gives a lease back. Those who ask within `errorMs` get the `error`. Resolves to whether it was valid. */
@@ -338,6 +341,9 @@ export interface EngineOptions {
 }
 
 /** Whether the cache may keep values of this engine near. */
-export function mayKeepNear({ tracks, isKeptNear }: Pick<EngineOptions, 'tracks' | 'isKeptNear'>): boolean {
+export function mayUseNearCache({
+  tracks,
+  isKeptNear,
+}: Pick<EngineOptions, 'tracks' | 'isKeptNear'>): boolean {
   return tracks || isKeptNear !== undefined;
 }

@@ -23,14 +23,20 @@ import type { LateAnswer } from '../connection/pending-calls.js';
 import { shortText, utf8Text } from '../connection/string-decoders.js';
 import { ClientError } from '../errors.js';
 import { CacheSerializer, type Serializer, Unreadable } from '../values/serializer.js';
-import { type Answer, type AnswerStatus, type EngineHost, type Reading, UNTRACKED } from './engine.js';
+import {
+  type Answer,
+  type AnswerStatus,
+  type EngineListener,
+  type ReadHandler,
+  UNTRACKED,
+} from './engine.js';
 
 const MAX_SPARE = 1_024;
 const SHOWN_BYTES = 32;
 
 export class LeaseReplies {
   readonly serializer: Serializer;
-  readonly host: EngineHost;
+  readonly host: EngineListener;
   readonly node: number;
   /** The answer came after the deadline. */
   readonly grantedLate: (key: string, token: string) => void;
@@ -38,7 +44,7 @@ export class LeaseReplies {
 
   constructor(
     serializer: Serializer,
-    host: EngineHost,
+    host: EngineListener,
     node: number,
     grantedLate: (key: string, token: string) => void = () => {},
   ) {
@@ -49,7 +55,7 @@ export class LeaseReplies {
   }
 
   /** `isTracked`: the server reports the next change of the key. */
-  next<R>(key: string, deadlineMs: number, reading: Reading<R>, isTracked = true): LeaseReply<R> {
+  next<R>(key: string, deadlineMs: number, reading: ReadHandler<R>, isTracked = true): LeaseReply<R> {
     const reply = (this.#spare.pop() ?? new LeaseReply(this)) as LeaseReply<R>;
     reply.key = key;
     reply.deadlineMs = deadlineMs;
@@ -66,7 +72,7 @@ export class LeaseReplies {
 class LeaseReply<R> implements ConnectionCallOptions<unknown, R> {
   key = '';
   deadlineMs = 0;
-  reading: Reading<R> = nobody;
+  reading: ReadHandler<R> = nobody;
   isTracked = true;
   readonly #all: LeaseReplies;
   /** The number of bulks in the current answer so far. */
@@ -106,10 +112,10 @@ class LeaseReply<R> implements ConnectionCallOptions<unknown, R> {
     this.reading = nobody;
     this.#all.release(this);
     // The call's promise resolves to this, even if it is a promise.
-    return reading.answered(answer) as R;
+    return reading.onAnswer(answer) as R;
   };
 
-  readonly failed = (error: unknown): R | Promise<R> => this.reading.failed(error);
+  readonly failed = (error: unknown): R | Promise<R> => this.reading.onError(error);
 
   readonly late = lateToken((token) => this.#all.grantedLate(this.key, token));
 
@@ -158,7 +164,7 @@ const layouts: Readonly<Record<AnswerStatus, Layout>> = {
 };
 const failedWithoutValue: Layout = { ...layouts.failed, value: 0, ms: 0, loadMs: 0, staleMs: 2 };
 
-const nobody: Reading<never> = { answered: unasked, failed: unasked };
+const nobody: ReadHandler<never> = { onAnswer: unasked, onError: unasked };
 
 function unasked(): never {
   throw new InvariantError('LeaseReply: an answer to a call that has ended');

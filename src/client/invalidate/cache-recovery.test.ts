@@ -3,15 +3,13 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { CacheWorld } from '../cache-world.testkit.js';
 import { ClientError } from '../errors.js';
-import { pendingInvalidationsDefaults } from './retry-queue.pure.js';
+import { retryQueueDefaults } from './retry-queue.pure.js';
 
 test('the scan that replaces pending deletes runs once, however long it takes', async () => {
   const world = new CacheWorld();
   const cache = world.cache({ prefix: 'shop:', allowPending: true, invalidationDeadline: '100ms' });
   world.failure = new ClientError('NOT_CONNECTED', 'no connection');
-  await cache.deleteMany(
-    Array.from({ length: pendingInvalidationsDefaults.maxKeys + 1 }, (_, i) => `user:${i}`),
-  );
+  await cache.deleteMany(Array.from({ length: retryQueueDefaults.maxKeys + 1 }, (_, i) => `user:${i}`));
   world.failure = undefined;
   world.answerMs = 20_000;
   await world.pass(21_000);

@@ -7,9 +7,9 @@ import { CacheCore } from '../cache-core.js';
 import { CacheWorld, read, watch } from '../cache-world.testkit.js';
 import { FakeServer } from '../connection/fake-server.testkit.js';
 import { createCache } from '../create-cache.js';
-import type { EngineHost, EngineOptions } from '../drivers/engine.js';
+import type { EngineListener, EngineOptions } from '../drivers/engine.js';
 import { CacheMemory } from '../drivers/memory/cache-memory.js';
-import { MemoryEngine } from '../drivers/memory/memory-driver.js';
+import { MemoryDriver } from '../drivers/memory/memory-driver.js';
 import { ClientOptionsError } from '../errors.js';
 import { resolveBehavior } from '../options.js';
 
@@ -21,8 +21,8 @@ function twoRegions() {
   const { time } = world;
   const memory = new CacheMemory({ maxBytes: 2 ** 24, time, random: new Random(3) });
   const behavior = resolveBehavior({ prefix: 'p:', ttl: '1h' }, []);
-  const engineOver = (where: CacheMemory) => (host: EngineHost, options: EngineOptions) =>
-    new MemoryEngine(where, options, host);
+  const engineOver = (where: CacheMemory) => (host: EngineListener, options: EngineOptions) =>
+    new MemoryDriver(where, options, host);
   const region = { name: REGION, databaseLagMs: 2_000, startEngine: engineOver(memory) };
   const near = new Cache(new CacheCore(behavior, engineOver(world.memory), time, 1, {}, [region]));
   const far = new Cache(new CacheCore(behavior, engineOver(memory), time, 2));

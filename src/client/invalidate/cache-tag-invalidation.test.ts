@@ -3,8 +3,8 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Cache } from '../cache.js';
 import { CacheWorld, Database, read, settle, watch } from '../cache-world.testkit.js';
-import type { EngineHost } from '../drivers/engine.js';
-import { MemoryEngine } from '../drivers/memory/memory-driver.js';
+import type { EngineListener } from '../drivers/engine.js';
+import { MemoryDriver } from '../drivers/memory/memory-driver.js';
 import { ClientError, InvalidationPending } from '../errors.js';
 import { tagName } from '../tag-names.js';
 import { jsonSerializer } from '../values/serializer.js';
@@ -13,10 +13,10 @@ const PREFIX = 'p:';
 const noAnswer = new ClientError('DEADLINE', 'no answer');
 
 class TaggedWorld extends CacheWorld {
-  readonly #engine = new MemoryEngine(
+  readonly #engine = new MemoryDriver(
     this.memory,
     { serializer: jsonSerializer, leaseMs: 3_000, tracks: false },
-    new Proxy({}, { get: () => () => 0 }) as EngineHost,
+    new Proxy({}, { get: () => () => 0 }) as EngineListener,
   );
 
   async store(key: string, data: string, ...tags: string[]): Promise<void> {

@@ -12,8 +12,8 @@
 
 import { Connection } from '../connection/connection.js';
 import { utf8Text } from '../connection/string-decoders.js';
-import { type EngineServer, tellInvalidated } from '../drivers/driver-connection.js';
-import { silentHost } from '../drivers/engine.js';
+import { type DriverServer, tellInvalidated } from '../drivers/driver-connection.js';
+import { silentListener } from '../drivers/engine.js';
 import { Heartbeat, PING } from '../drivers/heartbeat.js';
 import { type CacheMemory, MemoryClient } from '../drivers/memory/cache-memory.js';
 import { readTagState } from '../drivers/redis/tags/tag-format.js';
@@ -53,12 +53,12 @@ export function changesOfMemory(memory: CacheMemory, prefix: string, changed: Ch
   const invalidated = (key: string | undefined): void => {
     if (key === undefined || key.startsWith(prefix)) changed(key);
   };
-  const client = new MemoryClient({ ...silentHost, invalidated }, true, 0);
+  const client = new MemoryClient({ ...silentListener, onInvalidated: invalidated }, true, 0);
   memory.join(client);
   return { close: () => memory.leave(client) };
 }
 
-function changesOf(server: EngineServer, prefix: string, changed: Changed, refused: FeedRefused): ChangeFeed {
+function changesOf(server: DriverServer, prefix: string, changed: Changed, refused: FeedRefused): ChangeFeed {
   let isTold = false;
   const connection = new Connection({
     ...server,

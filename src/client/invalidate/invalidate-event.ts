@@ -15,7 +15,7 @@ import type { ChangeFeed } from './change-feed.js';
 /** A timer keeps the process alive; it only has to be set again before it ends. */
 const KEEP_ALIVE_MS = 60_000;
 
-export class InvalidateFeed {
+export class InvalidateEvent {
   readonly #context: CacheContext;
   readonly #sources: FeedSources;
   #feed: ChangeFeed | undefined;

@@ -22,8 +22,8 @@ import { pause, type Timer } from '../time.js';
 import { Outages } from './outages.js';
 import { pendingError } from './pending-error.js';
 import type { InvalidationAttempt, InvalidationKind } from './retry-queue.pure.js';
-import { ALL_NODES, PendingInvalidations, pendingInvalidationsDefaults } from './retry-queue.pure.js';
-import { AttemptTimer } from './retry-timer.js';
+import { ALL_NODES, RetryQueue, retryQueueDefaults } from './retry-queue.pure.js';
+import { RetryTimer } from './retry-timer.js';
 import { canNeverSucceed, clearPending, refusesClient, sendInvalidation } from './send-invalidation.js';
 
 const ATTEMPT_MS = 1_000;
@@ -46,7 +46,7 @@ export interface InvalidationRequest {
 
 export class Invalidator {
   readonly #context: CacheContext;
-  readonly #pending: PendingInvalidations;
+  readonly #pending: RetryQueue;
   readonly #outages = new Outages();
   readonly #waitMs: number;
   readonly #prefix: string;
@@ -54,20 +54,20 @@ export class Invalidator {
   readonly #waiting = new Map<string, Set<(error?: ClientError) => void>>();
   /** The prefixes whose scan is in progress. */
   readonly #clearing = new Set<string>();
-  readonly #timer: AttemptTimer;
+  readonly #timer: RetryTimer;
   #closed = false;
 
   constructor(context: CacheContext, prefix: string, waitMs: number) {
     this.#context = context;
-    this.#pending = new PendingInvalidations(context.random, {
-      ...pendingInvalidationsDefaults,
+    this.#pending = new RetryQueue(context.random, {
+      ...retryQueueDefaults,
       mostPauseMs: MOST_PAUSE_MS,
       // Without a prefix the cache must not delete by prefix, so these records can only expire.
       get mostPrefixMs() {
         return prefix === '' ? context.longestMs : Number.POSITIVE_INFINITY;
       },
     });
-    this.#timer = new AttemptTimer(context.time, () => this.#repeat());
+    this.#timer = new RetryTimer(context.time, () => this.#repeat());
     this.#prefix = prefix;
     this.#waitMs = waitMs;
   }

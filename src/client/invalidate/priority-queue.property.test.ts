@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
-import { type Scheduled, SoonestQueue } from './priority-queue.pure.js';
+import { PriorityQueue, type Scheduled } from './priority-queue.pure.js';
 
 const step = fc.record({
   op: fc.constantFrom('add' as const, 'add' as const, 'move' as const, 'remove' as const, 'take' as const),
@@ -12,7 +12,7 @@ const step = fc.record({
 test('every run of adding, moving and removing agrees with a sorted list', () => {
   fc.assert(
     fc.property(fc.array(step, { maxLength: 200, size: 'max' }), (steps) => {
-      const queue = new SoonestQueue<Scheduled>();
+      const queue = new PriorityQueue<Scheduled>();
       let model: Scheduled[] = [];
       for (const { op, which, dueMs } of steps) {
         const item = op === 'take' ? queue.first : model[which % Math.max(1, model.length)];

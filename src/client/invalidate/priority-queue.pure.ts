@@ -9,7 +9,7 @@ export interface Scheduled {
   place: number;
 }
 
-export class SoonestQueue<T extends Scheduled> {
+export class PriorityQueue<T extends Scheduled> {
   readonly #items: T[] = [];
 
   get size(): number {

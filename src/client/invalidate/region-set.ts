@@ -2,7 +2,7 @@ import { Region, type RegionContext, type RegionStats, type RegionStorage } from
 import type { InvalidationKind } from './retry-queue.pure.js';
 
 /** The caches of `alsoInvalidate`. */
-export class Regions {
+export class RegionSet {
   readonly #regions: readonly Region[];
   readonly #keyPrefix: string;
 
@@ -38,10 +38,10 @@ export function startRegions(
   storages: readonly RegionStorage[],
   keyPrefix: string,
   context: RegionContext,
-): Regions | undefined {
+): RegionSet | undefined {
   if (storages.length === 0) return undefined;
   const stored = { ...context, prefix: keyPrefix + context.prefix };
-  return new Regions(
+  return new RegionSet(
     storages.map((storage) => new Region(storage, stored)),
     keyPrefix,
   );

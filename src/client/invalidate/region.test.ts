@@ -3,9 +3,9 @@ import { test } from 'node:test';
 import { Random } from '../../base/index.js';
 import { Backpressure } from '../batch/backpressure.js';
 import { CacheWorld, watch } from '../cache-world.testkit.js';
-import { type Engine, type EngineHost, plainReading } from '../drivers/engine.js';
+import { type Engine, type EngineListener, returnAnswer } from '../drivers/engine.js';
 import { CacheMemory } from '../drivers/memory/cache-memory.js';
-import { MemoryEngine } from '../drivers/memory/memory-driver.js';
+import { MemoryDriver } from '../drivers/memory/memory-driver.js';
 import { ClientError, ReplyFailure } from '../errors.js';
 import { type CacheEvents, Events } from '../events.js';
 import { tagName } from '../tag-names.js';
@@ -32,7 +32,7 @@ class Stage {
   readonly calls: string[] = [];
   readonly reports: CacheEvents['regionReachable'][] = [];
   readonly lost: CacheEvents['invalidationsLost'][] = [];
-  #host: EngineHost | undefined;
+  #host: EngineListener | undefined;
   #engine: Engine | undefined;
 
   constructor({ prefix = 'p:', databaseLagMs = 0, waitMs = 5_000 }: StageOptions = {}) {
@@ -57,7 +57,7 @@ class Stage {
         databaseLagMs,
         startEngine: (host, options) => {
           this.#host = host;
-          this.#engine = new MemoryEngine(memory, options, host);
+          this.#engine = new MemoryDriver(memory, options, host);
           return this.#late(this.#engine);
         },
       },
@@ -71,12 +71,12 @@ class Stage {
 
   cut(): void {
     this.failure = notConnected;
-    this.#host?.reachable(notConnected, 0, 'far:6379');
+    this.#host?.onReachability(notConnected, 0, 'far:6379');
   }
 
   heal(): void {
     this.failure = undefined;
-    this.#host?.reachable(undefined, 0, 'far:6379');
+    this.#host?.onReachability(undefined, 0, 'far:6379');
   }
 
   /** Somebody in the region has loaded these keys. */
@@ -85,7 +85,7 @@ class Stage {
   }
 
   async has(name: string): Promise<boolean | undefined> {
-    return (await this.#engine?.read(name, 'look', 100, plainReading))?.isThere;
+    return (await this.#engine?.read(name, 'look', 100, returnAnswer))?.isThere;
   }
 
   #late(engine: Engine): Engine {

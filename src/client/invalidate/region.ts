@@ -16,18 +16,18 @@
 
 import type { RandomSource } from '../../base/index.js';
 import type { Backpressure } from '../batch/backpressure.js';
-import { type Engine, type EngineHost, type EngineOptions, silentHost } from '../drivers/engine.js';
+import { type Engine, type EngineListener, type EngineOptions, silentListener } from '../drivers/engine.js';
 import { ReplyFailure } from '../errors.js';
 import type { Events } from '../events.js';
 import { keyOf } from '../key-names.js';
 import { behaviorDefaults } from '../options.js';
-import { AwayNodes } from '../routing/unreachable-nodes.js';
+import { UnreachableNodes } from '../routing/unreachable-nodes.js';
 import { pause, type TimeSource } from '../time.js';
 import { jsonSerializer } from '../values/serializer.js';
 import { warnOnce } from '../warnings.js';
 import type { InvalidationAttempt, InvalidationKind } from './retry-queue.pure.js';
-import { PendingInvalidations, pendingInvalidationsDefaults } from './retry-queue.pure.js';
-import { AttemptTimer } from './retry-timer.js';
+import { RetryQueue, retryQueueDefaults } from './retry-queue.pure.js';
+import { RetryTimer } from './retry-timer.js';
 import { canNeverSucceed, clearPending, sendInvalidation } from './send-invalidation.js';
 
 /** Enough for a minute without the region at 800 keys per second. */
@@ -52,7 +52,7 @@ const HOME = 0;
 export interface RegionStorage {
   /** The URL without user and password. */
   readonly name: string;
-  readonly startEngine: (host: EngineHost, options: EngineOptions) => Engine;
+  readonly startEngine: (host: EngineListener, options: EngineOptions) => Engine;
   readonly databaseLagMs: number;
 }
 
@@ -79,10 +79,10 @@ export interface RegionContext {
 export class Region {
   readonly name: string;
   readonly #context: RegionContext;
-  readonly #pending: PendingInvalidations;
-  readonly #timer: AttemptTimer;
+  readonly #pending: RetryQueue;
+  readonly #timer: RetryTimer;
   readonly #engine: Engine;
-  readonly #away = new AwayNodes();
+  readonly #away = new UnreachableNodes();
   /** Prefixes. */
   readonly #clearing = new Set<string>();
   #underWay = 0;
@@ -92,8 +92,8 @@ export class Region {
   constructor({ name, startEngine, databaseLagMs }: RegionStorage, context: RegionContext) {
     this.name = name;
     this.#context = context;
-    this.#pending = new PendingInvalidations(context.random, {
-      ...pendingInvalidationsDefaults,
+    this.#pending = new RetryQueue(context.random, {
+      ...retryQueueDefaults,
       maxKeys: MAX_KEYS,
       maxBytes: MAX_BYTES,
       maxPrefixes: MAX_PREFIXES,
@@ -105,13 +105,13 @@ export class Region {
         return context.prefix === '' ? context.longestMs() : Number.POSITIVE_INFINITY;
       },
     });
-    this.#timer = new AttemptTimer(context.time, () => this.#sendDue());
+    this.#timer = new RetryTimer(context.time, () => this.#sendDue());
     const reachable = (problem: Error | undefined, _home: number, node?: string): void => {
       this.#reached(problem, node);
       if (problem === undefined) this.#hasten();
     };
     const options = { serializer: jsonSerializer, leaseMs: behaviorDefaults.leaseMs, tracks: false };
-    this.#engine = startEngine({ ...silentHost, reachable }, options);
+    this.#engine = startEngine({ ...silentListener, onReachability: reachable }, options);
   }
 
   /** `name`: the key with the prefix of the cache, or the name of a tag. */

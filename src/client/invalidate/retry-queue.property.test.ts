@@ -5,9 +5,9 @@ import { Random } from '../../base/index.js';
 import {
   type InvalidationAttempt,
   type InvalidationKind,
-  PendingInvalidations,
-  type PendingInvalidationsOptions,
   RECORD_BYTES,
+  RetryQueue,
+  type RetryQueueOptions,
 } from './retry-queue.pure.js';
 
 /** One invalidation that was asked for; nothing is merged and nothing forgotten for want of room. */
@@ -77,13 +77,8 @@ const step = fc.oneof(
 type Step = typeof step extends fc.Arbitrary<infer T> ? T : never;
 
 /** Runs the steps, checking after each; then the nodes are well, and what is pending must go. */
-function run(
-  options: PendingInvalidationsOptions,
-  seed: number,
-  steps: readonly Step[],
-  isExact: boolean,
-): void {
-  const pending = new PendingInvalidations(new Random(seed), options);
+function run(options: RetryQueueOptions, seed: number, steps: readonly Step[], isExact: boolean): void {
+  const pending = new RetryQueue(new Random(seed), options);
   let asked: Asked[] = [];
   const sent: Sent[] = [];
   let nowMs = 0;
@@ -137,8 +132,8 @@ function run(
 }
 
 function check(
-  pending: PendingInvalidations,
-  options: PendingInvalidationsOptions,
+  pending: RetryQueue,
+  options: RetryQueueOptions,
   asked: readonly Asked[],
   isExact: boolean,
 ): void {
@@ -193,7 +188,7 @@ const LAG_MS = 50;
 
 /** A region with a cache and a database replica. Its values are the times of the writes that they have. */
 class LateRegion {
-  readonly #pending: PendingInvalidations;
+  readonly #pending: RetryQueue;
   readonly #writes: { readonly key: string; readonly atMs: number }[] = [];
   readonly #cached = new Map<string, number>();
   #nowMs = 0;
@@ -202,7 +197,7 @@ class LateRegion {
   /** The replica has all writes up to then. */
   #knownMs = 0;
 
-  constructor(pending: PendingInvalidations) {
+  constructor(pending: RetryQueue) {
     this.#pending = pending;
   }
 
@@ -265,7 +260,7 @@ test('a region whose database replica is late has no old value of a key that is 
   const steps = fc.array(regionStep, { maxLength: 80, size: 'max' });
   fc.assert(
     fc.property(fc.nat(3), fc.integer(), steps, (maxKeys, seed, steps) => {
-      const pending = new PendingInvalidations(new Random(seed), { ...options, maxKeys });
+      const pending = new RetryQueue(new Random(seed), { ...options, maxKeys });
       const region = new LateRegion(pending);
       for (const step of steps) {
         if (step.op === 'pass') region.pass(step.ms);

@@ -24,7 +24,7 @@
  * comparisons.
  */
 import { assert, type BackoffShape, backoffMs, ownText, type RandomSource } from '../../base/index.js';
-import { type Scheduled, SoonestQueue } from './priority-queue.pure.js';
+import { PriorityQueue, type Scheduled } from './priority-queue.pure.js';
 
 /** 'expire': may still be served as stale. */
 export type InvalidationKind = 'delete' | 'expire';
@@ -55,7 +55,7 @@ export interface PendingInvalidation {
   readonly unknownSinceMs: number;
 }
 
-export interface PendingInvalidationsOptions {
+export interface RetryQueueOptions {
   readonly maxKeys: number;
   /** Each key counts with two bytes per character, and `RECORD_BYTES`. */
   readonly maxBytes: number;
@@ -71,7 +71,7 @@ export interface PendingInvalidationsOptions {
   readonly againMs: number;
 }
 
-export const pendingInvalidationsDefaults: PendingInvalidationsOptions = Object.freeze({
+export const retryQueueDefaults: RetryQueueOptions = Object.freeze({
   maxKeys: 10_000,
   maxBytes: 4 * 1024 * 1024,
   maxPrefixes: 64,
@@ -112,16 +112,16 @@ interface OfNode {
   prefixes: Outstanding[];
 }
 
-export class PendingInvalidations {
-  readonly #options: PendingInvalidationsOptions;
+export class RetryQueue {
+  readonly #options: RetryQueueOptions;
   readonly #random: RandomSource;
   readonly #nodes = new Map<number, OfNode>();
-  readonly #queue = new SoonestQueue<Outstanding>();
+  readonly #queue = new PriorityQueue<Outstanding>();
   #keys = 0;
   #bytes = 0;
   #sequence = 0;
 
-  constructor(random: RandomSource, options: PendingInvalidationsOptions = pendingInvalidationsDefaults) {
+  constructor(random: RandomSource, options: RetryQueueOptions = retryQueueDefaults) {
     assert(options.firstPauseMs > 0, `the first pause is above 0 ms, not ${options.firstPauseMs}`);
     this.#options = options;
     this.#random = random;
@@ -380,6 +380,6 @@ function attemptOf(
   return { node, scope, name, kind, attempt, sequence, sentMs };
 }
 
-function pausesOf({ firstPauseMs, mostPauseMs }: PendingInvalidationsOptions): BackoffShape {
+function pausesOf({ firstPauseMs, mostPauseMs }: RetryQueueOptions): BackoffShape {
   return { firstMs: firstPauseMs, maxMs: mostPauseMs, jitter: 'equal' };
 }

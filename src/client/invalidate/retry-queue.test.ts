@@ -1,17 +1,12 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Random } from '../../base/index.js';
-import {
-  PendingInvalidations,
-  type PendingInvalidationsOptions,
-  pendingInvalidationsDefaults,
-  RECORD_BYTES,
-} from './retry-queue.pure.js';
+import { RECORD_BYTES, RetryQueue, type RetryQueueOptions, retryQueueDefaults } from './retry-queue.pure.js';
 
 const FOR_EVER = Number.POSITIVE_INFINITY;
 
-function newPending(options: Partial<PendingInvalidationsOptions> = {}): PendingInvalidations {
-  return new PendingInvalidations(new Random(1), { ...pendingInvalidationsDefaults, ...options });
+function newPending(options: Partial<RetryQueueOptions> = {}): RetryQueue {
+  return new RetryQueue(new Random(1), { ...retryQueueDefaults, ...options });
 }
 
 test('a key is pending at its node until the node has acknowledged it', () => {

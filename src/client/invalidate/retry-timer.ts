@@ -1,7 +1,7 @@
 import type { Timer, TimeSource } from '../time.js';
 
 /** Calls `run` when the next attempt of a pending invalidation is due. Does not keep the process alive. */
-export class AttemptTimer {
+export class RetryTimer {
   readonly #time: TimeSource;
   readonly #run: () => void;
   #timer: Timer | undefined;

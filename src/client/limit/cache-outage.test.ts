@@ -5,7 +5,7 @@ import { Cache } from '../cache.js';
 import { CacheCore } from '../cache-core.js';
 import { CacheWorld, Database, read, settle, watch } from '../cache-world.testkit.js';
 import type { Engine } from '../drivers/engine.js';
-import { MemoryEngine } from '../drivers/memory/memory-driver.js';
+import { MemoryDriver } from '../drivers/memory/memory-driver.js';
 import { ClientError, InvalidationPending } from '../errors.js';
 import { type CacheBehavior, resolveBehavior, throwProblems } from '../options.js';
 
@@ -56,7 +56,7 @@ class SeveralNodes {
         },
       });
     this.cache = new Cache(
-      new CacheCore(resolved, (host, options) => engineOf(new MemoryEngine(memory, options, host)), time, 1),
+      new CacheCore(resolved, (host, options) => engineOf(new MemoryDriver(memory, options, host)), time, 1),
     );
   }
 

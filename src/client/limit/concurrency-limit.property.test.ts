@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
-import { type LoadAdmission, LoaderGroup } from './concurrency-limit.pure.js';
+import { ConcurrencyLimit, type LoadAdmission } from './concurrency-limit.pure.js';
 
 interface Task {
   deadlineMs: number;
@@ -111,7 +111,7 @@ test('every run agrees with a plain queue: no more than the share, first come fi
         let nowMs = 0;
         const tasks: Task[] = [];
         const order: Task[] = [];
-        const group: LoaderGroup<Task> = new LoaderGroup<Task>({
+        const group: ConcurrencyLimit<Task> = new ConcurrencyLimit<Task>({
           share,
           maxQueued,
           start: (task) => {

@@ -16,7 +16,7 @@
  */
 import { assert } from '../../base/index.js';
 
-export interface LoaderGroupOptions<Task> {
+export interface ConcurrencyLimitOptions<Task> {
   /** The share until `setShare` is called; at least 1. */
   readonly share: number;
   readonly maxQueued: number;
@@ -49,8 +49,8 @@ interface QueuedTask<Task> {
   readonly isResumed: boolean;
 }
 
-export class LoaderGroup<Task> {
-  readonly #options: LoaderGroupOptions<Task>;
+export class ConcurrencyLimit<Task> {
+  readonly #options: ConcurrencyLimitOptions<Task>;
   readonly #queued = new Set<Task>();
   /** Loads that resume or run within another one; they go first. */
   #urgent: QueuedTask<Task>[] = [];
@@ -65,7 +65,7 @@ export class LoaderGroup<Task> {
   #peakRunning = 0;
   #peakQueued = 0;
 
-  constructor(options: LoaderGroupOptions<Task>) {
+  constructor(options: ConcurrencyLimitOptions<Task>) {
     assert(options.share >= 1, `a share is at least 1, not ${options.share}`);
     this.#options = options;
     this.#share = Math.floor(options.share);

@@ -1,13 +1,13 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { LoaderGroup } from './concurrency-limit.pure.js';
+import { ConcurrencyLimit } from './concurrency-limit.pure.js';
 
 const NEVER = Number.POSITIVE_INFINITY;
 
 function newGroup(share: number, maxQueued: number) {
   const started: string[] = [];
   const expired: string[] = [];
-  const group = new LoaderGroup<string>({
+  const group = new ConcurrencyLimit<string>({
     share,
     maxQueued,
     start: (task) => started.push(task),
@@ -104,7 +104,7 @@ test('the share is the cap divided by the number of processes, at least 1', () =
 test('loads that end within `start` do not overflow the stack', () => {
   const LOADS = 20_000;
   let started = 0;
-  const group: LoaderGroup<number> = new LoaderGroup<number>({
+  const group: ConcurrencyLimit<number> = new ConcurrencyLimit<number>({
     share: 1,
     maxQueued: LOADS,
     start: () => {
@@ -122,7 +122,7 @@ test('loads that end within `start` do not overflow the stack', () => {
 
 test('a load that enters while the queue is emptied comes last', () => {
   const started: string[] = [];
-  const group: LoaderGroup<string> = new LoaderGroup<string>({
+  const group: ConcurrencyLimit<string> = new ConcurrencyLimit<string>({
     share: 1,
     maxQueued: 9,
     start: (task) => started.push(task),

@@ -12,8 +12,8 @@
 import type { CacheContext } from '../cache-context.js';
 import { noteCacheError } from '../report-errors.js';
 import type { FeedSources } from '../routing/feed-sources.js';
-import type { Group, LoadQueue } from './loader-group.js';
-import { FleetSize } from './process-count-estimate.pure.js';
+import type { LoaderGroup, LoadQueue } from './loader-group.js';
+import { ProcessCountEstimate } from './process-count-estimate.pure.js';
 
 const CHANNEL = 'nuthatch:group:';
 
@@ -26,20 +26,20 @@ const SHARES: unique symbol = Symbol.for('nuthatch.processShares.1');
 /** What the caches that count as one process have in common. */
 interface ProcessShare {
   /** By channel. */
-  readonly groups: Map<string, { readonly queue: LoadQueue; readonly size: FleetSize }>;
+  readonly groups: Map<string, { readonly queue: LoadQueue; readonly size: ProcessCountEstimate }>;
   /** The open caches, from the oldest to the newest. Each is a function that subscribes on its behalf. */
   readonly members: (() => { close(): void })[];
   /** The subscriptions of the newest member. */
   fleet: { close(): void } | undefined;
 }
 
-export class GroupShares {
+export class LimitSharing {
   #leave: (() => void) | undefined;
 
   constructor(context: CacheContext, { startFleet, fleetId }: FeedSources) {
     if (startFleet === undefined) return;
     const { prefix, time } = context;
-    const groups = new Map<string, Group>();
+    const groups = new Map<string, LoaderGroup>();
     for (const group of context.groups.values()) groups.set(CHANNEL + prefix + group.name, group);
     const id = JSON.stringify([fleetId, [...groups].map(([channel, { options }]) => [channel, options])]);
     const shares = ((globalThis as { [SHARES]?: Map<string, ProcessShare> })[SHARES] ??= new Map());
@@ -48,7 +48,11 @@ export class GroupShares {
     for (const [channel, group] of groups) {
       const shared = share.groups.get(channel);
       if (shared !== undefined) group.queue = shared.queue;
-      else share.groups.set(channel, { queue: group.queue, size: new FleetSize(group.options.processes) });
+      else
+        share.groups.set(channel, {
+          queue: group.queue,
+          size: new ProcessCountEstimate(group.options.processes),
+        });
     }
     const subscribe = (): { close(): void } =>
       startFleet([...groups.keys()], {

@@ -1,13 +1,13 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { ManualTime } from '../connection/fake-server.testkit.js';
-import { Group, groupDefaults } from './loader-group.js';
+import { groupDefaults, LoaderGroup } from './loader-group.js';
 
 const options = { ...groupDefaults, cap: 1, maxQueued: 1 };
 
 test('a group does not keep the process alive once its queue is empty', async () => {
   const time = new ManualTime();
-  const group = new Group('default', options, time);
+  const group = new LoaderGroup('default', options, time);
   const first = await group.enter('a', false);
   const second = group.enter('b', false);
   assert.equal(time.alive, 1);
@@ -18,7 +18,10 @@ test('a group does not keep the process alive once its queue is empty', async ()
 
 test('groups that share a queue have one limit, and each counts its own loads', async () => {
   const time = new ManualTime();
-  const [first, second] = [new Group('default', options, time), new Group('default', options, time)];
+  const [first, second] = [
+    new LoaderGroup('default', options, time),
+    new LoaderGroup('default', options, time),
+  ];
   second.queue = first.queue;
   const running = await first.enter('a', false);
   const expired = assert.rejects(second.enter('b', false), /it waited 5000 ms/);

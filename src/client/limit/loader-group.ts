@@ -5,7 +5,7 @@
 
 import { LoadShed } from '../errors.js';
 import type { Timer, TimeSource } from '../time.js';
-import { LoaderGroup, type LoaderGroupStats, MAX_QUEUED_LOADS } from './concurrency-limit.pure.js';
+import { ConcurrencyLimit, type LoaderGroupStats, MAX_QUEUED_LOADS } from './concurrency-limit.pure.js';
 import { LoadPermit, type PermitGroup } from './load-permit.js';
 
 export interface LoaderGroupOptions {
@@ -33,9 +33,9 @@ interface QueuedLoad {
 }
 
 /** The running and the queued loads of a group. Several caches of a process can share one: see limit-sharing.ts. */
-export type LoadQueue = LoaderGroup<QueuedLoad>;
+export type LoadQueue = ConcurrencyLimit<QueuedLoad>;
 
-export class Group implements PermitGroup {
+export class LoaderGroup implements PermitGroup {
   readonly name: string;
   readonly options: Required<LoaderGroupOptions>;
   /** May be replaced only before the first load. */
@@ -49,7 +49,7 @@ export class Group implements PermitGroup {
     this.name = name;
     this.options = options;
     this.#time = time;
-    this.queue = new LoaderGroup<QueuedLoad>({
+    this.queue = new ConcurrencyLimit<QueuedLoad>({
       share: Math.max(1, Math.floor(options.cap / options.processes)),
       maxQueued: options.maxQueued,
       start: (load) => load.begin(),

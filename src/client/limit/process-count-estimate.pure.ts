@@ -13,7 +13,7 @@ import { assert } from '../../base/index.js';
 
 export const FEWER_AFTER_MS = 5_000;
 
-export class FleetSize {
+export class ProcessCountEstimate {
   #size: number;
   #fewerSinceMs: number | undefined;
   #most = 0;

@@ -3,12 +3,12 @@ import { test } from 'node:test';
 import { eventually, type FakePeer, FakeServer, ManualTime } from '../connection/fake-server.testkit.js';
 import type { ConnectionOptions } from '../index.js';
 import { FeedServers } from '../routing/feed-servers.js';
-import { Fleet } from './process-counter.js';
+import { ProcessCounter } from './process-counter.js';
 
 interface Stage {
   readonly peer: FakePeer;
   readonly time: ManualTime;
-  readonly fleet: Fleet;
+  readonly fleet: ProcessCounter;
   readonly heard: number[];
   readonly refused: string[];
 }
@@ -27,7 +27,12 @@ async function withFleet(body: (stage: Stage) => Promise<void>, more: Connection
     silence: () => {},
     refused: (error: Error) => refused.push(error.message),
   };
-  const fleet = new Fleet(new FeedServers([{ ...more, port: server.port, time }]), ['c'], listener, time);
+  const fleet = new ProcessCounter(
+    new FeedServers([{ ...more, port: server.port, time }]),
+    ['c'],
+    listener,
+    time,
+  );
   try {
     const peer = await server.peer();
     await peer.greet();

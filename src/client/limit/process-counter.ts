@@ -15,7 +15,7 @@ import type { Reply } from '../../resp/index.js';
 import { Connection } from '../connection/connection.js';
 import type { ConnectionEvent } from '../connection/connection-event.js';
 import { utf8Text } from '../connection/string-decoders.js';
-import type { EngineServer } from '../drivers/driver-connection.js';
+import type { DriverServer } from '../drivers/driver-connection.js';
 import { ClientError } from '../errors.js';
 import { type FeedServers, PerServer } from '../routing/feed-servers.js';
 import type { Timer, TimeSource } from '../time.js';
@@ -25,19 +25,24 @@ const ASK_MS = 2_000;
 const SOON_MS = 100;
 const ANSWER_MS = 1_000;
 
-export interface FleetListener {
+export interface ProcessCountListener {
   heard(channel: string, caches: number): void;
   silence(): void;
   refused(error: ClientError): void;
 }
 
-export class Fleet {
+export class ProcessCounter {
   readonly #channels: readonly string[];
-  readonly #listener: FleetListener;
+  readonly #listener: ProcessCountListener;
   readonly #members: PerServer<FleetMember>;
   readonly #leave: () => void;
 
-  constructor(servers: FeedServers, channels: readonly string[], listener: FleetListener, time: TimeSource) {
+  constructor(
+    servers: FeedServers,
+    channels: readonly string[],
+    listener: ProcessCountListener,
+    time: TimeSource,
+  ) {
     this.#channels = channels;
     this.#listener = listener;
     const owner = { changed: () => this.#changed(), refused: listener.refused };
@@ -77,7 +82,7 @@ class FleetMember {
   #isSoon = false;
 
   constructor(
-    server: EngineServer,
+    server: DriverServer,
     channels: readonly string[],
     time: TimeSource,
     owner: { changed(): void; refused(error: ClientError): void },

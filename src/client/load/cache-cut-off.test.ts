@@ -6,7 +6,7 @@ import { Cache } from '../cache.js';
 import { CacheCore } from '../cache-core.js';
 import { eventually, ManualTime } from '../connection/fake-server.testkit.js';
 import { type CacheBehavior, resolveBehavior, throwProblems } from '../options.js';
-import { ClusterEngine } from '../routing/cluster/cluster-router.js';
+import { ClusterRouter } from '../routing/cluster/cluster-router.js';
 import { timePasses } from '../routing/cluster/cluster-stage.testkit.js';
 import { array, FakeCluster, type FakeNode } from '../routing/cluster/fake-cluster.testkit.js';
 import { KEPT_MS } from './unstored-values.pure.js';
@@ -46,7 +46,7 @@ async function withCutOff(
   const cache = new Cache(
     new CacheCore(
       resolved,
-      (host, options) => new ClusterEngine({ ...options, ...ofCluster }, host),
+      (host, options) => new ClusterRouter({ ...options, ...ofCluster }, host),
       time,
       1,
     ),

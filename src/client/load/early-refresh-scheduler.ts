@@ -7,7 +7,7 @@ import type { LeasedLoader } from './leased-loader.js';
 import { batchOf } from './load-batch.js';
 import type { Load } from './single-flight.pure.js';
 
-export class EarlyRefreshes {
+export class EarlyRefreshScheduler {
   readonly #context: CacheContext;
   readonly #leasedLoader: LeasedLoader;
   readonly #keys = new Set<string>();

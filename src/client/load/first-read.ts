@@ -22,7 +22,7 @@ export class FirstRead extends KeyRead<void> {
     this.#sentMs = context.near?.askedAt(load.key) ?? 0;
   }
 
-  answered(answer: Answer): void {
+  onAnswer(answer: Answer): void {
     this.#reader.answered(this.#load, answer, this.#since, this.#sentMs);
   }
 

@@ -27,7 +27,7 @@ import { noteUnreadable, readAnswer, type Stored } from '../values/stored-value.
 import { leaveOnAbort } from './abort-callers.js';
 import type { Caller } from './caller.js';
 import { refreshesEarly } from './early-refresh.pure.js';
-import { EarlyRefreshes } from './early-refresh-scheduler.js';
+import { EarlyRefreshScheduler } from './early-refresh-scheduler.js';
 import { FirstRead } from './first-read.js';
 import { enterNear } from './get.js';
 import type { KeyCaller } from './get-or-load-many.js';
@@ -35,7 +35,7 @@ import { askNode, noteReadError } from './key-read.js';
 import { type Filling, LeasedLoader } from './leased-loader.js';
 import { batchOf } from './load-batch.js';
 import { noteLoader, noteNested, rejectCycle } from './load-cycles.js';
-import type { Lease } from './load-lease.js';
+import type { LoadLease } from './load-lease.js';
 import type { LoadRequest } from './load-request.js';
 import { reloadUnreadable } from './reload-unreadable.js';
 import type { Loaded } from './run-loader.js';
@@ -51,12 +51,12 @@ const MAX_AWAITED_LOADS = 2;
 export class GetOrLoad {
   readonly #context: CacheContext;
   readonly #leasedLoader: LeasedLoader;
-  readonly #refreshes: EarlyRefreshes;
+  readonly #refreshes: EarlyRefreshScheduler;
 
   constructor(context: CacheContext) {
     this.#context = context;
     this.#leasedLoader = new LeasedLoader(context);
-    this.#refreshes = new EarlyRefreshes(context, this.#leasedLoader);
+    this.#refreshes = new EarlyRefreshScheduler(context, this.#leasedLoader);
   }
 
   /** When the signal of the request aborts, only this caller stops waiting. */
@@ -290,7 +290,7 @@ export class GetOrLoad {
     else await this.#fill(load, lease, loaded, answer.isThere);
   }
 
-  async #fill(load: Load<Caller>, lease: Lease, loaded: Loaded, isThere: boolean): Promise<void> {
+  async #fill(load: Load<Caller>, lease: LoadLease, loaded: Loaded, isThere: boolean): Promise<void> {
     const { table } = this.#context;
     table.filling(load);
     let filling: Filling;

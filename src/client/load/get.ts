@@ -29,7 +29,7 @@ class StoredRead extends KeyRead<unknown> {
     this.#sentMs = context.near?.askedAt(name) ?? 0;
   }
 
-  answered(answer: Answer): unknown {
+  onAnswer(answer: Answer): unknown {
     const { counts } = this.context;
     const isHit = answer.status === 'hit';
     if (!isHit && !(answer.isThere && answer.ms < this.#options.staleWhileRevalidateMs)) {

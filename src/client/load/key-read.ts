@@ -4,13 +4,13 @@
  */
 import { isOverloaded } from '../batch/backpressure.js';
 import type { CacheContext } from '../cache-context.js';
-import type { Answer, Reading, ReadMode } from '../drivers/engine.js';
+import type { Answer, ReadHandler, ReadMode } from '../drivers/engine.js';
 import { ClientError, isOutOfMemory } from '../errors.js';
 import { keyOf } from '../key-names.js';
 import { noteCacheError } from '../report-errors.js';
 
 /** Every read creates one. It avoids class fields and # members, which make that slower. */
-export abstract class KeyRead<R> implements Reading<R> {
+export abstract class KeyRead<R> implements ReadHandler<R> {
   declare protected readonly context: CacheContext;
   declare protected readonly name: string;
   declare private readonly mode: ReadMode;
@@ -24,7 +24,7 @@ export abstract class KeyRead<R> implements Reading<R> {
     this.giveUpMs = 0;
   }
 
-  abstract answered(answer: Answer): R | Promise<R>;
+  abstract onAnswer(answer: Answer): R | Promise<R>;
   protected abstract unanswered(error: unknown): R | Promise<R>;
 
   start(): Promise<R> {
@@ -33,7 +33,7 @@ export abstract class KeyRead<R> implements Reading<R> {
     return write === undefined ? this.send() : this.sendAfter(write);
   }
 
-  failed(error: unknown): R | Promise<R> {
+  onError(error: unknown): R | Promise<R> {
     if (!isOverloaded(error)) return this.unanswered(error);
     const { backpressure, deadlineMs, time } = this.context;
     this.giveUpMs ||= time.now() + deadlineMs;
@@ -72,7 +72,7 @@ export abstract class KeyRead<R> implements Reading<R> {
 }
 
 class PlainRead extends KeyRead<Answer> {
-  answered(answer: Answer): Answer {
+  onAnswer(answer: Answer): Answer {
     return answer;
   }
 

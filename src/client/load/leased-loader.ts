@@ -20,7 +20,7 @@ import { encodeLoaded, readAnswer, type Stored, storedAs } from '../values/store
 import type { Caller } from './caller.js';
 import { jitteredTtl } from './early-refresh.pure.js';
 import { LoadBatch } from './load-batch.js';
-import { Lease, noteNoLease } from './load-lease.js';
+import { LoadLease, noteNoLease } from './load-lease.js';
 import { isToBeStored, type Loaded, runLoader } from './run-loader.js';
 import { isToBeShared, messageOf } from './shared-errors.js';
 import type { Load } from './single-flight.pure.js';
@@ -45,13 +45,13 @@ export class LeasedLoader {
   }
 
   /** The lease that an answer grants. Without one, what is loaded is not stored. */
-  leaseOf(name: string, answer: Answer, leaseMs?: number): Lease | undefined {
+  leaseOf(name: string, answer: Answer, leaseMs?: number): LoadLease | undefined {
     if (answer.token === undefined) {
       // Answers of replicas have no lease either. The failure of their primary is reported by the event `reachable`.
       if (answer.staleMs === undefined) noteNoLease(this.#context, name);
       return undefined;
     }
-    const lease = new Lease(this.#context, name, answer.token, leaseMs);
+    const lease = new LoadLease(this.#context, name, answer.token, leaseMs);
     this.#context.leases.add(lease);
     return lease;
   }
@@ -96,7 +96,7 @@ export class LeasedLoader {
    * Stores the result, or deletes the old entry if the result must not be stored. `isThere`: the node has an old entry.
    * Throws a ClientError VALUE after giving the lease back.
    */
-  fill(load: LoadTarget, lease: Lease, loaded: Loaded, isThere: boolean): Filling {
+  fill(load: LoadTarget, lease: LoadLease, loaded: Loaded, isThere: boolean): Filling {
     const { near, random } = this.#context;
     const { key: name, request } = load;
     try {
@@ -143,7 +143,7 @@ export class LeasedLoader {
 
   async #fill(
     { key: name, request }: LoadTarget,
-    lease: Lease,
+    lease: LoadLease,
     shared: SharedValue | undefined,
     payload: Payload,
   ): Promise<boolean> {
@@ -163,7 +163,7 @@ export class LeasedLoader {
     return true;
   }
 
-  async #storeNothing(name: string, lease: Lease, isThere: boolean): Promise<boolean> {
+  async #storeNothing(name: string, lease: LoadLease, isThere: boolean): Promise<boolean> {
     if (!isThere) return lease.giveBack();
     await lease.removeEntry();
     this.#context.near?.invalidate(name);
@@ -176,7 +176,7 @@ export class LeasedLoader {
    */
   failed(
     { key: name, request }: LoadTarget,
-    lease: Lease | undefined,
+    lease: LoadLease | undefined,
     error: unknown,
     background: boolean,
   ): boolean {
@@ -212,7 +212,7 @@ export class LeasedLoader {
 
   async finishInBackground(
     load: LoadTarget,
-    lease: Lease | undefined,
+    lease: LoadLease | undefined,
     work: Promise<Loaded>,
     isThere: boolean,
   ): Promise<void> {

@@ -19,7 +19,7 @@ import { asMap, type ByKey } from '../batch/by-key.js';
 import { shown } from '../call-options.js';
 import { ClientError } from '../errors.js';
 import type { LoadPermit } from '../limit/load-permit.js';
-import type { Group } from '../limit/loader-group.js';
+import type { LoaderGroup } from '../limit/loader-group.js';
 import { warnOnce } from '../warnings.js';
 import type { LoadContext, LoadRequest } from './load-request.js';
 
@@ -76,7 +76,7 @@ export class LoadBatch {
   }
 
   /** The loader call that loads one more key. `isAwaited`: callers wait for it. */
-  callFor(key: string, group: Group, isNested: boolean, isAwaited: boolean): LoaderCall {
+  callFor(key: string, group: LoaderGroup, isNested: boolean, isAwaited: boolean): LoaderCall {
     const calls = isAwaited ? this.#awaited : this.#background;
     let call = calls.at(-1);
     if (call === undefined || call.size === MAX_KEYS_PER_LOAD) {
@@ -111,7 +111,7 @@ export class LoaderCall {
   #result: Promise<ReadonlyMap<unknown, unknown>> | undefined;
   begin: () => void = () => {};
 
-  constructor(loader: LoaderOfMany<unknown>, key: string, group: Group, isNested: boolean) {
+  constructor(loader: LoaderOfMany<unknown>, key: string, group: LoaderGroup, isNested: boolean) {
     this.#loader = loader;
     this.permit = new Promise((resolve) => {
       this.begin = () => {

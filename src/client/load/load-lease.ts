@@ -12,7 +12,7 @@ import type { Timer } from '../time.js';
 
 const RENEWALS_PER_LEASE = 3;
 
-export class Lease {
+export class LoadLease {
   readonly #context: CacheContext;
   readonly #name: string;
   readonly #token: string;

@@ -7,7 +7,7 @@
  */
 const MIN_ENTRIES = 1_024;
 
-export class BriefMap<V extends {}> {
+export class ShortLivedMap<V extends {}> {
   #map = new Map<string, V | undefined>();
   #limit = MIN_ENTRIES;
 

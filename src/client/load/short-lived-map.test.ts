@@ -1,13 +1,13 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
-import { BriefMap } from './short-lived-map.pure.js';
+import { ShortLivedMap } from './short-lived-map.pure.js';
 
 test('it agrees with a Map', () => {
   const step = fc.record({ key: fc.nat(3_000).map(String), isSet: fc.boolean() });
   fc.assert(
     fc.property(fc.array(step, { maxLength: 8_000, size: 'max' }), (steps) => {
-      const [brief, map] = [new BriefMap<number>(), new Map<string, number>()];
+      const [brief, map] = [new ShortLivedMap<number>(), new Map<string, number>()];
       for (const [at, { key, isSet }] of steps.entries()) {
         if (isSet) {
           brief.set(key, at);

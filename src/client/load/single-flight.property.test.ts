@@ -5,7 +5,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
-import { type Load, type LoadCaller, type LoadEnding, LoadTable } from './single-flight.pure.js';
+import { type Load, type LoadCaller, type LoadEnding, SingleFlight } from './single-flight.pure.js';
 
 class Caller implements LoadCaller<Caller> {
   load: Load<Caller> | undefined = undefined;
@@ -41,7 +41,7 @@ interface Driver {
 const NO_TOKEN = -1;
 
 class World {
-  readonly table = new LoadTable<Caller>();
+  readonly table = new SingleFlight<Caller>();
   readonly callers: Caller[] = [];
   readonly endings = new Set<LoadEnding>();
   drivers: Driver[] = [];

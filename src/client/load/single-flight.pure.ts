@@ -36,7 +36,7 @@
  * Cost: one Map lookup per read, one array per load. `leave` searches the callers of its load.
  */
 import { assert } from '../../base/index.js';
-import { BriefMap } from './short-lived-map.pure.js';
+import { ShortLivedMap } from './short-lived-map.pure.js';
 
 /** The table sets `load` and `isFirst`. */
 export interface LoadCaller<Caller extends LoadCaller<Caller>> {
@@ -77,8 +77,8 @@ export interface Settled<Caller extends LoadCaller<Caller>> {
   readonly next: Load<Caller> | undefined;
 }
 
-export class LoadTable<Caller extends LoadCaller<Caller>> {
-  readonly #joinable = new BriefMap<Load<Caller>>();
+export class SingleFlight<Caller extends LoadCaller<Caller>> {
+  readonly #joinable = new ShortLivedMap<Load<Caller>>();
   /** Loads that no node has answered. */
   readonly #unanswered = new Map<string, Load<Caller>>();
   #underWay = 0;

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { type Load, type LoadCaller, type LoadEnding, LoadTable } from './single-flight.pure.js';
+import { type Load, type LoadCaller, type LoadEnding, SingleFlight } from './single-flight.pure.js';
 
 class Caller implements LoadCaller<Caller> {
   load: Load<Caller> | undefined = undefined;
@@ -16,7 +16,7 @@ const names = (callers: Iterable<Caller>) => [...callers].map(({ name }) => name
 
 /** A load of 'k' that the node was asked for: a and b came before, c and d after. */
 function loadWithCallers() {
-  const table = new LoadTable<Caller>();
+  const table = new SingleFlight<Caller>();
   const [a, b, c, d] = ['a', 'b', 'c', 'd'].map((name) => new Caller(name));
   assert.equal(table.join('k', a), false);
   const load = table.begin('k', a);
@@ -93,8 +93,8 @@ test('if the newer load has already asked its node, callers that read again get 
 
 test('after an invalidation no caller joins the running load', () => {
   for (const invalidate of [
-    (table: LoadTable<Caller>) => table.invalidate('k'),
-    (table: LoadTable<Caller>) => table.invalidateWhere((key) => key === 'k'),
+    (table: SingleFlight<Caller>) => table.invalidate('k'),
+    (table: SingleFlight<Caller>) => table.invalidateWhere((key) => key === 'k'),
   ]) {
     const { table, load } = loadWithCallers();
     const other = table.begin('other', new Caller('o'));
@@ -110,7 +110,7 @@ test('after an invalidation no caller joins the running load', () => {
 });
 
 test('while no node answers, a key has one loader at a time, and callers that come while it runs share the next', () => {
-  const table = new LoadTable<Caller>();
+  const table = new SingleFlight<Caller>();
   const ask = (name: string) => {
     const load = table.begin('k', new Caller(name));
     table.asked(load);
@@ -135,7 +135,7 @@ test('while no node answers, a key has one loader at a time, and callers that co
 });
 
 test('a refresh is a load without callers, which others can join', () => {
-  const table = new LoadTable<Caller>();
+  const table = new SingleFlight<Caller>();
   const load = table.refresh('k');
   assert.ok(load !== undefined && load.size === 0);
   assert.equal(table.refresh('k'), undefined);

@@ -29,7 +29,7 @@ interface Kept<V> {
   readonly startMs: number;
 }
 
-export class KeptLoads<V extends {}> {
+export class UnstoredValues<V extends {}> {
   #cache: NearCache<Kept<V>> | undefined;
 
   begin(nowMs: number): LoadStart {

@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
-import { KEPT_MS, KeptLoads, type LoadStart } from './unstored-values.pure.js';
+import { KEPT_MS, type LoadStart, UnstoredValues } from './unstored-values.pure.js';
 
 test('a value is kept until KEPT_MS after its load began', () => {
-  const kept = new KeptLoads<string>();
+  const kept = new UnstoredValues<string>();
   assert.equal(kept.get('a', KEPT_MS, 0), undefined);
   const start = kept.begin(100);
   kept.keep('a', 'v', 10, start, 700);
@@ -16,14 +16,14 @@ test('a value is kept until KEPT_MS after its load began', () => {
 });
 
 test("a value is served only if the node's data may be as old", () => {
-  const kept = new KeptLoads<string>();
+  const kept = new UnstoredValues<string>();
   kept.keep('a', 'v', 10, kept.begin(100), 150);
   assert.equal(kept.get('a', 99, 200), undefined);
   assert.equal(kept.get('a', 100, 200), 'v');
 });
 
 test('the memory for kept values is limited', () => {
-  const kept = new KeptLoads<number>();
+  const kept = new UnstoredValues<number>();
   for (let i = 0; i < 100; i++) kept.keep(`k${i}`, i, 100_000, kept.begin(0), 0);
   const left = Array.from({ length: 100 }, (_, i) => i).filter(
     (i) => kept.get(`k${i}`, KEPT_MS, 1) !== undefined,
@@ -44,7 +44,7 @@ test('no value is served that was loaded before an invalidation, or too long ago
   let given = 0;
   fc.assert(
     fc.property(fc.array(step, { minLength: 40, maxLength: 60 }), (steps) => {
-      const kept = new KeptLoads<LoadStart>();
+      const kept = new UnstoredValues<LoadStart>();
       const underWay = new Map<string, LoadStart[]>();
       /** When each key was last invalidated, counted in steps. */
       const invalid = new Map<string, number>();

@@ -137,13 +137,13 @@ test('the near cache of hot keys is on by default if nodes grant read leases, an
     return [hot.length, near !== undefined, nearHits > 0];
   };
   assert.deepEqual(await seen(byDefault), [0, false, false]);
-  host.sound(world.time.now(), 0);
+  host.onTrusted(world.time.now(), 0);
   assert.deepEqual(await seen(byDefault), [0, false, false], 'changes are reported, but too late');
-  host.offersLeases?.(true, 0);
+  host.onReadLeasesOffered?.(true, 0);
   assert.deepEqual(await seen(byDefault), [1, true, false], 'there is no lease yet');
-  host.sound(world.time.now(), 0, world.time.now() + 60_000);
+  host.onTrusted(world.time.now(), 0, world.time.now() + 60_000);
   assert.deepEqual(await seen(byDefault), [1, true, true]);
-  host.offersLeases?.(false, 0);
+  host.onReadLeasesOffered?.(false, 0);
   const { hot, near, nearHits } = byDefault.stats();
   assert.deepEqual([hot, near, nearHits > 0], [[], undefined, true], 'the counter goes on');
   assert.deepEqual(await seen(never), [0, false, false]);

@@ -5,7 +5,7 @@ import { Cache } from '../cache.js';
 import { CacheCore } from '../cache-core.js';
 import { CacheWorld } from '../cache-world.testkit.js';
 import { eventually, type FakePeer, FakeServer, ManualTime } from '../connection/fake-server.testkit.js';
-import { NuthatchEngine } from '../drivers/nuthatch/nuthatch-driver.js';
+import { NuthatchDriver } from '../drivers/nuthatch/nuthatch-driver.js';
 import { resolveBehavior } from '../options.js';
 
 /** How often a node is asked, and for how long a near value may be served after that. */
@@ -33,7 +33,7 @@ class Stage {
     const cache = new Cache(
       new CacheCore(
         behavior,
-        (host, options) => new NuthatchEngine({ port: server.port, time }, options, host),
+        (host, options) => new NuthatchDriver({ port: server.port, time }, options, host),
         time,
         1,
       ),

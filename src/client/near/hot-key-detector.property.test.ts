@@ -2,14 +2,14 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
 import { Random } from '../../base/index.js';
-import { type HotKey, HotKeys, MAX_HOT_KEYS } from './hot-key-detector.pure.js';
+import { type HotKey, HotKeyDetector, MAX_HOT_KEYS } from './hot-key-detector.pure.js';
 
 /** `hot` follows from the events, which must alternate for each key. */
 class World {
   nowMs = 0;
   readonly hot = new Set<string>();
   changes = 0;
-  readonly keys: HotKeys;
+  readonly keys: HotKeyDetector;
 
   constructor() {
     const note = ({ key }: HotKey, wasHot: boolean): void => {
@@ -23,7 +23,7 @@ class World {
       heated: (key: HotKey) => note(key, false),
       cooled: (key: HotKey) => note(key, true),
     };
-    this.keys = new HotKeys(host, new Random(1));
+    this.keys = new HotKeyDetector(host, new Random(1));
   }
 
   read(key: string, times = 1): void {

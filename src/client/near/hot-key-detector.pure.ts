@@ -106,7 +106,7 @@ export interface HotKeysHost {
   cooled(key: HotKey): unknown;
 }
 
-export class HotKeys {
+export class HotKeyDetector {
   readonly #host: HotKeysHost;
   readonly #random: RandomSource;
   readonly #cells = new Uint8Array(CELLS);

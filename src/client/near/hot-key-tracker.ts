@@ -3,12 +3,12 @@ import type { RandomSource } from '../../base/index.js';
 import type { Events } from '../events.js';
 import { keyOf } from '../key-names.js';
 import type { Timer, TimeSource } from '../time.js';
-import { HotKeys, type HotKeysHost } from './hot-key-detector.pure.js';
+import { HotKeyDetector, type HotKeysHost } from './hot-key-detector.pure.js';
 
 const TICK_MS = 1_000;
 
-export class HotReads {
-  readonly keys: HotKeys;
+export class HotKeyTracker {
+  readonly keys: HotKeyDetector;
   readonly #time: TimeSource;
   #timer: Timer | undefined;
   #isClosed = false;
@@ -20,7 +20,7 @@ export class HotReads {
       cooled: ({ key, sinceMs }) =>
         events.emit('cooled', { key: keyOf(cache, key), hotMs: time.now() - sinceMs }),
     };
-    this.keys = new HotKeys(host, random);
+    this.keys = new HotKeyDetector(host, random);
     this.#time = time;
   }
 

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
-import { JsonCopier } from './json-cloner.pure.js';
+import { JsonCloner } from './json-cloner.pure.js';
 
 test('a copy equals the value, and shares no object with it or another copy', () => {
   const name = fc.oneof(fc.constantFrom('a', 'b', '__proto__', 'constructor', 'toString'), fc.string());
@@ -19,7 +19,7 @@ test('a copy equals the value, and shares no object with it or another copy', ()
       const text = textOf(made);
       const value = JSON.parse(text);
       if (typeof value !== 'object' || value === null) return;
-      const copier = JsonCopier.of(value);
+      const copier = JsonCloner.of(value);
       if (copier === undefined) return;
       copied++;
       const [first, second] = [copier.copy(), copier.copy()];
@@ -41,9 +41,9 @@ test('values that are faster to parse are left to that', () => {
     Object.fromEntries(Array.from({ length: count }, (_, i) => [name(i), i]));
   const deep = (levels: number): object => JSON.parse(`${'['.repeat(levels)}${']'.repeat(levels)}`);
   for (const value of [named(65, (i) => `k${i}`), { rows: named(2, String) }, deep(66), deep(100_000)])
-    assert.equal(JsonCopier.of(value), undefined);
+    assert.equal(JsonCloner.of(value), undefined);
   for (const value of [named(64, (i) => `k${i}`), { rows: Array.from({ length: 1_000 }, String) }, deep(65)])
-    assert.deepEqual(JsonCopier.of(value)?.copy(), value);
+    assert.deepEqual(JsonCloner.of(value)?.copy(), value);
 });
 
 /** JSON text, in which a name may come twice. */

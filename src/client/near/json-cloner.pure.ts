@@ -29,7 +29,7 @@ interface Part {
   readonly bytes: number;
 }
 
-export class JsonCopier {
+export class JsonCloner {
   readonly #part: Part;
 
   private constructor(part: Part) {
@@ -37,9 +37,9 @@ export class JsonCopier {
   }
 
   /** Undefined: parse the value again. */
-  static of(value: object): JsonCopier | undefined {
+  static of(value: object): JsonCloner | undefined {
     const part = partOf(value as Container, 0);
-    return part && new JsonCopier(part);
+    return part && new JsonCloner(part);
   }
 
   get bytes(): number {

@@ -4,7 +4,7 @@ import { Random } from '../../base/index.js';
 import { Events } from '../events.js';
 import { hostTime, type TimeSource } from '../time.js';
 import { jsonSerializer } from '../values/serializer.js';
-import { HotReads } from './hot-key-tracker.js';
+import { HotKeyTracker } from './hot-key-tracker.js';
 import { NearValues } from './near-values.js';
 
 const times = { node: 0, freshMs: 60_000, loadMs: 0, refreshes: false };
@@ -34,7 +34,7 @@ test('a loop that reads a hot key lets other events be handled', async () => {
     later: () => ({ cancel: () => {} }),
     endOfEvent: (run) => world.ends.push(run),
   };
-  const hot = new HotReads({ prefix: '' }, new Events(), time, new Random(1));
+  const hot = new HotKeyTracker({ prefix: '' }, new Events(), time, new Random(1));
   const options = { maxBytes: 65_536, ttlMs: 60_000, copy: false, keys: 'hot' as const };
   const near = new NearValues(options, jsonSerializer, time, new Random(1), hot);
   for (let i = 0; i < 100; i++) near.askedAt('k');
@@ -54,7 +54,7 @@ test('a loop that reads a hot key lets other events be handled', async () => {
 function withHotKey(value: unknown) {
   const world = { nowMs: 1_000 };
   const time: TimeSource = { now: () => world.nowMs, later: () => ({ cancel: () => {} }) };
-  const hot = new HotReads({ prefix: '' }, new Events(), time, new Random(1));
+  const hot = new HotKeyTracker({ prefix: '' }, new Events(), time, new Random(1));
   const options = { maxBytes: 8 * 2 ** 20, ttlMs: 60_000, copy: false, keys: 'hot' as const };
   const near = new NearValues(options, jsonSerializer, time, new Random(1), hot);
   near.sound(0, world.nowMs, world.nowMs + 500);

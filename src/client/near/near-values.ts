@@ -20,8 +20,8 @@ import { decodeOrText, jsonSerializer, ownData, type Serializer } from '../value
 import type { Frozen } from './freezer.pure.js';
 import { Freezer } from './freezer.pure.js';
 import type { HotKey } from './hot-key-detector.pure.js';
-import type { HotReads } from './hot-key-tracker.js';
-import { JsonCopier } from './json-cloner.pure.js';
+import type { HotKeyTracker } from './hot-key-tracker.js';
+import { JsonCloner } from './json-cloner.pure.js';
 import { NearCache } from './near-cache.pure.js';
 import type { NearStats } from './near-entry.pure.js';
 import type { StalenessStats } from './near-staleness.pure.js';
@@ -36,7 +36,7 @@ export interface NearOptions {
   readonly keys: 'all' | 'hot' | 'hot if exact';
 }
 
-type Handle = Promise<unknown> | JsonCopier | { readonly data: string | Uint8Array };
+type Handle = Promise<unknown> | JsonCloner | { readonly data: string | Uint8Array };
 
 /** A value that readers can share, since none can change it for the others. */
 export interface SharedValue {
@@ -80,7 +80,7 @@ export class NearValues {
   readonly #staleness: NearStaleness;
   readonly #options: NearOptions;
   readonly #copies: boolean;
-  readonly #hot: HotReads | undefined;
+  readonly #hot: HotKeyTracker | undefined;
   /** The nodes that offer read leases, and whether they have granted one. Undefined: values of all nodes are kept. */
   readonly #leasing: Map<number, boolean> | undefined;
   readonly #serializer: Serializer;
@@ -99,7 +99,7 @@ export class NearValues {
     serializer: Serializer,
     time: TimeSource,
     random: RandomSource,
-    hot?: HotReads,
+    hot?: HotKeyTracker,
   ) {
     this.#near = new NearCache(options.maxBytes, hot && HOT_BUCKETS);
     this.#staleness = new NearStaleness(options.ttlMs);
@@ -220,13 +220,13 @@ export class NearValues {
     this.#near.flushNode(node);
   }
 
-  /** See `EngineHost.offersLeases`. */
+  /** See `EngineListener.offersLeases`. */
   offersLeases(isOffered: boolean, node: number): void {
     if (isOffered) this.#leasing?.set(node, false);
     else this.#leasing?.delete(node);
   }
 
-  /** See `EngineHost.sound`. */
+  /** See `EngineListener.sound`. */
   sound(node: number, sinceMs: number, leasedUntilMs?: number): void {
     const isLeased = leasedUntilMs !== undefined;
     if (isLeased) this.#leasing?.set(node, true);
@@ -257,7 +257,7 @@ export class NearValues {
     return this.#leasing === undefined || this.#leasing.get(node) === true;
   }
 
-  #getHot({ keys }: HotReads, key: string, canLoad: boolean): Promise<unknown> | undefined {
+  #getHot({ keys }: HotKeyTracker, key: string, canLoad: boolean): Promise<unknown> | undefined {
     const counted = keys.find(key);
     if (counted === undefined) return undefined;
     const nowMs = this.#clock.exact();
@@ -270,7 +270,7 @@ export class NearValues {
   /** `data`: only if the cache decodes values itself. */
   #copyable(value: object, data: NearValue['data']): SharedValue | undefined {
     if (data !== undefined) return inStoredForm(data);
-    const copier = JsonCopier.of(value);
+    const copier = JsonCloner.of(value);
     // Many small objects take several times the memory of their JSON.
     if (copier !== undefined && copier.bytes <= MOST_COPIER_BYTES)
       return { handle: copier, valueBytes: HANDLE_BYTES + copier.bytes };
@@ -284,7 +284,7 @@ export class NearValues {
 
   #copied(handle: Handle | undefined): Promise<unknown> | undefined {
     if (handle === undefined || handle instanceof Promise) return handle;
-    if (handle instanceof JsonCopier) return Promise.resolve(handle.copy());
+    if (handle instanceof JsonCloner) return Promise.resolve(handle.copy());
     return Promise.resolve(decodeOrText(this.#serializer, ownData(handle.data)));
   }
 }

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
 import { Random } from '../../base/index.js';
-import { Circuit, type CircuitOptions } from './circuit-breaker.pure.js';
+import { CircuitBreaker, type CircuitOptions } from './circuit-breaker.pure.js';
 
 const options: CircuitOptions = {
   maxFailuresInRow: 3,
@@ -79,7 +79,7 @@ test('every run of calls agrees with a model that keeps the whole history', () =
       fc.array(step, { maxLength: 150, size: 'max' }),
       (seed, startMs, steps) => {
         let nowMs = startMs;
-        const circuit = new Circuit(nowMs, new Random(seed), options);
+        const circuit = new CircuitBreaker(nowMs, new Random(seed), options);
         const model = new ModelCircuit();
         const calls: { ticket: number; era: number }[] = [];
         for (const step of steps) {

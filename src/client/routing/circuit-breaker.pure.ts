@@ -52,7 +52,7 @@ export type CircuitTicket = number;
 
 const WINDOW_PARTS = 10;
 
-export class Circuit {
+export class CircuitBreaker {
   readonly #options: CircuitOptions;
   readonly #random: RandomSource;
   readonly #calls: CallWindow;

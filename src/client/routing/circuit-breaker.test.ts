@@ -1,21 +1,21 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Random } from '../../base/index.js';
-import { Circuit, circuitDefaults } from './circuit-breaker.pure.js';
+import { CircuitBreaker, circuitDefaults } from './circuit-breaker.pure.js';
 
 const { maxFailuresInRow, minCalls, windowMs, firstPauseMs, mostPauseMs, probeMs } = circuitDefaults;
 
-function newCircuit(seed = 1): Circuit {
-  return new Circuit(0, new Random(seed));
+function newCircuit(seed = 1): CircuitBreaker {
+  return new CircuitBreaker(0, new Random(seed));
 }
 
 /** Calls that fail one after the other, until the circuit opens or there were as many as given. */
-function failAt(circuit: Circuit, nowMs: number, count = maxFailuresInRow): void {
+function failAt(circuit: CircuitBreaker, nowMs: number, count = maxFailuresInRow): void {
   for (let i = 0; i < count; i++) circuit.failed(circuit.admits(nowMs), nowMs);
 }
 
 /** When an open circuit admits a call again. That call is the probe, and under way afterwards. */
-function probeTime(circuit: Circuit, fromMs: number): [ticket: number, atMs: number] {
+function probeTime(circuit: CircuitBreaker, fromMs: number): [ticket: number, atMs: number] {
   for (let nowMs = fromMs; nowMs <= fromMs + mostPauseMs; nowMs++) {
     const ticket = circuit.admits(nowMs);
     if (ticket !== 0) return [ticket, nowMs];

@@ -1,4 +1,4 @@
-import type { CounterOptions, Engine, Payload, Reading, ReadMode } from '../drivers/engine.js';
+import type { CounterOptions, Engine, Payload, ReadHandler, ReadMode } from '../drivers/engine.js';
 import { increment, invalidateTag, markStale } from '../drivers/engine.js';
 import type { InvalidationKind } from '../invalidate/retry-queue.pure.js';
 
@@ -11,7 +11,7 @@ export abstract class DelegatingEngine implements Engine {
   abstract nodeOf(key: string): number;
   abstract homeOf(key: string): number;
   abstract ready(): Promise<void>;
-  abstract read<R>(key: string, mode: ReadMode, deadlineMs: number, reading: Reading<R>): Promise<R>;
+  abstract read<R>(key: string, mode: ReadMode, deadlineMs: number, reading: ReadHandler<R>): Promise<R>;
   abstract close(): void;
   /** `token`: of the lease that the call is about. */
   protected abstract pass<T>(key: string, ms: number, call: EngineCall<T>, token?: string): Promise<T>;

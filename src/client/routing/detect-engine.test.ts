@@ -8,10 +8,10 @@ import {
   ManualTime,
 } from '../connection/fake-server.testkit.js';
 import { code } from '../connection/staged-connection.testkit.js';
-import { type Engine, type EngineHost, plainReading } from '../drivers/engine.js';
+import { type Engine, type EngineListener, returnAnswer } from '../drivers/engine.js';
 import { notingHost } from '../drivers/engine-host.testkit.js';
 import { CacheMemory } from '../drivers/memory/cache-memory.js';
-import { MemoryEngine } from '../drivers/memory/memory-driver.js';
+import { MemoryDriver } from '../drivers/memory/memory-driver.js';
 import type { ConnectionOptions } from '../index.js';
 import { jsonSerializer } from '../values/serializer.js';
 import { DetectEngine } from './detect-engine.js';
@@ -27,7 +27,7 @@ interface Stage {
   /** What was made for Redis or Valkey. */
   readonly found: FoundServer[];
   /** The hosts of those engines. */
-  readonly hosts: EngineHost[];
+  readonly hosts: EngineListener[];
 }
 
 async function withDetect(
@@ -38,13 +38,13 @@ async function withDetect(
   const time = new ManualTime();
   const told: string[] = [];
   const found: FoundServer[] = [];
-  const hosts: EngineHost[] = [];
+  const hosts: EngineListener[] = [];
   const options = { serializer: jsonSerializer, leaseMs: 5_000, tracks: true, node: 2 };
   const engine = new DetectEngine({ ...connection, port: server.port, time }, options, notingHost(told), {
     redis: (_server, all, host, what) => {
       found.push(what);
       hosts.push(host);
-      return new MemoryEngine(new CacheMemory({ maxBytes: 2 ** 20, time }), all, host);
+      return new MemoryDriver(new CacheMemory({ maxBytes: 2 ** 20, time }), all, host);
     },
   });
   try {
@@ -81,7 +81,7 @@ const VALKEY = info(
 
 test('a Nuthatch node is recognized; until then calls are rejected, and ready() waits', async () => {
   await withDetect(async ({ server, engine, told, found }) => {
-    await assert.rejects(engine.read('k', 'lease', 100, plainReading), code('NOT_CONNECTED'));
+    await assert.rejects(engine.read('k', 'lease', 100, returnAnswer), code('NOT_CONNECTED'));
     assert.equal(engine.description, `a server at 127.0.0.1:${server.port}`);
     const ready = engine.ready();
     const probe = await askedBy(server);
@@ -98,7 +98,7 @@ test('a Nuthatch node is recognized; until then calls are rejected, and ready() 
     assert.deepEqual(await probe.request(), ['LEASE.PUSHES', '0']);
     probe.write(':0\r\n');
     assert.equal(engine.description, `nuthatch 0.3.1 at 127.0.0.1:${server.port}`);
-    const read = engine.read('k', 'lease', 100, plainReading);
+    const read = engine.read('k', 'lease', 100, returnAnswer);
     assert.deepEqual(await probe.request(), ['LEASE.GET', 'k']);
     probe.write(MISS);
     assert.deepEqual([(await read).status, (await read).node], ['miss', 2]);
@@ -118,7 +118,7 @@ test('for Redis and Valkey the engine is made by `makers.redis`', async () => {
       (await askedBy(server)).write(reply);
       await ready;
       assert.deepEqual(found, [{ kind, version, mode: 'standalone', isDirect }]);
-      assert.equal((await engine.read('k', 'look', 100, plainReading)).status, 'miss');
+      assert.equal((await engine.read('k', 'look', 100, returnAnswer)).status, 'miss');
     });
   }
 });
@@ -130,7 +130,7 @@ test('a server that cannot answer INFO yet is asked again, also over a new conne
     probe.write('-LOADING loading the dataset in memory\r\n');
     await ready;
     assert.deepEqual(told.splice(0), ['unreachable 2']);
-    await assert.rejects(engine.read('k', 'look', 100, plainReading), /LOADING/);
+    await assert.rejects(engine.read('k', 'look', 100, returnAnswer), /LOADING/);
     time.advance(1_000);
     assert.deepEqual(await probe.request(), ['INFO', 'server']);
     probe.close();
@@ -209,7 +209,7 @@ test('an unsupported server is refused with a reason until another one has its a
       probe.write(reply);
       await ready;
       await assert.rejects(engine.ready(), why, 'who asks later is told at once');
-      await assert.rejects(engine.read('k', 'look', 100, plainReading), why);
+      await assert.rejects(engine.read('k', 'look', 100, returnAnswer), why);
       assert.deepEqual([told.splice(0), found], [['unreachable 2'], []]);
       probe.close();
       await eventually(() => told.length > 0, 'the loss was told');
@@ -230,7 +230,7 @@ test('another database of a Redis Cluster is refused with the reason', async () 
       for (let i = 0; i < 4; i++) await peer.request();
       peer.write(`${greetingOf('cluster')}+OK\r\n+OK\r\n-ERR SELECT is not allowed in cluster mode\r\n`);
       await ready;
-      await assert.rejects(engine.read('k', 'look', 100, plainReading), /only database 0/);
+      await assert.rejects(engine.read('k', 'look', 100, returnAnswer), /only database 0/);
     },
     { database: 3 },
   );
@@ -242,11 +242,11 @@ test('after a reconnect the server is asked again, and another kind of server ge
     (await askedBy(server)).write(REDIS);
     await ready;
     await eventually(() => told.length === 1, 'it was told that it is reachable');
-    hosts[0]?.reachable(undefined, 2);
+    hosts[0]?.onReachability(undefined, 2);
     const same = await askedBy(server);
     same.write(REDIS);
     await same.closed();
-    hosts[0]?.reachable(undefined, 2);
+    hosts[0]?.onReachability(undefined, 2);
     const probe = await askedBy(server);
     assert.equal(found.length, 1, 'it is the same');
     told.length = 0;
@@ -266,7 +266,7 @@ test('a closed engine asks no server', async () => {
     await ready;
     await probe.closed();
     await assert.rejects(engine.ready(), code('CLOSED'));
-    await assert.rejects(engine.read('k', 'look', 100, plainReading), code('CLOSED'));
+    await assert.rejects(engine.read('k', 'look', 100, returnAnswer), code('CLOSED'));
     time.advance(60_000);
     assert.deepEqual(told, []);
   });
@@ -278,13 +278,13 @@ test('the host learns which engine to call, also after another server has taken 
   const engines: Engine[] = [];
   const host = { ...notingHost([]), redirected: (engine: Engine) => engines.push(engine) };
   const options = { serializer: jsonSerializer, leaseMs: 5_000, tracks: false };
-  const made: MemoryEngine[] = [];
-  const hosts: EngineHost[] = [];
+  const made: MemoryDriver[] = [];
+  const hosts: EngineListener[] = [];
   const engine = new DetectEngine({ port: server.port, time }, options, host, {
     redis: (_server, all, inner) => {
       hosts.push(inner);
-      made.push(new MemoryEngine(new CacheMemory({ maxBytes: 2 ** 20, time }), all, inner));
-      return made.at(-1) as MemoryEngine;
+      made.push(new MemoryDriver(new CacheMemory({ maxBytes: 2 ** 20, time }), all, inner));
+      return made.at(-1) as MemoryDriver;
     },
   });
   try {
@@ -292,8 +292,8 @@ test('the host learns which engine to call, also after another server has taken 
     await engine.ready();
     assert.deepEqual(engines.splice(0), made);
     await eventually(() => hosts.length === 1, 'the first engine is made');
-    hosts[0]?.reachable(undefined, 0);
-    hosts[0]?.reachable(undefined, 0);
+    hosts[0]?.onReachability(undefined, 0);
+    hosts[0]?.onReachability(undefined, 0);
     (await askedBy(server)).write(VALKEY);
     await eventually(() => made.length === 2, 'the second engine is made');
     assert.deepEqual(engines, [engine, made[1]], 'in between calls are rejected');

@@ -12,10 +12,10 @@ import { Connection } from '../connection/connection.js';
 import type { ConnectionEvent, ServerGreeting } from '../connection/connection-event.js';
 import { connectionDefaults } from '../connection/connection-options.js';
 import { utf8Text } from '../connection/string-decoders.js';
-import { addressOf, type EngineServer } from '../drivers/driver-connection.js';
-import type { Engine, EngineHost, EngineOptions, Reading, ReadMode } from '../drivers/engine.js';
-import { hostWithin, mayKeepNear, readOf } from '../drivers/engine.js';
-import { NuthatchEngine } from '../drivers/nuthatch/nuthatch-driver.js';
+import { addressOf, type DriverServer } from '../drivers/driver-connection.js';
+import type { Engine, EngineListener, EngineOptions, ReadHandler, ReadMode } from '../drivers/engine.js';
+import { forwardingListener, handleRead, mayUseNearCache } from '../drivers/engine.js';
+import { NuthatchDriver } from '../drivers/nuthatch/nuthatch-driver.js';
 import { ClientError, ReplyFailure } from '../errors.js';
 import { SharedWait } from '../shared-wait.js';
 import { hostTime, type Timer } from '../time.js';
@@ -32,9 +32,9 @@ const RETRY_MS = 1_000;
 const INFO = ['INFO', 'server'] as const;
 
 export class DetectEngine extends DelegatingEngine {
-  readonly #server: EngineServer;
+  readonly #server: DriverServer;
   readonly #options: EngineOptions;
-  readonly #host: EngineHost;
+  readonly #host: EngineListener;
   readonly #makers: EngineMakers;
   #engine: Engine | undefined;
   #found: FoundServer | undefined;
@@ -48,7 +48,7 @@ export class DetectEngine extends DelegatingEngine {
   #refusal: ClientError | undefined;
   #isClosed = false;
 
-  constructor(server: EngineServer, options: EngineOptions, host: EngineHost, makers: EngineMakers) {
+  constructor(server: DriverServer, options: EngineOptions, host: EngineListener, makers: EngineMakers) {
     super();
     this.#server = server;
     this.#options = options;
@@ -85,9 +85,9 @@ export class DetectEngine extends DelegatingEngine {
     await this.#engine?.ready();
   }
 
-  read<R>(key: string, mode: ReadMode, deadlineMs: number, reading: Reading<R>): Promise<R> {
+  read<R>(key: string, mode: ReadMode, deadlineMs: number, reading: ReadHandler<R>): Promise<R> {
     return this.#engine === undefined
-      ? readOf(Promise.reject(this.#absence), reading)
+      ? handleRead(Promise.reject(this.#absence), reading)
       : this.#engine.read(key, mode, deadlineMs, reading);
   }
 
@@ -110,7 +110,7 @@ export class DetectEngine extends DelegatingEngine {
     const probe = new Connection({
       ...this.#server,
       question: INFO,
-      onReached: () => this.#host.reached?.(),
+      onReached: () => this.#host.onSocketConnected?.(),
       onEvent: (event) => this.#probed(probe, event),
     });
     this.#probe = probe;
@@ -161,7 +161,7 @@ export class DetectEngine extends DelegatingEngine {
 
   #unknown(error: ClientError): void {
     this.#absence = notConnected(this.#server, error.message, error);
-    if (this.#engine === undefined) this.#host.reachable(error, this.nodeOf(), addressOf(this.#server));
+    if (this.#engine === undefined) this.#host.onReachability(error, this.nodeOf(), addressOf(this.#server));
   }
 
   #answered(found: FoundServer, probe: Connection, server: ServerGreeting): void {
@@ -202,35 +202,35 @@ export class DetectEngine extends DelegatingEngine {
     this.#found = undefined;
     this.#host.redirected?.(this);
     // Changes of what was read over the closed connection are not reported.
-    if (!mayKeepNear(this.#options)) return;
-    this.#host.unsound(this.nodeOf());
-    this.#host.offersLeases?.(false, this.nodeOf());
+    if (!mayUseNearCache(this.#options)) return;
+    this.#host.onUntrusted(this.nodeOf());
+    this.#host.onReadLeasesOffered?.(false, this.nodeOf());
   }
 
   #make(found: FoundServer, choice: 'nuthatch' | 'redis', predecessor: Connection): Engine {
     const server = { ...this.#server, predecessor };
     let wasReady = false;
-    const host = hostWithin(this.#host, (problem, node, address) => {
-      this.#host.reachable(problem, node, address);
+    const host = forwardingListener(this.#host, (problem, node, address) => {
+      this.#host.onReachability(problem, node, address);
       if (problem !== undefined) return;
       if (wasReady) this.#ask();
       wasReady = true;
     });
     return choice === 'nuthatch'
-      ? new NuthatchEngine(server, this.#options, host, found)
+      ? new NuthatchDriver(server, this.#options, host, found)
       : this.#makers.redis(server, this.#options, host, found);
   }
 }
 
 /** A node of a Redis Cluster refuses the connection before it has said what it is. */
-function explained(error: ClientError, server: EngineServer): ClientError {
+function explained(error: ClientError, server: DriverServer): ClientError {
   const { database = 0 } = server;
   if (database === 0 || !error.message.includes('not allowed in cluster mode')) return error;
   const message = `${addressOf(server)} is a node of a Redis Cluster, which has only database 0: leave /${database} out of the URL, and tell caches apart by prefix`;
   return new ClientError('UNSUPPORTED_SERVER', message, { cause: error });
 }
 
-function notConnected(server: EngineServer, why: string, cause?: unknown): ClientError {
+function notConnected(server: DriverServer, why: string, cause?: unknown): ClientError {
   const message = `there is no connection to ${addressOf(server)}: ${why}`;
   return new ClientError('NOT_CONNECTED', message, { cause });
 }

@@ -4,11 +4,11 @@ import { Random } from '../../base/index.js';
 import type { Cache } from '../cache.js';
 import { eventually, ManualTime } from '../connection/fake-server.testkit.js';
 import { createCache } from '../create-cache.js';
-import { plainReading } from '../drivers/engine.js';
+import { returnAnswer } from '../drivers/engine.js';
 import { notingHost } from '../drivers/engine-host.testkit.js';
 import { ClientError } from '../errors.js';
 import { jsonSerializer } from '../values/serializer.js';
-import { ClusterEngine } from './cluster/cluster-router.js';
+import { ClusterRouter } from './cluster/cluster-router.js';
 import { array, FakeCluster, type FakeNode } from './cluster/fake-cluster.testkit.js';
 import { DetectEngine } from './detect-engine.js';
 import { ServersEngine } from './discovery.js';
@@ -85,13 +85,13 @@ test('the first reads of a process wait until the kind of the servers is known',
       tracks: false,
       makeStandalone: (host, found) => new DetectEngine(server, options, host, { redis, found }),
       makeCluster: (host) =>
-        new ClusterEngine({ ...options, seeds: [server], reads: 'primary', time, random }, host),
+        new ClusterRouter({ ...options, seeds: [server], reads: 'primary', time, random }, host),
     },
     notingHost([]),
   );
   try {
     let value: unknown;
-    const read = engine.read('k', 'lease', 200, plainReading).then((answer) => {
+    const read = engine.read('k', 'lease', 200, returnAnswer).then((answer) => {
       value = answer.value;
     });
     // Only a moment passes.

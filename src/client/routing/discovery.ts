@@ -10,8 +10,8 @@
  * one used a ring and the others a cluster, it would delete keys in the wrong places.
  */
 
-import type { Engine, EngineCluster, EngineHost, Reading, ReadMode } from '../drivers/engine.js';
-import { hostWithin, readOf } from '../drivers/engine.js';
+import type { Engine, EngineCluster, EngineListener, ReadHandler, ReadMode } from '../drivers/engine.js';
+import { forwardingListener, handleRead } from '../drivers/engine.js';
 import { ClientError } from '../errors.js';
 import { SharedWait } from '../shared-wait.js';
 import type { TimeSource } from '../time.js';
@@ -27,8 +27,8 @@ export interface ServersEngineOptions {
   readonly time: TimeSource;
   readonly tracks: boolean;
   /** The home of a key is the index of its server. */
-  readonly makeStandalone: (host: EngineHost, found: ServerFound) => Engine;
-  readonly makeCluster: (host: EngineHost, found: FoundServer) => Engine;
+  readonly makeStandalone: (host: EngineListener, found: ServerFound) => Engine;
+  readonly makeCluster: (host: EngineListener, found: FoundServer) => Engine;
 }
 
 type Kind = 'standalone' | ClusterChoice;
@@ -40,7 +40,7 @@ const clusterNames: readonly (readonly [ClusterChoice, string])[] = [
 
 export class ServersEngine extends StartingEngine {
   readonly #options: ServersEngineOptions;
-  readonly #host: EngineHost;
+  readonly #host: EngineListener;
   readonly #standalone: Engine;
   #cluster: Engine | undefined;
   #chosen: Kind = 'standalone';
@@ -52,18 +52,19 @@ export class ServersEngine extends StartingEngine {
   readonly #choice = new SharedWait();
   #isClosed = false;
 
-  constructor(options: ServersEngineOptions, host: EngineHost) {
+  constructor(options: ServersEngineOptions, host: EngineListener) {
     super(options.time);
     this.#options = options;
     this.#host = host;
     this.#kinds = options.servers.map(() => undefined);
     this.#clusterIds = options.servers.map(() => undefined);
-    const standaloneHost = hostWithin(host, (problem, home, server) =>
+    const standaloneHost = forwardingListener(host, (problem, home, server) =>
       this.#standaloneReached(problem, home, server),
     );
     const reached = (): void => this.startup.reached();
-    this.#standalone = options.makeStandalone({ ...standaloneHost, reached }, (index, found) =>
-      this.#found(index, found),
+    this.#standalone = options.makeStandalone(
+      { ...standaloneHost, onSocketConnected: reached },
+      (index, found) => this.#found(index, found),
     );
   }
 
@@ -97,8 +98,8 @@ export class ServersEngine extends StartingEngine {
     }
   }
 
-  protected readNow<R>(key: string, mode: ReadMode, deadlineMs: number, reading: Reading<R>): Promise<R> {
-    if (this.#refusal !== undefined) return readOf(Promise.reject(this.#refusal), reading);
+  protected readNow<R>(key: string, mode: ReadMode, deadlineMs: number, reading: ReadHandler<R>): Promise<R> {
+    if (this.#refusal !== undefined) return handleRead(Promise.reject(this.#refusal), reading);
     return this.#engine.read(key, mode, deadlineMs, reading);
   }
 
@@ -166,7 +167,7 @@ export class ServersEngine extends StartingEngine {
     if (kind !== this.#chosen) this.#leaveCluster();
     this.#chosen = kind;
     if (kind !== 'standalone') {
-      const host = hostWithin(this.#host, (problem, _, server) => this.#reportAll(problem, server));
+      const host = forwardingListener(this.#host, (problem, _, server) => this.#reportAll(problem, server));
       this.#cluster ??= this.#options.makeCluster(host, found);
     }
     this.#choice.end();
@@ -176,7 +177,7 @@ export class ServersEngine extends StartingEngine {
     this.#refusal = new ClientError('UNSUPPORTED_SERVER', message);
     this.#leaveCluster();
     // Changes of near values are not reported any more.
-    if (this.#options.tracks) this.#host.invalidated(undefined, 0);
+    if (this.#options.tracks) this.#host.onInvalidated(undefined, 0);
     this.#reportAll(this.#refusal);
     this.#choice.end();
   }
@@ -189,7 +190,7 @@ export class ServersEngine extends StartingEngine {
 
   /** A pending invalidation may have any home. */
   #reportAll(problem: Error | undefined, server?: string): void {
-    for (const home of this.#kinds.keys()) this.#host.reachable(problem, home, server);
+    for (const home of this.#kinds.keys()) this.#host.onReachability(problem, home, server);
   }
 
   #standaloneReached(problem: Error | undefined, home: number, server: string | undefined): void {
@@ -199,6 +200,6 @@ export class ServersEngine extends StartingEngine {
     const isKnown = this.#kinds.some((kind) => kind !== undefined);
     // Until one server has answered, or all have failed, there is nothing to report.
     if (isKnown || this.#unreachable.size === this.#kinds.length)
-      this.#host.reachable(problem, home, isKnown ? server : undefined);
+      this.#host.onReachability(problem, home, isKnown ? server : undefined);
   }
 }

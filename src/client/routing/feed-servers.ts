@@ -3,23 +3,23 @@
  * cluster.
  */
 import { SentinelGroup, sentinelAddresses } from '../connection/sentinel-group.js';
-import { addressOf, type EngineServer } from '../drivers/driver-connection.js';
+import { addressOf, type DriverServer } from '../drivers/driver-connection.js';
 
 export class FeedServers {
-  #all: readonly EngineServer[];
-  #holderOf: ((channel: string) => EngineServer | undefined) | undefined;
+  #all: readonly DriverServer[];
+  #holderOf: ((channel: string) => DriverServer | undefined) | undefined;
   readonly #listeners = new Set<() => void>();
 
-  constructor(servers: readonly EngineServer[]) {
+  constructor(servers: readonly DriverServer[]) {
     this.#all = servers;
   }
 
-  get all(): readonly EngineServer[] {
+  get all(): readonly DriverServer[] {
     return this.#all;
   }
 
   /** The servers where caches meet on these channels: in a cluster the primaries of the channels, else all servers. */
-  serversOf(channels: readonly string[]): readonly EngineServer[] {
+  serversOf(channels: readonly string[]): readonly DriverServer[] {
     const holderOf = this.#holderOf;
     if (holderOf === undefined) return this.#all;
     const holders = channels.flatMap((channel) => holderOf(channel) ?? []);
@@ -27,7 +27,7 @@ export class FeedServers {
   }
 
   /** The servers turned out to be a cluster, or its topology has changed. */
-  follow(primaries: readonly EngineServer[], holderOf: (channel: string) => EngineServer | undefined): void {
+  follow(primaries: readonly DriverServer[], holderOf: (channel: string) => DriverServer | undefined): void {
     this.#all = primaries;
     this.#holderOf = holderOf;
     for (const listener of this.#listeners) listener();
@@ -42,10 +42,10 @@ export class FeedServers {
 
 /** Objects are made when their server is added, and closed when it is removed. */
 export class PerServer<T extends { close(): void }> {
-  readonly #make: (server: EngineServer) => T;
+  readonly #make: (server: DriverServer) => T;
   readonly #kept = new Map<string, T>();
 
-  constructor(make: (server: EngineServer) => T) {
+  constructor(make: (server: DriverServer) => T) {
     this.#make = make;
   }
 
@@ -54,7 +54,7 @@ export class PerServer<T extends { close(): void }> {
   }
 
   /** Returns the new objects. */
-  keep(servers: readonly EngineServer[]): readonly T[] {
+  keep(servers: readonly DriverServer[]): readonly T[] {
     const names = new Set(servers.map(nameOf));
     for (const [name, kept] of this.#kept) {
       if (names.has(name)) continue;
@@ -78,7 +78,7 @@ export class PerServer<T extends { close(): void }> {
 }
 
 /** See `FeedSources.fleetId`. */
-export function fleetIdOf(servers: readonly EngineServer[]): string {
+export function fleetIdOf(servers: readonly DriverServer[]): string {
   const ids = servers.map((server) => {
     const { username, clientName, endpoint } = server;
     // The address of a group is only its name, and unrelated groups are often all called `mymaster`.
@@ -88,6 +88,6 @@ export function fleetIdOf(servers: readonly EngineServer[]): string {
   return JSON.stringify(ids);
 }
 
-function nameOf(server: EngineServer): string {
+function nameOf(server: DriverServer): string {
   return `${addressOf(server)}/${server.database ?? 0}`;
 }

@@ -1,14 +1,14 @@
 /**
  * Decides which engine a server gets. Support for another kind of server starts here.
  *
- *   a Nuthatch node                          'nuthatch': a NuthatchEngine for this server
+ *   a Nuthatch node                          'nuthatch': a NuthatchDriver for this server
  *   Redis from 6.2 on, Valkey                'redis': what `EngineMakers.redis` makes for this server
- *   a node of a cluster of either            'nuthatch-cluster', 'redis-cluster': one ClusterEngine for all its nodes
+ *   a node of a cluster of either            'nuthatch-cluster', 'redis-cluster': one ClusterRouter for all its nodes
  *   older Redis, a Sentinel                  refused
  */
 import { replyText } from '../connection/reply-text.js';
-import type { EngineServer } from '../drivers/driver-connection.js';
-import type { Engine, EngineHost, EngineOptions } from '../drivers/engine.js';
+import type { DriverServer } from '../drivers/driver-connection.js';
+import type { Engine, EngineListener, EngineOptions } from '../drivers/engine.js';
 
 export interface FoundServer {
   readonly kind: 'nuthatch' | 'redis' | 'valkey';
@@ -22,9 +22,9 @@ export interface FoundServer {
 }
 
 export type EngineMaker = (
-  server: EngineServer,
+  server: DriverServer,
   options: EngineOptions,
-  host: EngineHost,
+  host: EngineListener,
   found: FoundServer,
 ) => Engine;
 

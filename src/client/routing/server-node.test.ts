@@ -2,12 +2,12 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { type FakePeer, FakeServer, ManualTime } from '../connection/fake-server.testkit.js';
 import { code } from '../connection/staged-connection.testkit.js';
-import { plainReading } from '../drivers/engine.js';
+import { returnAnswer } from '../drivers/engine.js';
 import { notingHost } from '../drivers/engine-host.testkit.js';
-import { NuthatchEngine } from '../drivers/nuthatch/nuthatch-driver.js';
+import { NuthatchDriver } from '../drivers/nuthatch/nuthatch-driver.js';
 import { jsonSerializer } from '../values/serializer.js';
 import { circuitDefaults } from './circuit-breaker.pure.js';
-import { GuardedEngine } from './server-node.js';
+import { ServerNode } from './server-node.js';
 
 const { maxFailuresInRow, firstPauseMs } = circuitDefaults;
 /** The longest of each wait that has jitter. */
@@ -16,7 +16,7 @@ const MISS = '*1\r\n$4\r\nmiss\r\n';
 const PAYLOAD = { data: '1', ttlMs: 1_000, freshMs: 500, loadMs: 0, isAbsent: false };
 
 interface Stage {
-  readonly engine: GuardedEngine;
+  readonly engine: ServerNode;
   readonly peer: FakePeer;
   readonly server: FakeServer;
   readonly time: ManualTime;
@@ -26,9 +26,9 @@ async function withGuarded(body: (stage: Stage) => Promise<void>): Promise<void>
   const server = await FakeServer.start();
   const time = new ManualTime();
   const options = { serializer: jsonSerializer, leaseMs: 5_000, tracks: false };
-  const engine = new GuardedEngine(
+  const engine = new ServerNode(
     // It is patient, so that what ends the calls is their deadline.
-    (host) => new NuthatchEngine({ port: server.port, time, random, maxSilenceMs: 60_000 }, options, host),
+    (host) => new NuthatchDriver({ port: server.port, time, random, maxSilenceMs: 60_000 }, options, host),
     notingHost([]),
     { time, random },
   );
@@ -46,7 +46,7 @@ async function withGuarded(body: (stage: Stage) => Promise<void>): Promise<void>
 /** Reads that are not answered, until the circuit is open. */
 async function letItOpen({ engine, peer, time }: Stage): Promise<void> {
   for (let i = 0; i < maxFailuresInRow; i++) {
-    const read = assert.rejects(engine.read('k', 'look', 100, plainReading), code('DEADLINE'));
+    const read = assert.rejects(engine.read('k', 'look', 100, returnAnswer), code('DEADLINE'));
     await peer.request();
     time.advance(120);
     await read;
@@ -59,8 +59,8 @@ test('the first calls wait for a connection until their deadline, and fail when 
   const time = new ManualTime();
   const options = { serializer: jsonSerializer, leaseMs: 5_000, tracks: false };
   const start = () =>
-    new GuardedEngine(
-      (host) => new NuthatchEngine({ port: server.port, time, random }, options, host),
+    new ServerNode(
+      (host) => new NuthatchDriver({ port: server.port, time, random }, options, host),
       notingHost([]),
       { time, random },
     );
@@ -84,7 +84,7 @@ test('after some unanswered calls, reads, fills and renewals are rejected at onc
     const { engine, peer } = stage;
     await letItOpen(stage);
     const refused: readonly (() => Promise<unknown>)[] = [
-      () => engine.read('k', 'lease', 100, plainReading),
+      () => engine.read('k', 'lease', 100, returnAnswer),
       () => engine.fill('k', 'token', PAYLOAD, 100),
       () => engine.renew('k', 'token', 100),
     ];
@@ -117,13 +117,13 @@ test('after the pause one call is the probe, and its answer closes the circuit',
     const { engine, peer, time } = stage;
     await letItOpen(stage);
     time.advance(firstPauseMs + 1);
-    const probe = engine.read('probe', 'look', 100, plainReading);
-    await assert.rejects(engine.read('other', 'look', 100, plainReading), code('NODE_DOWN'));
+    const probe = engine.read('probe', 'look', 100, returnAnswer);
+    await assert.rejects(engine.read('other', 'look', 100, returnAnswer), code('NODE_DOWN'));
     assert.deepEqual(await peer.request(), ['LEASE.GET', 'probe', 'NOLEASE']);
     peer.write(MISS.repeat(maxFailuresInRow + 1));
     assert.equal((await probe).status, 'miss');
     assert.equal(engine.circuit, 'closed');
-    const next = engine.read('next', 'look', 100, plainReading);
+    const next = engine.read('next', 'look', 100, returnAnswer);
     await peer.request();
     peer.write(MISS);
     await next;
@@ -138,17 +138,17 @@ test('an answer to an invalidation ends the pause, and so does a new connection'
     await peer.request();
     peer.write(`${MISS.repeat(maxFailuresInRow)}:1\r\n`);
     await removed;
-    const probe = assert.rejects(engine.read('k', 'look', 100, plainReading), code('CONNECTION_LOST'));
+    const probe = assert.rejects(engine.read('k', 'look', 100, returnAnswer), code('CONNECTION_LOST'));
     await peer.request();
     peer.close();
     await probe;
     assert.equal(engine.circuit, 'open');
-    await assert.rejects(engine.read('k', 'look', 100, plainReading), code('NODE_DOWN'));
+    await assert.rejects(engine.read('k', 'look', 100, returnAnswer), code('NODE_DOWN'));
     time.advance(50);
     const again = await server.peer();
     await again.greet(1);
     await engine.ready();
-    const second = engine.read('k', 'look', 100, plainReading);
+    const second = engine.read('k', 'look', 100, returnAnswer);
     await again.request();
     again.write(MISS);
     await second;
@@ -159,11 +159,11 @@ test('an answer to an invalidation ends the pause, and so does a new connection'
 test('a read that was sent before the circuit opened is not counted after it', async () => {
   await withGuarded(async (stage) => {
     const { engine, peer, time } = stage;
-    const early = engine.read('early', 'look', 60_000, plainReading);
+    const early = engine.read('early', 'look', 60_000, returnAnswer);
     await peer.request();
     await letItOpen(stage);
     time.advance(firstPauseMs + 1);
-    const probe = engine.read('probe', 'look', 100, plainReading);
+    const probe = engine.read('probe', 'look', 100, returnAnswer);
     await peer.request();
     assert.equal(engine.circuit, 'half-open');
     peer.write(MISS);
@@ -178,7 +178,7 @@ test('a read that was sent before the circuit opened is not counted after it', a
 test('an error reply counts as an answer', async () => {
   await withGuarded(async ({ engine, peer }) => {
     for (let i = 0; i < 3 * maxFailuresInRow; i++) {
-      const read = assert.rejects(engine.read('k', 'look', 100, plainReading), code('REPLY'));
+      const read = assert.rejects(engine.read('k', 'look', 100, returnAnswer), code('REPLY'));
       await peer.request();
       peer.write('-OOM command not allowed\r\n');
       await read;
@@ -193,12 +193,12 @@ test('a call that could not be sent does not count', async () => {
     await letItOpen(stage);
     const tooLarge = 'k'.repeat(65 * 2 ** 20);
     await assert.rejects(engine.remove(tooLarge, 100), code('TOO_LARGE'));
-    await assert.rejects(engine.read('k', 'look', 100, plainReading), code('NODE_DOWN'), 'its pause goes on');
+    await assert.rejects(engine.read('k', 'look', 100, returnAnswer), code('NODE_DOWN'), 'its pause goes on');
     time.advance(firstPauseMs + 1);
-    await assert.rejects(engine.read(tooLarge, 'look', 100, plainReading), code('TOO_LARGE'));
+    await assert.rejects(engine.read(tooLarge, 'look', 100, returnAnswer), code('TOO_LARGE'));
     assert.equal(engine.circuit, 'half-open');
     time.advance(circuitDefaults.probeMs);
-    const probe = engine.read('probe', 'look', 100, plainReading);
+    const probe = engine.read('probe', 'look', 100, returnAnswer);
     assert.deepEqual(await peer.request(), ['LEASE.GET', 'probe', 'NOLEASE']);
     peer.write(MISS.repeat(maxFailuresInRow + 1));
     await probe;

@@ -8,12 +8,12 @@
  * count. A new connection, or an answer to a call that needed no admission, ends the pause of an open circuit.
  */
 import { CoarseClock, type RandomSource } from '../../base/index.js';
-import type { Answer, Engine, EngineHost, Payload, Reading, ReadMode } from '../drivers/engine.js';
-import { hostWithin, readOf } from '../drivers/engine.js';
+import type { Answer, Engine, EngineListener, Payload, ReadHandler, ReadMode } from '../drivers/engine.js';
+import { forwardingListener, handleRead } from '../drivers/engine.js';
 import { ClientError, type ClientErrorCode, ReplyFailure } from '../errors.js';
 import type { TimeSource } from '../time.js';
 import {
-  Circuit,
+  CircuitBreaker,
   type CircuitOptions,
   type CircuitState,
   type CircuitTicket,
@@ -36,34 +36,34 @@ const NO_ANSWER: ReadonlySet<ClientErrorCode> = new Set([
   'PROTOCOL',
 ]);
 
-export class GuardedEngine extends StartingEngine {
+export class ServerNode extends StartingEngine {
   readonly #engine: Engine;
   /** Gets the calls: `#engine`, or that of its server, once it is known. */
   #callee: Engine;
   readonly #time: TimeSource;
-  readonly #circuit: Circuit;
+  readonly #circuit: CircuitBreaker;
   readonly #reports: Reports;
   #refusal: ClientError | undefined;
 
   /** `make` gets a host that also informs the circuit. */
-  constructor(make: (host: EngineHost) => Engine, host: EngineHost, options: GuardedEngineOptions) {
+  constructor(make: (host: EngineListener) => Engine, host: EngineListener, options: GuardedEngineOptions) {
     super(options.time);
     this.#time = options.time;
-    this.#circuit = new Circuit(options.time.now(), options.random, options.circuit);
+    this.#circuit = new CircuitBreaker(options.time.now(), options.random, options.circuit);
     this.#reports = new Reports(this.#circuit, options.time);
-    const inner = hostWithin(host, (problem, node, server) => {
+    const inner = forwardingListener(host, (problem, node, server) => {
       this.startup.over();
       if (problem === undefined) this.#heard();
-      host.reachable(problem, node, server);
+      host.onReachability(problem, node, server);
     });
     const reached = (): void => {
       this.startup.reached();
-      host.reached?.();
+      host.onSocketConnected?.();
     };
     const redirected = (engine: Engine): void => {
       this.#callee = engine;
     };
-    this.#engine = make({ ...inner, reached, redirected });
+    this.#engine = make({ ...inner, onSocketConnected: reached, redirected });
     this.#callee = this.#engine;
   }
 
@@ -87,9 +87,9 @@ export class GuardedEngine extends StartingEngine {
     return this.#engine.ready();
   }
 
-  protected readNow<R>(key: string, mode: ReadMode, deadlineMs: number, reading: Reading<R>): Promise<R> {
+  protected readNow<R>(key: string, mode: ReadMode, deadlineMs: number, reading: ReadHandler<R>): Promise<R> {
     const ticket = this.#admits();
-    if (ticket === 0) return readOf(this.#refused(), reading);
+    if (ticket === 0) return handleRead(this.#refused(), reading);
     return this.#callee.read(key, mode, deadlineMs, new GuardedReading(this.#reports, ticket, reading));
   }
 
@@ -148,12 +148,12 @@ export class GuardedEngine extends StartingEngine {
 }
 
 class Reports {
-  readonly #circuit: Circuit;
+  readonly #circuit: CircuitBreaker;
   readonly #time: TimeSource;
   /** Successes are frequent, and counted by seconds. */
   readonly #clock: CoarseClock;
 
-  constructor(circuit: Circuit, time: TimeSource) {
+  constructor(circuit: CircuitBreaker, time: TimeSource) {
     this.#circuit = circuit;
     this.#time = time;
     this.#clock = new CoarseClock(
@@ -172,25 +172,25 @@ class Reports {
   }
 }
 
-class GuardedReading<R> implements Reading<R> {
+class GuardedReading<R> implements ReadHandler<R> {
   readonly #reports: Reports;
   readonly #ticket: CircuitTicket;
-  readonly #reading: Reading<R>;
+  readonly #reading: ReadHandler<R>;
 
-  constructor(reports: Reports, ticket: CircuitTicket, reading: Reading<R>) {
+  constructor(reports: Reports, ticket: CircuitTicket, reading: ReadHandler<R>) {
     this.#reports = reports;
     this.#ticket = ticket;
     this.#reading = reading;
   }
 
-  answered(answer: Answer): R | Promise<R> {
+  onAnswer(answer: Answer): R | Promise<R> {
     this.#reports.succeeded(this.#ticket);
-    return this.#reading.answered(answer);
+    return this.#reading.onAnswer(answer);
   }
 
-  failed(error: unknown): R | Promise<R> {
+  onError(error: unknown): R | Promise<R> {
     this.#reports.failed(this.#ticket, error);
-    return this.#reading.failed(error);
+    return this.#reading.onError(error);
   }
 }
 

@@ -3,7 +3,7 @@
  * their calls in `readNow` and `passNow`, or give them to `started`.
  */
 
-import type { Reading, ReadMode } from '../drivers/engine.js';
+import type { ReadHandler, ReadMode } from '../drivers/engine.js';
 import type { TimeSource } from '../time.js';
 import { DelegatingEngine, type EngineCall } from './delegating-engine.js';
 import { StartupWait } from './startup-wait.js';
@@ -16,7 +16,7 @@ export abstract class StartingEngine extends DelegatingEngine {
     this.startup = new StartupWait(time);
   }
 
-  read<R>(key: string, mode: ReadMode, deadlineMs: number, reading: Reading<R>): Promise<R> {
+  read<R>(key: string, mode: ReadMode, deadlineMs: number, reading: ReadHandler<R>): Promise<R> {
     // Without a function for each read.
     if (!this.startup.isOn) return this.readNow(key, mode, deadlineMs, reading);
     return this.started(deadlineMs, () => this.readNow(key, mode, deadlineMs, reading));
@@ -34,7 +34,7 @@ export abstract class StartingEngine extends DelegatingEngine {
     key: string,
     mode: ReadMode,
     deadlineMs: number,
-    reading: Reading<R>,
+    reading: ReadHandler<R>,
   ): Promise<R>;
   protected abstract passNow<T>(
     key: string,

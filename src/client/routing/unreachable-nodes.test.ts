@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { ClientError } from '../errors.js';
-import { AwayNodes } from './unreachable-nodes.js';
+import { UnreachableNodes } from './unreachable-nodes.js';
 
 test('a change is reported when a node goes away, comes back, or needs another remedy', () => {
-  const away = new AwayNodes();
+  const away = new UnreachableNodes();
   const lost = new ClientError('CONNECTION_LOST', 'it broke');
   const failed = new ClientError('CONNECT_FAILED', 'nobody listens');
   const unsupported = new ClientError('UNSUPPORTED_SERVER', 'it is too old');
@@ -24,7 +24,7 @@ test('a change is reported when a node goes away, comes back, or needs another r
 });
 
 test('without a listener, the process warns until a node was reached', () => {
-  const away = new AwayNodes();
+  const away = new UnreachableNodes();
   const problem = new ClientError('CONNECT_FAILED', 'nobody listens');
   const warnings: Error[] = [];
   const note = (now?: Error) =>

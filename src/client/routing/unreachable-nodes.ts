@@ -6,7 +6,7 @@
 import { ClientError } from '../errors.js';
 import { warnOnce } from '../warnings.js';
 
-export class AwayNodes {
+export class UnreachableNodes {
   readonly #problems = new Map<string | undefined, Error>();
   #wasReached = false;
 

@@ -1,6 +1,9 @@
 import type { ClientAdapter } from '../drivers/redis/existing-clients/client-adapter.js';
 import { adapterFor, type ExistingClient } from '../drivers/redis/existing-clients/existing-client.js';
-import { hasOwnCircuits, redisEngineOver } from '../drivers/redis/existing-clients/existing-client-driver.js';
+import {
+  createExistingClientDriver,
+  hasOwnCircuits,
+} from '../drivers/redis/existing-clients/existing-client-driver.js';
 import { guarded, problemsOf, type Storage } from './storage.js';
 
 /** Returns undefined and adds to `problems` if the client cannot be used. */
@@ -24,8 +27,8 @@ export function clientStorage(
   return {
     startEngine: (host, options) =>
       hasOwnCircuits(adapter)
-        ? redisEngineOver(client, options, host)
-        : guarded(host, (inner) => redisEngineOver(client, options, inner)),
+        ? createExistingClientDriver(client, options, host)
+        : guarded(host, (inner) => createExistingClientDriver(client, options, inner)),
     feeds: {},
     keyPrefix: Buffer.from(adapter.keyPrefix).toString(),
   };

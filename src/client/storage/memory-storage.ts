@@ -1,7 +1,7 @@
 import { BYTE_SIZE_FORMS, type ByteSize, byteCount } from '../../base/index.js';
 import { shown } from '../call-options.js';
 import { CacheMemory } from '../drivers/memory/cache-memory.js';
-import { MemoryEngine } from '../drivers/memory/memory-driver.js';
+import { MemoryDriver } from '../drivers/memory/memory-driver.js';
 import { changesOfMemory } from '../invalidate/change-feed.js';
 import { problemsOf, type Storage } from './storage.js';
 
@@ -18,7 +18,7 @@ export function newMemoryStorage(given: ByteSize, problems: string[]): Storage |
 
 export function memoryStorage(memory: CacheMemory): Storage {
   return {
-    startEngine: (host, engineOptions) => new MemoryEngine(memory, engineOptions, host),
+    startEngine: (host, engineOptions) => new MemoryDriver(memory, engineOptions, host),
     feeds: { startFeed: (prefix, changed) => changesOfMemory(memory, prefix, changed) },
   };
 }

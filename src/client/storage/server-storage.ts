@@ -1,30 +1,30 @@
 /**
  * Storage in one or several servers. What they are is known when they have answered:
  *
- *   ServersEngine ─┬─> GuardedEngine ──> NuthatchEngine or RedisEngine     one server; DetectEngine has asked it
- *                  ├─> RoutedEngine ───> a GuardedEngine for each server   independent servers
- *                  └─> ClusterEngine ──> a GuardedEngine for each node     a cluster
+ *   ServersEngine ─┬─> ServerNode ──> NuthatchDriver or RedisDriver     one server; DetectEngine has asked it
+ *                  ├─> RingRouter ───> a ServerNode for each server   independent servers
+ *                  └─> ClusterRouter ──> a ServerNode for each node     a cluster
  */
 
 import type { CacheConnection } from '../connection/cache-connection.js';
 import type { ConnectionOptions } from '../connection/connection-options.js';
 import { serverAt } from '../connection/server-address.js';
 import { addressOf } from '../drivers/driver-connection.js';
-import { type Engine, type EngineHost, type EngineOptions, mayKeepNear } from '../drivers/engine.js';
-import { makeRedisEngine } from '../drivers/redis/connect-redis.js';
+import { type Engine, type EngineListener, type EngineOptions, mayUseNearCache } from '../drivers/engine.js';
+import { createRedisDriver } from '../drivers/redis/connect-redis.js';
 import { changesOfServers } from '../invalidate/change-feed.js';
-import { Fleet } from '../limit/process-counter.js';
+import { ProcessCounter } from '../limit/process-counter.js';
 import { checkObject } from '../options.js';
-import { newRandom } from '../random.js';
-import { ClusterEngine } from '../routing/cluster/cluster-router.js';
+import { createRandom } from '../random.js';
+import { ClusterRouter } from '../routing/cluster/cluster-router.js';
 import type { ReadsFrom } from '../routing/cluster/cluster-routes.pure.js';
 import { redisCluster } from '../routing/cluster/redis/redis-cluster.js';
 import { DetectEngine } from '../routing/detect-engine.js';
 import { type ServerFound, ServersEngine } from '../routing/discovery.js';
 import { FeedServers, fleetIdOf } from '../routing/feed-servers.js';
-import { Ring } from '../routing/ring/hash-ring.pure.js';
+import { HashRing } from '../routing/ring/hash-ring.pure.js';
 import type { RingNode } from '../routing/ring/ring-nodes.pure.js';
-import { RoutedEngine } from '../routing/ring/ring-router.js';
+import { RingRouter } from '../routing/ring/ring-router.js';
 import type { EngineMakers } from '../routing/server-kind.js';
 import { hostTime } from '../time.js';
 import { guarded, type Storage } from './storage.js';
@@ -45,7 +45,7 @@ export interface ServerStorageOptions {
 }
 
 const serverNames: readonly (keyof CacheServer)[] = ['url', 'weight', 'id'];
-const MAKERS: EngineMakers = { redis: makeRedisEngine };
+const MAKERS: EngineMakers = { redis: createRedisDriver };
 
 export function overServer(url: string, options: ServerStorageOptions, problems: string[]): Storage {
   const server = serverAt(url, problems, options.connection);
@@ -74,36 +74,36 @@ export function overNodes(
     ring.push({ id, ...(node.weight !== undefined && { weight: node.weight }) });
   }
   try {
-    new Ring(ring);
+    new HashRing(ring);
   } catch (error) {
     problems.push((error as Error).message);
   }
   const ids = [...servers.keys()].sort();
   const inOrder = ids.map((id) => servers.get(id) ?? {});
   return overServers(inOrder, options, (host, engineOptions, found) => {
-    const make = (id: string, node: number, inner: EngineHost): Engine =>
+    const make = (id: string, node: number, inner: EngineListener): Engine =>
       new DetectEngine(servers.get(id) ?? {}, { ...engineOptions, node }, inner, { ...MAKERS, found });
-    return new RoutedEngine({ nodes: ring, make, time: hostTime, random: newRandom() }, host);
+    return new RingRouter({ nodes: ring, make, time: hostTime, random: createRandom() }, host);
   });
 }
 
 function overServers(
   servers: readonly ConnectionOptions[],
   { reads }: ServerStorageOptions,
-  makeStandalone: (host: EngineHost, options: EngineOptions, found: ServerFound) => Engine,
+  makeStandalone: (host: EngineListener, options: EngineOptions, found: ServerFound) => Engine,
 ): Storage {
   const feedServers = new FeedServers(servers);
   const startEngine: Storage['startEngine'] = (host, options) => {
-    const random = newRandom();
+    const random = createRandom();
     const ofCluster = { ...options, seeds: servers, reads, time: hostTime, random, feedServers };
     return new ServersEngine(
       {
         servers: servers.map(addressOf),
         time: hostTime,
-        tracks: mayKeepNear(options),
+        tracks: mayUseNearCache(options),
         makeStandalone: (inner, found) => makeStandalone(inner, options, found),
         makeCluster: (inner, { kind }) =>
-          new ClusterEngine(
+          new ClusterRouter(
             kind === 'nuthatch' ? ofCluster : { ...ofCluster, kind: redisCluster(kind, reads) },
             inner,
           ),
@@ -115,7 +115,7 @@ function overServers(
     startEngine,
     feeds: {
       fleetId: fleetIdOf(servers),
-      startFleet: (channels, listener) => new Fleet(feedServers, channels, listener, hostTime),
+      startFleet: (channels, listener) => new ProcessCounter(feedServers, channels, listener, hostTime),
       startFeed: (prefix, changed, refused) => changesOfServers(feedServers, prefix, changed, refused),
     },
   };

@@ -4,9 +4,9 @@ import { test } from 'node:test';
 import { Block } from '../../base/index.js';
 import type { Cache } from '../cache.js';
 import { CacheWorld, Database, read, settle, watch } from '../cache-world.testkit.js';
-import { type EngineHost, plainReading } from '../drivers/engine.js';
+import { type EngineListener, returnAnswer } from '../drivers/engine.js';
 import { keyBlock } from '../drivers/memory/cache-memory.js';
-import { MemoryEngine } from '../drivers/memory/memory-driver.js';
+import { MemoryDriver } from '../drivers/memory/memory-driver.js';
 import { ClientError } from '../errors.js';
 import type { CacheBehavior } from '../options.js';
 import { jsonSerializer, type Serializer } from './serializer.js';
@@ -39,13 +39,13 @@ const ways: Record<string, CacheBehavior> = {
 };
 
 /** An engine that is not of a cache. */
-const deaf: EngineHost = {
-  woken: () => {},
-  invalidated: () => {},
-  unsound: () => {},
-  sound: () => {},
+const deaf: EngineListener = {
+  onLoadFinished: () => {},
+  onInvalidated: () => {},
+  onUntrusted: () => {},
+  onTrusted: () => {},
   drawTicket: () => 0,
-  reachable: () => {},
+  onReachability: () => {},
 };
 
 function plainSet({ memory }: CacheWorld, key: string, text: string): void {
@@ -203,12 +203,12 @@ test('the wait for a process that refreshes an unreadable value is limited', asy
   const cache = world.cache({ ...fixed, serializer: marked('text') });
   await read(world, old.set('k', 'old'));
   // The lease of a fresh value is taken, as by an early refresh that hangs.
-  const other = new MemoryEngine(
+  const other = new MemoryDriver(
     world.memory,
     { serializer: jsonSerializer, leaseMs: 30_000, tracks: false },
     deaf,
   );
-  assert.equal((await other.read('k', 'early', 200, plainReading)).status, 'refresh');
+  assert.equal((await other.read('k', 'early', 200, returnAnswer)).status, 'refresh');
   const reader = watch(cache.getOrLoad('k', () => 'new'));
   await settle();
   assert.equal(reader.done, false);

@@ -11,7 +11,7 @@ import type { Answer, CounterOptions, Payload } from '../drivers/engine.js';
 import { ClientError } from '../errors.js';
 import { refreshLeadMs } from '../load/early-refresh.pure.js';
 import type { Loaded } from '../load/run-loader.js';
-import { JsonCopier } from '../near/json-cloner.pure.js';
+import { JsonCloner } from '../near/json-cloner.pure.js';
 import type { NearValue } from '../near/near-values.js';
 import { noteCacheError } from '../report-errors.js';
 import { tagNames } from '../tag-names.js';
@@ -42,7 +42,7 @@ class Parsed implements Stored {
   forReader(isLast = false): unknown {
     const { value } = this;
     if (isLast || this.isFrozen || typeof value !== 'object' || value === null) return value;
-    return JsonCopier.of(value)?.copy() ?? structuredClone(value);
+    return JsonCloner.of(value)?.copy() ?? structuredClone(value);
   }
 }
 

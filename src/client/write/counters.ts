@@ -13,7 +13,7 @@
 
 import { type CacheContext, forget } from '../cache-context.js';
 import type { ResolvedIncrement } from '../call-options.js';
-import { type CounterOptions, increment, isNotAnInteger, plainReading } from '../drivers/engine.js';
+import { type CounterOptions, increment, isNotAnInteger, returnAnswer } from '../drivers/engine.js';
 import type { Invalidator } from '../invalidate/invalidator.js';
 import { keyOf } from '../key-names.js';
 import { noteRejection } from '../report-errors.js';
@@ -121,7 +121,7 @@ export class Counters {
         return await increment(engine, name, sum, options.ttlMs, deadlineMs, { tags, isEncoded, decoded });
       } catch (error) {
         if (!isEncoded || !isNotAnInteger(error) || conversions === MOST_CONVERSIONS) throw error;
-        const answer = await engine.read(name, 'look', deadlineMs, plainReading);
+        const answer = await engine.read(name, 'look', deadlineMs, returnAnswer);
         decoded = decodeInteger(this.#context, answer);
         // A value that is gone or stale by now no longer stands in the way.
         if (decoded === undefined && answer.status === 'hit' && answer.value !== undefined) throw error;

@@ -9,7 +9,7 @@ import type { Invalidator } from '../invalidate/invalidator.js';
 import { afterWrite } from '../invalidate/pending-error.js';
 import { canNeverSucceed } from '../invalidate/send-invalidation.js';
 import { jitteredTtl } from '../load/early-refresh.pure.js';
-import { Lease, noteNoLease } from '../load/load-lease.js';
+import { LoadLease, noteNoLease } from '../load/load-lease.js';
 import { throwProblems } from '../options.js';
 import { noteCacheError, noteRejection } from '../report-errors.js';
 import { encodeLoaded } from '../values/stored-value.js';
@@ -164,13 +164,13 @@ async function beginWrite(
   context: CacheContext,
   invalidator: Invalidator,
   { name, key }: WriteTarget,
-): Promise<Lease | undefined> {
+): Promise<LoadLease | undefined> {
   const { engine, order, deadlineMs } = context;
   forget(context, name);
   invalidator.retryFirst(name);
   try {
     const token = await order.run(name, 'begin', () => engine.beginWrite(name, deadlineMs));
-    if (token !== undefined) return new Lease(context, name, token);
+    if (token !== undefined) return new LoadLease(context, name, token);
     noteNoLease(context, name);
     return undefined;
   } catch (error) {
@@ -184,7 +184,7 @@ async function beginWrite(
 async function fillWritten(
   context: CacheContext,
   target: WriteTarget,
-  lease: Lease,
+  lease: LoadLease,
   value: unknown,
 ): Promise<boolean> {
   try {

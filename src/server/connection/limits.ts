@@ -18,7 +18,7 @@ import type { Log, OutputLimit } from '../config/options.js';
 import type { Stats } from '../observe/stats.js';
 import { type OutputOwner, unsentBytes } from './outbox.js';
 import { Hold, Mode, type Session } from './session.js';
-import type { Sessions } from './session-table.js';
+import type { SessionTable } from './session-table.js';
 
 const UNAUTHENTICATED_OUTPUT_BYTES = 16 * 1024;
 /** The limit of pushes to a client whose class has none: a writer must still hold them. */
@@ -39,7 +39,7 @@ export interface LimitsNode {
   readonly options: { readonly authTimeoutMs: number };
   readonly log: Log;
   readonly stats: Stats;
-  readonly sessions: Sessions;
+  readonly sessions: SessionTable;
   readonly intake: { resume(session: Session): void };
   readonly tickMs: number;
 }

@@ -23,7 +23,7 @@ export interface SessionsNode<S extends Session> {
   forgetSession(session: Session): void;
 }
 
-export class Sessions<S extends Session = Session> {
+export class SessionTable<S extends Session = Session> {
   /** Set during a drain: finished sessions linger. */
   lingers = false;
   readonly lingering = new Lingering();

@@ -10,7 +10,7 @@ import type { Clock, Log, ResolvedNodeOptions } from '../config/options.js';
 import type { Limits } from '../connection/limits.js';
 import type { Outbox } from '../connection/outbox.js';
 import type { Session } from '../connection/session.js';
-import type { Sessions } from '../connection/session-table.js';
+import type { SessionTable } from '../connection/session-table.js';
 import type { HotKeys } from '../keyspace/hot-keys.js';
 import type { Keyspace } from '../keyspace/keyspace.js';
 import type { Leases } from '../keyspace/load-leases.js';
@@ -53,7 +53,7 @@ export interface CommandNode {
   readonly hotKeys: HotKeys;
   readonly pubsub: PubSub;
   readonly commands: CommandSet;
-  readonly sessions: Sessions<CommandSession>;
+  readonly sessions: SessionTable<CommandSession>;
   readonly limits: Limits;
   readonly outbox: Outbox;
   readonly pauses: Pauses;

@@ -33,7 +33,7 @@ import {
   type TrackingOptions,
   type TrackingState,
 } from '../connection/session.js';
-import type { Sessions } from '../connection/session-table.js';
+import type { SessionTable } from '../connection/session-table.js';
 import { type CommandTraits, Trait } from '../dispatch/command-traits.js';
 import { Confirmations } from './confirmations.js';
 import { Broadcasts } from './tracking-broadcasts.js';
@@ -41,7 +41,7 @@ import { type Readers, TrackingTable } from './tracking-table.js';
 
 export interface TrackingNode {
   readonly store: Pick<Store, 'hasTags' | 'peek' | 'visitTags'>;
-  readonly sessions: Sessions;
+  readonly sessions: SessionTable;
   readonly limits: Limits;
   readonly outbox: Outbox;
   readonly gate: { recheckLease(): void } | undefined;

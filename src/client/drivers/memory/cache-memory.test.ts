@@ -3,10 +3,10 @@ import { test } from 'node:test';
 import { ManualTime } from '../../connection/fake-server.testkit.js';
 import { code } from '../../connection/staged-connection.testkit.js';
 import { jsonSerializer } from '../../values/serializer.js';
-import { type Answer, type Payload, plainReading } from '../engine.js';
+import { type Answer, type Payload, returnAnswer } from '../engine.js';
 import { notingHost } from '../engine-host.testkit.js';
 import { CacheMemory } from './cache-memory.js';
-import { MemoryEngine } from './memory-driver.js';
+import { MemoryDriver } from './memory-driver.js';
 
 const MIB = 2 ** 20;
 const options = { serializer: jsonSerializer, leaseMs: 5_000, tracks: false };
@@ -21,15 +21,15 @@ function memoryAndEngine(maxBytes = MIB) {
   const memory = new CacheMemory({ maxBytes, time });
   const told: string[] = [];
   const host = notingHost(told);
-  return { time, memory, told, host, engine: new MemoryEngine(memory, options, host) };
+  return { time, memory, told, host, engine: new MemoryDriver(memory, options, host) };
 }
 
 test('expired entries are removed, and a lease that ends wakes waiting readers, without a further call', async () => {
   const { time, memory, told, engine } = memoryAndEngine();
-  const other = new MemoryEngine(memory, options, notingHost([]));
+  const other = new MemoryDriver(memory, options, notingHost([]));
   for (let i = 0; i < 10; i++) await engine.put(`k${i}`, payload(i, 1_000));
-  assert.equal((await other.read('loading', 'lease', 0, plainReading)).status, 'load');
-  assert.equal((await engine.read('loading', 'lease', 0, plainReading)).status, 'wait');
+  assert.equal((await other.read('loading', 'lease', 0, returnAnswer)).status, 'load');
+  assert.equal((await engine.read('loading', 'lease', 0, returnAnswer)).status, 'wait');
   time.advance(900);
   assert.equal(memory.store.count(0), 10);
   time.advance(4_000);
@@ -46,12 +46,12 @@ test('memory is limited: the least recently used entry is evicted', async () => 
   const value = 'x'.repeat(10_000);
   for (let i = 0; i < 300; i++) {
     await engine.put(`k${i}`, payload(value));
-    await engine.read('k0', 'look', 0, plainReading);
+    await engine.read('k0', 'look', 0, returnAnswer);
   }
   assert.ok(memory.store.usedBytes + memory.leases.records.usedBytes <= MIB);
   const there: string[] = [];
   for (let i = 0; i < 300; i++) {
-    if ((await engine.read(`k${i}`, 'look', 0, plainReading)).isThere) there.push(`k${i}`);
+    if ((await engine.read(`k${i}`, 'look', 0, returnAnswer)).isThere) there.push(`k${i}`);
   }
   assert.ok(there.length > 50 && there.length < 110, `${there.length} are there`);
   assert.ok(there.includes('k0') && there.includes('k299') && !there.includes('k1'));
@@ -61,10 +61,10 @@ test('a value that is too large is refused, and its lease is released', async ()
   const { engine } = memoryAndEngine();
   const large = payload('x'.repeat(2 * MIB));
   await assert.rejects(engine.put('k', large), code('TOO_LARGE'));
-  const { token } = await engine.read('k', 'lease', 0, plainReading);
+  const { token } = await engine.read('k', 'lease', 0, returnAnswer);
   await assert.rejects(engine.fill('k', String(token), large), code('TOO_LARGE'));
-  assert.equal((await engine.read('k', 'lease', 0, plainReading)).status, 'load');
-  await assert.rejects(engine.read('k'.repeat(65_537), 'lease', 0, plainReading), code('TOO_LARGE'));
+  assert.equal((await engine.read('k', 'lease', 0, returnAnswer)).status, 'load');
+  await assert.rejects(engine.read('k'.repeat(65_537), 'lease', 0, returnAnswer), code('TOO_LARGE'));
 });
 
 test('without memory for leases, a reader has to load but cannot fill', async () => {
@@ -72,7 +72,7 @@ test('without memory for leases, a reader has to load but cannot fill', async ()
   let answer: Answer;
   let leases = 0;
   do {
-    answer = await engine.read(`k${leases++}`, 'lease', 0, plainReading);
+    answer = await engine.read(`k${leases++}`, 'lease', 0, returnAnswer);
     assert.equal(answer.status, 'load');
   } while (answer.token !== undefined && leases < 1_000);
   assert.ok(leases > 50 && leases < 1_000, `${leases} leases`);
@@ -84,22 +84,22 @@ test('a listener may call the memory at once', async () => {
   const { memory, engine: loader } = memoryAndEngine();
   const answers: Promise<Answer>[] = [];
   const order: string[] = [];
-  const waiter: MemoryEngine = new MemoryEngine(
+  const waiter: MemoryDriver = new MemoryDriver(
     memory,
     { ...options, tracks: true },
     {
       ...notingHost(order),
-      woken: (key) => {
+      onLoadFinished: (key) => {
         order.push('woken');
         answers.push(
-          waiter.read(key, 'lease', 0, plainReading),
-          waiter.beginWrite('other').then(() => waiter.read(key, 'lease', 0, plainReading)),
+          waiter.read(key, 'lease', 0, returnAnswer),
+          waiter.beginWrite('other').then(() => waiter.read(key, 'lease', 0, returnAnswer)),
         );
       },
     },
   );
-  const { token } = await loader.read('k', 'lease', 0, plainReading);
-  await waiter.read('k', 'lease', 0, plainReading);
+  const { token } = await loader.read('k', 'lease', 0, returnAnswer);
+  await waiter.read('k', 'lease', 0, returnAnswer);
   order.length = 0;
   assert.equal(await loader.fill('k', String(token), payload('v')), true);
   assert.deepEqual(

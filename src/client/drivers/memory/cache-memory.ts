@@ -9,9 +9,9 @@ import { Block, type ByteSize, byteCount, KeyHash, type RandomSource } from '../
 import type { Ref } from '../../../store/index.js';
 import { LeaseClient, LoadLeases, MAX_KEY_BYTES, MAX_STORE_BYTES, Store } from '../../../store/index.js';
 import { ClientError, ClientOptionsError } from '../../errors.js';
-import { newRandom } from '../../random.js';
+import { createRandom } from '../../random.js';
 import { hostTime, localTime, type Timer, type TimeSource } from '../../time.js';
-import type { EngineHost } from '../engine.js';
+import type { EngineListener } from '../engine.js';
 
 export interface CacheMemoryOptions {
   /** Bytes, or text such as '64mb'. Default 64 MiB. */
@@ -30,11 +30,11 @@ const SLICE_MS = 2;
 const DB = 0;
 
 export class MemoryClient extends LeaseClient {
-  readonly host: EngineHost;
+  readonly host: EngineListener;
   readonly tracks: boolean;
   readonly node: number;
 
-  constructor(host: EngineHost, tracks: boolean, node: number) {
+  constructor(host: EngineListener, tracks: boolean, node: number) {
     super();
     this.host = host;
     this.tracks = tracks;
@@ -60,7 +60,7 @@ export class CacheMemory {
       const range = `give an integer from ${MIN_BYTES} to ${MAX_STORE_BYTES}`;
       throw new ClientOptionsError([`maxBytes is ${String(size)}; ${range}.`]);
     }
-    const random = options.random ?? newRandom();
+    const random = options.random ?? createRandom();
     const leaseBytes = Math.floor(maxBytes * LEASE_SHARE);
     const hash = new KeyHash(random.uint32() | 0, random.uint32() | 0);
     this.maxBytes = maxBytes;
@@ -71,7 +71,7 @@ export class CacheMemory {
     this.store.onRemove = (ref) => this.#removed(ref);
     this.leases.records.onWake = (client, _db, key) => {
       const text = Buffer.from(key, 'latin1').toString('utf8');
-      if (client instanceof MemoryClient) this.#tell(client, () => client.host.woken(text));
+      if (client instanceof MemoryClient) this.#tell(client, () => client.host.onLoadFinished(text));
     };
   }
 
@@ -104,7 +104,7 @@ export class CacheMemory {
     if (!wasThere) return;
     for (const client of this.#clients) {
       if (client === by || !client.tracks) continue;
-      this.#tell(client, () => client.host.invalidated(key, client.node));
+      this.#tell(client, () => client.host.onInvalidated(key, client.node));
     }
   }
 
@@ -114,7 +114,7 @@ export class CacheMemory {
       if (!client.tracks) continue;
       key ??= this.#keyOf(ref);
       const name = key;
-      this.#tell(client, () => client.host.invalidated(name, client.node));
+      this.#tell(client, () => client.host.onInvalidated(name, client.node));
     }
   }
 

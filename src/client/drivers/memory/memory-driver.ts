@@ -12,20 +12,20 @@ import type {
   Answer,
   CounterOptions,
   Engine,
-  EngineHost,
+  EngineListener,
   EngineOptions,
   Payload,
-  Reading,
+  ReadHandler,
   ReadMode,
 } from '../engine.js';
-import { EARLY_LEASE_MS, NOT_AN_INTEGER, readOf } from '../engine.js';
+import { EARLY_LEASE_MS, handleRead, NOT_AN_INTEGER } from '../engine.js';
 import { decodeValue, newAnswer } from '../lease-reply.js';
 import { type CacheMemory, keyBlock, MemoryClient } from './cache-memory.js';
 
 const DB = 0;
 const MAX_ERROR_CHARS = 1_024;
 
-export class MemoryEngine implements Engine {
+export class MemoryDriver implements Engine {
   readonly description: string;
   readonly #memory: CacheMemory;
   readonly #client: MemoryClient;
@@ -33,7 +33,7 @@ export class MemoryEngine implements Engine {
   readonly #leaseMs: number;
   #closed: ClientError | undefined;
 
-  constructor(memory: CacheMemory, options: EngineOptions, host: EngineHost) {
+  constructor(memory: CacheMemory, options: EngineOptions, host: EngineListener) {
     const { serializer, leaseMs, tracks, node = 0 } = options;
     this.description = `${memory.maxBytes} bytes of memory in this process`;
     this.#memory = memory;
@@ -43,7 +43,7 @@ export class MemoryEngine implements Engine {
     memory.join(this.#client);
     // Later, as with a connection.
     realQueueMicrotask(() => {
-      if (this.#closed === undefined) host.reachable(undefined, node);
+      if (this.#closed === undefined) host.onReachability(undefined, node);
     });
   }
 
@@ -59,7 +59,7 @@ export class MemoryEngine implements Engine {
     return this.#closed === undefined ? Promise.resolve() : Promise.reject(this.#closed);
   }
 
-  read<R>(key: string, mode: ReadMode, _deadlineMs: number, reading: Reading<R>): Promise<R> {
+  read<R>(key: string, mode: ReadMode, _deadlineMs: number, reading: ReadHandler<R>): Promise<R> {
     const isEarly = mode === 'early';
     const options = {
       leaseMs: isEarly ? Math.min(this.#leaseMs, EARLY_LEASE_MS) : this.#leaseMs,
@@ -70,7 +70,7 @@ export class MemoryEngine implements Engine {
     const asked = this.#runOn(key, (block, length, nowMs) =>
       this.#answer(this.#memory.leases.ask(this.#client, DB, block, 0, length, options, nowMs)),
     );
-    return readOf(asked, reading);
+    return handleRead(asked, reading);
   }
 
   fill(key: string, token: string, payload: Payload): Promise<boolean> {

@@ -3,9 +3,9 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { eventually, type FakePeer, FakeServer, ManualTime } from '../../connection/fake-server.testkit.js';
 import { jsonSerializer } from '../../values/serializer.js';
-import { type EngineHost, plainReading, UNTRACKED } from '../engine.js';
+import { type EngineListener, returnAnswer, UNTRACKED } from '../engine.js';
 import { notingHost } from '../engine-host.testkit.js';
-import { NuthatchEngine } from './nuthatch-driver.js';
+import { NuthatchDriver } from './nuthatch-driver.js';
 
 const TRACKING = ['CLIENT', 'TRACKING', 'ON', 'NOLOOP', 'OPTIN'];
 const CACHING = ['CLIENT', 'CACHING', 'YES'];
@@ -18,7 +18,7 @@ const REST_BEATS = 40;
 const MISS = '*1\r\n$4\r\nmiss\r\n';
 
 interface Stage {
-  readonly engine: NuthatchEngine;
+  readonly engine: NuthatchDriver;
   readonly peer: FakePeer;
   readonly time: ManualTime;
   readonly told: string[];
@@ -31,14 +31,14 @@ async function withEngine(tracks: boolean, body: (stage: Stage) => Promise<void>
   const time = new ManualTime();
   const told: string[] = [];
   const leases: number[] = [];
-  const host: EngineHost = {
+  const host: EngineListener = {
     ...notingHost(told, leases),
     drawTicket: () => 7,
-    offersLeases: (isOffered, node) => told.push(`${isOffered ? 'leases' : 'no leases'} of ${node}`),
+    onReadLeasesOffered: (isOffered, node) => told.push(`${isOffered ? 'leases' : 'no leases'} of ${node}`),
   };
   const isKeptNear = (key: string): boolean => key === 'hot';
   const options = { serializer: jsonSerializer, leaseMs: 5_000, tracks, isKeptNear };
-  const engine = new NuthatchEngine({ port: server.port, time, maxSilenceMs: 60_000 }, options, host);
+  const engine = new NuthatchDriver({ port: server.port, time, maxSilenceMs: 60_000 }, options, host);
   try {
     const peer = await server.peer();
     const setup = await peer.greet(tracks ? 2 : 1);
@@ -68,7 +68,7 @@ test('reads of hot keys are announced, and the answers to others say that nothin
         assert.deepEqual(await peer.request(), BEAT);
         peer.write(':0\r\n');
       }
-      const reads = ['cold', 'hot', 'cold'].map((key) => engine.read(key, 'look', 10_000, plainReading));
+      const reads = ['cold', 'hot', 'cold'].map((key) => engine.read(key, 'look', 10_000, returnAnswer));
       const begun = tracks ? [] : [TRACKING, BEAT];
       const all = [LOOK('cold'), ...begun, CACHING, LOOK('hot'), LOOK('cold')];
       assert.deepEqual(await requests(peer, all.length), all);
@@ -86,7 +86,7 @@ test('without hot keys a client sends nothing, and after some seconds without th
   await withEngine(false, async ({ engine, peer, time, leases }) => {
     time.advance(60_000);
     for (let round = 0; round < 2; round++) {
-      const read = engine.read('hot', 'look', 10_000, plainReading);
+      const read = engine.read('hot', 'look', 10_000, returnAnswer);
       const all = [...(round === 0 ? [TRACKING] : []), BEAT, CACHING, LOOK('hot')];
       assert.deepEqual(await requests(peer, all.length), all);
       peer.write(`${round === 0 ? '+OK\r\n' : ''}:0\r\n+OK\r\n${MISS}`);
@@ -100,7 +100,7 @@ test('without hot keys a client sends nothing, and after some seconds without th
       await eventually(() => leases.splice(0).length === 1, 'the last one was answered');
       time.advance(60_000);
     }
-    const read = engine.read('cold', 'look', 10_000, plainReading);
+    const read = engine.read('cold', 'look', 10_000, returnAnswer);
     assert.deepEqual(await peer.request(), LOOK('cold'));
     peer.write(MISS);
     await read;
@@ -113,12 +113,12 @@ test('a node of the first release, and one that refuses CLIENT TRACKING, is aske
     '-NOPERM\r\n-ERR no\r\n-ERR no\r\n',
   ]) {
     await withEngine(false, async ({ engine, peer, told }) => {
-      const first = engine.read('hot', 'look', 10_000, plainReading);
+      const first = engine.read('hot', 'look', 10_000, returnAnswer);
       assert.deepEqual(await requests(peer, 4), [TRACKING, BEAT, CACHING, LOOK('hot')]);
       peer.write(`${replies}${MISS}`);
       await first;
       await eventually(() => told.includes('no leases of 0'), 'it was told');
-      const second = engine.read('hot', 'look', 10_000, plainReading);
+      const second = engine.read('hot', 'look', 10_000, returnAnswer);
       assert.deepEqual(await peer.request(), LOOK('hot'));
       peer.write(MISS);
       assert.equal((await second).ticket, UNTRACKED);
@@ -130,7 +130,7 @@ test('if the announcement is refused, nothing of the node is kept near', async (
   await withEngine(true, async ({ engine, peer, told }) => {
     assert.deepEqual(await peer.request(), BEAT);
     peer.write(':0\r\n');
-    const read = engine.read('hot', 'look', 10_000, plainReading);
+    const read = engine.read('hot', 'look', 10_000, returnAnswer);
     assert.deepEqual(await peer.request(), CACHING);
     peer.write(`-NOPERM no\r\n${MISS}`);
     await read;

@@ -2,15 +2,15 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { eventually, type FakePeer, FakeServer, ManualTime } from '../../connection/fake-server.testkit.js';
 import { jsonSerializer } from '../../values/serializer.js';
-import { type Answer, plainReading, type ReadMode } from '../engine.js';
+import { type Answer, type ReadMode, returnAnswer } from '../engine.js';
 import { notingHost } from '../engine-host.testkit.js';
-import { NuthatchEngine } from './nuthatch-driver.js';
+import { NuthatchDriver } from './nuthatch-driver.js';
 
 const ASKED = ['LEASE.PUSHES'];
 const PUSH = '>2\r\n$10\r\ninvalidate\r\n*1\r\n$1\r\nk\r\n';
 
 interface Stage {
-  readonly engine: NuthatchEngine;
+  readonly engine: NuthatchDriver;
   readonly peer: FakePeer;
   readonly time: ManualTime;
   readonly told: string[];
@@ -26,7 +26,7 @@ async function withEngine(tracks: boolean, body: (stage: Stage) => Promise<void>
   const sinceMs: number[] = [];
   const host = notingHost(told, sinceMs);
   const options = { serializer: jsonSerializer, leaseMs: 5_000, tracks, node: 3 };
-  const engine = new NuthatchEngine({ port: server.port, time }, options, host);
+  const engine = new NuthatchDriver({ port: server.port, time }, options, host);
   try {
     const peer = await server.peer();
     const commands = await peer.greet(tracks ? 2 : 1);
@@ -117,7 +117,7 @@ test('a new connection is counted from its beginning', async () => {
   const told: string[] = [];
   const sinceMs: number[] = [];
   const options = { serializer: jsonSerializer, leaseMs: 5_000, tracks: true, node: 3 };
-  const engine = new NuthatchEngine({ port: server.port, time }, options, notingHost(told, sinceMs));
+  const engine = new NuthatchDriver({ port: server.port, time }, options, notingHost(told, sinceMs));
   try {
     for (const pushes of [2, 1, 0]) {
       const peer = await server.peer();
@@ -154,9 +154,9 @@ test('a node that does not know the question is asked PING: it is sound, and sil
   });
 });
 
-test('answers before a question do not hide that it is not answered: what is pushed behind them waits as well', async () => {
+test('answers before a question do not hide that it is not onAnswer: what is pushed behind them waits as well', async () => {
   await withEngine(true, async ({ engine, peer, time, told, sinceMs }) => {
-    const read = engine.read('k', 'lease', 10_000, plainReading);
+    const read = engine.read('k', 'lease', 10_000, returnAnswer);
     assert.deepEqual(await peer.request(), ['LEASE.GET', 'k']);
     time.advance(250);
     assert.deepEqual(await peer.request(), ASKED);
@@ -302,8 +302,8 @@ test('lifetimes are whole numbers within the bounds of the node', async () => {
 test('pushes are told at their place among the answers', async () => {
   await withEngine(true, async ({ engine, peer, told }) => {
     const reading = {
-      answered: ({ status }: Answer) => told.push(status),
-      failed: (error: unknown) => assert.fail(String(error)),
+      onAnswer: ({ status }: Answer) => told.push(status),
+      onError: (error: unknown) => assert.fail(String(error)),
     };
     const reads = [engine.read('a', 'lease', 1_000, reading), engine.read('b', 'look', 1_000, reading)];
     assert.deepEqual(await peer.request(), ['LEASE.GET', 'a']);
@@ -350,7 +350,7 @@ test('a lease whose answer comes too late is given back, by its token, and nothi
     const patient = engine.remove('patient', 60_000);
     await peer.request();
     const calls = lateAnswers.map(([mode], i) =>
-      mode === 'write' ? engine.beginWrite(`k${i}`, 100) : engine.read(`k${i}`, mode, 100, plainReading),
+      mode === 'write' ? engine.beginWrite(`k${i}`, 100) : engine.read(`k${i}`, mode, 100, returnAnswer),
     );
     for (const _ of calls) await peer.request();
     const settled = Promise.allSettled(calls);
@@ -364,7 +364,7 @@ test('a lease whose answer comes too late is given back, by its token, and nothi
       if (token === undefined) continue;
       assert.deepEqual(await peer.request(), ['LEASE.FAIL', `k${i}`, token]);
     }
-    const next = engine.read('next', 'look', 1_000, plainReading);
+    const next = engine.read('next', 'look', 1_000, returnAnswer);
     assert.deepEqual(await peer.request(), ['LEASE.GET', 'next', 'NOLEASE']);
     for (const [, , token] of lateAnswers) if (token !== undefined) peer.write(':1\r\n');
     peer.write(`*1\r\n${bulk('miss')}`);
@@ -382,7 +382,7 @@ test('the deadline may pass in the middle of the answer that grants the lease', 
   await withEngine(false, async ({ engine, peer, time }) => {
     for (const [first, rest] of answers) {
       const before = engine.remove('before', 1_000);
-      const late = assert.rejects(engine.read('k', 'lease', 100, plainReading), { code: 'DEADLINE' });
+      const late = assert.rejects(engine.read('k', 'lease', 100, returnAnswer), { code: 'DEADLINE' });
       await peer.request();
       await peer.request();
       peer.write(`:1\r\n${first}`);

@@ -21,20 +21,20 @@ import { hostTime, type TimeSource } from '../../time.js';
 import { warnOnce } from '../../warnings.js';
 import type { CommandSender } from '../command-sender.js';
 import { callDeadline, deleteByPrefix } from '../delete-by-prefix.js';
-import { addressOf, type EngineServer, openEngineConnection } from '../driver-connection.js';
+import { addressOf, type DriverServer, openDriverConnection } from '../driver-connection.js';
 import type {
   CounterOptions,
   Engine,
-  EngineHost,
+  EngineListener,
   EngineOptions,
   Payload,
-  Reading,
+  ReadHandler,
   ReadMode,
 } from '../engine.js';
-import { EARLY_LEASE_MS, readOf, tagIsPending } from '../engine.js';
+import { EARLY_LEASE_MS, handleRead, tagIsPending } from '../engine.js';
 import { grantedToken, LeaseReplies, lateToken } from '../lease-reply.js';
 import { ValueLimit } from '../value-limit.js';
-import type { LeaseHeartbeat } from './read-lease-heartbeat.js';
+import type { ReadLeaseHeartbeat } from './read-lease-heartbeat.js';
 import { retryingRefused } from './retry-refused.js';
 
 /** The node's default, which is not sent. */
@@ -58,7 +58,7 @@ export interface NuthatchNode {
   readonly hotKeysChanged?: (keys: readonly string[]) => void;
 }
 
-export class NuthatchEngine implements Engine {
+export class NuthatchDriver implements Engine {
   readonly description: string;
   readonly #connection: Connection;
   readonly #replies: LeaseReplies;
@@ -66,10 +66,10 @@ export class NuthatchEngine implements Engine {
   readonly #leaseMs: number;
   readonly #node: number;
   readonly #isOfCluster: boolean;
-  readonly #leases: LeaseHeartbeat;
+  readonly #leases: ReadLeaseHeartbeat;
   /** Leases begin with the first read of a key that `isKeptNear`. */
   readonly #isOnDemand: boolean;
-  readonly #host: EngineHost;
+  readonly #host: EngineListener;
   readonly #isKeptNear: EngineOptions['isKeptNear'];
   readonly #pendingTags: EngineOptions['pendingTags'];
   readonly #valueLimit: ValueLimit;
@@ -77,7 +77,7 @@ export class NuthatchEngine implements Engine {
   /** With the key at index 1. Reused, since `call` copies its arguments. */
   readonly #reads: Readonly<Record<ReadMode, Argument[]>>;
 
-  constructor(server: EngineServer, options: EngineOptions, host: EngineHost, known: NuthatchNode = {}) {
+  constructor(server: DriverServer, options: EngineOptions, host: EngineListener, known: NuthatchNode = {}) {
     const { version, isOfCluster = false, topologyChanged, hotKeysChanged } = known;
     const { isKeptNear } = options;
     this.#isKeptNear = isKeptNear;
@@ -98,7 +98,7 @@ export class NuthatchEngine implements Engine {
       copy: ['LEASE.GET', '', 'COPY'],
     };
     const tracking = ['CLIENT', 'TRACKING', 'ON', 'NOLOOP', ...(isKeptNear === undefined ? [] : ['OPTIN'])];
-    const { connection, leases } = openEngineConnection(server, options, host, {
+    const { connection, leases } = openDriverConnection(server, options, host, {
       setup: [
         ...(isOfCluster ? [['READONLY'], ['CLUSTER', 'TOPOLOGY', 'PUSH']] : []),
         ...(options.tracks ? [tracking] : []),
@@ -106,11 +106,11 @@ export class NuthatchEngine implements Engine {
       optionalSetup: [['LEASE.ACKS', 'PUSH']],
       tracking,
       pushed: ([kind, what, key]) => {
-        if (kind === 'lease') host.woken(String(what));
+        if (kind === 'lease') host.onLoadFinished(String(what));
         else if (kind === 'topology') topologyChanged?.(Number(what));
         else if (kind === 'copies' && Array.isArray(what)) hotKeysChanged?.(what.map(String));
         else if (kind === 'busy' && (what === 'reads' || what === 'writes'))
-          host.busy?.(String(key), what, addressOf(server));
+          host.onBusyKey?.(String(key), what, addressOf(server));
       },
       heartbeat: ['LEASE.PUSHES'],
     });
@@ -142,9 +142,9 @@ export class NuthatchEngine implements Engine {
     this.#connection.hurry();
   }
 
-  read<R>(key: string, mode: ReadMode, deadlineMs: number, reading: Reading<R>): Promise<R> {
+  read<R>(key: string, mode: ReadMode, deadlineMs: number, reading: ReadHandler<R>): Promise<R> {
     if (this.#pendingTags?.areConfirmedBy(this) === false)
-      return readOf(Promise.reject(tagIsPending()), reading);
+      return handleRead(Promise.reject(tagIsPending()), reading);
     const args = this.#reads[mode];
     args[1] = key;
     const isTracked = this.#isKeptNear === undefined || (this.#isKeptNear(key) && this.#trackNext());
@@ -247,7 +247,7 @@ export class NuthatchEngine implements Engine {
   #trackNext(): boolean {
     if (this.#isOnDemand && !this.#leases.keepUp()) return false;
     this.#connection.call(['CLIENT', 'CACHING', 'YES']).catch((error) => {
-      if (error instanceof ReplyFailure || isOverloaded(error)) this.#host.unsound(this.#node);
+      if (error instanceof ReplyFailure || isOverloaded(error)) this.#host.onUntrusted(this.#node);
     });
     return true;
   }

@@ -2,9 +2,9 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { eventually, type FakePeer, FakeServer, ManualTime } from '../../connection/fake-server.testkit.js';
 import { jsonSerializer } from '../../values/serializer.js';
-import { plainReading } from '../engine.js';
+import { returnAnswer } from '../engine.js';
 import { notingHost } from '../engine-host.testkit.js';
-import { NuthatchEngine } from './nuthatch-driver.js';
+import { NuthatchDriver } from './nuthatch-driver.js';
 
 const BEAT_MS = 250;
 const LEASE_MS = 500;
@@ -12,7 +12,7 @@ const PUSH = '>2\r\n$10\r\ninvalidate\r\n*1\r\n$1\r\nk\r\n';
 const asked = (pushes: number): string[] => ['LEASE.PUSHES', String(pushes)];
 
 interface Stage {
-  readonly engine: NuthatchEngine;
+  readonly engine: NuthatchDriver;
   readonly peer: FakePeer;
   readonly time: ManualTime;
   readonly told: string[];
@@ -28,7 +28,7 @@ async function withLeases(body: (stage: Stage) => Promise<void>): Promise<void> 
   const untilMs: (number | undefined)[] = [];
   const host = { ...notingHost(told), sound: (_: number, __: number, until?: number) => untilMs.push(until) };
   const options = { serializer: jsonSerializer, leaseMs: 5_000, tracks: true };
-  const engine = new NuthatchEngine({ port: server.port, time, maxSilenceMs: 10_000 }, options, host);
+  const engine = new NuthatchDriver({ port: server.port, time, maxSilenceMs: 10_000 }, options, host);
   try {
     const peer = await server.peer();
     await peer.greet(2);
@@ -43,7 +43,7 @@ async function withLeases(body: (stage: Stage) => Promise<void>): Promise<void> 
 
 test('the lease begins before anything is read, and counts from when the node was asked', async () => {
   await withLeases(async ({ engine, peer, time, untilMs }) => {
-    const read = engine.read('k', 'look', 10_000, plainReading);
+    const read = engine.read('k', 'look', 10_000, returnAnswer);
     assert.deepEqual(await peer.request(), asked(0));
     assert.deepEqual(await peer.request(), ['LEASE.GET', 'k', 'NOLEASE']);
     const startMs = time.now();
@@ -64,7 +64,7 @@ test('an answer that comes late still begins the lease before anything is read',
     assert.deepEqual(await peer.request(), asked(0));
     const startMs = time.now();
     time.advance(1_020);
-    const read = engine.read('k', 'look', 10_000, plainReading);
+    const read = engine.read('k', 'look', 10_000, returnAnswer);
     peer.write(':0\r\n');
     await eventually(() => untilMs.length > 0, 'it was read');
     assert.equal(untilMs[0], startMs + LEASE_MS, 'although it is over by now');

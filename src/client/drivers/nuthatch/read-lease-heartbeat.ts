@@ -39,7 +39,7 @@ export interface LeaseReports {
   readonly takeNearReads: (most: number) => readonly (readonly [key: string, reads: number])[];
 }
 
-export class LeaseHeartbeat {
+export class ReadLeaseHeartbeat {
   readonly #connection: Connection;
   readonly #time: TimeSource;
   readonly #leaseNow: () => number;

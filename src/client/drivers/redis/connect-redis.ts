@@ -6,23 +6,23 @@
 import type { Argument } from '../../connection/command-encoder.js';
 import type { Connection } from '../../connection/connection.js';
 import type { ClientError } from '../../errors.js';
-import { newRandom } from '../../random.js';
+import { createRandom } from '../../random.js';
 import type { EngineMaker } from '../../routing/server-kind.js';
 import { hostTime } from '../../time.js';
 import type { CommandSender } from '../command-sender.js';
-import { addressOf, type EngineServer, openEngineConnection, tellInvalidated } from '../driver-connection.js';
-import { type EngineHost, type EngineOptions, hostWithin } from '../engine.js';
+import { addressOf, type DriverServer, openDriverConnection, tellInvalidated } from '../driver-connection.js';
+import { type EngineListener, type EngineOptions, forwardingListener } from '../engine.js';
 import { EitherWaits } from '../lease-waits.js';
 import { OwnInvalidations } from './own-invalidations.js';
 import { PolledWaits } from './polled-waits.js';
 import { PushedWaits } from './pushed-waits.js';
-import { RedisEngine } from './redis-driver.js';
+import { RedisDriver } from './redis-driver.js';
 import { ServerTracking, SWAPS_QUESTION } from './server-tracking.js';
-import type { TagStates } from './tags/tag-tracker.js';
+import type { TagTracker } from './tags/tag-tracker.js';
 
 /** What is special about a node of a cluster. */
 export interface RedisNodeNeeds {
-  readonly tags: TagStates;
+  readonly tags: TagTracker;
   /** Commands that each new connection begins with. */
   readonly setup: readonly (readonly Argument[])[];
   /** Called right before each command about a key. */
@@ -32,19 +32,19 @@ export interface RedisNodeNeeds {
 }
 
 export interface ConnectedRedis {
-  readonly engine: RedisEngine;
+  readonly engine: RedisDriver;
   readonly connection: Connection;
 }
 
 /** Throws a ClientOptionsError. */
-export const makeRedisEngine: EngineMaker = (server, options, host, found) =>
+export const createRedisDriver: EngineMaker = (server, options, host, found) =>
   connectRedis(server, options, host, `${found.kind} ${found.version}`, undefined, found.isDirect).engine;
 
 /** `name`: for messages. `isDirect`: as in `FoundServer`. Throws a ClientOptionsError. */
 export function connectRedis(
-  server: EngineServer,
+  server: DriverServer,
   options: EngineOptions,
-  host: EngineHost,
+  host: EngineListener,
   name: string,
   needs?: RedisNodeNeeds,
   isDirect = false,
@@ -55,7 +55,7 @@ export function connectRedis(
   const refused = (error: ClientError): void => {
     engine.waits.changed(undefined);
     engine.tags.reported(undefined);
-    if (tracks) host.nearRefused?.(error, node);
+    if (tracks) host.onTrackingRefused?.(error, node);
   };
   const tracking = new ServerTracking({ tracks, node, address, time, refused }, host);
   const own = tracks
@@ -64,22 +64,22 @@ export function connectRedis(
           tracking.revoke('it did not report a change that was made over this connection');
       })
     : undefined;
-  const told: EngineHost = {
-    ...hostWithin(host, (problem, of, at) => {
+  const told: EngineListener = {
+    ...forwardingListener(host, (problem, of, at) => {
       own?.reset();
       if (problem === undefined) tracking.begin(connection);
-      host.reachable(problem, of, at);
+      host.onReachability(problem, of, at);
       if (problem === undefined) engine.connected();
       else engine.disconnected();
     }),
-    invalidated: (key, of) => {
-      if (key === undefined || !engine.tags.isTag(key)) host.invalidated(key, of);
+    onInvalidated: (key, of) => {
+      if (key === undefined || !engine.tags.isTag(key)) host.onInvalidated(key, of);
     },
-    sound: (sinceMs, of) => {
-      if (tracking.isGranted && !engine.tags.isRereading) host.sound(sinceMs, of);
+    onTrusted: (sinceMs, of) => {
+      if (tracking.isGranted && !engine.tags.isRereading) host.onTrusted(sinceMs, of);
     },
   };
-  const { connection } = openEngineConnection(server, options, told, {
+  const { connection } = openDriverConnection(server, options, told, {
     setup: needs?.setup ?? [],
     pushed: ([what, keys]) => {
       if (what !== 'invalidate') return;
@@ -92,8 +92,8 @@ export function connectRedis(
     hasMissed: (reply) => tracking.hasSwapped(reply),
     ...(own !== undefined && { isOwn: (keys) => own.isOwn(keys) }),
   });
-  const random = newRandom();
-  const engine = new RedisEngine(
+  const random = createRandom();
+  const engine = new RedisDriver(
     {
       caller: connection,
       readsDirectly: true,

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { FakePeer } from '../../connection/fake-server.testkit.js';
 import type { Engine } from '../engine.js';
-import { type Answer, plainReading } from '../engine.js';
+import { type Answer, returnAnswer } from '../engine.js';
 import { readScript } from './lua/read.js';
 import { called, hit, withEngine } from './redis-driver.testkit.js';
 
@@ -18,7 +18,7 @@ async function read(
   stored: string,
   isFirst = false,
 ): Promise<{ readonly answer: Promise<Answer> }> {
-  const answer = engine.read('k', 'lease', 5_000, plainReading);
+  const answer = engine.read('k', 'lease', 5_000, returnAnswer);
   if (isFirst) {
     assert.deepEqual(await peer.request(), ['TIME']);
     peer.write(CLOCK);
@@ -84,13 +84,13 @@ test('everything else is read by the script', async () => {
 test('without permission for GET, everything is read by the script', async () => {
   await withEngine(false, async ({ engine, peer, time }) => {
     time.advance(1_000);
-    const first = engine.read('k', 'lease', 5_000, plainReading);
+    const first = engine.read('k', 'lease', 5_000, returnAnswer);
     await peer.request();
     peer.write(CLOCK);
     assert.deepEqual(await peer.request(), ['GET', 'k']);
     peer.write("-NOPERM this user has no permissions to run the 'get' command\r\n");
     for (const reading of [first, undefined]) {
-      const value = reading ?? engine.read('k', 'lease', 5_000, plainReading);
+      const value = reading ?? engine.read('k', 'lease', 5_000, returnAnswer);
       const [command] = await peer.request();
       assert.match(command, /^EVAL/);
       peer.write(hit('1'));
@@ -102,7 +102,7 @@ test('without permission for GET, everything is read by the script', async () =>
 test('a read without a lease needs only GET to find that there is no value', async () => {
   await withEngine(false, async ({ engine, peer, time }) => {
     time.advance(1_000);
-    const answer = engine.read('k', 'look', 5_000, plainReading);
+    const answer = engine.read('k', 'look', 5_000, returnAnswer);
     await peer.request();
     await peer.request();
     peer.write(`${CLOCK}_\r\n`);
@@ -132,7 +132,7 @@ test('after the process was suspended, values count as fresh only when the serve
     assert.equal((await (await read(engine, peer, stored)).answer).status, 'hit');
     // The monotonic clock has stood still meanwhile.
     wallMs += 3_000;
-    void engine.read('k', 'lease', 5_000, plainReading).catch(() => {});
+    void engine.read('k', 'lease', 5_000, returnAnswer).catch(() => {});
     assert.deepEqual(await peer.request(), ['TIME']);
   });
 });

@@ -16,10 +16,10 @@ import type { ConnectionCallOptions } from '../../connection/connection.js';
 import { latin1Text, utf8Text } from '../../connection/string-decoders.js';
 import { ReplyFailure } from '../../errors.js';
 import type { Serializer } from '../../values/serializer.js';
-import type { Answer, EngineHost, Reading, ReadMode } from '../engine.js';
+import type { Answer, EngineListener, ReadHandler, ReadMode } from '../engine.js';
 import { decodeValue, newAnswer } from '../lease-reply.js';
 import { leftMs } from '../left-ms.js';
-import type { RedisEngineParts } from './redis-driver-parts.js';
+import type { RedisDriverParts } from './redis-driver-parts.js';
 import { MAGIC, TAGS_HEAD, tagsEnd } from './tags/tag-format.js';
 import type { AskScript, ExpectedTags, TaggedReads } from './tags/tagged-reads.js';
 import type { UnsentValues } from './tags/unsent-values.js';
@@ -34,9 +34,9 @@ const MAX_SPARE = 1_024;
 const NO_LEASE = [undefined, 0, ''] as const;
 
 export class DirectReads {
-  readonly parts: RedisEngineParts;
+  readonly parts: RedisDriverParts;
   readonly serializer: Serializer;
-  readonly host: EngineHost;
+  readonly host: EngineListener;
   readonly node: number;
   readonly ask: AskScript;
   readonly tagged: TaggedReads;
@@ -50,9 +50,9 @@ export class DirectReads {
   readonly #spare: DirectRead<unknown>[] = [];
 
   constructor(
-    parts: RedisEngineParts,
+    parts: RedisDriverParts,
     serializer: Serializer,
-    host: EngineHost,
+    host: EngineListener,
     node: number,
     ask: AskScript,
     tagged: TaggedReads,
@@ -67,7 +67,7 @@ export class DirectReads {
     this.unsent = unsent;
   }
 
-  read<R>(key: string, mode: ReadMode, deadlineMs: number, reading: Reading<R>): Promise<R> {
+  read<R>(key: string, mode: ReadMode, deadlineMs: number, reading: ReadHandler<R>): Promise<R> {
     if (this.#isRefused || this.unsent.sent(key) !== undefined)
       return this.ask(key, mode, deadlineMs, reading);
     const { caller, time, prepare } = this.parts;
@@ -126,7 +126,7 @@ class DirectRead<R> implements ConnectionCallOptions<unknown, R> {
   readonly #all: DirectReads;
   #key = '';
   #mode: ReadMode = 'look';
-  #reading: Reading<R> | undefined;
+  #reading: ReadHandler<R> | undefined;
   #sentMs = 0;
   // The value of the current answer.
   #isThere = false;
@@ -146,7 +146,7 @@ class DirectRead<R> implements ConnectionCallOptions<unknown, R> {
     this.#all = all;
   }
 
-  begin(key: string, mode: ReadMode, deadlineMs: number, reading: Reading<R>, nowMs: number): void {
+  begin(key: string, mode: ReadMode, deadlineMs: number, reading: ReadHandler<R>, nowMs: number): void {
     this.#key = key;
     this.#mode = mode;
     this.deadlineMs = deadlineMs;
@@ -198,7 +198,7 @@ class DirectRead<R> implements ConnectionCallOptions<unknown, R> {
 
   readonly take = (value: unknown): R => {
     const all = this.#all;
-    const reading = this.#reading as Reading<R>;
+    const reading = this.#reading as ReadHandler<R>;
     all.parts.own?.answered();
     if (this.#tagHeader !== '') return this.#checkTags(reading, value) as R;
     if (this.expectedTags !== undefined) all.tagged.forget(this.#key);
@@ -207,18 +207,18 @@ class DirectRead<R> implements ConnectionCallOptions<unknown, R> {
     const ticket = all.host.drawTicket(all.node);
     if (isMiss) {
       this.#release();
-      return reading.answered(
+      return reading.onAnswer(
         newAnswer('miss', false, undefined, 0, 0, 0, ...NO_LEASE, ticket, all.node, undefined),
       ) as R;
     }
     const answer = this.#hit(value, ticket);
     this.#release();
-    return reading.answered(answer) as R;
+    return reading.onAnswer(answer) as R;
   };
 
   readonly failed = (error: unknown): R | Promise<R> => {
-    const reading = this.#reading as Reading<R>;
-    if (!(error instanceof ReplyFailure) || error.replyCode !== 'NOPERM') return reading.failed(error);
+    const reading = this.#reading as ReadHandler<R>;
+    if (!(error instanceof ReplyFailure) || error.replyCode !== 'NOPERM') return reading.onError(error);
     this.#all.refused();
     return this.#askScript(reading);
   };
@@ -229,7 +229,7 @@ class DirectRead<R> implements ConnectionCallOptions<unknown, R> {
     return newAnswer('hit', ...entry, ...NO_LEASE, ticket, this.#all.node, undefined);
   }
 
-  #checkTags(reading: Reading<R>, value: unknown): Promise<R> {
+  #checkTags(reading: ReadHandler<R>, value: unknown): Promise<R> {
     const { tagged } = this.#all;
     const [header, key, mode] = [this.#tagHeader, this.#key, this.#mode];
     const expectedTags = this.#isCurrent ? tagged.unchanged(header) : this.expectedTags;
@@ -251,7 +251,7 @@ class DirectRead<R> implements ConnectionCallOptions<unknown, R> {
     return value;
   }
 
-  #askScript(reading: Reading<R>): Promise<R> {
+  #askScript(reading: ReadHandler<R>): Promise<R> {
     const all = this.#all;
     const [key, mode] = [this.#key, this.#mode];
     const ms = leftMs(this.#sentMs + this.deadlineMs, all.parts.time);

@@ -3,9 +3,9 @@ import type { TimeSource } from '../../time.js';
 import type { CommandSender } from '../command-sender.js';
 import type { LeaseWaits, Watch } from '../lease-waits.js';
 import type { OwnInvalidations } from './own-invalidations.js';
-import type { TagStates } from './tags/tag-tracker.js';
+import type { TagTracker } from './tags/tag-tracker.js';
 
-export interface RedisEngineParts {
+export interface RedisDriverParts {
   readonly caller: CommandSender;
   readonly description: string;
   readonly ready: () => Promise<void>;
@@ -17,7 +17,7 @@ export interface RedisEngineParts {
   /** Fresh values can be read with GET: answers come in order, and whole. */
   readonly readsDirectly?: boolean;
   /** In a cluster, where the keys of tags may be on other servers than their values. */
-  readonly tags?: TagStates | undefined;
+  readonly tags?: TagTracker | undefined;
   /** What `caller` puts before all keys. */
   readonly keyPrefix?: string;
   /** Calls the server that has the key of a tag. */

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { eventually, type FakePeer } from '../../connection/fake-server.testkit.js';
 import { code } from '../../connection/staged-connection.testkit.js';
-import { markStale, plainReading } from '../engine.js';
+import { markStale, returnAnswer } from '../engine.js';
 import { beginWriteScript } from './lua/begin-write.js';
 import { failScript } from './lua/fail.js';
 import { putScript } from './lua/put.js';
@@ -49,17 +49,17 @@ test('calls are executed in order, and each is sent once, also on a new connecti
 
 test('a script that the server does not know is sent as text once, with the same arguments', async () => {
   await withEngine(false, async ({ engine, peer }) => {
-    const first = engine.read('k', 'lease', 200, plainReading);
+    const first = engine.read('k', 'lease', 200, returnAnswer);
     await called(peer, readScript, 'k');
     peer.write(MISS);
     await first;
-    const read = engine.read('k', 'lease', 200, plainReading);
+    const read = engine.read('k', 'lease', 200, returnAnswer);
     const args = await called(peer, readScript, 'k');
     peer.write('-NOSCRIPT No matching script. Please use EVAL.\r\n');
     assert.deepEqual(await called(peer, readScript, 'k', true), args);
     peer.write(MISS);
     assert.equal((await read).status, 'miss');
-    const again = assert.rejects(engine.read('k', 'look', 200, plainReading), code('REPLY'));
+    const again = assert.rejects(engine.read('k', 'look', 200, returnAnswer), code('REPLY'));
     await called(peer, readScript, 'k');
     peer.write('-NOSCRIPT no\r\n');
     await called(peer, readScript, 'k', true);
@@ -86,14 +86,14 @@ test('both attempts together stay within the deadline', async () => {
 
 test('a waiting reader tracks the key with CLIENT CACHING and a read, and is woken by the push', async () => {
   await withEngine(false, async ({ engine, peer, time, told }) => {
-    const read = engine.read('k', 'lease', 200, plainReading);
+    const read = engine.read('k', 'lease', 200, returnAnswer);
     await called(peer, readScript, 'k');
     peer.write(WAIT);
     assert.equal((await read).status, 'wait');
     assert.deepEqual(await peer.request(), ['CLIENT', 'CACHING', 'YES']);
     await called(peer, watchScript, 'k');
     peer.write('+OK\r\n:3000\r\n');
-    const other = engine.read('k', 'lease', 200, plainReading);
+    const other = engine.read('k', 'lease', 200, returnAnswer);
     await called(peer, readScript, 'k');
     peer.write(WAIT);
     await other;
@@ -108,7 +108,7 @@ test('a waiting reader tracks the key with CLIENT CACHING and a read, and is wok
 test('a tracking read that is sent again is preceded by CLIENT CACHING again', async () => {
   await withEngine(false, async ({ engine, peer }) => {
     for (const key of ['first', 'k']) {
-      const read = engine.read(key, 'lease', 200, plainReading);
+      const read = engine.read(key, 'lease', 200, returnAnswer);
       await called(peer, readScript, key);
       peer.write(WAIT);
       await read;
@@ -129,13 +129,13 @@ test('a tracking read that is sent again is preceded by CLIENT CACHING again', a
 
 test('with tracking, a change is reported to the host before waiting readers are woken', async () => {
   await withEngine(true, async ({ engine, peer, told }) => {
-    const read = engine.read('k', 'lease', 200, plainReading);
+    const read = engine.read('k', 'lease', 200, returnAnswer);
     await called(peer, readScript, 'k');
     peer.write(WAIT + invalidate('k'));
     await read;
     assert.deepEqual(told, ['ticket', 'invalidated k of 0', 'woken k']);
     assert.equal(peer.unread, 0);
-    const again = engine.read('k', 'lease', 200, plainReading);
+    const again = engine.read('k', 'lease', 200, returnAnswer);
     await called(peer, readScript, 'k');
     peer.write(`${WAIT}>2\r\n$10\r\ninvalidate\r\n_\r\n`);
     await again;
@@ -145,7 +145,7 @@ test('with tracking, a change is reported to the host before waiting readers are
 
 test('a connection that breaks wakes all waiting readers', async () => {
   await withEngine(true, async ({ engine, peer, told }) => {
-    const read = engine.read('k', 'lease', 200, plainReading);
+    const read = engine.read('k', 'lease', 200, returnAnswer);
     await called(peer, readScript, 'k');
     peer.write(WAIT);
     await read;
@@ -157,7 +157,7 @@ test('a connection that breaks wakes all waiting readers', async () => {
 
 test('a write by this process wakes its own waiting readers when the answer arrives', async () => {
   await withEngine(true, async ({ engine, peer, told }) => {
-    const read = engine.read('k', 'lease', 200, plainReading);
+    const read = engine.read('k', 'lease', 200, returnAnswer);
     await called(peer, readScript, 'k');
     const removed = engine.remove('k', 200);
     await called(peer, removeScript, 'k');
@@ -171,7 +171,7 @@ test('a write by this process wakes its own waiting readers when the answer arri
 test('a lease whose answer came too late is given back', async () => {
   await withEngine(false, async ({ engine, peer, time }) => {
     for (const mode of ['lease', 'early', 'look'] as const) {
-      const late = assert.rejects(engine.read('k', mode, 200, plainReading), code('DEADLINE'));
+      const late = assert.rejects(engine.read('k', mode, 200, returnAnswer), code('DEADLINE'));
       const [asked, token] = await called(peer, readScript, 'k');
       assert.equal(asked, mode);
       time.advance(220);
@@ -190,7 +190,7 @@ test('a lease whose answer came too late is given back', async () => {
 
 test('a write that timed out is reported as a change at its deadline, and again when the server reports that it ran', async () => {
   await withEngine(true, async ({ engine, peer, time, told }) => {
-    const read = engine.read('k', 'look', 5_000, plainReading);
+    const read = engine.read('k', 'look', 5_000, returnAnswer);
     const data = { data: '1', ttlMs: 1_000, freshMs: 500, loadMs: 3, isAbsent: false };
     await called(peer, readScript, 'k');
     const late = assert.rejects(engine.put('k', data, 200), code('DEADLINE'));
@@ -251,7 +251,7 @@ test('lease times are whole ms', async () => {
   await withEngine(
     false,
     async ({ engine, peer }) => {
-      const read = engine.read('k', 'lease', 200, plainReading);
+      const read = engine.read('k', 'lease', 200, returnAnswer);
       assert.equal((await called(peer, readScript, 'k'))[2], '334');
       const renewed = engine.renew('k', 't', 200);
       assert.deepEqual(await called(peer, renewScript, 'k'), ['t', '334']);

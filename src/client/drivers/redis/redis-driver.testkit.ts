@@ -2,9 +2,9 @@
 import assert from 'node:assert/strict';
 import { type FakePeer, FakeServer, ManualTime } from '../../connection/fake-server.testkit.js';
 import { jsonSerializer } from '../../values/serializer.js';
-import { type Engine, plainReading } from '../engine.js';
+import { type Engine, returnAnswer } from '../engine.js';
 import { notingHost } from '../engine-host.testkit.js';
-import { makeRedisEngine } from './connect-redis.js';
+import { createRedisDriver } from './connect-redis.js';
 import type { LuaScript } from './lua/lua-script.js';
 import { readScript } from './lua/read.js';
 
@@ -39,10 +39,10 @@ export async function withEngine(
   const time = new ManualTime();
   const told: string[] = [];
   const soundMs: number[] = [];
-  const engine = makeRedisEngine(
+  const engine = createRedisDriver(
     { port: server.port, time },
     { serializer: jsonSerializer, leaseMs, tracks },
-    { ...notingHost(told, soundMs), ...{ nearRefused: ({ message }: Error) => told.push(message) } },
+    { ...notingHost(told, soundMs), ...{ onTrackingRefused: ({ message }: Error) => told.push(message) } },
     { kind: 'valkey', version: '8.1.0', mode: 'standalone', isDirect },
   );
   try {
@@ -52,7 +52,7 @@ export async function withEngine(
     await tracked(peer, tracks, answer);
     await ready;
     // What stands behind the grant in the stream.
-    const before = engine.read('before', 'look', 200, plainReading);
+    const before = engine.read('before', 'look', 200, returnAnswer);
     await called(peer, readScript, 'before');
     peer.write(MISS);
     await before;

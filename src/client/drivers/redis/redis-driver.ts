@@ -17,10 +17,10 @@ import type {
   Answer,
   CounterOptions,
   Engine,
-  EngineHost,
+  EngineListener,
   EngineOptions,
   Payload,
-  Reading,
+  ReadHandler,
   ReadMode,
 } from '../engine.js';
 import { EARLY_LEASE_MS, UNTRACKED } from '../engine.js';
@@ -43,10 +43,10 @@ import { removeScript } from './lua/remove.js';
 import { renewScript } from './lua/renew.js';
 import { watchScript } from './lua/watch.js';
 import { RecentFills } from './recent-fills.js';
-import type { RedisEngineParts } from './redis-driver-parts.js';
+import type { RedisDriverParts } from './redis-driver-parts.js';
 import { ScriptCalls } from './script-calls.js';
 import { TagKeys } from './tags/tag-keys.js';
-import { type OpenTags, TagStates } from './tags/tag-tracker.js';
+import { type OpenTags, TagTracker } from './tags/tag-tracker.js';
 import {
   type AskedTags,
   type AskScript,
@@ -62,16 +62,16 @@ const MAX_ERROR_CHARS = 1_024;
 /** For commands that no caller waits for. */
 const ASIDE_MS = 1_000;
 
-export class RedisEngine implements Engine {
+export class RedisDriver implements Engine {
   readonly waits: LeaseWaits;
-  readonly #parts: RedisEngineParts;
+  readonly #parts: RedisDriverParts;
   readonly #options: EngineOptions;
-  readonly #host: EngineHost;
+  readonly #host: EngineListener;
   readonly #node: number;
   readonly #scripts: ScriptCalls;
   readonly #replies: LeaseReplies;
   readonly tagKeys: TagKeys;
-  readonly tags: TagStates;
+  readonly tags: TagTracker;
   readonly #tagged: TaggedReads;
   readonly #tokens: LeaseTokens;
   readonly #unused: UnusedLeases;
@@ -80,7 +80,7 @@ export class RedisEngine implements Engine {
   readonly #direct: DirectReads | undefined;
   readonly #valueLimit: ValueLimit;
 
-  constructor(parts: RedisEngineParts, options: EngineOptions, host: EngineHost) {
+  constructor(parts: RedisDriverParts, options: EngineOptions, host: EngineListener) {
     this.#parts = parts;
     this.#options = options;
     this.#host = host;
@@ -95,7 +95,7 @@ export class RedisEngine implements Engine {
     this.tagKeys = new TagKeys(parts, this.#scripts);
     this.tags =
       parts.tags ??
-      new TagStates({
+      new TagTracker({
         time: parts.time,
         keyPrefix: parts.keyPrefix,
         pending: options.pendingTags,
@@ -113,7 +113,7 @@ export class RedisEngine implements Engine {
       const { unsent } = this.#scripts;
       this.#direct = new DirectReads(parts, options.serializer, host, this.#node, ask, this.#tagged, unsent);
     }
-    this.waits = parts.waits((key) => host.woken(key), {
+    this.waits = parts.waits((key) => host.onLoadFinished(key), {
       look: (key) => this.#watch(key, false),
       track: (key) => this.#watch(key, true),
     });
@@ -135,7 +135,7 @@ export class RedisEngine implements Engine {
     return this.#parts.ready();
   }
 
-  read<R>(key: string, mode: ReadMode, deadlineMs: number, reading: Reading<R>): Promise<R> {
+  read<R>(key: string, mode: ReadMode, deadlineMs: number, reading: ReadHandler<R>): Promise<R> {
     if (this.#direct !== undefined && mode !== 'early')
       return this.#direct.read(key, mode, deadlineMs, reading);
     const endMs = this.#parts.time.now() + deadlineMs;
@@ -150,7 +150,7 @@ export class RedisEngine implements Engine {
     key: string,
     mode: ReadMode,
     deadlineMs: number,
-    reading: Reading<R>,
+    reading: ReadHandler<R>,
     tags?: AskedTags,
   ): Promise<R> {
     const endMs = this.#parts.time.now() + deadlineMs;
@@ -159,10 +159,10 @@ export class RedisEngine implements Engine {
       if (token === undefined) this.#parts.own?.answered();
       else this.#parts.own?.wrote(key);
       if (leaseMs > 0 && (status === 'wait' || status === 'stale')) this.waits.begin(key, leaseMs);
-      return reading.answered(tags === undefined ? answer : { ...answer, ticket: tags.ticket });
+      return reading.onAnswer(tags === undefined ? answer : { ...answer, ticket: tags.ticket });
     };
-    const failed = (error: unknown): R | Promise<R> => reading.failed(error);
-    const { decode, take } = this.#replies.next(key, deadlineMs, { answered, failed });
+    const failed = (error: unknown): R | Promise<R> => reading.onError(error);
+    const { decode, take } = this.#replies.next(key, deadlineMs, { onAnswer: answered, onError: failed });
     const wanted = mode === 'look' ? '' : this.#tokens.next();
     const args = [mode, wanted, mode === 'early' ? Math.min(this.#leaseMs, EARLY_LEASE_MS) : this.#leaseMs];
     if (tags !== undefined) args.push(...tagArguments(tags));
@@ -172,7 +172,7 @@ export class RedisEngine implements Engine {
       const header = tagHeaderIn(error);
       if (header !== undefined) return this.#tagged.read(header, key, mode, endMs, reading);
       if (wanted !== '') this.#unused.abandon(key, wanted, error);
-      return reading.failed(error);
+      return reading.onError(error);
     }
   }
 
@@ -387,7 +387,7 @@ export class RedisEngine implements Engine {
   }
 
   #tellInvalidated(key: string | undefined): void {
-    if (this.#options.tracks) this.#host.invalidated(key, this.#node);
+    if (this.#options.tracks) this.#host.onInvalidated(key, this.#node);
   }
 }
 

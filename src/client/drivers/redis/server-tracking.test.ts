@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { eventually } from '../../connection/fake-server.testkit.js';
 import { code } from '../../connection/staged-connection.testkit.js';
-import { plainReading } from '../engine.js';
+import { returnAnswer } from '../engine.js';
 import { fillScript } from './lua/fill.js';
 import { readScript } from './lua/read.js';
 import { renewScript } from './lua/renew.js';
@@ -41,7 +41,7 @@ async function polls({ peer, time }: Stage): Promise<void> {
 test('if a server does not report changes, waiting readers poll it', async () => {
   for (const refusal of REFUSALS) {
     const body = async (stage: Stage): Promise<void> => {
-      const read = stage.engine.read('k', 'lease', 200, plainReading);
+      const read = stage.engine.read('k', 'lease', 200, returnAnswer);
       await called(stage.peer, readScript, 'k');
       stage.peer.write(WAIT);
       await read;
@@ -66,7 +66,7 @@ test('without tracking nothing is kept near, and the host gets the reason and a 
       time.advance(250);
       assert.deepEqual(await peer.request(), SWAPS);
       peer.write('%0\r\n');
-      const read = engine.read('k', 'look', 200, plainReading);
+      const read = engine.read('k', 'look', 200, returnAnswer);
       await called(peer, readScript, 'k');
       peer.write(hit('1'));
       assert.equal((await read).value, 1);
@@ -105,7 +105,7 @@ test('a server that is busy or late is asked for tracking again, and values read
 
 /** A read finds that another process loads the key. */
 async function waits({ engine, peer }: Stage): Promise<void> {
-  const read = engine.read('k', 'lease', 200, plainReading);
+  const read = engine.read('k', 'lease', 200, returnAnswer);
   await called(peer, readScript, 'k');
   peer.write(WAIT);
   await read;
@@ -162,7 +162,7 @@ test('the heartbeat detects SWAPDB, and near values are dropped', async () => {
 test('fills of this connection are not reported as changes, but later changes by others are', async () => {
   await withEngine(true, async ({ engine, peer, told }) => {
     const data = { data: '1', ttlMs: 1_000, freshMs: 1_000, loadMs: 0, isAbsent: false };
-    const read = engine.read('k', 'lease', 200, plainReading);
+    const read = engine.read('k', 'lease', 200, returnAnswer);
     const [, token] = await called(peer, readScript, 'k');
     peer.write(`*3\r\n$4\r\nload\r\n$${token.length}\r\n${token}\r\n:5000\r\n${invalidate('k')}`);
     assert.equal((await read).token, token);
@@ -192,7 +192,7 @@ test('near values are given up until the next connection if the server does not 
     time.advance(250);
     await peer.request();
     peer.write('%0\r\n');
-    const read = engine.read('k', 'look', 200, plainReading);
+    const read = engine.read('k', 'look', 200, returnAnswer);
     await called(peer, readScript, 'k');
     peer.write(MISS);
     await read;

@@ -10,7 +10,7 @@ import { skipBulk } from '../../connection/string-decoders.js';
 import { ClientError, ReplyFailure } from '../../errors.js';
 import { pause, type TimeSource } from '../../time.js';
 import type { CommandSender } from '../command-sender.js';
-import type { EngineHost } from '../engine.js';
+import type { EngineListener } from '../engine.js';
 
 /** Returns how often SWAPDB was called. */
 export const SWAPS_QUESTION = ['LATENCY', 'HISTOGRAM', 'swapdb'] as const;
@@ -29,12 +29,12 @@ export interface ServerTrackingOptions {
 
 export class ServerTracking {
   readonly #options: ServerTrackingOptions;
-  readonly #host: EngineHost;
+  readonly #host: EngineListener;
   #isGranted = false;
   /** Undefined: unknown. */
   #swaps: number | undefined;
 
-  constructor(options: ServerTrackingOptions, host: EngineHost) {
+  constructor(options: ServerTrackingOptions, host: EngineListener) {
     this.#options = options;
     this.#host = host;
   }
@@ -75,7 +75,7 @@ export class ServerTracking {
   revoke(why: string, cause?: unknown): void {
     const { tracks, node, address, refused } = this.#options;
     this.#isGranted = false;
-    if (tracks) this.#host.unsound(node);
+    if (tracks) this.#host.onUntrusted(node);
     const message = `${address} does not report changes by other clients: ${why}. Nothing is kept near; let this user call CLIENT TRACKING, use a server that knows it, or leave out near`;
     refused(new ClientError('UNSUPPORTED_SERVER', message, { cause }));
   }
@@ -101,7 +101,7 @@ export class ServerTracking {
         if (error instanceof ReplyFailure && !isBusy) return this.revoke(error.reply, error);
         if (!isBusy && !(error instanceof ClientError && error.code === 'DEADLINE')) return;
         // Earlier reads are not tracked.
-        if (tracks) this.#host.unsound(node);
+        if (tracks) this.#host.onUntrusted(node);
         if (isBusy) await pause(time, RETRY_MS, false);
       }
     }
@@ -111,7 +111,7 @@ export class ServerTracking {
   #granted(sentMs: number): void {
     const { tracks, node } = this.#options;
     this.#isGranted = true;
-    if (tracks) this.#host.sound(sentMs, node);
+    if (tracks) this.#host.onTrusted(sentMs, node);
   }
 }
 

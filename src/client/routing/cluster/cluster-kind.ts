@@ -1,15 +1,15 @@
 /**
- * What differs between kinds of clusters. ClusterEngine does the rest.
+ * What differs between kinds of clusters. ClusterRouter does the rest.
  *
  *   Nuthatch         nuthatch-cluster.ts      topologies have versions; replicas say how old their answers may be
  *   Redis, Valkey    routing/cluster/redis/redis-cluster.ts   the newer of two maps is found by config epochs; keys move one by one
  */
 
 import type { CommandSender } from '../../drivers/command-sender.js';
-import type { EngineServer } from '../../drivers/driver-connection.js';
-import type { Engine, EngineHost, EngineOptions } from '../../drivers/engine.js';
+import type { DriverServer } from '../../drivers/driver-connection.js';
+import type { Engine, EngineListener, EngineOptions } from '../../drivers/engine.js';
 import type { TagKeys } from '../../drivers/redis/tags/tag-keys.js';
-import type { TagStates, TagStatesParts } from '../../drivers/redis/tags/tag-tracker.js';
+import type { TagTracker, TagTrackerParts } from '../../drivers/redis/tags/tag-tracker.js';
 import type { ClusterTopology } from './cluster-routes.pure.js';
 
 export interface ClusterKind {
@@ -22,8 +22,13 @@ export interface ClusterKind {
   readonly movesKeys: boolean;
   newReader(): TopologyReader;
   /** Undefined: each shard has the tags of its values. */
-  newTags?(parts: TagStatesParts): TagStates;
-  newNode(server: EngineServer, options: EngineOptions, host: EngineHost, place: NodePlace): NodeEngine;
+  newTags?(parts: TagTrackerParts): TagTracker;
+  newNode(
+    server: DriverServer,
+    options: EngineOptions,
+    host: EngineListener,
+    place: NodePlace,
+  ): ClusterDriver;
   /** The command was certainly not executed, and may succeed soon. */
   isRefusedForNow(error: unknown): boolean;
 }
@@ -53,7 +58,7 @@ export interface TopologyReader {
 /** What the engine of a node has to know of the cluster. */
 export interface NodePlace {
   /** See `ClusterKind.newTags`. */
-  readonly tags: TagStates | undefined;
+  readonly tags: TagTracker | undefined;
   /** As the topology says. */
   readonly isReplica: () => boolean;
   /** The node has reported a newer topology. */
@@ -68,7 +73,7 @@ export interface NodePlace {
   readonly remove: (key: Uint8Array, deadlineMs: number) => Promise<boolean>;
 }
 
-export interface NodeEngine extends Engine {
+export interface ClusterDriver extends Engine {
   /** Undefined while the node is not connected. */
   readonly caller: CommandSender | undefined;
   /** For the tags whose keys it has. */

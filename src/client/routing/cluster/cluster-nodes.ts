@@ -2,35 +2,35 @@
 import { isIP } from 'node:net';
 import { checkServerIdentity } from 'node:tls';
 import type { RandomSource } from '../../../base/index.js';
-import type { EngineServer } from '../../drivers/driver-connection.js';
-import type { Engine, EngineHost, EngineOptions } from '../../drivers/engine.js';
+import type { DriverServer } from '../../drivers/driver-connection.js';
+import type { Engine, EngineListener, EngineOptions } from '../../drivers/engine.js';
 import type { TagKeys } from '../../drivers/redis/tags/tag-keys.js';
 import type { TimeSource } from '../../time.js';
 import type { CircuitOptions } from '../circuit-breaker.pure.js';
-import { GuardedEngine } from '../server-node.js';
-import type { AskedNode, ClusterKind, NodeEngine, NodePlace } from './cluster-kind.js';
+import { ServerNode } from '../server-node.js';
+import type { AskedNode, ClusterDriver, ClusterKind, NodePlace } from './cluster-kind.js';
 import type { ClusterRoutes } from './cluster-routes.pure.js';
 
 const PING_DEADLINE_MS = 1_000;
 
 export interface ClusterNodesOptions extends EngineOptions {
   /** All nodes use the options of the first. */
-  readonly seeds: readonly EngineServer[];
+  readonly seeds: readonly DriverServer[];
   readonly time: TimeSource;
   readonly random: RandomSource;
   readonly circuit?: CircuitOptions;
 }
 
 interface ConnectedNode {
-  readonly guarded: GuardedEngine;
-  readonly inner: NodeEngine;
+  readonly guarded: ServerNode;
+  readonly inner: ClusterDriver;
 }
 
 export class ClusterNodes {
   readonly #kind: ClusterKind;
   readonly #options: ClusterNodesOptions;
   readonly #routes: ClusterRoutes;
-  readonly #host: EngineHost;
+  readonly #host: EngineListener;
   readonly #placeOf: (node: number) => NodePlace;
   readonly #nodes = new Map<number, ConnectedNode>();
   #turn = 0;
@@ -39,7 +39,7 @@ export class ClusterNodes {
     kind: ClusterKind,
     options: ClusterNodesOptions,
     routes: ClusterRoutes,
-    host: EngineHost,
+    host: EngineListener,
     placeOf: (node: number) => NodePlace,
   ) {
     this.#kind = kind;
@@ -77,7 +77,7 @@ export class ClusterNodes {
     return [...nodes.slice(at), ...nodes.slice(0, at)];
   }
 
-  /** See `NodeEngine.imports`. */
+  /** See `ClusterDriver.imports`. */
   imports(number: number, slot: number): void {
     this.#connected(number).inner.imports?.(slot);
   }
@@ -87,7 +87,7 @@ export class ClusterNodes {
     for (const { inner } of this.#nodes.values()) inner.imports?.(undefined);
   }
 
-  /** See `NodeEngine.takeFills`. */
+  /** See `ClusterDriver.takeFills`. */
   takeFills(number: number): ReadonlyMap<string, string> {
     return this.#nodes.get(number)?.inner.takeFills?.() ?? new Map();
   }
@@ -107,7 +107,7 @@ export class ClusterNodes {
     return guarded.guard(deadlineMs, () => call(inner.tagKeys as TagKeys), isAdmitted);
   }
 
-  serverOf(number: number): EngineServer {
+  serverOf(number: number): DriverServer {
     const [first] = this.#options.seeds;
     const node = this.#routes.node(number);
     if (node === undefined) return { ...first };
@@ -140,13 +140,13 @@ export class ClusterNodes {
     if (known !== undefined) return known;
     const options = { ...this.#options, node: number };
     const server = this.serverOf(number);
-    const made: { inner?: NodeEngine } = {};
-    const make = (host: EngineHost): Engine => {
+    const made: { inner?: ClusterDriver } = {};
+    const make = (host: EngineListener): Engine => {
       made.inner = this.#kind.newNode(server, options, host, this.#placeOf(number));
       return made.inner;
     };
-    const guarded = new GuardedEngine(make, this.#host, this.#options);
-    const connected = { guarded, inner: made.inner as NodeEngine };
+    const guarded = new ServerNode(make, this.#host, this.#options);
+    const connected = { guarded, inner: made.inner as ClusterDriver };
     this.#nodes.set(number, connected);
     return connected;
   }
@@ -156,7 +156,7 @@ export class ClusterNodes {
  * Some clusters announce their nodes by address, but have a certificate for the name that the application connects to.
  * So a certificate for either of them is accepted.
  */
-function tlsAt(host: string, { tls, host: name = host }: EngineServer): EngineServer['tls'] {
+function tlsAt(host: string, { tls, host: name = host }: DriverServer): DriverServer['tls'] {
   if (!tls || isIP(host) === 0 || isIP(name) !== 0) return tls;
   const given = tls === true ? {} : tls;
   if (given.servername !== undefined || given.checkServerIdentity !== undefined) return tls;

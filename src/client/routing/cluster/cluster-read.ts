@@ -13,7 +13,7 @@
  * the caller loads without a lease, and stores nothing.
  */
 import { isOverloaded } from '../../batch/backpressure.js';
-import type { Answer, Engine, Reading, ReadMode } from '../../drivers/engine.js';
+import type { Answer, Engine, ReadHandler, ReadMode } from '../../drivers/engine.js';
 import { newAnswer } from '../../drivers/lease-reply.js';
 import { leftMs } from '../../drivers/left-ms.js';
 import { isRefusedForNow, PAUSE_MS } from '../../drivers/nuthatch/retry-refused.js';
@@ -48,17 +48,17 @@ export interface ReadContext {
 export interface ReadPlan<R> {
   /** The nodes to ask, one after the other. */
   readonly order: readonly number[];
-  readonly reading: Reading<R>;
+  readonly reading: ReadHandler<R>;
   /** The key is hot: replicas have its current value, or say that they do not. */
   readonly isShared: boolean;
 }
 
-export class ClusterRead<R> implements Reading<R> {
+export class ClusterRead<R> implements ReadHandler<R> {
   readonly #context: ReadContext;
   readonly #key: string;
   readonly #slot: number;
   readonly #mode: ReadMode;
-  readonly #reading: Reading<R>;
+  readonly #reading: ReadHandler<R>;
   readonly #order: readonly number[];
   readonly #isShared: boolean;
   readonly #endMs: number;
@@ -93,27 +93,27 @@ export class ClusterRead<R> implements Reading<R> {
     return this.#ask(this.#order[0], deadlineMs);
   }
 
-  answered(answer: Answer): R | Promise<R> {
+  onAnswer(answer: Answer): R | Promise<R> {
     const { status, staleMs, leaseMs } = answer;
     if (this.#isCopyAsked) {
       const isCurrent = status === 'hit' && staleMs === undefined;
-      return isCurrent ? this.#reading.answered(answer) : this.#askPrimary(answer);
+      return isCurrent ? this.#reading.onAnswer(answer) : this.#askPrimary(answer);
     }
     if (staleMs === undefined) {
       this.#context.leased(this.#asked);
-      return this.#reading.answered(grantedBy(this.#asked, answer));
+      return this.#reading.onAnswer(grantedBy(this.#asked, answer));
     }
     const isKnownPrimary = this.#asked === this.#context.primaryOf(this.#slot);
     const isFromReplica = status === 'miss' || (status === 'stale' && leaseMs === 0);
     const isRecent = isKnownPrimary && this.#context.demoted(this.#asked, isFromReplica);
     if (status === 'hit') {
-      if (!isRecent) return this.#reading.answered(this.#withoutPrimary(answer));
+      if (!isRecent) return this.#reading.onAnswer(this.#withoutPrimary(answer));
       this.#fallback = answer;
       this.#formerPrimary = this.#asked;
       return this.#askSuccessor();
     }
     // A primary, even if cut off: it has granted a lease, or knows who holds it.
-    if (!isFromReplica) return this.#reading.answered(grantedBy(this.#asked, answer));
+    if (!isFromReplica) return this.#reading.onAnswer(grantedBy(this.#asked, answer));
     if (isKnownPrimary && this.#mode !== 'look') {
       this.#fallback = answer;
       this.#formerPrimary = this.#asked;
@@ -127,23 +127,23 @@ export class ClusterRead<R> implements Reading<R> {
     this.#fallback = answer;
     const primary = this.#isPrimaryAsked ? undefined : this.#context.primaryOf(this.#slot);
     const leftMs = this.#endMs - this.#context.time.now();
-    if (primary === undefined || leftMs <= 0) return this.#reading.answered(this.#withoutPrimary(answer));
+    if (primary === undefined || leftMs <= 0) return this.#reading.onAnswer(this.#withoutPrimary(answer));
     // Other replicas have nothing newer.
     this.#at = this.#order.length;
     return this.#ask(primary, leftMs);
   }
 
-  failed(error: unknown): R | Promise<R> {
+  onError(error: unknown): R | Promise<R> {
     // The node is well, so the caller waits for room instead of asking a replica.
-    if (isOverloaded(error)) return this.#reading.failed(error);
+    if (isOverloaded(error)) return this.#reading.onError(error);
     if (this.#formerPrimary !== undefined && isRefusedForNow(error)) return this.#askSuccessor();
     // Replicas of the first release refuse mode 'copy'.
     const other = this.#isCopyAsked ? this.#context.primaryOf(this.#slot) : undefined;
     const next = this.#after(error) ?? other;
     const leftMs = next === undefined ? 0 : this.#endMs - this.#context.time.now();
     if (next !== undefined && leftMs > 0) return this.#ask(next, leftMs);
-    if (this.#fallback !== undefined) return this.#reading.answered(this.#withoutPrimary(this.#fallback));
-    return this.#context.isRetried(error) ? this.#askLater(error) : this.#reading.failed(error);
+    if (this.#fallback !== undefined) return this.#reading.onAnswer(this.#withoutPrimary(this.#fallback));
+    return this.#context.isRetried(error) ? this.#askLater(error) : this.#reading.onError(error);
   }
 
   #ask(node: number, leftMs: number): Promise<R> {
@@ -166,12 +166,12 @@ export class ClusterRead<R> implements Reading<R> {
       this.#at = this.#order.length;
       return this.#ask(primary, leftMs(this.#endMs, time));
     }
-    return this.#reading.answered(this.#withoutPrimary(this.#fallback as Answer));
+    return this.#reading.onAnswer(this.#withoutPrimary(this.#fallback as Answer));
   }
 
   async #askLater(error: unknown): Promise<R> {
     const { time } = this.#context;
-    if (time.now() + PAUSE_MS >= this.#endMs) return this.#reading.failed(error);
+    if (time.now() + PAUSE_MS >= this.#endMs) return this.#reading.onError(error);
     await pause(time, PAUSE_MS);
     return this.#ask(this.#context.primaryOf(this.#slot) ?? this.#asked, leftMs(this.#endMs, time));
   }

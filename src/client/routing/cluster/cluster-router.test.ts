@@ -7,7 +7,7 @@ import type { Answer } from '../../drivers/engine.js';
 import { notingHost } from '../../drivers/engine-host.testkit.js';
 import { type ClientError, ReplyFailure } from '../../errors.js';
 import { jsonSerializer } from '../../values/serializer.js';
-import { ClusterEngine } from './cluster-router.js';
+import { ClusterRouter } from './cluster-router.js';
 import { KEY, lateOutcome, outcome, withCluster } from './cluster-stage.testkit.js';
 import { array, FakeCluster, withPrimary } from './fake-cluster.testkit.js';
 
@@ -273,7 +273,7 @@ test('until a node has sent the topology, calls are rejected, and ready() waits'
   const [{ port }] = cluster.nodes;
   const options = { serializer: jsonSerializer, leaseMs: 5_000, tracks: false, reads: 'primary' as const };
   const random = new Random(1);
-  const engine = new ClusterEngine(
+  const engine = new ClusterRouter(
     { ...options, seeds: [{ port, time, random }], time, random },
     notingHost(told),
   );

@@ -21,11 +21,11 @@ import { textSlot } from '../../../base/index.js';
 import { isOverloaded } from '../../batch/backpressure.js';
 import { connectionDefaults } from '../../connection/connection-options.js';
 import { addressOf } from '../../drivers/driver-connection.js';
-import type { Engine, EngineCluster, EngineHost, Reading, ReadMode } from '../../drivers/engine.js';
-import { hostWithin, mayKeepNear, readOf } from '../../drivers/engine.js';
+import type { Engine, EngineCluster, EngineListener, ReadHandler, ReadMode } from '../../drivers/engine.js';
+import { forwardingListener, handleRead, mayUseNearCache } from '../../drivers/engine.js';
 import { leftMs } from '../../drivers/left-ms.js';
 import { PAUSE_MS } from '../../drivers/nuthatch/retry-refused.js';
-import type { TagStates } from '../../drivers/redis/tags/tag-tracker.js';
+import type { TagTracker } from '../../drivers/redis/tags/tag-tracker.js';
 import { ClientError, ReplyFailure } from '../../errors.js';
 import type { InvalidationKind } from '../../invalidate/retry-queue.pure.js';
 import { SharedWait } from '../../shared-wait.js';
@@ -40,7 +40,7 @@ import { ClusterRead, MAX_HOPS, type ReadContext, readToken } from './cluster-re
 import { clusterStats, keyPlace } from './cluster-report.js';
 import { ClusterRoutes, type LearntTopology, type ReadsFrom } from './cluster-routes.pure.js';
 import { Demotions } from './demotions.js';
-import { CopyReads } from './hot-key-replica-reads.js';
+import { HotKeyReplicaReads } from './hot-key-replica-reads.js';
 import { nuthatchCluster } from './nuthatch-cluster.js';
 import { redirectionOf } from './redirection.js';
 import { slotOf } from './slot-of.js';
@@ -48,7 +48,7 @@ import { TopologyWatch } from './topology-watch.js';
 
 const GIVE_BACK_MS = 1_000;
 
-export interface ClusterEngineOptions extends ClusterNodesOptions {
+export interface ClusterRouterOptions extends ClusterNodesOptions {
   readonly reads: ReadsFrom;
   /** Gets the primaries of each new topology. */
   readonly feedServers?: FeedServers;
@@ -58,10 +58,10 @@ export interface ClusterEngineOptions extends ClusterNodesOptions {
   readonly kind?: ClusterKind;
 }
 
-export class ClusterEngine extends StartingEngine {
-  readonly #options: ClusterEngineOptions;
+export class ClusterRouter extends StartingEngine {
+  readonly #options: ClusterRouterOptions;
   readonly #kind: ClusterKind;
-  readonly #host: EngineHost;
+  readonly #host: EngineListener;
   readonly #routes: ClusterRoutes;
   readonly #watch: TopologyWatch;
   readonly #nodes: ClusterNodes;
@@ -71,21 +71,21 @@ export class ClusterEngine extends StartingEngine {
   /** The error of calls while no topology is known. */
   #absence: ClientError;
   readonly #all: AllPrimaries;
-  readonly #tags: TagStates | undefined;
-  readonly #nodeHost: EngineHost;
+  readonly #tags: TagTracker | undefined;
+  readonly #nodeHost: EngineListener;
   readonly #demotions = new Demotions();
-  readonly #copyReads: CopyReads;
+  readonly #copyReads: HotKeyReplicaReads;
   #primaries: ReadonlySet<number> = new Set();
   #isKnown = false;
   #isClosed = false;
 
-  constructor(options: ClusterEngineOptions, host: EngineHost) {
+  constructor(options: ClusterRouterOptions, host: EngineListener) {
     super(options.time);
     this.#options = options;
     this.#kind = options.kind ?? nuthatchCluster;
     this.#host = host;
     this.#routes = new ClusterRoutes(options.reads);
-    this.#copyReads = new CopyReads(options, (node) => this.#nodes.isReady(node));
+    this.#copyReads = new HotKeyReplicaReads(options, (node) => this.#nodes.isReady(node));
     // The servers answered before this engine was created.
     this.startup.reached();
     this.#context = this.#contextOf(options.time);
@@ -103,10 +103,12 @@ export class ClusterEngine extends StartingEngine {
           this.#nodes.callTag(node, left, (keys) => call(keys, left), isChange),
         ),
       changed: (tag) => {
-        if (options.tracks) host.invalidated(tag, this.homeOf());
+        if (options.tracks) host.onInvalidated(tag, this.homeOf());
       },
     });
-    const nodeHost = hostWithin(host, (problem, node, server) => this.#reached(node, problem, server));
+    const nodeHost = forwardingListener(host, (problem, node, server) =>
+      this.#reached(node, problem, server),
+    );
     this.#nodeHost = this.#tags?.hostOf(nodeHost) ?? nodeHost;
     const placeOf = (node: number): NodePlace => this.#placeOf(node);
     this.#nodes = new ClusterNodes(this.#kind, options, this.#routes, this.#nodeHost, placeOf);
@@ -172,11 +174,11 @@ export class ClusterEngine extends StartingEngine {
     throw first?.status === 'rejected' ? first.reason : noPrimary(this.description);
   }
 
-  protected readNow<R>(key: string, mode: ReadMode, deadlineMs: number, reading: Reading<R>): Promise<R> {
+  protected readNow<R>(key: string, mode: ReadMode, deadlineMs: number, reading: ReadHandler<R>): Promise<R> {
     const slot = textSlot(key);
     const drawn = this.#options.reads === 'any' ? this.#options.random.uint32() / 2 ** 32 : 0;
     const order = mode === 'early' ? this.#primaryOnly(slot) : this.#routes.readersOf(slot, drawn);
-    if (order.length === 0) return readOf(Promise.reject(this.#unserved(slot)), reading);
+    if (order.length === 0) return handleRead(Promise.reject(this.#unserved(slot)), reading);
     const plan = this.#copyReads.plan(key, order, reading) ?? { order, reading, isShared: false };
     return new ClusterRead(this.#context, key, slot, mode, deadlineMs, plan).begin(deadlineMs);
   }
@@ -324,7 +326,7 @@ export class ClusterEngine extends StartingEngine {
       this.#copyReads.learn(number, []);
       this.#checkNode(number);
     }
-    this.#host.reachable(problem, this.homeOf(), server);
+    this.#host.onReachability(problem, this.homeOf(), server);
   }
 
   /** A node has a problem. The other copies of its shard may know the new primary; `knowing` certainly does. */
@@ -345,7 +347,7 @@ export class ClusterEngine extends StartingEngine {
     this.#primaries = primaries;
     this.#nodes.leave(gone);
     this.#nodes.endImports();
-    if (mayKeepNear(this.#options)) for (const number of moved) this.#nodeHost.unsound(number);
+    if (mayUseNearCache(this.#options)) for (const number of moved) this.#nodeHost.onUntrusted(number);
     this.#tags?.left(gone);
     for (const { primary, copies } of this.#routes.shards) {
       if (primary !== undefined) this.#nodes.hurry(primary);
@@ -359,7 +361,7 @@ export class ClusterEngine extends StartingEngine {
     this.#all.replaced(replaced);
     for (const [token, key] of fills) this.#giveBack(key, token);
     // Calls that wait at the old primary would not be woken, and pending invalidations may succeed now.
-    if (isFirst || moved.length > 0) this.#host.reachable(undefined, this.homeOf());
+    if (isFirst || moved.length > 0) this.#host.onReachability(undefined, this.homeOf());
   }
 
   /** The successor of a primary may have a lease that has ended with a value. */
@@ -388,7 +390,7 @@ export class ClusterEngine extends StartingEngine {
     const message = `${this.description} is not known: ${problem.message}`;
     const isNewProblem = message !== this.#absence.message;
     this.#absence = new ClientError('NOT_CONNECTED', message, { cause: problem });
-    if (isNewProblem) this.#host.reachable(problem, this.homeOf());
+    if (isNewProblem) this.#host.onReachability(problem, this.homeOf());
     this.#topologyKnown.end(problem);
   }
 }

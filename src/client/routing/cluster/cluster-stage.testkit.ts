@@ -3,18 +3,18 @@ import assert from 'node:assert/strict';
 import { setTimeout as sleep, setImmediate as turn } from 'node:timers/promises';
 import { Random } from '../../../base/index.js';
 import { ManualTime } from '../../connection/fake-server.testkit.js';
-import { type Answer, plainReading, type ReadMode } from '../../drivers/engine.js';
+import { type Answer, type ReadMode, returnAnswer } from '../../drivers/engine.js';
 import { notingHost } from '../../drivers/engine-host.testkit.js';
 import type { ClientError } from '../../errors.js';
 import { jsonSerializer } from '../../values/serializer.js';
-import { ClusterEngine } from './cluster-router.js';
+import { ClusterRouter } from './cluster-router.js';
 import type { ReadsFrom } from './cluster-routes.pure.js';
 import { FakeCluster, type FakeNode } from './fake-cluster.testkit.js';
 
 export const KEY = 'k';
 
 export interface Stage {
-  readonly engine: ClusterEngine;
+  readonly engine: ClusterRouter;
   readonly cluster: FakeCluster;
   /** The primary, and a replica. */
   readonly p: FakeNode;
@@ -62,7 +62,7 @@ export async function withCluster(
   cluster.agree(cluster.first());
   const options = { serializer: jsonSerializer, leaseMs: 5_000, tracks };
   const seeds = cluster.nodes.map(({ port }) => ({ port, time, random: new Random(1) }));
-  const engine = new ClusterEngine(
+  const engine = new ClusterRouter(
     { ...options, seeds, reads, time, random: new Random(1) },
     notingHost(told, sinceMs),
   );
@@ -74,7 +74,7 @@ export async function withCluster(
     });
     await passes(() => isReady, 'the engine is ready');
     await ready;
-    const read = (mode: ReadMode = 'lease'): Promise<Answer> => engine.read(KEY, mode, 200, plainReading);
+    const read = (mode: ReadMode = 'lease'): Promise<Answer> => engine.read(KEY, mode, 200, returnAnswer);
     const [p, r] = cluster.nodes;
     await body({ engine, cluster, p, r, time, told, sinceMs, read, passes });
   } finally {

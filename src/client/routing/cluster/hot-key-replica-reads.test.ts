@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { plainReading, type ReadMode } from '../../drivers/engine.js';
+import { type ReadMode, returnAnswer } from '../../drivers/engine.js';
 import { KEY, type Stage, withCluster } from './cluster-stage.testkit.js';
 import { array } from './fake-cluster.testkit.js';
 
@@ -56,7 +56,7 @@ test('a key that could be confused with a hot key in other bytes is read from th
     await heat(stage, key);
     const before = stage.r.asked.length;
     await Promise.all(
-      Array.from({ length: READS }, () => stage.engine.read(key, 'lease', 200, plainReading)),
+      Array.from({ length: READS }, () => stage.engine.read(key, 'lease', 200, returnAnswer)),
     );
     assert.equal(stage.r.asked.length, before);
   });

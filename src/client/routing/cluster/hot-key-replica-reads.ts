@@ -5,7 +5,7 @@
  *   read of a hot key ──> two random copies ──> the one with fewer reads of this client under way
  */
 import type { RandomSource } from '../../../base/index.js';
-import type { EngineOptions, Reading } from '../../drivers/engine.js';
+import type { EngineOptions, ReadHandler } from '../../drivers/engine.js';
 import { leaseClock, type TimeSource } from '../../time.js';
 import type { ReadPlan } from './cluster-read.js';
 import type { ReadsFrom } from './cluster-routes.pure.js';
@@ -17,7 +17,7 @@ export interface CopyReadsOptions extends Pick<EngineOptions, 'isKeptNear' | 'tr
   readonly reads: ReadsFrom;
 }
 
-export class CopyReads {
+export class HotKeyReplicaReads {
   readonly #options: CopyReadsOptions;
   /** False while the node is being connected, which this call begins if necessary. */
   readonly #isReady: (node: number) => boolean;
@@ -38,7 +38,7 @@ export class CopyReads {
   }
 
   /** `copies` begins with the primary. Undefined if the key is not hot, or if only the primary can be asked. */
-  plan<R>(key: string, copies: readonly number[], reading: Reading<R>): ReadPlan<R> | undefined {
+  plan<R>(key: string, copies: readonly number[], reading: ReadHandler<R>): ReadPlan<R> | undefined {
     const [primary] = copies;
     if (this.#known.primaryOf(key) !== primary) return undefined;
     const { reads, isKeptNear, tracks } = this.#options;
@@ -62,18 +62,18 @@ export class CopyReads {
   }
 
   /** Counts the read until it has an outcome, and notes answers of the primary. */
-  #watched<R>(node: number, primary: number, sentMs: number, reading: Reading<R>): Reading<R> {
+  #watched<R>(node: number, primary: number, sentMs: number, reading: ReadHandler<R>): ReadHandler<R> {
     this.#reads.set(node, this.#readsAt(node) + 1);
     const end = (): void => void this.#reads.set(node, this.#readsAt(node) - 1);
     return {
-      answered: (answer) => {
+      onAnswer: (answer) => {
         end();
         if (answer.node === primary && answer.staleMs === undefined) this.#known.answered(primary, sentMs);
-        return reading.answered(answer);
+        return reading.onAnswer(answer);
       },
-      failed: (error) => {
+      onError: (error) => {
         end();
-        return reading.failed(error);
+        return reading.onError(error);
       },
     };
   }

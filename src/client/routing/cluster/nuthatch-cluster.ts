@@ -2,7 +2,7 @@
 import { type Reply, ReplyMap } from '../../../resp/index.js';
 import { decodeTopology, isRefusal, type Topology } from '../../../topology/index.js';
 import { replyText } from '../../connection/reply-text.js';
-import { NuthatchEngine } from '../../drivers/nuthatch/nuthatch-driver.js';
+import { NuthatchDriver } from '../../drivers/nuthatch/nuthatch-driver.js';
 import { isRefusedForNow } from '../../drivers/nuthatch/retry-refused.js';
 import { ClientError } from '../../errors.js';
 import type { ClusterKind, TopologyReader } from './cluster-kind.js';
@@ -13,7 +13,7 @@ export const nuthatchCluster: ClusterKind = {
   movesKeys: false,
   newReader: () => reader,
   newNode: (server, options, host, { topologyChanged, hotKeysChanged }) =>
-    new NuthatchEngine(server, options, host, { isOfCluster: true, topologyChanged, hotKeysChanged }),
+    new NuthatchDriver(server, options, host, { isOfCluster: true, topologyChanged, hotKeysChanged }),
   isRefusedForNow,
 };
 

@@ -16,7 +16,7 @@
 import { Connection } from '../../connection/connection.js';
 import { connectionDefaults } from '../../connection/connection-options.js';
 import { utf8Text } from '../../connection/string-decoders.js';
-import { addressOf, type EngineServer } from '../../drivers/driver-connection.js';
+import { addressOf, type DriverServer } from '../../drivers/driver-connection.js';
 import { ClientError } from '../../errors.js';
 import type { Timer, TimeSource } from '../../time.js';
 import type { AskedNode, TopologyReader } from './cluster-kind.js';
@@ -33,7 +33,7 @@ const SEED_CONNECTION_MS = 2_000;
 export const ANSWER = Object.freeze({ deadlineMs: ANSWER_MS, decode: utf8Text });
 
 export interface TopologyWatchParts {
-  readonly seeds: readonly EngineServer[];
+  readonly seeds: readonly DriverServer[];
   readonly time: TimeSource;
   readonly routes: ClusterRoutes;
   readonly reader: TopologyReader;
@@ -212,13 +212,13 @@ export class TopologyWatch {
 /** An address that the application has configured. It is connected only while the nodes of the topology do not suffice. */
 class Seed {
   problem: ClientError | undefined;
-  readonly #server: EngineServer;
+  readonly #server: DriverServer;
   readonly #changed: (problem: ClientError | undefined) => void;
   readonly #time: TimeSource;
   #connection: Connection | undefined;
   #readySinceMs = 0;
 
-  constructor(server: EngineServer, time: TimeSource, changed: (problem: ClientError | undefined) => void) {
+  constructor(server: DriverServer, time: TimeSource, changed: (problem: ClientError | undefined) => void) {
     this.#server = server;
     this.#time = time;
     this.#changed = changed;

@@ -4,7 +4,7 @@ import { test } from 'node:test';
 import fc from 'fast-check';
 import { Block } from '../../../base/index.js';
 import { plainMurmur3 } from '../../../topology/plain-murmur3.testkit.js';
-import { Ring } from './hash-ring.pure.js';
+import { HashRing } from './hash-ring.pure.js';
 import type { RingNode } from './ring-nodes.pure.js';
 
 interface Vnode {
@@ -52,7 +52,7 @@ const keys = fc.array(key, { minLength: 1, maxLength: 20 });
 test('a key belongs to the next vnode in clockwise direction, and its copies to the next other nodes', () => {
   fc.assert(
     fc.property(nodes, keys, (nodes, keys) => {
-      const ring = new Ring(nodes);
+      const ring = new HashRing(nodes);
       const naive = new NaiveRing(nodes);
       for (const key of keys) {
         const order = naive.order(key);
@@ -67,7 +67,7 @@ test('a key belongs to the next vnode in clockwise direction, and its copies to 
 
 test('keys at all positions of the circle have the nodes that a naive search finds', () => {
   const nodes = ['a', 'b', 'c', 'd'].map((id) => ({ id, weight: 0.1 }));
-  const ring = new Ring(nodes);
+  const ring = new HashRing(nodes);
   const naive = new NaiveRing(nodes);
   for (let i = 0; i < 3000; i++) assert.deepEqual(ring.pickN(`key:${i}`, 4), naive.order(`key:${i}`));
 });
@@ -75,7 +75,7 @@ test('keys at all positions of the circle have the nodes that a naive search fin
 test('a key in bytes has the same nodes as the string, at any position of a block', () => {
   fc.assert(
     fc.property(nodes, keys, fc.nat(3), (nodes, keys, at) => {
-      const ring = new Ring(nodes);
+      const ring = new HashRing(nodes);
       for (const key of keys) {
         const block = new Block(Buffer.from(`{x}`.slice(0, at) + key + '}{x}'));
         const length = Buffer.byteLength(key);
@@ -89,8 +89,8 @@ test('a key in bytes has the same nodes as the string, at any position of a bloc
 test('the order of the nodes does not matter', () => {
   fc.assert(
     fc.property(nodes, keys, fc.nat(6), (nodes, keys, turn) => {
-      const ring = new Ring(nodes);
-      const other = new Ring([...nodes.slice(turn), ...nodes.slice(0, turn)].reverse());
+      const ring = new HashRing(nodes);
+      const other = new HashRing([...nodes.slice(turn), ...nodes.slice(0, turn)].reverse());
       assert.deepEqual(other.ids, ring.ids);
       assert.deepEqual(other.shares(), ring.shares());
       for (const key of keys) assert.deepEqual(other.pickN(key, 7), ring.pickN(key, 7));
@@ -103,8 +103,8 @@ test('a removed node gives each of its keys to the next node, and all other keys
     fc.property(nodes, keys, fc.nat(), (nodes, keys, place) => {
       fc.pre(nodes.length > 1);
       const gone = nodes[place % nodes.length].id;
-      const before = new Ring(nodes);
-      const after = new Ring(nodes.filter(({ id }) => id !== gone));
+      const before = new HashRing(nodes);
+      const after = new HashRing(nodes.filter(({ id }) => id !== gone));
       for (const key of keys) {
         const order = before.pickN(key, nodes.length);
         assert.deepEqual(

@@ -16,7 +16,7 @@ import { type Circle, murmur3, murmur3Text, POSITIONS } from '../../../topology/
 import { type RingNode, resolveNodes } from './ring-nodes.pure.js';
 import { hashedVnodes } from './virtual-nodes.pure.js';
 
-export class Ring {
+export class HashRing {
   /** Sorted. */
   readonly ids: readonly string[];
   readonly #circle: Circle;

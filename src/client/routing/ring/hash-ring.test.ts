@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
 import { Block } from '../../../base/index.js';
-import { Ring } from './hash-ring.pure.js';
+import { HashRing } from './hash-ring.pure.js';
 import { nodesOf } from './ring-shares.testkit.js';
 
 /** Keys and their nodes, by the last number of each host. These never change, since other clients pick them too. */
@@ -27,7 +27,7 @@ const goldenNodes = [{ id: '10.0.0.1:7000' }, { id: '10.0.0.2:7000' }, { id: '10
 const keys = Array.from({ length: 20_000 }, (_, i) => `key:${i}`);
 
 test('keys have the nodes that examples/consistent-hashing.py defines, in every version', () => {
-  const ring = new Ring(goldenNodes);
+  const ring = new HashRing(goldenNodes);
   for (const [key, order] of Object.entries(golden)) {
     const expected = order.map((last) => `10.0.0.${last}:7000`);
     assert.equal(ring.pick(key), expected[0], key);
@@ -43,7 +43,7 @@ test('keys have the nodes that examples/consistent-hashing.py defines, in every 
 });
 
 test('the keys of one hash tag are on one node', () => {
-  const ring = new Ring(nodesOf('hosts', 50));
+  const ring = new HashRing(nodesOf('hosts', 50));
   for (let i = 0; i < 500; i++) {
     assert.deepEqual(ring.pickN(`cart:{user:${i}}:items`, 3), ring.pickN(`user:${i}`, 3));
     assert.deepEqual(ring.pickN(`{user:${i}}`, 3), ring.pickN(`user:${i}`, 3));
@@ -51,7 +51,7 @@ test('the keys of one hash tag are on one node', () => {
 });
 
 test('a single node has all keys', () => {
-  const ring = new Ring([{ id: 'only', weight: 0.01 }]);
+  const ring = new HashRing([{ id: 'only', weight: 0.01 }]);
   assert.equal(ring.vnodes, 31);
   assert.deepEqual(ring.shares(), new Map([['only', 1]]));
   for (const key of keys.slice(0, 100)) assert.deepEqual(ring.pickN(key, 3), ['only']);
@@ -59,9 +59,9 @@ test('a single node has all keys', () => {
 
 test('an eleventh node takes at most 1.1/11 of the keys, and no key moves between the other ten', () => {
   for (const set of ['addresses', 'hosts', 'ports', 'letters', 'random']) {
-    const before = new Ring(nodesOf(set, 10));
+    const before = new HashRing(nodesOf(set, 10));
     const nodes = nodesOf(set, 11);
-    const after = new Ring(nodes);
+    const after = new HashRing(nodes);
     const newcomer = nodes[10].id;
     assert.ok(after.shares().get(newcomer)! <= 1.1 / 11, set);
     let moved = 0;
@@ -77,9 +77,9 @@ test('an eleventh node takes at most 1.1/11 of the keys, and no key moves betwee
 
 test('when a node is removed, only its keys move, each to its second node', () => {
   const nodes = nodesOf('ports', 10);
-  const before = new Ring(nodes);
+  const before = new HashRing(nodes);
   const gone = nodes[4].id;
-  const after = new Ring(nodes.filter(({ id }) => id !== gone));
+  const after = new HashRing(nodes.filter(({ id }) => id !== gone));
   let moved = 0;
   for (const key of keys) {
     const [first, second] = before.pickN(key, 2);
@@ -91,8 +91,8 @@ test('when a node is removed, only its keys move, each to its second node', () =
 
 test('a node with a new weight exchanges keys with the others, and no key moves between these', () => {
   const nodes = nodesOf('hosts', 5);
-  const before = new Ring(nodes);
-  const after = new Ring([...nodes.slice(0, 4), { id: nodes[4].id, weight: 2.5 }]);
+  const before = new HashRing(nodes);
+  const after = new HashRing([...nodes.slice(0, 4), { id: nodes[4].id, weight: 2.5 }]);
   let moved = 0;
   for (const key of keys) {
     const pick = after.pick(key);
@@ -104,7 +104,7 @@ test('a node with a new weight exchanges keys with the others, and no key moves 
 });
 
 test('a node has the number of keys that its share predicts', () => {
-  const ring = new Ring([...nodesOf('hosts', 9), { id: 'large', weight: 3 }]);
+  const ring = new HashRing([...nodesOf('hosts', 9), { id: 'large', weight: 3 }]);
   const counts = new Map(ring.ids.map((id) => [id, 0]));
   for (const key of keys) {
     const id = ring.pick(key);
@@ -117,7 +117,7 @@ test('a node has the number of keys that its share predicts', () => {
 });
 
 test('picking a node allocates no memory', () => {
-  const ring = new Ring(nodesOf('hosts', 20));
+  const ring = new HashRing(nodesOf('hosts', 20));
   const some = [...keys.slice(0, 1000), 'größe:{42}:名', 'a{b'];
   const picks = 100_000;
   const round = (): number => {
@@ -134,7 +134,7 @@ test('picking a node allocates no memory', () => {
 });
 
 test('an invalid number of copies is refused', () => {
-  const ring = new Ring(nodesOf('hosts', 3));
+  const ring = new HashRing(nodesOf('hosts', 3));
   for (const count of [0, -1, 1.5, Number.NaN, Number.POSITIVE_INFINITY]) {
     assert.throws(() => ring.pickN('a', count), {
       name: 'RangeError',

@@ -1,11 +1,11 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { Ring } from './hash-ring.pure.js';
+import { HashRing } from './hash-ring.pure.js';
 import { type RingNode, RingNodesError } from './ring-nodes.pure.js';
 
 function problemsOf(nodes: unknown): readonly string[] {
   try {
-    new Ring(nodes as RingNode[]);
+    new HashRing(nodes as RingNode[]);
   } catch (error) {
     assert.ok(error instanceof RingNodesError);
     assert.equal(error.message, `nodes: ${error.problems.join('; ')}`);

@@ -2,16 +2,16 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Random } from '../../../base/index.js';
 import { code } from '../../connection/staged-connection.testkit.js';
-import { type Engine, type EngineHost, plainReading } from '../../drivers/engine.js';
+import { type Engine, type EngineListener, returnAnswer } from '../../drivers/engine.js';
 import { notingHost } from '../../drivers/engine-host.testkit.js';
 import { CacheMemory } from '../../drivers/memory/cache-memory.js';
-import { MemoryEngine } from '../../drivers/memory/memory-driver.js';
-import { NuthatchEngine } from '../../drivers/nuthatch/nuthatch-driver.js';
+import { MemoryDriver } from '../../drivers/memory/memory-driver.js';
+import { NuthatchDriver } from '../../drivers/nuthatch/nuthatch-driver.js';
 import { ClientError } from '../../errors.js';
 import { hostTime } from '../../time.js';
 import { jsonSerializer } from '../../values/serializer.js';
-import { Ring } from './hash-ring.pure.js';
-import { RoutedEngine } from './ring-router.js';
+import { HashRing } from './hash-ring.pure.js';
+import { RingRouter } from './ring-router.js';
 
 const ids = ['10.0.0.1:6379', '10.0.0.2:6379', '10.0.0.3:6379'];
 const options = { serializer: jsonSerializer, leaseMs: 5_000, tracks: true };
@@ -23,26 +23,26 @@ const payload = (value: unknown) => {
 /** Nothing listens there: connections are refused. */
 const DEAD_PORT = 1;
 
-function routed(memories: ReadonlyMap<string, CacheMemory>, told: string[]): RoutedEngine {
-  const make = (id: string, node: number, host: EngineHost): Engine => {
+function routed(memories: ReadonlyMap<string, CacheMemory>, told: string[]): RingRouter {
+  const make = (id: string, node: number, host: EngineListener): Engine => {
     const memory = memories.get(id);
-    if (memory !== undefined) return new MemoryEngine(memory, { ...options, node }, host);
-    return new NuthatchEngine({ port: DEAD_PORT, connectDeadlineMs: 1_000 }, { ...options, node }, host);
+    if (memory !== undefined) return new MemoryDriver(memory, { ...options, node }, host);
+    return new NuthatchDriver({ port: DEAD_PORT, connectDeadlineMs: 1_000 }, { ...options, node }, host);
   };
   const nodes = ids.map((id) => ({ id }));
-  return new RoutedEngine({ nodes, make, time: hostTime, random: new Random(1) }, notingHost(told));
+  return new RingRouter({ nodes, make, time: hostTime, random: new Random(1) }, notingHost(told));
 }
 
 test('every key has one node, and reports name it', async () => {
   const memories = new Map(ids.map((id) => [id, new CacheMemory({ maxBytes: 2 ** 20 })]));
-  const ring = new Ring(ids.map((id) => ({ id })));
+  const ring = new HashRing(ids.map((id) => ({ id })));
   const told: string[] = [];
   const [engine, other] = [routed(memories, told), routed(memories, [])];
   await engine.ready();
   assert.deepEqual(told.splice(0), ['reachable 0', 'reachable 1', 'reachable 2']);
   for (const key of keys) await other.put(key, payload(key), 1_000);
   for (const key of keys) {
-    const { value, node } = await engine.read(key, 'look', 1_000, plainReading);
+    const { value, node } = await engine.read(key, 'look', 1_000, returnAnswer);
     assert.deepEqual([value, ids[node]], [key, ring.pick(key)]);
   }
   const counts = ids.map((id) => memories.get(id)?.store.count(0) ?? 0);
@@ -57,26 +57,26 @@ test('every key has one node, and reports name it', async () => {
   assert.match(engine.description, /^3 nodes: 10\.0\.0\.1:6379, 10/);
   engine.close();
   other.close();
-  await assert.rejects(engine.read('k', 'look', 1_000, plainReading), code('CLOSED'));
+  await assert.rejects(engine.read('k', 'look', 1_000, returnAnswer), code('CLOSED'));
 });
 
 test('calls for keys of a dead node fail, and can be repeated; its keys do not move to other nodes', async () => {
   const [dead, ...alive] = ids;
   const memories = new Map(alive.map((id) => [id, new CacheMemory({ maxBytes: 2 ** 20 })]));
-  const ring = new Ring(ids.map((id) => ({ id })));
+  const ring = new HashRing(ids.map((id) => ({ id })));
   const engine = routed(memories, []);
   await engine.ready();
   const codes = new Set<string>();
   for (const key of keys) {
     const call = engine
       .put(key, payload(key), 1_000)
-      .then(() => engine.read(key, 'look', 1_000, plainReading));
+      .then(() => engine.read(key, 'look', 1_000, returnAnswer));
     if (ring.pick(key) !== dead) {
       assert.equal((await call).value, key);
       continue;
     }
     await assert.rejects(call, code('NOT_CONNECTED'));
-    await assert.rejects(engine.read(key, 'look', 1_000, plainReading), (error) => {
+    await assert.rejects(engine.read(key, 'look', 1_000, returnAnswer), (error) => {
       assert.ok(error instanceof ClientError && error.retryable);
       codes.add(error.code);
       return true;

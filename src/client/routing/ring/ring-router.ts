@@ -7,40 +7,40 @@
  * - `clear` and `invalidateTag` succeed only if all nodes have done it.
  */
 import type { RandomSource } from '../../../base/index.js';
-import type { Engine, EngineHost, Reading, ReadMode } from '../../drivers/engine.js';
+import type { Engine, EngineListener, ReadHandler, ReadMode } from '../../drivers/engine.js';
 import { ClientError } from '../../errors.js';
 import type { InvalidationKind } from '../../invalidate/retry-queue.pure.js';
 import type { TimeSource } from '../../time.js';
 import { allOrError } from '../all-or-error.js';
 import type { CircuitOptions } from '../circuit-breaker.pure.js';
 import { DelegatingEngine, type EngineCall } from '../delegating-engine.js';
-import { GuardedEngine } from '../server-node.js';
-import { Ring } from './hash-ring.pure.js';
+import { ServerNode } from '../server-node.js';
+import { HashRing } from './hash-ring.pure.js';
 import type { RingNode } from './ring-nodes.pure.js';
 
-export interface RoutedEngineOptions {
+export interface RingRouterOptions {
   /** Ids and weights. All clients must use the same. */
   readonly nodes: readonly RingNode[];
-  readonly make: (id: string, node: number, host: EngineHost) => Engine;
+  readonly make: (id: string, node: number, host: EngineListener) => Engine;
   readonly time: TimeSource;
   readonly random: RandomSource;
   readonly circuit?: CircuitOptions;
 }
 
-export class RoutedEngine extends DelegatingEngine {
+export class RingRouter extends DelegatingEngine {
   readonly description: string;
-  readonly #ring: Ring;
-  readonly #engines: readonly GuardedEngine[];
-  readonly #engineOf: ReadonlyMap<string, GuardedEngine>;
+  readonly #ring: HashRing;
+  readonly #engines: readonly ServerNode[];
+  readonly #engineOf: ReadonlyMap<string, ServerNode>;
   readonly #nodeOf: ReadonlyMap<string, number>;
 
   /** Throws a RingNodesError. */
-  constructor(options: RoutedEngineOptions, host: EngineHost) {
+  constructor(options: RingRouterOptions, host: EngineListener) {
     super();
-    this.#ring = new Ring(options.nodes);
+    this.#ring = new HashRing(options.nodes);
     const { ids } = this.#ring;
     this.#engines = ids.map(
-      (id, node) => new GuardedEngine((inner) => options.make(id, node, inner), host, options),
+      (id, node) => new ServerNode((inner) => options.make(id, node, inner), host, options),
     );
     this.#engineOf = new Map(this.#engines.map((engine, node) => [ids[node], engine]));
     this.#nodeOf = new Map(ids.map((id, node) => [id, node]));
@@ -69,7 +69,7 @@ export class RoutedEngine extends DelegatingEngine {
     }
   }
 
-  read<R>(key: string, mode: ReadMode, deadlineMs: number, reading: Reading<R>): Promise<R> {
+  read<R>(key: string, mode: ReadMode, deadlineMs: number, reading: ReadHandler<R>): Promise<R> {
     return this.#of(key).read(key, mode, deadlineMs, reading);
   }
 
@@ -90,7 +90,7 @@ export class RoutedEngine extends DelegatingEngine {
     for (const engine of this.#engines) engine.close();
   }
 
-  #of(key: string): GuardedEngine {
-    return this.#engineOf.get(this.#ring.pick(key)) as GuardedEngine;
+  #of(key: string): ServerNode {
+    return this.#engineOf.get(this.#ring.pick(key)) as ServerNode;
   }
 }

@@ -1,6 +1,6 @@
 /** Lists of nodes with typical names, and how evenly a ring distributes keys over them. */
 import { Random } from '../../../base/index.js';
-import { Ring } from './hash-ring.pure.js';
+import { HashRing } from './hash-ring.pure.js';
 import type { RingNode } from './ring-nodes.pure.js';
 
 const random = new Random(7);
@@ -21,7 +21,7 @@ export function nodesOf(set: string, count: number): RingNode[] {
 
 /** The largest share per weight, relative to the mean. */
 export function largestShare(nodes: readonly RingNode[]): number {
-  const shares = new Ring(nodes).shares();
+  const shares = new HashRing(nodes).shares();
   const totalWeight = nodes.reduce((sum, { weight = 1 }) => sum + weight, 0);
   return Math.max(...nodes.map(({ id, weight = 1 }) => (shares.get(id)! / weight) * totalWeight));
 }

@@ -5,9 +5,9 @@ import { eventually, ManualTime } from '../../../connection/fake-server.testkit.
 import { circuitDefaults } from '../../../routing/circuit-breaker.pure.js';
 import { slotOf } from '../../../routing/cluster/slot-of.js';
 import { jsonSerializer } from '../../../values/serializer.js';
-import { type Answer, plainReading } from '../../engine.js';
+import { type Answer, returnAnswer } from '../../engine.js';
 import { notingHost } from '../../engine-host.testkit.js';
-import { ClusterClientEngine } from './cluster-client-driver.js';
+import { ClusterClientDriver } from './cluster-client-driver.js';
 import { engineOver } from './existing-client-driver.js';
 import { FakeClient, type FakeCommand } from './fake-client.testkit.js';
 
@@ -26,7 +26,7 @@ class Stage {
   /** Questions for the slots. */
   asked = 0;
   second = 'second';
-  readonly engine: ClusterClientEngine;
+  readonly engine: ClusterClientDriver;
 
   constructor() {
     const client = new FakeClient((command) => this.#answer(command), true);
@@ -36,11 +36,11 @@ class Stage {
       reachable: (problem: Error | undefined, _: number, server = 'all') =>
         this.told.push(`${server} ${problem === undefined ? 'reachable' : 'unreachable'}`),
     };
-    this.engine = new ClusterClientEngine(client, options, host, this.time, engineOver);
+    this.engine = new ClusterClientDriver(client, options, host, this.time, engineOver);
   }
 
   read(key: string): Promise<Answer> {
-    return this.engine.read(key, 'look', 100, plainReading);
+    return this.engine.read(key, 'look', 100, returnAnswer);
   }
 
   #answer({ args, key }: FakeCommand): unknown {

@@ -12,15 +12,15 @@
  */
 import { SLOT_COUNT } from '../../../../base/index.js';
 import { ClientError, ReplyFailure } from '../../../errors.js';
-import { newRandom } from '../../../random.js';
+import { createRandom } from '../../../random.js';
 import { slotOf } from '../../../routing/cluster/slot-of.js';
 import type { EngineCall } from '../../../routing/delegating-engine.js';
-import { GuardedEngine } from '../../../routing/server-node.js';
+import { ServerNode } from '../../../routing/server-node.js';
 import { StartingEngine } from '../../../routing/starting-engine.js';
 import type { Timer, TimeSource } from '../../../time.js';
-import type { Engine, EngineHost, EngineOptions, Reading, ReadMode } from '../../engine.js';
-import { hostWithin } from '../../engine.js';
-import type { RedisEngine } from '../redis-driver.js';
+import type { Engine, EngineListener, EngineOptions, ReadHandler, ReadMode } from '../../engine.js';
+import { forwardingListener } from '../../engine.js';
+import type { RedisDriver } from '../redis-driver.js';
 import type { GuardTag } from '../redis-driver-parts.js';
 import type { ClientAdapter } from './client-adapter.js';
 import { ClientCaller } from './client-caller.js';
@@ -30,10 +30,10 @@ import { SlotMap } from './slot-map.js';
 type MakeEngine = (
   caller: ClientCaller,
   options: EngineOptions,
-  host: EngineHost,
+  host: EngineListener,
   time: TimeSource,
   guardTag: GuardTag,
-) => RedisEngine;
+) => RedisDriver;
 
 const POLL_MS = 250;
 /** A primary that does not answer for this long is away. */
@@ -47,7 +47,7 @@ interface Node {
   readonly number: number;
   /** Undefined: there is one server. */
   readonly address: string | undefined;
-  readonly engine: GuardedEngine;
+  readonly engine: ServerNode;
   /** Ends the pause of its circuit. */
   readonly answered: () => void;
   /** The key of a call that has failed, until the server answers. */
@@ -57,14 +57,14 @@ interface Node {
   isNew: boolean;
 }
 
-export class ClusterClientEngine extends StartingEngine {
+export class ClusterClientDriver extends StartingEngine {
   readonly #caller: ClientCaller;
   readonly #client: ClientAdapter;
   readonly #keyPrefix: string;
-  readonly #host: EngineHost;
+  readonly #host: EngineListener;
   readonly #home: number;
   readonly #time: TimeSource;
-  readonly #engine: RedisEngine;
+  readonly #engine: RedisDriver;
   #slots: SlotMap | undefined;
   /** By id. */
   readonly #nodes = new Map<string, Node>();
@@ -80,7 +80,7 @@ export class ClusterClientEngine extends StartingEngine {
   constructor(
     client: ClientAdapter,
     options: EngineOptions,
-    host: EngineHost,
+    host: EngineListener,
     time: TimeSource,
     make: MakeEngine,
   ) {
@@ -91,7 +91,7 @@ export class ClusterClientEngine extends StartingEngine {
     this.#host = host;
     this.#home = options.node ?? 0;
     this.#time = time;
-    const told = hostWithin(host, (problem) => {
+    const told = forwardingListener(host, (problem) => {
       this.startup.over();
       if (problem === undefined) this.#lookLater(0);
       this.#reportAll(problem);
@@ -118,7 +118,7 @@ export class ClusterClientEngine extends StartingEngine {
     return this.#engine.ready();
   }
 
-  protected readNow<R>(key: string, mode: ReadMode, deadlineMs: number, reading: Reading<R>): Promise<R> {
+  protected readNow<R>(key: string, mode: ReadMode, deadlineMs: number, reading: ReadHandler<R>): Promise<R> {
     return this.#engineOf(key).read(key, mode, deadlineMs, reading);
   }
 
@@ -206,12 +206,12 @@ export class ClusterClientEngine extends StartingEngine {
 
   #newNode(id: string, address: string | undefined): Node {
     let answered = (): void => {};
-    const make = (inner: EngineHost): Engine => {
-      answered = () => inner.reachable(undefined, this.#home);
+    const make = (inner: EngineListener): Engine => {
+      answered = () => inner.onReachability(undefined, this.#home);
       return this.#engine;
     };
-    const host = hostWithin(this.#host, () => {});
-    const engine = new GuardedEngine(make, host, { time: this.#time, random: newRandom() });
+    const host = forwardingListener(this.#host, () => {});
+    const engine = new ServerNode(make, host, { time: this.#time, random: createRandom() });
     answered();
     const isNew = this.#slots !== undefined;
     return {
@@ -262,7 +262,7 @@ export class ClusterClientEngine extends StartingEngine {
     const areAway = problem !== undefined;
     if (this.#isClosed || this.#areAllAway === areAway) return false;
     this.#areAllAway = areAway;
-    this.#host.reachable(problem, this.#home);
+    this.#host.onReachability(problem, this.#home);
     return true;
   }
 
@@ -270,7 +270,7 @@ export class ClusterClientEngine extends StartingEngine {
     const isGone = this.#isClosed || this.#nodes.get(node.id) !== node;
     if (isGone || node.isAway === (problem !== undefined)) return;
     node.isAway = problem !== undefined;
-    this.#host.reachable(problem, this.#home, node.address);
+    this.#host.onReachability(problem, this.#home, node.address);
     if (problem === undefined) this.#engine.connected();
     else this.#engine.disconnected();
   }

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { ManualTime } from '../../../connection/fake-server.testkit.js';
 import { jsonSerializer } from '../../../values/serializer.js';
-import { plainReading, silentHost } from '../../engine.js';
+import { returnAnswer, silentListener } from '../../engine.js';
 import { TAGS_HEAD, writeTagHeader } from '../tags/tag-format.js';
 import { ClientCaller } from './client-caller.js';
 import { engineOver } from './existing-client-driver.js';
@@ -19,7 +19,7 @@ test('values and tags are read by scripts only, since the client may send any ot
   });
   const time = new ManualTime();
   const options = { serializer: jsonSerializer, leaseMs: 5_000, tracks: false };
-  const engine = engineOver(new ClientCaller(client, time), options, silentHost, time);
-  for (let i = 0; i < 2; i++) assert.equal((await engine.read('k', 'lease', 5_000, plainReading)).value, 'v');
+  const engine = engineOver(new ClientCaller(client, time), options, silentListener, time);
+  for (let i = 0; i < 2; i++) assert.equal((await engine.read('k', 'lease', 5_000, returnAnswer)).value, 'v');
   assert.deepEqual(sent, ['EVAL k', 'EVAL t', 'EVALSHA k', 'EVALSHA t', 'EVALSHA k']);
 });

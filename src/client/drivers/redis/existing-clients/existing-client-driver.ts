@@ -1,26 +1,26 @@
 /** The engine for a client of the application, which stays open when the engine is closed. */
 
 import { ClientError, ClientOptionsError, ReplyFailure } from '../../../errors.js';
-import { newRandom } from '../../../random.js';
+import { createRandom } from '../../../random.js';
 import { ResponsiveStopwatch } from '../../../responsive-time.js';
 import { hostTime, type TimeSource } from '../../../time.js';
-import type { Engine, EngineHost, EngineOptions } from '../../engine.js';
+import type { Engine, EngineListener, EngineOptions } from '../../engine.js';
 import { PolledWaits } from '../polled-waits.js';
-import { RedisEngine } from '../redis-driver.js';
+import { RedisDriver } from '../redis-driver.js';
 import type { GuardTag } from '../redis-driver-parts.js';
 import type { ClientAdapter } from './client-adapter.js';
 import { ClientCaller } from './client-caller.js';
-import { ClusterClientEngine } from './cluster-client-driver.js';
+import { ClusterClientDriver } from './cluster-client-driver.js';
 import { adapterFor, type ExistingClient } from './existing-client.js';
 
 const READY_MS = 2_000;
 const POLL_MS = 20;
 
 /** Throws a ClientOptionsError if the client cannot be used, or `tracks` is set. */
-export function redisEngineOver(
+export function createExistingClientDriver(
   client: ExistingClient,
   options: EngineOptions,
-  host: EngineHost,
+  host: EngineListener,
   time: TimeSource = hostTime,
 ): Engine {
   const adapter = adapterFor(client);
@@ -30,7 +30,7 @@ export function redisEngineOver(
     ]);
   }
   return hasOwnCircuits(adapter)
-    ? new ClusterClientEngine(adapter, options, host, time, engineOver)
+    ? new ClusterClientDriver(adapter, options, host, time, engineOver)
     : engineOver(new ClientCaller(adapter, time), options, host, time);
 }
 
@@ -43,12 +43,12 @@ export function hasOwnCircuits(adapter: ClientAdapter): boolean {
 export function engineOver(
   caller: ClientCaller,
   options: EngineOptions,
-  host: EngineHost,
+  host: EngineListener,
   time: TimeSource,
   guardTag?: GuardTag,
-): RedisEngine {
-  const random = newRandom();
-  const engine = new RedisEngine(
+): RedisDriver {
+  const random = createRandom();
+  const engine = new RedisDriver(
     {
       caller,
       readsDirectly: caller.isOfOneServer,
@@ -72,7 +72,7 @@ export function engineOver(
     host,
   );
   caller.listen((problem) => {
-    host.reachable(problem, options.node ?? 0);
+    host.onReachability(problem, options.node ?? 0);
     if (problem === undefined) engine.connected();
     else engine.disconnected();
   });

@@ -3,7 +3,7 @@ import type { Reply } from '../../../../resp/index.js';
 import { utf8Text } from '../../../connection/string-decoders.js';
 import { ClientError } from '../../../errors.js';
 import type { InvalidationKind } from '../../../invalidate/retry-queue.pure.js';
-import type { RedisEngineParts } from '../redis-driver-parts.js';
+import type { RedisDriverParts } from '../redis-driver-parts.js';
 import type { ScriptCalls } from '../script-calls.js';
 import { readTagState, type TagState } from './tag-format.js';
 import { changeTagScript, openTagScript, readTagScript } from './tag-scripts.js';
@@ -20,10 +20,10 @@ export type SawTag = (state: TagState | undefined, isReported: boolean) => void;
 export type TagCommands = Pick<TagKeys, 'read' | 'open' | 'change'>;
 
 export class TagKeys {
-  readonly #parts: RedisEngineParts;
+  readonly #parts: RedisDriverParts;
   readonly #scripts: ScriptCalls;
 
-  constructor(parts: RedisEngineParts, scripts: ScriptCalls) {
+  constructor(parts: RedisDriverParts, scripts: ScriptCalls) {
     this.#parts = parts;
     this.#scripts = scripts;
   }

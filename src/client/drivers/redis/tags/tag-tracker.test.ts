@@ -4,10 +4,10 @@ import { ManualTime } from '../../../connection/fake-server.testkit.js';
 import { ClientError } from '../../../errors.js';
 import type { InvalidationKind } from '../../../invalidate/retry-queue.pure.js';
 import type { TimeSource } from '../../../time.js';
-import { silentHost } from '../../engine.js';
+import { silentListener } from '../../engine.js';
 import type { TagState } from './tag-format.js';
 import type { OpenedTag, SawTag, TagCommands } from './tag-keys.js';
-import { type CheckedTags, TagStates, type TagStatesParts } from './tag-tracker.js';
+import { type CheckedTags, TagTracker, type TagTrackerParts } from './tag-tracker.js';
 
 const END_MS = 100_000;
 const LIFE_MS = 60_000;
@@ -65,8 +65,8 @@ let server: TagServer;
 let told: (string | undefined)[];
 
 /** Of one process. */
-function newStates(clock: TimeSource = time): TagStates {
-  return new TagStates({
+function newStates(clock: TimeSource = time): TagTracker {
+  return new TagTracker({
     time: clock,
     at: (_tag, ms, call) => call(server, ms),
     changed: (tag) => told.push(tag),
@@ -79,7 +79,7 @@ beforeEach(() => {
   told = [];
 });
 
-async function stored(states: TagStates, ...tags: string[]): Promise<string> {
+async function stored(states: TagTracker, ...tags: string[]): Promise<string> {
   return (await states.open(tags, LIFE_MS, END_MS)).header;
 }
 
@@ -130,7 +130,7 @@ test('a change while this process was suspended counts, though its monotonic clo
 });
 
 test('clients with and without a prefix of their own read the tags of each other', async () => {
-  const at: TagStatesParts['at'] = (tag, ms, call) =>
+  const at: TagTrackerParts['at'] = (tag, ms, call) =>
     call(
       {
         read: (name, deadlineMs, saw) => server.read(`p:${name}`, deadlineMs, saw),
@@ -139,7 +139,7 @@ test('clients with and without a prefix of their own read the tags of each other
       },
       ms,
     );
-  const prefixed = new TagStates({ time, at, changed: () => {}, keyPrefix: 'p:' });
+  const prefixed = new TagTracker({ time, at, changed: () => {}, keyPrefix: 'p:' });
   const [mine, theirs] = [await stored(newStates(), 'p:a'), await stored(prefixed, 'a')];
   assert.equal(mine, theirs);
   assert.equal((await prefixed.check(mine, END_MS)).staleMs, -1);
@@ -179,13 +179,13 @@ test('a reported write of a tag drops near values only if the tag has changed', 
 
 test('in a cluster, values with tags are near only while all nodes report changes', async () => {
   const states = newStates();
-  const host = states.hostOf(silentHost);
-  host.unsound(1);
+  const host = states.hostOf(silentListener);
+  host.onUntrusted(1);
   assert.deepEqual([told, states.areReported], [[], false], 'no tag was used yet');
-  host.sound(0, 1);
+  host.onTrusted(0, 1);
   await stored(states, 'a');
   assert.equal(states.areReported, true);
-  host.unsound(2);
+  host.onUntrusted(2);
   assert.deepEqual([told, states.areReported], [[undefined], false]);
   states.left([2]);
   assert.equal(states.areReported, true);

@@ -26,7 +26,7 @@ import { ClientError } from '../../../errors.js';
 import type { PendingTags } from '../../../invalidate/pending-tags.pure.js';
 import type { InvalidationKind } from '../../../invalidate/retry-queue.pure.js';
 import { leaseClock, type TimeSource } from '../../../time.js';
-import { type EngineHost, tagIsPending } from '../../engine.js';
+import { type EngineListener, tagIsPending } from '../../engine.js';
 import { leftMs } from '../../left-ms.js';
 import { LeaseTokens } from '../lease-tokens.js';
 import { CurrentHeaders } from './current-headers.js';
@@ -42,7 +42,7 @@ export type AtTag = <R>(
   isChange?: boolean,
 ) => Promise<R>;
 
-export interface TagStatesParts {
+export interface TagTrackerParts {
   readonly time: TimeSource;
   readonly at: AtTag;
   /** What the client puts before all keys. Tag headers contain it, for clients with another prefix or none. */
@@ -74,8 +74,8 @@ export const CURRENT = -1;
 const GONE = Number.POSITIVE_INFINITY;
 const REREAD_MS = 1_000;
 
-export class TagStates {
-  readonly #parts: TagStatesParts;
+export class TagTracker {
+  readonly #parts: TagTrackerParts;
   readonly #keyPrefix: string;
   readonly #generations: LeaseTokens;
   readonly #seen: SeenTags;
@@ -88,7 +88,7 @@ export class TagStates {
   /** Nodes whose reports may have been lost. */
   readonly #unsound = new Set<number>();
 
-  constructor(parts: TagStatesParts) {
+  constructor(parts: TagTrackerParts) {
     this.#parts = parts;
     this.#keyPrefix = parts.keyPrefix ?? '';
     this.#generations = new LeaseTokens(parts.time);
@@ -168,18 +168,18 @@ export class TagStates {
    * In a cluster, the tags of a near value may be on other nodes than the value. So it is kept only while all of them
    * report changes.
    */
-  hostOf(host: EngineHost): EngineHost {
+  hostOf(host: EngineListener): EngineListener {
     return {
       ...host,
-      unsound: (node) => {
-        host.unsound(node);
+      onUntrusted: (node) => {
+        host.onUntrusted(node);
         const isNews = !this.#unsound.has(node);
         this.#unsound.add(node);
         if (isNews && !this.#seen.isEmpty) this.#parts.changed(undefined);
       },
-      sound: (sinceMs, node) => {
+      onTrusted: (sinceMs, node) => {
         this.#unsound.delete(node);
-        host.sound(sinceMs, node);
+        host.onTrusted(sinceMs, node);
       },
     };
   }

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { FakePeer } from '../../../connection/fake-server.testkit.js';
 import { tagName } from '../../../tag-names.js';
-import { plainReading } from '../../engine.js';
+import { returnAnswer } from '../../engine.js';
 import { readScript } from '../lua/read.js';
 import { called, invalidate, MISS, type Stage, withEngine } from '../redis-driver.testkit.js';
 import { TAGS_HEAD, writeTagHeader } from './tag-format.js';
@@ -23,7 +23,7 @@ test('a value with tags takes a second round trip at first, and then one', async
   await withEngine(false, async ({ engine, peer, time }) => {
     // Then the server is asked what time it is.
     time.advance(1_000);
-    const read = () => engine.read('k', 'lease', 5_000, plainReading);
+    const read = () => engine.read('k', 'lease', 5_000, returnAnswer);
     const first = read();
     await asked(peer, ['TIME'], ['GET', 'k']);
     peer.write(`*2\r\n${bulk(String(NOW_MS / 1_000))}${bulk('0')}${tagged}`);
@@ -54,7 +54,7 @@ test('the server is asked about tags only after it has reported a change', async
   const named = bulk(`${line}${value}`);
   const body = async ({ engine, peer, time }: Stage): Promise<void> => {
     time.advance(1_000);
-    const read = () => engine.read('k', 'lease', 5_000, plainReading);
+    const read = () => engine.read('k', 'lease', 5_000, returnAnswer);
     const first = read();
     await asked(peer, ['TIME'], ['GET', 'k']);
     peer.write(`*2\r\n${bulk(String(NOW_MS / 1_000))}${bulk('0')}${named}`);
@@ -98,7 +98,7 @@ test('the server is asked about tags only after it has reported a change', async
 test('the script hears that a tag was deleted, and asks about tags that it finds instead', async () => {
   await withEngine(false, async ({ engine, peer }) => {
     const other = writeTagHeader([{ tag: 'u', generation: 'g.7', expiries: 0 }]);
-    const read = engine.read('k', 'lease', 5_000, plainReading);
+    const read = engine.read('k', 'lease', 5_000, returnAnswer);
     await asked(peer, ['GET', 'k']);
     peer.write(tagged);
     await asked(peer, ['GET', 't']);
@@ -115,7 +115,7 @@ test('the script hears that a tag was deleted, and asks about tags that it finds
 
 test('if the tags cannot be read, the value is not served', async () => {
   await withEngine(false, async ({ engine, peer }) => {
-    const read = assert.rejects(engine.read('k', 'lease', 5_000, plainReading), { code: 'NODE_DOWN' });
+    const read = assert.rejects(engine.read('k', 'lease', 5_000, returnAnswer), { code: 'NODE_DOWN' });
     await asked(peer, ['GET', 'k']);
     peer.write(tagged);
     await asked(peer, ['GET', 't']);

@@ -10,10 +10,10 @@
 import { isOverloaded } from '../../../batch/backpressure.js';
 import { ReplyFailure } from '../../../errors.js';
 import type { TimeSource } from '../../../time.js';
-import type { Answer, Reading, ReadMode } from '../../engine.js';
+import type { Answer, ReadHandler, ReadMode } from '../../engine.js';
 import { leftMs } from '../../left-ms.js';
 import { RecentMap } from './recent-map.js';
-import { type CheckedTags, CURRENT, type TagStates } from './tag-tracker.js';
+import { type CheckedTags, CURRENT, type TagTracker } from './tag-tracker.js';
 
 /** The tags of a value that is asked for. */
 export interface AskedTags extends CheckedTags {
@@ -26,7 +26,7 @@ export type AskScript = <R>(
   key: string,
   mode: ReadMode,
   deadlineMs: number,
-  reading: Reading<R>,
+  reading: ReadHandler<R>,
   tags?: AskedTags,
 ) => Promise<R>;
 
@@ -41,14 +41,14 @@ export interface ExpectedTags {
 const LEAST_REMEMBERED = 10_000;
 
 export class TaggedReads {
-  readonly tags: TagStates;
+  readonly tags: TagTracker;
   readonly #time: TimeSource;
   readonly #ask: AskScript;
   readonly #drawTicket: () => number;
   /** Tag headers by key. */
   readonly #remembered = new RecentMap<string>(LEAST_REMEMBERED);
 
-  constructor(tags: TagStates, time: TimeSource, ask: AskScript, drawTicket: () => number) {
+  constructor(tags: TagTracker, time: TimeSource, ask: AskScript, drawTicket: () => number) {
     this.tags = tags;
     this.#time = time;
     this.#ask = ask;
@@ -83,7 +83,7 @@ export class TaggedReads {
     key: string,
     mode: ReadMode,
     endMs: number,
-    reading: Reading<R>,
+    reading: ReadHandler<R>,
     expected?: ExpectedTags,
     hit?: Answer,
   ): Promise<R> {
@@ -93,16 +93,16 @@ export class TaggedReads {
       if (hit === undefined || tags.staleMs >= 0)
         return this.#ask(key, mode, leftMs(endMs, this.#time), reading, { ...tags, ticket });
       try {
-        return reading.answered({ ...hit, ticket });
+        return reading.onAnswer({ ...hit, ticket });
       } catch (error) {
-        return reading.failed(error);
+        return reading.onError(error);
       }
     };
     // Tags that were asked for together with the value may not have found room on the connection. Now there is some.
     const failed = (error: unknown): R | Promise<R> =>
       isOverloaded(error) && checked === expected?.checked
         ? this.read(header, key, mode, endMs, reading)
-        : reading.failed(error);
+        : reading.onError(error);
     return checked.then(compared, failed);
   }
 

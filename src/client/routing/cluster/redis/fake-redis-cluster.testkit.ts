@@ -6,7 +6,7 @@
  */
 import { Random } from '../../../../base/index.js';
 import { ManualTime } from '../../../connection/fake-server.testkit.js';
-import { type Answer, plainReading, type ReadMode } from '../../../drivers/engine.js';
+import { type Answer, type ReadMode, returnAnswer } from '../../../drivers/engine.js';
 import { notingHost } from '../../../drivers/engine-host.testkit.js';
 import { beginWriteScript } from '../../../drivers/redis/lua/begin-write.js';
 import { failScript } from '../../../drivers/redis/lua/fail.js';
@@ -15,7 +15,7 @@ import { readScript } from '../../../drivers/redis/lua/read.js';
 import { removeScript } from '../../../drivers/redis/lua/remove.js';
 import { PLAIN } from '../../../drivers/redis/redis-driver.testkit.js';
 import { jsonSerializer } from '../../../values/serializer.js';
-import { ClusterEngine } from '../cluster-router.js';
+import { ClusterRouter } from '../cluster-router.js';
 import type { ReadsFrom } from '../cluster-routes.pure.js';
 import { timePasses } from '../cluster-stage.testkit.js';
 import { bulk, FakeNode } from '../fake-cluster.testkit.js';
@@ -131,7 +131,7 @@ export class FakeRedisNode {
 }
 
 export interface RedisStage {
-  readonly engine: ClusterEngine;
+  readonly engine: ClusterRouter;
   readonly nodes: readonly FakeRedisNode[];
   readonly time: ManualTime;
   readonly told: string[];
@@ -167,7 +167,7 @@ export async function withRedisCluster(
   const time = new ManualTime();
   const told: string[] = [];
   const seeds = [{ port: all[0].port, time, random: new Random(1) }];
-  const engine = new ClusterEngine(
+  const engine = new ClusterRouter(
     {
       ...{ serializer: jsonSerializer, leaseMs: 5_000, tracks, seeds, reads, time, random: new Random(1) },
       kind: redisCluster('redis', reads),
@@ -182,7 +182,7 @@ export async function withRedisCluster(
     });
     await passes(() => isReady, 'the engine is ready');
     await ready;
-    const read: RedisStage['read'] = (key, mode = 'lease') => engine.read(key, mode, 200, plainReading);
+    const read: RedisStage['read'] = (key, mode = 'lease') => engine.read(key, mode, 200, returnAnswer);
     await body({ engine, nodes: all, time, told, agree, read, passes });
   } finally {
     engine.close();

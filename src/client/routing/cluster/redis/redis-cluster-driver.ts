@@ -11,15 +11,15 @@
  */
 
 import type { CommandSender } from '../../../drivers/command-sender.js';
-import type { EngineServer } from '../../../drivers/driver-connection.js';
-import type { EngineHost, EngineOptions, Reading, ReadMode } from '../../../drivers/engine.js';
+import type { DriverServer } from '../../../drivers/driver-connection.js';
+import type { EngineListener, EngineOptions, ReadHandler, ReadMode } from '../../../drivers/engine.js';
 import { type ConnectedRedis, connectRedis } from '../../../drivers/redis/connect-redis.js';
-import type { RedisEngine } from '../../../drivers/redis/redis-driver.js';
+import type { RedisDriver } from '../../../drivers/redis/redis-driver.js';
 import type { TagKeys } from '../../../drivers/redis/tags/tag-keys.js';
-import type { TagStates } from '../../../drivers/redis/tags/tag-tracker.js';
+import type { TagTracker } from '../../../drivers/redis/tags/tag-tracker.js';
 import { ClientError } from '../../../errors.js';
 import { DelegatingEngine, type EngineCall } from '../../delegating-engine.js';
-import type { NodeEngine, NodePlace } from '../cluster-kind.js';
+import type { ClusterDriver, NodePlace } from '../cluster-kind.js';
 import { slotOf } from '../slot-of.js';
 import { ownLine } from './redis-topology.js';
 import { nodesTextOf } from './redis-topology-reader.js';
@@ -33,7 +33,7 @@ export interface RedisNodeOptions {
 
 const ASKING_MS = 1_000;
 
-export class RedisNode extends DelegatingEngine implements NodeEngine {
+export class RedisClusterDriver extends DelegatingEngine implements ClusterDriver {
   readonly #connect: (isReplica: boolean) => ConnectedRedis;
   readonly #readsReplicas: boolean;
   readonly #place: NodePlace;
@@ -44,9 +44,9 @@ export class RedisNode extends DelegatingEngine implements NodeEngine {
   #isClosed = false;
 
   constructor(
-    server: EngineServer,
+    server: DriverServer,
     options: EngineOptions,
-    host: EngineHost,
+    host: EngineListener,
     { name, readsReplicas, place }: RedisNodeOptions,
   ) {
     super();
@@ -59,7 +59,7 @@ export class RedisNode extends DelegatingEngine implements NodeEngine {
         host,
         name,
         {
-          tags: place.tags as TagStates,
+          tags: place.tags as TagTracker,
           setup: isReplica ? [['READONLY']] : [],
           prepare: (key, caller) => this.#prepare(key, caller),
           isPrepared: () => this.#imported.size > 0,
@@ -105,12 +105,12 @@ export class RedisNode extends DelegatingEngine implements NodeEngine {
     else this.#imported.add(slot);
   }
 
-  read<R>(key: string, mode: ReadMode, deadlineMs: number, reading: Reading<R>): Promise<R> {
+  read<R>(key: string, mode: ReadMode, deadlineMs: number, reading: ReadHandler<R>): Promise<R> {
     if (!this.#isReplica) return this.#primary.read(key, mode, deadlineMs, reading);
     return this.#current().engine.read(key, 'look', deadlineMs, {
       // Nothing says how far a replica lags behind.
-      answered: (answer) => reading.answered({ ...answer, staleMs: Number.POSITIVE_INFINITY }),
-      failed: (error) => reading.failed(error),
+      onAnswer: (answer) => reading.onAnswer({ ...answer, staleMs: Number.POSITIVE_INFINITY }),
+      onError: (error) => reading.onError(error),
     });
   }
 
@@ -148,7 +148,7 @@ export class RedisNode extends DelegatingEngine implements NodeEngine {
     return this.#readsReplicas && this.#place.isReplica();
   }
 
-  get #primary(): RedisEngine {
+  get #primary(): RedisDriver {
     return (this.#asPrimary ??= this.#connect(false)).engine;
   }
 

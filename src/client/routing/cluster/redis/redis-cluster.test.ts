@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Connection } from '../../../connection/connection.js';
-import { plainReading } from '../../../drivers/engine.js';
+import { returnAnswer } from '../../../drivers/engine.js';
 import type { ReplyFailure } from '../../../errors.js';
 import { lateOutcome, outcome } from '../cluster-stage.testkit.js';
 import { array } from '../fake-cluster.testkit.js';
@@ -89,7 +89,7 @@ test('temporarily refused calls are repeated within their deadline', async () =>
         if (refusals-- > 0) return `-${refusal} not now\r\n`;
         return name === 'read' ? HIT : ':1\r\n';
       };
-      const first = await settled(stage, engine.read('k', 'lease', PATIENCE_MS, plainReading));
+      const first = await settled(stage, engine.read('k', 'lease', PATIENCE_MS, returnAnswer));
       assert.equal(first.value?.value, 'v', first.error?.message);
       refusals = 2;
       assert.equal((await settled(stage, engine.remove('k', PATIENCE_MS))).value, true);

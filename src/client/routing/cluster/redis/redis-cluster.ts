@@ -1,10 +1,10 @@
 /** Clusters of Redis (from 6.2 on) and Valkey. */
 
-import { TagStates } from '../../../drivers/redis/tags/tag-tracker.js';
+import { TagTracker } from '../../../drivers/redis/tags/tag-tracker.js';
 import { ReplyFailure } from '../../../errors.js';
 import type { ClusterKind } from '../cluster-kind.js';
 import type { ReadsFrom } from '../cluster-routes.pure.js';
-import { RedisNode } from './redis-cluster-driver.js';
+import { RedisClusterDriver } from './redis-cluster-driver.js';
 import { RedisTopologyReader } from './redis-topology-reader.js';
 
 /**
@@ -28,9 +28,9 @@ export function redisCluster(name: string, reads: ReadsFrom): ClusterKind {
     name,
     movesKeys: true,
     newReader: () => new RedisTopologyReader(readsReplicas),
-    newTags: (parts) => new TagStates(parts),
+    newTags: (parts) => new TagTracker(parts),
     newNode: (server, options, host, place) =>
-      new RedisNode(server, options, host, { name, readsReplicas, place }),
+      new RedisClusterDriver(server, options, host, { name, readsReplicas, place }),
     isRefusedForNow: (error) => error instanceof ReplyFailure && refusedForNow.has(error.replyCode),
   };
 }
