@@ -1,17 +1,12 @@
-/** The purpose of early refresh and jitter: no reader of a busy key waits, and loads come in no wave. */
+/** Checks that early refresh and jitter do their job: readers of a busy key never wait, and loads do not come in waves. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
 import { Random } from '../../base/index.js';
-import {
-  drawRefreshAt,
-  jitteredTtl,
-  refreshesEarly,
-  refreshLeadMs,
-  TTL_JITTER,
-} from './early-refresh.pure.js';
+import { drawRefreshAt, refreshesEarly, refreshLeadMs } from './early-refresh.pure.js';
+import { jitteredTtl, TTL_JITTER } from './jitter.pure.js';
 
-/** Whether a read at a given time refreshes. A new one is made for each value that arrives. */
+/** A refresh strategy. For each loaded value, it creates a function that decides whether a read starts a refresh. */
 type Refreshing = (expiresAtMs: number, ttlMs: number, loadMs: number) => (nowMs: number) => boolean;
 
 const perRead =
@@ -27,19 +22,19 @@ const drawnOnce =
     return (nowMs) => nowMs >= refreshAtMs;
   };
 
-/** XFetch as in the paper. */
+/** XFetch as the paper describes it, without the fixed terms. */
 const paperAlone =
   (random: Random): Refreshing =>
   (expiresAtMs, _ttlMs, loadMs) =>
   (nowMs) =>
     expiresAtMs - nowMs <= -Math.log(1 - random.fraction()) * loadMs;
 
-/** In this share of a lifetime no read can refresh, so the test skips it. */
+/** No read can start a refresh during this first fraction of the TTL, so the test skips it. */
 const QUIET_SHARE = 0.5;
 
 /**
- * Reads a key once in every interval, at a random place in it, over many lifetimes. Each load takes 0.7 to 1.4 of
- * `loadMs`. Returns how many readers found no live value, and how many loads there were.
+ * Reads a key at one random moment in every interval, over many TTLs. Each load takes 0.7 to 1.4 times `loadMs`.
+ * Returns the number of readers that found the value expired, and the number of loads.
  */
 function readBusily(
   [ttlMs, loadMs]: readonly [number, number],
@@ -83,7 +78,7 @@ const busyKeys: readonly (readonly [ttlMs: number, loadMs: number])[] = [
   [300_000, 50],
 ];
 
-test('a key read 100 times a second is never found expired in 1,000 lifetimes', () => {
+test('a key that is read 100 times a second is never found expired in 1,000 TTLs', () => {
   for (const key of busyKeys) {
     for (const decide of [perRead, drawnOnce]) {
       const random = new Random(key[0] + key[1]);
@@ -93,7 +88,7 @@ test('a key read 100 times a second is never found expired in 1,000 lifetimes', 
   }
 });
 
-test('a popular key is never found expired with any lifetime and any load time below a tenth of it', () => {
+test('a busy key is never found expired, whatever its TTL, if a load takes less than a tenth of the TTL', () => {
   fc.assert(
     fc.property(
       fc.integer({ min: 800, max: 60_000 }),
@@ -109,7 +104,7 @@ test('a popular key is never found expired with any lifetime and any load time b
   );
 });
 
-test('with the random part alone, readers would wait for short loads', () => {
+test('with XFetch alone, readers would have to wait when loads are fast', () => {
   for (const key of busyKeys.filter(([, loadMs]) => loadMs <= 100)) {
     const random = new Random(1);
     const { waited } = readBusily(key, 10, 1_000, random, paperAlone(random));
@@ -118,8 +113,8 @@ test('with the random part alone, readers would wait for short loads', () => {
 });
 
 /**
- * The most loads in one of `windowMs`, after 10,000 keys were loaded at time 0. Each key is read at random moments,
- * `readsPerS` on average; a load takes 20 ms.
+ * Loads 10,000 keys at time 0, and returns the highest number of later loads in any period of `windowMs`. Each key is
+ * read at random moments, on average `readsPerS` times a second. A load takes 20 ms.
  */
 function peakOfWave(ttlMs: number, readsPerS: number, windowMs: number, hasCounterMeasures: boolean): number {
   const random = new Random(4);
@@ -131,7 +126,7 @@ function peakOfWave(ttlMs: number, readsPerS: number, windowMs: number, hasCount
     while (true) {
       const lifetimeMs = hasCounterMeasures ? jitteredTtl(ttlMs, TTL_JITTER, random) : ttlMs;
       const expiresAtMs = filledAtMs + lifetimeMs;
-      // Arrival times are independent, so reads that change nothing need not be drawn.
+      // The times of reads are independent of each other, so the test can skip the reads that have no effect.
       let nowMs = filledAtMs + lifetimeMs * (hasCounterMeasures ? QUIET_SHARE : 1) + pauseMs();
       while (
         nowMs < expiresAtMs &&
@@ -147,14 +142,14 @@ function peakOfWave(ttlMs: number, readsPerS: number, windowMs: number, hasCount
   return Math.max(...loads);
 }
 
-test('10,000 keys that were loaded at once are refreshed at no more than a fifth of that rate', () => {
+test('when 10,000 keys are loaded at once, early refresh and jitter cut the later peak of loads to a fifth or less', () => {
   for (const [ttlMs, readsPerS, windowMs] of [
     [300_000, 1, 1_000],
     [60_000, 10, 100],
   ] as const) {
     const before = peakOfWave(ttlMs, readsPerS, windowMs, false);
     const after = peakOfWave(ttlMs, readsPerS, windowMs, true);
-    assert.ok(before > 5_000, `the wave is there: ${before} loads in ${windowMs} ms`);
+    assert.ok(before > 5_000, `Expected a wave, but counted only ${before} loads in ${windowMs} ms.`);
     assert.ok(after <= before / 5, `lifetime ${ttlMs} ms, ${readsPerS} reads/s: ${after} against ${before}`);
   }
 });

@@ -1,56 +1,52 @@
 /**
- * When a value is loaded again before it expires, so that no reader waits for an expired key.
+ * Early refresh decides when to load a value again before it expires, so that no reader has to wait for a load.
  *
  *   filled                                                        window        expires
- *   |------------------------- lifetime (jittered) -----------------[=============|
+ *   |------------------------- TTL (with jitter) -------------------[=============|
  *                                                                   ^ a read here refreshes in the background
  *
- *   lead   = load + earlyShare / 2 * lifetime, at most an eighth of the lifetime      stored with the value
- *   window = lead * (2 + beta * Exp(1)), Exp cut at 2; so at most half of the lifetime
+ *   lead   = load time + earlyShare / 2 * TTL     at most an eighth of the TTL; stored with the value
+ *   window = lead * (2 + min(2, beta * Exp(1)))   two to four leads, and therefore at most half of the TTL
  *
- * The random part is XFetch, probabilistic early expiration: few readers refresh at once, and slow loads start earlier.
- * Alone it needs many reads per load time. Of 1,000 lifetimes of 10 s, read 100 times a second, this many ended with a
- * waiting reader:
+ * The random term is XFetch, also known as probabilistic early expiration. It makes it unlikely that many readers
+ * refresh at once, and it starts slow loads earlier than fast ones. By itself, XFetch only works if a key is read many
+ * times during the time that one load takes. The table shows how often a reader had to wait in 1,000 TTLs of 10 s, for
+ * a key that is read 100 times a second:
  *
- *   load     10 ms   50 ms   100 ms   200 ms
- *   XFetch     455     129       40        8      with the two terms below: 0, 0, 0, 0
+ *   load time      10 ms   50 ms   100 ms   200 ms
+ *   XFetch alone     455     129       40        8
+ *   this formula       0       0        0        0
  *
- * - Twice the load time: the new value must have arrived by the end, and the next load may take longer.
- * - A share of the lifetime: a read must fall into the window, however short the load is.
+ * The formula adds two fixed terms to the window:
  *
- * The lead is computed by the process that fills, which knows the lifetime that the loader chose. The limit of half a
- * lifetime allows at most two loads per lifetime.
+ * - Twice the load time, because the new value must arrive before the old one expires, and the next load may be slower
+ *   than the last.
+ * - A fraction of the TTL, because at least one read must fall into the window, however fast the load is.
  *
- * Jitter makes lifetimes up to a tenth shorter, so that keys filled together do not expire together. It never makes
- * them longer, since the lifetime limits the age of what is served.
+ * The process that fills the key computes the lead, because it knows which TTL the loader chose. Since the window
+ * covers at most half of the TTL, a key is loaded at most twice per TTL.
  *
  * Source: A. Vattani, F. Chierichetti, K. Lowenstein, Optimal Probabilistic Cache Stampede Prevention, VLDB 2015.
  */
-import { assert, type RandomSource } from '../../base/index.js';
+import type { RandomSource } from '../../base/index.js';
+
+export { jitteredTtl } from './jitter.pure.js';
 
 export interface EarlyRefresh {
-  /** Weight of the random part, in load times. The paper finds 1 to be the best; 0 switches it off. */
+  /** The weight of the random term. The paper finds that 1 works best, and 0 turns the random term off. */
   readonly beta: number;
-  /** The share of its lifetime by which every value is refreshed early, 0 to 0.5. */
+  /** The fraction of its TTL by which every value is refreshed early, from 0 to 0.5. */
   readonly earlyShare: number;
 }
 
 export const earlyRefreshDefaults: EarlyRefresh = Object.freeze({ beta: 1, earlyShare: 0.05 });
 
-export const TTL_JITTER = 0.1;
-
+/** The longest lead, as a fraction of the TTL. */
 const LARGEST_LEAD = 1 / 8;
+/** A read that comes within this many leads of the expiry always starts a refresh. */
 const CERTAIN_LEADS = 2;
 
-/** In whole ms, at least 1: up to the share `jitter` (0 to 1) shorter than `ttlMs`. Infinity stays. */
-export function jitteredTtl(ttlMs: number, jitter: number, random: RandomSource): number {
-  assert(ttlMs > 0, `a lifetime is above 0 ms, not ${ttlMs}`);
-  assert(jitter >= 0 && jitter <= 1, `jitter is a share from 0 to 1, not ${jitter}`);
-  if (ttlMs === Number.POSITIVE_INFINITY) return ttlMs;
-  const drawnMs = Math.floor(ttlMs * (1 - jitter * fraction(random)));
-  return Math.max(drawnMs, Math.min(ttlMs, 1));
-}
-
+/** Returns the lead for a value that took `loadMs` to load and is stored for `ttlMs`. */
 export function refreshLeadMs(
   loadMs: number,
   ttlMs: number,
@@ -59,7 +55,7 @@ export function refreshLeadMs(
   return Math.min(loadMs + (earlyShare / CERTAIN_LEADS) * ttlMs, LARGEST_LEAD * ttlMs);
 }
 
-/** The window is drawn again for each read. */
+/** Decides whether a read should start a refresh. Each call chooses a new random window. */
 export function refreshesEarly(
   remainingMs: number,
   leadMs: number,
@@ -70,7 +66,10 @@ export function refreshesEarly(
   return remainingMs <= CERTAIN_LEADS * leadMs || remainingMs <= drawWindow(leadMs, random, beta);
 }
 
-/** The time from which a read refreshes the value. Drawn once for near entries, whose hits then cost one comparison. */
+/**
+ * Chooses the time after which a read refreshes the value. The near cache calls this once per entry, so that the check
+ * costs only one comparison per hit.
+ */
 export function drawRefreshAt(
   expiresAtMs: number,
   leadMs: number,
