@@ -16,48 +16,9 @@ import { ClientError, ReplyFailure } from '../errors.js';
 import type { PendingTags } from '../invalidate/pending-tags.pure.js';
 import type { InvalidationKind } from '../invalidate/retry-queue.pure.js';
 import type { Serializer } from '../values/serializer.js';
+import type { Answer } from './answer.js';
 
-export type AnswerStatus =
-  /** A fresh value. */
-  | 'hit'
-  /** A stale value, or with 'early' a fresh one; refresh it. */
-  | 'refresh'
-  /** A stale value; another process refreshes it, or no lease was asked for. */
-  | 'stale'
-  /** No value; load it. */
-  | 'load'
-  /** No value; another process loads it. */
-  | 'wait'
-  /** The last load has just failed with `error`. There may be a stale value. */
-  | 'failed'
-  /** No value, and no lease was asked for. */
-  | 'miss';
-
-/** The answer to a read. Fields that do not apply are 0, '' or undefined. */
-export interface Answer {
-  readonly status: AnswerStatus;
-  readonly isThere: boolean;
-  /** Undefined also if the entry records that nothing was found. */
-  readonly value: unknown;
-  readonly valueBytes: number;
-  /** Hit: ms until the value becomes stale or expires, Infinity for never. Stale value: ms since then. */
-  readonly ms: number;
-  /** Half of the time before the end at which a refresh has to start, in ms: about what a load takes. 0: unknown. */
-  readonly loadMs: number;
-  /** For `fill`, after load and refresh. Undefined: load, but do not fill. */
-  readonly token: string | undefined;
-  /** Rest of the lease, in ms: of the granted one, or of that which others hold. */
-  readonly leaseMs: number;
-  readonly error: string;
-  /** From `EngineListener.drawTicket`, or `UNTRACKED`. */
-  readonly ticket: number;
-  readonly node: number;
-  /**
-   * In a cluster, if the answer is not from a primary with a write lease: the ms for which it may lack acknowledged
-   * changes. It must not be kept near. Otherwise undefined.
-   */
-  readonly staleMs: number | undefined;
-}
+export type { Answer, AnswerStatus } from './answer.js';
 
 /** Converts the outcome of a read to the result of its promise, which saves a second promise. */
 export interface ReadHandler<R> {

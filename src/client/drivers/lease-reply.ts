@@ -26,10 +26,16 @@ import { CacheSerializer, type Serializer, Unreadable } from '../values/serializ
 import {
   type Answer,
   type AnswerStatus,
-  type EngineListener,
-  type ReadHandler,
-  UNTRACKED,
-} from './engine.js';
+  type Entry,
+  failedAnswer,
+  hitAnswer,
+  loadAnswer,
+  missAnswer,
+  refreshAnswer,
+  staleAnswer,
+  waitAnswer,
+} from './answer.js';
+import { type EngineListener, type ReadHandler, UNTRACKED } from './engine.js';
 
 const MAX_SPARE = 1_024;
 const SHOWN_BYTES = 32;
@@ -92,7 +98,7 @@ class LeaseReply<R> implements ConnectionCallOptions<unknown, R> {
       this.#status = statusOf(block, at, length);
       return this.#status;
     }
-    if (place !== layouts[this.#status].value) return utf8Text(block, at, length, owned);
+    if (place !== valueIndexes[this.#status]) return utf8Text(block, at, length, owned);
     this.#valueBytes = length;
     if (this.#status === 'refresh') this.#second = shortText(block, at, length, owned) ?? '';
     const value = decodeValue(this.#all.serializer, block, at, length, owned);
@@ -121,48 +127,74 @@ class LeaseReply<R> implements ConnectionCallOptions<unknown, R> {
 
   #answer(reply: Reply<unknown>, ticket: number, node: number): Answer {
     if (!Array.isArray(reply) || this.#bulks === 0) throw unexpected('an invalid answer to LEASE.GET');
-    const status = this.#status;
-    const isValueless = status === 'failed' && reply.length < 5;
-    const at = isValueless ? failedWithoutValue : layouts[status];
-    const isThere = at.value > 0;
-    const item = isThere ? reply[at.value] : null;
-    const ms = integer(reply, at.ms);
-    return newAnswer(
-      status,
-      isThere,
-      item === null ? undefined : item === NULL ? null : item,
-      item === null ? 0 : this.#valueBytes,
-      ms < 0 ? Number.POSITIVE_INFINITY : ms,
-      integer(reply, at.loadMs),
-      at.token === 0 ? undefined : this.#token(reply, item, at.token),
-      integer(reply, at.leaseMs),
-      at.error === 0 ? '' : String(reply[at.error] ?? ''),
-      ticket,
-      node,
-      reply.length > at.staleMs ? integer(reply, at.staleMs) : undefined,
-    );
+    switch (this.#status) {
+      case 'hit': {
+        const item = reply[1];
+        const bytes = item === null ? 0 : this.#valueBytes;
+        return hitAnswer(
+          toValue(item),
+          bytes,
+          duration(reply, 2),
+          integer(reply, 3),
+          ticket,
+          node,
+          staleMs(reply, 4),
+        );
+      }
+      case 'refresh':
+        return refreshAnswer(
+          this.#entry(reply, 1),
+          this.#refreshToken(reply),
+          0,
+          ticket,
+          node,
+          staleMs(reply, 5),
+        );
+      case 'stale':
+        return staleAnswer(this.#entry(reply, 1), integer(reply, 4), ticket, node, staleMs(reply, 5));
+      case 'load':
+        return loadAnswer(textOrNone(reply[1]), integer(reply, 2), ticket, node, staleMs(reply, 3));
+      case 'wait':
+        return waitAnswer(integer(reply, 1), ticket, node, staleMs(reply, 2));
+      case 'failed': {
+        const error = String(reply[1] ?? '');
+        return reply.length < 5
+          ? failedAnswer(error, undefined, ticket, node, staleMs(reply, 2))
+          : failedAnswer(error, this.#entry(reply, 2), ticket, node, staleMs(reply, 5));
+      }
+      case 'miss':
+        return missAnswer(ticket, node, staleMs(reply, 1));
+    }
   }
 
-  /** A nil value is not decoded, so the token of `refresh` was taken for the value. */
-  #token(reply: Reply<unknown>[], item: unknown, index: number): string | undefined {
-    const isDecodedAsValue = this.#status === 'refresh' && item === null && reply[index] !== null;
-    return textOrNone(isDecodedAsValue ? this.#second : reply[index]);
+  /** Reads the three elements that describe an entry, starting at `index`. */
+  #entry(reply: Reply<unknown>[], index: number): Entry {
+    const item = reply[index];
+    return {
+      value: toValue(item),
+      valueBytes: item === null ? 0 : this.#valueBytes,
+      ms: duration(reply, index + 1),
+      loadMs: integer(reply, index + 2),
+    };
+  }
+
+  /** `decode` is not called for a nil value. In that case it has mistaken the token for the value. */
+  #refreshToken(reply: Reply<unknown>[]): string | undefined {
+    const isDecodedAsValue = reply[1] === null && reply[4] !== null;
+    return textOrNone(isDecodedAsValue ? this.#second : reply[4]);
   }
 }
 
-/** The index of each element; 0: there is none. */
-type Layout = Readonly<Record<'value' | 'ms' | 'loadMs' | 'token' | 'leaseMs' | 'error' | 'staleMs', number>>;
-
-const layouts: Readonly<Record<AnswerStatus, Layout>> = {
-  hit: { value: 1, ms: 2, loadMs: 3, token: 0, leaseMs: 0, error: 0, staleMs: 4 },
-  refresh: { value: 1, ms: 2, loadMs: 3, token: 4, leaseMs: 0, error: 0, staleMs: 5 },
-  stale: { value: 1, ms: 2, loadMs: 3, token: 0, leaseMs: 4, error: 0, staleMs: 5 },
-  load: { value: 0, ms: 0, loadMs: 0, token: 1, leaseMs: 2, error: 0, staleMs: 3 },
-  wait: { value: 0, ms: 0, loadMs: 0, token: 0, leaseMs: 1, error: 0, staleMs: 2 },
-  failed: { value: 2, ms: 3, loadMs: 4, token: 0, leaseMs: 0, error: 1, staleMs: 5 },
-  miss: { value: 0, ms: 0, loadMs: 0, token: 0, leaseMs: 0, error: 0, staleMs: 1 },
+/** The index of the value in each kind of reply, or 0 if that kind has no value. */
+const valueIndexes: Readonly<Record<AnswerStatus, number>> = {
+  hit: 1,
+  refresh: 1,
+  stale: 1,
+  load: 0,
+  wait: 0,
+  failed: 2,
+  miss: 0,
 };
-const failedWithoutValue: Layout = { ...layouts.failed, value: 0, ms: 0, loadMs: 0, staleMs: 2 };
 
 const nobody: ReadHandler<never> = { onAnswer: unasked, onError: unasked };
 
@@ -209,24 +241,6 @@ export function decodeValue(
   }
 }
 
-/** Keeps all answers in one shape. */
-export function newAnswer(
-  status: AnswerStatus,
-  isThere: boolean,
-  value: unknown,
-  valueBytes: number,
-  ms: number,
-  loadMs: number,
-  token: string | undefined,
-  leaseMs: number,
-  error: string,
-  ticket: number,
-  node: number,
-  staleMs: number | undefined,
-): Answer {
-  return { status, isThere, value, valueBytes, ms, loadMs, token, leaseMs, error, ticket, node, staleMs };
-}
-
 const statuses: readonly AnswerStatus[] = ['hit', 'refresh', 'stale', 'load', 'wait', 'failed', 'miss'];
 
 const byFirstLetter: readonly (AnswerStatus | undefined)[] = Array.from({ length: 128 }, (_, code) =>
@@ -246,8 +260,22 @@ function isText(block: Block, at: number, length: number, text: string): boolean
   return true;
 }
 
+function toValue(item: unknown): unknown {
+  return item === null ? undefined : item === NULL ? null : item;
+}
+
+/** Reads a number of milliseconds, where -1 means never. */
+function duration(reply: readonly unknown[], index: number): number {
+  const ms = integer(reply, index);
+  return ms < 0 ? Number.POSITIVE_INFINITY : ms;
+}
+
+/** Reads the optional last element of a reply. */
+function staleMs(reply: readonly unknown[], index: number): number | undefined {
+  return reply.length > index ? integer(reply, index) : undefined;
+}
+
 function integer(reply: readonly unknown[], place: number): number {
-  if (place === 0) return 0;
   const value = reply[place];
   if (typeof value === 'number') return value;
   throw unexpected(`an answer without a number at index ${place}`);

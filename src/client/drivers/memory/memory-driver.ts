@@ -8,8 +8,18 @@ import { ClientError, ReplyFailure } from '../../errors.js';
 import type { InvalidationKind } from '../../invalidate/retry-queue.pure.js';
 import { realQueueMicrotask } from '../../time.js';
 import type { Serializer } from '../../values/serializer.js';
+import {
+  type Answer,
+  type Entry,
+  failedAnswer,
+  hitAnswer,
+  loadAnswer,
+  missAnswer,
+  refreshAnswer,
+  staleAnswer,
+  waitAnswer,
+} from '../answer.js';
 import type {
-  Answer,
   CounterOptions,
   Engine,
   EngineListener,
@@ -19,7 +29,7 @@ import type {
   ReadMode,
 } from '../engine.js';
 import { EARLY_LEASE_MS, handleRead, NOT_AN_INTEGER } from '../engine.js';
-import { decodeValue, newAnswer } from '../lease-reply.js';
+import { decodeValue } from '../lease-reply.js';
 import { type CacheMemory, keyBlock, MemoryClient } from './cache-memory.js';
 
 const DB = 0;
@@ -238,16 +248,29 @@ export class MemoryDriver implements Engine {
 
   #answer({ status, ref, token, ms, leaseMs, error }: LeaseAnswer): Answer {
     const { host, node } = this.#client;
-    const { store } = this.#memory;
-    const isThere = ref !== 0;
-    const isValue = isThere && !store.isAbsent(ref);
-    const bytes = isValue ? store.valueLength(ref) : 0;
-    const value = isValue ? this.#value(ref, bytes) : undefined;
-    const left = ms < 0 ? Number.POSITIVE_INFINITY : ms;
-    const loadMs = isThere ? store.loadMs(ref) : 0;
+    const entry = ref === 0 ? undefined : this.#entry(ref, ms);
     const ticket = host.drawTicket(node);
-    const entry = [isThere, value, bytes, left, loadMs] as const;
-    return newAnswer(status, ...entry, token, leaseMs, error, ticket, node, undefined);
+    if (status === 'failed') return failedAnswer(error, entry, ticket, node);
+    if (entry === undefined) {
+      if (status === 'load') return loadAnswer(token, leaseMs, ticket, node);
+      return status === 'wait' ? waitAnswer(leaseMs, ticket, node) : missAnswer(ticket, node);
+    }
+    if (status === 'hit')
+      return hitAnswer(entry.value, entry.valueBytes, entry.ms, entry.loadMs, ticket, node);
+    if (status === 'refresh') return refreshAnswer(entry, token, leaseMs, ticket, node);
+    return staleAnswer(entry, leaseMs, ticket, node);
+  }
+
+  #entry(ref: Ref, ms: number): Entry {
+    const { store } = this.#memory;
+    const hasValue = !store.isAbsent(ref);
+    const valueBytes = hasValue ? store.valueLength(ref) : 0;
+    return {
+      value: hasValue ? this.#value(ref, valueBytes) : undefined,
+      valueBytes,
+      ms: ms < 0 ? Number.POSITIVE_INFINITY : ms,
+      loadMs: store.loadMs(ref),
+    };
   }
 
   #value(ref: Ref, length: number): unknown {

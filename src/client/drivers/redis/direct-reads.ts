@@ -16,8 +16,9 @@ import type { ConnectionCallOptions } from '../../connection/connection.js';
 import { latin1Text, utf8Text } from '../../connection/string-decoders.js';
 import { ReplyFailure } from '../../errors.js';
 import type { Serializer } from '../../values/serializer.js';
-import type { Answer, EngineListener, ReadHandler, ReadMode } from '../engine.js';
-import { decodeValue, newAnswer } from '../lease-reply.js';
+import { type Answer, hitAnswer, missAnswer } from '../answer.js';
+import type { EngineListener, ReadHandler, ReadMode } from '../engine.js';
+import { decodeValue } from '../lease-reply.js';
 import { leftMs } from '../left-ms.js';
 import type { RedisDriverParts } from './redis-driver-parts.js';
 import { MAGIC, TAGS_HEAD, tagsEnd } from './tags/tag-format.js';
@@ -29,9 +30,6 @@ const CLOCK_MS = 1_000;
 const CLOCK_DEADLINE_MS = 1_000;
 const MAX_JUMP_MS = 5;
 const MAX_SPARE = 1_024;
-
-/** Token, its time, and the error of a failed load. */
-const NO_LEASE = [undefined, 0, ''] as const;
 
 export class DirectReads {
   readonly parts: RedisDriverParts;
@@ -207,9 +205,7 @@ class DirectRead<R> implements ConnectionCallOptions<unknown, R> {
     const ticket = all.host.drawTicket(all.node);
     if (isMiss) {
       this.#release();
-      return reading.onAnswer(
-        newAnswer('miss', false, undefined, 0, 0, 0, ...NO_LEASE, ticket, all.node, undefined),
-      ) as R;
+      return reading.onAnswer(missAnswer(ticket, all.node)) as R;
     }
     const answer = this.#hit(value, ticket);
     this.#release();
@@ -225,8 +221,7 @@ class DirectRead<R> implements ConnectionCallOptions<unknown, R> {
 
   #hit(value: unknown, ticket: number): Answer {
     const found = this.#isAbsent ? undefined : value;
-    const entry = [true, found, this.#valueBytes, this.#freshMs, this.#loadMs] as const;
-    return newAnswer('hit', ...entry, ...NO_LEASE, ticket, this.#all.node, undefined);
+    return hitAnswer(found, this.#valueBytes, this.#freshMs, this.#loadMs, ticket, this.#all.node);
   }
 
   #checkTags(reading: ReadHandler<R>, value: unknown): Promise<R> {

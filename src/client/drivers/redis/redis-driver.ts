@@ -12,6 +12,7 @@ import { utf8Text } from '../../connection/string-decoders.js';
 import { ClientError, ReplyFailure } from '../../errors.js';
 import type { InvalidationKind } from '../../invalidate/retry-queue.pure.js';
 import { tagOffset } from '../../tag-names.js';
+import { withTicket } from '../answer.js';
 import { callDeadline, deleteByPrefix } from '../delete-by-prefix.js';
 import type {
   Answer,
@@ -159,7 +160,7 @@ export class RedisDriver implements Engine {
       if (token === undefined) this.#parts.own?.answered();
       else this.#parts.own?.wrote(key);
       if (leaseMs > 0 && (status === 'wait' || status === 'stale')) this.waits.begin(key, leaseMs);
-      return reading.onAnswer(tags === undefined ? answer : { ...answer, ticket: tags.ticket });
+      return reading.onAnswer(tags === undefined ? answer : withTicket(answer, tags.ticket));
     };
     const failed = (error: unknown): R | Promise<R> => reading.onError(error);
     const { decode, take } = this.#replies.next(key, deadlineMs, { onAnswer: answered, onError: failed });

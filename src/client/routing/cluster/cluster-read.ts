@@ -13,8 +13,8 @@
  * the caller loads without a lease, and stores nothing.
  */
 import { isOverloaded } from '../../batch/backpressure.js';
+import { withoutLease, withToken } from '../../drivers/answer.js';
 import type { Answer, Engine, ReadHandler, ReadMode } from '../../drivers/engine.js';
-import { newAnswer } from '../../drivers/lease-reply.js';
 import { leftMs } from '../../drivers/left-ms.js';
 import { isRefusedForNow, PAUSE_MS } from '../../drivers/nuthatch/retry-refused.js';
 import { ClientError } from '../../errors.js';
@@ -206,21 +206,5 @@ export function readToken(token: string): { readonly granter: number; readonly o
 
 /** The lease can only end at the node that granted it. */
 function grantedBy(granter: number, answer: Answer): Answer {
-  const { status, token, leaseMs } = answer;
-  return token === undefined ? answer : withLease(answer, status, `${granter}:${token}`, leaseMs);
-}
-
-/** No primary answers: load, but do not fill. */
-function withoutLease(answer: Answer): Answer {
-  return withLease(answer, answer.isThere ? 'refresh' : 'load', undefined, 0);
-}
-
-function withLease(
-  { isThere, value, valueBytes, ms, loadMs, error, ticket, node, staleMs }: Answer,
-  status: Answer['status'],
-  token: string | undefined,
-  leaseMs: number,
-): Answer {
-  const entry = [isThere, value, valueBytes, ms, loadMs] as const;
-  return newAnswer(status, ...entry, token, leaseMs, error, ticket, node, staleMs);
+  return answer.token === undefined ? answer : withToken(answer, `${granter}:${answer.token}`);
 }

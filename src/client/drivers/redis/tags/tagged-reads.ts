@@ -10,6 +10,7 @@
 import { isOverloaded } from '../../../batch/backpressure.js';
 import { ReplyFailure } from '../../../errors.js';
 import type { TimeSource } from '../../../time.js';
+import { withTicket } from '../../answer.js';
 import type { Answer, ReadHandler, ReadMode } from '../../engine.js';
 import { leftMs } from '../../left-ms.js';
 import { RecentMap } from './recent-map.js';
@@ -93,7 +94,7 @@ export class TaggedReads {
       if (hit === undefined || tags.staleMs >= 0)
         return this.#ask(key, mode, leftMs(endMs, this.#time), reading, { ...tags, ticket });
       try {
-        return reading.onAnswer({ ...hit, ticket });
+        return reading.onAnswer(withTicket(hit, ticket));
       } catch (error) {
         return reading.onError(error);
       }

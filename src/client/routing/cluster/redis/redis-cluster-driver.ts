@@ -10,6 +10,7 @@
  * others (ASK). The new one answers each command that comes right after ASKING.
  */
 
+import { withStaleMs } from '../../../drivers/answer.js';
 import type { CommandSender } from '../../../drivers/command-sender.js';
 import type { DriverServer } from '../../../drivers/driver-connection.js';
 import type { EngineListener, EngineOptions, ReadHandler, ReadMode } from '../../../drivers/engine.js';
@@ -109,7 +110,7 @@ export class RedisClusterDriver extends DelegatingEngine implements ClusterDrive
     if (!this.#isReplica) return this.#primary.read(key, mode, deadlineMs, reading);
     return this.#current().engine.read(key, 'look', deadlineMs, {
       // Nothing says how far a replica lags behind.
-      onAnswer: (answer) => reading.onAnswer({ ...answer, staleMs: Number.POSITIVE_INFINITY }),
+      onAnswer: (answer) => reading.onAnswer(withStaleMs(answer, Number.POSITIVE_INFINITY)),
       onError: (error) => reading.onError(error),
     });
   }

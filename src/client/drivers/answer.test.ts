@@ -1,0 +1,51 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import {
+  failedAnswer,
+  hitAnswer,
+  loadAnswer,
+  missAnswer,
+  refreshAnswer,
+  staleAnswer,
+  waitAnswer,
+  withoutLease,
+  withStaleMs,
+  withTicket,
+  withToken,
+} from './answer.js';
+
+const entry = { value: 'v', valueBytes: 3, ms: 40, loadMs: 5 };
+const answers = [
+  hitAnswer('v', 3, 40, 5, 7, 2),
+  refreshAnswer(entry, 'token', 100, 7, 2),
+  staleAnswer(entry, 100, 7, 2),
+  loadAnswer('token', 100, 7, 2),
+  waitAnswer(100, 7, 2),
+  failedAnswer('boom', entry, 7, 2),
+  failedAnswer('boom', undefined, 7, 2),
+  missAnswer(7, 2),
+];
+
+test('every kind of answer has the same fields in the same order', () => {
+  const fields = 'status isThere value valueBytes ms loadMs token leaseMs error ticket node staleMs';
+  for (const answer of answers)
+    for (const variant of [answer, withoutLease(answer), withStaleMs(answer, 9), withTicket(answer, 8)])
+      assert.equal(Object.keys(variant).join(' '), fields);
+});
+
+test('withStaleMs, withTicket and withToken change only the field that they name', () => {
+  for (const answer of answers) {
+    assert.deepEqual(withStaleMs(answer, 9), { ...answer, staleMs: 9 });
+    assert.deepEqual(withTicket(answer, 8), { ...answer, ticket: 8 });
+    if (answer.token !== undefined)
+      assert.deepEqual(withToken(answer, 'other'), { ...answer, token: 'other' });
+  }
+});
+
+test('withoutLease asks for a load without a token, and keeps a stale entry', () => {
+  assert.deepEqual(withoutLease(waitAnswer(100, 7, 2, 9)), loadAnswer(undefined, 0, 7, 2, 9));
+  assert.deepEqual(
+    withoutLease(staleAnswer(entry, 100, 7, 2, 9)),
+    refreshAnswer(entry, undefined, 0, 7, 2, 9),
+  );
+});

@@ -1,0 +1,333 @@
+/**
+ * The answer of an engine to a read: a discriminated union on `status`, with one constructor for each kind.
+ *
+ *   status   entry         what the reader should do
+ *   hit      fresh         use the value
+ *   refresh  stale         load a new value, since the reader has been granted the load lease
+ *   stale    stale         use the value or wait; another process is refreshing it, or no load lease was requested
+ *   load     none          load the value, since the reader has been granted the load lease
+ *   wait     none          wait, since another process is loading the value
+ *   failed   stale or none report the error of a load that has just failed in another process
+ *   miss     none          nothing, since no load lease was requested
+ *
+ * At run time, every answer has the same twelve fields in the same order, so that V8 gives all of them one hidden
+ * class and the code that reads them stays monomorphic. A field that does not apply holds 0, '' or undefined, and its
+ * type says so. Always create answers with the functions in this file.
+ */
+
+export type Answer =
+  | HitAnswer
+  | RefreshAnswer
+  | StaleAnswer
+  | LoadAnswer
+  | WaitAnswer
+  | FailedAnswer
+  | MissAnswer;
+
+/** The kinds of answer that a read can receive. */
+export type AnswerStatus = 'hit' | 'refresh' | 'stale' | 'load' | 'wait' | 'failed' | 'miss';
+
+/** The key has a fresh entry. */
+export interface HitAnswer extends WithEntry, WithoutLease, WithoutError, Origin {
+  readonly status: 'hit';
+}
+
+/** The key has a stale entry (or a fresh one, if the read mode was `early`), and the reader should refresh it. */
+export interface RefreshAnswer extends WithEntry, GrantedLease, WithoutError, Origin {
+  readonly status: 'refresh';
+}
+
+/** The key has a stale entry. Another process is refreshing it, or the reader did not request the load lease. */
+export interface StaleAnswer extends WithEntry, ForeignLease, WithoutError, Origin {
+  readonly status: 'stale';
+}
+
+/** The key has no entry, and the reader should load it. */
+export interface LoadAnswer extends WithoutEntry, GrantedLease, WithoutError, Origin {
+  readonly status: 'load';
+}
+
+/** The key has no entry, and another process is loading it. */
+export interface WaitAnswer extends WithoutEntry, ForeignLease, WithoutError, Origin {
+  readonly status: 'wait';
+}
+
+/** The most recent load of the key has just failed. The key may still have a stale entry. */
+export interface FailedAnswer extends Entry, WithoutLease, Origin {
+  readonly status: 'failed';
+  readonly isThere: boolean;
+  /** The error of the failed load, as the process that ran the loader reported it. */
+  readonly error: string;
+}
+
+/** The key has no entry, and the reader did not request the load lease. */
+export interface MissAnswer extends WithoutEntry, WithoutLease, WithoutError, Origin {
+  readonly status: 'miss';
+}
+
+/** What is stored under a key. */
+export interface Entry {
+  /** The decoded value. It is undefined if the entry records that the loader found nothing. */
+  readonly value: unknown;
+  /** The size of the serialized value. */
+  readonly valueBytes: number;
+  /**
+   * For a hit, this is the time until the value becomes stale or expires, or Infinity if it never does. For a stale
+   * value, it is the time since the value became stale.
+   */
+  readonly ms: number;
+  /**
+   * Roughly how long a load takes, or 0 if that is unknown. An early refresh has to start twice this long before the
+   * value becomes stale.
+   */
+  readonly loadMs: number;
+}
+
+interface WithEntry extends Entry {
+  readonly isThere: true;
+}
+
+interface WithoutEntry {
+  readonly isThere: false;
+  readonly value: undefined;
+  readonly valueBytes: 0;
+  readonly ms: 0;
+  readonly loadMs: 0;
+}
+
+interface GrantedLease {
+  /** The token to pass to `fill`. If it is undefined, the reader should load the value but not store it. */
+  readonly token: string | undefined;
+  /** The duration of the load lease that was granted, or 0 if the server does not report it. */
+  readonly leaseMs: number;
+}
+
+interface ForeignLease {
+  readonly token: undefined;
+  /** The time that is left of the load lease that another process holds, or 0 if there is none. */
+  readonly leaseMs: number;
+}
+
+interface WithoutLease {
+  readonly token: undefined;
+  readonly leaseMs: 0;
+}
+
+interface WithoutError {
+  readonly error: '';
+}
+
+/** Where and when an answer was read. */
+interface Origin {
+  /** The result of `EngineListener.drawTicket` at the moment when the answer was read, or `UNTRACKED`. */
+  readonly ticket: number;
+  /** The number of the node that answered. */
+  readonly node: number;
+  /**
+   * Set only in a cluster, when the answer does not come from a primary that holds its write lease. The answer may then
+   * lack the acknowledged changes of the last `staleMs` milliseconds, and must not enter the near cache.
+   */
+  readonly staleMs: number | undefined;
+}
+
+/** Takes the fields of the entry as separate arguments, so that a hit allocates nothing but the answer. */
+export function hitAnswer(
+  value: unknown,
+  valueBytes: number,
+  ms: number,
+  loadMs: number,
+  ticket: number,
+  node: number,
+  staleMs?: number,
+): HitAnswer {
+  return {
+    status: 'hit',
+    isThere: true,
+    value,
+    valueBytes,
+    ms,
+    loadMs,
+    token: undefined,
+    leaseMs: 0,
+    error: '',
+    ticket,
+    node,
+    staleMs,
+  };
+}
+
+export function refreshAnswer(
+  { value, valueBytes, ms, loadMs }: Entry,
+  token: string | undefined,
+  leaseMs: number,
+  ticket: number,
+  node: number,
+  staleMs?: number,
+): RefreshAnswer {
+  return {
+    status: 'refresh',
+    isThere: true,
+    value,
+    valueBytes,
+    ms,
+    loadMs,
+    token,
+    leaseMs,
+    error: '',
+    ticket,
+    node,
+    staleMs,
+  };
+}
+
+export function staleAnswer(
+  { value, valueBytes, ms, loadMs }: Entry,
+  leaseMs: number,
+  ticket: number,
+  node: number,
+  staleMs?: number,
+): StaleAnswer {
+  return {
+    status: 'stale',
+    isThere: true,
+    value,
+    valueBytes,
+    ms,
+    loadMs,
+    token: undefined,
+    leaseMs,
+    error: '',
+    ticket,
+    node,
+    staleMs,
+  };
+}
+
+export function loadAnswer(
+  token: string | undefined,
+  leaseMs: number,
+  ticket: number,
+  node: number,
+  staleMs?: number,
+): LoadAnswer {
+  return {
+    status: 'load',
+    isThere: false,
+    value: undefined,
+    valueBytes: 0,
+    ms: 0,
+    loadMs: 0,
+    token,
+    leaseMs,
+    error: '',
+    ticket,
+    node,
+    staleMs,
+  };
+}
+
+export function waitAnswer(leaseMs: number, ticket: number, node: number, staleMs?: number): WaitAnswer {
+  return {
+    status: 'wait',
+    isThere: false,
+    value: undefined,
+    valueBytes: 0,
+    ms: 0,
+    loadMs: 0,
+    token: undefined,
+    leaseMs,
+    error: '',
+    ticket,
+    node,
+    staleMs,
+  };
+}
+
+export function failedAnswer(
+  error: string,
+  staleEntry: Entry | undefined,
+  ticket: number,
+  node: number,
+  staleMs?: number,
+): FailedAnswer {
+  return {
+    status: 'failed',
+    isThere: staleEntry !== undefined,
+    value: staleEntry?.value,
+    valueBytes: staleEntry?.valueBytes ?? 0,
+    ms: staleEntry?.ms ?? 0,
+    loadMs: staleEntry?.loadMs ?? 0,
+    token: undefined,
+    leaseMs: 0,
+    error,
+    ticket,
+    node,
+    staleMs,
+  };
+}
+
+export function missAnswer(ticket: number, node: number, staleMs?: number): MissAnswer {
+  return {
+    status: 'miss',
+    isThere: false,
+    value: undefined,
+    valueBytes: 0,
+    ms: 0,
+    loadMs: 0,
+    token: undefined,
+    leaseMs: 0,
+    error: '',
+    ticket,
+    node,
+    staleMs,
+  };
+}
+
+/** Returns the same answer with another token for its load lease. */
+export function withToken(
+  answer: LoadAnswer | RefreshAnswer,
+  token: string | undefined,
+): LoadAnswer | RefreshAnswer {
+  return toLoad(answer, token, answer.leaseMs);
+}
+
+/** Turns any answer into one that tells the reader to load the value without storing it. A stale entry is kept. */
+export function withoutLease(answer: Answer): LoadAnswer | RefreshAnswer {
+  return toLoad(answer, undefined, 0);
+}
+
+/** Returns the same answer with another `staleMs`. */
+export function withStaleMs(answer: Answer, staleMs: number | undefined): Answer {
+  return withOrigin(answer, answer.ticket, staleMs);
+}
+
+/** Returns the same answer with another ticket. */
+export function withTicket(answer: Answer, ticket: number): Answer {
+  return withOrigin(answer, ticket, answer.staleMs);
+}
+
+function toLoad(answer: Answer, token: string | undefined, leaseMs: number): LoadAnswer | RefreshAnswer {
+  const { ticket, node, staleMs } = answer;
+  return answer.isThere
+    ? refreshAnswer(answer, token, leaseMs, ticket, node, staleMs)
+    : loadAnswer(token, leaseMs, ticket, node, staleMs);
+}
+
+/** Lists the fields, because V8 may give an object that is created with spread syntax another hidden class. */
+function withOrigin(answer: Answer, ticket: number, staleMs: number | undefined): Answer {
+  const { status, isThere, value, valueBytes, ms, loadMs, token, leaseMs, error, node } = answer;
+  return {
+    status,
+    isThere,
+    value,
+    valueBytes,
+    ms,
+    loadMs,
+    token,
+    leaseMs,
+    error,
+    ticket,
+    node,
+    staleMs,
+  } as Answer;
+}
