@@ -129,7 +129,11 @@ export const loadOptionNames: readonly string[] = [...durations.keys(), ...other
 /** How a message about an unknown name ends: with the name that was probably meant, or with all names. */
 export function nearestOrAll(name: string, known: readonly string[]): string {
   const nearest = nearestName(name, known);
-  return nearest === undefined ? `the options are ${known.join(', ')}.` : `did you mean ${nearest}?`;
+  return nearest === undefined ? `The options are ${known.join(', ')}.` : `Did you mean ${nearest}?`;
+}
+
+export function unknownGroup(group: string): string {
+  return `group is '${group}', but the cache has no such loader group. Define it in the groups option of createCache.`;
 }
 
 /** Throws a ClientOptionsError that lists all problems. */
@@ -146,11 +150,9 @@ export function resolveLoadOptions(
   for (const name in options) {
     if (durations.has(name) || others.has(name)) continue;
     if (name === 'signal' && isRead) checkSignal(options as ReadOptions, problems);
-    else problems.push(`${name} is not an option of a load: ${nearestOrAll(name, loadOptionNames)}`);
+    else problems.push(`${name} is not an option of this call. ${nearestOrAll(name, loadOptionNames)}`);
   }
-  if (!groups.has(resolved.group)) {
-    problems.push(`group is '${resolved.group}': name it in the cache's option \`groups\` first.`);
-  }
+  if (!groups.has(resolved.group)) problems.push(unknownGroup(resolved.group));
   if (problems.length > 0) throw new ClientOptionsError(problems);
   return resolved;
 }
@@ -167,7 +169,7 @@ export function resolveIncrement(
   const problems: string[] = [];
   for (const name of Object.keys(options ?? {})) {
     if (!incrementNames.includes(name as keyof IncrementOptions))
-      problems.push(`${name} is not an option of a counter: ${nearestOrAll(name, incrementNames)}`);
+      problems.push(`${name} is not a counter option. ${nearestOrAll(name, incrementNames)}`);
   }
   const { ttl, combineWithin = 0, tags } = options ?? {};
   if (ttl !== undefined) warnOfSeconds('ttl', ttl);
@@ -183,13 +185,15 @@ export function resolveIncrement(
 
 function checkIsObject(options: unknown, example: string): void {
   if (typeof options === 'object' && options !== null && !Array.isArray(options)) return;
-  throw new ClientOptionsError([`they are ${shown(options)}: give an object, such as ${example}.`]);
+  throw new ClientOptionsError([
+    `The options must be an object such as ${example}, but are ${shown(options)}.`,
+  ]);
 }
 
 function checkSignal({ signal }: ReadOptions, problems: string[]): void {
   // Not `instanceof`: test environments have an AbortSignal of their own.
   if (signal !== undefined && typeof signal?.addEventListener !== 'function')
-    problems.push(`signal is ${shown(signal)}: give an AbortSignal.`);
+    problems.push(`signal must be an AbortSignal, but is ${shown(signal)}.`);
 }
 
 /** Checks the values, but not for unknown names. Runs for each read with options, so it checks only what is given. */
@@ -206,12 +210,12 @@ export function checkLoadOptions(
     unsharedErrors = defaults.unsharedErrors,
   } = options;
   if (!(jitter >= 0 && jitter <= MAX_JITTER)) {
-    problems.push(`jitter is ${shown(jitter)}: give a share from 0 to ${MAX_JITTER}.`);
+    problems.push(`jitter must be a number from 0 to ${MAX_JITTER}, but is ${shown(jitter)}.`);
   }
   if (typeof earlyRefresh !== 'boolean')
-    problems.push(`earlyRefresh is ${shown(earlyRefresh)}: give true or false.`);
+    problems.push(`earlyRefresh must be a boolean, but is ${shown(earlyRefresh)}.`);
   if (typeof allowPending !== 'boolean')
-    problems.push(`allowPending is ${shown(allowPending)}: give true or false.`);
+    problems.push(`allowPending must be a boolean, but is ${shown(allowPending)}.`);
   if (unsharedErrors !== undefined && typeof unsharedErrors !== 'function')
     problems.push(
       `unsharedErrors must be a function that receives an error, but is ${shown(unsharedErrors)}.`,
@@ -233,7 +237,8 @@ export function checkLoadOptions(
 /** In ms; 0 if below 1 ms. Adds a problem if it is not a duration. */
 export function checkLifetime(name: string, given: Duration, problems: string[]): number {
   const ms = typeof given === 'number' ? given : textMs(given);
-  if (Number.isNaN(ms)) problems.push(`${name} is ${shown(given)}: give ${DURATION_FORMS}.`);
+  if (Number.isNaN(ms))
+    problems.push(`${name} must be a duration, but is ${shown(given)}. Pass ${DURATION_FORMS}.`);
   warnOfSeconds(name, given);
   return ms >= 1 ? Math.min(ms, MAX_TTL_MS) : 0;
 }
@@ -280,14 +285,14 @@ function resolveTags(
 }
 
 function wrongTags(name: string, given: unknown): string {
-  return `${name} is ${shown(given)}: give a list of at most ${MAX_TAGS} texts of 1 to ${MAX_TAG_BYTES} bytes.`;
+  return `${name} must be an array of at most ${MAX_TAGS} strings, each 1 to ${MAX_TAG_BYTES} bytes long, but is ${shown(given)}.`;
 }
 
 /** Adds a problem if the tags from all sources are too many for one value. */
 export function checkTagCount(tags: readonly string[], problems: string[]): void {
   if (tags.length <= MAX_TAGS) return;
   problems.push(
-    `The tags of the cache, the part, the call and the loader add up to ${tags.length}, but a value can have at most ${MAX_TAGS}, so it is not cached. Use fewer tags.`,
+    `The tags from the cache, its parts, the call and the loader add up to ${tags.length}, but a value can have at most ${MAX_TAGS}. The value is not cached. Use fewer tags.`,
   );
 }
 
@@ -308,7 +313,8 @@ export function checkDuration(
 ): number {
   const ms = typeof given === 'number' ? given : textMs(given);
   if (ms >= min && ms <= max) return ms;
-  problems.push(`${name} is ${shown(given)}: give ${DURATION_FORMS}, from ${min} to ${max} ms.`);
+  const hint = Number.isNaN(ms) ? ` Pass ${DURATION_FORMS}.` : '';
+  problems.push(`${name} must be a duration from ${min} to ${max} ms, but is ${shown(given)}.${hint}`);
   return min;
 }
 

@@ -9,30 +9,32 @@ function wrong(message: string): never {
 }
 
 export function checkKeys(keys: readonly string[]): void {
-  if (!Array.isArray(keys)) wrong(`keys is ${shown(keys)}: give a list of keys`);
+  if (!Array.isArray(keys)) wrong(`The keys must be an array, but are ${shown(keys)}.`);
 }
 
 /** Otherwise a hit would hide that the caller gave a value, or the promise of one, and loads each time. */
 export function checkLoader(loader: unknown): void {
   if (typeof loader !== 'function')
-    wrong(`the loader is ${shown(loader)}: give a function that loads the value, such as () => db.user(7)`);
+    wrong(
+      `The loader must be a function, such as () => db.user(7), but is ${isThenable(loader) ? 'a promise' : shown(loader)}.`,
+    );
 }
 
 /** Returns a copy, which the caller may change. */
 export function checkEntries(entries: ByKey<unknown>): Map<string, unknown> {
-  if (isThenable(entries)) wrong('entries is a promise. Await it before you call setMany.');
+  if (isThenable(entries)) wrong('setMany received a promise instead of entries. Await the promise first.');
   const values = asMap(entries) as Map<string, unknown> | undefined;
   if (values === undefined)
-    wrong(`entries is ${shown(entries)}: give a Map, or an object with values by key`);
+    wrong(`The entries must be a Map or an object that maps keys to values, but are ${shown(entries)}.`);
   return values === entries ? new Map(values) : values;
 }
 
 export function checkWrapped(load: unknown, options: { readonly key?: unknown } | undefined): void {
   const usage = "Call it as cache.wrap(findUser, { key: (id) => 'user:' + id }).";
   if (typeof load !== 'function')
-    wrong(`wrap expects a function first, but received ${shown(load)}. ${usage}`);
+    wrong(`wrap expects a function as its first argument, but received ${shown(load)}. ${usage}`);
   if (typeof options?.key !== 'function')
-    wrong(`The option key of wrap must be a function, but is ${shown(options?.key)}. ${usage}`);
+    wrong(`The key option of wrap must be a function, but is ${shown(options?.key)}. ${usage}`);
 }
 
 /**
@@ -48,13 +50,13 @@ export function warnOfLifetime(method: string, rest: readonly unknown[]): void {
 }
 
 export function checkIncrement(by: number): void {
-  if (!Number.isSafeInteger(by)) wrong(`the increment is ${shown(by)}: give a whole number`);
+  if (!Number.isSafeInteger(by)) wrong(`The increment must be a safe integer, but is ${shown(by)}.`);
 }
 
 /** An empty prefix is usually a variable that was not set, and would delete everything. */
 export function checkPrefix(prefix: string, forAll: string): string {
   if (typeof prefix === 'string' && prefix !== '' && prefix.isWellFormed()) return prefix;
   return wrong(
-    `the prefix is ${shown(prefix)}: give a text without lone surrogates; for all keys, ${forAll}`,
+    `The prefix must be a non-empty string without lone surrogates, but is ${shown(prefix)}. For all keys, ${forAll}.`,
   );
 }

@@ -27,23 +27,29 @@ test('errors name unknown options, and those of the wrong type', () => {
     [null, /^they are null; give/],
     [
       { memory, tttl: 5, near: { maxBytes: '1mb', tl: 5 } },
-      /^tttl is not an option of a cache: did you mean ttl\?$/,
+      /^tttl is not a cache option\. Did you mean ttl\?$/,
       /^near\.tl is not an option/,
     ],
-    [{ memory, near: null }, /^near is null: give/],
-    [{ memory, near: 'on' }, /^near is "on": give false, 'hot', or an object with maxBytes/],
-    [{ memory, near: { maxBytes: '1mb', copy: 'no' } }, /^near\.copy is no: give true or false/],
-    [{ memory, groups: 5 }, /^groups is 5: give/],
-    [{ memory, groups: { db: null } }, /^groups\.db is null: give/],
-    [{ url: 'redis://h', password: 'p' }, /^password is not an option.* write it in the url, 'redis:/],
-    [{ memory, groups: { db: { caps: 5 } } }, /^groups\.db\.caps is not an option; the options are cap, /],
-    [{ memory, serializer: null }, /^serializer cannot be used: give/],
-    [{ memory, serializer: { ...jsonSerializer, reads: 'json' } }, /^serializer cannot be used: give/],
-    [{ memory: null }, /^memory is null: give/],
+    [{ memory, near: null }, /^near must be false, 'hot' or an object .* is null\.$/],
+    [{ memory, near: 'on' }, /^near must be false, 'hot' or an object such as \{ maxBytes.* is "on"\.$/],
+    [{ memory, near: { maxBytes: '1mb', copy: 'no' } }, /^near\.copy must be a boolean, but is "no"/],
+    [{ memory, groups: 5 }, /^groups must be an object .* is 5\.$/],
+    [{ memory, groups: { db: null } }, /^groups\.db must be an object, but is null/],
+    [
+      { url: 'redis://h', password: 'p' },
+      /^password is not a cache option\. Put it in the URL, as in 'redis:/,
+    ],
+    [{ memory, groups: { db: { caps: 5 } } }, /^groups\.db\.caps is not an option\. The options are cap, /],
+    [{ memory, serializer: null }, /^serializer must be structuredSerializer, /],
+    [
+      { memory, serializer: { ...jsonSerializer, reads: 'json' } },
+      /^serializer must be structuredSerializer, /,
+    ],
+    [{ memory: null }, /^memory must be an object, but is null/],
     [{ nodes: 'redis://a' }, /^nodes is redis:\/\/a: give a list/],
-    [{ nodes: [url, null] }, /^nodes\[1\] is null: give/],
+    [{ nodes: [url, null] }, /^nodes\[1\] must be an object, but is null/],
     [{ nodes: [{ url, wieght: 2 }] }, /^nodes\[0\]\.wieght is not an option/],
-    [{ url, connection: 5 }, /^connection is 5: give/],
+    [{ url, connection: 5 }, /^connection must be an object, but is 5/],
     [{ url, connection: { setup: [['MULTI']] } }, /^connection\.setup is not an option/],
   ] as [unknown, ...RegExp[]][]) {
     const problems = problemsOf(options);
@@ -95,7 +101,7 @@ test('servers can be given without redis://, also in a list', async () => {
   cache.close();
   await server.stop();
   assert.deepEqual(problemsOf('redis://app@127.0.0.1:1'), [
-    'the URL names a user and no password; write both, or :password@ for the default user.',
+    'The URL has a user name but no password. Write user:password@, or :password@ for the default user.',
   ]);
 });
 
@@ -110,6 +116,7 @@ test('an error shows a value of the wrong type, even if JSON cannot represent it
   assert.throws(
     () => createCache(wrong),
     ({ message }: Error) =>
-      message.includes('near.maxBytes is 64n: ') && message.includes('memory.maxBytes is 64n: '),
+      /near\.maxBytes must be [^.]* but is 64n\./.test(message) &&
+      message.includes('memory.maxBytes is 64n: '),
   );
 });

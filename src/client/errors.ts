@@ -15,33 +15,37 @@ const retry = (meaning: string): ErrorKind => ({ retryable: true, meaning });
 const final = (meaning: string): ErrorKind => ({ retryable: false, meaning });
 
 export const clientErrors = Object.freeze({
-  OPTIONS: final('Some options are wrong; `problems` lists them.'),
-  ARGUMENT: final('An argument cannot be sent, such as undefined.'),
+  OPTIONS: final('Some options are invalid. `problems` describes each mistake.'),
+  ARGUMENT: final('An argument is invalid, such as a key that is not a string.'),
   DEADLINE: retry('The server did not answer within the deadline.'),
-  OVERLOADED: retry('Too many calls, or too many of their bytes, wait for answers.'),
-  NOT_CONNECTED: retry('There is no connection at the moment; `cause` says why.'),
-  CONNECT_FAILED: retry('An attempt to connect failed. It is repeated.'),
-  CONNECTION_LOST: retry('The connection broke before the answer came.'),
-  UNRESPONSIVE: retry('The server was silent for too long, so the connection was closed.'),
-  PROTOCOL: retry('The server sent something that is not RESP3.'),
-  NODE_DOWN: retry('The node did not answer recently, so the call was not sent.'),
-  TOO_LARGE: final('A key (Nuthatch: 65,536 bytes) or a value is too large.'),
-  CLOSED: final('The cache or the connection was closed.'),
-  AUTHENTICATION: final('The server does not accept the user name and password.'),
-  UNSUPPORTED_SERVER: final('The server cannot be used, or not with the other ones; the message says why.'),
-  TLS_REFUSED: final('The certificate of the server or of this client was not accepted.'),
-  SETUP_REFUSED: final('The server refuses a command that each connection begins with.'),
-  REPLY: final('The server answered with an error; `reply` is its text.'),
-  VALUE: final('The serializer cannot encode a value or decode a stored one.'),
-  NO_LEASE: retry(
-    'The server grants no load lease, usually because it is full, so a loaded value is not stored.',
+  OVERLOADED: retry('The connection has too many commands, or too many bytes, in flight.'),
+  NOT_CONNECTED: retry('The client is not connected at the moment. `cause` says why.'),
+  CONNECT_FAILED: retry('An attempt to connect failed. The client keeps retrying.'),
+  CONNECTION_LOST: retry('The connection was lost before the reply arrived.'),
+  UNRESPONSIVE: retry('The server was silent for too long, so the client closed the connection.'),
+  PROTOCOL: retry('The server sent data that is not valid RESP3.'),
+  NODE_DOWN: retry('The node has recently failed to answer, so the command was not sent.'),
+  TOO_LARGE: final('A key or a value is too large. Nuthatch accepts keys of up to 65,536 bytes.'),
+  CLOSED: final('The cache or the connection has been closed.'),
+  AUTHENTICATION: final('The server rejected the user name or the password.'),
+  UNSUPPORTED_SERVER: final(
+    'The server is not supported, or cannot be combined with the other servers. The message says why.',
   ),
-  LOAD_FAILED: retry('A loader of this key has just failed; the message has its error.'),
-  LOAD_TIMEOUT: retry('The loader did not end within `hardTimeout`.'),
-  LOAD_CYCLE: final('A loader waits for itself through other keys; the message names them.'),
-  LOAD_SHED: retry('The loader group runs and queues as many loads as it may.'),
-  INVALIDATION_PENDING: retry('No node has acknowledged the invalidation yet. It is repeated.'),
-  KEYS_FAILED: final('Some keys of a batch failed; `errors` has the error of each.'),
+  TLS_REFUSED: final("The server's or the client's TLS certificate was rejected."),
+  SETUP_REFUSED: final('The server rejected a command that the client sends on every new connection.'),
+  REPLY: final('The server answered with an error, which is in `reply`.'),
+  VALUE: final('The serializer could not encode a value, or could not decode a stored one.'),
+  NO_LEASE: retry(
+    'The server did not grant a load lease, usually because it is full, so the loaded value is not stored.',
+  ),
+  LOAD_FAILED: retry("A loader for this key has just failed. The message contains the loader's error."),
+  LOAD_TIMEOUT: retry('The loader did not finish within `hardTimeout`.'),
+  LOAD_CYCLE: final('Loaders are waiting for each other in a cycle. The message names their keys.'),
+  LOAD_SHED: retry(
+    'The loader group is at its concurrency limit, and its queue is full or the load waited too long.',
+  ),
+  INVALIDATION_PENDING: retry('No node has acknowledged the invalidation yet. The client keeps retrying it.'),
+  KEYS_FAILED: final('Some keys of a batch failed. `errors` contains the error for each of them.'),
 } satisfies Record<string, ErrorKind>);
 
 export type ClientErrorCode = keyof typeof clientErrors;
@@ -83,7 +87,7 @@ export class ClientOptionsError extends ClientError {
   readonly problems: readonly string[];
 
   constructor(problems: readonly string[]) {
-    super('OPTIONS', `Wrong options: ${problems.join(' ')}`);
+    super('OPTIONS', `Invalid options: ${problems.join(' ')}`);
     this.problems = problems.map(printable);
   }
 }
@@ -96,7 +100,7 @@ export class LoadShed extends ClientError {
   constructor(group: string, why: string) {
     super(
       'LOAD_SHED',
-      `the load was turned away: ${why} in the loader group '${group}'; raise its bounds or try later`,
+      `The load was rejected by the loader group '${group}' because ${why}. Raise the group's limits, or try again later.`,
     );
     this.group = group;
   }
@@ -110,7 +114,7 @@ export class InvalidationPending extends ClientError {
   constructor(key: string, afterMs: number, cause: unknown) {
     super(
       'INVALIDATION_PENDING',
-      `no node has acknowledged the invalidation of '${key}' within ${afterMs} ms; it is repeated until one does`,
+      `No node acknowledged the invalidation of '${key}' within ${afterMs} ms. The client keeps retrying it.`,
       { cause, mayHaveRun: true },
     );
     this.key = key;
@@ -129,7 +133,8 @@ export class ReplyFailure extends ClientError {
   constructor(command: string, reply: string, replyCode: string) {
     const code = scriptError.exec(reply)?.[1] ?? replyCode;
     const isTooLarge = reply.startsWith(KEY_TOO_LONG);
-    super(isTooLarge ? 'TOO_LARGE' : 'REPLY', `${command} was answered with: ${reply}`, {
+    const message = `The server answered ${command} with an error: ${reply}`;
+    super(isTooLarge ? 'TOO_LARGE' : 'REPLY', message, {
       retryable: passingReplies.has(code),
       mayHaveRun: !isTooLarge && !passingReplies.has(code) && !refusingReplies.has(code),
     });

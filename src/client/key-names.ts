@@ -5,6 +5,7 @@
  * after each `\0tag` that is followed by `:` or `~`. Different keys keep different names, and a key that begins with a
  * prefix has a name that begins with the name of that prefix.
  */
+import { shown } from './call-options.js';
 import { ClientError } from './errors.js';
 
 export const RESERVED = '\0tag';
@@ -39,6 +40,14 @@ export function keyOf({ prefix }: { readonly prefix: string }, name: string): st
 /** UTF-8 has no lone surrogates, so different keys with them would get the same name. */
 export function checkKey(key: string, noun = 'key'): void {
   if (typeof key === 'string' && key.isWellFormed()) return;
-  const given = typeof key === 'string' ? JSON.stringify(key) : `of type ${typeof key}`;
-  throw new ClientError('ARGUMENT', `a ${noun} is ${given}; give a string without lone surrogates`);
+  throw new ClientError('ARGUMENT', invalidKeyMessage(key, noun));
+}
+
+function invalidKeyMessage(key: unknown, noun: string): string {
+  if (typeof key === 'string')
+    return `The ${noun} ${shown(key)} contains a lone surrogate, which UTF-8 cannot encode. Use toWellFormed().`;
+  if (typeof key === 'number' || typeof key === 'bigint')
+    return `The ${noun} must be a string, but is the number ${key}. Use String(id).`;
+  const actual = key === undefined || key === null ? String(key) : `of type ${typeof key}`;
+  return `The ${noun} must be a string, but is ${actual}.`;
 }

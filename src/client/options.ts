@@ -12,6 +12,7 @@ import {
   nearestOrAll,
   type ResolvedLoadOptions,
   shown,
+  unknownGroup,
 } from './call-options.js';
 import type { CacheConnection } from './connection/cache-connection.js';
 import { ClientOptionsError } from './errors.js';
@@ -104,16 +105,14 @@ const nearNames: readonly (keyof NearCacheOptions)[] = ['maxBytes', 'ttl', 'copy
 const groupNames = ['cap', 'maxQueued', 'processes', 'maxQueuedMs'] as const;
 
 const ofUrl: ReadonlySet<string> = new Set(['host', 'port', 'username', 'password', 'db', 'database']);
-const IN_URL = "write it in the url, 'redis://:PASSWORD@HOST:PORT/DB'.";
+const IN_URL = "Put it in the URL, as in 'redis://USER:PASSWORD@HOST:PORT/DATABASE'.";
 
 /** Reports unknown names, but for `others`. */
 export function checkNames(options: object, others: readonly string[], problems: string[]): void {
   const known: readonly string[] = [...others, ...behaviorNames, ...loadOptionNames];
   for (const name of Object.keys(options)) {
     if (known.includes(name)) continue;
-    problems.push(
-      `${name} is not an option of a cache: ${ofUrl.has(name) ? IN_URL : nearestOrAll(name, known)}`,
-    );
+    problems.push(`${name} is not a cache option. ${ofUrl.has(name) ? IN_URL : nearestOrAll(name, known)}`);
   }
 }
 
@@ -125,12 +124,12 @@ export function checkObject(
   problems: string[],
 ): boolean {
   if (typeof options !== 'object' || options === null || Array.isArray(options)) {
-    problems.push(`${of} is ${String(options)}: give an object with ${known.join(', ')}.`);
+    problems.push(`${of} must be an object, but is ${shown(options)}. Its options are ${known.join(', ')}.`);
     return false;
   }
   for (const name of Object.keys(options)) {
     if (!known.includes(name))
-      problems.push(`${of}.${name} is not an option; the options are ${known.join(', ')}.`);
+      problems.push(`${of}.${name} is not an option. The options are ${known.join(', ')}.`);
   }
   return true;
 }
@@ -143,13 +142,15 @@ export function resolveBehavior(
     given === undefined ? fallback : checkDuration(name, given, min, max, problems);
   const { prefix = '', serializer = jsonSerializer } = options;
   if (typeof prefix !== 'string' || !prefix.isWellFormed())
-    problems.push(`prefix is ${String(prefix)}: give a text without lone surrogates.`);
+    problems.push(`prefix must be a string without lone surrogates, but is ${shown(prefix)}.`);
   else if (prefix.includes(RESERVED))
-    problems.push(`prefix must not contain ${shown(RESERVED)}, which marks tags, but is ${shown(prefix)}.`);
+    problems.push(
+      `prefix must not contain ${shown(RESERVED)}, which is reserved for tags, but is ${shown(prefix)}.`,
+    );
   checkSerializer(serializer, problems);
   const groups = resolveGroups(options.groups ?? {}, problems);
   const load = checkLoadOptions(options, loadDefaults, problems);
-  if (!groups.has(load.group)) problems.push(`group is '${load.group}': name it in \`groups\` as well.`);
+  if (!groups.has(load.group)) problems.push(unknownGroup(load.group));
   return {
     load,
     prefix,
@@ -190,16 +191,18 @@ function resolveNear(
     return { maxBytes: HOT_BYTES, ttlMs: behaviorDefaults.nearTtlMs, copy: false, keys };
   }
   if (typeof near !== 'object' || near === null) {
-    problems.push(`near is ${shown(near)}: give false, 'hot', or an object with ${nearNames.join(', ')}.`);
+    problems.push(
+      `near must be false, 'hot' or an object such as { maxBytes: '64mb' }, but is ${shown(near)}.`,
+    );
     return undefined;
   }
   if (!checkObject('near', near, nearNames, problems)) return undefined;
   if (near.copy !== undefined && typeof near.copy !== 'boolean')
-    problems.push(`near.copy is ${String(near.copy)}: give true or false.`);
+    problems.push(`near.copy must be a boolean, but is ${shown(near.copy)}.`);
   const maxBytes = byteCount(near.maxBytes);
   if (!(maxBytes >= MIN_NEAR_BYTES)) {
     problems.push(
-      `near.maxBytes is ${shown(near.maxBytes)}: give ${BYTE_SIZE_FORMS}, at least ${MIN_NEAR_BYTES}.`,
+      `near.maxBytes must be a size of at least ${MIN_NEAR_BYTES} bytes, but is ${shown(near.maxBytes)}. Pass ${BYTE_SIZE_FORMS}.`,
     );
   }
   const ttlMs =
@@ -217,7 +220,7 @@ function checkSerializer(serializer: Serializer | null, problems: string[]): voi
     (serializer.reads === 'text' || serializer.reads === 'bytes');
   if (!isOne)
     problems.push(
-      "serializer cannot be used: give `structuredSerializer`, or an object with encode, decode, reads ('text' or 'bytes') and name.",
+      "serializer must be structuredSerializer, jsonSerializer, or an object with name, encode, decode and reads ('text' or 'bytes').",
     );
 }
 
@@ -227,7 +230,7 @@ function resolveGroups(
 ): Map<string, Required<LoaderGroupOptions>> {
   const groups = new Map([[DEFAULT_GROUP, groupDefaults]]);
   if (typeof given !== 'object' || given === null) {
-    problems.push(`groups is ${String(given)}: give an object such as { db: { cap: 50 } }.`);
+    problems.push(`groups must be an object such as { db: { cap: 50 } }, but is ${shown(given)}.`);
     return groups;
   }
   for (const [name, options] of Object.entries(given)) {
@@ -237,7 +240,7 @@ function resolveGroups(
       const least = bound === 'maxQueued' ? 0 : 1;
       if (!Number.isInteger(group[bound]) || group[bound] < least) {
         problems.push(
-          `groups.${name}.${bound} is ${String(group[bound])}: give a whole number from ${least} on.`,
+          `groups.${name}.${bound} must be an integer of at least ${least}, but is ${shown(group[bound])}.`,
         );
       }
     }

@@ -95,7 +95,7 @@ for (const name of ['nuthatch', 'redis'] as const) {
         const told = new Promise<string>((resolve) => {
           a.on('cacheError', ({ operation, error }) => resolve(`${operation}: ${error.message}`));
         });
-        assert.match(await told, /^fleet: SUBSCRIBE was answered with: NOPERM/);
+        assert.match(await told, /^fleet: The server answered SUBSCRIBE with an error: NOPERM/);
         assert.equal(await a.getOrLoad('k', () => 1), 1);
         assert.equal(share(a), 30);
         a.close();

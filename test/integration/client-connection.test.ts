@@ -118,7 +118,7 @@ for (const [name, start] of Object.entries(servers)) {
       await assert.rejects(connected(options), { code: 'AUTHENTICATION' });
       await assert.rejects(connected({ password: undefined } as unknown as ConnectionOptions), {
         code: 'AUTHENTICATION',
-        message: /wants a password/,
+        message: /requires a password/,
       });
       assert.equal(events.length, 1);
     });

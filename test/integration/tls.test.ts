@@ -74,7 +74,7 @@ describe('a node with a certificate', { skip }, () => {
       assert.ok((await connection.call(['GET', 'k'], { decode: utf8Text, deadlineMs: 10_000 })) === value);
       connection.close();
       const stranger = new Connection({ port, tls: true, password: 'x' });
-      await assert.rejects(stranger.ready(), /the certificate of .* is not accepted/);
+      await assert.rejects(stranger.ready(), /The TLS certificate of .* was rejected/);
       stranger.close();
     });
   });

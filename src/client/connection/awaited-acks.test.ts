@@ -42,7 +42,7 @@ test('an error instead of the acknowledgement rejects the call', async () => {
       code: 'REPLY',
       replyCode: 'UNCERTAIN',
       mayHaveRun: true,
-      message: /^DEL was answered with: UNCERTAIN it may/,
+      message: /^The server answered DEL with an error: UNCERTAIN it may/,
     });
     assert.match(await failed, /UNCERTAIN/);
   });

@@ -11,11 +11,11 @@ test('the options of a group that Sentinels watch become its URL', () => {
     'redis+sentinel://10.0.0.1,b.example:26380,[::1]:1/shop/2',
   );
   for (const [given, problem] of [
-    [{ hosts: [], group: 'shop' }, /^sentinel\.hosts is \[\]: give a list/],
-    [{ hosts: '10.0.0.1', group: 'shop' }, /^sentinel\.hosts is "10\.0\.0\.1": give a list/],
-    [{ hosts: ['redis://a'], group: 'shop' }, /^sentinel\.hosts is \["redis:\/\/a"\]/],
-    [{ hosts }, /^sentinel\.group is undefined: give the name/],
-    [{ hosts, group: 'shop', database: -1 }, /^sentinel\.database is -1: give/],
+    [{ hosts: [], group: 'shop' }, /^sentinel\.hosts must be an array .* is \[\]\.$/],
+    [{ hosts: '10.0.0.1', group: 'shop' }, /^sentinel\.hosts must be an array .* is "10\.0\.0\.1"\.$/],
+    [{ hosts: ['redis://a'], group: 'shop' }, /^sentinel\.hosts must .* is \["redis:\/\/a"\]/],
+    [{ hosts }, /^sentinel\.group must be the name of a group.* is undefined/],
+    [{ hosts, group: 'shop', database: -1 }, /^sentinel\.database must be an integer .* is -1/],
     [{ hosts, group: 'shop', name: 'shop' }, /^sentinel\.name is not an option/],
   ] as [CacheSentinel, RegExp][]) {
     const problems: string[] = [];

@@ -1,4 +1,5 @@
 /** The option `sentinel`, which is turned into a URL: sentinel-url.ts. */
+import { shown } from '../call-options.js';
 import { checkObject } from '../options.js';
 
 /** A group of Redis or Valkey servers that Sentinels watch. */
@@ -20,11 +21,13 @@ export function sentinelUrlOf(given: CacheSentinel, problems: string[]): string 
   const { hosts, group, database = 0 } = given;
   const areHosts = Array.isArray(hosts) && hosts.length > 0 && hosts.every(isHost);
   if (!areHosts)
-    problems.push(`sentinel.hosts is ${JSON.stringify(hosts)}: give a list such as ['10.0.0.1:26379'].`);
+    problems.push(
+      `sentinel.hosts must be an array of addresses such as ['10.0.0.1:26379'], but is ${shown(hosts)}.`,
+    );
   if (typeof group !== 'string' || !/^[\w.-]+$/.test(group))
-    problems.push(`sentinel.group is ${JSON.stringify(group)}: give the name that the Sentinels know.`);
+    problems.push(`sentinel.group must be the name of a group, such as 'mymaster', but is ${shown(group)}.`);
   if (!Number.isInteger(database) || database < 0)
-    problems.push(`sentinel.database is ${String(database)}: give a number from 0.`);
+    problems.push(`sentinel.database must be an integer of at least 0, but is ${shown(database)}.`);
   if (problems.length > before) return undefined;
   return `redis+sentinel://${hosts.join(',')}/${group}/${database}`;
 }

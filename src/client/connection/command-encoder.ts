@@ -136,9 +136,9 @@ export class CommandEncoder {
 
 export function argumentProblem(args: readonly unknown[]): string {
   const place = args.findIndex((arg) => !isArgument(arg));
-  if (place === -1) return 'a command without a name; give its name and its arguments in one array';
+  if (place === -1) return 'The command is empty. Pass its name and its arguments in one array.';
   const what = typeof args[place] === 'number' ? `${args[place]}` : `of type ${typeof args[place]}`;
-  return `argument ${place} of ${String(args[0])} is ${what}; give a string, a Uint8Array or a finite number`;
+  return `Argument ${place} of ${String(args[0])} must be a string, a Uint8Array or a finite number, but is ${what}.`;
 }
 
 function isArgument(arg: unknown): boolean {

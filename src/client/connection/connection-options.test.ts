@@ -32,29 +32,35 @@ test('one error lists all problems, each with its value and a remedy, without pa
     (error: unknown) => {
       assert.ok(error instanceof ClientOptionsError);
       const [unknown, ...rest] = error.problems;
-      assert.match(unknown, /^prot is not an option of a connection; the options are host, port, /);
-      assert.match(rest.pop() ?? '', /^tls cannot be used \(.*\); check ca, cert, key and passphrase\.$/);
+      assert.match(unknown, /^prot is not a connection option\. The options are host, port, /);
+      assert.match(rest.pop() ?? '', /^tls is invalid \(.*\)\. Check ca, cert, key and passphrase\.$/);
       assert.deepEqual(rest, [
-        'port is 0; give an integer from 1 to 65535.',
-        'database is -1; give an integer from 0 to 2147483647.',
-        'deadlineMs is 1.5; give an integer from 1 to 2147483647.',
-        'maxRetryMs is 10, less than firstRetryMs (100); raise it.',
-        `host is "redis://h"; give a name or an IP address such as '10.0.0.1'.`,
-        "username is 'u' and there is no password; give both, or neither.",
-        'clientName is "my app"; give printable ASCII without blanks.',
-        "setup is not a list of commands; give one such as [['CLIENT', 'TRACKING', 'ON']].",
+        'port must be an integer from 1 to 65535, but is 0.',
+        'database must be an integer from 0 to 2147483647, but is -1.',
+        'deadlineMs must be an integer from 1 to 2147483647, but is 1.5.',
+        'maxRetryMs must be at least firstRetryMs (100), but is 10.',
+        `host must be a host name or an IP address such as '10.0.0.1', but is "redis://h".`,
+        "username is 'u', but there is no password. Pass both or neither.",
+        'clientName must be printable ASCII without spaces, but is "my app".',
+        "setup must be an array of commands, such as [['CLIENT', 'TRACKING', 'ON']].",
       ]);
       return true;
     },
   );
-  assert.throws(() => new Connection({ host: 'h:6379' }), /host is 'h:6379'; give .* the port as port/);
+  assert.throws(
+    () => new Connection({ host: 'h:6379' }),
+    /host must not include a port, but is "h:6379"\. Pass the port in/,
+  );
   assert.equal(resolveConnectionOptions({ host: '::1' }).address, '[::1]:6379');
   const secret = { password: 12345, tls: 'yes' } as unknown as ConnectionOptions;
-  assert.throws(() => new Connection(secret), /password is of type number.*tls is yes/);
+  assert.throws(() => new Connection(secret), /password must .* is of type number.*tls must .* is yes/);
 });
 
 test('a host may be the path of a Unix socket', () => {
   assert.equal(resolveConnectionOptions({ host: '/run/my redis.sock' }).address, '/run/my redis.sock');
   assert.equal(resolveConnectionOptions({ host: '/run/r.sock', tls: true }).tls?.servername, undefined);
-  assert.throws(() => resolveConnectionOptions({ host: 'run/r.sock' }), /host is "run\/r.sock"; give a name/);
+  assert.throws(
+    () => resolveConnectionOptions({ host: 'run/r.sock' }),
+    /host must be a host name .* is "run\/r.sock"/,
+  );
 });

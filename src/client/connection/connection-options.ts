@@ -2,6 +2,7 @@ import { isIP } from 'node:net';
 import { createSecureContext, type ConnectionOptions as TlsConnectionOptions } from 'node:tls';
 import { addressText, type RandomSource } from '../../base/index.js';
 import { type Reply, type ReplyLimits, replyLimits } from '../../resp/index.js';
+import { shown } from '../call-options.js';
 import { ClientOptionsError } from '../errors.js';
 import { createRandom } from '../random.js';
 import { hostTime, type TimeSource } from '../time.js';
@@ -215,7 +216,7 @@ function unknownNames(given: Readonly<Record<string, unknown>>): string[] {
   const known = Object.keys(connectionDefaults);
   return Object.keys(given)
     .filter((name) => !known.includes(name))
-    .map((name) => `${name} is not an option of a connection; the options are ${known.join(', ')}.`);
+    .map((name) => `${name} is not a connection option. The options are ${known.join(', ')}.`);
 }
 
 function numberProblems(options: CheckedOptions): string[] {
@@ -223,11 +224,11 @@ function numberProblems(options: CheckedOptions): string[] {
   for (const [name, [min, max]] of Object.entries(ranges)) {
     const value = options[name as keyof typeof ranges];
     if (Number.isInteger(value) && value >= min && value <= max) continue;
-    problems.push(`${name} is ${String(value)}; give an integer from ${min} to ${max}.`);
+    problems.push(`${name} must be an integer from ${min} to ${max}, but is ${shown(value)}.`);
   }
   if (options.maxRetryMs < options.firstRetryMs) {
     problems.push(
-      `maxRetryMs is ${options.maxRetryMs}, less than firstRetryMs (${options.firstRetryMs}); raise it.`,
+      `maxRetryMs must be at least firstRetryMs (${options.firstRetryMs}), but is ${options.maxRetryMs}.`,
     );
   }
   return problems;
@@ -237,30 +238,29 @@ function textProblems(options: CheckedOptions): string[] {
   const problems: string[] = [];
   const { host, username, password, clientName } = options;
   if (typeof host !== 'string' || !/^([^\s/@]+|\/[^\0]+)$/.test(host))
-    problems.push(`host is ${JSON.stringify(host)}; give a name or an IP address such as '10.0.0.1'.`);
+    problems.push(`host must be a host name or an IP address such as '10.0.0.1', but is ${shown(host)}.`);
   else if (host.includes(':') && isIP(host) === 0 && !isSocketPath(host))
-    problems.push(`host is '${host}'; give the name or the IP address alone, and the port as port.`);
-  if (typeof username !== 'string') problems.push(`username is of type ${typeof username}; give a string.`);
+    problems.push(`host must not include a port, but is ${shown(host)}. Pass the port in the port option.`);
+  if (typeof username !== 'string')
+    problems.push(`username must be a string, but is of type ${typeof username}.`);
   if (password !== undefined && typeof password !== 'string' && typeof password !== 'function')
-    problems.push(`password is of type ${typeof password}; give a string or a function, or leave it out.`);
+    problems.push(`password must be a string or a function, but is of type ${typeof password}.`);
   if (username !== connectionDefaults.username && password === undefined)
-    problems.push(`username is '${String(username)}' and there is no password; give both, or neither.`);
+    problems.push(`username is '${String(username)}', but there is no password. Pass both or neither.`);
   if (clientName !== undefined && !/^[!-~]+$/.test(clientName))
-    problems.push(`clientName is ${JSON.stringify(clientName)}; give printable ASCII without blanks.`);
+    problems.push(`clientName must be printable ASCII without spaces, but is ${shown(clientName)}.`);
   return problems;
 }
 
 function setupProblems(name: string, setup: unknown): string[] {
   const isList = Array.isArray(setup) && setup.every((args) => Array.isArray(args) && args.length > 0);
-  return isList
-    ? []
-    : [`${name} is not a list of commands; give one such as [['CLIENT', 'TRACKING', 'ON']].`];
+  return isList ? [] : [`${name} must be an array of commands, such as [['CLIENT', 'TRACKING', 'ON']].`];
 }
 
 function resolveTls({ tls }: CheckedOptions, problems: string[]): TlsConnectionOptions | undefined {
   if (tls === false) return undefined;
   if (tls !== true && (typeof tls !== 'object' || tls === null)) {
-    problems.push(`tls is ${String(tls)}; give true, false or options of tls.connect.`);
+    problems.push(`tls must be a boolean or an object with options for tls.connect, but is ${String(tls)}.`);
     return undefined;
   }
   const given = tls === true ? {} : tls;
@@ -268,7 +268,7 @@ function resolveTls({ tls }: CheckedOptions, problems: string[]): TlsConnectionO
     // Shared by all connections. Checks certificate and key.
     return { ...given, secureContext: createSecureContext(given) };
   } catch (error) {
-    problems.push(`tls cannot be used (${(error as Error).message}); check ca, cert, key and passphrase.`);
+    problems.push(`tls is invalid (${(error as Error).message}). Check ca, cert, key and passphrase.`);
     return undefined;
   }
 }

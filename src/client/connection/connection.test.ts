@@ -115,7 +115,7 @@ test('an error reply rejects the call, with `retryable`', async () => {
         reply,
         replyCode: reply.split(' ')[0],
         ...expected,
-        message: `INCR was answered with: ${reply}`,
+        message: `The server answered INCR with an error: ${reply}`,
       });
     }
   });
@@ -157,7 +157,7 @@ test('a deadline rejects only its call, and the late answer is dropped', async (
       assert.ok(each.status === 'rejected');
       assert.equal(each.reason.code, 'DEADLINE');
       assert.deepEqual([each.reason.retryable, each.reason.mayHaveRun], [true, true]);
-      assert.match(each.reason.message, /^GET was not answered by 127\.0\.0\.1:\d+ within 200 ms$/);
+      assert.match(each.reason.message, /^GET was not answered by 127\.0\.0\.1:\d+ within 200 ms\.$/);
     }
     assert.equal(connection.pendingCalls, 3, 'they keep their places');
     const next = connection.call(['GET', 'next'], TEXT);
@@ -361,7 +361,7 @@ test('pending calls are limited by number and by bytes', async () => {
       code: 'OVERLOADED',
       retryable: true,
       mayHaveRun: false,
-      message: /^3 calls wait for answers of .*, as many as maxPendingCalls allows; send less/,
+      message: /^The connection to .* already has 3 commands in flight, .* Send fewer .* maxPendingCalls/,
     });
     for (let i = 0; i < 3; i++) await peer.request();
     peer.write('+OK\r\n+PONG\r\n+PONG\r\n');
@@ -377,13 +377,13 @@ test('pending calls are limited by number and by bytes', async () => {
 test('commands that cannot be sent are refused', async () => {
   await withReady({}, async ({ connection, peer }) => {
     const refused: readonly [unknown[], RegExp][] = [
-      [[], /^a command without a name/],
-      [['SET', 'k', undefined], /^argument 2 of SET is of type undefined; give a string/],
-      [['SET', 'k', Number.NaN], /^argument 2 of SET is NaN/],
+      [[], /^The command is empty/],
+      [['SET', 'k', undefined], /^Argument 2 of SET must be a string, .* is of type undefined/],
+      [['SET', 'k', Number.NaN], /^Argument 2 of SET must .* is NaN/],
       [['SET', 'k', { a: 1 }], /of type object/],
-      [['subscribe', 'x'], /^subscribe would change the connection/],
-      [['CLIENT', 'reply', 'OFF'], /would change the connection/],
-      [['SELECT', 1], /would change the connection/],
+      [['subscribe', 'x'], /^subscribe is not allowed here, because it would affect every caller/],
+      [['CLIENT', 'reply', 'OFF'], /would affect every caller/],
+      [['SELECT', 1], /would affect every caller/],
     ];
     for (const [args, message] of refused) {
       await assert.rejects(connection.call(args as string[]), {

@@ -107,7 +107,7 @@ export class Connection {
     };
     const late = (): Error => this.#tooLate();
     this.#readiness = new SharedWait({ time: all.time, ms: all.connectDeadlineMs, late });
-    this.#absence = this.#notConnected('it has not been started; call connect() or ready() first');
+    this.#absence = notConnected(`Not connected to ${this.#address}. Call connect() or ready() first.`);
   }
 
   get state(): ConnectionState {
@@ -196,7 +196,7 @@ export class Connection {
 
   #close(isSocketClosed: boolean): void {
     if (this.#state === 'closed') return;
-    const error = new ClientError('CLOSED', `the connection to ${this.#address} was closed`);
+    const error = new ClientError('CLOSED', `The connection to ${this.#address} has been closed.`);
     this.#state = 'closed';
     this.#absence = error;
     this.#server = undefined;
@@ -212,7 +212,7 @@ export class Connection {
     this.#state = 'connecting';
     this.#attemptStartMs = this.#options.time.now();
     this.#leaveRound = leaveRound;
-    this.#absence = this.#notConnected('it is being made', this.#absence.cause);
+    this.#absence = notConnected(`Still connecting to ${this.#address}.`, this.#absence.cause);
     const { endpoint } = this.#options;
     if (endpoint?.locate === undefined) {
       this.#begin(new Link(this.#options, this.#owner));
@@ -250,12 +250,12 @@ export class Connection {
     this.#endpointMoves = endpoint?.moves ?? 0;
     this.#link = link;
     const late = (): void => {
-      const more = link.isWithoutTls()
-        ? ' and does not answer in TLS: check that this is its port for TLS, or give redis:// in place of rediss://'
+      const hint = link.isWithoutTls()
+        ? ' The server does not answer the TLS handshake. Check that this is its TLS port, or use redis:// instead of rediss://.'
         : typeof password === 'function'
-          ? ', including the time of the password function'
+          ? ' This includes the time that the password function took.'
           : '';
-      const message = `${address} has not accepted the connection within ${connectDeadlineMs} ms${more}`;
+      const message = `Could not connect to ${address} within ${connectDeadlineMs} ms.${hint}`;
       link.fail(new ClientError('CONNECT_FAILED', message));
     };
     this.#timer = responsiveTimer(time, late, connectDeadlineMs, false);
@@ -302,7 +302,7 @@ export class Connection {
     this.#live = undefined;
     this.#server = undefined;
     this.#state = 'waiting';
-    this.#absence = this.#notConnected(error.message, error);
+    this.#absence = notConnected(`Not connected to ${this.#address}. ${error.message}`, error);
     const wasSlow = !wasReady && time.now() - this.#attemptStartMs >= SLOW_ATTEMPT_MS;
     this.#timer = wasSlow
       ? retryRoundsOf(time).schedule((end) => this.#attempt(end), retryInMs, connectDeadlineMs)
@@ -313,19 +313,13 @@ export class Connection {
 
   #connectFailure(reason: ClientError): ClientError {
     if (reason.code !== 'CONNECTION_LOST' && reason.code !== 'UNRESPONSIVE') return reason;
-    const message = `no connection could be made: ${reason.message}`;
-    return new ClientError('CONNECT_FAILED', message, { cause: reason.cause ?? reason });
-  }
-
-  #notConnected(why: string, cause?: unknown): ClientError {
-    const message = `there is no connection to ${this.#address}: ${why}`;
-    return new ClientError('NOT_CONNECTED', message, { cause });
+    return new ClientError('CONNECT_FAILED', reason.message, { cause: reason.cause ?? reason });
   }
 
   #tooLate(): ClientError {
     const { cause } = this.#absence;
-    const last = cause instanceof ClientError ? `; the last attempt: ${cause.message}` : '';
-    const message = `${this.#address} was not ready within ${this.#options.connectDeadlineMs} ms${last}`;
+    const last = cause instanceof ClientError ? ` ${cause.message}` : '';
+    const message = `The connection to ${this.#address} was not ready within ${this.#options.connectDeadlineMs} ms.${last}`;
     return new ClientError('CONNECT_FAILED', message, { cause });
   }
 }
@@ -343,8 +337,12 @@ function failure<B, R>(error: ClientError, options: ConnectionCallOptions<B, R> 
   return failed === undefined ? Promise.reject(error) : Promise.reject(error).catch(failed);
 }
 
+function notConnected(message: string, cause?: unknown): ClientError {
+  return new ClientError('NOT_CONNECTED', message, { cause });
+}
+
 function primaryMoved({ options }: Link): ClientError {
-  const message = `${options.address} is not the current primary; the client reconnects. If this repeats, give the address of the primary`;
+  const message = `The server at ${options.address} is not the current primary, so the client is reconnecting. If this keeps happening, use the address of the primary.`;
   return new ClientError('CONNECTION_LOST', message);
 }
 
@@ -353,6 +351,6 @@ function isRetryable(error: unknown): boolean {
 }
 
 function refusal(args: readonly Argument[]): ClientError {
-  const message = `${String(args[0])} would change the connection for all its callers; use setup, the options, or another connection`;
+  const message = `${String(args[0])} is not allowed here, because it would affect every caller that shares the connection. Use a connection option such as setup, or a separate connection.`;
   return new ClientError('ARGUMENT', message);
 }

@@ -44,11 +44,11 @@ async function passwordFrom(source: PasswordSource): Promise<string> {
   try {
     given = await source();
   } catch (cause) {
-    const message = 'the function that gives the password has failed; `cause` says why';
+    const message = "The password function failed. Its error is in this error's `cause`.";
     throw new ClientError('CONNECT_FAILED', message, { cause });
   }
   if (typeof given === 'string') return given;
-  const message = `the function that gives the password gave something of type ${typeof given}; let it return a string`;
+  const message = `The password function must return a string, but returned a value of type ${typeof given}.`;
   throw new ClientError('AUTHENTICATION', message);
 }
 
@@ -75,7 +75,7 @@ function greetWith(
   send(['CLIENT', 'SETINFO', 'LIB-VER', LIBRARY_VERSION], ignore, tolerated);
   if (options.database !== 0)
     send(['SELECT', options.database], ignore, (failure) =>
-      setupRefused(failure, options, `database ${options.database}`),
+      setupRefused(failure, options, `to select database ${options.database}`),
     );
   sendSetup(send, options);
   if (options.question === undefined) return;
@@ -164,32 +164,32 @@ function helloRefused(failure: ClientError, options: ResolvedConnectionOptions):
   if (!(failure instanceof ReplyFailure)) return failure;
   const { address, username, password } = options;
   const { reply, replyCode, retryable } = failure;
-  const words = password === undefined ? `: ${reply.slice(0, SHOWN_CHARS)}` : ` with ${replyCode}`;
+  const words = password === undefined ? `: ${reply.slice(0, SHOWN_CHARS)}` : ` with the error ${replyCode}.`;
   if (replyCode === 'NOPROTO' || /^ERR unknown command/i.test(reply)) return unsupported(options);
   if (replyCode === 'NOAUTH' || replyCode === 'WRONGPASS' || replyCode === 'NOPERM') {
     const message =
       password === undefined
-        ? `${address} wants a password: give redis://:PASSWORD@HOST:PORT, or the connection option password`
-        : `${address} does not accept user '${username}' with this password (${replyCode}); check both`;
+        ? `The server at ${address} requires a password. Use redis://:PASSWORD@HOST:PORT, or set the connection option password.`
+        : `The server at ${address} rejected the login of user '${username}' (${replyCode}). Check the user name and the password.`;
     return new ClientError('AUTHENTICATION', message, { retryable: typeof password === 'function' });
   }
   // Answers to any first command.
   const isPassing = retryable || /max number of clients/i.test(reply);
-  const message = `${address} refuses the connection${words}`;
+  const message = `The server at ${address} refused the connection${words}`;
   return new ClientError(isPassing ? 'CONNECT_FAILED' : 'SETUP_REFUSED', message);
 }
 
 function unsupported({ address }: ResolvedConnectionOptions): ClientError {
-  const message = `${address} does not speak RESP3; use Nuthatch, Redis 6 or newer, or Valkey, without a proxy that only knows RESP2`;
+  const message = `The server at ${address} does not support RESP3. Use Nuthatch, Valkey, or Redis 6 or newer, and no proxy that supports only RESP2.`;
   return new ClientError('UNSUPPORTED_SERVER', message);
 }
 
 function setupRefused(
   failure: ClientError,
   { address }: ResolvedConnectionOptions,
-  what = 'what this connection begins with',
+  what = 'a setup command',
 ): ClientError {
   if (!(failure instanceof ReplyFailure)) return failure;
-  const message = `${address} refuses ${what}: ${failure.message.slice(0, SHOWN_CHARS)}`;
+  const message = `The server at ${address} refused ${what}. ${failure.message.slice(0, SHOWN_CHARS)}`;
   return new ClientError(failure.retryable ? 'CONNECT_FAILED' : 'SETUP_REFUSED', message, { cause: failure });
 }

@@ -262,7 +262,7 @@ export class Link {
     try {
       this.#owner.push(inner.items as Reply<string>[]);
     } catch (error) {
-      const message = `a handler of pushes from ${this.#address} threw; the client reconnects`;
+      const message = `The onPush handler threw while handling a message from ${this.#address}, so the client is reconnecting.`;
       this.fail(new ClientError('CONNECTION_LOST', message, { cause: error }));
       throw error;
     }
@@ -284,7 +284,7 @@ export class Link {
   #answer(reply: Reply<unknown>): void {
     const call = this.#pending.first;
     if (call === undefined) {
-      this.#failProtocol('it answers without a call');
+      this.#failProtocol('a reply arrived although no command was waiting');
       return;
     }
     const { resolve, reject, callOptions, command } = call;
@@ -321,7 +321,7 @@ export class Link {
   }
 
   #failProtocol(problem: string): void {
-    const message = `${this.#address} does not speak the protocol: ${problem}; check that this is the port of a cache node or of Redis, and whether it wants TLS`;
+    const message = `The server at ${this.#address} sent invalid RESP (${problem}). Check that this is the port of a Nuthatch, Redis or Valkey server, and whether the server requires TLS.`;
     this.fail(new ClientError('PROTOCOL', message));
   }
 
@@ -343,7 +343,8 @@ export class Link {
     }
     const silentMs = readMs - Math.max(first.sentMs, this.#progressMs);
     if (silentMs > Math.max(this.#options.maxSilenceMs, first.deadlineMs)) {
-      const message = `${this.#address} has sent nothing for ${Math.round(silentMs)} ms while ${this.#pending.size} calls waited; the client reconnects`;
+      const waiting = this.#pending.size === 1 ? '1 command was' : `${this.#pending.size} commands were`;
+      const message = `The server at ${this.#address} sent nothing for ${Math.round(silentMs)} ms while ${waiting} in flight, so the client is reconnecting.`;
       this.fail(new ClientError('UNRESPONSIVE', message));
     } else {
       this.#startTimer();
@@ -358,14 +359,14 @@ export class Link {
     }
     const { command, deadlineMs, callOptions, resolve, reject, lacks } = call;
     call.expire();
-    const message = `${command} was not ${lacks} by ${this.#address} within ${deadlineMs} ms`;
+    const message = `${command} was not ${lacks} by ${this.#address} within ${deadlineMs} ms.`;
     failCall(callOptions, resolve, reject, new ClientError('DEADLINE', message, { mayHaveRun: true }));
   };
 
   #rejectAll(cause: ClientError): void {
     const { code, message } = cause;
     const told = code === 'CLOSED' ? code : 'CONNECTION_LOST';
-    const text = `the connection to ${this.#address} ended before the answer came: ${message}`;
+    const text = `The command got no reply. ${message}`;
     // Thousands of calls may share these.
     const unwritten = new ClientError(told, text, { cause });
     const written = new ClientError(told, text, { cause, mayHaveRun: true });
@@ -381,7 +382,7 @@ export class Link {
 
   #fullError(): ClientError {
     const { maxPendingCalls } = this.#options;
-    const message = `${maxPendingCalls} calls wait for answers of ${this.#address}, as many as maxPendingCalls allows; send less at once, or raise it`;
+    const message = `The connection to ${this.#address} already has ${maxPendingCalls} commands in flight, which is the limit. Send fewer commands at once, or raise the connection option maxPendingCalls.`;
     return (this.#full ??= new ClientError('OVERLOADED', message));
   }
 
@@ -393,10 +394,10 @@ export class Link {
       0,
     );
     if (bytes > maxPendingBytes || this.#pendingBytes === 0) {
-      const message = `${args[0]} has arguments of ${bytes} bytes, and can never fit into the maxPendingBytes of ${maxPendingBytes}. Send less, or raise this connection option.`;
+      const message = `${args[0]} has ${bytes} bytes of arguments, so it can never fit within the limit of ${maxPendingBytes} bytes in flight. Send less data, or raise the connection option maxPendingBytes.`;
       return new ClientError('TOO_LARGE', message);
     }
-    const message = `${args[0]} does not fit: ${this.#pendingBytes} bytes wait for answers of ${this.#address}, and maxPendingBytes is ${maxPendingBytes}; send less at once, or raise it`;
+    const message = `${args[0]} was not sent, because the connection to ${this.#address} already has ${this.#pendingBytes} bytes in flight and the limit is ${maxPendingBytes}. Send less data at once, or raise the connection option maxPendingBytes.`;
     return new ClientError('OVERLOADED', message);
   }
 }

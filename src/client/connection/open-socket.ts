@@ -50,7 +50,7 @@ export function openSocket(options: SocketOptions, events: SocketEvents): Socket
   socket.once('connect', () => socket.unref());
   socket.on('error', (cause) => events.failed(socketError(socket, address, cause)));
   socket.once('close', () => {
-    events.failed(new ClientError('CONNECTION_LOST', `${address} has closed the connection`));
+    events.failed(new ClientError('CONNECTION_LOST', `The server at ${address} closed the connection.`));
   });
   return socket;
 }
@@ -73,18 +73,20 @@ function lookupWithin(rounds: RetryRounds): LookupFunction {
 
 function socketError(socket: Socket, address: string, cause: Error): ClientError {
   if (isRefusedCertificate(socket, cause)) {
-    const message = `the certificate of ${address} is not accepted: ${cause.message}; give the right tls.ca or tls.servername`;
+    const message = `The TLS certificate of ${address} was rejected (${cause.message}). Check tls.ca and tls.servername.`;
     return new ClientError('TLS_REFUSED', message, { cause });
   }
   if (alertOfCertificate.test((cause as NodeJS.ErrnoException).code ?? '')) {
-    const message = `${address} refuses the certificate of this client, or wants one: ${words(cause)}; give the right tls.cert and tls.key`;
+    const message = `The server at ${address} requires a client certificate, or rejected the one that was sent (${words(cause)}). Check tls.cert and tls.key.`;
     return new ClientError('TLS_REFUSED', message, { cause });
   }
   if ((cause as NodeJS.ErrnoException).code === 'ERR_SSL_WRONG_VERSION_NUMBER') {
-    const message = `${address} does not speak TLS (${words(cause)}): give redis:// in place of rediss://, or its port for TLS`;
+    const message = `The server at ${address} does not use TLS on this port (${words(cause)}). Connect to its TLS port, or use redis:// instead of rediss://.`;
     return new ClientError('CONNECTION_LOST', message, { cause });
   }
-  return new ClientError('CONNECTION_LOST', `the socket to ${address} failed: ${words(cause)}`, { cause });
+  return new ClientError('CONNECTION_LOST', `The connection to ${address} failed (${words(cause)}).`, {
+    cause,
+  });
 }
 
 /** TLS alerts of servers that check the certificates of clients. */

@@ -41,7 +41,7 @@ test('the error for a function without a password does not show what it returned
       assert.ok(broken.kind === 'broken');
       const { code, retryable, message } = broken.error;
       assert.deepEqual({ code, retryable }, expected);
-      assert.match(message, /^the function that gives the password /);
+      assert.match(message, /^The password function /);
       assert.ok(!inspect(broken, { depth: 9 }).includes('hunter2'));
     });
   }
@@ -77,7 +77,10 @@ test('a function that takes too long fails the attempt, and its password is not 
     await peer.closed();
     const [broken] = events;
     assert.ok(broken.kind === 'broken');
-    assert.match(broken.error.message, /within 2000 ms, including the time of the password function$/);
+    assert.match(
+      broken.error.message,
+      /within 2000 ms\. This includes the time that the password function took\.$/,
+    );
     give('late');
     await new Promise((resolve) => setImmediate(resolve));
     assert.equal(peer.unread, 0);

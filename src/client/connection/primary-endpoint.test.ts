@@ -48,7 +48,7 @@ test('an error that only replicas send ends the connection to a primary', async 
       await connection.ready();
       const [, broken] = events;
       assert.ok(broken.kind === 'broken' && broken.error.code === 'CONNECTION_LOST' && broken.wasReady);
-      assert.match(broken.error.message, /is not the current primary.* give the address/);
+      assert.match(broken.error.message, /is not the current primary.* use the address/);
     });
   }
 });

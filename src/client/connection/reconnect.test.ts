@@ -13,16 +13,16 @@ test('without a connection calls are rejected at once, with the reason', async (
         mayHaveRun: false,
         message,
       });
-    await rejected(/it has not been started; call connect\(\) or ready\(\) first$/);
+    await rejected(/^Not connected to \S+ Call connect\(\) or ready\(\) first\.$/);
     connection.connect();
     assert.equal(connection.state, 'connecting');
-    await rejected(/it is being made$/);
+    await rejected(/^Still connecting to 127\.0\.0\.1:\d+\.$/);
     const peer = await server.peer();
     await peer.greet();
     await eventually(() => connection.state === 'ready', 'it was ready');
     peer.close();
     await eventually(() => connection.state === 'waiting', 'the end was noticed');
-    await rejected(/^there is no connection to 127\.0\.0\.1:\d+: .* has closed the connection$/);
+    await rejected(/^Not connected to 127\.0\.0\.1:\d+\. The server at \S+ closed the connection\.$/);
     assert.equal(connection.server, undefined);
     time.advance(50);
     await (await server.peer()).greet();
@@ -94,7 +94,7 @@ test('ready() waits for further attempts until its deadline', async () => {
     code: 'CONNECT_FAILED',
     retryable: true,
     message:
-      /^127\.0\.0\.1:\d+ was not ready within 2000 ms; the last attempt: no connection could be made: .*ECONNREFUSED/,
+      /^The connection to 127\.0\.0\.1:\d+ was not ready within 2000 ms\. The connection to \S+ failed .*ECONNREFUSED/,
   });
   assert.equal(connection.ready(), ready, 'all callers share the promise');
   await eventually(() => connection.state === 'waiting', 'the attempt failed');
@@ -116,7 +116,7 @@ test('an attempt that hangs is abandoned', async () => {
     await eventually(() => connection.state === 'waiting', 'it was given up');
     const last = events.at(-1);
     assert.ok(last?.kind === 'broken' && !last.wasReady && last.error.code === 'CONNECT_FAILED');
-    assert.match(last.error.message, /has not accepted the connection within 2000 ms/);
+    assert.match(last.error.message, /^Could not connect to \S+ within 2000 ms/);
   });
 });
 

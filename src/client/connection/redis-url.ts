@@ -16,9 +16,9 @@ import { ClientOptionsError } from '../errors.js';
 import type { ServerAddress } from './connection-options.js';
 import { readParameters } from './url-parameters.js';
 
-const FORM = 'redis://user:password@host:port/database (rediss:// for TLS)';
-const UNIX_FORM = 'redis+unix://user:password@/run/redis.sock?db=0';
-const ENCODE = 'in user and password write @ : / ? # and % as %40 %3A %2F %3F %23 and %25';
+const FORM = 'Use the form redis://user:password@host:port/database, or rediss:// for TLS.';
+const UNIX_FORM = 'Use the form redis+unix://user:password@/run/redis.sock?db=0.';
+const ENCODE = 'In a user name or password, write the characters @ : / ? # % as %40 %3A %2F %3F %23 %25.';
 
 type Transport = 'plain' | 'tls' | 'unix';
 
@@ -63,7 +63,7 @@ export function readServerUrl(text: string, hasPassword: boolean): ServerAddress
   const host = decoded(transport === 'unix' ? path : parts.host, 'host', problems);
   if (/^(undefined|null|\d+)$/.test(host))
     problems.push(
-      `the host in the URL is '${host}'; write ${FORM}, and check the variable that it is made of.`,
+      `The host in the URL is '${host}'. Check the variable from which the URL is built. ${FORM}`,
     );
   address.host = host;
   if (port !== '') address.port = Number(port);
@@ -72,13 +72,15 @@ export function readServerUrl(text: string, hasPassword: boolean): ServerAddress
   if (username !== '') address.username = username;
   if (password !== '') address.password = password;
   if (`${path}${search}${hash}`.includes('@')) {
-    problems.push(`the URL has an @ behind its host; if it is of a user or a password, ${ENCODE}.`);
+    problems.push(`The URL contains an @ after its host. ${ENCODE}`);
   } else {
     if (transport !== 'unix') readDatabase(path, address, problems);
     readParameters(search, hash, address, problems);
   }
   if (address.username !== undefined && address.password === undefined && !hasPassword)
-    problems.push('the URL names a user and no password; write both, or :password@ for the default user.');
+    problems.push(
+      'The URL has a user name but no password. Write user:password@, or :password@ for the default user.',
+    );
   if (problems.length > 0) throw new ClientOptionsError(problems);
   return address;
 }
@@ -89,7 +91,7 @@ export function unquoted(text: string): string {
 }
 
 function splitScheme(text: string): [transport: Transport, rest: string] {
-  if (text === '') throw wrong(`the URL is empty; write ${FORM}`);
+  if (text === '') throw wrong(`The URL is empty. ${FORM}`);
   const [, scheme, rest = ''] = /^([a-z][a-z0-9+.-]*):(?:\/\/(.*))?$/is.exec(text) ?? [];
   if (scheme === undefined) {
     const path = /^(?:[a-z]+\+)?unix:(\/.*)$/is.exec(text)?.[1];
@@ -102,9 +104,9 @@ function splitScheme(text: string): [transport: Transport, rest: string] {
     : undefined;
   if (transport === undefined && /sentinel$/i.test(scheme))
     throw wrong(
-      `the URL is of Sentinels (${scheme}://); give it to createCache, or give the address of the server itself, ${FORM}`,
+      `A Sentinel URL (${scheme}://) cannot be used here. Pass it to createCache, or use the address of the server itself.`,
     );
-  if (transport === undefined) throw wrong(`the scheme of the URL is ${scheme}://; write ${FORM}`);
+  if (transport === undefined) throw wrong(`The URL scheme ${scheme}:// is not supported. ${FORM}`);
   return [transport, rest];
 }
 
@@ -113,11 +115,10 @@ function hostParts(rest: string): Parts {
   const behindUser = authority.lastIndexOf('@') + 1;
   const hosts = authority.slice(behindUser);
   if (/,\s*\w+=/.test(hosts))
-    throw wrong(`the URL is a list of options as .NET programs have it; write ${FORM}, and ${ENCODE}`);
+    throw wrong(`The URL looks like a .NET connection string, which is not supported. ${FORM} ${ENCODE}`);
   if (hosts.includes(','))
-    throw wrong('the URL names several servers; give each its own: { nodes: [URL, URL] }');
-  if (hosts === '' || /^:\d*$/.test(hosts))
-    throw wrong(`the URL names no host; write ${FORM}, and ${ENCODE}`);
+    throw wrong('The URL lists several servers. Pass a separate URL for each, as in { nodes: [URL, URL] }.');
+  if (hosts === '' || /^:\d*$/.test(hosts)) throw wrong(`The URL has no host. ${FORM} ${ENCODE}`);
   if (isIP(hosts) === 6)
     return hostParts(`${rest.slice(0, behindUser)}[${hosts}]${rest.slice(authority.length)}`);
   try {
@@ -126,29 +127,27 @@ function hostParts(rest: string): Parts {
     return { username, password, host, port, path: pathname, search, hash };
   } catch {
     // This error contains the URL, and so maybe a password.
-    throw wrong(`the URL cannot be read; write ${FORM}, and ${ENCODE}`);
+    throw wrong(`The URL cannot be parsed. ${FORM} ${ENCODE}`);
   }
 }
 
 function unixParts(rest: string): Parts {
   const found = /^(?:([^:@/?#]*)(?::([^@/?#]*))?@)?(\/[^?#]+)(\?[^#]*)?(#.*)?$/s.exec(rest);
   if (found === null)
-    throw wrong(
-      `the URL of a Unix socket names no path that begins with /; write ${UNIX_FORM}, and ${ENCODE}`,
-    );
+    throw wrong(`The URL of a Unix socket must contain an absolute path. ${UNIX_FORM} ${ENCODE}`);
   const [, username = '', password = '', path, search = '', hash = ''] = found;
   return { username, password, host: '', port: '', path, search, hash };
 }
 
 function wrong(problem: string): ClientOptionsError {
-  return new ClientOptionsError([`${problem}.`]);
+  return new ClientOptionsError([problem]);
 }
 
 function decoded(part: string, name: string, problems: string[]): string {
   try {
     return decodeURIComponent(part);
   } catch {
-    problems.push(`the ${name} in the URL has a % that begins no character; ${ENCODE}.`);
+    problems.push(`The ${name} in the URL contains an invalid % escape. ${ENCODE}`);
     return '';
   }
 }
@@ -159,6 +158,6 @@ function readDatabase(path: string, address: ServerAddress, problems: string[]):
   if (digits !== undefined) address.database = Number(digits);
   else
     problems.push(
-      `the path of the URL${path.includes(':') ? '' : ` '${path}'`} is no database; write a number such as /0, or nothing; ${ENCODE}.`,
+      `The path${path.includes(':') ? '' : ` '${path}'`} in the URL is not a database number. Use a path such as /0, or none. ${ENCODE}`,
     );
 }

@@ -18,8 +18,6 @@ const SWITCHED = '+switch-master';
  * after it has reconfigured all other replicas, which takes a second or more.
  */
 const PROMOTED = '+promoted-slave';
-const NO_SENTINEL =
-  'is no Sentinel but a server; give the port of the Sentinel, or write redis:// to use the server itself';
 
 export type SentinelServer = ConnectionOptions & ServerPlace;
 
@@ -67,7 +65,7 @@ export class Sentinel {
     try {
       if (this.#connection.state === 'ready') await this.#askAgain();
       else await this.#connection.ready();
-      if (this.#connection.server?.mode !== 'sentinel') this.#problem = this.#unusable(NO_SENTINEL);
+      if (this.#connection.server?.mode !== 'sentinel') this.#problem = this.#notASentinel();
       else if (this.#primary === undefined) this.#problem ??= await this.#unknownGroup();
     } catch (error) {
       this.#problem ??= error as ClientError;
@@ -109,7 +107,10 @@ export class Sentinel {
 
   #answered(reply: ServerGreeting['answer']): void {
     if (Array.isArray(reply)) this.#named(reply);
-    else if (reply instanceof ReplyFailure) this.#problem = this.#unusable(`refuses to tell: ${reply.reply}`);
+    else if (reply instanceof ReplyFailure)
+      this.#problem = unusable(
+        `The Sentinel at ${this.#address} refused to name the primary (${reply.reply}).`,
+      );
     else this.#primary = undefined;
   }
 
@@ -134,18 +135,26 @@ export class Sentinel {
     const info = await this.#connection.call(['INFO', 'sentinel'], { decode: utf8Text });
     const text = replyText(info);
     const groups = [...text.matchAll(/^master\d+:name=([^,]+)/gm)].map(([, name]) => `'${name}'`);
-    const known = groups.length === 0 ? 'none' : groups.join(', ');
-    return this.#unusable(`knows no group '${this.#group}'; it knows ${known}`);
+    const known = groups.length === 0 ? 'no groups' : groups.join(', ');
+    return unusable(
+      `The Sentinel at ${this.#address} does not know the group '${this.#group}'. It monitors ${known}.`,
+    );
   }
 
-  #unusable(why: string): ClientError {
-    return new ClientError('UNSUPPORTED_SERVER', `${this.#address} ${why}`);
+  #notASentinel(): ClientError {
+    return unusable(
+      `The server at ${this.#address} is not a Sentinel. Use the port of a Sentinel, or use redis:// to connect to this server directly.`,
+    );
   }
 
   #wrongPassword(cause: ClientError): ClientError {
-    const message = `the Sentinel ${this.#address} refuses the login; check connection.sentinel.password`;
+    const message = `The Sentinel at ${this.#address} rejected the login. Check connection.sentinel.password.`;
     return new ClientError('AUTHENTICATION', message, { cause, retryable: cause.retryable });
   }
+}
+
+function unusable(message: string): ClientError {
+  return new ClientError('UNSUPPORTED_SERVER', message);
 }
 
 function placeOf(host: Reply<string> | undefined, port: Reply<string> | undefined): ServerPlace {

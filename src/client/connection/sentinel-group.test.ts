@@ -283,15 +283,11 @@ test('errors name the Sentinel, the group and the remedy', async () => {
     await answers(await letIn(sentinel, SENTINEL_GREETING), '-NOPERM no permissions\r\n');
   };
   const cases: readonly [(sentinel: FakeServer) => Promise<void>, ClientErrorCode, string][] = [
-    [unknown, 'UNSUPPORTED_SERVER', "ADDRESS knows no group 'shop'; it knows 'orders'"],
-    [forbidden, 'UNSUPPORTED_SERVER', 'ADDRESS refuses to tell: NOPERM'],
-    [refused, 'AUTHENTICATION', 'the Sentinel ADDRESS refuses the login; check connection.sentinel.password'],
-    [plain, 'UNSUPPORTED_SERVER', 'ADDRESS is no Sentinel but a server; give'],
-    [
-      async (sentinel) => (await sentinel.peer()).close(),
-      'CONNECT_FAILED',
-      'ADDRESS has closed the connection',
-    ],
+    [unknown, 'UNSUPPORTED_SERVER', "ADDRESS does not know the group 'shop'. It monitors 'orders'"],
+    [forbidden, 'UNSUPPORTED_SERVER', 'ADDRESS refused to name the primary \\(NOPERM'],
+    [refused, 'AUTHENTICATION', 'Sentinel at ADDRESS rejected the login. Check connection.sentinel.password'],
+    [plain, 'UNSUPPORTED_SERVER', 'ADDRESS is not a Sentinel. Use the port'],
+    [async (sentinel) => (await sentinel.peer()).close(), 'CONNECT_FAILED', 'ADDRESS closed the connection'],
   ];
   for (const [play, code, text] of cases) {
     await withGroup(1, async ({ sentinels: [sentinel], connect }) => {
@@ -302,7 +298,7 @@ test('errors name the Sentinel, the group and the remedy', async () => {
       const error = await connection.call(['PING']).catch((absence) => absence.cause);
       assert.ok(error instanceof ClientError);
       assert.equal(error.code, code, error.message);
-      const expected = `^no Sentinel names the primary of 'shop': .*${text.replace('ADDRESS', `127.0.0.1:${sentinel.port}`)}`;
+      const expected = `^No Sentinel reported the primary of 'shop'\\. .*${text.replace('ADDRESS', `127.0.0.1:${sentinel.port}`)}`;
       assert.match(error.message, new RegExp(expected));
       connection.close();
       await failed;

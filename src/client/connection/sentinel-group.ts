@@ -188,7 +188,7 @@ export class SentinelGroup implements Endpoint {
   }
 
   #unnamed(errors: readonly ClientError[]): ClientError {
-    const message = `no Sentinel names the primary of '${this.name}': ${errors.map((error) => error.message).join('; ')}`;
+    const message = `No Sentinel reported the primary of '${this.name}'. ${errors.map((error) => error.message).join(' ')}`;
     const isFinal = errors.every(({ retryable }) => !retryable);
     return new ClientError(isFinal ? errors[0].code : 'CONNECT_FAILED', message, { cause: errors[0] });
   }

@@ -28,7 +28,9 @@ export function readSentinelUrl(text: string, hasPassword: boolean): SentinelUrl
   const [, user = '', hosts, group, database = '', search = '', hash = ''] =
     /^([^/?#]*@)?([^/?#@]+)\/([\w.-]+)(\/[^?#]*)?(\?[^#]*)?(#.*)?$/s.exec(url.slice(begin.length)) ?? [];
   if (hosts === undefined || /^\d*$/.test(group))
-    throw new ClientOptionsError([`the URL names no Sentinels, or no group that they know; write ${FORM}.`]);
+    throw new ClientOptionsError([
+      `A Sentinel URL must list the Sentinels and name their group. Use the form ${FORM}.`,
+    ]);
   const parameters = new URLSearchParams(search);
   const access: ServerAddress = {};
   for (const name of ['username', 'password'] as const) {

@@ -61,14 +61,14 @@ test('Sentinels are connected to with the same TLS, unless they have their own',
 test('wrong options for Sentinels are problems', () => {
   const url = 'redis+sentinel://a/shop';
   const wrong: readonly [string, object, RegExp][] = [
-    ['redis://a', { password: 'p' }, /^connection\.sentinel is given, and the URL is of no Sentinels: write/],
+    ['redis://a', { password: 'p' }, /^connection\.sentinel is set, but the URL is not a Sentinel URL\. Use/],
     [
       url,
       { host: 'b' },
-      /^connection\.sentinel\.host is not an option; the options are username, password, tls/,
+      /^connection\.sentinel\.host is not an option\. The options are username, password, tls/,
     ],
-    [url, { username: 'w' }, /username is 'w' and there is no password/],
-    [url, { tls: { cert: 'none' } }, /tls cannot be used/],
+    [url, { username: 'w' }, /username is 'w', but there is no password/],
+    [url, { tls: { cert: 'none' } }, /tls is invalid/],
     [`${url}?x=1`, {}, /parameter 'x'/],
   ];
   for (const [at, sentinel, problem] of wrong) {

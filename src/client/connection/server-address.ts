@@ -25,7 +25,7 @@ export function serverAt(
     const server = { ...ofServer, ...address, ...tlsOf(address.tls, connection.tls) };
     if (group === undefined && sentinel !== undefined)
       problems.push(
-        'connection.sentinel is given, and the URL is of no Sentinels: write redis+sentinel://HOST,HOST/GROUP.',
+        'connection.sentinel is set, but the URL is not a Sentinel URL. Use the form redis+sentinel://HOST,HOST/GROUP.',
       );
     const endpoint =
       group === undefined ? new PrimaryEndpoint(createRandom()) : sentinelsOf(group, server.tls, sentinel);

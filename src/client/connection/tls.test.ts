@@ -61,7 +61,7 @@ test('a certificate of another authority, or for another name, is refused', asyn
       assert.ok(broken.kind === 'broken' && broken.retryInMs >= 15_000);
       assert.match(
         broken.error.message,
-        /^the certificate of 127\.0\.0\.1:\d+ is not accepted: .*; give the right tls\.ca or/,
+        /^The TLS certificate of 127\.0\.0\.1:\d+ was rejected \(.*\)\. Check tls\.ca and/,
       );
     });
   }
@@ -77,7 +77,10 @@ test('a server that wants a client certificate refuses a client without one', as
   await withTls(
     { ca: certificate, servername: NAME },
     async (connection) => {
-      const refused = { code: 'TLS_REFUSED', message: /or wants one: [\w ]+; give the right tls\.cert and/ };
+      const refused = {
+        code: 'TLS_REFUSED',
+        message: /requires a client certificate, .* \([\w ]+\)\. Check tls\.cert and/,
+      };
       await assert.rejects(connection.ready(), refused);
     },
     wanting,
@@ -109,8 +112,11 @@ test('without the check, the client reconnects soon after a loss', async () => {
 
 test('the error of a late connection says so if the server does not answer in TLS', async () => {
   const cases = [
-    [undefined, /within 2000 ms and does not answer in TLS: check that this is its port for TLS/],
-    [{ cert: certificate, key: privateKey }, /within 2000 ms$/],
+    [
+      undefined,
+      /within 2000 ms\. The server does not answer the TLS handshake\. Check that this is its TLS port/,
+    ],
+    [{ cert: certificate, key: privateKey }, /within 2000 ms\.$/],
   ] as const;
   for (const [secure, message] of cases) {
     const server = await FakeServer.start(secure);
@@ -139,10 +145,7 @@ test('a connection fails if only one side speaks TLS', async () => {
       const peer = await server.peer();
       peer.write('-ERR Protocol error\r\n');
       await eventually(() => connection.state === 'waiting', 'it was noticed');
-      await assert.rejects(
-        connection.call(['PING']),
-        /no connection could be made: .* does not speak TLS .*redis:/,
-      );
+      await assert.rejects(connection.call(['PING']), /Not connected to .* does not use TLS .*redis:/);
       connection.close();
       await event;
     },

@@ -14,9 +14,9 @@ type Read = (value: string, address: ServerAddress, problems: string[]) => void;
 const database: Read = (value, address, problems) => {
   const number = /^\d{1,9}$/.test(value) ? Number(value) : undefined;
   if (number === undefined)
-    problems.push(`the database in the URL is '${value}'; write a number such as ?db=0.`);
+    problems.push(`The database in the URL must be a number, as in ?db=0, but is '${value}'.`);
   else if (address.database !== undefined && address.database !== number)
-    problems.push(`the URL names the databases ${address.database} and ${number}; write one of them.`);
+    problems.push(`The URL selects two databases, ${address.database} and ${number}. Remove one of them.`);
   else address.database = number;
 };
 
@@ -30,14 +30,16 @@ const password: Read = (value, address) => {
 
 const protocol: Read = (value, _address, problems) => {
   if (!/^(resp)?3$/i.test(value))
-    problems.push(`the URL asks for protocol '${value}'; take that out: this library speaks RESP3 only.`);
+    problems.push(
+      `The URL asks for protocol '${value}', but this client supports only RESP3. Remove the parameter.`,
+    );
 };
 
 const tls: Read = (value, address, problems) => {
   if (/^(true|1|yes)$/i.test(value)) address.tls ??= true;
   else if (!/^(false|0|no)$/i.test(value) || address.tls !== undefined)
     problems.push(
-      `the URL says '${value}' of TLS; take that out, and write rediss:// for TLS or redis:// for none.`,
+      `The URL sets its TLS parameter to '${value}', which is invalid or contradicts the rest of the URL. Remove the parameter, and use rediss:// for TLS or redis:// otherwise.`,
     );
 };
 
@@ -78,12 +80,12 @@ const ofOthers: ReadonlySet<string> = new Set(
 );
 
 const instead: Readonly<Record<string, string>> = {
-  keyPrefix: 'give it as the option `prefix`',
-  clientName: 'give it as `connection.clientName`',
-  client_name: 'give it as `connection.clientName`',
-  ssl_ca_certs: 'give what is in that file as `connection.tls.ca`',
-  ssl_certfile: 'give what is in that file as `connection.tls.cert`',
-  ssl_keyfile: 'give what is in that file as `connection.tls.key`',
+  keyPrefix: 'Use the option `prefix` instead.',
+  clientName: 'Use the option `connection.clientName` instead.',
+  client_name: 'Use the option `connection.clientName` instead.',
+  ssl_ca_certs: 'Pass the contents of that file as `connection.tls.ca` instead.',
+  ssl_certfile: 'Pass the contents of that file as `connection.tls.cert` instead.',
+  ssl_keyfile: 'Pass the contents of that file as `connection.tls.key` instead.',
 };
 
 export function readParameters(
@@ -101,10 +103,10 @@ export function readParameters(
     else if (!ofOthers.has(name)) {
       const remedy = Object.hasOwn(instead, name)
         ? instead[name]
-        : 'take it out, or give what it means as an option';
-      problems.push(`the URL has the parameter '${name}', which this library does not know; ${remedy}.`);
+        : 'Remove it, or use the corresponding option instead.';
+      problems.push(`The URL parameter '${name}' is not supported. ${remedy}`);
     }
   }
   if (hash === '#insecure') checks(/^$/, unchecked)('', address, problems);
-  else if (hash !== '') problems.push(`the URL has a fragment '${hash}'; take it out.`);
+  else if (hash !== '') problems.push(`The URL fragment '${hash}' is not supported. Remove it.`);
 }

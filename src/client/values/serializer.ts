@@ -18,7 +18,7 @@ export const jsonSerializer: Serializer = Object.freeze({
   reads: 'text',
   encode(value: unknown): string {
     const text = JSON.stringify(value);
-    if (text === undefined) throw new TypeError(`JSON has no form for ${describe(value)}`);
+    if (text === undefined) throw new TypeError(`JSON cannot represent ${describe(value)}.`);
     return text;
   },
   decode(data: string | Uint8Array): unknown {

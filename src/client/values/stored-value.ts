@@ -119,9 +119,14 @@ export function unreadableError({ serializer }: CacheContext, key: string, { val
       cause = error;
     }
   }
-  const why = cause instanceof Error ? cause.message : String(cause);
-  const message = `the stored value of '${key}' cannot be read as ${serializer.name}, so it counts as missing: ${why}`;
+  const message = `The stored value of '${key}' is treated as missing, because the ${serializer.name} serializer cannot decode it: ${sentenceOf(cause)}`;
   return new ClientError('VALUE', message, { cause });
+}
+
+/** Returns the message of a serializer's error, ending with a full stop. */
+function sentenceOf(error: unknown): string {
+  const message = error instanceof Error ? error.message : String(error);
+  return /[.?!]$/.test(message) ? message : `${message}.`;
 }
 
 export function noteUnreadable(context: CacheContext, key: string, answer: Answer): void {
@@ -152,19 +157,21 @@ export function encodeLoaded(
   let stored: Stored;
   let data: string | Uint8Array;
   try {
-    if (isThenable(value)) throw new TypeError('it is a promise (is an await missing?)');
+    if (isThenable(value)) throw new TypeError('The value is a promise. Is an await missing?');
     // Other programs read `null` where nothing was found.
     data = serializer.encode(isAbsent ? null : value);
     if (typeof data !== 'string' && !(data instanceof Uint8Array))
-      throw new TypeError('its encode returned neither a string nor bytes');
+      throw new TypeError('Its encode method must return a string or a Uint8Array.');
     // The value may wait before it is sent, and the serializer or the application may reuse the bytes.
     data = ownData(data);
     stored = isAbsent ? new Parsed(undefined) : new Decoded(asRead(serializer, data), serializer);
   } catch (cause) {
-    const why = cause instanceof Error ? cause.message : String(cause);
+    const why = sentenceOf(cause);
     const remedy =
-      serializer === jsonSerializer && why.includes('BigInt') ? '; `structuredSerializer` keeps bigints' : '';
-    const message = `the value of '${key}' cannot be written as ${serializer.name}: ${why}${remedy}`;
+      serializer === jsonSerializer && why.includes('BigInt')
+        ? ' Use `structuredSerializer` to store bigints.'
+        : '';
+    const message = `The ${serializer.name} serializer cannot encode the value of '${key}': ${why}${remedy}`;
     throw new ClientError('VALUE', message, { cause });
   }
   // 0 would say that no cache has stored the value.

@@ -131,12 +131,21 @@ test('values that cannot be copied are refused, and the error says where they ar
   const circle: Record<string, unknown> = {};
   circle.again = [circle];
   const refused: [unknown, RegExp][] = [
-    [{ user: [{ save: () => 1 }] }, /^TypeError: a function at user\[0\]\.save cannot be stored$/],
-    [{ 'a b': Symbol('s') }, /^TypeError: a symbol at \["a b"\] cannot be stored$/],
-    [{ row: Promise.resolve(1) }, /^TypeError: a promise \(is an await missing\?\) at row cannot be stored$/],
-    [new Map([['k', new WeakMap()]]), /^TypeError: a weak collection at \[0\]\[1\] cannot be stored$/],
-    [() => 1, /^TypeError: a function cannot be stored$/],
-    [circle, /^TypeError: it refers to itself, or is nested too deeply$/],
+    [
+      { user: [{ save: () => 1 }] },
+      /^TypeError: The value at user\[0\]\.save is a function, which cannot be stored\.$/,
+    ],
+    [{ 'a b': Symbol('s') }, /^TypeError: The value at \["a b"\] is a symbol, which cannot be stored\.$/],
+    [
+      { row: Promise.resolve(1) },
+      /^TypeError: The value at row is a promise \(is an await missing\?\), which cannot be stored\.$/,
+    ],
+    [
+      new Map([['k', new WeakMap()]]),
+      /^TypeError: The value at \[0\]\[1\] is a weak collection, which cannot be stored\.$/,
+    ],
+    [() => 1, /^TypeError: The value is a function, which cannot be stored\.$/],
+    [circle, /^TypeError: The value is circular or nested too deeply\.$/],
   ];
   for (const [value, message] of refused) {
     assert.throws(

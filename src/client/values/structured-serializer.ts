@@ -56,10 +56,10 @@ class Writer {
     try {
       return this.#part(value);
     } catch (error) {
-      if (error instanceof RangeError) throw new TypeError('it refers to itself, or is nested too deeply');
+      if (error instanceof RangeError) throw new TypeError('The value is circular or nested too deeply.');
       if (!(error instanceof Refusal)) throw error;
-      const place = error.path.length === 0 ? '' : ` at ${pathText(error.path)}`;
-      throw new TypeError(`${error.message}${place} cannot be stored`);
+      const part = error.path.length === 0 ? 'The value' : `The value at ${pathText(error.path)}`;
+      throw new TypeError(`${part} is ${error.message}, which cannot be stored.`);
     }
   }
 
@@ -194,7 +194,8 @@ function read(part: unknown): unknown {
   const items = readItems(part.slice(1));
   if (name === '') return items;
   const make = makers.get(name);
-  if (make === undefined) throw new TypeError(`there is no ${name} in this version of the serializer`);
+  if (make === undefined)
+    throw new TypeError(`This version of the serializer does not support the type ${name}.`);
   return make(items);
 }
 

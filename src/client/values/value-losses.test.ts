@@ -32,7 +32,7 @@ class Row {
 test('each kind of value that JSON changes is reported with key and path, and stored anyway', async () => {
   const world = new CacheWorld();
   const losses: [value: unknown, path: string, kind: string, becomes: string][] = [
-    [{ user: { born: new Date(7) } }, 'user.born', 'Date', 'a text'],
+    [{ user: { born: new Date(7) } }, 'user.born', 'Date', 'a string'],
     [[{ tags: new Set(['a']) }], '[0].tags', 'Set', '{}'],
     [{ 'per day': new Map() }, '["per day"]', 'Map', '{}'],
     [{ ratio: Number.NaN }, 'ratio', 'NaN', 'null'],
@@ -45,8 +45,8 @@ test('each kind of value that JSON changes is reported with key and path, and st
     [{ why: new TypeError('x') }, 'why', 'TypeError', 'an object without its message'],
     [{ price: new Money() }, 'price', 'Money', 'an object without its methods'],
     [{ link: new URL('http://a.b/') }, 'link', 'URL', 'what its toJSON returns'],
-    [{ row: new Row(new Date(7)) }, 'row.at', 'Date', 'a text'],
-    [new Date(7), '', 'Date', 'a text'],
+    [{ row: new Row(new Date(7)) }, 'row.at', 'Date', 'a string'],
+    [new Date(7), '', 'Date', 'a string'],
   ];
   for (const [value, path, kind, becomes] of losses) {
     const cache = world.cache({ prefix: 'p:' });
@@ -87,7 +87,7 @@ test('values that JSON keeps are not reported, nor those with a toJSON of their 
 test('the error for a value that JSON refuses names the serializer that takes it', async () => {
   const world = new CacheWorld();
   const message =
-    /^the value of 'k' cannot be written as json: .*BigInt.*; `structuredSerializer` keeps bigints$/;
+    /^The json serializer cannot encode the value of 'k': .*BigInt\. Use `structuredSerializer` to store bigints\.$/;
   await assert.rejects(read(world, world.cache().set('k', { id: 1n }), 0), { code: 'VALUE', message });
 });
 

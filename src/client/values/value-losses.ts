@@ -45,13 +45,13 @@ export class ValueLosses {
     const path = pathText(loss.path.reverse());
     if (this.#events.emit('lossyValue', { key, path, kind, becomes })) return;
     const remedy = this.#isJson
-      ? '`serializer: structuredSerializer` keeps most values'
-      : 'Store plain objects, or create the instances after reading';
+      ? 'Set `serializer: structuredSerializer` to preserve most types.'
+      : 'Store plain objects, and create the instances after reading them.';
     warnOnce({
       code: 'LOSSY_VALUE',
       kind,
-      message: `${this.#isJson ? 'JSON' : 'structuredSerializer'} changes the value of '${key}': ${path || 'it'} (${kind}) becomes ${becomes}.`,
-      detail: `Every read of the cache returns that, the first one too. ${remedy}; a listener of the cache's event \`lossyValue\` takes the place of this warning.`,
+      message: `${this.#isJson ? 'JSON' : 'structuredSerializer'} changes the value of '${key}': ${path || 'the value'} (${kind}) becomes ${becomes}.`,
+      detail: `Every read returns the changed value, including the read that loaded it. ${remedy} To handle this yourself and silence the warning, listen for the cache's \`lossyValue\` event.`,
     });
   }
 
@@ -161,7 +161,7 @@ interface Change {
 function changeOf(object: object): Change | undefined {
   const { name } = (object.constructor ?? Object) as { name: string };
   const change = (becomes: string, keepsMembers = false): Change => ({ kind: name, becomes, keepsMembers });
-  if (types.isDate(object)) return change('a text');
+  if (types.isDate(object)) return change('a string');
   if (types.isNativeError(object)) return change('an object without its message');
   if (ArrayBuffer.isView(object)) return change('an object of numbers');
   if (types.isBoxedPrimitive(object)) return undefined;
