@@ -1,40 +1,178 @@
-// The tidy check: rules for the tree that no other tool checks, for single files (tidy-rules.mjs) and across files
-// (tidy-tree.mjs).
+// `npm run tidy` checks what neither Biome nor the compiler can: file names, links between documents, the numbering of
+// decisions, lockfiles, and text that should not be committed.
 //
-//   node scripts/tidy.mjs [--root FOLDER]
+//   node scripts/tidy.mjs [--root DIRECTORY]
 //
-// Prints `path:line: remedy` for each problem, and exits with 1 if there is any.
+// It prints `path:line: message` for each problem, and exits with 1 if there is any.
 
-import { readFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { existsSync, readFileSync } from 'node:fs';
+import { join, posix } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { globFiles } from './files.mjs';
-import { layers } from './layers.mjs';
 import { root } from './setup.mjs';
-import { sourceRules, textRules } from './tidy-rules.mjs';
-import { lineAt, readSource } from './tidy-source.mjs';
-import { treeProblems } from './tidy-tree.mjs';
 
-const textSuffixes = ['.ts', '.mjs', '.json', '.md', '.yml', '.toml', '.sh', '.txt', '.npmrc', 'run'];
-const generated = /^((.*\/)?package-lock\.json|bench\/results\/.*)$/;
+const textFile = /\.(ts|mjs|json|md|yml|toml|sh|txt|grit|npmrc)$|^\.ci\/run$/;
+const formattedByBiome = /\.(ts|mjs|json|grit)$/;
+const generatedFile = /(^|\/)package-lock\.json$|^bench\/results\//;
+/** These files have to spell out the text that is forbidden everywhere else. */
+const filesWithExamples = ['scripts/tidy.mjs', 'test/project/tidy.test.ts'];
+const fencedCode = /^ *(`{3,})[^\n]*\n[\s\S]*?^ *\1 *$/gm;
 
-/** Yields `[path, line, message]` for each problem in the tree under `folder`, whose layers are these. */
-export function* check(folder, table = layers) {
-  const paths = globFiles(folder, ...textSuffixes).filter((path) => !generated.test(path));
-  const packageJson = JSON.parse(readFileSync(join(folder, 'package.json'), 'utf8'));
-  const context = { layers: table, packageJson };
-  const docs = {};
-  for (const path of paths) {
-    const text = readFileSync(join(folder, path), 'utf8');
-    if (path.endsWith('.md')) docs[path] = text;
-    const isSource = /\.(ts|mjs)$/.test(path);
-    const file = isSource ? { path, text, ...readSource(text) } : { path, text };
-    for (const rule of isSource ? [...sourceRules, ...textRules] : textRules) {
-      for (const [offset, message] of rule(file, context)) yield [path, lineAt(text, offset), message];
+/** Each entry is a pattern and the rest of the message, which follows the text that matched. */
+const forbiddenText = [
+  [
+    /\b(?:TODO|FIXME|XXX|HACK|[Nn]ot (?:yet )?implemented|NOT (?:YET )?IMPLEMENTED)\b/g,
+    'marks unfinished work. Finish it, or describe the limitation.',
+  ],
+  [
+    /(?<![\w.:/~-])\/(?:home|root|Users|work|tmp)\/[\w.-]+/g,
+    'exists only on one machine. Use a path relative to the checkout.',
+  ],
+  [/(?<![\w-])(?:issues?|tickets?) #?\d+\b/gi, 'refers to a tracker. Describe the problem instead.'],
+];
+
+/** Yields `[path, line, message]` for each problem in the tree under `directory`. */
+export function* check(directory) {
+  const paths = globFiles(directory, '');
+  const read = (path) => readFileSync(join(directory, path), 'utf8');
+  const pages = new Map();
+  for (const path of paths.filter((one) => textFile.test(one) && !generatedFile.test(one))) {
+    const text = read(path);
+    if (path.endsWith('.md')) pages.set(path, text);
+    if (!formattedByBiome.test(path)) yield* checkWhitespace(path, text);
+    if (!filesWithExamples.includes(path)) yield* checkText(path, text);
+  }
+  yield* checkFileNames(paths);
+  yield* checkPlurals(paths);
+  yield* checkLinks(directory, pages);
+  yield* checkDecisions(pages);
+  for (const path of paths.filter((one) => one.endsWith('package-lock.json'))) {
+    yield* checkLockfile(path, read(path));
+  }
+}
+
+function* checkWhitespace(path, text) {
+  if (text.charCodeAt(0) === 0xfeff) yield [path, 1, 'The file begins with a byte order mark. Remove it.'];
+  if (text.includes('\r')) {
+    yield [
+      path,
+      lineAt(text, text.indexOf('\r')),
+      'The line has a carriage return. End lines with \\n only.',
+    ];
+  }
+  for (const { index } of text.matchAll(/[ \t]+$/gm)) {
+    yield [path, lineAt(text, index), 'The line ends with whitespace. Remove it.'];
+  }
+  if (text !== '' && !text.endsWith('\n')) {
+    yield [path, lineAt(text, text.length), 'The file does not end with a newline. Add one.'];
+  }
+}
+
+function* checkText(path, text) {
+  for (const [pattern, message] of forbiddenText) {
+    for (const match of text.matchAll(pattern)) {
+      yield [path, lineAt(text, match.index), `'${match[0]}' ${message}`];
     }
   }
-  const sourcePaths = paths.filter((path) => path.endsWith('.ts'));
-  yield* treeProblems(folder, { layers: table, docs, sourcePaths });
+}
+
+function* checkFileNames(paths) {
+  for (const path of paths) {
+    if (/(^|\/)(utils?|helpers?|misc|common)\.(ts|mjs)$/.test(path)) {
+      yield [path, 1, 'The name does not say what the file contains. Name the file after its job.'];
+    }
+    if (/^src\/[^/]+\/.+\/index\.ts$/.test(path)) {
+      yield [path, 1, 'A layer has only one index.ts, at its top. Name this file after its job.'];
+    }
+  }
+}
+
+/**
+ * Names such as lease.ts and leases.ts are easy to confuse. They are compared within each directory, and for source
+ * files across all of src/, because editors search for files by name. The suffix .pure does not set two names apart.
+ */
+function* checkPlurals(paths) {
+  const isSource = (path) => /^src\/.*(?<!\.test|\.testkit)\.ts$/.test(path);
+  const nameOf = (path) => posix.basename(path).replace('.pure.', '.');
+  const pathsByName = new Map();
+  for (const path of paths) pathsByName.set(nameOf(path), [...(pathsByName.get(nameOf(path)) ?? []), path]);
+  for (const path of paths) {
+    const name = nameOf(path);
+    for (const { index } of name.matchAll(/s(?=[.-]|$)/g)) {
+      for (const other of pathsByName.get(name.slice(0, index) + name.slice(index + 1)) ?? []) {
+        if (posix.dirname(other) === posix.dirname(path) || (isSource(other) && isSource(path))) {
+          yield [path, 1, `The name differs from ${other} only by a plural "s". Rename one of them.`];
+        }
+      }
+    }
+  }
+}
+
+/** A relative link must lead to a file, and its anchor to a heading or to an HTML anchor. */
+function* checkLinks(directory, pages) {
+  const anchors = new Map([...pages].map(([path, text]) => [path, anchorsOf(text)]));
+  const toSpaces = (code) => code.replace(/[^\n]/g, ' ');
+  for (const [path, text] of pages) {
+    const prose = text.replace(fencedCode, toSpaces).replace(/`[^`\n]+`/g, toSpaces);
+    for (const match of prose.matchAll(/\]\(([^)\s]+)(?:\s+"[^"]*")?\)|^\[[^\]]+\]:\s*(\S+)/gm)) {
+      const link = match[1] ?? match[2];
+      if (/^[a-z][a-z0-9+.-]*:/i.test(link)) continue;
+      const [file, anchor] = link.split('#', 2);
+      const target = file === '' ? path : posix.join(posix.dirname(path), file);
+      if (target.startsWith('../') || !existsSync(join(directory, target))) {
+        yield [path, lineAt(prose, match.index), `The link ${link} is broken: ${target} does not exist.`];
+      } else if (anchor !== undefined && anchors.get(target)?.has(anchor) === false) {
+        yield [
+          path,
+          lineAt(prose, match.index),
+          `The link ${link} is broken: ${target} has no such heading.`,
+        ];
+      }
+    }
+  }
+}
+
+/** Returns the anchors that GitHub creates for a page. A repeated heading gets the suffixes -1, -2 and so on. */
+function anchorsOf(text) {
+  const prose = text.replace(fencedCode, '');
+  const anchors = new Set();
+  for (const [, title] of prose.matchAll(/^#{1,6}\s+(.+?)\s*#*$/gm)) {
+    const plain = title.replace(/\[([^\]]*)\]\([^)]*\)/g, '$1').toLowerCase();
+    const base = plain.replace(/[^\p{L}\p{N}\s_-]/gu, '').replace(/\s/g, '-');
+    let anchor = base;
+    for (let count = 1; anchors.has(anchor); count++) anchor = `${base}-${count}`;
+    anchors.add(anchor);
+  }
+  for (const [, id] of prose.matchAll(/<a id="([^"]+)"/g)) anchors.add(id);
+  return anchors;
+}
+
+/** Decisions are numbered from 0001 without gaps, and their README links to each of them. */
+function* checkDecisions(pages) {
+  const directory = 'docs/decisions/';
+  const readme = `${directory}README.md`;
+  const decisions = [...pages.keys()].filter((path) => path.startsWith(directory) && path !== readme);
+  for (const [index, path] of decisions.entries()) {
+    const number = String(index + 1).padStart(4, '0');
+    if (!path.startsWith(`${directory}${number}-`)) {
+      yield [path, 1, `The next decision must have the number ${number}. Rename the file.`];
+    }
+    if (!pages.get(readme)?.includes(`(${posix.basename(path)})`)) {
+      yield [path, 1, `${readme} does not link to this decision. Add a link.`];
+    }
+  }
+}
+
+/** A lockfile must not name the registry of the machine that wrote it, which others may be unable to reach. */
+function* checkLockfile(path, text) {
+  const offset = text.indexOf('"resolved": "http');
+  if (offset === -1) return;
+  const remedy = 'Set omit-lockfile-registry-resolved in the .npmrc beside it, and write it again.';
+  yield [path, lineAt(text, offset), `The lockfile names a registry host. ${remedy}`];
+}
+
+function lineAt(text, offset) {
+  return text.slice(0, offset).split('\n').length;
 }
 
 if (process.argv[1] === fileURLToPath(import.meta.url)) {

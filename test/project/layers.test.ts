@@ -1,103 +1,94 @@
 /**
- * The compiler refuses forbidden imports between layers. This compiles a tree with the real tsconfigs and such imports.
+ * The compiler refuses forbidden imports between layers, and pure layers cannot see the globals of Node.js. This test
+ * compiles a tree that has the real tsconfig files and contains every such mistake.
  */
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
-import { cpSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { readdirSync, readFileSync, symlinkSync } from 'node:fs';
 import { join, posix } from 'node:path';
-import { after, test } from 'node:test';
-import { fileURLToPath } from 'node:url';
+import { test } from 'node:test';
+import { allowedImports, layers, pureLayers } from './allowed-imports.js';
+import { checkout, inTree } from './temporary-tree.js';
 
-interface Layer {
-  readonly pure: boolean;
-  readonly mayImport: readonly string[];
-}
-
-const checkout = fileURLToPath(new URL('../../../', import.meta.url));
-const table = (await import(new URL('../../../scripts/layers.mjs', import.meta.url).href)) as {
-  layers: Record<string, Layer>;
-};
-const layers = Object.entries(table.layers);
-const names = Object.keys(table.layers);
-
-const hostNames = ['process', 'Buffer', 'setTimeout', 'console', 'TextEncoder', 'performance', 'fetch'];
-
-const folder = mkdtempSync(join(tmpdir(), 'nuthatch-layers-'));
-after(() => rmSync(folder, { recursive: true, force: true }));
+const hostGlobals = ['process', 'Buffer', 'setTimeout', 'console', 'TextEncoder', 'performance', 'fetch'];
+const projects = layers.flatMap((layer) => [`src/${layer}/tsconfig.json`, `src/${layer}/tsconfig.test.json`]);
+const read = (path: string) => readFileSync(join(checkout, path), 'utf8');
 const output = compile();
 
-function write(path: string, text: string): void {
-  writeFileSync(join(folder, path), text);
+/** Returns the paths of the tsconfig files that a project references. */
+function referencesOf(project: string): string[] {
+  const { references = [] } = JSON.parse(read(project)) as { references?: { path: string }[] };
+  return references.map(({ path }) =>
+    posix.join(posix.dirname(project), path, path.endsWith('.json') ? '' : 'tsconfig.json'),
+  );
 }
 
-/** The name of a layer as part of an identifier, without slashes. */
-function inWord(name: string): string {
-  return name.replaceAll('/', '_');
-}
-
-/** Compiles a tree in which each layer imports all others, and uses every name of the host. */
+/** Compiles a tree in which each layer imports all others and uses every global of Node.js. */
 function compile(): string {
-  for (const file of ['package.json', 'tsconfig.base.json']) cpSync(join(checkout, file), join(folder, file));
-  symlinkSync(join(checkout, 'node_modules'), join(folder, 'node_modules'));
-  for (const [name] of layers) {
-    mkdirSync(join(folder, 'src', name), { recursive: true });
-    for (const file of ['tsconfig.json', 'tsconfig.test.json']) {
-      cpSync(join(checkout, 'src', name, file), join(folder, 'src', name, file));
-    }
-    write(`src/${name}/index.ts`, `export const ${inWord(name)} = 1;\n`);
-    write(`src/${name}/host.ts`, hostNames.map((host) => `export const of_${host} = ${host};\n`).join(''));
-    write(`src/${name}/files.ts`, "export { readFileSync } from 'node:fs';\n");
-    for (const other of names.filter((one) => one !== name)) {
-      const word = inWord(other);
-      const folderOfOther = posix.join(posix.relative(name, '.'), other);
-      const line = `import { ${word} } from '${folderOfOther}/index.js';\nexport const taken = ${word};\n`;
-      write(`src/${name}/takes-${word}.ts`, line);
-      write(`src/${name}/takes-${word}.test.ts`, line);
+  const files: Record<string, string> = {};
+  // The tests of a layer may also reference projects in test/, such as the mutants.
+  const needed = new Set(projects);
+  for (const project of needed) {
+    for (const reference of referencesOf(project)) needed.add(reference);
+    files[`${posix.dirname(project)}/index.ts`] = 'export const value = 1;\n';
+  }
+  for (const path of ['package.json', 'tsconfig.base.json', ...needed]) files[path] = read(path);
+  for (const layer of layers) {
+    files[`src/${layer}/host.ts`] = hostGlobals
+      .map((name) => `export const of_${name} = ${name};\n`)
+      .join('');
+    files[`src/${layer}/files.ts`] = "export { readFileSync } from 'node:fs';\n";
+    for (const other of layers.filter((one) => one !== layer)) {
+      const code = `import { value } from '../${other}/index.js';\nexport const imported = value;\n`;
+      files[`src/${layer}/imports-${other}.ts`] = code;
+      files[`src/${layer}/imports-${other}.test.ts`] = code;
     }
   }
-  const compiler = join(checkout, 'node_modules', 'typescript', 'bin', 'tsc');
-  const projects = names.flatMap((name) => [`src/${name}`, `src/${name}/tsconfig.test.json`]);
-  const done = spawnSync(process.execPath, [compiler, '-b', '--pretty', 'false', ...projects], {
-    cwd: folder,
-    encoding: 'utf8',
+  return inTree(files, (cwd) => {
+    symlinkSync(join(checkout, 'node_modules'), join(cwd, 'node_modules'));
+    const compiler = join(checkout, 'node_modules', 'typescript', 'bin', 'tsc');
+    const args = [compiler, '-b', '--pretty', 'false', ...projects];
+    const done = spawnSync(process.execPath, args, { cwd, encoding: 'utf8' });
+    assert.notEqual(done.status, 0);
+    return done.stdout;
   });
-  assert.notEqual(done.status, 0);
-  return done.stdout;
 }
 
 function errorsOf(file: string): string[] {
   return output.split('\n').filter((line) => line.startsWith(`${file}(`));
 }
 
-for (const [name, { pure, mayImport }] of layers) {
-  for (const other of names.filter((one) => one !== name)) {
-    const allowed = mayImport.includes(other);
-    test(`src/${name} ${allowed ? 'may' : 'may not'} import src/${other}`, () => {
-      for (const file of [
-        `src/${name}/takes-${inWord(other)}.ts`,
-        `src/${name}/takes-${inWord(other)}.test.ts`,
-      ]) {
+test('every directory of src is a known layer', () => {
+  const entries = readdirSync(join(checkout, 'src'), { withFileTypes: true });
+  const names = entries.map(({ name }) => name).filter((name) => !name.startsWith('.'));
+  assert.deepEqual(names.sort(), layers.toSorted());
+});
+
+test('the build includes the sources and the tests of every layer', () => {
+  const built = referencesOf('tsconfig.json');
+  assert.deepEqual(
+    projects.filter((project) => !built.includes(project)),
+    [],
+  );
+});
+
+for (const [layer, allowed] of Object.entries(allowedImports)) {
+  for (const other of layers.filter((one) => one !== layer)) {
+    const isAllowed = allowed.includes(other);
+    test(`src/${layer} ${isAllowed ? 'may' : 'may not'} import src/${other}`, () => {
+      for (const file of [`src/${layer}/imports-${other}.ts`, `src/${layer}/imports-${other}.test.ts`]) {
         const errors = errorsOf(file);
-        if (allowed) assert.deepEqual(errors, []);
-        else
-          assert.ok(
-            errors.some((line) => line.includes('TS6307')),
-            `${file}: ${errors.join('\n')}`,
-          );
+        if (isAllowed) assert.deepEqual(errors, []);
+        else assert.match(errors.join('\n'), /TS6307/, file);
       }
     });
   }
 
-  test(`src/${name} ${pure ? 'cannot use' : 'can use'} clocks, timers and other names of the host`, () => {
-    const expected = pure ? hostNames : [];
-    for (const host of expected) {
-      assert.ok(
-        errorsOf(`src/${name}/host.ts`).some((line) => line.includes(`'${host}'`)),
-        host,
-      );
-    }
-    if (!pure) assert.deepEqual(errorsOf(`src/${name}/host.ts`), []);
-    assert.equal(errorsOf(`src/${name}/files.ts`).length, pure ? 1 : 0);
+  const isPure = pureLayers.includes(layer);
+  test(`src/${layer} ${isPure ? 'cannot' : 'can'} use the globals and modules of Node.js`, () => {
+    const errors = errorsOf(`src/${layer}/host.ts`);
+    if (isPure) for (const name of hostGlobals) assert.match(errors.join('\n'), new RegExp(`'${name}'`));
+    else assert.deepEqual(errors, []);
+    assert.equal(errorsOf(`src/${layer}/files.ts`).length, isPure ? 1 : 0);
   });
 }
