@@ -1,4 +1,7 @@
-/** The package as a user installs it: packed, unpacked elsewhere, used by its public names from modules, CommonJS and bundles. */
+/**
+ * Tests the package as a user installs it. It is packed, unpacked elsewhere, and used by its public names from ES
+ * modules, CommonJS and bundles. It is also installed with npm, from the packed file, a git URL and a directory.
+ */
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
 import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
@@ -16,7 +19,7 @@ const names = Object.keys(manifest.exports)
   .map((name) => `nuthatch${name.slice(1)}`);
 const folder = mkdtempSync(join(tmpdir(), 'nuthatch-package-'));
 const installed = join(folder, 'node_modules', 'nuthatch');
-/** As on Node.js 20.0, where `require` knows no ES modules. */
+/** These flags make Node.js behave like version 20.0, in which `require` cannot load ES modules. */
 const withoutRequiredModules = process.allowedNodeEnvironmentFlags.has('--experimental-require-module')
   ? ['--no-experimental-require-module']
   : [];
@@ -48,7 +51,7 @@ function run(command: string, args: string[], cwd: string): string {
   return done.stdout;
 }
 
-/** What a program prints that lies in a folder where the package is installed, or in `place`. */
+/** Writes a program into `place`, by default the directory where the package is installed, and returns its output. */
 function runProgram(name: string, code: string, args: string[] = [], place = folder): string {
   mkdirSync(place, { recursive: true });
   writeFileSync(join(place, name), code);
@@ -56,7 +59,7 @@ function runProgram(name: string, code: string, args: string[] = [], place = fol
 }
 
 test('the package contains code, types and documentation, but no tests and no sources', () => {
-  const layers = 'base|resp|store|ring|cluster|client|lru|metrics|node|testing|cli';
+  const layers = 'base|resp|store|topology|cluster|client|lru|metrics|server|testing';
   const expected = new RegExp(
     `^(docs/.+\\.(md|svg)|bin/nuthatch\\.mjs|dist/(${layers})/.+\\.js|dist/commonjs/(.+\\.d\\.ts|[\\w-]+\\.js(\\.map)?|package\\.json)|[A-Z]+(\\.md)?|package\\.json)$`,
   );
@@ -72,22 +75,63 @@ test('the package contains code, types and documentation, but no tests and no so
     assert.ok(packed.includes(path), path);
 });
 
-test('installation runs no script', () => {
-  for (const script of ['preinstall', 'install', 'postinstall'])
-    assert.equal(manifest.scripts[script], undefined);
+/** Installs the package into a new project with npm, checks that it works there, and returns what npm printed. */
+function installFrom(source: string): string {
+  const cwd = mkdtempSync(join(tmpdir(), 'nuthatch-project-'));
+  try {
+    writeFileSync(join(cwd, 'package.json'), '{}');
+    // The log level is set because `npm run --silent` would pass its own on, and hide the warnings.
+    const args = ['install', '--prefer-offline', '--no-audit', '--no-fund', '--loglevel=warn', source];
+    const done = spawnSync('npm', args, { cwd, encoding: 'utf8' });
+    assert.equal(done.status, 0, done.stderr);
+    const program = "console.log(typeof require('nuthatch').createCache);";
+    assert.equal(runProgram('app.cjs', program, [], cwd), 'function\n');
+    assert.ok(run('npx', ['--no', '--', 'nuthatch', '--version'], cwd).includes(manifest.version));
+    return done.stdout + done.stderr;
+  } finally {
+    rmSync(cwd, { recursive: true, force: true });
+  }
+}
+
+test('the package has no script that npm counts as an install script', () => {
+  for (const script of ['preinstall', 'install', 'postinstall', 'prepare'])
+    assert.equal(manifest.scripts[script], undefined, script);
 });
 
-test('packing fails without a build', () => {
-  const clone = mkdtempSync(join(folder, 'clone-'));
-  cpSync(join(checkout, 'scripts'), join(clone, 'scripts'), { recursive: true });
-  const prepare = (command: string) => {
-    const env = { ...process.env, npm_command: command, INIT_CWD: clone };
-    return spawnSync(process.execPath, ['scripts/prepare.mjs'], { cwd: clone, encoding: 'utf8', env });
-  };
-  assert.equal(prepare('ci').status, 0);
-  const { status, stderr } = prepare('pack');
+test('npm installs the packed file without a warning about scripts', () => {
+  assert.doesNotMatch(installFrom(tarball), /script/i);
+});
+
+test('npm builds the package when it installs it from a git URL', () => {
+  // The repository is created from the working tree, so that the test also covers uncommitted changes.
+  const repository = mkdtempSync(join(folder, 'repository-'));
+  const git = (...args: string[]) =>
+    run('git', ['-c', 'user.name=Test', '-c', 'user.email=test@example.org', ...args], repository);
+  git('init', '--quiet');
+  git('--work-tree', checkout, 'add', '--all');
+  git('commit', '--quiet', '--no-gpg-sign', '--message', 'Add the working tree');
+  installFrom(`git+${pathToFileURL(repository).href}`);
+});
+
+test('a project can depend on a built checkout, as the demo shop does', () => {
+  assert.doesNotMatch(installFrom(`file:${checkout}`), /script/i);
+});
+
+test('npx runs the command in a built checkout', () => {
+  const args = ['--cache', join(folder, 'npm-cache'), '--offline', 'nuthatch', '--version'];
+  assert.ok(run('npx', args, checkout).includes(manifest.version));
+});
+
+test('without the development dependencies, installing succeeds but packing fails', () => {
+  const cwd = mkdtempSync(join(folder, 'clone-'));
+  cpSync(join(checkout, 'package.json'), join(cwd, 'package.json'));
+  mkdirSync(join(cwd, 'scripts'));
+  for (const path of ['scripts/prepare.mjs', 'scripts/setup.mjs'])
+    cpSync(join(checkout, path), join(cwd, path));
+  run('npm', ['run', 'postprepare'], cwd);
+  const { status, stderr } = spawnSync('npm', ['pack', '--foreground-scripts'], { cwd, encoding: 'utf8' });
   assert.equal(status, 1);
-  assert.match(stderr, /development dependencies are missing: run npm run build/);
+  assert.match(stderr, /development dependencies are missing\. Run npm run build\./);
 });
 
 test('a program that uses both import and require gets one copy, on every Node.js', () => {
@@ -124,7 +168,7 @@ test('the types compile in a module and in CommonJS', () => {
   run(process.execPath, [compiler, ...options, 'types.mts', 'types.cts'], folder);
 });
 
-/** Stores the value, if it is given one, and prints what it reads through the cache. */
+/** This program stores a value if it receives one as an argument, and prints what it then reads through the cache. */
 const application = `
   const [url, key, value] = process.argv.slice(2);
   const cache = createCache(url);
