@@ -1,5 +1,5 @@
-// `npm run check`: runs all checks of a change, and prints a line for each. The output of a check is shown only if it
-// failed.
+// `npm run check` runs every check that a change must pass, and prints one line for each. The output of a check is
+// shown only if it fails.
 
 import { spawnSync } from 'node:child_process';
 import { join } from 'node:path';
@@ -7,7 +7,7 @@ import { root, setup } from './setup.mjs';
 
 const bin = (name) => join(root, 'node_modules', '.bin', name);
 
-/** name, command, arguments */
+/** Each step has a name, a command and the arguments of that command. */
 const steps = [
   ['biome', bin('biome'), ['ci', '--error-on-warnings', '--colors=off', '.']],
   ['tidy', process.execPath, ['scripts/tidy.mjs']],
@@ -55,7 +55,7 @@ function runStep(command, args) {
   };
 }
 
-/** The number of tests. */
+/** Returns the summary line of the test run, and an empty string for the other steps. */
 function lastLine(name, output) {
   return name === 'tests' ? `   ${output.trimEnd().split('\n').at(-1)}` : '';
 }

@@ -1,4 +1,4 @@
-// Writes docs/commands.md from the command table. Build first: `npm run build`.
+// Generates docs/commands.md from the command table. Run `npm run build` first.
 
 import { writeFileSync } from 'node:fs';
 import { commandsPage } from '../dist/resp/commands-page.js';

@@ -1,13 +1,14 @@
-// Makes dist/commonjs: the CommonJS form of the library and its types, which Node.js runs for `import` and `require`
-// alike, the command `nuthatch`, and the worker thread of a cluster node. Both start in half the time of their modules.
+// Builds dist/commonjs. It contains the CommonJS form of the library, which Node.js loads for both `import` and
+// `require`, and its types. It also contains the `nuthatch` command and the worker thread of a cluster node, because
+// these start twice as fast from a bundle as from separate modules.
 //
 //   dist/client/index.js ┐                    ┌ dist/commonjs/client.js      one file for each entry,
 //   dist/lru/index.js    ├─ esbuild, bundled ─┤ dist/commonjs/lru.js ...     and the code that several of them share
 //   ...                  ┘                    └ dist/commonjs/shared-*.js
 //   dist/**/*.d.ts ─────── copied ───────────── dist/commonjs/**/*.d.ts      those that the public types use
 //
-// esbuild splits only ES modules, so the bundles are made as such and then transformed. The reason for two forms is in
-// docs/decisions/0023.
+// esbuild can split shared code only out of ES modules, so the bundles are built as ES modules and then converted.
+// Decision 0023 in docs/decisions explains why the package has both forms.
 
 import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join, posix, relative } from 'node:path';
@@ -28,7 +29,7 @@ const programs = {
   worker: 'server/cluster/worker/agent-worker',
 };
 
-/** Keeps the `import.meta.url` of each module, by which it finds files beside it, such as that of a worker thread. */
+/** Preserves each module's `import.meta.url`, which it uses to find neighboring files such as a worker's script. */
 const originalUrls = {
   name: 'original-urls',
   setup({ onLoad }) {
@@ -43,13 +44,13 @@ const originalUrls = {
   },
 };
 
-/** For a class X that uses its own name esbuild writes `var X = class _X {`, and printed errors would show `_X`. */
+/** If a class X refers to itself, esbuild writes `var X = class _X {`, and printed errors would show the name `_X`. */
 const renamedClass = /^var (\w+) = class _\1\b.*\{$/gm;
 
-/** Imports between the files become constants. The getters of esbuild would cost a read from the node 5 % more CPU. */
+/** Imports between bundles become constants, because esbuild's getters would add 5 % to the CPU time of a read. */
 const sharedImport = /^import \{([^}]*)\} from ("\.\/shared-[^"]+");$/gm;
 const asConstants = (_, names, path) => `const {${names.replaceAll(' as ', ': ')}} = require(${path});`;
-/** `require` is faster than `import` here too. */
+/** Dynamic imports between bundles become calls of `require`, which is faster. */
 const laterImport = /\bimport\(("\.\/shared-[^"]+")\)/g;
 
 async function scripts() {
@@ -76,7 +77,7 @@ async function scripts() {
       .replaceAll(sharedImport, asConstants)
       .replaceAll(laterImport, 'Promise.resolve(require($1))');
     if (source.includes(' from "./shared-'))
-      throw new Error(`${path} has an import that did not become constants`);
+      throw new Error(`${path} has an import of a shared bundle that could not be converted to constants.`);
     const { code, map } = await transform(source, {
       format: 'cjs',
       platform: 'node',
@@ -85,7 +86,7 @@ async function scripts() {
       sourcemap: 'external',
       sourcesContent: false,
     });
-    // On the same line, so that the map still fits.
+    // The name is added on the same line, so that the source map stays correct.
     const named = code.replaceAll(renamedClass, "$& static name = '$1';");
     return [
       [name, `${named}//# sourceMappingURL=${name}.map\n`],
@@ -95,7 +96,7 @@ async function scripts() {
   return (await Promise.all(transformed)).flat();
 }
 
-/** The declarations of the library, and those that they import. */
+/** Collects the declaration files of the entry points, and all declaration files that they import. */
 function types() {
   const found = new Map();
   const waiting = Object.values(library).map((path) => `${path}.d.ts`);
@@ -110,7 +111,7 @@ function types() {
   return found;
 }
 
-// package.json comes last: the build checks its age to see whether all files are up to date.
+// package.json is written last, because setup.mjs uses its modification time to decide whether the bundles are current.
 const files = new Map([...(await scripts()), ...types(), ['package.json', '{ "type": "commonjs" }\n']]);
 for (const [path, text] of files) {
   mkdirSync(dirname(join(target, path)), { recursive: true });

@@ -1,4 +1,4 @@
-// Writes docs/configuration.md and test/golden/help.txt from the options table. Build first: `npm run build`.
+// Generates docs/configuration.md and test/golden/help.txt from the options table. Run `npm run build` first.
 
 import { writeFileSync } from 'node:fs';
 import { configurationPage } from '../dist/cli/configuration-page.js';

@@ -1,7 +1,7 @@
-// `npm run engines`: runs the suite of engines on each server and library that is installed, and prints a table.
+// `npm run engines` runs the conformance suite on each installed server and client library, and prints a table.
 //
-//   npm run engines                                    with the redis-server and valkey-server of the PATH
-//   npm run engines -- /opt/redis8/bin /opt/redis62    once more with those of each folder
+//   npm run engines                                    uses the redis-server and valkey-server on the PATH
+//   npm run engines -- /opt/redis8/bin /opt/redis62    also uses the servers in each of these directories
 
 import { spawn, spawnSync } from 'node:child_process';
 import { existsSync } from 'node:fs';
@@ -18,7 +18,7 @@ const onServers = [
   'test/long/existing-clients.long.js',
 ];
 const prefix = 'engine over ';
-/** Test files that run at the same time: most of their time they wait for servers. */
+/** The number of test files that run at the same time. They spend most of their time waiting for servers. */
 const AT_ONCE = 3;
 
 function versions(path) {
@@ -32,7 +32,8 @@ function versions(path) {
   });
 }
 
-// Counts the tests of each suite: in TAP they are indented, and end with the suite's own line.
+// Runs one test file and counts the tests of each suite. In TAP output, the tests are indented and are followed by the
+// line of their suite.
 async function run(file, path) {
   const args = ['--test-reporter=tap', `--test-name-pattern=/^${prefix}/`, join(root, 'dist', file)];
   const child = spawn(process.execPath, args, {
@@ -62,7 +63,7 @@ const wrong = folders.find(
   (folder) => !existsSync(join(folder, 'redis-server')) && !existsSync(join(folder, 'valkey-server')),
 );
 if (wrong !== undefined) {
-  console.error(`${wrong} has neither redis-server nor valkey-server: give the folder that contains them.`);
+  console.error(`${wrong} contains neither redis-server nor valkey-server. Pass a directory that does.`);
   process.exit(2);
 }
 const jobs = ['', ...folders].flatMap((folder) => {
@@ -70,7 +71,7 @@ const jobs = ['', ...folders].flatMap((folder) => {
   const files = folder === '' ? [...own, ...onServers] : onServers;
   return files.map((file) => ({ file, path }));
 });
-/** Each job waits for the one that is AT_ONCE before it. */
+/** Each job starts when the job AT_ONCE places before it has finished. */
 const results = [];
 for (const [i, { file, path }] of jobs.entries())
   results.push(Promise.resolve(results[i - AT_ONCE]).then(() => run(file, path)));

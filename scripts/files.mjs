@@ -1,11 +1,11 @@
-// Finds files in the folders of the checkout that have sources.
+// Lists the files of a directory tree, leaving out installed packages and build output.
 
 import { existsSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
 
 const ignored = new Set(['.git', 'node_modules', 'dist', 'coverage']);
 
-/** Sorted paths below `folder`, with `/`, that end in one of `suffixes`. A missing folder has none. */
+/** Returns the sorted paths below `folder` that end in one of `suffixes`. They are relative and separated by `/`. */
 export function globFiles(folder, ...suffixes) {
   if (!existsSync(folder)) return [];
   const found = [];

@@ -1,8 +1,9 @@
-// `npm run lockfile`: completes package-lock.json after a dependency changed.
+// `npm run lockfile` completes package-lock.json after a dependency has changed.
 //
-// Some packages have a native part for each platform, as optional dependencies. If a registry serves only some of the
-// platforms, npm leaves the others out of the lockfile, and `npm ci` then refuses it. This adds the missing entries:
-// the version comes from the parent package, the platform from the name. Nothing is installed or downloaded.
+// Some packages have a native binary for each platform, which they list as optional dependencies. If a registry serves
+// only some of the platforms, npm leaves the others out of the lockfile, and `npm ci` then rejects the lockfile. This
+// script adds the missing entries. It takes the version from the parent package and the platform from the package's
+// name, so it downloads nothing.
 
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -40,14 +41,14 @@ if (added.length > 0) {
   lock.packages = Object.fromEntries(sorted);
   writeFileSync(file, `${JSON.stringify(lock, null, 2)}\n`);
 }
-process.stdout.write(`${added.length} platform packages added to package-lock.json\n`);
+process.stdout.write(`Added ${added.length} platform packages to package-lock.json.\n`);
 
 function entry(name, version, parent) {
   const words = name.split(/[/-]/);
   const os = systems.find((system) => words.includes(system));
   const cpu = processors.find((processor) => words.includes(processor));
   if (!/^\d/.test(version) || !os || !cpu) {
-    throw new Error(`${name}@${version}: its platform or exact version is unknown, add it by hand.`);
+    throw new Error(`The platform or exact version of ${name}@${version} is unknown. Add its entry by hand.`);
   }
   const libc = words.includes('musl') ? ['musl'] : words.includes('gnu') ? ['glibc'] : undefined;
   return {

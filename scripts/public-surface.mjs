@@ -1,6 +1,6 @@
 // Lists the public names of Nuthatch: exports, commands, flags, variables, CONFIG parameters, metrics and INFO fields.
 //
-//   node scripts/public-surface.mjs      writes test/golden/public-surface.txt; build first
+//   node scripts/public-surface.mjs      writes test/golden/public-surface.txt (run `npm run build` first)
 //
 // test/project/public-surface.test.ts compares the list with the product, so that no public name changes unnoticed.
 
@@ -12,7 +12,7 @@ import { promisify } from 'node:util';
 
 const golden = 'test/golden/public-surface.txt';
 
-/** Reads the build in `root`. */
+/** Returns the list of public names for the built checkout in `root`. */
 export async function publicSurface(root) {
   const load = (path) => import(pathToFileURL(join(root, 'dist', path)));
   const [{ clientErrors }, { startNode }, { commandTable }, { optionNames }, metrics] = await Promise.all(
@@ -62,10 +62,10 @@ export async function publicSurface(root) {
 
 const envName = (name) => name.toUpperCase().replaceAll('-', '_');
 
-/** False for INFO fields whose names depend on the traffic: those of commands, databases and errors. */
+/** Returns false for the INFO fields whose names depend on the traffic: those of commands, databases and errors. */
 const isFixed = (name) => !/^(cmdstat|latency_percentiles|db\d+|errorstat)/.test(name);
 
-/** The commands in the help, with their flags. */
+/** Extracts the commands and their flags from the help text. */
 function commandLines(help) {
   const lines = [];
   let usage = '';
@@ -84,7 +84,7 @@ function sections(names) {
     .join('\n');
 }
 
-/** The names that a declaration file exports: `Cache`, `Cache.getOrLoad`, ... */
+/** Returns the names that a declaration file exports, with their members, such as `Cache` and `Cache.getOrLoad`. */
 function exportsOf(file) {
   return [...exportedNames(file)].flatMap(([name, [place, local]]) => [
     name,
@@ -92,7 +92,7 @@ function exportsOf(file) {
   ]);
 }
 
-/** For each public name, the file and the name of its declaration. */
+/** Maps each exported name to the file that declares it and to its name in that file. */
 function exportedNames(file) {
   const found = new Map();
   for (const [, list, from] of declarationsIn(file).matchAll(

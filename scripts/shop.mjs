@@ -1,7 +1,7 @@
-// The shop of demo/shop for `npm start`: installs it when its lockfile changed, and runs it as a child process
-// that sends its figures over an IPC channel. The shop ends with this process, since the channel closes.
+// Installs and runs the demo shop in demo/shop for `npm start`. The shop is a child process that sends its statistics
+// over an IPC channel. When this process exits, the channel closes and the shop exits too.
 //
-//   node scripts/shop.mjs     only installs it
+//   node scripts/shop.mjs     installs the shop without running it
 
 import { spawn } from 'node:child_process';
 import { join } from 'node:path';
@@ -10,26 +10,27 @@ import { Display } from '../demo/shop/display.mjs';
 import { install, root } from './setup.mjs';
 
 const folder = join(root, 'demo', 'shop');
-/** Its packages are some 50 MB. */
+/** The limit is generous because the packages of the shop take about 50 MB. */
 const installLimitMs = 180_000;
 
-/** Returns a message if it cannot be installed. */
-export function installCatalog() {
+/** Installs the packages of the shop unless they are up to date. Returns a message if that fails. */
+export function installShop() {
   try {
-    install(folder, 'the example shop', { timeoutMs: installLimitMs });
+    install(folder, 'the demo shop', { timeoutMs: installLimitMs });
     return undefined;
   } catch (error) {
-    // The first line of npm that is a sentence.
+    // Skip the lines in which npm prints only an error code or a path, and take the first explanation.
     const why = /npm error (?!(?:code|syscall|errno|path) )(\S.*)/.exec(error.message)?.[1];
-    return `The example shop is not installed: ${why ?? error.message}\nThe cache starts without it. With a network, npm start installs it.`;
+    return `The demo shop could not be installed: ${why ?? error.message}\nThe cache starts without it. Run npm start again when the network is available.`;
   }
 }
 
 /**
- * Runs the shop on the cache at `cacheUrl` and shows its figures. Returns `stop`, and `showBelow` for a text below the
- * figures: a function of the space that is left, `(columns, rows) => text`.
+ * Runs the shop on the cache at `cacheUrl` and displays its statistics. Returns two functions: `stop` stops the shop,
+ * and `showBelow` displays more text below the statistics. `showBelow` takes a function `(columns, rows) => text`,
+ * which receives the space that is left in the terminal.
  */
-export function startCatalog(cacheUrl, { isBlock }) {
+export function startShop(cacheUrl, { isBlock }) {
   const shop = spawn(process.execPath, [join(folder, 'main.mjs')], {
     cwd: folder,
     env: { ...process.env, CACHE_URL: cacheUrl },
@@ -54,7 +55,7 @@ export function startCatalog(cacheUrl, { isBlock }) {
     if (isStopping) return;
     isStopping = true;
     display.hide();
-    process.stdout.write(`the shop has ended (${how}); the cache still runs\n`);
+    process.stdout.write(`The shop has exited (${how}). The cache is still running.\n`);
   }
 
   const stop = () => {
@@ -65,7 +66,7 @@ export function startCatalog(cacheUrl, { isBlock }) {
 }
 
 if (process.argv[1] === fileURLToPath(import.meta.url)) {
-  const problem = installCatalog();
+  const problem = installShop();
   if (problem !== undefined) {
     process.stderr.write(`${problem}\n`);
     process.exitCode = 1;

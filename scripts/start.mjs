@@ -1,19 +1,20 @@
-// `npm start`: prepares the checkout, then runs `nuthatch up` on free ports, with the example shop on the cluster.
+// `npm start` prepares the checkout, runs `nuthatch up` on free ports, and starts the demo shop on that cluster.
 //
-//   npm start -- --shards 2     further arguments for the command
-//   npm start -- --no-shop      the cluster alone
-//   npm start -- --lone         one node, with the options of `nuthatch start`
-//   LOAD=500 npm start          a setting of the shop
+//   npm start -- --shards 2     passes more arguments to `nuthatch up`
+//   npm start -- --no-shop      starts only the cluster
+//   npm start -- --lone         starts a standalone node, and accepts the options of `nuthatch start`
+//   LOAD=500 npm start          changes a setting of the shop
 //
-// The command runs in this process; the nodes, the shop, its load and its database are child processes. A signal to npm
-// reaches only the shell in which npm runs scripts, so the cluster stops when that shell is gone.
+// The nuthatch command runs in this process. The nodes, the shop, its traffic generator and its database are child
+// processes. A signal that is sent to npm reaches only the shell in which npm runs this script, so the script watches
+// that shell and stops the cluster when the shell has exited.
 
 import { subscribe } from 'node:diagnostics_channel';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { root, setup } from './setup.mjs';
 
-/** How often to check that the shell of npm still runs. */
+/** How often the script checks that npm's shell is still running. */
 const parentCheckMs = 200;
 const parent = process.ppid;
 const program = join(root, 'bin', 'nuthatch.mjs');
@@ -21,21 +22,25 @@ const [noShop, lone] = ['--no-shop', '--lone'];
 const args = process.argv.slice(2).filter((arg) => arg !== noShop && arg !== lone);
 const isLone = process.argv.includes(lone);
 const asksHelp = args.some((arg) => arg === '--help' || arg === '-h');
-/** A default that leaves enough memory for the shop and its database beside six nodes. */
+/** This default leaves enough memory for the shop and its database next to six nodes. */
 const memory = ['--max-memory', '128mb'];
 const cluster = ['--shards', '3', '--replicas', '1', ...memory];
 
-const help = `npm start [-- options]: a cluster on free ports, with the example shop on it
+const help = `Usage: npm start [-- options]
 
-  --no-shop     the cluster alone
-  --lone        one node instead; its options are those of nuthatch start
+Starts a cluster on free ports, and the demo shop on that cluster.
 
-  PORT          variable: port of the shop, 8080 unless that is taken
-  LOAD          variable: requests a second that the shop sends to itself
-  CACHE_URL     variable: another cache for the shop
-  DATABASE_URL  variable: another database for the shop, postgres://...
+  --no-shop     Start only the cluster.
+  --lone        Start a standalone node instead, with the options of nuthatch start.
 
-The other options are those of this command:
+These environment variables configure the shop:
+
+  PORT          The port of the shop. The default is 8080, if that port is free.
+  LOAD          The number of requests per second that the shop sends to itself.
+  CACHE_URL     The URL of another cache for the shop to use.
+  DATABASE_URL  The postgres:// URL of another database for the shop to use.
+
+All other options are passed to the following command.
 
 `;
 
@@ -43,40 +48,42 @@ try {
   setup();
   if (asksHelp) process.stdout.write(help);
   const hasShop = !asksHelp && !process.argv.includes(noShop) && (await addShop());
-  // The shop shows its figures where the node would show its traffic.
+  // The shop displays its statistics where the node would otherwise display its status line.
   const status = hasShop ? [] : ['--status'];
   const command = isLone
     ? ['start', '--free-port', ...memory, ...status]
     : ['up', '--free-ports', ...cluster];
   process.argv = [process.execPath, program, ...command, ...args];
-  if (process.env.npm_lifecycle_event === 'start') endWithParent();
+  if (process.env.npm_lifecycle_event === 'start') stopWithParent();
   await import(pathToFileURL(program).href);
 } catch (error) {
   process.stderr.write(`${error.message}\n`);
   process.exitCode = 1;
 }
 
-/** Starts the shop as soon as the cache listens. Returns false if it cannot be installed. */
+/** Arranges for the shop to start as soon as the cache is listening. Returns false if the shop cannot be installed. */
 async function addShop() {
-  const { installCatalog, startCatalog } = await import('./shop.mjs');
-  const problem = installCatalog();
+  const { installShop, startShop } = await import('./shop.mjs');
+  const problem = installShop();
   if (problem !== undefined) {
     process.stderr.write(`${problem}\n`);
     return false;
   }
   subscribe('nuthatch:listening', (cache) => {
     const own = process.env.CACHE_URL || undefined;
-    if (own !== undefined) process.stdout.write('the shop uses the cache in CACHE_URL, not this one\n');
-    // The status line of the node, and a JSON log, which bypasses the stdout of this process, would overwrite a block.
+    if (own !== undefined)
+      process.stdout.write('The shop uses the cache in CACHE_URL instead of this one.\n');
+    // The shop normally redraws its statistics in place, as a block. The node's status line would overwrite that
+    // block, and so would a JSON log, which bypasses process.stdout.
     const isBlock = !isLone || !args.some((arg) => /--status|json/.test(arg));
-    const shop = startCatalog(own ?? urlsOf(cache), { isBlock });
+    const shop = startShop(own ?? urlsOf(cache), { isBlock });
     subscribe('nuthatch:status', shop.showBelow);
     for (const signal of ['SIGINT', 'SIGTERM']) process.once(signal, shop.stop);
   });
   return true;
 }
 
-/** Uses the loopback address if the node listens on all addresses. */
+/** Returns the URLs of the nodes, separated by commas. A wildcard address is replaced by the loopback address. */
 function urlsOf({ host, port, ports = [port], password }) {
   const name = host === '0.0.0.0' ? '127.0.0.1' : host === '::' ? '::1' : host;
   const user = password === '' ? '' : `:${encodeURIComponent(password)}@`;
@@ -84,17 +91,17 @@ function urlsOf({ host, port, ports = [port], password }) {
 }
 
 /**
- * Detects by the parent process id that the shell is gone. Sends one signal, since a second one would skip the clean
- * shutdown.
+ * Stops this process when npm's shell has exited, which shows as a change of the parent process id. It sends only one
+ * signal, because a second one would skip the graceful shutdown.
  */
-function endWithParent() {
+function stopWithParent() {
   const check = setInterval(() => {
     if (process.ppid === parent) return;
     clearInterval(check);
     process.kill(process.pid, 'SIGTERM');
   }, parentCheckMs);
   check.unref();
-  // By then the command has its own signal handlers.
+  // The command has installed its own signal handlers by the time it is listening.
   subscribe('nuthatch:listening', () => {
     for (const signal of ['SIGINT', 'SIGTERM']) process.on(signal, () => clearInterval(check));
   });

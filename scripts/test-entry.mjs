@@ -1,13 +1,14 @@
-// Runs the compiled test files given as arguments, in one process.
+// Runs the compiled test files that are passed as arguments, all in this process. It works in two steps:
 //
-//   load a.test.js ──> its calls of test(), before(), ... are recorded     one file after another
-//   all are loaded ──> describe('a.test.js', () => the recorded calls)     one suite for each file
+//   1. It loads one file after another, and records their calls of test(), before() and so on.
+//   2. It replays the calls of each file inside a describe() that is named after the file.
 //
-// Otherwise a `before` at the top of one file would run for the tests of all files, and tests would start while their
-// file is still loading. A default import of node:test is not recorded. A file that cannot be loaded becomes a failed
-// test.
+// Without this, a `before` at the top of one file would run for the tests of all files, and tests would start while
+// their file is still loading. Calls through a default import of node:test are not recorded. A file that cannot be
+// loaded becomes a failed test.
 //
-// A beat on descriptor 3 shows the parent that the process is not computing. On SIGTERM it prints what is still open.
+// A heartbeat on file descriptor 3 tells the parent that the event loop is not blocked. On SIGTERM, the process prints
+// the resources that are still open.
 
 import { writeSync } from 'node:fs';
 import { createRequire, syncBuiltinESMExports } from 'node:module';
@@ -22,8 +23,9 @@ const require = createRequire(import.meta.url);
 const asyncHooks = require('node:async_hooks');
 const { createHook, executionAsyncId, executionAsyncResource } = asyncHooks;
 
-// With an async hook node:test follows every promise, to know to which test a new test or an uncaught error belongs. That
-// doubles the CPU time of many tests. Here tests run one after another, so they belong to the last one that began.
+// node:test installs an async hook that tracks every promise, to find the test to which a new test or an uncaught error
+// belongs. That doubles the CPU time of many tests. Our tests run one after another, so we replace the hook and
+// attribute everything to the test that started last.
 let running;
 let assign;
 asyncHooks.createHook = ({ init }) => {
@@ -35,7 +37,7 @@ const nodeTest = require('node:test');
 asyncHooks.createHook = createHook;
 
 const { describe, test } = nodeTest;
-/** The calls of the file that is loading; undefined if there is none. */
+/** The recorded calls of the file that is loading, or undefined while no file is loading. */
 let kept;
 
 process.on('SIGTERM', () => {
@@ -75,7 +77,7 @@ async function load(file) {
   return calls;
 }
 
-/** Records the calls of a function while a file loads, and passes them on otherwise. */
+/** Wraps a function of node:test so that calls are recorded while a file is loading, and passed through otherwise. */
 function recording(register) {
   return new Proxy(register, {
     apply(target, self, given) {
@@ -91,7 +93,10 @@ function recording(register) {
   });
 }
 
-/** The function of a test, suite or hook, which says that it begins. node:test also looks at its length. */
+/**
+ * Wraps the body of a test, suite or hook so that it is noted as running when it starts. A proxy keeps the function's
+ * `length`, from which node:test decides whether to pass a callback.
+ */
 function noticed(body) {
   return new Proxy(body, {
     apply(target, self, args) {

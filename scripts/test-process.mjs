@@ -1,11 +1,11 @@
-// Runs compiled test files in a process of their own and counts the results.
+// Runs compiled test files in a child process and counts the results.
 //
 //   runTestProcess(files, limits) -> { passed, failures, skips, output, seconds }
 //
-// These are failures too: a process that crashes, a file without tests, a skip without a reason, a test that never
-// ends, and a process that does not exit after its last test. Descriptor 3 shows which: the reporter writes a line for
-// each event, and the entry a beat while the process does not compute. A beat without a running test means that
-// something was left open.
+// Besides failed tests, these count as failures: a process that crashes, a file without tests, a skip without a reason,
+// a test that never finishes, and a process that does not exit after its last test. The child reports on file
+// descriptor 3. There test-reporter.mjs writes a line for each test event, and test-entry.mjs writes a heartbeat while
+// the event loop is free. Heartbeats without a running test mean that a test has left something open.
 
 import { spawn } from 'node:child_process';
 import { dirname, join } from 'node:path';
@@ -15,19 +15,16 @@ import { fileURLToPath } from 'node:url';
 const scripts = dirname(fileURLToPath(import.meta.url));
 const watchIntervalMs = 500;
 const beatLimitMs = 3_000;
-/** Until the first event: for Node.js itself, and a first test that computes. */
+/** The time allowed until the first event. It covers the start of Node.js and a first test that blocks the event loop. */
 const startLimitMs = 180_000;
 const killDelayMs = 3_000;
 const maxOutputChars = 4_000_000;
 
 /**
- * Runs `files` in one process. `testLimitMs` limits the time between two events, `idleLimitMs` that without a running
- * test. `sourceOf` returns the source of a file, since source maps put that into events.
+ * Runs `files` in one process. `testLimitMs` is the longest time allowed between two test events, and `idleLimitMs` is
+ * the longest time that the process may stay alive without running a test.
  */
-export async function runTestProcess(
-  files,
-  { testLimitMs, idleLimitMs = 20_000, sourceOf = (file) => file },
-) {
+export async function runTestProcess(files, { testLimitMs, idleLimitMs = 20_000 }) {
   const start = performance.now();
   const run = new Run(files);
   const child = spawnTests(files);
@@ -57,12 +54,12 @@ function spawnTests(files) {
   const reporter = join(scripts, 'test-reporter.mjs');
   const args = [
     '--enable-source-maps',
-    // Fewer garbage collections.
+    // A larger young generation needs fewer garbage collections.
     '--max-semi-space-size=64',
     `--test-reporter=${reporter}`,
     '--test-reporter-destination=stdout',
   ];
-  // With this variable, tests that start node:test would count as a part of this run.
+  // If the child inherited this variable, node:test would behave as a part of an outer test run.
   const { NODE_TEST_CONTEXT: _, ...env } = process.env;
   return spawn(process.execPath, [...args, join(scripts, 'test-entry.mjs'), ...files], {
     stdio: ['ignore', 'pipe', 'pipe', 'pipe'],
@@ -70,7 +67,7 @@ function spawnTests(files) {
   });
 }
 
-/** The state of one process, from its events. */
+/** Tracks the state of one test process from the events that it sends. */
 class Run {
   passed = 0;
   failures = [];
@@ -91,7 +88,7 @@ class Run {
     this.#title = files.length === 1 ? files[0] : `${files.length} files in one process`;
   }
 
-  /** Takes a line of the reporter or the entry. */
+  /** Handles one event from test-reporter.mjs or test-entry.mjs. */
   take(event) {
     const now = performance.now();
     if (!this.#hasStarted) this.#lastProgress = now;
@@ -119,14 +116,14 @@ class Run {
       this.failures.push({
         name: skipped,
         file,
-        error: 'skipped without a reason: say what is missing and how to get it',
+        error: 'The test was skipped without a reason. Say what is missing and how to get it.',
       });
   }
 
-  /** True if there was no progress for too long, which is then recorded as a failure. */
+  /** Returns true, and records a failure, if the process has made no progress for too long. */
   isStuck(testLimitMs, idleLimitMs) {
     const now = performance.now();
-    // Before the first test the process may wait in `before`.
+    // Before its first test, the process may be waiting in a `before` hook.
     const isBetweenTests = this.#seen.size > 0 && this.#running.size === 0;
     const waitsForNothing = isBetweenTests && now - this.#lastBeat < beatLimitMs;
     const testOrStartMs = this.#hasStarted ? testLimitMs : startLimitMs;
@@ -135,29 +132,29 @@ class Run {
     const after = `for ${Math.round(limitMs / 1000)} s`;
     this.failures.push(
       waitsForNothing
-        ? { name: this.#title, error: `does not exit and runs no test ${after}: close what the tests opened` }
-        : { name: this.#runningNames() || this.#title, error: `ended no test ${after}: it hangs` },
+        ? { name: this.#title, error: `The process has been idle ${after}. Close what the tests opened.` }
+        : { name: this.#runningNames() || this.#title, error: `No test has finished ${after}.` },
     );
     return true;
   }
 
-  /** Adds the failures that only the end of the process shows. */
+  /** Records the failures that can be detected only after the process has exited. */
   finish(code, signal) {
-    // Without tests node:test sends no end.
+    // node:test sends no final event if there were no tests.
     const ranNothing = this.#drained && this.#seen.size === 0;
     if (this.failures.length === 0 && !this.#ended && !ranNothing) {
       const during = this.#running.size > 0 ? ` during ${this.#runningNames()}` : '';
       this.failures.push({
         name: this.#title,
-        error: `the process ended early${during} (${signal ?? `code ${code}`})`,
+        error: `The process exited early${during} (${signal ?? `code ${code}`}).`,
       });
     }
     if (this.failures.length === 0 && code !== 0) {
-      this.failures.push({ name: this.#title, error: `the process ended with code ${code}` });
+      this.failures.push({ name: this.#title, error: `The process exited with code ${code}.` });
     }
     for (const file of this.#ended || ranNothing ? this.#files : []) {
       if (!this.#seen.has(file))
-        this.failures.push({ name: 'holds no test', file, error: 'write one, or remove the file' });
+        this.failures.push({ name: 'the file has no tests', file, error: 'Add a test, or remove the file.' });
     }
   }
 

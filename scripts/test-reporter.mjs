@@ -1,9 +1,13 @@
-// Writes each event of node:test as a line of JSON to descriptor 3, for test-process.mjs.
+// A node:test reporter that writes each event as a line of JSON to file descriptor 3, where test-process.mjs reads it.
 //
-// Lines: {started}, {passed}, {failed, error}, {skipped, reason}, {left} (a suite), {stray}, and {ended: true} at the
-// end. All but the last two have {file, id}. The top suites are the test files and run one after another, so the last
-// one that started is the file of the events after it. An error after its test ended is only a diagnostic of node:test,
-// but a failure here.
+//   {started}, {passed}, {failed, error}, {skipped, reason}    A test has started or finished.
+//   {left}                                                     A suite has finished.
+//   {stray}                                                    An error occurred after its test had finished.
+//   {ended: true}                                              The run is over.
+//
+// Every line except the last also has `file` and `id`. The top-level suites are the test files, and they run one after
+// another, so an event belongs to the file that started last. node:test treats a stray error as a mere diagnostic, but
+// our runner counts it as a failure.
 
 import { writeSync } from 'node:fs';
 import { inspect } from 'node:util';

@@ -1,25 +1,25 @@
-// `npm test`: prepares the checkout and runs all tests, or those whose path contains an argument.
+// `npm test` prepares the checkout and runs the tests.
 //
-//   npm test                    all *.test.ts and *.test.mjs files; the unit tests of each layer share a process
-//   npm test -- store resp      only files whose path contains "store" or "resp"
-//   npm run test:long           test/long/*.long.ts, one process each, and *.memory.test.ts
+//   npm test                    runs the *.test.ts and *.test.mjs files
+//   npm test -- store resp      runs only the files whose path contains "store" or "resp"
+//   npm run test:long           runs test/long/*.long.ts, each in its own process, and the *.memory.test.ts files
 //
-// The sources decide which tests there are, so old files in dist/ are not run. The last line is always `N passed, N
-// failed, N skipped`. The exit code is 0 only if at least one test ran and none failed. `--verbose` prints the output
-// of passing tests.
+// The runner looks for tests among the sources, so it ignores leftover files in dist/. Its last line is always
+// `N passed, N failed, N skipped`. The exit code is 0 only if there was at least one test and none failed. `--verbose`
+// also prints the output of tests that pass.
 
 import { basename, join, relative, sep } from 'node:path';
 import { globFiles } from './files.mjs';
 import { root, setup } from './setup.mjs';
 import { runTestProcess } from './test-process.mjs';
 
-/** More than a small machine has cores, since half of the processes wait. */
+/** This is more than a small machine has cores, because about half of the processes are waiting at any time. */
 const PROCESSES = 6;
-/** Long tests also wait half of the time. */
+/** The number of long tests that run at the same time. They also wait about half of the time. */
 const LONG_PROCESSES = 3;
-/** For the tests in test/. With one for each file, loading the sources would take 0.7 s of CPU time each. */
+/** The files in test/ share this many processes, because each process spends 0.7 s of CPU time loading the sources. */
 const SHARED_PROCESSES = 12;
-/** Folders with so many tests that they have a process of their own. */
+/** These directories have so many tests that each gets its own process. */
 const LARGE_PARTS = ['src/client/drivers', 'src/client/routing', 'src/server/cluster', 'test/sim'];
 const unitLimitMs = 120_000;
 const processLimitMs = 180_000;
@@ -29,17 +29,17 @@ const options = process.argv.slice(2).filter((word) => word.startsWith('--'));
 const filters = process.argv.slice(2).filter((word) => !word.startsWith('--'));
 const unknown = options.find((word) => word !== '--long' && word !== '--verbose');
 const total = { passed: 0, failed: 0, skipped: 0 };
-/** Skipped tests by their reason. */
+/** The names of the skipped tests, grouped by the reason for skipping them. */
 const skipped = new Map();
 
 try {
   if (unknown)
-    throw new Error(`unknown option ${unknown}: there are --long and --verbose, all else filters by path`);
+    throw new Error(`Unknown option ${unknown}. Use --long, --verbose, or a part of a test's path.`);
   setup();
   if (options.includes('--long')) await runLong();
   else await runAll();
   if (total.passed + total.failed + total.skipped === 0)
-    throw new Error(`no test matches ${filters.join(' ') || 'anything'}`);
+    throw new Error(`No test matches ${filters.join(' ') || 'anything'}.`);
 } catch (error) {
   total.failed++;
   process.stdout.write(`${error.message}\n`);
@@ -64,7 +64,7 @@ function runLong() {
   return runEach(memory.length > 0 ? [...jobs, jobOf(memory, longLimitMs)] : jobs, LONG_PROCESSES);
 }
 
-/** Measurements of the heap, which collect garbage many times. */
+/** These tests measure the heap. They force many garbage collections, so they run with the long tests. */
 function memoryTests() {
   return find('src', '.memory.test.ts');
 }
@@ -78,7 +78,8 @@ function sharedJobs() {
 }
 
 /**
- * A process for each layer, since one with all tests is slow. Few files share one, since each takes a second to start.
+ * Creates one job for each layer, because a single process for all unit tests is slow. A small selection of files
+ * shares one process instead, because each process takes a second to start.
  */
 function unitJobs(files) {
   const titleOf = (file) => (files.length < 40 ? 'unit tests' : partOf(shown(file)));
@@ -89,7 +90,7 @@ function unitJobs(files) {
   }));
 }
 
-/** src/base for src/base/x.test.ts, bench for bench/load/x.test.ts. */
+/** Returns the group of a test: src/base for src/base/x.test.ts, and bench for bench/load/x.test.ts. */
 function partOf(path) {
   const large = LARGE_PARTS.find((part) => path.startsWith(join(part, sep)));
   if (large !== undefined) return large;
@@ -121,7 +122,7 @@ function find(folder, suffix) {
     .map(compiledOf);
 }
 
-/** dist/base/x.test.js for src/base/x.test.ts, dist/test/x.test.js for test/x.test.ts. Examples are not compiled. */
+/** Maps src/base/x.test.ts to dist/base/x.test.js, and test/x.test.ts to dist/test/x.test.js. An .mjs file runs as is. */
 function compiledOf(path) {
   if (path.endsWith('.mjs')) return join(root, path);
   return join(root, 'dist', path.replace(/^src\//, '').replace(/\.ts$/, '.js'));
@@ -132,7 +133,7 @@ function sourceOf(file) {
   return join(root, /^(test|bench|demo)\//.test(path) ? path : join('src', path));
 }
 
-/** The source of a test, relative to the checkout. */
+/** Returns the path of a test's source file, relative to the checkout. */
 function shown(file) {
   return relative(root, file.startsWith(join(root, 'dist')) ? sourceOf(file) : file);
 }
@@ -147,7 +148,7 @@ function print(title, { passed, failures, skips, output, seconds }) {
     process.stdout.write(`\nfailed: ${file ? `${shown(file)}: ` : ''}${name}\n${indent(error)}\n`);
   }
   const cancelled = failures.length - shownFailures.length;
-  if (cancelled > 0) process.stdout.write(`\n${cancelled} more were cancelled, since their suite failed\n`);
+  if (cancelled > 0) process.stdout.write(`\n${cancelled} more were cancelled because their suite failed.\n`);
   for (const { name, reason } of skips) skipped.set(reason, [...(skipped.get(reason) ?? []), name]);
   const state = failures.length > 0 ? 'FAILED' : 'ok';
   process.stdout.write(`${state} ${title}: ${passed} tests, ${seconds.toFixed(1)} s\n`);

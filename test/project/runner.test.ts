@@ -64,7 +64,7 @@ describe('the test runner', { concurrency: 4 }, () => {
   });
 
   const faults: [name: string, body: string, says: RegExp][] = [
-    ['a file without tests', '', /holds no test/],
+    ['a file without tests', '', /the file has no tests/],
     ['a file that does not load', "throw new Error('at load');", /at load/],
     ['a skip without a reason', "test('a', (t) => t.skip());", /skipped without a reason/],
     [
@@ -72,14 +72,14 @@ describe('the test runner', { concurrency: 4 }, () => {
       "test('a', () => new Promise(() => setTimeout(() => { throw new Error('why') })));",
       /^a: Error: why/,
     ],
-    ['a promise nobody waited for', "test('a', () => { Promise.reject(new Error('stray')); });", /stray/],
+    ['an unhandled rejection', "test('a', () => { Promise.reject(new Error('stray')); });", /stray/],
     ['an error after the end', "test('a', () => { setTimeout(() => { throw new Error('late') }) });", /late/],
-    ['an early exit', "test('a', () => process.exit(0)); test('b', () => {});", /ended early/],
+    ['an early exit', "test('a', () => process.exit(0)); test('b', () => {});", /exited early/],
     [
-      'a test that waits for nothing',
+      'a test that waits for a promise that never settles',
       "test('a', () => new Promise(() => {}));",
-      // The second text is that of newer versions of Node.js.
-      /Promise resolution is still pending|ended no test for/,
+      // Newer versions of Node.js do not detect this themselves, so the runner's time limit applies.
+      /Promise resolution is still pending|No test has finished for/,
     ],
   ];
 
@@ -113,13 +113,13 @@ describe('the test runner', { concurrency: 4 }, () => {
     assert.equal(passed, 2);
   });
 
-  it('ends a test that hangs, and names it', async () => {
+  it('stops a test that hangs, and names it', async () => {
     const hangs = file(
       "test('first', () => {}); test('endless', () => new Promise(() => setInterval(() => {}, 1000)));",
     );
     const { passed, failures } = await runTestProcess([hangs], { testLimitMs: 2_000 });
     assert.equal(passed, 1);
-    assert.deepEqual(failures, [{ name: 'endless', error: 'ended no test for 2 s: it hangs' }]);
+    assert.deepEqual(failures, [{ name: 'endless', error: 'No test has finished for 2 s.' }]);
   });
 
   it('names what a test has left open', async () => {
@@ -131,7 +131,7 @@ describe('the test runner', { concurrency: 4 }, () => {
       idleLimitMs: 1_500,
     });
     assert.equal(passed, 1);
-    assert.match(failures[0]?.error ?? '', /close what the tests opened/);
+    assert.match(failures[0]?.error ?? '', /Close what the tests opened/);
     assert.match(output, /still open: .*TCPServerWrap/);
   });
 });
