@@ -20,8 +20,9 @@ import {
   type TopologyNode,
 } from '../topology/index.js';
 import type { AgentMessage, AgentOptions, AgentOutbox, ClockReading } from './agent-options.js';
-import { EmbeddedRegister, type RegisterRole } from './consensus/embedded-register.js';
+import { EmbeddedRegister, type RegisterRole } from './consensus/consensus.js';
 import type { PositionedValue, ProposalOutcome } from './consensus/messages.js';
+import { type CallbackSources, StepCallbacks } from './consensus-callbacks.js';
 import { DuplicateNodeDetector } from './duplicate-nodes.js';
 import { type ClusterHealth, type PlanOptions, planDefaults } from './failover/cluster-health.js';
 import type { ExpiryReport } from './failover/expired-grants.js';
@@ -32,7 +33,6 @@ import { LeaseGrants } from './lease/lease-grants.js';
 import { WriteLease } from './lease/write-lease.js';
 import { Membership } from './membership/membership.js';
 import { isSwimMessage } from './membership/messages.js';
-import { type CallbackSources, StepCallbacks } from './register-callbacks.js';
 import type { Clocks } from './step.js';
 import { topologyKind, voterVersionOfBase } from './topology-kind.js';
 

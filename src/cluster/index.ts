@@ -7,9 +7,9 @@ export type {
   ClockReading,
 } from './agent-options.js';
 export { ClusterAgent } from './cluster-agent.js';
-export type { RegisterRole } from './consensus/embedded-register.js';
+export type { RegisterRole } from './consensus/consensus.js';
 export type { Outcome, ProposalOutcome } from './consensus/messages.js';
-export { READ_LEASE_GRACE_MS, ReadLeases } from './lease/replica-read-leases.js';
+export { READ_LEASE_GRACE_MS, ReadLeases } from './lease/near-cache-read-leases.js';
 export type { Claim, MemberState } from './membership/member.js';
 export { Membership } from './membership/membership.js';
 export type { SwimMessage } from './membership/messages.js';
@@ -20,6 +20,6 @@ export type { ReplicationMessage } from './replication/messages.js';
 export type { ReplicatedStore, StoreWalk } from './replication/store.js';
 export { DEFAULT_STOP_MS, GracefulStop, type StoppingNode } from './shard/graceful-stop.js';
 export { type HandedOver, HandOver } from './shard/hand-over.js';
+export { SharedKeys } from './shard/replicated-hot-keys.js';
 export { ShardCopy, type ShardCopyOptions } from './shard/shard-copy.js';
-export { SharedKeys } from './shard/shared-keys.js';
 export type { Clocks, Outbox } from './step.js';

@@ -44,5 +44,5 @@ export {
   type TlsProblem,
   tlsProblems,
 } from './connection/tls-options.js';
-export { makeFolder } from './data-directory/make-folder.js';
+export { makeFolder } from './data-directory/create-directory.js';
 export { type ClusterControl, type NodeTraffic, type RunningNode, startNode } from './node.js';

@@ -12,7 +12,7 @@ import { Listener } from './connection/listener.js';
 import type { Session } from './connection/session.js';
 import { type TlsOptions, tlsProblems } from './connection/tls-options.js';
 import { NodeRuntime } from './node-runtime.js';
-import { StopTime } from './stop-time.js';
+import { StopTime } from './shutdown-deadlines.js';
 
 /** Default time beyond `drainTimeoutMs`. */
 const BESIDES_DRAIN_MS = 25_000;

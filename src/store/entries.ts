@@ -11,6 +11,7 @@
 import { assert, type Block, copyBytes } from '../base/index.js';
 import { Arena } from './arena.js';
 import { Bodies } from './bodies.js';
+import { Lifetimes } from './expiry-list.js';
 import { KeyIndex } from './key-index.js';
 import {
   ATTRIBUTED,
@@ -33,7 +34,6 @@ import {
   type Ref,
   STATE,
 } from './layout.js';
-import { Lifetimes } from './lifetimes.js';
 import { LruOrder } from './lru-eviction-order.js';
 import type { PagesOptions } from './pages.js';
 

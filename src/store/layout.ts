@@ -58,7 +58,7 @@ export const EXPIRES = 1 << 26;
 export const LARGE = 1 << 27;
 export const ATTRIBUTED = 1 << 28;
 export const USED_IN_WALK = 1 << 29;
-/** The time of its last use is known: use-times.ts. */
+/** The time of its last use is known: last-access-times.ts. */
 export const MARKED = 1 << 30;
 export const WIDE = 1 << 31;
 /** The bits of STATE that the length of the header depends on, besides LARGE. */

@@ -10,8 +10,8 @@
  */
 import { assert } from '../base/index.js';
 import type { Arena } from './arena.js';
+import { UseTimes } from './last-access-times.js';
 import { MARKED, NEWER, OLDER, type Ref, STATE, USED_IN_WALK } from './layout.js';
-import { UseTimes } from './use-times.js';
 
 /** From `next` to `last`, both included; 0: nothing is left. */
 export interface LruWalk {

@@ -15,7 +15,7 @@ import {
   nodeProblems,
   topologyProblems,
   voterProblems,
-} from './topology-problems.js';
+} from './topology-validation.js';
 
 /** The changed topology has the same version as before. */
 export function applyChange(topology: Topology, change: TopologyChange): Topology | Refusal {

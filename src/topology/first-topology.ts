@@ -5,7 +5,7 @@
 import { placeFirst } from './placement.js';
 import { type Refusal, refusal } from './refusal.js';
 import type { LeaseTerms, Replica, Shard, Topology, TopologyNode } from './topology.js';
-import { MAX_REPLICAS, MAX_SHARDS, topologyProblems } from './topology-problems.js';
+import { MAX_REPLICAS, MAX_SHARDS, topologyProblems } from './topology-validation.js';
 import { chooseVoters } from './voter-choice.js';
 
 /** docs/internals.md explains the lease terms. */

@@ -2,7 +2,6 @@ export { applyChange, assertValid, changeTopology } from './apply-change.js';
 export { readChange } from './change-schema.js';
 export type { Change, TopologyChange } from './changes.js';
 export { checkedText, withChecksum } from './checksummed-text.js';
-export { Circle, MAX_OWNERS, POSITIONS } from './circle.js';
 export {
   aBoolean,
   aNumber,
@@ -18,6 +17,7 @@ export {
 } from './data-schema.js';
 export { type Deposal, deposals } from './deposals.js';
 export { type ClusterPlan, firstTopology, topologyDefaults } from './first-topology.js';
+export { Circle, MAX_OWNERS, POSITIONS } from './hash-ring.js';
 export { isIncarnation, isLaterLife, lifeNumber } from './incarnation.js';
 export { murmur3, murmur3Text } from './murmur3.js';
 export { withAddresses } from './node-names.js';
@@ -65,6 +65,7 @@ export {
   topologyName,
 } from './topology-diff.js';
 export { topologyHash } from './topology-hash.js';
+export { nodeFields } from './topology-schema.js';
 export {
   isNodeId,
   MAX_REPLICAS,
@@ -74,6 +75,5 @@ export {
   MAX_ZONE_LENGTH,
   nodeProblems,
   topologyProblems,
-} from './topology-problems.js';
-export { nodeFields } from './topology-schema.js';
+} from './topology-validation.js';
 export { chooseVoters, initiatorOf, voterCount } from './voter-choice.js';

@@ -14,7 +14,7 @@
  * in up to 24 ranges. Cost: up to 25 ms for a change; 0.2 s for 1,024 shards from nothing.
  */
 import { assert, SLOT_COUNT } from '../base/index.js';
-import { Circle, POSITIONS } from './circle.js';
+import { Circle, POSITIONS } from './hash-ring.js';
 import { slotRanges } from './slots.js';
 import type { Shard, SlotRange } from './topology.js';
 

@@ -18,7 +18,7 @@ import {
   type Shard,
   type Topology,
 } from './topology.js';
-import { MAX_REPLICAS } from './topology-problems.js';
+import { MAX_REPLICAS } from './topology-validation.js';
 
 /** Returns the changed topology, or why the change is refused, as all functions here do. */
 export function withShardChange(topology: Topology, change: ShardChange): Topology | string {

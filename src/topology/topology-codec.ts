@@ -10,8 +10,8 @@ import { assert } from '../base/index.js';
 import { aNumber, fields, readData } from './data-schema.js';
 import { isRefusal, type Refusal, refusal, shown } from './refusal.js';
 import type { Topology } from './topology.js';
-import { topologyProblems } from './topology-problems.js';
 import { topologyFields } from './topology-schema.js';
+import { topologyProblems } from './topology-validation.js';
 
 export const TOPOLOGY_FORMAT = 1;
 

@@ -8,8 +8,8 @@ import { type Refusal, refusal } from './refusal.js';
 import { slotOwners, slotRanges } from './slots.js';
 import type { NodeId, Shard, SlotRange, Topology, TopologyNode } from './topology.js';
 import { topologyHash } from './topology-hash.js';
-import { MAX_SHARDS, MAX_TOPOLOGY_NODES, topologyProblems } from './topology-problems.js';
 import { leaseSchema, nodeSchema, shardSchema, slotsSchema, votersSchema } from './topology-schema.js';
+import { MAX_SHARDS, MAX_TOPOLOGY_NODES, topologyProblems } from './topology-validation.js';
 
 export interface TopologyName {
   readonly version: number;

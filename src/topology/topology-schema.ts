@@ -1,8 +1,8 @@
-/** The fields of a topology, in the order of its text. Values are checked in topology-problems.ts. */
+/** The fields of a topology, in the order of its text. Values are checked in topology-validation.ts. */
 import { SLOT_COUNT } from '../base/index.js';
 import { aBoolean, aNumber, aString, fields, list, optional } from './data-schema.js';
 import type { LeaseTerms, NodeLife, Replica, Shard, SlotRange, TopologyNode } from './topology.js';
-import { MAX_REPLICAS, MAX_SHARDS, MAX_TOPOLOGY_NODES, MAX_VOTERS } from './topology-problems.js';
+import { MAX_REPLICAS, MAX_SHARDS, MAX_TOPOLOGY_NODES, MAX_VOTERS } from './topology-validation.js';
 
 export const lifeSchema = fields<NodeLife>({ node: aString, incarnation: aString });
 

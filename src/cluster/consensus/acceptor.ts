@@ -4,9 +4,9 @@
  * and the value is not sent again.
  */
 import type { NodeId } from '../../topology/index.js';
+import type { RegisterContext, Step } from './consensus-context.js';
 import type { Check, Publish, PublishAnswer } from './messages.js';
 import { isLater, isSamePosition, type Position, positionText } from './position.js';
-import type { RegisterContext, Step } from './register-context.js';
 import type { RegisterCallbacks } from './value-kind.js';
 import type { Pending } from './voter-state.js';
 

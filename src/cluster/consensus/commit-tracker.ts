@@ -6,10 +6,10 @@
 
 import { assert } from '../../base/index.js';
 import type { NodeId } from '../../topology/index.js';
+import type { RegisterContext, Step } from './consensus-context.js';
 import type { CommitMessage, PositionedValue } from './messages.js';
 import { registerTiming } from './options.js';
 import { isLater, type Position } from './position.js';
-import type { RegisterContext, Step } from './register-context.js';
 
 /** Every second question goes to a contact, since all voters that this node knows may have been replaced. */
 const QUESTIONS_PER_CONTACT = 2;
@@ -41,7 +41,7 @@ export class CommitTracker<V, C, D, R> {
     this.adopt(outbox);
   }
 
-  /** Committed values do not depend on earlier voters any more: see electorate.ts. */
+  /** Committed values do not depend on earlier voters any more: see quorum.ts. */
   protected withoutFormerVoters(positioned: PositionedValue<V>): PositionedValue<V> {
     return {
       ...positioned,

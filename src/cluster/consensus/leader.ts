@@ -8,13 +8,13 @@ import { assert } from '../../base/index.js';
 import type { NodeId } from '../../topology/index.js';
 import type { Acceptor } from './acceptor.js';
 import type { CommitTracker } from './commit-tracker.js';
-import type { Electorate } from './electorate.js';
+import type { RegisterContext, Step } from './consensus-context.js';
 import type { CheckAnswer, Content, PositionedValue } from './messages.js';
 import { registerTiming } from './options.js';
 import type { OwnProposals } from './own-proposals.js';
 import { isLater, isSamePosition, type Position, positionText } from './position.js';
 import { ProposalQueue, type Waiting } from './proposal-queue.js';
-import type { RegisterContext, Step } from './register-context.js';
+import type { Electorate } from './quorum.js';
 
 export interface VoterReport<R> {
   readonly report: R;

@@ -9,9 +9,9 @@
  */
 
 import type { NodeId } from '../../topology/index.js';
+import type { RegisterContext, Step } from './consensus-context.js';
 import type { Outcome, ProposalOutcome, Propose } from './messages.js';
 import { registerTiming } from './options.js';
-import type { RegisterContext, Step } from './register-context.js';
 
 /** A node has a few at a time. */
 const MAX_OPEN = 256;

@@ -3,10 +3,10 @@
  */
 
 import type { NodeId } from '../../topology/index.js';
+import type { RegisterContext, Step } from './consensus-context.js';
 import type { Outcome } from './messages.js';
 import { registerTiming } from './options.js';
 import type { OwnProposals } from './own-proposals.js';
-import type { RegisterContext, Step } from './register-context.js';
 import type { Verdict } from './value-kind.js';
 
 /** Each of 1,000 nodes may have one. More are refused. */

@@ -9,9 +9,9 @@
 import { assert } from '../../base/index.js';
 import type { NodeId } from '../../topology/index.js';
 import type { Outbox } from '../step.js';
-import { Electorate } from './electorate.js';
 import type { Base, PositionedValue, RegisterDisk } from './messages.js';
 import { isLater, type Position } from './position.js';
+import { Electorate } from './quorum.js';
 import type { ValueFacts } from './value-kind.js';
 
 /** If the disk is slower than this, the node neither votes nor accepts for a moment. */
@@ -131,7 +131,7 @@ export class VoterState<V> {
     return true;
   }
 
-  /** See electorate.ts. */
+  /** See quorum.ts. */
   electorateOf({ value, base }: Pick<PositionedValue<V>, 'value' | 'base'>): Electorate {
     return new Electorate([...this.#facts.votersOf(value), ...base.voterSets]);
   }

@@ -9,7 +9,7 @@
  */
 import { assert } from '../../base/index.js';
 import { isSameLife, type NodeId, type NodeLife } from '../../topology/index.js';
-import { READ_LEASE_GRACE_MS } from '../lease/replica-read-leases.js';
+import { READ_LEASE_GRACE_MS } from '../lease/near-cache-read-leases.js';
 import type { Clocks, Outbox } from '../step.js';
 import type { Backlog } from './backlog.js';
 import { batchBytesFor, windowBytesFor } from './batch-limits.js';

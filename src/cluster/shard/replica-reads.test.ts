@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { testRule } from '#test/sim/mutants/rule.testkit.js';
 import { READ_LEASE_MS } from '../../base/index.js';
-import { READ_LEASE_GRACE_MS } from '../lease/replica-read-leases.js';
+import { READ_LEASE_GRACE_MS } from '../lease/near-cache-read-leases.js';
 import { Pair } from './pair.testkit.js';
 
 function inSync(): Pair {

@@ -5,8 +5,8 @@
  */
 import { basename, dirname } from 'node:path';
 import type { Random } from '../../base/index.js';
-import { type FolderCalls, makeFolder } from './make-folder.js';
-import type { MetaFiles } from './meta-files.js';
+import type { MetaFiles } from './atomic-files.js';
+import { type FolderCalls, makeFolder } from './create-directory.js';
 
 /** The content of a file, whatever its name. */
 interface Inode {

@@ -4,7 +4,7 @@
  *   node writer-child.testkit.js FOLDER
  */
 import { writeSync } from 'node:fs';
-import { MetaFolder } from './meta-folder.js';
+import { MetaFolder } from './data-directory.js';
 import { stateOf } from './states.testkit.js';
 
 const meta = await MetaFolder.open(process.argv[2] as string);

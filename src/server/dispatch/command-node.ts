@@ -21,9 +21,9 @@ import type { Monitors } from '../observe/monitors.js';
 import type { Slowlog } from '../observe/slowlog.js';
 import type { Stats } from '../observe/stats.js';
 import type { PubSub } from '../pubsub/pubsub.js';
+import type { Waits } from './blocked-clients.js';
 import type { Command, CommandSet } from './command.js';
 import type { Pauses } from './pauses.js';
-import type { Waits } from './waits.js';
 
 /** Executes a request and writes its reply to `session.out`. `request` is reused afterwards. */
 export type Handler = (session: CommandSession, request: Request) => void;

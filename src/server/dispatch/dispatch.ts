@@ -20,10 +20,10 @@
  */
 import type { Request } from '../../resp/index.js';
 import { Mode, muteReplies, NodeMode, ReplyMode } from '../connection/session.js';
-import { absenceOf } from './absent-commands.js';
 import type { Command } from './command.js';
 import type { CommandSession } from './command-node.js';
 import { SPEAKS_OF_WRITES, Trait } from './command-traits.js';
+import { absenceOf } from './unsupported-commands.js';
 
 /** Larger requests and replies take noticeable time. */
 const LARGE_BYTES = 256 * 1024;

@@ -13,7 +13,7 @@ import { assert, Block } from '../../base/index.js';
 import type { Request } from '../../resp/index.js';
 import { type LoadLeases, MAX_KEY_BYTES, type Ref, type Store } from '../../store/index.js';
 import type { Session } from '../connection/session.js';
-import { KeyEvents } from './key-events.js';
+import { KeyEvents } from './keyspace-notifications.js';
 import type { Tracking } from './tracking.js';
 import type { Watches } from './watches.js';
 

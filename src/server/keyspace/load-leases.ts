@@ -8,7 +8,7 @@ import { randomBytes } from 'node:crypto';
 import { LoadLeases, type Store, type WakeReason } from '../../store/index.js';
 import type { Outbox } from '../connection/outbox.js';
 import { type Session, SessionLeases } from '../connection/session.js';
-import type { Waits } from '../dispatch/waits.js';
+import type { Waits } from '../dispatch/blocked-clients.js';
 
 const LEASE_SHARE = 1 / 32;
 const MIN_LEASE_BYTES = 256 * 1024;

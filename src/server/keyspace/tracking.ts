@@ -11,7 +11,7 @@
  * - A client that has read an entry with tags is sent the name of a tag when that is deleted or expired.
  * - A client may be told of keys that it no longer caches, but never misses a change of one that it does.
  * - Clients that confirm their messages by LEASE.PUSHES have a read lease: replies to deletes wait for them, also some
- *   time after their connection has closed. cluster/lease/replica-read-leases.ts knows for how long.
+ *   time after their connection has closed. cluster/lease/near-cache-read-leases.ts knows for how long.
  * - The session that executes a command gets its own invalidations after the reply; others get theirs at once.
  * - NOLOOP hides only keys that the client changed itself, not what its command expired or evicted from the table. With
  *   a read lease it hides a key only if the client remains its reader, as after LEASE.FILL. Otherwise others' deletes

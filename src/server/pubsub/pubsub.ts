@@ -12,8 +12,8 @@ import { freshBlocks, GlobPattern, ReplyWriter } from '../../resp/index.js';
 import type { Limits } from '../connection/limits.js';
 import type { Outbox } from '../connection/outbox.js';
 import { Mode, type Session } from '../connection/session.js';
-import type { KeyEventPublisher } from '../keyspace/key-events.js';
 import type { Keyspace } from '../keyspace/keyspace.js';
+import type { KeyEventPublisher } from '../keyspace/keyspace-notifications.js';
 import type { Stats } from '../observe/stats.js';
 import type { Publication } from './publication-codec.js';
 

@@ -2,9 +2,9 @@
 import type { NodeLife } from '#layers/topology';
 import { ClusterAgent } from '#src/cluster/cluster-agent.js';
 import { VoterState } from '#src/cluster/consensus/voter-state.js';
+import { StepCallbacks } from '#src/cluster/consensus-callbacks.js';
 import { Planner } from '#src/cluster/failover/failover-planner.js';
 import { VoterPlanner } from '#src/cluster/failover/voter-planner.js';
-import { StepCallbacks } from '#src/cluster/register-callbacks.js';
 import { always, type Mutants, mutant } from './define-mutant.js';
 
 export const agentMutants: Mutants = {

@@ -1,10 +1,10 @@
 /** All mutants of this layer, for the simulator: the one file beside `index.ts` that another layer imports. */
 import { assert } from '#layers/base';
 import { agentMutants } from './agent-mutants.js';
+import { registerMutants } from './consensus-mutants.js';
 import { type Mutants, withMutants } from './define-mutant.js';
 import { leaseMutants } from './lease-mutants.js';
 import { readLeaseMutants } from './read-lease-mutants.js';
-import { registerMutants } from './register-mutants.js';
 import { replicationMutants } from './replication-mutants.js';
 
 export { always, type Mutants, mutant, withMutants } from './define-mutant.js';

@@ -1,11 +1,11 @@
 /** The rules of read leases. docs/internals.md says what happens without each. */
 import { READ_LEASE_MS } from '#layers/base';
 import type { NodeLife } from '#layers/topology';
-import { READ_LEASE_GRACE_MS, ReadLeases } from '#src/cluster/lease/replica-read-leases.js';
+import { READ_LEASE_GRACE_MS, ReadLeases } from '#src/cluster/lease/near-cache-read-leases.js';
 import type { ReplicationMessage } from '#src/cluster/replication/messages.js';
 import { PrimaryStream } from '#src/cluster/replication/primary-stream.js';
 import { ReplicaStream } from '#src/cluster/replication/replica-stream.js';
-import { SharedKeys } from '#src/cluster/shard/shared-keys.js';
+import { SharedKeys } from '#src/cluster/shard/replicated-hot-keys.js';
 import type { Clocks, Outbox } from '#src/cluster/step.js';
 import { always, type Mutants, mutant } from './define-mutant.js';
 

@@ -5,7 +5,7 @@
  *   removes something, LEASE.FILL key *    yes                          yes
  *   LEASE.FILL with a token                no                           no: this value is as good
  *   other writes                           with --ack-writes replica,   those that are known
- *                                          or if they are asked for the key (copy-reads.ts)
+ *                                          or if they are asked for the key (hot-key-replica-reads.ts)
  *
  * At the beginning of an epoch, and of a lone node, it is not known which near caches have what. So everything that
  * removes something waits until their leases are over. Other writes wait only for near caches that have read here.
@@ -20,9 +20,9 @@ import type { Config } from '../../config/config.js';
 import { NodeMode, type Session } from '../../connection/session.js';
 import { type CommandTraits, Trait } from '../../dispatch/command-traits.js';
 import type { ClusterMember } from '../cluster-member.js';
-import type { CopyReads } from './copy-reads.js';
 import { changesData, removesByOption } from './data-changes.js';
 import { HeldReplies, type HeldRepliesNode, NO_HOLDER, NO_REPLICA } from './held-replies.js';
+import type { CopyReads } from './hot-key-replica-reads.js';
 
 /** How often to check whether waits have ended by time. */
 const LOOK_MS = 10;

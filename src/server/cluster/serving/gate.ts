@@ -19,9 +19,9 @@ import { storesWithoutLease, tokenArgument } from '../../commands/data/lease-tok
 import type { Config } from '../../config/config.js';
 import type { Clock } from '../../config/options.js';
 import type { Session } from '../../connection/session.js';
+import type { Waits } from '../../dispatch/blocked-clients.js';
 import { type CommandTraits, Trait } from '../../dispatch/command-traits.js';
 import type { Pauses } from '../../dispatch/pauses.js';
-import type { Waits } from '../../dispatch/waits.js';
 import type { Leases } from '../../keyspace/load-leases.js';
 import type { Tracking } from '../../keyspace/tracking.js';
 import type { Watches } from '../../keyspace/watches.js';
@@ -30,9 +30,9 @@ import type { ClusterMember, Follower, MemberListener } from '../cluster-member.
 import type { Acknowledgements } from './acknowledgements.js';
 import { clusterErrors, movedError, temporaryRefusals } from './cluster-errors.js';
 import { ClusterReplies } from './cluster-replies.js';
-import { CopyReads, type CopyReadsNode } from './copy-reads.js';
 import { changesData, readsOnly, writes } from './data-changes.js';
 import type { HeldReplies } from './held-replies.js';
+import { CopyReads, type CopyReadsNode } from './hot-key-replica-reads.js';
 import { ReplicaWaits } from './replica-waits.js';
 import { TopologySubscribers, type TopologySubscribersNode } from './topology-subscribers.js';
 import { TopologyView } from './topology-view.js';

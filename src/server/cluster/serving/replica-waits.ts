@@ -1,6 +1,6 @@
 /** Clients that are blocked in WAIT until enough replicas have their writes. */
 import type { BlockedCommand, Session } from '../../connection/session.js';
-import type { Waits } from '../../dispatch/waits.js';
+import type { Waits } from '../../dispatch/blocked-clients.js';
 import type { ClusterMember, Follower } from '../cluster-member.js';
 
 export class ReplicaWaits {

@@ -10,7 +10,7 @@ import { ClusterSecret } from '../../bus/cluster-secret.js';
 import { MessageStreams } from '../../bus/message-streams.js';
 import { PUBLICATIONS, REPLICATION } from '../../bus/stream-kinds.js';
 import type { Log } from '../../config/options.js';
-import { MetaFolder } from '../../data-directory/meta-folder.js';
+import { MetaFolder } from '../../data-directory/data-directory.js';
 import { publicationCount } from '../../pubsub/publication-codec.js';
 import { PublicationFan } from '../../pubsub/publication-fan.js';
 import { hostClocks } from '../host-clocks.js';

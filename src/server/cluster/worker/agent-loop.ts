@@ -28,7 +28,7 @@ import {
 } from '../../../topology/index.js';
 import { RepeatFilter } from '../../bus/repeat-filter.js';
 import type { Log } from '../../config/options.js';
-import { RegisterWriter, type StateDisk } from '../../data-directory/register-writer.js';
+import { RegisterWriter, type StateDisk } from '../../data-directory/consensus-state-writer.js';
 import type { HostClocks } from '../host-clocks.js';
 import { JoinError } from '../join-error.js';
 import type { SharedState } from '../thread/shared-state.js';

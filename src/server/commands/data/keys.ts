@@ -2,7 +2,7 @@ import { equalBytes } from '../../../base/index.js';
 import type { CommandName, Request } from '../../../resp/index.js';
 import { MAX_KEY_BYTES, type Ref, STRING } from '../../../store/index.js';
 import type { CommandSession, Handler } from '../../dispatch/command-node.js';
-import type { KeyEventName } from '../../keyspace/key-events.js';
+import type { KeyEventName } from '../../keyspace/keyspace-notifications.js';
 import { ALL_DATABASES } from '../../keyspace/watches.js';
 import { databaseArgument, int32Argument, isDatabase } from '../arguments.js';
 import { errors } from '../errors.js';

@@ -24,7 +24,7 @@ import {
 } from '../../../store/index.js';
 import { Mode } from '../../connection/session.js';
 import type { CommandSession } from '../../dispatch/command-node.js';
-import type { KeyEventName } from '../../keyspace/key-events.js';
+import type { KeyEventName } from '../../keyspace/keyspace-notifications.js';
 import { errors, valueTooLong } from '../errors.js';
 import { fail } from '../reply.js';
 

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { testRule } from '#test/sim/mutants/rule.testkit.js';
 import { firstCells } from './cells.testkit.js';
-import { isKind, RegisterTable, set, settle, voters } from './register-table.testkit.js';
+import { isKind, RegisterTable, set, settle, voters } from './consensus-table.testkit.js';
 
 test('a single voter starts a cluster, commits a change, and finds it after a restart', () => {
   const table = new RegisterTable('a');

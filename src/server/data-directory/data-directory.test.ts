@@ -6,10 +6,10 @@ import { type TestContext, test } from 'node:test';
 import fc from 'fast-check';
 import { Random } from '../../base/index.js';
 import { checkedText, isRefusal, withChecksum } from '../../topology/index.js';
+import type { MetaFiles } from './atomic-files.js';
 import { CrashingDisk, PowerCut } from './crashing-disk.testkit.js';
-import { makeFolder } from './make-folder.js';
-import type { MetaFiles } from './meta-files.js';
-import { MetaFolder } from './meta-folder.js';
+import { makeFolder } from './create-directory.js';
+import { MetaFolder } from './data-directory.js';
 import { stateOf } from './states.testkit.js';
 
 function temporaryFolder(t: TestContext): string {

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { testRule } from '#test/sim/mutants/rule.testkit.js';
-import { SharedKeys } from './shared-keys.js';
+import { SharedKeys } from './replicated-hot-keys.js';
 
 const HOT = new Set(['k']);
 const COLD = new Set<string>();

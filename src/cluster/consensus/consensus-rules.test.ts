@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { testRule } from '#test/sim/mutants/rule.testkit.js';
 import { firstCells } from './cells.testkit.js';
-import { isKind, type Mail, RegisterTable, set, settle, voters } from './register-table.testkit.js';
+import { isKind, type Mail, RegisterTable, set, settle, voters } from './consensus-table.testkit.js';
 
 testRule('persist-after-answer', 'a voter answers only when the accepted value is on disk', () => {
   const table = new RegisterTable('abc');

@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { makeFolder } from './make-folder.js';
+import { makeFolder } from './create-directory.js';
 
 test('a folder is created with its missing parents, and an error names the reason', () => {
   const root = mkdtempSync(join(tmpdir(), 'nuthatch-folder-'));

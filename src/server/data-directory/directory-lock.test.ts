@@ -7,9 +7,9 @@ import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { type TestContext, test } from 'node:test';
 import { fileURLToPath } from 'node:url';
-import { FolderLock } from './folder-lock.js';
-import { hostFiles } from './meta-files.js';
-import { MetaFolder } from './meta-folder.js';
+import { hostFiles } from './atomic-files.js';
+import { MetaFolder } from './data-directory.js';
+import { FolderLock } from './directory-lock.js';
 import { processStart } from './process-start.js';
 import { stateOf } from './states.testkit.js';
 

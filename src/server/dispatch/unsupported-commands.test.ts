@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { withNode } from '../test-client.testkit.js';
-import { absenceOf } from './absent-commands.js';
+import { absenceOf } from './unsupported-commands.js';
 
 test('an unknown command gets the error of Redis, which also names the missing feature', async () => {
   await withNode({}, async (node) => {

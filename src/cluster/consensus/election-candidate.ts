@@ -4,8 +4,8 @@
  */
 import { assert } from '../../base/index.js';
 import type { NodeId } from '../../topology/index.js';
+import type { RegisterContext, Step } from './consensus-context.js';
 import type { PreVoteAnswer } from './messages.js';
-import type { RegisterContext, Step } from './register-context.js';
 
 export class PreCandidate<V, C, D, R> {
   readonly kind = 'pre-candidate';

@@ -3,7 +3,7 @@
  *
  *   identity     the node's id, drawn at its first start, and a counter of starts
  *   register     the state of the register: term, vote, accepted topology
- *   lock.*       the process that uses the folder (folder-lock.ts)
+ *   lock.*       the process that uses the folder (directory-lock.ts)
  *   *.new        a file that is being written, or was left by a crash
  *
  * If one of the first two is missing or damaged, votes may have been lost, so the folder is refused. At the first start
@@ -13,11 +13,11 @@ import { randomBytes } from 'node:crypto';
 import { join } from 'node:path';
 import type { AgentState } from '../../cluster/index.js';
 import { type Incarnation, isRefusal, type NodeId } from '../../topology/index.js';
-import { FolderLock } from './folder-lock.js';
+import { errorCode, hostFiles, isLeftover, type MetaFiles, replaceFile } from './atomic-files.js';
+import { readRegister, writeRegister } from './consensus-state-file.js';
+import { damaged, MetaError, unreadable } from './data-directory-error.js';
+import { FolderLock } from './directory-lock.js';
 import { type Identity, readIdentity, writeIdentity } from './identity-file.js';
-import { damaged, MetaError, unreadable } from './meta-error.js';
-import { errorCode, hostFiles, isLeftover, type MetaFiles, replaceFile } from './meta-files.js';
-import { readRegister, writeRegister } from './register-file.js';
 
 const IDENTITY = 'identity';
 const REGISTER = 'register';

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { AgentState } from '../../cluster/index.js';
-import { RegisterWriter } from './register-writer.js';
+import { RegisterWriter } from './consensus-state-writer.js';
 import { recordingLog, stateOf } from './states.testkit.js';
 
 /** A disk on which the test ends each write. */

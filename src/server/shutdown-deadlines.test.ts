@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { StopTime } from './stop-time.js';
+import { StopTime } from './shutdown-deadlines.js';
 
 test('each phase of a shutdown leaves time for the next ones', () => {
   let nowMs = 500;

@@ -4,7 +4,7 @@
  */
 import { type FileHandle, open, readdir, readFile, rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { makeFolder } from './make-folder.js';
+import { makeFolder } from './create-directory.js';
 
 export interface MetaFiles {
   /** Also creates missing parents. */

@@ -11,7 +11,7 @@
  * - At most 128 keys are hot. Then only a key with twice the load of the coolest one takes its place.
  */
 
-import { type KeyRate, loadOf } from './key-loads.js';
+import { type KeyRate, loadOf } from './key-traffic.js';
 
 export interface HotKey {
   readonly db: number;

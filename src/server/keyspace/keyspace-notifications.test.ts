@@ -9,7 +9,7 @@ import {
   type TestNode,
   withNode,
 } from '../test-client.testkit.js';
-import { KeyEvents } from './key-events.js';
+import { KeyEvents } from './keyspace-notifications.js';
 
 const OK = '+OK\r\n';
 

@@ -11,7 +11,7 @@ import {
   twoShards,
   withMember,
 } from '../cluster-member.testkit.js';
-import { CopyReads } from './copy-reads.js';
+import { CopyReads } from './hot-key-replica-reads.js';
 
 const BAR = '>2\r\n$6\r\ncopies\r\n*1\r\n$3\r\nbar\r\n';
 const NONE = '>2\r\n$6\r\ncopies\r\n*0\r\n';

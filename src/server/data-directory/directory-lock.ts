@@ -7,8 +7,8 @@
  * in other containers look dead.
  */
 import { join } from 'node:path';
-import { MetaError } from './meta-error.js';
-import type { MetaFiles } from './meta-files.js';
+import type { MetaFiles } from './atomic-files.js';
+import { MetaError } from './data-directory-error.js';
 import { processStart } from './process-start.js';
 
 const form = /^lock\.(\d{1,10})\.([a-z0-9-]*)$/;

@@ -9,7 +9,7 @@
  * A copy may name an earlier incarnation of its node until it is replaced. Types are checked by data-schema.ts.
  */
 import { MAX_PORT, SLOT_COUNT } from '../base/index.js';
-import { POSITIONS } from './circle.js';
+import { POSITIONS } from './hash-ring.js';
 import { INCARNATION_FORM, isIncarnation, isLaterLife } from './incarnation.js';
 import { shown } from './refusal.js';
 import { MAX_SHARD_ID } from './slots.js';

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
-import { READ_LEASE_GRACE_MS as G, ReadLeases } from './replica-read-leases.js';
+import { READ_LEASE_GRACE_MS as G, ReadLeases } from './near-cache-read-leases.js';
 
 const CONNECTIONS = [0, 1, 2];
 const KEYS = ['a', 'b', undefined];

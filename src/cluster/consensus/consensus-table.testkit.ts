@@ -6,7 +6,7 @@ import { Random } from '../../base/index.js';
 import type { NodeId } from '../../topology/index.js';
 import type { Outbox } from '../step.js';
 import { type CellChange, type Cells, cellsKind, firstCells } from './cells.testkit.js';
-import { EmbeddedRegister } from './embedded-register.js';
+import { EmbeddedRegister } from './consensus.js';
 import type { Outcome, RegisterDisk, RegisterMessage } from './messages.js';
 import type { RegisterCallbacks, Verdict } from './value-kind.js';
 

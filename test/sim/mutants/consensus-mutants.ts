@@ -1,15 +1,15 @@
 /** The rules of the register. */
 import { Acceptor } from '#src/cluster/consensus/acceptor.js';
-import { PreCandidate } from '#src/cluster/consensus/candidate.js';
 import { CommitTracker } from '#src/cluster/consensus/commit-tracker.js';
-import { Electorate } from '#src/cluster/consensus/electorate.js';
-import { EmbeddedRegister } from '#src/cluster/consensus/embedded-register.js';
+import { EmbeddedRegister } from '#src/cluster/consensus/consensus.js';
+import { RegisterContext } from '#src/cluster/consensus/consensus-context.js';
+import { PreCandidate } from '#src/cluster/consensus/election-candidate.js';
 import { Leader } from '#src/cluster/consensus/leader.js';
 import type { PositionedValue } from '#src/cluster/consensus/messages.js';
 import { OwnProposals } from '#src/cluster/consensus/own-proposals.js';
 import type { Position } from '#src/cluster/consensus/position.js';
 import { ProposalQueue } from '#src/cluster/consensus/proposal-queue.js';
-import { RegisterContext } from '#src/cluster/consensus/register-context.js';
+import { Electorate } from '#src/cluster/consensus/quorum.js';
 import { VoterState } from '#src/cluster/consensus/voter-state.js';
 import { always, type Mutants, mutant } from './define-mutant.js';
 

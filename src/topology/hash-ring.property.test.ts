@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
 import { InvariantError } from '../base/index.js';
-import { Circle, MAX_OWNERS, POSITIONS } from './circle.js';
+import { Circle, MAX_OWNERS, POSITIONS } from './hash-ring.js';
 
 interface Point {
   readonly position: number;

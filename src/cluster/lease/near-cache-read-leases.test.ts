@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { testRule } from '#test/sim/mutants/rule.testkit.js';
 import { READ_LEASE_MS } from '../../base/index.js';
-import { READ_LEASE_GRACE_MS as G, MAX_PUSHES, ReadLeases } from './replica-read-leases.js';
+import { READ_LEASE_GRACE_MS as G, MAX_PUSHES, ReadLeases } from './near-cache-read-leases.js';
 
 /** The connections of two clients, and one without a lease. */
 const [A, B, OLD] = [1, 2, 3];

@@ -9,9 +9,10 @@
 import { assert } from '../../base/index.js';
 import type { NodeId } from '../../topology/index.js';
 import { Acceptor } from './acceptor.js';
-import { Candidate, PreCandidate } from './candidate.js';
 import { CommitTracker } from './commit-tracker.js';
-import type { Electorate } from './electorate.js';
+import { RegisterContext, type RegisterParts, type Step } from './consensus-context.js';
+import { Candidate, PreCandidate } from './election-candidate.js';
+import { answerPreVote, answerVote } from './election-votes.js';
 import { Leader, type LeaderParts, type VoterReport } from './leader.js';
 import {
   type PositionedValue,
@@ -23,8 +24,7 @@ import {
 import { registerTiming } from './options.js';
 import { OwnProposals } from './own-proposals.js';
 import { isLater, type Position } from './position.js';
-import { RegisterContext, type RegisterParts, type Step } from './register-context.js';
-import { answerPreVote, answerVote } from './vote-answers.js';
+import type { Electorate } from './quorum.js';
 
 const RETRY_MS = 1_000;
 

@@ -1,7 +1,7 @@
 /** The voter's answers in elections. */
 import type { NodeId } from '../../topology/index.js';
+import type { RegisterContext, Step } from './consensus-context.js';
 import type { PreVote, Vote } from './messages.js';
-import type { RegisterContext, Step } from './register-context.js';
 
 /** Whether this node would vote for the sender. Commits to nothing; no while it hears a leader. */
 export function answerPreVote<V, C, D, R>(
