@@ -18,6 +18,7 @@ export { Backlog } from './replication/backlog.js';
 export type { History } from './replication/history.js';
 export type { ReplicationMessage } from './replication/messages.js';
 export type { ReplicatedStore, StoreWalk } from './replication/store.js';
+export { type ReplyWaits, replyWaitRule, type WriteKind } from './reply-wait-rule.js';
 export { DEFAULT_STOP_MS, GracefulStop, type StoppingNode } from './shard/graceful-stop.js';
 export { type HandedOver, HandOver } from './shard/hand-over.js';
 export { SharedKeys } from './shard/replicated-hot-keys.js';

@@ -1,8 +1,9 @@
 /**
- * The entries as the databases see them. The arena also has expired and flushed entries: they are hidden, and removed
- * when an operation finds them.
+ * The entries as the databases see them, and their removal by expiry (`locate`, `removeGone`) and by eviction
+ * (`evictOldest`). The arena also holds expired and flushed entries. They are hidden here, and removed when an operation
+ * finds them.
  *
- * Entries are added, dropped and reshaped only here, so the counts per database and slot are always right.
+ * Entries are added, dropped and reshaped only here, so the counts per database and per slot are always right.
  */
 import { assert, Block, keySlot, SLOT_COUNT } from '../base/index.js';
 import { CurrentEntries } from './current-entries.js';
@@ -244,6 +245,7 @@ export class LiveEntries {
     words[at + STATE] = (words[at + STATE] & ~TYPE_MASK) | (type << TYPE_SHIFT);
   }
 
+  /** Evicts the least recently used entry. `Entries` calls this when it needs memory. */
   evictOldest(): void {
     const ref = this.entries.recency.oldest;
     if (this.isGone(ref)) {

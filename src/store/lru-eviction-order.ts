@@ -1,12 +1,16 @@
 /**
- * Strict LRU: a doubly linked list through the entries.
+ * The order in which entries are evicted: strict LRU, kept as a doubly linked list through the entries.
  *
- *   newest <-> ... <-> oldest      word NEWER points to the left, OLDER to the right
+ *   newest <-> ... <-> oldest      the word NEWER points to the left, OLDER to the right
  *
- * A use moves an entry to the front: three entries are written.
+ * This file only keeps the order. `Entries` in entries.ts decides when to evict: whenever a reservation needs a page
+ * that compaction cannot free. `LiveEntries.evictOldest` in live-entries.ts then removes the oldest entry, and counts it
+ * as evicted, or as expired if it had expired already.
  *
- * A walk goes from the oldest entry to the one that was the newest when it began. Its two ends are updated when their
- * entries are moved or removed. Entries that are used meanwhile are marked, since the walk does not reach them.
+ * Using an entry moves it to the front of the list, which writes to three entries.
+ *
+ * A walk goes from the oldest entry to the one that was the newest when the walk began. Its two ends are updated when
+ * their entries are moved or removed. Entries that are used during the walk are marked, since it will not reach them.
  */
 import { assert } from '../base/index.js';
 import type { Arena } from './arena.js';

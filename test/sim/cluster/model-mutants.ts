@@ -1,4 +1,10 @@
-/** The rules that can be left out in the simulated cluster. */
+/**
+ * The mutants that only the simulator runs, and the list of mutants that no seed is required to detect.
+ *
+ * Most mutants here break the simulator's model of a node or client, not the product. They show that the checkers would
+ * notice if the rule were missing from the design, but not that the product follows the rule. The exceptions are the
+ * mutants of `LoadLeases` and `KnownHotKeys`, which are product classes. The mutants of src/cluster are in ../mutants.
+ */
 
 import { LoadLeases } from '#layers/store';
 import type { Shard } from '#layers/topology';
@@ -11,7 +17,7 @@ import { NodeTracking } from './near/node-tracking.js';
 import { type LoadEffects, NodeLoadLeases } from './node-load-leases.js';
 import { NodeService } from './node-service.js';
 
-/** Whether the lease of each connection lasted when its timer last ran. */
+/** Records for each connection whether its read lease was valid when the client's timer last ran. */
 const timers = new WeakMap<NearConnection, boolean>();
 let timerMs = 0;
 
@@ -77,14 +83,6 @@ const nearMutants: Mutants = {
     'only a primary under its write lease grants read leases',
     always(NodeService, 'grantsReads', true),
   ),
-  'writes-before-confirmation': mutant(
-    'the reply to a plain write also waits until clients have dropped the value',
-    class extends NodeService {
-      protected override waitsForNear(needsAll: boolean) {
-        return needsAll;
-      }
-    },
-  ),
   'hot-keys-known-for-ever': mutant(
     'a client reads hot keys from replicas only while their primary answers it',
     always(KnownHotKeys, 'mayReadReplicas', true),
@@ -92,19 +90,12 @@ const nearMutants: Mutants = {
 };
 
 const serviceMutants: Mutants = {
-  'delete-of-one': mutant(
-    'a delete is acknowledged by the in-sync set',
-    class extends NodeService {
-      protected override waitsForAll(findsNothing: boolean) {
-        return findsNothing;
-      }
-    },
-  ),
   'nothing-deleted-by-one': mutant(
     'a delete of a missing key also waits for the in-sync set, since other nodes may have the key',
     class extends NodeService {
-      protected override waitsForAll(findsNothing: boolean) {
-        return !findsNothing;
+      protected override waitsForReplicas(...args: Parameters<NodeService['waitsForReplicas']>) {
+        const findsNothing = args[2];
+        return !findsNothing && super.waitsForReplicas(...args);
       }
     },
   ),
@@ -185,7 +176,11 @@ const serviceMutants: Mutants = {
 
 export const clusterMutants: Mutants = { ...machineMutants, ...serviceMutants, ...nearMutants };
 
-/** The mutants that no seed notices, and why. All mutants of src/cluster have a unit test. */
+/**
+ * The mutants that are exempt from being detected by a seed, each with the reason. Either the missing rule costs only
+ * time, or it takes a coincidence that random faults almost never produce. A unit test detects each mutant of
+ * src/cluster, and a scenario detects `hot-keys-known-for-ever`.
+ */
 export const UNNOTICED: Readonly<Record<string, string>> = {
   'replaced-voters-count': 'a voter must be lost for good, and another one before the next change',
   'pending-outlives-term': 'the leader of the next term publishes at once',
@@ -203,7 +198,7 @@ export const UNNOTICED: Readonly<Record<string, string>> = {
   'any-cluster': 'the simulator has only one cluster',
   'heartbeat-without-lease-extends': 'it only costs time while answers are lost',
   'no-voter-silence': 'a change of voters, a lost lease and a deposal must meet within two seconds',
-  'duplicates-count': 'data folders are not copied',
+  'duplicates-count': 'the simulator never copies a data directory',
   'voters-stay-together':
     'the replacement of a voter must share a zone with another one, as in one seed of 300',
   'replicas-stay': 'all nodes run again when the faults have ended',

@@ -1,10 +1,21 @@
 /**
- * What a simulated node answers to its clients: `moved` for another shard, `down` without the lease or while a member
- * of the in-sync set is silent. Reads are marked if they may be stale. Deletes, and writes with `needsAll`, are
- * acknowledged when the in-sync set has them, and `uncertain` if the lease ends before. Other writes wait for near caches
- * that have the key, and for replicas if `SharedKeys` says so.
+ * A model of how a node serves its clients. It stands in for gate.ts, acknowledgements.ts and held-replies.ts in
+ * src/server/cluster/serving, which need sockets and RESP. The agent, the shard copy and the rule for which replies must
+ * wait (src/cluster/reply-wait-rule.ts) are the product's own code.
+ *
+ * The node answers `moved` for a key of another shard. It answers `down` to a write if it lacks the write lease, or
+ * while an in-sync replica is silent. A read that may be stale is marked as such. A write that has to wait is
+ * acknowledged once replicas and near caches have confirmed it, or answered `uncertain` if the write lease ends first.
  */
-import { type AgentOutbox, type ClusterAgent, HandOver, type ShardCopy } from '#layers/cluster';
+import {
+  type AgentOutbox,
+  type ClusterAgent,
+  HandOver,
+  type ReplyWaits,
+  replyWaitRule,
+  type ShardCopy,
+  type WriteKind,
+} from '#layers/cluster';
 import {
   isRefusal,
   type NodeId,
@@ -24,7 +35,7 @@ import { NodeLoadLeases } from './node-load-leases.js';
 import { ReplicaReads } from './replica-reads.js';
 import { slotOf } from './slot-of.js';
 
-/** Shorter than in the product. */
+/** The simulated `maxStaleMs`, which is shorter than the product's default so that runs reach it. */
 export const MAX_STALE_MS = 3_000;
 
 export interface ServiceStep extends TrackingStep {
@@ -38,11 +49,11 @@ export interface ServiceParts {
   readonly agent: ClusterAgent;
   readonly copy: ShardCopy<Write>;
   readonly store: MapStore;
-  /** Whether keys become hot. */
+  /** Whether keys can become hot in this run. */
   readonly hasHotKeys: boolean;
 }
 
-/** For the in-sync set, and for clients that keep the key near. */
+/** A write whose reply waits for the in-sync replicas, for near caches, or for both. */
 interface Waiting {
   readonly client: NodeId;
   readonly id: number;
@@ -50,10 +61,12 @@ interface Waiting {
   readonly epoch: number;
   readonly offset: number;
   readonly write: Write;
-  /** The client was promised that all copies have it. */
+  /** The reply to send once the write is confirmed. */
+  readonly answer: ClientAnswer;
+  /** True if the reply promises the client that all in-sync replicas have the write. The checkers rely on this. */
   readonly byAll: boolean;
   readonly waitsForReplicas: boolean;
-  /** For `ReadLeases`. */
+  /** The number by which `ReadLeases` knows the wait for near caches, or 0 if there is none. */
   readonly wait: number;
 }
 
@@ -69,12 +82,12 @@ export class NodeService {
   readonly #replicaReads: ReplicaReads;
   readonly #tracking: NodeTracking;
   readonly #hotKeys: NodeHotKeys | undefined;
-  /** The epoch in which this node is or was primary last. */
+  /** The latest epoch in which this node was the primary. */
   #epoch = 0;
   #topology: Topology | undefined;
   #slots: SlotTable | undefined;
   #waiting: Waiting[] = [];
-  /** Until replicas have caught up. */
+  /** Writes that are not executed until the replicas have caught up. */
   #postponed: { readonly client: NodeId; readonly question: ClientQuestion }[] = [];
   #handOver: HandOver | undefined;
   #handedOver: number | undefined;
@@ -89,7 +102,7 @@ export class NodeService {
     if (parts.hasHotKeys) this.#hotKeys = new NodeHotKeys(life);
   }
 
-  /** The copy must have learnt it before. */
+  /** Adopts a new topology. The shard copy must have received it first. */
   learn(topology: Topology, step: ServiceStep): void {
     this.#topology = topology;
     this.#slots = new SlotTable(topology.slots);
@@ -113,7 +126,7 @@ export class NodeService {
     this.answerWaiting(step);
   }
 
-  /** Replicas may have caught up. */
+  /** Sends held replies and executes postponed writes, as far as the replicas have caught up. */
   answerWaiting(step: ServiceStep): void {
     this.acknowledge(step);
     if (this.#postponed.length === 0 || this.#parts.copy.isFull(step.clocks, true)) return;
@@ -146,7 +159,7 @@ export class NodeService {
     else this.acknowledge(step);
   }
 
-  /** A client that keeps values near. */
+  /** Answers a client that has a near cache. */
   answerNear(
     client: NodeId,
     message: Extract<NearMessage, { kind: 'near/question' }>,
@@ -166,7 +179,7 @@ export class NodeService {
     this.acknowledge(step);
   }
 
-  /** If this is a primary with a replica in sync. */
+  /** Starts a hand-over, if this node is a primary with an in-sync replica. */
   handOver(step: ServiceStep): void {
     const { self, copy } = this.#parts;
     if (this.isHandingOver) return;
@@ -186,7 +199,7 @@ export class NodeService {
     if (proposal === this.#handedOver) this.#handedOver = undefined;
   }
 
-  /** Answers writes that the in-sync set has, and those that were lost with their epoch. */
+  /** Answers the held writes that have been confirmed, and those whose epoch has ended. */
   acknowledge(step: ServiceStep): void {
     if (this.#waiting.length === 0) return;
     const { copy } = this.#parts;
@@ -198,7 +211,7 @@ export class NodeService {
       if (isOurs && (!isReplicated || !this.#tracking.isSettled(one.wait, step))) return true;
       if (isOurs && this.#isUnderLease(one.shard, epoch, step)) {
         step.report({ kind: 'acknowledged', shard: one.shard, epoch, ...write, byAll, offset });
-        step.say(one.client, { kind: 'client/done', id, value: undefined, isUnderLease: true });
+        step.say(one.client, one.answer);
       } else {
         step.say(one.client, { kind: 'client/uncertain', id });
       }
@@ -222,7 +235,7 @@ export class NodeService {
     return this.#isUnderLease(id, epoch, step) && this.#takesWrites(step);
   }
 
-  /** Undefined if it is acknowledged later. */
+  /** Returns the answer, or undefined if the answer is sent later. */
   #serve(client: NodeId, question: KeyQuestion, step: ServiceStep): ClientAnswer | undefined {
     const { self, copy, store } = this.#parts;
     const { id, key } = question;
@@ -256,9 +269,10 @@ export class NodeService {
         const mayFill = isUnderLease && this.#takesWrites(step);
         const isAccepted = this.#loadLeases.fill(key, question.token, mayFill, step.clocks, step);
         step.mark(isAccepted ? 'fill' : 'fill-refused');
-        if (isAccepted)
-          this.#acknowledgeAlone(this.#execute({ key, value: question.value }, shard, step), step);
-        return { kind: 'client/filled', id, isAccepted };
+        const answer = { kind: 'client/filled', id, isAccepted } as const;
+        if (!isAccepted) return answer;
+        const done = this.#execute({ key, value: question.value }, shard, step);
+        return this.#answerOrHold({ client, id, answer, ...done }, 'fill', false, step);
       }
     }
     if (!isUnderLease || !this.#takesWrites(step)) return { kind: 'client/down', id };
@@ -267,19 +281,36 @@ export class NodeService {
     const done = findsNothing
       ? this.#deleteNothing(key, shard, step)
       : this.#execute({ key, value }, shard, step);
-    const needsAll = question.kind === 'client/delete' || question.needsAll;
-    const isHot = this.#hotKeys?.shared.mustWait(key) === true;
-    const waitsForReplicas = needsAll ? this.waitsForAll(findsNothing) : isHot;
-    const wait = this.waitsForNear(needsAll) ? this.#tracking.waitFor(key, !needsAll, step) : 0;
-    if (waitsForReplicas || wait !== 0) {
-      this.#waiting.push({ client, id, ...done, byAll: needsAll, waitsForReplicas, wait });
-      return undefined;
-    }
-    this.#acknowledgeAlone(done, step, needsAll);
-    return { kind: 'client/done', id, value: undefined, isUnderLease };
+    // A write with `needsAll` stands for `LEASE.FILL key *`, which the product treats like a delete.
+    const kind = question.kind === 'client/delete' || question.needsAll ? 'invalidation' : 'plain';
+    const answer = { kind: 'client/done', id, value: undefined, isUnderLease } as const;
+    return this.#answerOrHold({ client, id, answer, ...done }, kind, findsNothing, step);
   }
 
-  /** Whether a heartbeat is answered with a read lease. */
+  /** Returns the answer to an executed write if it need not wait. Otherwise holds it for `acknowledge`. */
+  #answerOrHold(
+    executed: Done & Pick<Waiting, 'client' | 'id' | 'answer'>,
+    kind: WriteKind,
+    findsNothing: boolean,
+    step: ServiceStep,
+  ): ClientAnswer | undefined {
+    const { shard, epoch, offset, write, answer } = executed;
+    const { replicas, nearCaches } = replyWaitRule.waitsFor(kind, 'primary');
+    const waitsForReplicas = this.waitsForReplicas(replicas, write.key, findsNothing);
+    const wait = nearCaches === 'none' ? 0 : this.#tracking.waitFor(write.key, nearCaches === 'known', step);
+    // This is what the client was promised, so it must not be derived from the rule that is being checked.
+    const byAll = kind === 'invalidation';
+    if (waitsForReplicas || wait !== 0) {
+      this.#waiting.push({ ...executed, byAll, waitsForReplicas, wait });
+      return undefined;
+    }
+    step.report({ kind: 'acknowledged', shard, epoch, offset, ...write, byAll });
+    return answer;
+  }
+
+  // The protected methods are the model's own rules. The mutants in model-mutants.ts override them.
+
+  /** Returns whether a heartbeat is answered with a read lease. */
   protected grantsReads(isUnderLease: boolean): boolean {
     return isUnderLease;
   }
@@ -288,12 +319,11 @@ export class NodeService {
     return this.#parts.copy.shard?.id === shard;
   }
 
-  protected waitsForAll(_findsNothing: boolean): boolean {
-    return true;
-  }
-
-  protected waitsForNear(_needsAll: boolean): boolean {
-    return true;
+  /** It makes no difference whether a delete found its key. Only a mutant looks at `_findsNothing`. */
+  protected waitsForReplicas(replicas: ReplyWaits['replicas'], key: string, _findsNothing: boolean): boolean {
+    return (
+      replicas === 'always' || (replicas === 'for-hot-keys' && this.#hotKeys?.shared.mustWait(key) === true)
+    );
   }
 
   protected isTooStale(staleMs: number): boolean {
@@ -363,7 +393,7 @@ export class NodeService {
     return { ...of, write };
   }
 
-  /** Other nodes may still have the key, so they must confirm this, too. */
+  /** Deletes a key that is missing here. Replicas may still have it, so they must confirm this delete too. */
   #deleteNothing(key: string, shard: Shard, step: ServiceStep): Done {
     const of = { shard: shard.id, epoch: shard.epoch, offset: this.#parts.copy.held?.offset ?? 0 };
     step.report({ kind: 'deleted-nothing', ...of, key });
@@ -372,11 +402,7 @@ export class NodeService {
     return { ...of, write: { key, value: undefined } };
   }
 
-  #acknowledgeAlone({ write, ...of }: Done, step: ServiceStep, byAll = false): void {
-    step.report({ kind: 'acknowledged', ...of, ...write, byAll });
-  }
-
-  /** Releases the lease and asks for the next primary in one step. */
+  /** Once the replicas have caught up, releases the write lease and proposes the next primary in the same step. */
   #continueHandOver({ clocks, agentOutbox, report }: ServiceStep): void {
     const { agent, copy } = this.#parts;
     const next = this.#handOver?.outcome(copy, clocks);

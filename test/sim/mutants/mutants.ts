@@ -1,4 +1,4 @@
-/** All mutants of this layer, for the simulator: the one file beside `index.ts` that another layer imports. */
+/** All mutants of the product code in src/cluster. The simulator and the unit tests of that layer use them. */
 import { assert } from '#layers/base';
 import { agentMutants } from './agent-mutants.js';
 import { registerMutants } from './consensus-mutants.js';
@@ -6,6 +6,7 @@ import { type Mutants, withMutants } from './define-mutant.js';
 import { leaseMutants } from './lease-mutants.js';
 import { readLeaseMutants } from './read-lease-mutants.js';
 import { replicationMutants } from './replication-mutants.js';
+import { replyWaitMutants } from './reply-wait-mutants.js';
 
 export { always, type Mutants, mutant, withMutants } from './define-mutant.js';
 
@@ -15,9 +16,10 @@ export const clusterMutants: Mutants = {
   ...readLeaseMutants,
   ...replicationMutants,
   ...agentMutants,
+  ...replyWaitMutants,
 };
 
-/** Runs this without one rule. */
+/** Calls `run` with the named mutant installed, that is, without its rule. */
 export function without<T>(name: string, run: () => T): T {
   const found = clusterMutants[name];
   assert(found !== undefined, `there is no mutant '${name}'`);

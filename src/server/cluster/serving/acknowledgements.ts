@@ -1,19 +1,12 @@
 /**
- * Decides what the reply to a write waits for, besides the write lease:
+ * Applies the rule for which replies must wait (cluster/reply-wait-rule.ts) to the commands that a node has executed.
+ * This class classifies each write, asks the rule whom the reply waits for, and passes the result to held-replies.ts.
+ * The reply to EXEC waits for everything that any command of its transaction would wait for.
  *
- *                                          replicas in sync             near caches that may have the key
- *   removes something, LEASE.FILL key *    yes                          yes
- *   LEASE.FILL with a token                no                           no: this value is as good
- *   other writes                           with --ack-writes replica,   those that are known
- *                                          or if they are asked for the key (hot-key-replica-reads.ts)
- *
- * At the beginning of an epoch, and of a lone node, it is not known which near caches have what. So everything that
- * removes something waits until their leases are over. Other writes wait only for near caches that have read here.
- *
- * A lone node has no replicas, and asks this class only while near caches have read leases. A client that changes a key
- * does not wait for its own near cache: it reads the push before it can learn of the acknowledgement.
+ * A standalone node has no replicas, so it uses this class only while near caches may hold read leases. A client that
+ * changes a key does not wait for its own near cache, because it reads the push before it reads the acknowledgement.
  */
-import type { ReadLeases } from '../../../cluster/index.js';
+import { type ReadLeases, replyWaitRule, type WriteKind } from '../../../cluster/index.js';
 import { CommandKeys, type Request } from '../../../resp/index.js';
 import { storesWithoutLease } from '../../commands/data/lease-tokens.js';
 import type { Config } from '../../config/config.js';
@@ -24,41 +17,46 @@ import { changesData, removesByOption } from './data-changes.js';
 import { HeldReplies, type HeldRepliesNode, NO_HOLDER, NO_REPLICA } from './held-replies.js';
 import type { CopyReads } from './hot-key-replica-reads.js';
 
-/** How often to check whether waits have ended by time. */
+/** How often to check whether a read lease that a reply waits for has expired. */
 const LOOK_MS = 10;
 
-/** Commands whose arguments are tags. The readers of a tag are told like those of a key. */
+/** Commands whose arguments are tags. The readers of a tag are notified like the readers of a key. */
 const changesTags: ReadonlySet<string> = new Set(['lease.deltag', 'lease.expiretag']);
 
 export interface AcknowledgementsNode extends HeldRepliesNode {
   readonly config: Pick<Config, 'ackWrites'>;
   readonly readLeases: ReadLeases;
   readonly gate: { readonly copyReads: CopyReads } | undefined;
-  /** When the last tick was. */
+  /** The monotonic time of the last tick. */
   readonly tickMs: number;
   modes: number;
   beginEvent(session: undefined): void;
   endEvent(): void;
 }
 
-/** What the commands of an EXEC have done so far. */
-interface Changes {
-  isAny: boolean;
-  removes: boolean;
-  waits: boolean;
-  /** Undefined: all. */
+/** What the reply to EXEC must wait for, given the commands of the transaction that have run so far. */
+interface TransactionWaits {
+  hasWrites: boolean;
+  waitsForAllNearCaches: boolean;
+  waitsForReplicas: boolean;
+  /** The keys that near caches must drop, or undefined for all keys. */
   keys: string[] | undefined;
 }
 
-const nothing = (): Changes => ({ isAny: false, removes: false, waits: false, keys: [] });
+const noWaits = (): TransactionWaits => ({
+  hasWrites: false,
+  waitsForAllNearCaches: false,
+  waitsForReplicas: false,
+  keys: [],
+});
 
 export class Acknowledgements {
   readonly held: HeldReplies;
   readonly #node: AcknowledgementsNode;
-  /** Undefined on a lone node. */
+  /** Undefined on a standalone node. */
   readonly #member: ClusterMember | undefined;
   readonly #keys = new CommandKeys();
-  #inExec = nothing();
+  #inExec = noWaits();
   #isDue = false;
   #timer: NodeJS.Timeout | undefined;
 
@@ -71,13 +69,13 @@ export class Acknowledgements {
     this.held = new HeldReplies(member ?? alone, node);
   }
 
-  /** This node became primary, or starts alone. */
+  /** Must be called when this node becomes a primary, or starts as a standalone node. */
   begin(): void {
     this.#node.readLeases.begin(this.#node.clock.monotonicMs());
     this.#node.modes |= NodeMode.HOLDS_REPLIES;
   }
 
-  /** Whether a held reply may be sent now. */
+  /** True if a near cache has confirmed something since the last `release`, so that a held reply may be ready. */
   get isDue(): boolean {
     return this.#isDue;
   }
@@ -87,56 +85,45 @@ export class Acknowledgements {
     this.held.release();
   }
 
-  /** Called regularly. */
+  /** Called regularly. Stops a standalone node from checking its replies once no near cache can hold a read lease. */
   tick(): void {
     const { readLeases, clock } = this.#node;
     const mayWait = this.#member !== undefined || readLeases.hasHolders || this.held.isWaiting;
     if (!mayWait && !readLeases.mustWait(clock.monotonicMs())) this.#node.modes &= ~NodeMode.HOLDS_REPLIES;
   }
 
-  /** Called after execution. The reply starts at `from` in the output. */
+  /** Called after a command has been executed. Its reply starts at position `from` in the session's output. */
   executed(session: Session, command: CommandTraits, request: Request, from: number): void {
     if ((command.flags & Trait.EXECUTES) !== 0) {
-      const { isAny, removes, waits, keys } = this.#inExec;
-      this.#inExec = nothing();
-      if (isAny) this.#mark(session, from, removes, waits, keys);
+      const { hasWrites, waitsForAllNearCaches, waitsForReplicas, keys } = this.#inExec;
+      this.#inExec = noWaits();
+      if (hasWrites) this.#mark(session, from, waitsForAllNearCaches, waitsForReplicas, keys);
       return;
     }
     const { readLeases, tickMs } = this.#node;
-    // The last tick is exact enough, and costs nothing.
+    // The time of the last tick is precise enough here, and saves reading the clock.
     const mayBeNear = readLeases.mustWait(tickMs);
     if ((!mayBeNear && this.#member === undefined) || !changesData(command, request)) return;
-    const removes = this.#takesAway(command, request);
-    const waits = removes || this.#waitsForReplicas(command, request);
-    // A near value stays as good as one that is loaded.
-    const isLoaded = !removes && (command.flags & Trait.ADDS) !== 0;
-    const keys = mayBeNear && !isLoaded ? this.#keysOf(command, request) : NONE;
+    const { config, gate } = this.#node;
+    const { replicas, nearCaches } = replyWaitRule.waitsFor(kindOf(command, request), config.ackWrites);
+    const waitsForReplicas =
+      replicas === 'always' ||
+      (replicas === 'for-hot-keys' && gate?.copyReads.mustWait(command, request) === true);
+    const waitsForAllNearCaches = nearCaches === 'all';
+    const keys = mayBeNear && nearCaches !== 'none' ? this.#keysOf(command, request) : NONE;
     if (!session.inExec) {
-      this.#mark(session, from, removes, waits, keys);
+      this.#mark(session, from, waitsForAllNearCaches, waitsForReplicas, keys);
       return;
     }
     const all = this.#inExec;
-    all.isAny = true;
-    all.removes ||= removes;
-    all.waits ||= waits;
+    all.hasWrites = true;
+    all.waitsForAllNearCaches ||= waitsForAllNearCaches;
+    all.waitsForReplicas ||= waitsForReplicas;
     if (keys === undefined) all.keys = undefined;
     else for (const key of keys) all.keys?.push(key);
   }
 
-  /** A value that is stored after a database write counts, too: the older one must not be read anywhere afterwards. */
-  #takesAway(command: CommandTraits, request: Request): boolean {
-    const { flags } = command;
-    if ((flags & Trait.TAKES_AWAY) !== 0 || removesByOption(command, request)) return true;
-    return (flags & Trait.ADDS) !== 0 && storesWithoutLease(request);
-  }
-
-  #waitsForReplicas(command: CommandTraits, request: Request): boolean {
-    if ((command.flags & Trait.ADDS) !== 0) return false;
-    const { config, gate } = this.#node;
-    return config.ackWrites === 'replica' || gate?.copyReads.mustWait(command, request) === true;
-  }
-
-  /** Undefined: all. */
+  /** Returns the keys or tags that the command changes, or undefined if it may change all keys, as FLUSHALL does. */
   #keysOf(command: CommandTraits, request: Request): readonly string[] | undefined {
     const keys: string[] = [];
     if (changesTags.has(command.name)) {
@@ -152,17 +139,23 @@ export class Acknowledgements {
   #mark(
     session: Session,
     from: number,
-    removes: boolean,
-    waits: boolean,
+    waitsForAllNearCaches: boolean,
+    waitsForReplicas: boolean,
     keys: readonly string[] | undefined,
   ): void {
     const { readLeases, clock } = this.#node;
-    const holders = keys?.length === 0 ? NO_HOLDER : readLeases.waitFor(keys, clock.monotonicMs(), !removes);
+    const holders =
+      keys?.length === 0 ? NO_HOLDER : readLeases.waitFor(keys, clock.monotonicMs(), !waitsForAllNearCaches);
     if (holders !== NO_HOLDER) this.#timer ??= setInterval(this.#look, LOOK_MS).unref();
     const member = this.#member;
     if (member === undefined && holders === NO_HOLDER) return;
-    if (waits) member?.flushSoon();
-    this.held.mark(session, from, member !== undefined && waits ? member.offset : NO_REPLICA, holders);
+    if (waitsForReplicas) member?.flushSoon();
+    this.held.mark(
+      session,
+      from,
+      member !== undefined && waitsForReplicas ? member.offset : NO_REPLICA,
+      holders,
+    );
   }
 
   readonly #look = (): void => {
@@ -174,6 +167,15 @@ export class Acknowledgements {
     clearInterval(this.#timer);
     this.#timer = undefined;
   };
+}
+
+/** Classifies a command that changes data. */
+function kindOf(command: CommandTraits, request: Request): WriteKind {
+  const { flags } = command;
+  if ((flags & Trait.TAKES_AWAY) !== 0 || removesByOption(command, request)) return 'invalidation';
+  if ((flags & Trait.ADDS) === 0) return 'plain';
+  // `LEASE.FILL key *` stores a value after a database write, so the older value must not be read anywhere afterwards.
+  return storesWithoutLease(request) ? 'invalidation' : 'fill';
 }
 
 const NONE: readonly string[] = [];

@@ -1,0 +1,55 @@
+/**
+ * The rule for which replies to writes must wait, and for whom. The node (server/cluster/serving/acknowledgements.ts)
+ * and the simulator (test/sim/cluster/node-service.ts) both call it, so the simulator checks the rule that is shipped.
+ *
+ *   kind of write   waits for the in-sync replicas                   waits for near caches
+ *   invalidation    always                                           all that may hold the key
+ *   plain           with `ackWrites: 'replica'`, or for hot keys     those that have read the key from this node
+ *   fill            never                                            none
+ *
+ * After an invalidation has been acknowledged, the old value must not be read anywhere, even after a failover. A plain
+ * write may be lost in a failover, but a client must not read the old value from a replica or near cache after the
+ * reply. A fill does not make other copies of the value stale, so it need not wait for them.
+ *
+ * The rule runs for every write in a cluster. It returns one of four constants, so it allocates nothing.
+ */
+
+/**
+ * - `invalidation`: removes a value or may shorten its life, such as DEL and EXPIRE, or replaces it after a database
+ *   write (`LEASE.FILL key *`).
+ * - `fill`: stores the result of a load under a load lease.
+ * - `plain`: any other write, such as SET and INCR.
+ */
+export type WriteKind = 'invalidation' | 'fill' | 'plain';
+
+/** Who must confirm a write before its reply is sent. */
+export interface ReplyWaits {
+  /**
+   * When the reply waits for the in-sync replicas. `for-hot-keys` means only if clients may read one of the keys from
+   * replicas (see shard/replicated-hot-keys.ts). The caller looks that up, because the lookup has to decode the keys.
+   */
+  readonly replicas: 'always' | 'for-hot-keys' | 'never';
+  /**
+   * Which near caches must have dropped the keys. `known` means those that have read them from this node. `all` also
+   * includes near caches that may hold a read lease from the previous primary or process. This node does not know what
+   * those hold, so the reply waits until their read leases have expired (see lease/near-cache-read-leases.ts).
+   */
+  readonly nearCaches: 'all' | 'known' | 'none';
+}
+
+const INVALIDATION: ReplyWaits = Object.freeze({ replicas: 'always', nearCaches: 'all' });
+const REPLICATED_WRITE: ReplyWaits = Object.freeze({ replicas: 'always', nearCaches: 'known' });
+const PLAIN_WRITE: ReplyWaits = Object.freeze({ replicas: 'for-hot-keys', nearCaches: 'known' });
+const FILL: ReplyWaits = Object.freeze({ replicas: 'never', nearCaches: 'none' });
+
+/** This class has no state. The rule is a method so that the mutants in test/sim/mutants can override it. */
+export class ReplyWaitRule {
+  /** @param ackWrites The node's option of that name, which says who must have a plain write before it is acknowledged. */
+  waitsFor(kind: WriteKind, ackWrites: 'primary' | 'replica'): ReplyWaits {
+    if (kind === 'invalidation') return INVALIDATION;
+    if (kind === 'fill') return FILL;
+    return ackWrites === 'replica' ? REPLICATED_WRITE : PLAIN_WRITE;
+  }
+}
+
+export const replyWaitRule = new ReplyWaitRule();
