@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { markdownTable, replaceTable } from './results.js';
+import { markdownTable, replaceTable, summaryText } from './results.js';
 
-test('a table is put in place of the one before, and nothing else changes', () => {
+test('a table replaces the previous one, and the rest of the page is unchanged', () => {
   const before = '# P\n\n<!-- bench:a -->\nold\n<!-- /bench:a -->\n\ntext\n';
   assert.equal(
     replaceTable(before, 'a', 'A', 'new'),
@@ -10,12 +10,42 @@ test('a table is put in place of the one before, and nothing else changes', () =
   );
 });
 
-test('a table without markers gets a section at the end, and replaces itself later', () => {
+test('a table without markers gets a new section at the end, where later runs replace it', () => {
   const once = replaceTable('# P\n', 'b', 'Title', 'one');
   assert.equal(once, '# P\n\n## Title\n\n<!-- bench:b -->\n\none\n\n<!-- /bench:b -->\n');
   assert.equal(replaceTable(once, 'b', 'Title', 'two'), once.replace('one', 'two'));
 });
 
-test('a table has a head, a rule and rows', () => {
+test('a table has a header, a separator and rows', () => {
   assert.equal(markdownTable(['a', 'b'], [['1', '2']]), '| a | b |\n| --- | ---: |\n| 1 | 2 |');
+});
+
+test('a summary has medians, and the medians of the per-round ratios within each scenario', () => {
+  const measured = (scenario: string, contender: string, ...rates: number[]) => ({
+    scenario,
+    contender,
+    rounds: rates.map((perSecond) => ({ perSecond })),
+  });
+  const figures = [
+    measured('a', 'nuthatch', 1, 1, 1),
+    measured('b', 'nuthatch', 10, 20, 90),
+    measured('b', 'rival', 5, 40, 30),
+  ];
+  assert.deepEqual(JSON.parse(summaryText({ figures })).figures.slice(1), [
+    { scenario: 'b', contender: 'nuthatch', rounds: 3, medians: { perSecond: 20 } },
+    { scenario: 'b', contender: 'rival', rounds: 3, medians: { perSecond: 30 }, ourRatios: { perSecond: 2 } },
+  ]);
+});
+
+test('a summary keeps what the benchmark has summarized, and drops samples and local directories', () => {
+  const results = {
+    command: 'npm run bench -- node --also /opt/valkey/bin/valkey-server',
+    options: { rounds: 2, save: undefined },
+    servers: [{ rounds: [{ us: 1 }, { us: 2 }], us: { median: 1.23456 }, plot: [1, 2] }],
+  };
+  assert.deepEqual(JSON.parse(summaryText(results)), {
+    command: 'npm run bench -- node --also valkey-server',
+    options: { rounds: 2 },
+    servers: [{ rounds: 2, us: { median: 1.235 } }],
+  });
 });

@@ -1,18 +1,20 @@
 /**
- * Saves results: JSON in bench/results/, tables in docs/ between their markers:
+ * Saves the results of a benchmark in three places:
  *
- *   <!-- bench:NAME -->  ... replaced ...  <!-- /bench:NAME -->
- *
- * The JSON includes the machine and its load, so that results of different days can be compared.
+ * - A summary goes to bench/results/. It includes the command, the machine and the machine's load, so that runs of
+ *   different days can be compared.
+ * - The complete results, with every round, go to bench/results/raw/, which git ignores.
+ * - The tables go into the pages in docs/, between the markers `<!-- bench:NAME -->` and `<!-- /bench:NAME -->`.
  */
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { cpus, loadavg, release, totalmem } from 'node:os';
 import { basename } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { pinning } from './processes.js';
+import { median, ratioSpread } from './statistics.js';
 
 const repository = new URL('../../', import.meta.url);
-/** The page of each bench whose tables are not in performance.md. */
+/** The tables of these benchmarks go to other pages than performance.md. */
 const otherPages: Readonly<Record<string, string>> = {
   lru: 'lru.md',
   client: 'client-performance.md',
@@ -21,8 +23,11 @@ const otherPages: Readonly<Record<string, string>> = {
 };
 const resultsDirectory = fileURLToPath(new URL('bench/results/', repository));
 
-/** Above this load, other processes disturb the measurement. */
+/** Above this load average, other processes disturb the measurement. */
 const BUSY_LOAD = 0.3;
+
+/** Summaries leave out these fields, which hold individual samples: the points of a plot and the longest pauses. */
+const SAMPLE_FIELDS = ['plot', 'longest'];
 
 export interface Machine {
   readonly cpu: string;
@@ -31,16 +36,16 @@ export interface Machine {
   readonly kernel: string;
   readonly node: string;
   readonly pinned: boolean;
-  /** Load average of the minute before the run. */
+  /** The load average of the minute before the run. */
   readonly loadBefore: number;
 }
 
-/** Also warns if the machine is busy. */
+/** Describes this machine, and prints a warning if it is busy. */
 export function describeMachine(): Machine {
   const loadBefore = loadavg()[0] as number;
   if (loadBefore > BUSY_LOAD)
     console.log(
-      `The machine is not idle (load ${loadBefore.toFixed(2)}): expect noise, compare ratios only.`,
+      `The machine is not idle (load ${loadBefore.toFixed(2)}). Expect noise, and compare only ratios.`,
     );
   return {
     cpu: cpus()[0]?.model.trim() ?? 'unknown',
@@ -53,13 +58,14 @@ export function describeMachine(): Machine {
   };
 }
 
-/** The line above a table: when and how it was measured, and where the rounds and the noise of the machine are. */
+/** Returns the line above a table, which says how it was measured and names the file with the summary. */
 export function origin(howOften: string, file: string): string {
   return `_${today()}, ${howOften}: bench/results/${basename(file)}_`;
 }
 
 /**
- * Starts to measure the CPU time that the hypervisor gives to other guests. The returned function returns its share.
+ * Starts measuring the CPU time that the hypervisor gives to other guests. The returned function reports that time as
+ * a share of all CPU time since the start.
  */
 export function watchSteal(): () => number {
   const before = readSteal();
@@ -75,15 +81,87 @@ function readSteal(): { steal: number; total: number } {
   return { steal: fields[7] ?? 0, total: fields.reduce((sum, field) => sum + field, 0) };
 }
 
-/** Writes bench/results/<date>-<name>.json and returns its path. */
+/** Writes the summary to bench/results/<date>-<name>.json and returns that path. It also writes the raw results. */
 export function writeResults(name: string, results: object): string {
-  mkdirSync(resultsDirectory, { recursive: true });
-  const file = `${resultsDirectory}${today()}-${name}.json`;
-  writeFileSync(file, `${JSON.stringify(results, roundNumbers, 1)}\n`);
-  return file;
+  const fileName = `${today()}-${name}.json`;
+  const command = ['npm run bench --', ...process.argv.slice(2)].join(' ');
+  mkdirSync(`${resultsDirectory}raw`, { recursive: true });
+  writeFileSync(`${resultsDirectory}raw/${fileName}`, `${JSON.stringify({ command, ...results })}\n`);
+  writeFileSync(resultsDirectory + fileName, summaryText({ command, ...results }));
+  return resultsDirectory + fileName;
 }
 
-/** Replaces a table in its page, or adds a section for it. `from` is its `origin`. */
+/** Returns the summary of the results as JSON, in which each measurement takes one line. */
+export function summaryText(results: object): string {
+  return `${format(summarize(results), '')}\n`;
+}
+
+type Fields = Record<string, unknown>;
+type Measurement = Fields & { rounds: Record<string, number>[] };
+
+/** `siblings` is the array that contains the value. It is searched for the measurement of Nuthatch to compare with. */
+function summarize(value: unknown, siblings: readonly unknown[] = []): unknown {
+  if (typeof value === 'number') return Number.isInteger(value) ? value : Number(value.toPrecision(4));
+  // Absolute paths are specific to one machine, so only their last part is kept.
+  if (typeof value === 'string') return value.replace(/(?<=^|[ =,])\/(?:[^/ ,]+\/)+/g, '');
+  if (Array.isArray(value)) return value.map((item) => summarize(item, value));
+  if (!isObject(value)) return value;
+  const fields = isMeasurement(value) ? withoutRounds(value, siblings) : value;
+  const kept = Object.entries(fields).filter(
+    ([name, one]) => one !== undefined && !SAMPLE_FIELDS.includes(name),
+  );
+  return Object.fromEntries(kept.map(([name, one]) => [name, summarize(one)]));
+}
+
+/**
+ * Replaces the rounds by their number and their medians, unless the benchmark has already added its own summary. A
+ * rival also gets `ourRatios`: Nuthatch's result divided by the rival's in each round, and then the median of these.
+ */
+function withoutRounds(measurement: Measurement, siblings: readonly unknown[]): Fields {
+  const { rounds, ...labels } = measurement;
+  if (Object.values(labels).some(isObject)) return { ...labels, rounds: rounds.length };
+  const names = Object.keys(rounds[0] ?? {}).filter((name) => typeof rounds[0]?.[name] === 'number');
+  const each = (compute: (name: string) => number) =>
+    Object.fromEntries(names.map((name) => [name, compute(name)]));
+  const column = (of: Measurement, name: string) => of.rounds.map((round) => round[name] as number);
+  const ours = siblings
+    .filter(isMeasurement)
+    .find(
+      (other) =>
+        /^nuthatch(\/lru)?$/.test(String(other.contender)) &&
+        Object.keys(labels).every((label) => label === 'contender' || other[label] === labels[label]),
+    );
+  const isRival = ours !== undefined && ours !== measurement && ours.rounds.length === rounds.length;
+  return {
+    ...labels,
+    rounds: rounds.length,
+    medians: each((name) => median(column(measurement, name))),
+    ourRatios: isRival
+      ? each((name) => ratioSpread(column(ours, name), column(measurement, name)).median)
+      : undefined,
+  };
+}
+
+function isObject(value: unknown): value is Fields {
+  return typeof value === 'object' && value !== null;
+}
+
+function isMeasurement(value: unknown): value is Measurement {
+  return isObject(value) && Array.isArray(value.rounds) && value.rounds.every(isObject);
+}
+
+/** Formats a value as JSON. Only the top level and values that contain a list of objects take several lines. */
+function format(value: unknown, indent: string): string {
+  const oneLine = JSON.stringify(value);
+  if (!isObject(value) || (indent !== '' && !oneLine.includes('[{'))) return oneLine;
+  const isArray = Array.isArray(value);
+  const lines = Object.entries(value).map(
+    ([name, one]) => `${indent}  ${isArray ? '' : `${JSON.stringify(name)}: `}${format(one, `${indent}  `)}`,
+  );
+  return `${isArray ? '[' : '{'}\n${lines.join(',\n')}\n${indent}${isArray ? ']' : '}'}`;
+}
+
+/** Replaces a table in its page, or adds a section for it. `from` is the line that `origin` returned. */
 export function writeTable(name: string, title: string, from: string, table: string): void {
   const [bench = name] = name.split(':');
   const page = new URL(`docs/${otherPages[bench] ?? 'performance.md'}`, repository);
@@ -110,9 +188,4 @@ export function markdownTable(head: readonly string[], rows: readonly (readonly 
 
 export function today(): string {
   return new Date().toISOString().slice(0, 10);
-}
-
-/** Six significant digits are enough for all figures. */
-function roundNumbers(_key: string, value: unknown): unknown {
-  return typeof value === 'number' && !Number.isInteger(value) ? Number(value.toPrecision(6)) : value;
 }
