@@ -28,7 +28,10 @@ function run(
       chmodSync(join(folder, name), 0o755);
     };
     const linter = `echo "linter: $*"; ! [[ "$*" =~ ${failingLinters} ]]`;
-    write('npm', `case "$*" in\ntest) ${npmTest};;\n*test:long) ${npmRunLong};;\n*tidy) ${linter};;\nesac`);
+    write(
+      'npm',
+      `case "$*" in\ntest) ${npmTest};;\n*test:long) ${npmRunLong};;\n*tidy|*docs:api*) ${linter};;\nesac`,
+    );
     write('npx', linter);
     write('dpkg-query', "echo 'install ok installed'");
     write('valkey-server', 'exit 1');
@@ -89,6 +92,7 @@ test('each linter that reports a problem counts as a failed test, and the long t
     ['biome', 1],
     ['knip', 1],
     ['tidy', 1],
+    ['docs:api', 1],
     ['biome|knip|tidy', 3],
   ] as const) {
     const { status, lastLine, output } = run(passing, passing, linters);

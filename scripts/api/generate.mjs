@@ -1,0 +1,110 @@
+// Reads the entry points of the package with TypeDoc, and returns one Markdown page for each, plus an index.
+
+import { join } from 'node:path';
+import { Application, Converter, ReflectionKind, UnknownType } from 'typedoc';
+import ts from 'typescript';
+import { renderIndex, renderPages } from './markdown.mjs';
+
+/** `source` must also be listed in the tsconfig.json of this directory. The exports in `first` lead their page. */
+const entryPoints = [
+  {
+    name: 'nuthatch',
+    source: 'src/client/index.ts',
+    page: 'client.md',
+    summary: 'The client library, which applications use to read, load and invalidate values.',
+    first: ['createCache', 'Cache', 'CacheOptions', 'CacheBehavior', 'LoadOptions', 'ReadOptions'],
+  },
+  {
+    name: 'nuthatch/lru',
+    source: 'src/lru/index.ts',
+    page: 'lru.md',
+    summary: 'An in-process LRU cache with a memory limit.',
+    first: ['createLru'],
+  },
+  {
+    name: 'nuthatch/metrics',
+    source: 'src/metrics/index.ts',
+    page: 'metrics.md',
+    summary: 'The metrics of a cache, for Prometheus and OpenTelemetry.',
+    first: [],
+  },
+  {
+    name: 'nuthatch/server',
+    source: 'src/server/server.ts',
+    page: 'server.md',
+    summary: 'A Nuthatch node that runs inside your own process.',
+    first: ['startNode'],
+  },
+  {
+    name: 'nuthatch/testing',
+    source: 'src/testing/index.ts',
+    page: 'testing.md',
+    summary: 'Nodes and clusters that your tests can start and stop.',
+    first: [],
+  },
+];
+
+/** Applications get instances of these classes from a function, so their constructors are not documented. */
+const createdByFunctions = ['Cache', 'TestCluster', 'TestNode'];
+
+/** Returns a map from file names to the text of the pages. */
+export async function generatePages(root) {
+  const pathOf = ({ source }) => join(root, source).replaceAll('\\', '/');
+  const app = await Application.bootstrap({
+    tsconfig: join(root, 'scripts', 'api', 'tsconfig.json'),
+    entryPoints: entryPoints.map(pathOf),
+    sortEntryPoints: false,
+    sort: ['source-order'],
+    readme: 'none',
+    logLevel: 'Error',
+    // The build checks the types.
+    skipErrorChecking: true,
+    disableSources: true,
+    excludeExternals: true,
+    excludeInternal: true,
+    excludePrivate: true,
+    excludeProtected: true,
+  });
+  let program;
+  app.converter.on(Converter.EVENT_BEGIN, (context) => {
+    [program] = context.programs;
+  });
+  app.converter.on(Converter.EVENT_CREATE_DECLARATION, spellOutDerivedType);
+  const project = await app.convert();
+  if (project === undefined || app.logger.hasErrors()) throw new Error('TypeDoc could not read the sources.');
+  for (const one of project.getReflectionsByKind(ReflectionKind.Constructor)) {
+    if (createdByFunctions.includes(one.parent.name)) project.removeReflection(one);
+  }
+  const modules = entryPoints.map((entry, index) => {
+    const deprecated = deprecatedExports(program, pathOf(entry));
+    const exports = project.children[index].children.filter(({ name }) => !deprecated.includes(name));
+    return { ...entry, exports, deprecated };
+  });
+  return new Map([['README.md', renderIndex(modules)], ...renderPages(modules)]);
+}
+
+/** Returns the names of the exports that are marked as deprecated, where they are declared or where they are re-exported. */
+function deprecatedExports(program, path) {
+  const checker = program.getTypeChecker();
+  const isMarked = (node) =>
+    ts.getJSDocDeprecatedTag(node) !== undefined ||
+    (ts.isExportSpecifier(node) && isMarked(node.parent.parent));
+  const isDeprecated = (symbol) =>
+    symbol?.declarations !== undefined &&
+    (symbol.declarations.every(isMarked) ||
+      ((symbol.flags & ts.SymbolFlags.Alias) !== 0 &&
+        isDeprecated(checker.getImmediateAliasedSymbol(symbol))));
+  const exports = checker.getExportsOfModule(checker.getSymbolAtLocation(program.getSourceFile(path)));
+  return exports
+    .filter(isDeprecated)
+    .map(({ name }) => name)
+    .sort();
+}
+
+/** Replaces a type such as `(typeof modes)[number]`, which refers to a constant that readers cannot see, by its values. */
+function spellOutDerivedType(context, reflection) {
+  if (!reflection.kindOf(ReflectionKind.TypeAlias) || !/\btypeof\b/.test(String(reflection.type))) return;
+  const type = context.checker.getDeclaredTypeOfSymbol(context.getSymbolFromReflection(reflection));
+  const flags = ts.TypeFormatFlags.NoTruncation | ts.TypeFormatFlags.InTypeAlias;
+  reflection.type = new UnknownType(context.checker.typeToString(type, undefined, flags));
+}
