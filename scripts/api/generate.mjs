@@ -69,7 +69,11 @@ export async function generatePages(root) {
   app.converter.on(Converter.EVENT_BEGIN, (context) => {
     [program] = context.programs;
   });
-  app.converter.on(Converter.EVENT_CREATE_DECLARATION, spellOutDerivedType);
+  app.converter.on(Converter.EVENT_RESOLVE_BEGIN, (context) => {
+    for (const alias of context.project.getReflectionsByKind(ReflectionKind.TypeAlias)) {
+      spellOutDerivedType(alias, context.getSymbolFromReflection(alias), program.getTypeChecker());
+    }
+  });
   const project = await app.convert();
   if (project === undefined || app.logger.hasErrors()) throw new Error('TypeDoc could not read the sources.');
   for (const one of project.getReflectionsByKind(ReflectionKind.Constructor)) {
@@ -102,9 +106,10 @@ function deprecatedExports(program, path) {
 }
 
 /** Replaces a type such as `(typeof modes)[number]`, which refers to a constant that readers cannot see, by its values. */
-function spellOutDerivedType(context, reflection) {
-  if (!reflection.kindOf(ReflectionKind.TypeAlias) || !/\btypeof\b/.test(String(reflection.type))) return;
-  const type = context.checker.getDeclaredTypeOfSymbol(context.getSymbolFromReflection(reflection));
-  const flags = ts.TypeFormatFlags.NoTruncation | ts.TypeFormatFlags.InTypeAlias;
-  reflection.type = new UnknownType(context.checker.typeToString(type, undefined, flags));
+function spellOutDerivedType(alias, symbol, checker) {
+  if (!/\btypeof\b/.test(String(alias.type))) return;
+  const type = checker.getDeclaredTypeOfSymbol(symbol);
+  const members = type.isUnion() ? type.types : [type];
+  const show = (member) => checker.typeToString(member, undefined, ts.TypeFormatFlags.NoTruncation);
+  alias.type = new UnknownType(members.map(show).sort().join(' | '));
 }

@@ -231,7 +231,7 @@ function signatureOf(name, signature) {
   const result = signature.kindOf(Kind.ConstructorSignature) ? '' : `: ${signature.type}`;
   const oneLine = `${head}(${parameters.join(', ')})${result};`;
   if (oneLine.length <= maxSignatureColumns) return oneLine;
-  return `${head}(\n${parameters.map((parameter) => `  ${parameter},\n`).join('')})${result};`;
+  return `${head}(\n${parameters.map((parameter) => `  ${wrapType(parameter).replaceAll('\n', '\n  ')},\n`).join('')})${result};`;
 }
 
 /** Breaks a long declaration into lines, after a member of an object or before a member of a union. */

@@ -54,6 +54,18 @@ function compile(): string {
   });
 }
 
+/**
+ * References are transitive. Tests that reference a project in test/, such as the harness, can therefore see all layers
+ * that this project uses. Only Biome forbids those imports, which lint-rules.test.ts checks.
+ */
+function isVisibleThroughTestCode(layer: string, other: string): boolean {
+  const visible = new Set(
+    referencesOf(`src/${layer}/tsconfig.test.json`).filter((path) => path.startsWith('test/')),
+  );
+  for (const project of visible) for (const reference of referencesOf(project)) visible.add(reference);
+  return visible.has(`src/${other}/tsconfig.json`);
+}
+
 function errorsOf(file: string): string[] {
   return output.split('\n').filter((line) => line.startsWith(`${file}(`));
 }
@@ -79,7 +91,8 @@ for (const [layer, allowed] of Object.entries(allowedImports)) {
       for (const file of [`src/${layer}/imports-${other}.ts`, `src/${layer}/imports-${other}.test.ts`]) {
         const errors = errorsOf(file);
         if (isAllowed) assert.deepEqual(errors, []);
-        else assert.match(errors.join('\n'), /TS6307/, file);
+        else if (!(file.endsWith('.test.ts') && isVisibleThroughTestCode(layer, other)))
+          assert.match(errors.join('\n'), /TS6307/, file);
       }
     });
   }

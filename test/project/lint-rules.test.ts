@@ -21,12 +21,15 @@ const layerCases: Case[] = [
   ...layers.flatMap((layer) =>
     layers
       .filter((other) => other !== layer)
-      .map((other): Case => {
-        const [path, code] = [`src/${layer}/*.ts`, importOf(`../${other}/index.js`)];
-        return allowedImports[layer]?.includes(other) ? [path, code] : [path, code, forbiddenLayer];
+      .flatMap((other): Case[] => {
+        const code = importOf(`../${other}/index.js`);
+        if (allowedImports[layer]?.includes(other)) return [[`src/${layer}/*.ts`, code]];
+        return [
+          [`src/${layer}/*.ts`, code, forbiddenLayer],
+          [`src/${layer}/*.test.ts`, code, forbiddenLayer],
+        ];
       }),
   ),
-  ['src/base/*.test.ts', importOf('../store/index.js'), forbiddenLayer],
   ['src/lru/*.ts', "export const a = import('../client/index.js');", forbiddenLayer],
   ['src/base/*.ts', "export type A = typeof import('../store/index.js');", forbiddenLayer],
   ['src/base/*.ts', "export { a } from '../store/index.js';", forbiddenLayer],
