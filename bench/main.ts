@@ -7,14 +7,14 @@ import type { Parsed } from './options.js';
 import { stopEverything } from './processes.js';
 
 const benches: Record<string, string> = {
-  node: 'a node beside redis-server, valkey-server and memcached: speed, memory, pauses, limits',
-  lru: 'the in-process cache nuthatch/lru beside lru-cache',
+  node: 'the server, compared with Redis, Valkey and memcached: CPU, memory and latency',
+  lru: 'the in-process cache nuthatch/lru, compared with lru-cache',
   replication: 'the cost of a replica for its primary',
   values: 'the cost of serializers, and of the check for values that JSON would change',
   tags: 'what tags cost, on a Nuthatch node and on Redis',
-  client: 'the client library beside ioredis, node-redis, bentocache and cacheable',
-  hotkey: 'the load of each node when one key becomes hot, beside ioredis on a Redis Cluster',
-  deletes: 'how long a delete takes when other processes have the key near',
+  client: 'the client library, compared with ioredis, node-redis, bentocache and cacheable',
+  hotkey: 'the traffic on each node when a key becomes hot, compared with ioredis on a Redis Cluster',
+  deletes: 'how long a delete takes when other processes have the key in their near caches',
 };
 
 interface Bench {
@@ -30,13 +30,13 @@ ${Object.entries(benches)
   .map(([name, summary]) => `  ${name.padEnd(11)} ${summary}`)
   .join('\n')}
 
-Each has its own help: npm run bench -- node --help`;
+Each benchmark has its own help, for example: npm run bench -- node --help`;
 
 const [name = '', ...rest] = process.argv.slice(2);
 if (name === '' || name === '--help' || name === '-h') {
   console.log(usage);
 } else if (!(name in benches)) {
-  console.error(`There is no bench named "${name}".\n\n${usage}`);
+  console.error(`There is no benchmark named "${name}".\n\n${usage}`);
   process.exitCode = 2;
 } else {
   try {

@@ -6,27 +6,29 @@
 
 export type Parsed<Options> = Options | 'help' | { readonly problems: readonly string[] };
 
-/** Converts texts to values, and collects the problems. */
+/** Converts the strings from the command line to values, and collects the problems. */
 export class OptionChecks {
   readonly problems: string[] = [];
 
   number(name: string, text: string, least: number): number {
     const value = Number(text);
-    if (!(value >= least)) this.problems.push(`--${name} ${text}: give a number of at least ${least}`);
+    if (!(value >= least))
+      this.problems.push(`--${name} must be a number of at least ${least}, but is "${text}".`);
     return value;
   }
 
   numbers(name: string, texts: readonly string[], least: number): number[] {
-    if (texts.length === 0) this.problems.push(`--${name}: give numbers of at least ${least}`);
+    if (texts.length === 0) this.problems.push(`--${name} needs one or more numbers of at least ${least}.`);
     return texts.map((text) => this.number(name, text, least));
   }
 
-  /** Returns the known texts; the others are problems. */
+  /** Returns the strings that are known, and reports each other one as a problem. */
   some<T extends string>(name: string, texts: readonly string[], known: readonly T[]): T[] {
-    if (texts.length === 0) this.problems.push(`--${name}: give some of ${known.join(', ')}`);
+    if (texts.length === 0) this.problems.push(`--${name} is empty. Choose from: ${known.join(', ')}.`);
     return texts.filter((text): text is T => {
       const isKnown = (known as readonly string[]).includes(text);
-      if (!isKnown) this.problems.push(`--${name} ${text}: give some of ${known.join(', ')}`);
+      if (!isKnown)
+        this.problems.push(`--${name} does not accept "${text}". Choose from: ${known.join(', ')}.`);
       return isKnown;
     });
   }

@@ -1,15 +1,16 @@
 /**
- * The compared client libraries, each used as an application would, and tuned as its documentation recommends.
+ * The client libraries that are compared. Each is used as an application would use it, and tuned as its documentation
+ * recommends. Commands have a deadline of 200 ms, unless the name of the contender says "without deadline".
  *
- *   near    a hit in this process            get    one in the server            load    get-or-load, a hit in the server
+ * - map is `Promise.resolve(map.get(key))`. No awaited read can be faster.
+ * - nuthatch calls `getOrLoad` with a TTL, except in the scenario `get`.
+ * - ioredis calls `get` with auto-pipelining. It returns strings, unless its name says "with parsing" (`JSON.parse`).
+ * - node-redis does the same, and pipelines the commands of one tick by itself. In the scenario `near`, it uses its
+ *   client-side cache, which clones values.
+ * - bentocache runs on Redis. In the scenario `near`, it uses its memory layer without serialization.
+ * - cacheable runs on Redis. In the scenario `near`, it uses its memory layer.
  *
- * - map          `Promise.resolve(map.get(key))`, the lower limit of an awaited read
- * - nuthatch     createCache over a node; all but `get` use getOrLoad with a lifetime in the call
- * - ioredis      auto-pipelining, commandTimeout 200 ms or none; texts, with or without parsing
- * - node-redis   commands of a tick are sent together; `near` is its client-side cache, which clones values; texts
- * - ... cluster  the same two over a Redis Cluster, with `get`
- * - bentocache   over Redis; `near` is its memory layer without serialization
- * - cacheable    over Redis; `near` is its memory layer
+ * The deadlines of bentocache and cacheable are left at their defaults.
  */
 import { Cluster, Redis } from 'ioredis';
 import { type CacheOptions, createCache } from 'nuthatch';
@@ -32,7 +33,9 @@ type Make = (question: Question, values: Values) => Reader | Promise<Reader>;
 type Near = NonNullable<CacheOptions['near']>;
 
 const DEADLINE_MS = 200;
-/** More than all stored values. */
+/** node-redis has a command timeout by default, which costs a timer for each command. This value turns it off. */
+const NO_TIMEOUT = 0;
+/** A near cache that is large enough for all stored values. */
 const ALL_NEAR = { maxBytes: '512mb', ttl: '1h' } as const;
 const NEAR_ITEMS = 1_000_000;
 const NEAR_IN: Partial<Record<ScenarioName, Near>> = { near: ALL_NEAR, hot: 'hot' };
@@ -51,31 +54,16 @@ const makers: Readonly<Record<ContenderName, Make>> = {
   'nuthatch without copies': (question, values) => nuthatch(question, values, ALL_NEAR),
 
   ioredis: (question, values) => ioredis(question, values, { commandTimeout: DEADLINE_MS }),
-  'ioredis with parsing': (question, values) => {
-    const reader = ioredis(question, values, { commandTimeout: DEADLINE_MS });
-    return { ...reader, read: async (key) => JSON.parse((await reader.read(key)) as string) };
-  },
+  'ioredis with parsing': (question, values) =>
+    withParsing(ioredis(question, values, { commandTimeout: DEADLINE_MS })),
   'ioredis without deadline': (question, values) => ioredis(question, values, {}),
 
-  'node-redis': async ({ scenario, port }, values) => {
-    const clientSideCache = { ttl: 0, maxEntries: 0, evictPolicy: 'LRU' } as const;
-    const client = createClient({
-      url: url(port),
-      RESP: 3,
-      commandOptions: { timeout: DEADLINE_MS },
-      ...(scenario === 'near' && { clientSideCache }),
-    });
-    client.on('error', fail);
-    await client.connect();
-    return {
-      read: (key) => client.get(key),
-      store: async (key) => {
-        await client.set(key, JSON.stringify(values(key)));
-        await client.get(key);
-      },
-      close: () => client.close(),
-    };
-  },
+  'node-redis': (question, values) => nodeRedis(question, values, DEADLINE_MS),
+  'node-redis without deadline': (question, values) => nodeRedis(question, values, NO_TIMEOUT),
+  'node-redis with parsing': async (question, values) =>
+    withParsing(await nodeRedis(question, values, DEADLINE_MS)),
+  'node-redis with parsing without deadline': async (question, values) =>
+    withParsing(await nodeRedis(question, values, NO_TIMEOUT)),
 
   'ioredis cluster': ({ port }, values) => {
     const client = new Cluster([{ port, host: '127.0.0.1' }], {
@@ -90,27 +78,15 @@ const makers: Readonly<Record<ContenderName, Make>> = {
     };
   },
 
-  'node-redis cluster': async ({ port }, values) => {
-    const client = createCluster({
-      rootNodes: [{ url: url(port) }],
-      RESP: 3,
-      commandOptions: { timeout: DEADLINE_MS },
-    });
-    client.on('error', fail);
-    await client.connect();
-    return {
-      read: (key) => client.get(key),
-      store: (key) => client.set(key, JSON.stringify(values(key))),
-      close: () => client.close(),
-    };
-  },
+  'node-redis cluster': (question, values) => nodeRedisCluster(question, values, DEADLINE_MS),
+  'node-redis cluster without deadline': (question, values) => nodeRedisCluster(question, values, NO_TIMEOUT),
 
   bentocache: async ({ scenario, port }, values) => {
     const { BentoCache, bentostore } = await importRival<BentoModule>('bentocache');
     const { redisDriver } = await importRival<BentoRedisModule>('bentocache/drivers/redis');
     const { memoryDriver } = await importRival<BentoMemoryModule>('bentocache/drivers/memory');
     const address = { host: '127.0.0.1', port };
-    // It takes only clusters of its own copy of ioredis.
+    // bentocache accepts only a Cluster from its own copy of ioredis.
     const connection =
       scenario === 'cluster'
         ? new (await importRival<IoredisModule>('ioredis')).Cluster([address], { enableAutoPipelining: true })
@@ -157,6 +133,45 @@ function ioredis({ port }: Question, values: Values, deadline: { commandTimeout?
     store: (key) => client.set(key, JSON.stringify(values(key))),
     close: () => client.disconnect(),
   };
+}
+
+async function nodeRedis({ scenario, port }: Question, values: Values, timeout: number): Promise<Reader> {
+  const clientSideCache = { ttl: 0, maxEntries: 0, evictPolicy: 'LRU' } as const;
+  const client = createClient({
+    url: url(port),
+    RESP: 3,
+    commandOptions: { timeout },
+    ...(scenario === 'near' && { clientSideCache }),
+  });
+  client.on('error', fail);
+  await client.connect();
+  return {
+    read: (key) => client.get(key),
+    store: async (key) => {
+      await client.set(key, JSON.stringify(values(key)));
+      await client.get(key);
+    },
+    close: () => client.close(),
+  };
+}
+
+async function nodeRedisCluster({ port }: Question, values: Values, timeout: number): Promise<Reader> {
+  const client = createCluster({
+    rootNodes: [{ url: url(port) }],
+    RESP: 3,
+    commandOptions: { timeout },
+  });
+  client.on('error', fail);
+  await client.connect();
+  return {
+    read: (key) => client.get(key),
+    store: (key) => client.set(key, JSON.stringify(values(key))),
+    close: () => client.close(),
+  };
+}
+
+function withParsing(reader: Reader): Reader {
+  return { ...reader, read: async (key) => JSON.parse((await reader.read(key)) as string) };
 }
 
 function url(port: number): string {

@@ -5,13 +5,13 @@
  *
  * The order rotates from round to round, so that no library always runs after the same one.
  */
+import type { RedisCluster } from '../../test/harness/redis-cluster.js';
 import { AdminClient } from '../load/admin-client.js';
-import { findContender, type RunningServer, startServer } from '../node/servers.js';
+import { findContender, type RunningServer, startRedisCluster, startServer } from '../node/servers.js';
 import { pinning, preferChildren } from '../processes.js';
 import { describeMachine, origin, watchSteal, writeResults, writeTable } from '../results.js';
 import { RIVALS_REMEDY, rivalVersion } from '../rival-packages.js';
 import type { ClientBenchOptions } from './options.js';
-import { startRedisCluster } from './redis-cluster.js';
 import {
   type Answer,
   type ContenderName,
@@ -28,60 +28,73 @@ const apart: readonly ContenderName[] = ['bentocache', 'cacheable'];
 
 export { help, parseOptions } from './options.js';
 
-interface Ports {
-  readonly ours: number;
-  readonly theirs: number;
-  /** Of a Redis Cluster; empty if Redis is not installed. */
-  readonly cluster: readonly number[];
+/** The servers that the clients read from. Those that are not installed, or not needed, are undefined. */
+interface Servers {
+  readonly nuthatch: RunningServer;
+  readonly redis: RunningServer | undefined;
+  readonly valkey: RunningServer | undefined;
+  readonly cluster: RedisCluster | undefined;
 }
 
 export async function run(options: ClientBenchOptions): Promise<number> {
-  if (!pinning) console.log('taskset is missing: nothing is pinned to a core, so the figures are noisier.');
+  if (!pinning)
+    console.log('taskset is not installed, so processes are not pinned to cores. Expect noisier results.');
   const machine = describeMachine();
   const missing = apart.filter((name) => rivalVersion(name) === undefined);
-  if (missing.length > 0) console.log(`${missing.join(' and ')} left out: install by ${RIVALS_REMEDY}`);
+  if (missing.length > 0)
+    console.log(`Skipping ${missing.join(' and ')}. To install the packages, run: ${RIVALS_REMEDY}`);
   const contenders = options.contenders.filter((name) => !missing.includes(name));
   preferChildren(true);
   const stolenShare = watchSteal();
-  const { servers, ports } = await startServers(options);
-  console.log([...new Set(servers.map(({ contender }) => contender.name))].join(', '));
+  const servers = await startServers(options);
+  const standalone = [servers.nuthatch, servers.redis, servers.valkey].filter((one) => one !== undefined);
+  console.log(`Servers: ${standalone.map(({ contender }) => contender.name).join(', ')}`);
   const figures: Figures[] = [];
   for (const scenario of options.only) {
-    if (scenario === 'cluster' && ports.cluster.length === 0) continue;
+    if ((scenario === 'cluster' || scenario === 'valkey') && servers[scenario] === undefined) continue;
     for (const order of scenarios[scenario].orders) {
-      figures.push(...(await runScenario(scenario, order, contenders, ports, options)));
+      figures.push(...(await runScenario(scenario, order, contenders, servers, options)));
     }
   }
-  for (const server of servers) await server.stop();
-  save(figures, servers, { ...machine, stolen: stolenShare() }, options);
+  for (const server of [...standalone, servers.cluster]) await server?.stop();
+  save(figures, standalone, { ...machine, stolen: stolenShare() }, options);
   return 0;
 }
 
-async function startServers(
-  options: ClientBenchOptions,
-): Promise<{ servers: RunningServer[]; ports: Ports }> {
-  const start = { core: options.serverCore, maxMemoryBytes: MAX_MEMORY_BYTES };
+async function startServers({ serverCore, only }: ClientBenchOptions): Promise<Servers> {
+  const start = { core: serverCore, maxMemoryBytes: MAX_MEMORY_BYTES };
   const nuthatch = findContender('nuthatch');
   if (typeof nuthatch === 'string') throw new Error(nuthatch);
-  const ours = await startServer(nuthatch, start);
-  const redis = findContender('redis');
-  if (typeof redis === 'string') {
-    console.log(`${redis}; the others run over our node.`);
-    return { servers: [ours], ports: { ours: ours.port, theirs: ours.port, cluster: [] } };
-  }
-  const theirs = await startServer(redis, start);
-  const cluster = options.only.includes('cluster') ? await startRedisCluster(redis, start) : [];
-  return {
-    servers: [ours, theirs, ...cluster],
-    ports: { ours: ours.port, theirs: theirs.port, cluster: cluster.map(({ port }) => port) },
+  const find = (name: 'redis' | 'newest-valkey') => {
+    const found = findContender(name);
+    if (typeof found !== 'string') return found;
+    console.log(found);
+    return undefined;
   };
+  const redis = find('redis');
+  if (redis === undefined) console.log('The other libraries read from the Nuthatch server instead.');
+  const valkey = only.includes('valkey') ? find('newest-valkey') : undefined;
+  return {
+    nuthatch: await startServer(nuthatch, start),
+    redis: redis && (await startServer(redis, start)),
+    valkey: valkey && (await startServer(valkey, start)),
+    cluster: redis && only.includes('cluster') ? await startRedisCluster(redis, start) : undefined,
+  };
+}
+
+/** Returns the ports of the servers that a library reads from. It connects to the first one. */
+function portsFor(scenario: ScenarioName, contender: ContenderName, servers: Servers): readonly number[] {
+  const { nuthatch, redis = nuthatch, valkey, cluster } = servers;
+  if (scenario === 'cluster' && cluster !== undefined) return cluster.ports;
+  if (scenario === 'valkey' && valkey !== undefined) return [valkey.port];
+  return [contender.startsWith('nuthatch') ? nuthatch.port : redis.port];
 }
 
 async function runScenario(
   scenario: ScenarioName,
   order: Order,
   chosen: readonly ContenderName[],
-  ports: Ports,
+  servers: Servers,
   options: ClientBenchOptions,
 ): Promise<Figures[]> {
   const { callers, valueBytes, contenders, entries = options.entries } = scenarios[scenario];
@@ -92,8 +105,7 @@ async function runScenario(
     for (let turn = 0; turn < takingPart.length; turn++) {
       const index = (turn + round) % takingPart.length;
       const contender = takingPart[index] as ContenderName;
-      const alone = contender.startsWith('nuthatch') ? ports.ours : ports.theirs;
-      const [port = alone, ...others] = scenario === 'cluster' ? ports.cluster : [];
+      const [port, ...others] = portsFor(scenario, contender, servers);
       const question = {
         scenario,
         contender,
@@ -137,9 +149,11 @@ function save(
   };
   const file = writeResults(options.save, { machine, ...versions, options, figures });
   for (const scenario of options.only) {
-    const table = scenarioTable(figures.filter((one) => one.scenario === scenario));
+    const measured = figures.filter((one) => one.scenario === scenario);
+    if (measured.length === 0) continue;
+    const table = scenarioTable(measured);
     const from = origin('medians', file);
     writeTable(`client:${scenario}`, scenarios[scenario].title, from, table);
   }
-  console.log(`Written: ${file} and docs/client-performance.md`);
+  console.log(`Saved ${file}, and updated docs/client-performance.md.`);
 }

@@ -19,30 +19,36 @@ export interface ClientBenchOptions {
   readonly save: string | undefined;
 }
 
-export const help = `npm run bench -- client: the client library beside others
+export const help = `npm run bench -- client: compares the client library with other libraries
 
-  npm ci --prefix bench/rivals           installs bentocache and cacheable; without them they are left out
-  npm run bench -- client --quick        3 rounds of 1 s, about 3 minutes
-  npm run bench -- client --save client  everything, about 11 minutes
+  npm ci --prefix bench/rivals           installs bentocache and cacheable, which are skipped otherwise
+  npm run bench -- client --quick        runs 3 rounds of 1 s, in about 5 minutes
+  npm run bench -- client --save client  runs 5 rounds of 2 s, in about 14 minutes, and saves the results
 
 Scenarios
-  near   hits in this process, one caller: getOrLoad beside an awaited Map.get, node-redis with client-side cache,
-         bentocache and cacheable with their memory layers; keys in sequence, and skewed by Zipf
-  hot    the same for 16 hot keys with default options, which give each reader a copy, and with shared values
-  get    get of 64 bytes from the server, 100 callers, with a deadline of 200 ms
-  load   getOrLoad of 1 KB of JSON from the server, 100 callers; ioredis with get
-  cluster  the same, over a Redis Cluster of three primaries; ioredis and node-redis with get, and bentocache
-  Nuthatch reads from a node of this build, the others from redis-server if it is installed, otherwise from a node. The
-  servers run on one core, the client on the other. Each library runs in a new process in each round, in turn.
+  near     One caller reads from the near cache with getOrLoad. It is compared with an awaited Map.get, the client-side
+           cache of node-redis, and the memory layers of bentocache and cacheable.
+  hot      One caller reads 16 hot keys from the near cache, as clones (the default) and as shared values.
+  get      100 callers read 64 bytes from the server with get.
+  load     100 callers read 1 KB of JSON from the server with getOrLoad. ioredis and node-redis use get.
+  valkey   64 callers do the same, and all libraries read from the newest Valkey, which micromamba installs.
+  cluster  100 callers do the same, and all libraries read from a Redis Cluster of three primaries.
+
+  In the first four scenarios, Nuthatch reads from a Nuthatch server, and the other libraries read from redis-server if
+  it is installed. The servers run on one core and the client on another. In each round, the libraries take turns, each
+  in a new process. A ratio is the throughput of Nuthatch divided by that of the other library.
 
 Options
-  --quick               3 rounds of 1 s
-  --only near,hot,get,load,cluster           --contenders A,B   ${contenderNames.join(', ')}
-  --entries N           number of keys (default 10000)
-  --rounds N            rounds (default 5)               --seconds S        length of a measurement (default 2)
-  --cores SERVER,CLIENT (default 0,1)
-  --node ARGUMENT       argument of the node command in every client process, such as --node=--cpu-prof
-  --save NAME           write bench/results/<date>-NAME.json and the tables of docs/client-performance.md`;
+  --quick                Run 3 rounds of 1 s.
+  --only A,B             The scenarios to run (default: all).
+  --contenders A,B       The libraries to measure (default: all):
+${contenderNames.map((name) => `${' '.repeat(27)}${name}`).join('\n')}
+  --entries N            The number of keys (default: 10000).
+  --rounds N             The number of rounds (default: 5).
+  --seconds S            The length of one measurement (default: 2).
+  --cores SERVER,CLIENT  The cores to use (default: 0,1).
+  --node ARGUMENT        An argument for Node.js in every client process, such as --node=--cpu-prof.
+  --save NAME            Save the results in bench/results, and update the tables in docs/client-performance.md.`;
 
 /** Returns the options, all problems together, or 'help'. */
 export function parseOptions(given: string[]): Parsed<ClientBenchOptions> {
@@ -51,7 +57,8 @@ export function parseOptions(given: string[]): Parsed<ClientBenchOptions> {
 
 function resolve(values: ReturnType<typeof parse>, checks: OptionChecks): ClientBenchOptions {
   const cores = checks.numbers('cores', list(values.cores ?? '0,1'), 0);
-  if (cores.length !== 2) checks.problems.push(`--cores ${values.cores}: give two, such as 0,1`);
+  if (cores.length !== 2)
+    checks.problems.push(`--cores must name two cores, such as 0,1, but is "${values.cores}".`);
   return {
     only: checks.some('only', list(values.only ?? scenarioNames.join(',')), scenarioNames),
     contenders: checks.some(

@@ -1,7 +1,7 @@
 /** The scenarios, their libraries, and the messages between the bench and its processes. */
 import { askChild } from '../processes.js';
 
-export const scenarioNames = ['near', 'hot', 'get', 'load', 'cluster'] as const;
+export const scenarioNames = ['near', 'hot', 'get', 'load', 'valkey', 'cluster'] as const;
 export type ScenarioName = (typeof scenarioNames)[number];
 
 export const orders = ['in sequence', 'skewed'] as const;
@@ -15,8 +15,12 @@ export const contenderNames = [
   'ioredis without deadline',
   'ioredis with parsing',
   'node-redis',
+  'node-redis without deadline',
+  'node-redis with parsing',
+  'node-redis with parsing without deadline',
   'ioredis cluster',
   'node-redis cluster',
+  'node-redis cluster without deadline',
   'bentocache',
   'cacheable',
 ] as const;
@@ -43,7 +47,7 @@ export const scenarios: Readonly<Record<ScenarioName, Scenario>> = {
     contenders: ['nuthatch', 'map', 'node-redis', 'bentocache', 'cacheable'],
   },
   hot: {
-    title: 'A near hit of a hot key, as a copy',
+    title: 'A near hit of a hot key, as a clone',
     valueBytes: 1024,
     entries: 16,
     callers: 1,
@@ -55,21 +59,53 @@ export const scenarios: Readonly<Record<ScenarioName, Scenario>> = {
     valueBytes: 64,
     callers: 100,
     orders: ['in sequence'],
-    contenders: ['nuthatch', 'ioredis', 'ioredis without deadline', 'node-redis'],
+    contenders: [
+      'nuthatch',
+      'ioredis',
+      'ioredis without deadline',
+      'node-redis',
+      'node-redis without deadline',
+    ],
   },
   load: {
     title: 'getOrLoad, a remote hit',
     valueBytes: 1024,
     callers: 100,
     orders: ['in sequence'],
-    contenders: ['nuthatch', 'ioredis', 'ioredis with parsing', 'bentocache', 'cacheable'],
+    contenders: [
+      'nuthatch',
+      'ioredis',
+      'ioredis with parsing',
+      'node-redis with parsing',
+      'node-redis with parsing without deadline',
+      'bentocache',
+      'cacheable',
+    ],
+  },
+  valkey: {
+    title: 'getOrLoad, a remote hit on Valkey',
+    valueBytes: 1024,
+    callers: 64,
+    orders: ['in sequence'],
+    contenders: [
+      'nuthatch',
+      'ioredis with parsing',
+      'node-redis with parsing',
+      'node-redis with parsing without deadline',
+    ],
   },
   cluster: {
     title: 'getOrLoad, a remote hit in a Redis Cluster',
     valueBytes: 1024,
     callers: 100,
     orders: ['in sequence'],
-    contenders: ['nuthatch', 'ioredis cluster', 'node-redis cluster', 'bentocache'],
+    contenders: [
+      'nuthatch',
+      'ioredis cluster',
+      'node-redis cluster',
+      'node-redis cluster without deadline',
+      'bentocache',
+    ],
   },
 };
 

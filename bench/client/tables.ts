@@ -17,7 +17,7 @@ export function scenarioTable(figures: readonly Figures[]): string {
   const contenders = [...new Set(figures.map(({ contender }) => contender))];
   const columns = (order: Order): string[] => {
     const suffix = orders.length > 1 ? `, ${order}` : '';
-    return [`reads/s${suffix}`, 'ours / its', 'CPU us'];
+    return [`reads/s${suffix}`, 'ratio', 'CPU per read, µs'];
   };
   const row = (contender: ContenderName): string[] => {
     const cells = orders.flatMap((order) => {
@@ -49,10 +49,10 @@ export function figureLine({ scenario, order, contender, rounds }: Figures, ours
   const compared =
     contender === 'nuthatch' || ours.length !== rounds.length
       ? ''
-      : `ours/its ${plain(ratioSpread(ours.map(perSecond), rounds.map(perSecond)))}, ` +
+      : `ratio ${plain(ratioSpread(ours.map(perSecond), rounds.map(perSecond)))}, ` +
         `CPU ${plain(ratioSpread(ours.map(cpuUs), rounds.map(cpuUs)))}`;
   const where = `${scenario} ${order}`.padEnd(18);
-  return `${where} ${contender.padEnd(24)} ${rate(rates.median).padStart(7)}/s ${range.padEnd(17)} ${cpuText.padEnd(24)} ${compared}`;
+  return `${where} ${contender.padEnd(40)} ${rate(rates.median).padStart(7)}/s ${range.padEnd(17)} ${cpuText.padEnd(24)} ${compared}`;
 }
 
 const perSecond = (answer: Answer): number => answer.perSecond;

@@ -32,17 +32,17 @@ const DELETES_AFTER_LONG_PAUSE = 200;
 const DELETES_WITH_STOP = 10;
 const MAX_MEMORY_BYTES = 64 * 1024 ** 2;
 
-export const help = `npm run bench -- deletes: how long a delete takes when other processes have the key near
+export const help = `npm run bench -- deletes: measures how long a delete takes when the key is in other processes' near caches
 
-What runs, on a lone node and on a cluster of 2 shards with 2 replicas each; about 2 minutes
-  1. deletes of a key that no process has near, and of one that all have, each after a pause of ${PAUSE_MS} ms
-  2. the second again after pauses of ${LONG_PAUSE_MS} ms
-  3. both while one process is stopped
+The benchmark takes about 2 minutes. On a standalone node, and on a cluster of 2 shards with 2 replicas each, it deletes:
+  1. a key that is in no near cache, and a key that is in all of them, each after a pause of ${PAUSE_MS} ms
+  2. the second key again, after pauses of ${LONG_PAUSE_MS} ms
+  3. both keys while one process is stopped (SIGSTOP)
 
 Options
-  --processes N   processes that keep the key near (default 8)
-  --deletes N     deletes of each key in the first part (default 2000)
-  --save NAME     write bench/results/<date>-NAME.json and the table of docs/client-performance.md`;
+  --processes N   The number of processes with a near cache (default: 8).
+  --deletes N     How often each key is deleted in part 1 (default: 2000).
+  --save NAME     Save the results in bench/results, and update the table in docs/client-performance.md.`;
 
 /** Returns the options, all problems together, or 'help'. */
 export function parseOptions(given: string[]): Parsed<DeletesBenchOptions> {
@@ -80,7 +80,7 @@ export async function run(options: DeletesBenchOptions): Promise<number> {
   const cluster = await measure(nodes.ports[0] as number, options);
   await nodes.stop();
   const table = markdownTable(
-    ['ms', 'node: median', 'longest', 'cluster: median', 'longest'],
+    ['time for a delete, ms', 'standalone node: median', 'longest', 'cluster: median', 'longest'],
     Object.keys(node).map((what) => [
       what,
       ...[node, cluster].flatMap((one) => Object.values(one[what] ?? {}).map(msText)),
@@ -114,18 +114,18 @@ async function measure(port: number, { processes, deletes }: DeletesBenchOptions
   };
   for (let i = 0; i < deletes; i++) {
     await hold();
-    await time('no process has the key near', OTHER_KEY, PAUSE_MS);
-    await time(`${processes} processes have it near`, KEY, PAUSE_MS);
+    await time('the key is in no near cache', OTHER_KEY, PAUSE_MS);
+    await time(`the key is in ${processes} near caches`, KEY, PAUSE_MS);
   }
   for (let i = 0; i < DELETES_AFTER_LONG_PAUSE; i++) {
     await hold();
-    await time(`and were idle for ${LONG_PAUSE_MS} ms`, KEY, LONG_PAUSE_MS);
+    await time(`the same, after ${LONG_PAUSE_MS} ms of idle time`, KEY, LONG_PAUSE_MS);
   }
   for (let i = 0; i < DELETES_WITH_STOP; i++) {
     await hold();
     stopped?.child.kill('SIGSTOP');
-    await time('one is stopped: another key', OTHER_KEY, PAUSE_MS);
-    await time('one is stopped: a key that it has', KEY, PAUSE_MS);
+    await time('a stopped process does not have the key', OTHER_KEY, PAUSE_MS);
+    await time('a stopped process has the key', KEY, PAUSE_MS);
     stopped?.child.kill('SIGCONT');
   }
   await Promise.all([cache.close(), ...holders.map(({ child }) => stopChild(child))]);

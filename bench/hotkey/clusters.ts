@@ -1,15 +1,14 @@
 /** The two clusters of the bench: each has 2 shards with 2 replicas, on free ports of the loopback. */
 import type { ChildProcess } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
-import { startRedisCluster } from '../client/redis-cluster.js';
+import { eventually } from '../../test/harness/eventually.js';
 import { AdminClient, type AdminReply } from '../load/admin-client.js';
-import { findContender } from '../node/servers.js';
-import { sleep, spawnPinned, stopChild } from '../processes.js';
+import { findContender, startRedisCluster } from '../node/servers.js';
+import { spawnPinned, stopChild } from '../processes.js';
 
 export const SHAPE = { shards: 2, replicas: 2 } as const;
 const NODES = SHAPE.shards * (1 + SHAPE.replicas);
 const MAX_MEMORY_BYTES = 64 * 1024 ** 2;
-const READY_MS = 60_000;
 const POLL_MS = 100;
 
 export interface BenchCluster {
@@ -51,15 +50,15 @@ export async function startNuthatch(): Promise<BenchCluster> {
 export async function startRedis(): Promise<BenchCluster | string> {
   const redis = findContender('redis');
   if (typeof redis === 'string') return redis;
-  const servers = await startRedisCluster(
+  const cluster = await startRedisCluster(
     redis,
     { core: undefined, maxMemoryBytes: MAX_MEMORY_BYTES },
     SHAPE,
   );
   return {
     server: `redis ${redis.version}`,
-    ports: servers.map(({ port }) => port),
-    stop: () => Promise.all(servers.map((server) => server.stop())),
+    ports: cluster.ports,
+    stop: () => cluster.stop(),
   };
 }
 
@@ -67,12 +66,15 @@ export async function startRedis(): Promise<BenchCluster | string> {
 export async function shardsOf({ ports }: BenchCluster): Promise<Shard[]> {
   const client = await AdminClient.connect(ports[0] as number);
   try {
-    for (const untilMs = performance.now() + READY_MS; performance.now() < untilMs; await sleep(POLL_MS)) {
-      const shards = readShards(await client.call('CLUSTER', 'SLOTS'));
-      if (shards.length === SHAPE.shards && shards.every(({ ports }) => ports.length === 1 + SHAPE.replicas))
-        return shards;
-    }
-    throw new Error(`the cluster has no ${SHAPE.replicas} replicas per shard within ${READY_MS} ms`);
+    let shards: Shard[] = [];
+    const isComplete = async (): Promise<boolean> => {
+      shards = readShards(await client.call('CLUSTER', 'SLOTS'));
+      return (
+        shards.length === SHAPE.shards && shards.every(({ ports }) => ports.length === 1 + SHAPE.replicas)
+      );
+    };
+    await eventually(isComplete, `every shard has ${SHAPE.replicas} replicas`, { intervalMs: POLL_MS });
+    return shards;
   } finally {
     client.close();
   }

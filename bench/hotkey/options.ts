@@ -14,26 +14,27 @@ export interface HotKeyBenchOptions {
   readonly save: string | undefined;
 }
 
-export const help = `npm run bench -- hotkey: the load of each node when one key becomes hot
+export const help = `npm run bench -- hotkey: measures the traffic on each node when one key becomes hot
 
-  npm run bench -- hotkey                about 2 minutes
-  npm run bench -- hotkey --quick        half of that
+  npm run bench -- hotkey                takes about 2 minutes
+  npm run bench -- hotkey --quick        takes about 1 minute
 
-What runs
-  A cluster of 2 shards with 2 replicas each, as \`nuthatch up --shards 2 --replicas 2\` starts it, and one of Redis if
-  redis-server 7.0 or newer is installed. Client processes read 1,000 keys evenly. Then 80 % of their reads are of one
-  key. The result is how many reads reach each node before, in the first moments, and at the end.
+Method
+  The benchmark starts a Nuthatch cluster of 2 shards with 2 replicas each, and a Redis Cluster of the same size if
+  Redis 7.0 or newer is installed. Client processes first read 1,000 keys equally often. Then one key gets 80 % of the
+  reads. The result shows how many reads reach each node before the key is hot, just after that, and at the end.
 
 Clients
 ${wayNames.map((name) => `  ${name.padEnd(14)} ${ways[name].title}`).join('\n')}
 
 Options
-  --quick               2 s of even reads and 5 s of heat
-  --only A,B            clients (default: all)
-  --processes N         client processes (default 4)
-  --rate N              reads a second of all processes together (default 10000)
-  --calm S              seconds before the heat (default 3)        --heat S   seconds of heat (default 12)
-  --save NAME           write bench/results/<date>-NAME.json, and the table and plot of docs/client-performance.md`;
+  --quick          The same as --calm 2 --heat 5.
+  --only A,B       The clients to measure (default: all).
+  --processes N    The number of client processes (default: 4).
+  --rate N         The reads per second of all processes together (default: 10000).
+  --calm S         The seconds before the key becomes hot (default: 3).
+  --heat S         The seconds for which the key is hot (default: 12).
+  --save NAME      Save the results in bench/results, and update the table and plot in docs/client-performance.md.`;
 
 /** Returns the options, all problems together, or 'help'. */
 export function parseOptions(given: string[]): Parsed<HotKeyBenchOptions> {

@@ -17,8 +17,14 @@ const MOST_FALL = 1000;
 /** A row for each client. Loads are before the heat, in its first moments, and at its end. */
 export function heatTable(figures: readonly Figures[]): string {
   const head = [
-    ...['reads/s', "the key's primary", 'its replicas', 'the other primary', "CPU of the key's primary"],
-    ...['found after', 'relieved after', "the key's reads there fall to"],
+    ...[
+      'client',
+      "reads/s on the key's primary",
+      'on each of its replicas',
+      'on the other primary',
+      "CPU of the key's primary",
+    ],
+    ...['detected after', 'relieved after', 'reads of the key that still reach its primary'],
   ];
   return markdownTable(
     head,
@@ -38,7 +44,7 @@ export function heatTable(figures: readonly Figures[]): string {
 /** How evenly the copies of the shard answer the reads of the key, if more than one does. */
 export function spreadText({ title, copies, heat }: Figures): string | undefined {
   if (!(heat.spread < copies - 0.1)) return undefined;
-  return `${title}: the busiest copy of the key answers ${heat.spread.toFixed(2)} times the mean`;
+  return `${title}: the busiest node of the shard answers ${heat.spread.toFixed(2)} times the average number of the key's reads.`;
 }
 
 function phases({ calm, first, last }: Heat, text: (nodes: readonly NodeLoad[]) => string): string {

@@ -1,5 +1,6 @@
 /** A small RESP2 client for INFO, DBSIZE, CONFIG SET, SCAN and STRLEN. Supports pipelining; not built for speed. */
 import { connect, type Socket } from 'node:net';
+import { eventually } from '../../test/harness/eventually.js';
 
 export type AdminReply = string | number | null | Error | AdminReply[];
 
@@ -116,4 +117,21 @@ function parseItems(
     end = item.end;
   }
   return { reply: items, end };
+}
+
+/** Polls a server, which may still be starting, until its INFO satisfies the condition. Returns that INFO. */
+export async function waitForInfo(
+  port: number,
+  condition: (info: ReadonlyMap<string, string>) => boolean,
+  timeoutMs: number,
+): Promise<ReadonlyMap<string, string>> {
+  let info: Map<string, string> | undefined;
+  const isSatisfied = async (): Promise<boolean> => {
+    const client = await AdminClient.connect(port).catch(() => undefined);
+    info = await client?.info().catch(() => undefined);
+    client?.close();
+    return info !== undefined && condition(info);
+  };
+  await eventually(isSatisfied, `INFO on port ${port} satisfies ${condition}`, { timeoutMs, intervalMs: 50 });
+  return info as Map<string, string>;
 }

@@ -16,29 +16,31 @@ export interface LruBenchOptions {
   readonly save: string | undefined;
 }
 
-export const help = `npm run bench -- lru: nuthatch/lru beside the npm package lru-cache, with the same memory budget
+export const help = `npm run bench -- lru: compares nuthatch/lru with the npm package lru-cache, at the same memory budget
 
   npm ci --prefix bench/rivals            installs lru-cache
-  npm run bench -- lru --quick            100,000 entries, 3 rounds, about 3 minutes
-  npm run bench -- lru --save lru         everything, about an hour; needs 10 GB of free memory
+  npm run bench -- lru --quick            runs 3 rounds with 100,000 entries, in about 3 minutes
+  npm run bench -- lru --save lru         runs everything, in about an hour, and needs 10 GB of free memory
 
-What runs
-  Keys by Zipf (exponent 0.9) out of twice as many as fit, values of 64 B to 4 KB (log-uniform). Each cache runs in a new
-  process in each round, in turn. Three phases:
+Method
+  There are twice as many keys as fit into the cache, and they follow a Zipf distribution with exponent 0.9. Values have
+  64 bytes to 4 KB (log-uniform). In each round, the caches take turns, each in a new process, and run three phases:
     fill    sets every key once, from the rarest to the most frequent
-    trace   gets, and on a miss sets, as an application does: operations a second and hit ratio
-    get     gets the most frequent tenth of the keys: gets a second
-  lru-cache counts only keys and values in its budget (key.length + value.length), as its users do. nuthatch/lru counts all
-  memory that it uses. Resident memory shows what both really take.
+    trace   gets a key and sets it after a miss, as an application does, and measures throughput and hit ratio
+    get     gets the most frequent tenth of the keys, and measures throughput
+  lru-cache counts only keys and values against its budget (key.length + value.length), as its users configure it.
+  nuthatch/lru counts all the memory that it uses. The resident memory shows what each one really takes.
 
-  Pauses of the garbage collector come from perf_hooks and from --trace-gc. A stall is the longest time that 32 operations
-  took for any reason; an idle process beside it shows the noise of the machine.
+  Garbage collection pauses are read from perf_hooks and from --trace-gc. A stall is the longest time that 32 operations
+  took, for any reason. An idle process runs at the same time, to show the noise of the machine.
 
 Options
-  --quick              100,000 entries, 3 rounds of 2 s
-  --entries A,B        sizes (default 100000,5000000)         --values string,bytes
-  --rounds N           rounds (default 5)                     --seconds S   length of the get phase (default 5)
-  --save NAME          write bench/results/<date>-NAME.json and the table of docs/lru.md`;
+  --quick              Run 3 rounds of 2 s with 100,000 entries.
+  --entries A,B        The numbers of entries (default: 100000,5000000).
+  --values A,B         The types of values: string, bytes.
+  --rounds N           The number of rounds (default: 5).
+  --seconds S          The length of the get phase (default: 5).
+  --save NAME          Save the results in bench/results, and update the table in docs/lru.md.`;
 
 /** Returns the options, all problems together, or 'help'. */
 export function parseOptions(given: string[]): Parsed<LruBenchOptions> {

@@ -62,7 +62,7 @@ export async function runCounting(options: NodeBenchOptions, progress: Progress)
 export function countingTable(figures: readonly CountingFigures[]): string {
   return markdownTable(
     ['pipeline', ...figures.map(({ pipeline }) => String(pipeline))],
-    [['added CPU, and range of the rounds', ...figures.map(({ ratio }) => addedText(ratio))]],
+    [['added CPU: median (range of the rounds)', ...figures.map(({ ratio }) => addedText(ratio))]],
   );
 }
 

@@ -220,7 +220,10 @@ function expectNoFaults(
 ): void {
   const about = `${contender.name}, ${load}`;
   if (errors > 0) throw new Error(`${about}: ${errors} error replies, such as: ${firstError}`);
-  if (misses > 0) throw new Error(`${about}: ${misses} GETs missed in a filled store: not valid`);
+  if (misses > 0)
+    throw new Error(
+      `${about}: ${misses} GETs missed although all keys were stored, so the result is invalid.`,
+    );
 }
 
 /** `rounds` have an item for each server. */

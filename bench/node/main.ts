@@ -27,7 +27,8 @@ export async function run(options: NodeBenchOptions): Promise<number> {
     console.error('No server to measure.');
     return 1;
   }
-  if (!pinning) console.log('taskset is missing: nothing is pinned to a core, so the figures are noisier.');
+  if (!pinning)
+    console.log('taskset is not installed, so processes are not pinned to cores. Expect noisier results.');
   const machine = describeMachine();
   const stolenShare = watchSteal();
   const scenarios: Partial<Record<ScenarioName, unknown>> = {};
@@ -38,14 +39,14 @@ export async function run(options: NodeBenchOptions): Promise<number> {
     tables.push({ name, text: table });
   }
   const stolen = stolenShare();
-  console.log(`Of the machine's time ${(stolen * 100).toFixed(1)} % went to other guests during the run.`);
+  console.log(`Other virtual machines took ${(stolen * 100).toFixed(1)} % of the CPU time during the run.`);
   if (options.save !== undefined) {
     const servers = contenders.map(({ name, version }) => ({ name, version }));
     const file = writeResults(options.save, { machine: { ...machine, stolen }, servers, options, scenarios });
     for (const { name, text } of tables) {
       writeTable(`node:${name}`, titles[name], origin(howOften[name], file), text);
     }
-    console.log(`Written: ${file} and docs/performance.md`);
+    console.log(`Saved ${file}, and updated docs/performance.md.`);
   }
   return 0;
 }

@@ -104,7 +104,7 @@ async function expectKeys(server: RunningServer, expected: number): Promise<void
     : memcachedKeys(server.port));
   if (keys === expected) return;
   throw new Error(
-    `${server.contender.name} holds ${keys} of ${expected} keys: it evicted, so the figure is void`,
+    `${server.contender.name} holds ${keys} of ${expected} keys. It has evicted some, so the result is invalid.`,
   );
 }
 

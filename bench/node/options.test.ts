@@ -31,7 +31,7 @@ test('all problems are reported together', () => {
   assert.equal(result.problems.length, 4);
   for (const given of ['speed', 'foo', '0', 'x']) {
     assert.ok(
-      result.problems.some((problem) => problem.includes(` ${given}: `)),
+      result.problems.some((problem) => problem.includes(` "${given}".`)),
       given,
     );
   }

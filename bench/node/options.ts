@@ -29,50 +29,53 @@ export interface NodeBenchOptions {
   readonly save: string | undefined;
 }
 
-export const help = `npm run bench -- node: a node beside the other cache servers on this machine
+export const help = `npm run bench -- node: compares a standalone Nuthatch node with Redis, Valkey and memcached
 
-  npm run bench -- node --quick           64-byte GET and SET, about 2 minutes
-  npm run bench -- node                   everything, about 75 minutes
-  npm run bench -- node --only memory     one scenario
+  npm run bench -- node --quick           measures GET and SET of 64 bytes, in about 2 minutes
+  npm run bench -- node                   runs all scenarios, in about 75 minutes
+  npm run bench -- node --only memory     runs one scenario
 
 Servers
-  Those of the system, and the newest Redis and Valkey of conda-forge if micromamba is installed. These are installed in
-  node_modules/.cache/nuthatch on first use; remove that folder to update them.
+  The benchmark uses the servers that are installed. If micromamba is installed, it also downloads the newest Redis and
+  Valkey from conda-forge to node_modules/.cache/nuthatch. Remove that directory to update them.
 
-What runs
-  The servers run on one core, the load on another. For the figures of CPU, the servers take turns of 20 ms. Ratios
-  are taken within a round of turns, so noise of the machine hardly changes them. Reported are the median and the range
-  of the middle half. Other scenarios report the median, the smallest and the largest figure.
-  All keys exist before GETs are measured; a GET that misses makes the result invalid.
-  Each table ends with the ratio of Nuthatch to the better of the newest Redis and the newest Valkey in the run.
+Method
+  The servers run on one core and the load generator on another. To measure CPU time, the servers take turns of 20 ms,
+  and ratios are computed within each round of turns, so noise hardly affects them. The output shows the median and the
+  range of the middle half. The other scenarios show the median, the minimum and the maximum.
+  All keys are stored before GET is measured, and a miss makes the result invalid.
+  Each table ends with the ratio of Nuthatch to the newest Redis or the newest Valkey, whichever is better.
 
-Scenarios (--only NAME, may be given several times or as a,b)
-  cpu      requests/s, p50, p99 and server CPU per operation: GET, SET, 90/10 Zipf mix; pipeline 1, 16, 64;
-           values 16 B, 64 B, 1 KB, 16 KB; 64 B also while a third of the keys have a lifetime.
-           The first fill of a new process is reported separately.
-  counting what counting hot keys adds to the CPU of a node, for uniform GETs
-  memory   resident bytes per key above the empty process, at 1 M and 10 M keys, without and with a lifetime
-  pauses   latency at 5 M keys and half of the maximum load, while keys are added, expire and are evicted
-  limit    10 minutes of values from 1 B to 1 MB at the memory limit: resident memory, share of data
-  expiry   a stream of keys with lifetimes of 1 s to 60 s: expired keys in memory, CPU time
-  start    time from the start of the process to its first reply
+Scenarios
+  cpu       Throughput, latency and CPU time per request for GET, SET, and a 90/10 mix of both with skewed keys. Values
+            of 64 bytes are measured again with a TTL on a third of the keys. The first writes to a new process are
+            reported separately.
+  counting  The CPU time that counting hot keys adds to GET.
+  memory    Resident memory per key, at 1 and 10 million keys, with and without TTLs.
+  pauses    Latency with 5 million keys at half of the maximum rate, while keys are added, expire and are evicted.
+  limit     Resident memory at the memory limit, and the share of it that holds data, with values from 1 byte to 1 MB.
+  expiry    How many expired keys stay in memory, and the CPU time to remove them, with TTLs from 1 s to 60 s.
+  start     The time from the start of the process to its first reply.
 
 Options
-  --quick              cpu only, 64 B, GET and SET, without memcached
-  --only NAME          scenarios to run
-  --servers A,B        servers: ${contenderNames.join(', ')} (default: all)
-  --also PATH          also measures this redis-server or valkey-server, or main.js of another build of Nuthatch
-  --node-args "ARGS"   arguments of the node command for Nuthatch, such as "--max-semi-space-size=16"
-  --rounds N           rounds of cpu, counting and start (default 3, 6 and 9)
-  --ops A,B            get, set, mix                          --pipelines 1,16,64
-  --sizes 16,64,...    value sizes in bytes                   --connections N (default 50)
-  --seconds S          cpu, counting: load for each server in a round (default 0.5 and 3)
-  --minutes M          length of the limit scenario (default 10)
-  --entries N          keys of cpu, memory and pauses (default 100,000, 10 M and 5 M). A load of cpu repeats after
-                       200,000 pipelines or 384 MB, so it may reach only a random sample of them
-  --server-core N      core of the servers (default 0)        --load-core N (default 1)
-  --save NAME          write bench/results/<date>-NAME.json and the tables of docs/performance.md. A run with default
-                       options does this without --save`;
+  --quick              Run only the cpu scenario, for GET and SET of 64 bytes, without memcached.
+  --only A,B           The scenarios to run (default: all). You can repeat this option.
+  --servers A,B        The servers to measure (default: ${contenderNames.join(', ')}).
+  --also PATH          Also measure this redis-server or valkey-server, or the main.js of another Nuthatch build.
+  --node-args "ARGS"   Arguments for the Node.js that runs Nuthatch, such as "--max-semi-space-size=16".
+  --rounds N           The number of rounds for cpu, counting and start (default: 3, 6 and 9).
+  --ops A,B            The commands for cpu (default: get,set,mix).
+  --pipelines A,B      The pipeline lengths (default: 1,16,64).
+  --sizes A,B          The value sizes in bytes (default: 16,64,1024,16384).
+  --connections N      The number of connections (default: 50).
+  --seconds S          How long each server is measured per round of cpu and counting (default: 0.5 and 3).
+  --minutes M          The length of the limit scenario (default: 10).
+  --entries N          The number of keys for cpu, memory and pauses (default: 100,000, 10 million and 5 million). The
+                       requests of cpu repeat after 200,000 pipelines or 384 MB, so they may reach only a random sample.
+  --server-core N      The core of the servers (default: 0).
+  --load-core N        The core of the load generator (default: 1).
+  --save NAME          Save the results in bench/results, and update the tables in docs/performance.md. A run without
+                       options that change the results is saved even without --save.`;
 
 /** Returns the options, all problems together, or 'help'. */
 export function parseOptions(given: string[]): Parsed<NodeBenchOptions> {

@@ -25,7 +25,7 @@ export class Progress {
   }
 
   point({ traffic, pipeline, valueBytes, lifetimes, servers }: CpuPoint): void {
-    this.line(`${traffic}, pipeline ${pipeline}, ${valueBytes} bytes${lifetimes ? ', lifetimes' : ''}`);
+    this.line(`${traffic}, pipeline ${pipeline}, ${valueBytes} bytes${lifetimes ? ', with TTLs' : ''}`);
     for (const figures of servers) {
       const { perSecond, busy, p50Us, p99Us } = figures;
       this.line(
@@ -41,23 +41,23 @@ export class Progress {
   }
 
   check(check: CpuCheck): void {
-    this.line('the same with redis-benchmark');
+    this.line('cross-check with redis-benchmark');
     for (const figures of check.servers) this.line(`${cpuText(figures)} ${ratioText(figures.ourRatio)}`);
   }
 
   memory(figures: MemoryFigures): void {
     const { server, lifetime, keys, residentBytes, emptyBytes, perKey, perKeyAboveStarted } = figures;
     this.line(
-      `memory ${server.padEnd(16)} ${lifetime ? 'with a lifetime   ' : 'without a lifetime'} ${keys / 1e6} M keys: ` +
-        `${perKey.toFixed(1)} B/key (${perKeyAboveStarted.toFixed(1)} above the process just started; ` +
+      `memory ${server.padEnd(16)} ${lifetime ? 'with TTLs   ' : 'without TTLs'} ${keys / 1e6} M keys: ` +
+        `${perKey.toFixed(1)} B/key (${perKeyAboveStarted.toFixed(1)} if measured from startup; ` +
         `${mb(residentBytes)} resident, ${mb(emptyBytes)} empty)`,
     );
   }
 
   spin(spin: SpinResult): void {
     this.line(
-      `noise: an empty spin of ${spin.seconds} s was away ${spin.worstGapMs.toFixed(1)} ms at worst, ` +
-        `${spin.gapsOverMs} times over 1 ms`,
+      `noise: a busy loop of ${spin.seconds} s was interrupted for up to ${spin.worstGapMs.toFixed(1)} ms, ` +
+        `${spin.gapsOverMs} times for more than 1 ms`,
     );
   }
 
@@ -69,8 +69,8 @@ export class Progress {
     if (client !== undefined) {
       this.line(
         `  client ${client.perSecond}/s: p50 ${ms(client.p50Us)} p99 ${ms(client.p99Us)} p99.9 ${ms(client.p999Us)} ` +
-          `max ${ms(client.maxUs)} ms (the generator was away ${client.worstGapMs.toFixed(1)} ms at worst, ` +
-          `the core of the server ${coreAwayMs.toFixed(1)} ms), ` +
+          `max ${ms(client.maxUs)} ms (the load generator was interrupted for up to ${client.worstGapMs.toFixed(1)} ms, ` +
+          `the server's core for up to ${coreAwayMs.toFixed(1)} ms), ` +
           `${client.misses} misses`,
       );
     }
@@ -78,9 +78,9 @@ export class Progress {
       const { collections } = loop;
       const blocks = loop.longest.slice(0, 3).map(blockText);
       this.line(
-        `  event loop: longest blocks of ours ${blocks.join(', ') || 'below 2'} ms, ${loop.over10Ms} over 10 ms; ` +
-          `with what was not ours ${loop.worstWallMs.toFixed(1)} ms; ${collections.count} collections, ` +
-          `${collections.totalMs.toFixed(0)} ms in all, worst ${collections.worstMs.toFixed(1)} ms`,
+        `  event loop: longest pauses caused by the server ${blocks.join(', ') || 'below 2'} ms, ${loop.over10Ms} over 10 ms; ` +
+          `including interruptions by the machine ${loop.worstWallMs.toFixed(1)} ms; ${collections.count} garbage collections, ` +
+          `${collections.totalMs.toFixed(0)} ms in total, longest ${collections.worstMs.toFixed(1)} ms`,
       );
     }
   }
@@ -103,9 +103,9 @@ export class Progress {
   expiry(figures: ExpiryFigures): void {
     const { server, deadShare, quietDeadShare, alive, cpuShare, controlCpuShare, price } = figures;
     this.line(
-      `expiry ${server}: ${alive.median} alive, dead ${percent(deadShare.median)} of the resident ` +
-        `(${percent(deadShare.min)}-${percent(deadShare.max)}), ${percent(quietDeadShare)} when quiet; ` +
-        `${percent(cpuShare)} of a core, ${percent(controlCpuShare)} when nothing dies: expiry ${percent(price)}`,
+      `expiry ${server}: ${alive.median} live keys; ${percent(deadShare.median)} of the keys in memory have expired ` +
+        `(${percent(deadShare.min)}-${percent(deadShare.max)}), ${percent(quietDeadShare)} without traffic; ` +
+        `${percent(cpuShare)} of a core, ${percent(controlCpuShare)} when nothing expires, so expiry costs ${percent(price)}`,
     );
   }
 
@@ -126,7 +126,7 @@ function cpuText(figures: CpuCheck['servers'][number]): string {
 
 function ratioText(ratio: Spread | undefined): string {
   if (ratio === undefined) return '';
-  return `ours/its ${ratio.median.toFixed(3)} (${ratio.min.toFixed(3)}-${ratio.max.toFixed(3)})`;
+  return `Nuthatch / this server: ${ratio.median.toFixed(3)} (${ratio.min.toFixed(3)}-${ratio.max.toFixed(3)})`;
 }
 
 function blockText(block: JudgedBlock): string {

@@ -4,13 +4,14 @@
  * All run as caches: limited memory, LRU eviction, no disk, loopback only. memcached gets one thread, because it has
  * one core.
  */
-import { type ChildProcess, spawnSync } from 'node:child_process';
+import { spawnSync } from 'node:child_process';
 import { existsSync } from 'node:fs';
-import { connect } from 'node:net';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { REDIS_DEFAULT_NODE_TIMEOUT_MS, RedisCluster } from '../../test/harness/redis-cluster.js';
+import { freePort, start } from '../../test/harness/servers.js';
 import type { Dialect } from '../load/reply-scanner.js';
-import { freePort, removeDirectory, spawnPinned, stopChild, temporaryDirectory } from '../processes.js';
+import { removeDirectory, spawnPinned, temporaryDirectory } from '../processes.js';
 
 export interface Contender {
   /** With its version, such as `redis 8.8.0`. */
@@ -44,7 +45,6 @@ export interface RunningServer {
 }
 
 const MB = 1024 * 1024;
-const START_DEADLINE_MS = 10_000;
 const INSTALL_MS = 180_000;
 
 const builtProgram = fileURLToPath(new URL('../../../bin/nuthatch.mjs', import.meta.url));
@@ -117,7 +117,7 @@ function findNuthatch(name: string, program: string, nodeArguments: readonly str
 
 function findRedis(command: string, remedy: string): Contender | string {
   const text = versionText(command);
-  if (text === undefined) return `${command} is not installed, so it is left out. To have it: ${remedy}`;
+  if (text === undefined) return `${command} is not installed, and is skipped. To install it, run: ${remedy}`;
   const version = versionIn(text);
   return {
     // Some packages of Valkey install it as redis-server, too.
@@ -127,9 +127,8 @@ function findRedis(command: string, remedy: string): Contender | string {
     ours: false,
     command,
     arguments: (port, maxMemoryBytes, directory) => [
-      ...['--port', String(port), '--bind', '127.0.0.1', '--dir', directory],
-      ...['--save', '', '--appendonly', 'no', '--loglevel', 'warning'],
-      ...['--maxmemory', String(maxMemoryBytes), '--maxmemory-policy', 'allkeys-lru'],
+      ...['--port', String(port), '--dir', directory],
+      ...cacheArguments(maxMemoryBytes),
     ],
   };
 }
@@ -139,18 +138,19 @@ function findNewest(program: string): Contender | string {
   const folder = join(condaFolder, program);
   const command = join(folder, 'bin', program);
   if (!existsSync(command) && versionText('micromamba') !== undefined) {
-    console.log(`Installing ${program} of conda-forge in ${folder}`);
-    const create = ['create', '--yes', '--quiet', '--prefix', folder, '--channel', 'conda-forge', program];
+    console.log(`Installing ${program} from conda-forge in ${folder}`);
+    const channel = ['--override-channels', '--channel', 'conda-forge'];
+    const create = ['create', '--yes', '--quiet', '--prefix', folder, ...channel, program];
     spawnSync('micromamba', create, { stdio: ['ignore', 'ignore', 'inherit'], timeout: INSTALL_MS });
   }
   if (existsSync(command)) return findRedis(command, `remove ${folder}`);
-  return `The newest ${program} is left out. To have it, install micromamba, which gets it from conda-forge`;
+  return `The newest ${program} is skipped. To include it, install micromamba, which downloads it from conda-forge.`;
 }
 
 function findMemcached(): Contender | string {
   const text = versionText('memcached');
   if (text === undefined) {
-    return 'memcached is not installed, so it is left out. To have it: apt-get install memcached';
+    return 'memcached is not installed, and is skipped. To install it, run: apt-get install memcached';
   }
   const version = versionIn(text);
   const asRoot = process.getuid?.() === 0;
@@ -175,52 +175,46 @@ export async function startServer(contender: Contender, options: StartOptions): 
   const given = contender.arguments(port, options.maxMemoryBytes, directory);
   const before = contender.ours ? (options.nodeArguments ?? []) : [];
   const startedAt = performance.now();
-  const child = spawnPinned(options.core, contender.command, [...before, ...given], {
-    stdio: ['ignore', 'ignore', 'pipe'],
-    env: { ...process.env, ...options.environment },
-    cwd: directory,
-  });
-  let complaint = '';
-  child.stderr?.on('data', (chunk: Buffer) => {
-    complaint = (complaint + chunk.toString()).slice(-2000);
-  });
-  await firstReply(child, port, contender).catch((error: Error) => {
-    child.kill('SIGKILL');
-    throw new Error(`${contender.name} did not start: ${error.message}\n${complaint}`);
+  const env = { ...process.env, ...options.environment };
+  const server = await start(contender.name, () => [contender.command, ...before, ...given], {
+    port,
+    probe: contender.dialect === 'resp' ? 'PING\r\n' : 'version\r\n',
+    spawn: (program, args, more) =>
+      spawnPinned(options.core, program, args, { ...more, env, cwd: directory }),
   });
   return {
     contender,
-    pid: child.pid as number,
+    pid: server.pid,
     port,
     startMs: performance.now() - startedAt,
     stop: async () => {
-      await stopChild(child);
+      await server.stop();
       removeDirectory(directory);
     },
   };
 }
 
-async function firstReply(child: ChildProcess, port: number, contender: Contender): Promise<void> {
-  const deadline = performance.now() + START_DEADLINE_MS;
-  const question = contender.dialect === 'resp' ? 'PING\r\n' : 'version\r\n';
-  for (;;) {
-    if (child.exitCode !== null) throw new Error(`it ended with exit code ${child.exitCode}`);
-    if (performance.now() > deadline) throw new Error(`no reply on port ${port} in ${START_DEADLINE_MS} ms`);
-    if (await answers(port, question)) return;
-    await new Promise((resolve) => setTimeout(resolve, 1));
-  }
+/** Starts a cluster of a Redis or Valkey contender. By default it has three primaries and no replicas. */
+export function startRedisCluster(
+  redis: Contender,
+  { core, maxMemoryBytes }: Pick<StartOptions, 'core' | 'maxMemoryBytes'>,
+  { shards, replicas } = { shards: 3, replicas: 0 },
+): Promise<RedisCluster> {
+  return RedisCluster.start(redis.command, {
+    primaries: shards,
+    replicasPerPrimary: replicas,
+    nodeTimeoutMs: REDIS_DEFAULT_NODE_TIMEOUT_MS,
+    args: cacheArguments(maxMemoryBytes),
+    spawn: (program, args, more) => spawnPinned(core, program, args, more),
+  });
 }
 
-function answers(port: number, question: string): Promise<boolean> {
-  return new Promise((resolve) => {
-    const socket = connect({ host: '127.0.0.1', port, noDelay: true }, () => socket.write(question));
-    socket.once('data', () => {
-      resolve(true);
-      socket.destroy();
-    });
-    socket.once('error', () => resolve(false));
-    socket.once('close', () => resolve(false));
-  });
+/** Returns the arguments that make Redis or Valkey a cache on the loopback interface. */
+function cacheArguments(maxMemoryBytes: number): string[] {
+  return [
+    ...['--bind', '127.0.0.1', '--save', '', '--appendonly', 'no', '--loglevel', 'warning'],
+    ...['--maxmemory', String(maxMemoryBytes), '--maxmemory-policy', 'allkeys-lru'],
+  ];
 }
 
 /** What the program prints for `--version`; undefined if it cannot be started. */

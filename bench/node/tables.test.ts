@@ -28,10 +28,10 @@ test('the table of CPU times has a row for each load with all pipelines, and end
   ];
   assert.equal(
     cpuTable({ points, checks: [] } as unknown as CpuResults),
-    `| us (1, 16) | nuthatch 0.1.0 | redis 7.0.15 | redis 10.0.1 | valkey 9.1.0 | nuthatch / redis 10.0.1 or valkey 9.1.0 |
+    `| µs per request (pipelines of 1, 16) | nuthatch 0.1.0 | redis 7.0.15 | redis 10.0.1 | valkey 9.1.0 | nuthatch / redis 10.0.1 or valkey 9.1.0 |
 | --- | ---: | ---: | ---: | ---: | ---: |
 | GET 64 B | 1.00, 16.00 | 9.00, 9.00 | 2.00, 2.00 | 1.00, 1.00 | 1.10, 1.10 |
-| SET 64 B, lifetimes | 1.00, 16.00 | 9.00, 9.00 | 2.00, 2.00 | 1.00, 1.00 | 1.10, 1.10 |`,
+| SET 64 B, with TTLs | 1.00, 16.00 | 9.00, 9.00 | 2.00, 2.00 | 1.00, 1.00 | 1.10, 1.10 |`,
   );
 });
 

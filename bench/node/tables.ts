@@ -25,7 +25,11 @@ export function cpuTable({ points }: CpuResults): string {
   const newest = newestOf(servers);
   const pipelines = [...new Set(shown.map(({ pipeline }) => pipeline))];
   return markdownTable(
-    [`us (${pipelines.join(', ')})`, ...servers, ...(newest.length > 0 ? [ratioTitle(newest)] : [])],
+    [
+      `µs per request (pipelines of ${pipelines.join(', ')})`,
+      ...servers,
+      ...(newest.length > 0 ? [ratioTitle(newest)] : []),
+    ],
     [...new Set(shown.map(loadName))].map((name) => {
       const load = shown.filter((point) => loadName(point) === name);
       const cell = (figure: (point: CpuPoint) => number): string =>
@@ -46,7 +50,7 @@ function worstRatio({ servers }: CpuPoint, newest: readonly string[]): number {
 
 function loadName({ traffic, valueBytes, lifetimes }: CpuPoint): string {
   const name = `${traffic === 'mix' ? 'mixed' : traffic.toUpperCase()} ${size(valueBytes)}`;
-  return lifetimes ? `${name}, lifetimes` : name;
+  return lifetimes ? `${name}, with TTLs` : name;
 }
 
 export function memoryTable(figures: readonly MemoryFigures[]): string {
@@ -55,7 +59,7 @@ export function memoryTable(figures: readonly MemoryFigures[]): string {
     cases: figures.filter((one) => one.server === server),
   }));
   const columns = servers[0]?.cases.map(({ keys, lifetime }, index) => ({
-    title: `${keys / 1e6} M keys${lifetime ? ' with lifetime' : ''}`,
+    title: `${keys / 1e6} M keys${lifetime ? ' with TTLs' : ''}`,
     value: ({ cases }: (typeof servers)[number]) => cases[index]?.perKey ?? Number.NaN,
     text: (bytes: number) => bytes.toFixed(0),
   }));
@@ -91,7 +95,7 @@ export function pausesTable({ phases, perSecond }: PauseResults): string {
       ? []
       : [`${(loop.longest[0]?.ownMs ?? 2).toFixed(1)} ms (${phase})`],
   );
-  return `${latencies}\n\nAt ${perSecond.toLocaleString('en')} requests a second. The node blocked its event loop for at most ${blocks.join(', ')}.`;
+  return `${latencies}\n\nThe servers received ${perSecond.toLocaleString('en')} requests per second. Nuthatch blocked its event loop for at most ${blocks.join(', ')}.`;
 }
 
 export function limitTable(figures: readonly LimitFigures[]): string {

@@ -6,16 +6,9 @@
  *
  * Measures Nuthatch and, if it is installed, redis-server in turn.
  */
-import { spawnSync } from 'node:child_process';
-import { AdminClient } from '../load/admin-client.js';
-import {
-  freePort,
-  removeDirectory,
-  sleep,
-  spawnPinned,
-  stopChild,
-  temporaryDirectory,
-} from '../processes.js';
+import { freePort, installed } from '../../test/harness/servers.js';
+import { AdminClient, waitForInfo } from '../load/admin-client.js';
+import { removeDirectory, sleep, spawnPinned, stopChild, temporaryDirectory } from '../processes.js';
 
 /** Per round. */
 const READS = 200;
@@ -88,7 +81,7 @@ async function readAfterWrites(
 function describe({ lagsMs, misses }: Result): string {
   lagsMs.sort((a, b) => a - b);
   const [median, late] = [0.5, 0.99].map((part) => lagsMs[Math.floor(part * lagsMs.length)]?.toFixed(2));
-  return `${misses} of ${lagsMs.length} miss; the value is read after ${median} ms, 99 % within ${late} ms`;
+  return `${misses} of ${lagsMs.length} reads miss; the value arrives after ${median} ms (median) and ${late} ms (p99)`;
 }
 
 async function clusterPairs(port: number): Promise<Pair[]> {
@@ -105,7 +98,7 @@ async function clusterPairs(port: number): Promise<Pair[]> {
 
 /** Adds a primary and a replica of Redis, if it is installed. Returns a function that ends them. */
 async function startRedis(pairs: Pair[]): Promise<() => Promise<void>> {
-  if (spawnSync('redis-server', ['--version']).status !== 0) return async () => {};
+  if (!installed('redis-server')) return async () => {};
   const directory = temporaryDirectory();
   const [port, replicaPort] = [await freePort(), await freePort()];
   const start = (own: number, ...more: string[]) =>
@@ -116,20 +109,11 @@ async function startRedis(pairs: Pair[]): Promise<() => Promise<void>> {
       { stdio: 'ignore' },
     );
   const children = [start(port), start(replicaPort, '--replicaof', `127.0.0.1 ${port}`)];
-  const replica = await untilLinked(replicaPort);
+  await waitForInfo(replicaPort, (info) => info.get('master_link_status') === 'up', START_DEADLINE_MS);
+  const replica = await AdminClient.connect(replicaPort);
   pairs.push({ name: 'redis', primary: await AdminClient.connect(port), replica });
   return async () => {
     for (const child of children) await stopChild(child);
     removeDirectory(directory);
   };
-}
-
-async function untilLinked(port: number): Promise<AdminClient> {
-  for (const endMs = performance.now() + START_DEADLINE_MS; performance.now() < endMs; await sleep(50)) {
-    const client = await AdminClient.connect(port).catch(() => undefined);
-    const info = await client?.info().catch(() => undefined);
-    if (client !== undefined && info?.get('master_link_status') === 'up') return client;
-    client?.close();
-  }
-  throw new Error(`the redis-server at port ${port} did not follow its primary in ${START_DEADLINE_MS} ms`);
 }

@@ -8,18 +8,12 @@
  */
 import { spawnSync } from 'node:child_process';
 import { join } from 'node:path';
-import { AdminClient } from '../load/admin-client.js';
+import { freePort } from '../../test/harness/servers.js';
+import { AdminClient, waitForInfo } from '../load/admin-client.js';
 import { runClosedLoop } from '../load/closed-loop.js';
 import { judgeBlocks } from '../node/blocks.js';
 import { Probe } from '../node/probe.js';
-import {
-  freePort,
-  removeDirectory,
-  sleep,
-  spawnPinned,
-  stopChild,
-  temporaryDirectory,
-} from '../processes.js';
+import { removeDirectory, spawnPinned, stopChild, temporaryDirectory } from '../processes.js';
 
 const VALUE_BYTES = 1024;
 const MIB = 2 ** 20;
@@ -43,19 +37,19 @@ export async function runFullSync(program: string, mib: number): Promise<string>
   const [primary, replica, witness] = members;
   const children = new Map(members.map((member) => [member, start(member)]));
   try {
-    for (const { port } of members) await until(START_DEADLINE_MS, port, () => true);
+    for (const { port } of members) await waitForInfo(port, () => true, START_DEADLINE_MS);
     const init = [program, 'cluster', 'init', ...members.map(({ address }) => address)];
     const { status, stderr } = spawnSync(process.execPath, init, { encoding: 'utf8' });
     if (status !== 0) throw new Error(`the cluster did not begin: ${stderr}`);
-    await until(START_DEADLINE_MS, primary.port, isOnline);
+    await waitForInfo(primary.port, isOnline, START_DEADLINE_MS);
     children.get(replica)?.kill('SIGKILL');
-    await until(START_DEADLINE_MS, primary.port, (info) => !isOnline(info));
+    await waitForInfo(primary.port, (info) => !isOnline(info), START_DEADLINE_MS);
     await fill(primary.port, mib);
     const pid = Number((await infoOf(primary.port)).get('process_id'));
     await primary.probe.report(pid);
     const startedMs = Date.now();
     children.set(replica, start(replica));
-    await until(SYNC_DEADLINE_MS, primary.port, isOnline);
+    await waitForInfo(primary.port, isOnline, SYNC_DEADLINE_MS);
     const seconds = (Date.now() - startedMs) / 1000;
     const replicaPid = Number((await infoOf(replica.port)).get('process_id'));
     const reports = [await primary.probe.report(pid), await replica.probe.report(replicaPid)] as const;
@@ -70,7 +64,7 @@ export async function runFullSync(program: string, mib: number): Promise<string>
     );
     const worst = (figures: typeof atPrimary): string =>
       `${figures?.longest[0]?.ownMs.toFixed(1) ?? 'less than 2'} ms`;
-    return `full sync of ${mib} MiB in ${seconds.toFixed(1)} s: the longest block of the primary's loop ${worst(atPrimary)}, of the replica's ${worst(atReplica)}`;
+    return `full sync of ${mib} MiB in ${seconds.toFixed(1)} s: the longest pause was ${worst(atPrimary)} on the primary and ${worst(atReplica)} on the replica`;
   } finally {
     for (const member of [primary, replica, witness]) {
       const child = children.get(member);
@@ -129,16 +123,4 @@ async function infoOf(port: number): Promise<Map<string, string>> {
   } finally {
     client.close();
   }
-}
-
-async function until(
-  deadlineMs: number,
-  port: number,
-  isSo: (info: ReadonlyMap<string, string>) => boolean,
-): Promise<void> {
-  for (const endMs = performance.now() + deadlineMs; performance.now() < endMs; await sleep(50)) {
-    const info = await infoOf(port).catch(() => undefined);
-    if (info !== undefined && isSo(info)) return;
-  }
-  throw new Error(`the node at port ${port} was not as it should be within ${deadlineMs} ms`);
 }

@@ -6,11 +6,12 @@
  * The single node and all threads of the primary have one core. The replica shares the other with the load.
  */
 import { fileURLToPath } from 'node:url';
-import { AdminClient } from '../load/admin-client.js';
+import { freePort } from '../../test/harness/servers.js';
+import { waitForInfo } from '../load/admin-client.js';
 import { type LoadWindow, runAlternatingLoad } from '../load/alternating-load.js';
 import { runOpenLoop } from '../load/open-loop.js';
 import { cpuMs, threadCpuMs } from '../proc.js';
-import { freePort, pin, sleep, spawnPinned, stopChild } from '../processes.js';
+import { pin, sleep, spawnPinned, stopChild } from '../processes.js';
 import { ratioSpread, type Spread, spread } from '../statistics.js';
 import { runFirstReads } from './first-reads.js';
 import { runFullSync } from './full-sync.js';
@@ -68,7 +69,7 @@ export async function run(options: ReplicationBenchOptions): Promise<number> {
   ];
   try {
     const servers = [
-      await untilReady('lone', lonePort, () => true),
+      await untilReady('standalone', lonePort, () => true),
       await untilReady(
         'primary',
         clusterPort,
@@ -85,7 +86,7 @@ export async function run(options: ReplicationBenchOptions): Promise<number> {
       const turns = await measure(servers, options, (server, ms, round) =>
         runAtRate(server, rate, options.valueBytes, ms, round),
       );
-      report(`${rate} a second`, turns);
+      report(`${rate} per second`, turns);
     }
     for (const pipeline of options.pipelines)
       report(`pipeline ${pipeline}`, await runAtFullSpeed(servers, pipeline, options));
@@ -102,16 +103,8 @@ async function untilReady(
   port: number,
   isReady: (info: ReadonlyMap<string, string>) => boolean,
 ): Promise<Server> {
-  const deadlineMs = performance.now() + START_DEADLINE_MS;
-  for (;;) {
-    const client = await AdminClient.connect(port).catch(() => undefined);
-    const info = await client?.info().catch(() => undefined);
-    client?.close();
-    if (info !== undefined && isReady(info)) return { name, port, pid: Number(info.get('process_id')) };
-    if (performance.now() > deadlineMs)
-      throw new Error(`the ${name} node is not ready in ${START_DEADLINE_MS} ms`);
-    await sleep(100);
-  }
+  const info = await waitForInfo(port, isReady, START_DEADLINE_MS);
+  return { name, port, pid: Number(info.get('process_id')) };
 }
 
 /** Runs the turns of each server, in rounds. */
@@ -180,9 +173,9 @@ function report(what: string, [lone = [], primary = []]: readonly Turn[][]): voi
   console.log(
     [
       `SET, ${what}:`,
-      `lone ${us(spread(cpu(lone)))}, primary ${us(spread(cpu(primary)))}: ${times(ratioSpread(cpu(primary), cpu(lone), CUT))};`,
-      `main thread alone ${us(spread(main(lone)))}, ${us(spread(main(primary)))}: ${times(ratioSpread(main(primary), main(lone), CUT))};`,
-      `${thousands(lone)} and ${thousands(primary)} k/s`,
+      `standalone ${us(spread(cpu(lone)))}, primary ${us(spread(cpu(primary)))}, ratio ${times(ratioSpread(cpu(primary), cpu(lone), CUT))};`,
+      `main thread only ${us(spread(main(lone)))}, ${us(spread(main(primary)))}, ratio ${times(ratioSpread(main(primary), main(lone), CUT))};`,
+      `${thousands(lone)} and ${thousands(primary)} thousand writes/s`,
     ].join(' '),
   );
 }

@@ -17,22 +17,23 @@ export interface ReplicationBenchOptions {
 
 export const help = `npm run bench -- replication: the cost of a replica for its primary
 
-What runs
-  1. Reads at a replica right after a write at the primary: how many miss, and for how long. Also for redis-server with
-     a replica, if it is installed.
-  2. SETs to a single node (\`nuthatch start\`) and to a primary (\`nuthatch up --shards 1 --replicas 1\`) in turn, with
-     100,000 keys and 50 connections: the CPU time per write of the process and of its main thread. First at fixed rates,
-     then as fast as possible, in turns of 100 ms. Both nodes have one core, replica and load the other.
-     Ratios are taken within a round.
-  3. A full sync of an empty replica: how long it takes and blocks the event loops of both nodes.
+The benchmark has three parts:
+  1. It reads a key from a replica right after writing it to the primary, and reports how many reads miss and for how
+     long. It does the same with Redis, if that is installed.
+  2. It sends SET commands to a standalone node and to a primary with one replica in turn, with 100,000 keys and 50
+     connections. It reports the CPU time per write, for the whole process and for its main thread, first at fixed rates
+     and then at the maximum rate. The measured nodes share one core, and the replica and the load generator share the
+     other. Ratios are computed within each round.
+  3. It syncs an empty replica, and reports how long that takes and how long it blocks the event loops of both nodes.
 
 Options
-  --rates A,B          fixed rates, in writes a second (default 20000,40000)
-  --pipelines A,B      lengths of the pipelines at full speed (default 1,16,64)
-  --value N            bytes of a value (default 64)
-  --rounds N           (default 5)                 --seconds S   load for each node in a round (default 2)
-  --no-first-reads     skips part 1
-  --full-sync MIB      size of the full sync (default 1024); 0 skips it`;
+  --rates A,B          The fixed rates, in writes per second (default: 20000,40000).
+  --pipelines A,B      The pipeline lengths at the maximum rate (default: 1,16,64).
+  --value N            The size of a value in bytes (default: 64).
+  --rounds N           The number of rounds (default: 5).
+  --seconds S          How long each node is measured per round (default: 2).
+  --no-first-reads     Skip part 1.
+  --full-sync MIB      The amount of data in part 3 (default: 1024). 0 skips that part.`;
 
 /** Returns the options, all problems together, or 'help'. */
 export function parseOptions(given: string[]): Parsed<ReplicationBenchOptions> {

@@ -4,8 +4,7 @@
  * On each server, reads of values with and without tags take turns, so that noise hits all of them alike.
  */
 import { parseArgs } from 'node:util';
-import { startRedisCluster } from '../client/redis-cluster.js';
-import { findContender, type RunningServer, startServer } from '../node/servers.js';
+import { findContender, startRedisCluster, startServer } from '../node/servers.js';
 import { type OptionChecks, type Parsed, resolved } from '../options.js';
 import { askChild, preferChildren } from '../processes.js';
 import { describeMachine, markdownTable } from '../results.js';
@@ -20,15 +19,17 @@ export interface TagsBenchOptions {
   readonly entries: number;
 }
 
-export const help = `npm run bench -- tags: what tags cost, on a Nuthatch node, on redis-server, and on a cluster of three
+export const help = `npm run bench -- tags: what tags cost, on a Nuthatch node, on redis-server, and on a Redis Cluster
 
-What runs
-  1. hits for 1,000 values of 64 bytes, one and 64 at a time: without tags, all with the same tag, each with its own
+The benchmark measures:
+  1. hits for 1,000 values of 64 bytes, with 1 and with 64 reads in flight. The values have no tags, share one tag, or
+     each have their own tag.
   2. deleteByTag for a tag that many values have
 
 Options
-  --rounds N     (default 15)         --ms N     length of a turn (default 100)
-  --entries N    values with the tag that is deleted (default 100000)`;
+  --rounds N     The number of rounds (default: 15).
+  --ms N         The length of one measurement in milliseconds (default: 100).
+  --entries N    The number of values that have the deleted tag (default: 100000).`;
 
 /** Returns the options, all problems together, or 'help'. */
 export function parseOptions(given: string[]): Parsed<TagsBenchOptions> {
@@ -67,25 +68,25 @@ export async function run(options: TagsBenchOptions): Promise<number> {
       console.log(contender);
       continue;
     }
-    const servers =
-      kind === 'redis cluster'
-        ? await startRedisCluster(contender, start)
-        : [await startServer(contender, start)];
-    const [{ port, contender: started }] = servers as [RunningServer];
+    const isCluster = kind === 'redis cluster';
+    const name = isCluster ? `${contender.name} cluster` : contender.name;
+    const running = await (isCluster ? startRedisCluster(contender, start) : startServer(contender, start));
+    const [port, serverPids] =
+      'pids' in running ? [running.ports[0], [...running.pids]] : [running.port, [running.pid]];
     const script = new URL('./tags-process.js', import.meta.url);
-    const question = { ...options, port, serverPids: servers.map(({ pid }) => pid) };
+    const question = { ...options, port, serverPids };
     const { reads, deleteMs } = await askChild<Question, Answer>(CLIENT_CORE, script, question);
-    for (const server of servers) await server.stop();
+    await running.stop();
     for (const { atOnce, turns } of reads) {
       for (const side of sides) {
         const [plain = [], ...tagged] = kinds.map((kind) => turns[kind].map((turn) => turn[side]));
         const factors = tagged.map((us) => ratioSpread(us, plain).median.toFixed(2));
-        rows.push([`${started.name}, ${side}, ${atOnce} at a time`, median(plain).toFixed(1), ...factors]);
+        rows.push([`${name}, ${side}, ${atOnce} at a time`, median(plain).toFixed(1), ...factors]);
       }
     }
-    deletes.push(`${started.name}: ${median(deleteMs).toFixed(2)} ms`);
+    deletes.push(`${name}: ${median(deleteMs).toFixed(2)} ms`);
   }
-  console.log('CPU time of a hit: in µs without tags, and as a multiple of that');
+  console.log('CPU time per hit. The first column is in µs, and the others are multiples of it.');
   console.log(markdownTable(['', ...kinds], rows));
   console.log(`deleteByTag of ${options.entries} values: ${deletes.join(', ')}`);
   return 0;

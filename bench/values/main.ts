@@ -13,13 +13,13 @@ export interface ValuesBenchOptions {
 
 export const help = `npm run bench -- values: the cost of serializers
 
-What runs
-  For objects of 200 bytes, 2 KB and 20 KB, the CPU time of:
-    1. the check for values that JSON would change, which a cache with the default serializer runs for some values
-    2. JSON, structuredSerializer and node:v8, also for objects with dates
+For objects of 200 bytes, 2 KB and 20 KB, the benchmark measures the CPU time of:
+  1. the check for values that JSON would change, which a cache with the default serializer runs on some values
+  2. serializing and deserializing with JSON, structuredSerializer and node:v8, also for objects that contain dates
 
 Options
-  --rounds N     (default 9)          --ms N     length of a turn (default 200)`;
+  --rounds N     The number of rounds (default: 9).
+  --ms N         The length of one measurement in milliseconds (default: 200).`;
 
 /** Returns the options, all problems together, or 'help'. */
 export function parseOptions(given: string[]): Parsed<ValuesBenchOptions> {

@@ -23,9 +23,9 @@ const acts: readonly { readonly says: string; readonly ms: number; act(stage: St
 export const cacheDown: Scene = {
   title: 'The cache goes down',
   story: `The database has ${CONNECTIONS} connections and a query takes ${QUERY_MS} ms, so it can serve ${CALLERS_PER_SECOND / 2}
-queries a second. ${PROCESSES} processes serve ${CALLERS_PER_SECOND} callers a second from the cache, with ${KEYS} keys.
-Then the cache hangs, is killed, and comes back empty. No library caches in its own
-process here, since that would hide the outage for a while.`,
+queries per second. ${PROCESSES} processes serve ${CALLERS_PER_SECOND} reads per second of ${KEYS} keys from the cache.
+Then the cache server hangs, is killed, and comes back empty. Near caches are turned off,
+because they would hide the outage for a while.`,
   stage: {
     processes: PROCESSES,
     database: { queryMs: QUERY_MS, connections: CONNECTIONS },
@@ -77,7 +77,7 @@ async function watch(stage: Stage, ms: number, tally: Tally): Promise<void> {
     stage.figure('errors', String(tally.errors));
   }
   const { mostAtOnce } = stage.database;
-  stage.note(`${act.answers} answers, ${act.errors} errors${act.kinds}, ${mostAtOnce} queries at once`);
+  stage.note(`${act.answers} answers, ${act.errors} errors${act.kinds}, ${mostAtOnce} concurrent queries`);
 }
 
 class Tally {

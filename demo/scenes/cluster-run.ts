@@ -6,12 +6,14 @@
  */
 import { pathToFileURL } from 'node:url';
 import { DONE, type Operation, READ, REFUSED, UNSURE } from '../../test/chaos/operations.js';
+import type { RedisOptions } from '../../test/chaos/products.js';
 import { type ChaosWitness, runChaos } from '../../test/chaos/run.js';
 import type { ChaosFigures } from '../../test/chaos/verdict.js';
 import { type Facts, seconds } from './scene.js';
 
 export interface ClusterRun {
-  readonly against: 'nuthatch' | 'redis';
+  /** The Redis or Valkey server to run. Without it, the cluster consists of Nuthatch nodes. */
+  readonly redis?: RedisOptions;
   readonly fault: 'kill' | 'cut';
 }
 
@@ -51,12 +53,12 @@ class Side {
     } else if (!this.#isStopped && startMs - this.#lastMs > STOPPED_MS) {
       this.#isStopped = true;
       this.#note(
-        `writes ${outcome === REFUSED ? 'are refused' : 'have no answer'}, the last one succeeded after ${seconds(this.#lastMs)}`,
+        `writes ${outcome === REFUSED ? 'are refused' : 'get no reply'}; the last one succeeded ${seconds(this.#lastMs)} after the fault`,
       );
     }
   }
 
-  /** The fault begins. */
+  /** Is called when the fault has been repaired. */
   undone(atMs: number): void {
     this.#read(atMs);
   }
@@ -79,12 +81,12 @@ class Watch implements ChaosWitness {
     this.#tell = tell;
     this.#isCut = fault === 'cut';
     // Without a cut, both clients see the same.
-    const names = this.#isCut ? ['the others: ', 'cut off: '] : [''];
+    const names = this.#isCut ? ['majority side: ', 'cut-off side: '] : [''];
     this.sides = names.map((name) => new Side((text) => this.#note(`${name}${text}`)));
   }
 
   began(): void {
-    this.#note('the cluster is ready, clients start');
+    this.#note('the cluster is ready, and the clients are running');
   }
 
   struck(shard: number, place: string, atNs: number): void {
@@ -134,11 +136,11 @@ function factsOf(fault: ClusterRun['fault'], figures: ChaosFigures, sides: reado
   };
 }
 
-async function run({ against, fault }: ClusterRun, tell: (told: ClusterTold) => void): Promise<void> {
+async function run({ redis, fault }: ClusterRun, tell: (told: ClusterTold) => void): Promise<void> {
   const watch = new Watch(fault, tell);
-  tell({ note: 'six nodes start' });
+  tell({ note: 'starting six nodes' });
   const { figures, problems } = await runChaos({
-    against,
+    ...(redis === undefined ? { against: 'nuthatch' } : { against: 'redis', redis }),
     faults: [fault],
     rounds: 1,
     seed: SEED,
@@ -152,7 +154,7 @@ async function run({ against, fault }: ClusterRun, tell: (told: ClusterTold) => 
     ...(fault === 'kill' && { network: 'loopback' }),
   });
   // Redis violates these guarantees, which is a result of the scene. Nuthatch must not.
-  if (against === 'nuthatch' && problems.length > 0) throw new Error(problems.join('\n'));
+  if (redis === undefined && problems.length > 0) throw new Error(problems.join('\n'));
   tell({ note: `${figures.acknowledged.toLocaleString('en')} acknowledged writes and deletes were checked` });
   tell({ facts: factsOf(fault, figures, watch.sides) });
 }

@@ -3,9 +3,9 @@ import type { ClusterScene } from './cluster-show.js';
 
 export const failover: ClusterScene = {
   title: 'A primary is killed',
-  story: `Three shards with a replica each, with default options. Two clients write, delete and
-read all the time, and retry refused commands. The primary of a shard is killed
-(SIGKILL), and restarted when its replica accepts writes. At the end, all acknowledged
-writes and deletes are checked.`,
+  story: `The cluster has three shards with one replica each. Two clients keep writing, deleting and
+reading, and retry commands that are refused. The primary of one shard is killed (SIGKILL),
+and is restarted once its replica accepts writes. At the end, the scene checks whether all
+acknowledged writes and deletes have survived.`,
   fault: 'kill',
 };

@@ -35,10 +35,10 @@ const TAKEN_OVER_MS = 60_000;
 
 export const hotKey: Show = {
   title: 'A hot key changes',
-  story: `${PROCESSES} processes read the same price ${READS_PER_SECOND} times a second each, from their own memory if the
-library can. The price changes all the time, and each time the key is deleted. Processes
-are stopped for ${STOP_MS / 1000} s (SIGSTOP) and killed, and then the primary of the key is killed. A read
-is old if it began after a delete was acknowledged, and returned the price before it.`,
+  story: `${PROCESSES} processes each read the same price ${READS_PER_SECOND} times per second, from a near cache if the library
+has one. The price keeps changing, and its key is deleted after each change. Some processes are
+paused for ${STOP_MS / 1000} s (SIGSTOP), some are killed, and finally the key's primary is killed. A read is
+stale if it starts after a delete has been acknowledged, but returns the price from before it.`,
   reality: 'Clusters, processes and faults are real. The database is simulated.',
   ways: wayNames,
   problem: () => undefined,
@@ -66,7 +66,7 @@ is old if it began after a delete was acknowledged, and returned the price befor
 const summaries: Readonly<Record<WayName, string>> = {
   nuthatch: "createCache with near: 'hot', on a cluster of 3 shards with a replica each",
   bentocache: 'bentocache with its memory layer and bus, on a Redis Cluster of the same size',
-  'get-then-set': 'ioredis: get, and on a miss set, on a Redis Cluster of the same size',
+  'get-then-set': 'ioredis: get, then set after a miss, on a Redis Cluster of the same size',
 };
 
 /** A library with its cluster and processes. */
@@ -118,7 +118,7 @@ class Player {
       this.#note('the price changes');
       await pause(CALM_MS);
       this.#tell();
-      this.#note('processes are stopped');
+      this.#note('processes are paused');
       for (let i = 0; i < FAULTS; i++) await this.#stopReader(i);
       this.#tell();
       this.#note('processes are killed');
@@ -158,7 +158,7 @@ class Player {
     while (!this.#isOver) {
       // Until the next delete begins, no acknowledgement is missing.
       this.#reads.judge(nowNs());
-      this.#figure('old reads', `${this.#reads.old} of ${this.#reads.reads}`);
+      this.#figure('stale reads', `${this.#reads.old} of ${this.#reads.reads}`);
       const version = this.#database.update(KEY);
       try {
         const { endNs, slowestMs } = await writer.tell({ kind: 'invalidate', key: KEY });
@@ -175,7 +175,7 @@ class Player {
 
   #tell(): void {
     const { reads, old, oldForMs } = this.#reads;
-    this.#note(`${old} of ${reads} reads were old${old === 0 ? '' : `, for up to ${seconds(oldForMs)}`}`);
+    this.#note(`${old} of ${reads} reads were stale${old === 0 ? '' : `, for up to ${seconds(oldForMs)}`}`);
   }
 
   async #open(): Promise<Application> {

@@ -16,7 +16,10 @@ export function libraryShow(scene: Scene): Show {
     here: () => {
       const ways = waysHere();
       const isWhole = ways.includes('bentocache');
-      return { ways, missing: isWhole ? [] : [`bentocache is not shown; to have it: ${RIVALS_REMEDY}`] };
+      return {
+        ways,
+        missing: isWhole ? [] : [`bentocache is not installed. To include it, run: ${RIVALS_REMEDY}`],
+      };
     },
     summaryOf: (way) => {
       const { name, version } = serverFor(way as WayName);

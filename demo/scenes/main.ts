@@ -31,16 +31,21 @@ const shows: Readonly<Record<string, Show>> = {
 
 const usage = `npm run show -- SCENE [--ways A,B] [--json]
 
-Plays a scene with Nuthatch and other products at the same time, and prints a table of results.
+Plays a scene with Nuthatch and with other products, and prints a table of the results.
 
   scene          title                       products
 ${Object.entries(shows)
   .map(([name, { title, ways }]) => `  ${name.padEnd(14)} ${title.padEnd(27)} ${ways.join(', ')}`)
   .join('\n')}
 
-A scene takes about a minute. --ways selects products; the default are all that are installed. To
-install bentocache: ${RIVALS_REMEDY}.
---json also prints the results as JSON, in the last line.`;
+  --ways A,B     Selects the products. By default, a scene uses those that are installed.
+  --json         Also prints the results as JSON, on the last line.
+
+Most scenes take about a minute. To install bentocache, run: ${RIVALS_REMEDY}
+
+failover and partition run four clusters one after another, which takes a few minutes. The number
+after "valkey" is its cluster-node-timeout, whose default is 15 s. They use micromamba to install the
+newest Valkey from conda-forge. Without micromamba, they use the installed Redis (redis-cluster).`;
 
 function parse() {
   return parseArgs({
@@ -70,14 +75,14 @@ async function run(): Promise<number> {
     console.error(`The scene ${name} cannot be played: ${problem}.`);
     return 2;
   }
-  const here = show.here();
-  const ways = values.ways?.split(',') ?? here.ways;
+  const { ways, missing } =
+    values.ways === undefined ? show.here() : { ways: values.ways.split(','), missing: [] };
   const unknown = ways.find((way) => !show.ways.includes(way));
   if (unknown !== undefined)
-    return misused(`--ways: '${unknown}' is unknown. Give some of ${show.ways.join(', ')}.`);
+    return misused(`--ways: '${unknown}' is unknown. Choose from ${show.ways.join(', ')}.`);
   console.log(`${show.title}\n\n${show.story}\n\n${show.reality}\n`);
   for (const way of ways) console.log(`${way.padEnd(13)}  ${show.summaryOf(way)}`);
-  for (const line of values.ways === undefined ? here.missing : []) console.log(line);
+  for (const line of missing) console.log(line);
   console.log('');
   const facts = await show.play(ways, new Screen(ways));
   console.log(`\n${factsTable(ways, facts)}`);

@@ -4,10 +4,10 @@ import { CUT_MS } from './cluster-run.js';
 import type { ClusterScene } from './cluster-show.js';
 
 export const partition: ClusterScene = {
-  title: 'The network is cut in two',
-  story: `Three shards with a replica each, every node in its own network namespace. The primary
-of a shard and one client are cut off from the other five nodes and the other client.
-Both clients continue to write, delete and read. After ${CUT_MS / 1000} s the network is repaired, and
-all acknowledged writes and deletes are checked.`,
+  title: 'A network partition',
+  story: `The cluster has three shards with one replica each, and every node has its own network
+namespace. One primary and one client are cut off from the other five nodes and the other
+client. Both clients keep writing, deleting and reading. After ${CUT_MS / 1000} s the network is repaired,
+and the scene checks whether all acknowledged writes and deletes have survived.`,
   fault: 'cut',
 };

@@ -1,15 +1,12 @@
-/** Scene `redis-cluster`: the example shop on a Redis Cluster, while a slot moves and a primary is killed. */
+/** Scene `redis-cluster`: the demo shop on a Redis Cluster, while a slot moves and a primary is killed. */
 
-import { RedisCluster } from '../../test/harness/redis-cluster.js';
+import { REDIS_DEFAULT_NODE_TIMEOUT_MS, RedisCluster } from '../../test/harness/redis-cluster.js';
 import { missingRedis } from '../../test/harness/servers.js';
 import { type Facts, pause, seconds } from './scene.js';
 import { type ShopFigures, ShopProcess, type ShopWay, shopProblem } from './shop-process.js';
 import type { Show } from './show.js';
 
 const REQUESTS_PER_SECOND = 100;
-const SERVERS = 6;
-/** The default of Redis. */
-const NODE_TIMEOUT_MS = 15_000;
 /** Pause between the steps. */
 const CALM_MS = 5_000;
 /** After the failover. Without a delete, the shop keeps a price for 10 minutes. */
@@ -19,19 +16,20 @@ const LOOK_MS = 1_000;
 const CHANGED = 30;
 
 const summaries: Readonly<Record<ShopWay, string>> = {
-  nuthatch: 'the shop as it is, with the URLs of the cluster in CACHE_URL',
+  nuthatch: 'the unchanged shop, with the URLs of the cluster in CACHE_URL',
   'get-then-set':
-    'the shop with ioredis: get, and on a miss set; del after a change. Errors of Redis are ignored',
+    'the shop with ioredis: get, set after a miss, del after a change; Redis errors are ignored',
 };
 const ways = Object.keys(summaries) as ShopWay[];
 
 export const redisCluster: Show = {
   title: 'A shop on a Redis Cluster',
-  story: `The shop of demo/shop runs on a Redis Cluster of 3 primaries with a replica each, and
-gets ${REQUESTS_PER_SECOND} requests a second. The slot of its most popular product moves to another primary,
-which is then killed (SIGKILL). Redis takes about 20 s to replace it. Meanwhile ${CHANGED} products get
-another price, and afterwards a customer looks at them once a second. Other prices change all
-the time. A price is old if the shop had confirmed its change before the request began.`,
+  story: `The demo shop runs on a Redis Cluster of 3 primaries with one replica each, and receives
+${REQUESTS_PER_SECOND} requests per second. The slot of its most popular product moves to another primary, which
+is then killed (SIGKILL). With its default cluster-node-timeout of 15 s, Redis takes about 20 s
+to replace it. Meanwhile, the prices of ${CHANGED} products change, and afterwards a customer looks at
+them once per second. Other prices change all the time. A price is stale if the shop had
+confirmed a newer one before the request started.`,
   reality: 'Servers, shops and faults are real. The database is PGlite.',
   ways,
   problem: () => missingRedis() || shopProblem(),
@@ -49,15 +47,12 @@ the time. A price is old if the shop had confirmed its change before the request
 };
 
 async function play(way: ShopWay, note: (text: string) => void): Promise<Facts> {
-  // Each server has a listener that ends it with this process.
-  process.setMaxListeners(process.getMaxListeners() + SERVERS);
-  const args = ['--cluster-node-timeout', String(NODE_TIMEOUT_MS)];
-  const cluster = await RedisCluster.start('redis-server', { args });
+  const cluster = await RedisCluster.start('redis-server', { nodeTimeoutMs: REDIS_DEFAULT_NODE_TIMEOUT_MS });
   const shop = new ShopProcess(way, cluster.urls, REQUESTS_PER_SECOND);
   try {
     await shop.warm();
     const before = shop.figures;
-    note('the shop is warm');
+    note('the shop has warmed up');
     await pause(CALM_MS);
     const slot = await slotOfPopular(cluster);
     const from = (await cluster.ownerOf(slot)) as number;

@@ -39,9 +39,9 @@ interface ShopApp {
   figures(): ShopFigures;
 }
 
-const example = new URL('../../../demo/shop/', import.meta.url);
+const shopDirectory = new URL('../../../demo/shop/', import.meta.url);
 const programs: Readonly<Record<ShopWay, string>> = {
-  nuthatch: fileURLToPath(new URL('main.mjs', example)),
+  nuthatch: fileURLToPath(new URL('main.mjs', shopDirectory)),
   'get-then-set': fileURLToPath(import.meta.url),
 };
 const FIGURES_MS = 1_000;
@@ -51,8 +51,8 @@ const DEADLINE_MS = 200;
 
 /** Why the shop cannot run; undefined if it can. */
 export function shopProblem(): string | undefined {
-  const isInstalled = existsSync(new URL('node_modules/@electric-sql/pglite', example));
-  return isInstalled ? undefined : 'the example shop is not installed; run npm run example';
+  const isInstalled = existsSync(new URL('node_modules/@electric-sql/pglite', shopDirectory));
+  return isInstalled ? undefined : 'the demo shop is not installed (run npm run example)';
 }
 
 export class ShopProcess {
@@ -129,7 +129,7 @@ function milliseconds(duration: string): number {
 
 async function runGetThenSet(): Promise<void> {
   const [{ readSettings }, { startApp }] = (await Promise.all(
-    ['settings.mjs', 'app.mjs'].map((file) => import(new URL(file, example).href)),
+    ['settings.mjs', 'app.mjs'].map((file) => import(new URL(file, shopDirectory).href)),
   )) as [
     { readSettings(environment: NodeJS.ProcessEnv): ShopSettings },
     { startApp(settings: ShopSettings, say: () => void, open: typeof openGetThenSet): Promise<ShopApp> },

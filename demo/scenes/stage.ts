@@ -53,7 +53,7 @@ export class Stage {
       ...options.database,
       onChange: (database) => {
         this.figure('queries', String(database.queries));
-        this.figure('at once', `${database.atOnce}, at most ${database.mostAtOnce}`);
+        this.figure('concurrent queries', `${database.atOnce}, at most ${database.mostAtOnce}`);
       },
     });
     this.applications = Array.from({ length: options.processes }, () => new Application(this.database));

@@ -21,8 +21,8 @@ const KEY = 'price:1';
 export const staleFill: Scene = {
   title: 'A slow load and an update',
   story: `Process A loads a price; its query takes ${SLOW_QUERY_MS} ms. Meanwhile process B writes a new
-price and deletes the key. Then A's query ends, with the old price. Processes B
-and C continue to read: which price do they get? (Lifetime: ${LIFETIME_MS / 1000} s.)`,
+price and deletes the key. Then A's query returns the stale price. Processes B
+and C continue to read: which price do they get? (The TTL is ${LIFETIME_MS / 1000} s.)`,
   stage: {
     processes: 3,
     database: { queryMs: QUERY_MS, connections: Number.POSITIVE_INFINITY },
@@ -41,7 +41,7 @@ async function play(stage: Stage): Promise<Facts> {
   await b.tell({ kind: 'invalidate', key: KEY });
   const deletedMs = performance.now();
   stage.note(`B has written version ${newest} and deleted the key`);
-  void slow.then(({ value }) => stage.note(`the query of A has returned version ${value}`));
+  void slow.then(({ value }) => stage.note(`A's query has returned version ${value}`));
   const seen = new Seen(stage, newest, deletedMs);
   while (performance.now() - deletedMs < WATCH_MS) {
     const outcomes = await Promise.all([b, c].map((reader) => reader.tell({ kind: 'read', key: KEY })));
@@ -88,8 +88,8 @@ class Seen {
       this.oldForMs = performance.now() - this.#deletedMs;
     }
     if (value !== this.#last)
-      this.#stage.note(`B and C now read version ${value}${isOld ? ', the old one' : ''}`);
+      this.#stage.note(`B and C now read version ${value}${isOld ? ', which is stale' : ''}`);
     this.#last = value;
-    this.#stage.figure('old value', `${this.old} of ${this.reads} reads, for ${seconds(this.oldForMs)}`);
+    this.#stage.figure('stale value', `${this.old} of ${this.reads} reads, for ${seconds(this.oldForMs)}`);
   }
 }

@@ -9,9 +9,9 @@ const KEYS = 3;
 const PAUSE_MS = 1_000;
 
 export const stampede: Scene = {
-  title: 'Many callers, no value',
-  story: `${PROCESSES} processes with ${CALLERS} callers each read the same key at once. No cache has
-it, and the database query takes ${QUERY_MS} ms. This is repeated for ${KEYS} keys.`,
+  title: 'A cache stampede',
+  story: `${PROCESSES} processes with ${CALLERS} callers each read the same key at the same time. The key is not
+cached, and its database query takes ${QUERY_MS} ms. This is repeated for ${KEYS} keys.`,
   stage: {
     processes: PROCESSES,
     database: { queryMs: QUERY_MS, connections: Number.POSITIVE_INFINITY },
@@ -31,7 +31,7 @@ async function play(stage: Stage): Promise<Facts> {
     total.errors += errorsOf(outcome);
     total.slowestMs = Math.max(total.slowestMs, outcome.slowestMs);
     stage.note(
-      `all have an answer after ${seconds(outcome.slowestMs)}; database queries: ${database.queries - before}`,
+      `all callers have an answer after ${seconds(outcome.slowestMs)}; database queries: ${database.queries - before}`,
     );
     await pause(PAUSE_MS);
   }

@@ -29,9 +29,9 @@ export interface Reader {
 
 /** Shown below the name. */
 export const summaries: Readonly<Record<WayName, string>> = {
-  nuthatch: 'createCache over a node',
-  bentocache: 'bentocache over Redis',
-  'get-then-set': 'ioredis: get, and on a miss set',
+  nuthatch: 'createCache on a Nuthatch server',
+  bentocache: 'bentocache on Redis',
+  'get-then-set': 'ioredis: get, then set after a miss',
 };
 
 const DEADLINE_MS = 200;

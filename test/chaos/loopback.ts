@@ -1,19 +1,18 @@
 /** Ports of the loopback interface, for faults that need neither a network nor root. */
-import { createServer } from 'node:net';
+import { BUS_PORT_OFFSET, isPortFree } from '../harness/servers.js';
 import type { Net } from './network.js';
 
 const HOST = '127.0.0.1';
-/** Below the ephemeral ports; the buses are 10,000 above. Random, for simultaneous runs. */
+/** Each run derives its own block of ports from its process id, so that simultaneous runs do not collide. */
 const FIRST_PORT = 10_000;
 const RUNS = 1000;
 const PORTS_OF_A_RUN = 10;
-const BUS_ABOVE = 10_000;
 
 export async function loopback(names: readonly string[]): Promise<Net> {
   const places = [];
   let port = FIRST_PORT + PORTS_OF_A_RUN * (process.pid % RUNS);
   for (const name of names) {
-    while (!((await isFree(port)) && (await isFree(port + BUS_ABOVE)))) port++;
+    while (!((await isPortFree(port)) && (await isPortFree(port + BUS_PORT_OFFSET)))) port++;
     places.push({ name, host: HOST, port: port++, prefix: [] });
   }
   const cuts = { cutOff: cannot, heal: cannot, mute: cannot, unmute: cannot, slow: cannot, unslow: cannot };
@@ -21,13 +20,5 @@ export async function loopback(names: readonly string[]): Promise<Net> {
 }
 
 function cannot(): never {
-  throw new Error('there are no ways to cut on the loopback: take namespaces');
-}
-
-function isFree(port: number): Promise<boolean> {
-  return new Promise((resolve) => {
-    const server = createServer();
-    server.once('error', () => resolve(false));
-    server.listen({ host: HOST, port }, () => server.close(() => resolve(true)));
-  });
+  throw new Error('Network faults are not possible on the loopback interface. Use network namespaces.');
 }

@@ -1,7 +1,7 @@
 /** `npm run chaos`: see run.ts. Exit code 1 for a broken guarantee, 2 if it cannot run. */
 import { parseArgs } from 'node:util';
 import { numberOf, optionsOf } from '../harness/command-line.js';
-import { missing, missingRedis } from '../harness/servers.js';
+import { missingRedis } from '../harness/servers.js';
 import { type FaultName, faultNames, faultWords } from './faults.js';
 import { networkProblem } from './network.js';
 import { runChaos } from './run.js';
@@ -29,7 +29,7 @@ ${faultNames.map((name) => `                ${name.padEnd(13)}${faultWords[name]
   --ack-writes WHO       option of the nodes: primary or replica (default primary)
   --without-lease-check  nodes write without a valid lease, which must cause violations
   --against redis        then does the same with Redis Cluster and its defaults. Needs
-                         redis-server and redis-cli
+                         redis-server
   --keep-logs            keeps the logs of the nodes, and prints their folder
   --seed N               determines the faults and the written values, but not their timing
                          (default: random)
@@ -126,5 +126,5 @@ function isGood({ problems, violations }: ChaosVerdict): boolean {
 
 function missingPrograms(): string | undefined {
   if (options.against === 'nuthatch') return undefined;
-  return missingRedis() || missing('redis-cli', 'redis-tools') || undefined;
+  return missingRedis() || undefined;
 }

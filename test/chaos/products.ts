@@ -6,6 +6,8 @@ import type { ClusterStatus } from '#layers/server';
 import { decodeTopology, isRefusal, type Topology } from '#layers/topology';
 import { RawConnection } from '../harness/connection.js';
 import { decode, type Plain, plain } from '../harness/frames.js';
+import { formRedisCluster, REDIS_DEFAULT_NODE_TIMEOUT_MS } from '../harness/redis-cluster.js';
+import { BUS_PORT_OFFSET } from '../harness/servers.js';
 import type { NodeAddress } from './links.js';
 import { type Owner, readSlots } from './slots.js';
 
@@ -105,23 +107,31 @@ export function nuthatch(ackWrites: string, checksLease: boolean, flags: readonl
   };
 }
 
-export function redis(): Product {
+export interface RedisOptions {
+  /** The name or path of a redis-server or valkey-server. The default is redis-server. */
+  readonly program?: string;
+  /** The value of `cluster-node-timeout`. The default is that of Redis, 15 s. */
+  readonly nodeTimeoutMs?: number;
+}
+
+export function redis(options: RedisOptions = {}): Product {
+  const { program: server = 'redis-server', nodeTimeoutMs = REDIS_DEFAULT_NODE_TIMEOUT_MS } = options;
   return {
     name: 'Redis Cluster',
     password: '',
     isRedis: true,
     command: ({ host, port, folder }) => [
-      'redis-server',
+      server,
       ...['--bind', host, '--port', String(port), '--dir', folder, '--protected-mode', 'no'],
-      ...['--cluster-enabled', 'yes', '--save', '', '--appendonly', 'no', '--maxmemory', MEMORY],
+      ...['--cluster-enabled', 'yes', '--cluster-node-timeout', String(nodeTimeoutMs)],
+      ...['--save', '', '--appendonly', 'no', '--maxmemory', MEMORY],
     ],
     variables: () => ({}),
-    form: async (all, shards) => {
-      const addresses = all.map(({ host, port }) => `${host}:${port}`);
-      const replicas = String(all.length / shards - 1);
-      const words = ['--cluster', 'create', ...addresses, '--cluster-replicas', replicas, '--cluster-yes'];
-      await run(['redis-cli', ...words]);
-    },
+    form: (all, shards) =>
+      formRedisCluster(
+        all.map(({ host, port }) => ({ host, port, busPort: port + BUS_PORT_OFFSET })),
+        shards,
+      ),
     trouble: async (all, shards) => {
       const states = await Promise.all(all.map((place) => ask(place, '', ['CLUSTER', 'INFO'])));
       if (states.some((state) => !String(state).includes('cluster_state:ok')))

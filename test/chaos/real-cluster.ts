@@ -1,4 +1,5 @@
 /** A cluster of real nodes, and the faults that can be done to it. */
+import { becomesTrue, type Condition } from '../harness/eventually.js';
 import { nowNs } from '../harness/rows.js';
 import type { Net, Place } from './network.js';
 import { type ChaosNode, Nodes } from './nodes.js';
@@ -98,11 +99,7 @@ export class RealCluster {
 
 export const pause = (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms));
 
-export async function until(isSo: () => Promise<boolean>, timeoutMs: number): Promise<boolean> {
-  const untilMs = performance.now() + timeoutMs;
-  while (performance.now() < untilMs) {
-    if (await isSo()) return true;
-    await pause(LOOK_MS);
-  }
-  return false;
+/** Polls slowly, because each check asks the nodes. Returns false after the timeout. */
+export function until(condition: Condition, timeoutMs: number): Promise<boolean> {
+  return becomesTrue(condition, { timeoutMs, intervalMs: LOOK_MS });
 }

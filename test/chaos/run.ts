@@ -18,14 +18,16 @@ import { loopback } from './loopback.js';
 import { type Net, Network, type Place } from './network.js';
 import type { ChaosNode } from './nodes.js';
 import { type Operation, operationsOf } from './operations.js';
-import { nuthatch, ownersOf, type Product, redis } from './products.js';
+import { nuthatch, ownersOf, type Product, type RedisOptions, redis } from './products.js';
 import { pause, RealCluster, until } from './real-cluster.js';
 import { ownerOf } from './slots.js';
 import { type ChaosVerdict, type Counted, verdictOf } from './verdict.js';
 
 export interface ChaosOptions {
   readonly against: 'nuthatch' | 'redis';
-  /** Repeated in this order. */
+  /** The server and its node timeout, if `against` is 'redis'. */
+  readonly redis?: RedisOptions;
+  /** The faults are repeated in this order. */
   readonly faults: readonly FaultName[];
   readonly rounds: number;
   readonly seed: number;
@@ -69,7 +71,8 @@ const SETTLE_MS = 500;
 const BEGIN_MS = 3000;
 
 export async function runChaos(options: ChaosOptions): Promise<ChaosVerdict> {
-  const product = options.against === 'redis' ? redis() : nuthatch(options.ackWrites, options.checksLease);
+  const product =
+    options.against === 'redis' ? redis(options.redis) : nuthatch(options.ackWrites, options.checksLease);
   const names = [...Array.from({ length: NODES }, (_, i) => `n${i + 1}`), 'ca', 'cb'];
   const network = options.network === 'loopback' ? await loopback(names) : new Network(names);
   const hasSmallDisks = options.faults.includes('full-disk');

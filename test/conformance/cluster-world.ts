@@ -1,4 +1,4 @@
-/** For the suite of engines: a cluster in this process, of two shards with a replica each. */
+/** Runs the conformance suite on a Nuthatch cluster in this process, with two shards and one replica each. */
 import { Random } from '#layers/base';
 import { ReplyFailure } from '#layers/client';
 import { startTestCluster, type TestCluster } from '#layers/testing';
@@ -56,7 +56,7 @@ class PlainClient {
     if (words[0].startsWith('FLUSH')) {
       const ports = [first, ...more].map(({ address }) => portOf(address));
       const outcomes = await Promise.allSettled(ports.map((each) => this.#call(each, words)));
-      // Replicas refuse it.
+      // Replicas refuse the command.
       return outcomes.find(({ status }) => status === 'fulfilled');
     }
     for (let hops = 0; ; hops++) {

@@ -1,6 +1,6 @@
 /**
- * Clients of other libraries, as applications make them, for one server or a cluster. The newest ioredis and node-redis
- * are installed with the project; the others are in bench/rivals, for the long tests.
+ * Creates clients of other libraries as applications do, for a single server or a cluster. The newest ioredis and
+ * node-redis are development dependencies. The other libraries, which only long tests use, are in bench/rivals.
  */
 import { createRequire } from 'node:module';
 import * as ioredis from 'ioredis';
@@ -12,21 +12,21 @@ export interface TestClient {
   end(): void;
 }
 
-/** For the server, or the cluster with a node, at this port. Only ioredis, iovalkey and node-redis 6 take a prefix. */
+/** Connects to the server or cluster node at this port. Only ioredis, iovalkey and node-redis 6 support a prefix. */
 export type MakeClient = (port: number, keyPrefix?: string) => TestClient | Promise<TestClient>;
 
 export interface Library {
   readonly one: MakeClient;
   readonly cluster: MakeClient;
-  /** For a cluster, with the option to send reads to replicas. */
+  /** Creates a cluster client that sends reads to replicas. */
   readonly replicas: MakeClient;
-  /** For the primary of `SENTINEL_GROUP`. Undefined: it has none. */
+  /** Creates a client for the primary of `SENTINEL_GROUP`. It is missing if the library does not support Sentinel. */
   readonly sentinel?: MakeClient;
 }
 
 export const SENTINEL_GROUP = 'mymaster';
 
-/** Short, so that a connection that was cut is soon there again. */
+/** The retry delay is short, so that clients reconnect quickly after a cut. */
 export const RETRY_MS = 50;
 
 type Ioredis = Pick<typeof ioredis, 'Redis' | 'Cluster'>;
@@ -35,7 +35,7 @@ type NodeRedis = Pick<typeof nodeRedis, 'createClient' | 'createCluster'> &
 
 type NodeClientOptions = NonNullable<nodeRedis.RedisSentinelOptions['nodeClientOptions']>;
 
-/** Before version 6.2, a client that asks Sentinels would connect to a dead primary for ever. */
+/** Before version 6.2, a client that asks Sentinels keeps connecting to a dead primary forever. */
 const GIVES_UP: NodeClientOptions = {
   socket: {
     reconnectStrategy: (retries) => (retries < 5 ? RETRY_MS : new Error('the server does not answer')),
@@ -120,11 +120,11 @@ interface GlideClass {
   createClient(options: object): Promise<GlideClient>;
 }
 
-/** Long enough for large values. */
+/** This timeout is long enough for large values. */
 const GLIDE_REQUEST_MS = 10_000;
 
 function glideLibrary({ GlideClient, GlideClusterClient, Logger }: Glide): Library {
-  // It would log each error reply.
+  // Otherwise, GLIDE would log every error reply.
   Logger.setLoggerConfig('off');
   const made = async (type: GlideClass, port: number, readFrom = 'primary'): Promise<TestClient> => {
     const addresses = [{ host: '127.0.0.1', port }];
@@ -140,7 +140,7 @@ function glideLibrary({ GlideClient, GlideClusterClient, Logger }: Glide): Libra
 
 const RIVALS = new URL('../../../bench/rivals/package.json', import.meta.url);
 
-/** From bench/rivals. Undefined if they are not installed. */
+/** Loads the libraries from bench/rivals. Returns undefined if they are not installed. */
 export function otherLibraries(): Readonly<Record<string, Library>> | undefined {
   const load = createRequire(RIVALS);
   try {

@@ -1,4 +1,4 @@
-/** For the suite of engines: memory of this process, of one node or several, with a clock that a test moves. */
+/** Runs the conformance suite on the memory driver, with one or several nodes and a clock that the test advances. */
 import { CacheMemory } from '#layers/client';
 import type { Engine, EngineListener, EngineOptions } from '#src/client/drivers/engine.js';
 import { MemoryDriver } from '#src/client/drivers/memory/memory-driver.js';
@@ -9,7 +9,7 @@ import type { EngineWorld } from './world.js';
 
 const MAX_BYTES = 64 * 2 ** 20;
 
-/** Several ids: a routed engine over one memory each. */
+/** With several ids, the engine routes keys among several nodes, each of which has its own memory. */
 export function memoryWorld(...ids: readonly string[]): () => Promise<EngineWorld> {
   return async () => {
     const { time, pass } = movableTime();

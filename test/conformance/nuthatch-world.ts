@@ -1,4 +1,4 @@
-/** For the suite of engines: a node in this process, behind a proxy, with a clock that a test moves. */
+/** Runs the conformance suite on a node in this process, behind a proxy, with a clock that the test advances. */
 
 import { startNode } from '#layers/server';
 import { Connection } from '#src/client/connection/connection.js';
@@ -11,7 +11,7 @@ import { DEADLINE_MS, type EngineWorld } from './world.js';
 const MAX_MEMORY_BYTES = 128 * 2 ** 20;
 const silent = { debug: () => {}, info: () => {}, warn: () => {}, error: () => {} };
 
-/** Connections know only the address, and have to ask what the server is. */
+/** The engines know only the address, and have to discover what kind of server it is. */
 export async function startNuthatchWorld(): Promise<EngineWorld> {
   let passedMs = 0;
   const clock = {

@@ -1,4 +1,4 @@
-/** Runs the suite of engines over Redis and Valkey. */
+/** Runs the conformance suite on Redis and Valkey. */
 import { installed, missingRedis } from '../harness/servers.js';
 import { testEngine } from './conformance.js';
 import { startRedisWorld } from './redis-world.js';
@@ -8,7 +8,7 @@ export interface RedisWay {
   readonly tracks: boolean;
 }
 
-/** By name of the connection. */
+/** @param ways The ways to connect, keyed by the name that appears in the titles of the tests. */
 export function testOnRedis(ways: Readonly<Record<string, RedisWay>>): void {
   for (const program of ['redis-server', 'valkey-server']) {
     // Valkey is tested only where it is installed.

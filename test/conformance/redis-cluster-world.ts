@@ -1,4 +1,4 @@
-/** For the suite of engines: a real cluster of Redis or Valkey servers. */
+/** Runs the conformance suite on a real cluster of Redis or Valkey servers. */
 import { Random, textSlot } from '#layers/base';
 import { ClusterRouter } from '#src/client/routing/cluster/cluster-router.js';
 import { redisCluster } from '#src/client/routing/cluster/redis/redis-cluster.js';
@@ -6,7 +6,7 @@ import { hostTime } from '#src/client/time.js';
 import { RedisCluster } from '../harness/redis-cluster.js';
 import { DEADLINE_MS, type EngineWorld } from './world.js';
 
-/** Its clock cannot be moved, so the test waits. */
+/** A real server's clock cannot be advanced, so `pass` really waits. */
 export async function startRedisClusterWorld(program: string): Promise<EngineWorld> {
   const cluster = await RedisCluster.start(program);
   const seeds = cluster.ports.map((port) => ({ port, connectDeadlineMs: DEADLINE_MS, maxRetryMs: 50 }));

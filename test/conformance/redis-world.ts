@@ -1,4 +1,4 @@
-/** For the suite of engines: Redis or Valkey behind a proxy, over our connection or another client. */
+/** Runs the conformance suite on Redis or Valkey behind a proxy, through our own connection or an existing client. */
 import { Connection } from '#src/client/connection/connection.js';
 import { utf8Text } from '#src/client/connection/string-decoders.js';
 import type { Engine, EngineListener, EngineOptions } from '#src/client/drivers/engine.js';
@@ -20,11 +20,11 @@ import { DEADLINE_MS, type EngineWorld } from './world.js';
 export interface Way {
   connect(port: number, options: EngineOptions, host: EngineListener): Engine;
   start?(port: number): Promise<void>;
-  /** Ends what the engines do not close. */
+  /** Closes the clients that the engines do not own. */
   end?(): Promise<void>;
 }
 
-/** They know only the address, and have to ask what the server is. */
+/** The engines open their own connections, and have to discover what kind of server is at the address. */
 export function ownConnections(): Way {
   return {
     connect: (port, options, host) =>
@@ -34,7 +34,7 @@ export function ownConnections(): Way {
   };
 }
 
-/** One for each engine, or one for all if it takes a moment to make. */
+/** Each engine gets its own client. If the library creates clients asynchronously, all engines share one. */
 export function existingClients(make: MakeClient): Way {
   const clients: Promise<TestClient>[] = [];
   let shared: TestClient | undefined;
@@ -66,7 +66,7 @@ export function nodeRedisClients(protocol: 2 | 3): Way {
   return existingClients(nodeRedisLibrary(undefined, { RESP: protocol }).one);
 }
 
-/** Its clock cannot be moved, so the test waits. */
+/** A real server's clock cannot be advanced, so `pass` really waits. */
 export async function startRedisWorld(program: string, way: Way): Promise<EngineWorld> {
   const server = await startRedis([], program);
   if (server === undefined) throw new Error(`${program} is not installed`);
@@ -88,10 +88,10 @@ export async function startRedisWorld(program: string, way: Way): Promise<Engine
   };
 }
 
-/** A cluster of three primaries. */
+/** Starts a cluster of three primaries, each behind its own proxy. */
 export async function startProxiedClusterWorld(program: string, way: Way): Promise<EngineWorld> {
   const cluster = await startProxiedCluster(program);
-  const proxies = cluster.nodes.map(({ proxy }) => proxy);
+  const { proxies } = cluster;
   await way.start?.(proxies[0].port);
   return {
     connect: (options, host) => way.connect(proxies[0].port, options, host),

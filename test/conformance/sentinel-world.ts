@@ -1,5 +1,5 @@
 /**
- * A primary, a replica and three Sentinels as processes. The servers are behind proxies, whose ports the Sentinels name:
+ * Starts a primary, a replica and three Sentinels. Each server is behind a proxy, whose port the Sentinels announce:
  *
  *   cache ──> Sentinel: "127.0.0.1 PROXY"
  *     └─────> proxy ──> server
@@ -21,9 +21,9 @@ import { DEADLINE_MS, type EngineWorld } from './world.js';
 
 const GROUP = 'mymaster';
 const SENTINELS = 3;
-/** So long that no test of engines is disturbed by a failover. */
+/** This is so long that no failover disturbs the conformance suite. */
 const NEVER_MS = 600_000;
-/** Short, so that a connection that was cut is soon there again. */
+/** The retry delay is short, so that clients reconnect quickly after a cut. */
 const RETRY_MS = 50;
 
 export interface GroupMember {
@@ -42,7 +42,7 @@ export class SentinelServers {
     this.#program = program;
   }
 
-  /** `downAfterMs`: for how long the primary must be silent before a failover. */
+  /** @param downAfterMs How long the primary must be silent before the Sentinels fail over. */
   static async start(program: string, downAfterMs: number): Promise<SentinelServers> {
     const all = new SentinelServers(program);
     try {
@@ -53,7 +53,7 @@ export class SentinelServers {
         (await info(replica.admin, 'replication')).includes('master_link_status:up');
       await eventually(isLinked, 'the replica follows the primary');
       for (let i = 0; i < SENTINELS; i++) all.sentinels.push(await all.#startSentinel(downAfterMs));
-      // For a failover each has to know the replica and the others.
+      // A failover is possible only when each Sentinel knows the replica and the other Sentinels.
       const known = `slaves=1,sentinels=${SENTINELS}`;
       for (const sentinel of all.sentinels)
         await all.#ask(sentinel, (one) =>
@@ -70,7 +70,7 @@ export class SentinelServers {
     return `redis+sentinel://${this.sentinels.map(({ port }) => `127.0.0.1:${port}`).join(',')}/${GROUP}`;
   }
 
-  /** As they were started. */
+  /** The roles are those at the start, even after a failover. */
   get primary(): GroupMember {
     return this.#members[0];
   }
@@ -79,7 +79,7 @@ export class SentinelServers {
     return this.#members[1];
   }
 
-  /** Resolves when the Sentinels have begun to replace the primary, which goes on as a replica. */
+  /** Resolves when the Sentinels have begun to replace the primary, which then continues as a replica. */
   failOver(): Promise<unknown> {
     return this.#ask(this.sentinels[0], (sentinel) => sentinel.call(['SENTINEL', 'FAILOVER', GROUP]));
   }
@@ -136,7 +136,7 @@ export class SentinelServers {
   }
 }
 
-/** For the suite of engines. */
+/** Runs the conformance suite on servers that Sentinels manage. */
 export async function startSentinelWorld(program: string): Promise<EngineWorld> {
   const servers = await SentinelServers.start(program, NEVER_MS);
   const { admin, proxy } = servers.primary;

@@ -1,12 +1,12 @@
 /**
- * What the suite of engines works with.
+ * The fixtures of the conformance suite. A *world* is the backend under test, such as a Redis server behind a proxy.
  *
- *   stage.client()       an engine with a host of its own, like another process
- *   client.woken(key)    resolves when that was reported
- *   world.plain(...)     any other program at the same server, if there is one
+ *   stage.client()       creates an engine with its own listener, which stands for a separate process
+ *   client.woken(key)    resolves when the engine has reported that a load of the key has finished
+ *   world.plain(...)     sends a command to the server directly, as another program would
  *
- * Nothing sleeps: a wait ends when its condition holds, or fails after a minute. The world moves the time of leases
- * and lifetimes, or waits if it cannot move its server's clock.
+ * A wait ends as soon as its condition is true, or fails after a minute. To let leases and TTLs expire, the world
+ * advances the server's clock. Only if that is impossible does it really wait.
  */
 import assert from 'node:assert/strict';
 import { ClientError, jsonSerializer } from '#layers/client';
@@ -21,51 +21,51 @@ import {
 } from '#src/client/drivers/engine.js';
 import { eventually } from '../harness/eventually.js';
 
-/** For calls that must not fail on a busy machine. */
+/** A deadline that is long enough for a busy machine. */
 export const DEADLINE_MS = 10_000;
-/** For leases that must not end. */
+/** The duration of load leases that must not expire during a test. */
 const LONG_LEASE_MS = 30_000;
 
 export interface EngineWorld {
-  /** Another client of the cache. */
+  /** Creates another client of the same cache. */
   connect(options: EngineOptions, host: EngineListener): Engine;
-  /** Lets this time pass for leases and lifetimes. */
+  /** Lets this much time pass for load leases and TTLs. */
   pass(ms: number): Promise<void>;
-  /** Runs a command as another client of the server. Resolves to its reply, bulks as text. */
+  /** Runs a command as another client of the server. Bulk strings in the reply are decoded as UTF-8. */
   readonly plain?: (...words: string[]) => Promise<unknown>;
-  /** To the server. */
+  /** Controls the network between the clients and the server, if there is one. */
   readonly network?: {
-    /** Nothing passes, and no connection ends. */
+    /** Stops all traffic, but leaves the connections open. */
     hang(): void;
     resume(): void;
-    /** All connections end; new ones can be made. */
+    /** Closes all connections. Clients can reconnect. */
     cut(): void;
   };
   stop(): Promise<void>;
 }
 
-/** Where engines may differ. */
+/** The behaviors in which engines are allowed to differ. */
 export interface EngineTraits {
-  /** A client that closes frees its leases at once. */
+  /** True if closing a client releases its load leases immediately. */
   readonly freesOnClose: boolean;
-  /** A plain GET returns the value as it was encoded. */
+  /** True if a plain GET returns the value exactly as it was encoded. */
   readonly readsPlainly: boolean;
-  /** It can report changes: `tracks`. */
+  /** True if the engine supports the option `tracks`, and so can report changed keys. */
   readonly tracks: boolean;
 }
 
 interface Told {
   readonly what: 'woken' | 'invalidated' | 'unsound' | 'reachable' | 'unreachable';
   readonly key: string | undefined;
-  /** Number of answers and reports before it. */
+  /** The number of answers and notifications that came before this one. */
   readonly at: number;
 }
 
-/** An engine, and a host that records everything. */
+/** An engine, together with a listener that records all its notifications. */
 export class EngineClient implements EngineListener {
   readonly engine: Engine;
   readonly told: Told[] = [];
-  /** Answers and reports so far. A ticket is the number at its answer. */
+  /** The number of answers and notifications so far. The ticket of a read is this number at the time of its answer. */
   #at = 0;
 
   constructor(connect: EngineWorld['connect'], options: Partial<EngineOptions>) {
@@ -77,7 +77,7 @@ export class EngineClient implements EngineListener {
     return this.engine.read(key, mode, DEADLINE_MS, returnAnswer);
   }
 
-  /** Reads a key that is to be loaded. Returns the token. */
+  /** Reads a key that needs to be loaded, and returns the token of the load lease. */
   async lease(key: string): Promise<string> {
     const answer = await this.read(key);
     assert.ok(answer.status === 'load' || answer.status === 'refresh', `${key}: ${JSON.stringify(answer)}`);
@@ -85,7 +85,7 @@ export class EngineClient implements EngineListener {
     return answer.token;
   }
 
-  /** The same, as soon as the current lease is given back; long before it ends. */
+  /** Works like `lease`, but first waits for the current load lease to be released. It does not wait for its expiry. */
   async leaseInTime(key: string): Promise<string> {
     const heard = this.count('woken', key);
     const { status, token } = await this.read(key);
@@ -138,7 +138,7 @@ export class EngineClient implements EngineListener {
     return this.told.filter((one) => one.what === what && (key === undefined || one.key === key)).length;
   }
 
-  /** Resolves when it was reported `times` times. */
+  /** Resolves when the engine has sent this notification `times` times. */
   async hears(what: Told['what'], key?: string, times = 1): Promise<void> {
     await eventually(() => this.count(what, key) >= times, `${what} ${key ?? ''} was told`);
   }
@@ -170,7 +170,7 @@ export class EngineClient implements EngineListener {
   }
 }
 
-/** For one test: its clients, and keys of its own. */
+/** The fixture of a single test. It creates the test's clients, and keys that no other test uses. */
 export class Stage {
   static #stages = 0;
   readonly world: EngineWorld;

@@ -1,6 +1,6 @@
-/** The command lines of test programs: help, numbers, and errors with a remedy. */
+/** Helpers for the command lines of test programs, such as `npm run chaos`. */
 
-/** Returns the options that `read` parses. For help the process ends with code 0, for wrong options with 2. */
+/** Returns the options that `read` parses. It exits with code 0 after the help, and with 2 if `read` throws. */
 export function optionsOf<T>(help: string, read: () => T | 'help'): T {
   let options: T | 'help';
   try {
@@ -14,7 +14,7 @@ export function optionsOf<T>(help: string, read: () => T | 'help'): T {
   process.exit(0);
 }
 
-/** A number of at least `least`. Throws an error for the user. */
+/** Parses the value of an option as a number, and throws unless it is at least `least`. */
 export function numberOf(name: string, text: string, least: number): number {
   const value = Number(text);
   if (text.trim() === '' || !(value >= least))

@@ -1,19 +1,19 @@
 /**
- * A raw connection that sends bytes and receives frames. It has no protocol version and does not reconnect, since its
- * tests check exactly what a server sends, even if that is wrong.
+ * A raw connection that sends bytes and receives RESP frames. It does not negotiate a protocol version and does not
+ * reconnect, because its tests check exactly what a server sends, even if that is malformed.
  */
 import { once } from 'node:events';
 import { connect, type Socket } from 'node:net';
 import { decode, encodeRequest, FrameScanner, type Plain, plain, show } from './frames.js';
 
-/** After this time a reply counts as missing. Far longer than a working server needs. */
+/** A reply counts as missing after this time, which is far longer than a working server needs. */
 export const replyTimeoutMs = 60_000;
 
 export class RawConnection {
   readonly socket: Socket;
-  /** Whether the server has closed or reset the connection. */
+  /** True once the connection has been closed or reset. */
   closed = false;
-  /** Bytes received in all. */
+  /** The total number of bytes received. */
   receivedBytes = 0;
 
   readonly #scanner = new FrameScanner();
@@ -36,14 +36,15 @@ export class RawConnection {
       this.closed = true;
       this.#wake();
     });
-    // These tests treat a reset like a close. The event 'close' follows.
+    // A reset is treated like a normal close, and every error is followed by a 'close' event.
     socket.on('error', () => {});
   }
 
-  /** Rejects if the connection takes longer than `timeoutMs`. Default: the limit of the system. */
+  /** Rejects if connecting takes longer than `timeoutMs`. By default, only the operating system's timeout applies. */
   static async open(port: number, host = '127.0.0.1', timeoutMs?: number): Promise<RawConnection> {
     const socket = connect({ port, host, noDelay: true });
-    const late = () => socket.destroy(new Error(`no connection to ${host}:${port} within ${timeoutMs} ms`));
+    const late = () =>
+      socket.destroy(new Error(`Could not connect to ${host}:${port} within ${timeoutMs} ms.`));
     const timer = timeoutMs === undefined ? undefined : setTimeout(late, timeoutMs);
     try {
       await once(socket, 'connect');
@@ -64,7 +65,7 @@ export class RawConnection {
     this.send(encodeRequest(args));
   }
 
-  /** The next frame as bytes, or undefined if the server closes. Throws after a timeout. */
+  /** Returns the next frame as bytes, or undefined if the server closes the connection. Rejects after the timeout. */
   async frame(timeoutMs = replyTimeoutMs): Promise<Buffer | undefined> {
     const until = performance.now() + timeoutMs;
     for (;;) {
@@ -76,28 +77,29 @@ export class RawConnection {
     }
   }
 
-  /** Sends a request and returns the values of its reply. An error is returned as the text `-ERR ...`. */
+  /** Sends a request and returns the values of its reply. An error reply is returned as the string `-ERR ...`. */
   async call(...args: (string | Buffer)[]): Promise<Plain> {
     this.request(...args);
     const frame = await this.frame();
-    if (!frame) throw new Error(`the server closed the connection at ${show(args.join(' '))}`);
+    if (!frame)
+      throw new Error(`The server closed the connection before it replied to ${show(args.join(' '))}.`);
     const reply = decode(frame);
     return reply.type === '-' ? `-${reply.value}` : plain(reply);
   }
 
-  /** All bytes until the server closes. */
+  /** Waits until the server closes the connection, and returns all unread bytes. */
   async untilClosed(timeoutMs = replyTimeoutMs): Promise<Buffer> {
     const until = performance.now() + timeoutMs;
     while (!this.closed) await this.#wait(until, 'the end of the connection');
     return Buffer.concat([...this.#frames.splice(0), this.#scanner.rest]);
   }
 
-  /** The number of frames that were received, but not read. */
+  /** The number of frames that have been received but not yet read. */
   get unread(): number {
     return this.#frames.length;
   }
 
-  /** Received bytes of an incomplete frame. */
+  /** The bytes that have been received of an incomplete frame. */
   get rest(): Buffer {
     return this.#scanner.rest;
   }
@@ -113,7 +115,8 @@ export class RawConnection {
 
   async #wait(until: number, what: string): Promise<void> {
     const left = until - performance.now();
-    if (left <= 0) throw new Error(`${what} did not come in time; so far: ${show(this.#scanner.rest)}`);
+    if (left <= 0)
+      throw new Error(`Timed out waiting for ${what}. Received so far: ${show(this.#scanner.rest)}`);
     await new Promise<void>((resolve) => {
       const timer = setTimeout(resolve, left);
       this.#waiter = () => {

@@ -1,8 +1,8 @@
-/** Checks for replies that contain ids, ports or versions. */
+/** Assertions for replies that cannot be compared byte by byte, because they contain ids, ports or versions. */
 import assert from 'node:assert/strict';
 import { decode, type Reply, show } from './frames.js';
 
-/** The exact frame as text, or a check of the decoded reply. */
+/** Either the exact frame as a string, or a function that checks the decoded reply. */
 export type Expected = string | ((reply: Reply) => void);
 
 export function expectReply(frame: Buffer | undefined, expected: Expected, what: string): void {
@@ -18,7 +18,7 @@ export function expectReply(frame: Buffer | undefined, expected: Expected, what:
   }
 }
 
-/** The entries of a map, or of the flat array that RESP2 has instead. */
+/** Returns the entries of a RESP3 map, or of the flat array that RESP2 sends instead. */
 export function entries(reply: Reply): Map<string, Reply> {
   assert.ok(Array.isArray(reply.value), 'expected a map or a flat array');
   assert.ok(reply.type === '%' || reply.type === '*', `unexpected type ${reply.type}`);
@@ -39,7 +39,7 @@ export function text(reply: Reply | undefined): string {
   return reply?.type === '=' ? value.slice('txt:'.length) : value;
 }
 
-/** An integer reply between two bounds. */
+/** Asserts that the reply is an integer from `low` to `high`, and returns it. */
 export function integer(reply: Reply | undefined, low: number, high: number): number {
   assert.equal(reply?.type, ':', 'expected an integer');
   const value = Number(reply?.value);

@@ -1,11 +1,11 @@
 /**
  * Splits bytes into replies, and decodes them.
  *
- * This does not use `src/resp`, since a test would then share its mistakes. Frames are kept as bytes, so that the
+ * It does not use `src/resp`, because tests would then share its bugs. Frames are kept as bytes, so that the
  * replies of two servers can be compared byte by byte.
  */
 
-/** One reply, decoded. `type` is its first byte; null replies have the value `null`. */
+/** A decoded reply. `type` is its first byte. A null reply has the value `null`. */
 export interface Reply {
   readonly type: string;
   readonly value: string | null | readonly Reply[];
@@ -48,7 +48,7 @@ export class FrameScanner {
   #wanted = 0;
 }
 
-/** The bytes as a string literal. */
+/** Formats bytes as a string literal for error messages, and truncates them after `limit`. */
 export function show(bytes: Buffer | string, limit = 400): string {
   const text = typeof bytes === 'string' ? bytes : bytes.toString('latin1');
   const cut = text.length > limit ? text.slice(0, limit) : text;
@@ -68,7 +68,7 @@ export function show(bytes: Buffer | string, limit = 400): string {
 export function decode(frame: Buffer): Reply {
   const [reply, end] = decodeAt(frame, 0);
   if (end !== frame.length)
-    throw new Error(`${frame.length - end} bytes are left behind the reply ${show(frame)}`);
+    throw new Error(`${frame.length - end} bytes are left after the reply ${show(frame)}`);
   return reply;
 }
 
@@ -81,7 +81,7 @@ export function plain(reply: Reply): Plain {
     : (reply.value as string | null);
 }
 
-/** A request as clients send it. */
+/** Encodes a request as clients do, as an array of bulk strings. */
 export function encodeRequest(args: readonly (string | Buffer)[]): Buffer {
   const parts: Buffer[] = [Buffer.from(`*${args.length}\r\n`, 'latin1')];
   for (const arg of args) {
@@ -91,7 +91,10 @@ export function encodeRequest(args: readonly (string | Buffer)[]): Buffer {
   return Buffer.concat(parts);
 }
 
-/** The end of the frame at `at`. If it is incomplete: minus the least size that the buffer must have. */
+/**
+ * Returns the offset at which the frame that starts at `at` ends. If the frame is incomplete, the result is negative,
+ * and its absolute value is the minimum size that the buffer must reach.
+ */
 function frameEnd(bytes: Buffer, at: number): number {
   const line = bytes.indexOf('\r\n', at, 'latin1');
   if (line < 0) return -(bytes.length + 1);
@@ -128,7 +131,7 @@ function frameEnd(bytes: Buffer, at: number): number {
       return end;
     }
     default:
-      throw new Error(`no reply begins so: ${show(bytes.subarray(at))}`);
+      throw new Error(`These bytes do not start a RESP reply: ${show(bytes.subarray(at))}`);
   }
 }
 

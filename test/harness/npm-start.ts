@@ -1,4 +1,4 @@
-/** Runs `npm start` in this checkout: npm, its shell, the command, and the processes that it starts. */
+/** Runs `npm start` in this checkout. That starts several processes: npm, its shell, the script, and its children. */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { fileURLToPath } from 'node:url';
@@ -7,7 +7,7 @@ const checkout = fileURLToPath(new URL('../../../', import.meta.url));
 const endDeadlineMs = 20_000;
 
 export class NpmStart {
-  /** The output of all of them. */
+  /** What all these processes have written to standard output. */
   output = '';
   readonly #npm: ChildProcess;
   #hasEnded = false;
@@ -30,18 +30,18 @@ export class NpmStart {
   async printed(text: string): Promise<void> {
     const closed = once(this.#npm, 'close');
     while (!this.output.includes(text)) {
-      if (this.#hasEnded) throw new Error(`npm start ended before it said "${text}": ${this.output}`);
+      if (this.#hasEnded) throw new Error(`npm start exited before it printed "${text}": ${this.output}`);
       await Promise.race([once(this.#npm.stdout as NodeJS.EventEmitter, 'data'), closed]);
     }
   }
 
-  /** Stops npm, and waits until the output is closed, which happens when the last of the processes has ended. */
+  /** Stops npm, and waits until the output is closed, which happens when the last process has exited. */
   async end(): Promise<void> {
     this.#npm.kill('SIGTERM');
     await once(this.#npm, 'close', { signal: AbortSignal.timeout(endDeadlineMs) });
   }
 
-  /** The process id of the command, from its output. */
+  /** The process id of the script, as found in its output. */
   get pid(): number {
     return Number(/(?:"pid":|kill -USR2 )(\d+)/.exec(this.output)?.[1]);
   }

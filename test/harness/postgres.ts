@@ -1,8 +1,9 @@
-/** A real PostgreSQL for a test, with its data in a temporary folder. */
+/** Starts a real PostgreSQL server for a test, with its data in a temporary directory. */
 import { spawnSync } from 'node:child_process';
 import { chownSync, existsSync, mkdtempSync, readdirSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { becomesTrue } from './eventually.js';
 import { start } from './servers.js';
 
 export interface TestPostgres {
@@ -10,9 +11,9 @@ export interface TestPostgres {
   stop(): Promise<void>;
 }
 
-/** The folder of all versions on Debian. Elsewhere the programs are on the PATH. */
+/** Debian installs each version below this directory. On other systems, the programs are on the PATH. */
 const debianFolder = '/usr/lib/postgresql';
-/** PostgreSQL does not run as root. */
+/** PostgreSQL refuses to run as root, so root starts it as this user. */
 const unprivileged = 'nobody';
 const startDeadlineMs = 30_000;
 
@@ -28,25 +29,23 @@ export async function startPostgres(): Promise<TestPostgres | undefined> {
   try {
     const init = ['-D', data, '-U', 'shop', '--auth=trust', '--encoding=UTF8', '--locale=C', '--no-sync'];
     output(join(programs, 'initdb'), init, uid);
-    // No socket file, and no waiting for the disk, since the data is temporary.
+    // The server needs no Unix socket, and need not wait for the disk, because the data is temporary.
     const settings = ['listen_addresses=127.0.0.1', 'unix_socket_directories=', 'fsync=off'];
     const args = settings.flatMap((setting) => ['-c', setting]);
     const server = await start(
       'postgres',
       (port) => [join(programs, 'postgres'), '-D', data, '-p', String(port), ...args],
-      uid,
+      { uid },
     );
     // PostgreSQL accepts connections a moment before it answers queries.
-    const until = performance.now() + startDeadlineMs;
-    while (
-      spawnSync(join(programs, 'pg_isready'), ['-h', '127.0.0.1', '-p', String(server.port)]).status !== 0
-    ) {
-      if (performance.now() > until) throw new Error(`postgres does not answer: ${server.output}`);
-    }
+    const isReady = () =>
+      spawnSync(join(programs, 'pg_isready'), ['-h', '127.0.0.1', '-p', String(server.port)]).status === 0;
+    if (!(await becomesTrue(isReady, { timeoutMs: startDeadlineMs })))
+      throw new Error(`PostgreSQL does not answer: ${server.output}`);
     return {
       url: `postgres://shop@127.0.0.1:${server.port}/postgres`,
       async stop() {
-        // A fast shutdown; SIGTERM would wait for every client.
+        // SIGINT requests a fast shutdown. After SIGTERM, the server would wait for every client to disconnect.
         server.signal('SIGINT');
         await server.stop();
         remove();

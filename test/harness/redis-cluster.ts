@@ -1,38 +1,53 @@
 /**
- * A real cluster of Redis or Valkey servers, three primaries with a replica each, and what an operator does to it.
+ * Starts a real cluster of Redis or Valkey servers, and does to it what an operator would do.
  *
  *   const cluster = await RedisCluster.start('redis-server');
- *   await cluster.moveSlot(7629, 1);          keys move one by one, as with redis-cli --cluster reshard
+ *   await cluster.moveSlot(7629, 1);          moves the keys as redis-cli --cluster reshard does
  *   await cluster.kill(0); ...; await cluster.restart(0);
  *   await cluster.stop();
  *
- * Each server has a folder of its own, for nodes.conf, and keeps no data on disk. A dead primary is replaced after
- * about two seconds.
+ * Nodes are identified by their index: first the initial primaries, then the initial replicas. Each node has its own
+ * directory for nodes.conf, and keeps no data on disk. By default there are three primaries with one replica each, and
+ * a dead primary is replaced after about two seconds.
  */
 import { mkdirSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { RawConnection } from './connection.js';
+import { becomesTrue, eventually } from './eventually.js';
 import type { Plain } from './frames.js';
-import { freePort, redisVersion, start, type TestServer } from './servers.js';
+import { BUS_PORT_OFFSET, freePort, redisVersion, type Spawn, start, type TestServer } from './servers.js';
 
-const PRIMARIES = 3;
-const NODES = 2 * PRIMARIES;
 const SLOTS = 16_384;
-/** After this time without an answer a node counts as dead. */
-const NODE_TIMEOUT_MS = 1_000;
-const WELL_MS = 60_000;
-const POLL_MS = 50;
-const KEYS_AT_ONCE = 100;
-/** Redis before 7.0 has its bus at the port for clients plus this, and no option to change that. */
-const BUS_PORT_OFFSET = 10_000;
+/** The `cluster-node-timeout` that Redis and Valkey use unless they are configured otherwise. */
+export const REDIS_DEFAULT_NODE_TIMEOUT_MS = 15_000;
+const SHORT_NODE_TIMEOUT_MS = 1_000;
+const POLL = { timeoutMs: 60_000, intervalMs: 50 } as const;
+const MEET_AGAIN_MS = 1_000;
+const KEYS_PER_MIGRATE = 100;
 const MIGRATE_MS = 10_000;
 
 export interface RedisClusterOptions {
-  /** More options of the servers. */
+  /** The default is 3. */
+  readonly primaries?: number;
+  /** The default is 1. */
+  readonly replicasPerPrimary?: number;
+  /** The time without an answer after which a node counts as dead. The default is 1 s, to keep tests short. */
+  readonly nodeTimeoutMs?: number;
+  /** Additional arguments for every server. */
   readonly args?: readonly string[];
-  /** Paths. Clients and nodes then use TLS; `call` does not. */
+  /** Returns additional arguments for one server. */
+  readonly argsOf?: (node: number) => readonly string[];
+  /** The paths of certificate files. If they are set, clients and nodes use TLS, but `call` does not. */
   readonly tls?: { readonly ca: string; readonly cert: string; readonly key: string };
+  /** Replaces `child_process.spawn`. */
+  readonly spawn?: Spawn;
+}
+
+export interface RedisNodeAddress {
+  readonly host: string;
+  readonly port: number;
+  readonly busPort: number;
 }
 
 interface Range {
@@ -41,10 +56,8 @@ interface Range {
   readonly owner: number;
 }
 
-interface ClusterNode {
-  readonly port: number;
+interface ClusterNode extends RedisNodeAddress {
   readonly tlsPort: number;
-  readonly busPort: number;
   readonly folder: string;
   server: TestServer | undefined;
 }
@@ -59,12 +72,13 @@ export class RedisCluster {
 
   private constructor(program: string, options: RedisClusterOptions) {
     this.#program = program;
+    // Before 7.0, Redis has no option for the port of the cluster bus.
     this.#choosesBusPort = redisVersion(program) >= 7;
     this.#options = options;
     process.once('exit', this.#removeFolder);
   }
 
-  /** `program`: redis-server 6.2 or newer, or valkey-server. */
+  /** @param program The name or path of a redis-server (6.2 or newer) or a valkey-server. */
   static async start(program: string, options: RedisClusterOptions = {}): Promise<RedisCluster> {
     const cluster = new RedisCluster(program, options);
     try {
@@ -81,6 +95,11 @@ export class RedisCluster {
     return this.#nodes.map(({ port }) => port);
   }
 
+  /** The process ids of the running servers. */
+  get pids(): readonly number[] {
+    return this.#nodes.flatMap(({ server }) => server?.pid ?? []);
+  }
+
   get urls(): readonly string[] {
     const { tls } = this.#options;
     return this.#nodes.map(({ port, tlsPort }) =>
@@ -88,31 +107,23 @@ export class RedisCluster {
     );
   }
 
-  /** Of all running servers, in ms. */
+  /** Returns the CPU time that all running servers have used together. */
   cpuMs(): number {
     return this.#nodes.reduce((sum, { server }) => sum + (server?.cpuMs() ?? 0), 0);
   }
 
-  /** Runs a command at one node. An error reply is the text `-ERR ...`; undefined: the node does not answer. */
-  async call(node: number, ...words: string[]): Promise<Plain | undefined> {
-    let connection: RawConnection | undefined;
-    try {
-      connection = await RawConnection.open(this.#nodes[node].port, '127.0.0.1', WELL_MS);
-      return await connection.call(...words.map((word) => Buffer.from(word)));
-    } catch {
-      return undefined;
-    } finally {
-      connection?.close();
-    }
+  /** Runs a command on one node. Returns an error reply as the string `-ERR ...`, and undefined if the node is down. */
+  call(node: number, ...words: string[]): Promise<Plain | undefined> {
+    return callNode(this.#nodes[node], ...words);
   }
 
-  /** The number of the node that owns a slot, according to the nodes other than `but`. */
+  /** Returns the node that owns a slot. The node `but` is not asked. */
   async ownerOf(slot: number, but?: number): Promise<number | undefined> {
     const ownerIn = (ranges: readonly Range[]): number | undefined =>
       ranges.find(({ first, last }) => first <= slot && slot <= last)?.owner;
     let owner = ownerIn(await this.#ranges(but));
     // After a move, the former owner knows the new one before the others do.
-    for (let hops = 0; owner !== undefined && owner !== but && hops < NODES; hops++) {
+    for (let hops = 0; owner !== undefined && owner !== but && hops < this.#nodes.length; hops++) {
       const next = ownerIn((await this.#rangesAt(owner)) ?? []);
       if (next === undefined || next === owner) break;
       owner = next;
@@ -127,23 +138,18 @@ export class RedisCluster {
     return slots;
   }
 
-  /** All primaries with slots. */
+  /** Returns all primaries that own slots. */
   async primaries(): Promise<number[]> {
     return [...new Set((await this.#ranges()).map(({ owner }) => owner))];
   }
 
-  /** Resolves when another node owns the slot. */
+  /** Resolves when a node other than `former` owns the slot. */
   async replaced(slot: number, former: number): Promise<void> {
-    const untilMs = performance.now() + WELL_MS;
-    for (;;) {
-      const owner = await this.ownerOf(slot, former);
-      if (owner !== undefined && owner !== former) return;
-      if (performance.now() > untilMs) throw new Error(`node ${former} is not replaced`);
-      await new Promise((resolve) => setTimeout(resolve, POLL_MS));
-    }
+    const isReplaced = async () => ((await this.ownerOf(slot, former)) ?? former) !== former;
+    await eventually(isReplaced, `node ${former} is replaced`, POLL);
   }
 
-  /** Moves a slot to another primary, as an operator would, key by key. */
+  /** Moves a slot with all its keys to another primary. */
   async moveSlot(slot: number, to: number): Promise<void> {
     const from = await this.ownerOf(slot);
     if (from === undefined || from === to) return;
@@ -151,21 +157,21 @@ export class RedisCluster {
     await this.moveRest(slot, from, to);
   }
 
-  /** Moves the keys that `from` still has, and ends the move. */
+  /** Moves the keys that `from` still has, and completes the move. */
   async moveRest(slot: number, from: number, to: number): Promise<void> {
     for (;;) {
-      const keys = await this.call(from, 'CLUSTER', 'GETKEYSINSLOT', String(slot), String(KEYS_AT_ONCE));
-      if (!Array.isArray(keys)) throw new Error(`the keys of slot ${slot} are not told: ${String(keys)}`);
+      const keys = await this.call(from, 'CLUSTER', 'GETKEYSINSLOT', String(slot), String(KEYS_PER_MIGRATE));
+      if (!Array.isArray(keys)) throw new Error(`Cannot list the keys of slot ${slot}: ${String(keys)}`);
       if (keys.length === 0) break;
       await this.migrate(from, to, keys.map(String));
     }
     const target = await this.#idOf(to);
-    // The target first: it gets the newest config epoch, which settles who owns the slot.
+    // The target is updated first. It gets the newest config epoch, which decides which node owns the slot.
     for (const node of [to, from])
       await this.#expect(node, 'CLUSTER', 'SETSLOT', String(slot), 'NODE', target);
   }
 
-  /** From now on `from` sends callers to `to` for keys that it does not have. */
+  /** Starts a move. From then on, `from` redirects clients to `to` for keys that it does not have. */
   async beginMove(slot: number, from: number, to: number): Promise<void> {
     const [source, target] = [await this.#idOf(from), await this.#idOf(to)];
     await this.#expect(to, 'CLUSTER', 'SETSLOT', String(slot), 'IMPORTING', source);
@@ -186,21 +192,16 @@ export class RedisCluster {
     this.#nodes[node].server = undefined;
   }
 
-  /** With an empty memory, as a replica of its successor if it has one. */
+  /** Restarts a killed node without its data. If it has been replaced, it becomes a replica of its successor. */
   async restart(node: number): Promise<void> {
     await this.#start(this.#nodes[node]);
   }
 
-  /** All nodes agree, each slot has a primary, and all replicas are connected. */
+  /** Resolves when all nodes agree, every slot has a primary, and all replicas are connected. */
   async ready(): Promise<void> {
-    let why = '';
-    const untilMs = performance.now() + WELL_MS;
-    do {
-      why = (await this.#problem()) ?? '';
-      if (why === '') return;
-      await new Promise((resolve) => setTimeout(resolve, POLL_MS));
-    } while (performance.now() < untilMs);
-    throw new Error(`the cluster is not ready within ${WELL_MS / 1_000} s: ${why}`);
+    let problem: string | undefined;
+    if (await becomesTrue(async () => (problem = await this.#problem()) === undefined, POLL)) return;
+    throw new Error(`The cluster is not ready after ${POLL.timeoutMs / 1_000} s: ${problem}.`);
   }
 
   async stop(): Promise<void> {
@@ -210,54 +211,23 @@ export class RedisCluster {
   }
 
   async #form(): Promise<void> {
-    for (let i = 0; i < NODES; i++) {
+    const { primaries = 3, replicasPerPrimary = 1 } = this.#options;
+    for (let i = 0; i < primaries * (1 + replicasPerPrimary); i++) {
       const folder = join(this.#folder, String(i));
       mkdirSync(folder);
       const [port, tlsPort] = [await freePort(), await freePort()];
       const busPort = this.#choosesBusPort ? await freePort() : port + BUS_PORT_OFFSET;
-      const node = { port, tlsPort, busPort, folder, server: undefined };
+      const node = { host: '127.0.0.1', port, tlsPort, busPort, folder, server: undefined };
       this.#nodes.push(node);
       await this.#start(node);
     }
-    for (let i = 0; i < NODES; i++) {
-      await this.#expect(i, 'CLUSTER', 'SET-CONFIG-EPOCH', String(i + 1));
-      if (i < PRIMARIES) {
-        const [from, to] = [i, i + 1].map((share) => Math.floor((share * SLOTS) / PRIMARIES));
-        const slots = Array.from({ length: to - from }, (_, place) => String(from + place));
-        await this.#expect(i, 'CLUSTER', 'ADDSLOTS', ...slots);
-      }
-    }
-    await this.#meetAll();
-    for (let i = PRIMARIES; i < NODES; i++) {
-      const primary = await this.#idOf(i - PRIMARIES);
-      const untilMs = performance.now() + WELL_MS;
-      // The node has to hear of its primary first.
-      while ((await this.call(i, 'CLUSTER', 'REPLICATE', primary)) !== 'OK') {
-        if (performance.now() > untilMs) throw new Error('a replica does not hear of its primary');
-        await new Promise((resolve) => setTimeout(resolve, POLL_MS));
-      }
-    }
+    await formRedisCluster(this.#nodes, primaries);
     await this.ready();
-  }
-
-  /** Introduces all nodes to the first one. A handshake that takes too long on a busy machine is repeated. */
-  async #meetAll(): Promise<void> {
-    const ids = await Promise.all(this.#nodes.map((_, i) => this.#idOf(i)));
-    const untilMs = performance.now() + WELL_MS;
-    for (;;) {
-      const known = String(await this.call(0, 'CLUSTER', 'NODES'));
-      const strangers = this.#nodes.filter((_, i) => !known.includes(ids[i]));
-      if (strangers.length === 0) return;
-      if (performance.now() > untilMs) throw new Error('the nodes of the cluster do not meet');
-      for (const { port, busPort } of strangers)
-        await this.#expect(0, 'CLUSTER', 'MEET', '127.0.0.1', String(port), String(busPort));
-      await new Promise((resolve) => setTimeout(resolve, NODE_TIMEOUT_MS));
-    }
   }
 
   async #start(node: ClusterNode): Promise<void> {
     const { port, tlsPort, busPort, folder } = node;
-    const { tls, args = [] } = this.#options;
+    const { tls, args = [], argsOf, nodeTimeoutMs = SHORT_NODE_TIMEOUT_MS, spawn } = this.#options;
     const withTls = tls && [
       ...['--tls-port', String(tlsPort), '--tls-cluster', 'yes', '--tls-replication', 'yes'],
       ...['--tls-ca-cert-file', tls.ca, '--tls-cert-file', tls.cert, '--tls-key-file', tls.key],
@@ -266,12 +236,13 @@ export class RedisCluster {
     const command = (): string[] => [
       ...[this.#program, '--port', String(port), '--dir', folder],
       ...(this.#choosesBusPort ? ['--cluster-port', String(busPort)] : []),
-      ...['--cluster-enabled', 'yes', '--cluster-node-timeout', String(NODE_TIMEOUT_MS)],
+      ...['--cluster-enabled', 'yes', '--cluster-node-timeout', String(nodeTimeoutMs)],
       ...['--save', '', '--appendonly', 'no', '--repl-diskless-sync-delay', '0'],
       ...(withTls ?? []),
       ...args,
+      ...(argsOf?.(this.#nodes.indexOf(node)) ?? []),
     ];
-    node.server = await start(this.#program, command, undefined, port);
+    node.server = await start(this.#program, command, { port, spawn });
   }
 
   async #problem(): Promise<string | undefined> {
@@ -284,19 +255,20 @@ export class RedisCluster {
       if (Array.isArray(role) && role[0] === 'slave' && role[3] !== 'connected')
         return `replica ${node} is ${String(role[3])}`;
       const ranges = await this.call(node, 'CLUSTER', 'SLOTS');
-      if (!Array.isArray(ranges)) return `node ${node} tells no slots`;
+      if (!Array.isArray(ranges)) return `node ${node} does not list its slots`;
       const owners = (ranges as Plain[][]).map(
         ([first, last, owner]) => `${first}-${last} ${(owner as Plain[])[1]}`,
       );
       maps.add(owners.sort().join());
       const copies = (ranges as Plain[][]).map((range) => range.length - 2);
-      const running = this.#nodes.filter((one) => one.server !== undefined).length;
-      if (running === NODES && copies.some((count) => count < 2)) return `a primary has no replica`;
+      const { replicasPerPrimary = 1 } = this.#options;
+      const isComplete = this.pids.length === this.#nodes.length;
+      if (isComplete && copies.some((count) => count < 1 + replicasPerPrimary)) return 'a replica is missing';
     }
     return maps.size === 1 ? undefined : 'the nodes disagree';
   }
 
-  /** The slot ranges according to the first node that answers, other than `but`. */
+  /** Returns the slot ranges according to the first node that answers. The node `but` is not asked. */
   async #ranges(but?: number): Promise<readonly Range[]> {
     for (const node of this.#nodes.keys()) {
       const ranges = node === but ? undefined : await this.#rangesAt(node);
@@ -314,12 +286,75 @@ export class RedisCluster {
     });
   }
 
-  async #idOf(node: number): Promise<string> {
-    return String(await this.call(node, 'CLUSTER', 'MYID'));
+  #idOf(node: number): Promise<string> {
+    return idOf(this.#nodes[node]);
   }
 
-  async #expect(node: number, ...words: string[]): Promise<void> {
-    const reply = await this.call(node, ...words);
-    if (reply !== 'OK') throw new Error(`${words.join(' ')} was answered with ${String(reply)}`);
+  #expect(node: number, ...words: string[]): Promise<void> {
+    return expectOk(this.#nodes[node], ...words);
+  }
+}
+
+/**
+ * Joins running, empty servers into a cluster. The first `primaries` servers share the slots evenly, and the others
+ * become their replicas. The replicas may still be syncing when this resolves.
+ *
+ * `RedisCluster.start` calls this. The chaos test calls it directly, because its servers run in network namespaces.
+ */
+export async function formRedisCluster(nodes: readonly RedisNodeAddress[], primaries: number): Promise<void> {
+  for (const [i, node] of nodes.entries()) {
+    await expectOk(node, 'CLUSTER', 'SET-CONFIG-EPOCH', String(i + 1));
+    if (i >= primaries) continue;
+    const [from, to] = [i, i + 1].map((share) => Math.floor((share * SLOTS) / primaries));
+    const slots = Array.from({ length: to - from }, (_, offset) => String(from + offset));
+    await expectOk(node, 'CLUSTER', 'ADDSLOTS', ...slots);
+  }
+  const ids = await Promise.all(nodes.map(idOf));
+  await introduce(nodes, ids);
+  for (let i = primaries; i < nodes.length; i++)
+    await expectOk(nodes[i], 'CLUSTER', 'REPLICATE', ids[i % primaries]);
+}
+
+/** Resolves when every node knows all others. A handshake can time out on a busy machine, so MEET is retried. */
+async function introduce(nodes: readonly RedisNodeAddress[], ids: readonly string[]): Promise<void> {
+  let nextMeetMs = 0;
+  const knowEachOther = async (): Promise<boolean> => {
+    const lists = await Promise.all(
+      nodes.map(async (node) => String(await callNode(node, 'CLUSTER', 'NODES'))),
+    );
+    if (lists.every((list) => !list.includes('handshake') && ids.every((id) => list.includes(id))))
+      return true;
+    if (performance.now() < nextMeetMs) return false;
+    for (const [i, node] of nodes.entries()) {
+      const strangers = nodes.filter(
+        (_, j) => j > i && !(lists[i].includes(ids[j]) && lists[j].includes(ids[i])),
+      );
+      for (const { host, port, busPort } of strangers)
+        await expectOk(node, 'CLUSTER', 'MEET', host, String(port), String(busPort));
+    }
+    nextMeetMs = performance.now() + MEET_AGAIN_MS;
+    return false;
+  };
+  await eventually(knowEachOther, 'all nodes of the cluster know each other', POLL);
+}
+
+async function idOf(node: RedisNodeAddress): Promise<string> {
+  return String(await callNode(node, 'CLUSTER', 'MYID'));
+}
+
+async function expectOk(node: RedisNodeAddress, ...words: string[]): Promise<void> {
+  const reply = await callNode(node, ...words);
+  if (reply !== 'OK') throw new Error(`${words.slice(0, 6).join(' ')} was answered with ${String(reply)}`);
+}
+
+async function callNode({ host, port }: RedisNodeAddress, ...words: string[]): Promise<Plain | undefined> {
+  let connection: RawConnection | undefined;
+  try {
+    connection = await RawConnection.open(port, host, POLL.timeoutMs);
+    return await connection.call(...words.map((word) => Buffer.from(word)));
+  } catch {
+    return undefined;
+  } finally {
+    connection?.close();
   }
 }

@@ -1,4 +1,4 @@
-/** Builds the releases from the history of this repository, to test that their nodes, data and programs still work. */
+/** Builds earlier versions from the git history, to test that their nodes, data and programs still work. */
 import { execFileSync, spawnSync } from 'node:child_process';
 import { existsSync, mkdtempSync, rmSync, symlinkSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -8,7 +8,7 @@ import type { createCache } from '#layers/client';
 
 export const RELEASES = ['2c77fa8', 'b02eca97'];
 
-/** The layers that the package exports. The first release lacks some of them. */
+/** The layers that the package exports. The oldest version lacks some of them. */
 const LAYERS = ['src/cli', 'src/client', 'src/lru', 'src/metrics', 'src/testing'];
 const checkout = fileURLToPath(new URL('../../../', import.meta.url));
 

@@ -1,9 +1,9 @@
 /**
- * Rows of numbers, in which a process reports millions of operations to another one. Each row has one number for each
- * field; the reader knows the number of fields.
+ * A compact format in which a child process reports millions of operations to its parent. Each operation is a row with
+ * one number per field. The rows are concatenated, so the reader must know the number of fields.
  */
 
-/** The machine's monotonic clock, which all processes share. */
+/** Reads the machine's monotonic clock, which all processes share. */
 export const nowNs = (): number => Number(process.hrtime.bigint());
 
 /** Collects rows until they are taken. */
@@ -14,7 +14,7 @@ export class Rows {
     this.#numbers.push(...fields);
   }
 
-  /** All rows since the last call. */
+  /** Returns all rows that were added since the last call. */
   take(): Float64Array {
     const rows = Float64Array.from(this.#numbers);
     this.#numbers = [];
@@ -22,7 +22,7 @@ export class Rows {
   }
 }
 
-/** Each row as a view of its fields. */
+/** Yields each row as a view of its fields, without copying. */
 export function* eachRow(numbers: Float64Array, fields: number): Generator<Float64Array> {
   for (let at = 0; at < numbers.length; at += fields) yield numbers.subarray(at, at + fields);
 }

@@ -1,4 +1,4 @@
-/** Runs `nuthatch` as a process. */
+/** Runs the `nuthatch` command as a child process. */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { fileURLToPath } from 'node:url';
@@ -6,7 +6,7 @@ import { fileURLToPath } from 'node:url';
 const ownProgram = fileURLToPath(new URL('../../../bin/nuthatch.mjs', import.meta.url));
 
 export interface Ended {
-  /** Undefined if a signal ended the process. */
+  /** The exit code, or undefined if a signal killed the process. */
   readonly code: number | undefined;
   readonly signal: string | undefined;
   readonly stdout: string;
@@ -16,9 +16,9 @@ export interface Ended {
 export interface RunOptions {
   readonly variables?: Readonly<Record<string, string>>;
   readonly input?: string | Buffer;
-  /** Arguments of Node.js itself. */
+  /** Arguments for Node.js itself. */
   readonly nodeArgs?: readonly string[];
-  /** The file `main.js` of another release. */
+  /** The path of another version's `main.js`, to run instead of this checkout. */
   readonly program?: string;
 }
 
@@ -28,7 +28,7 @@ export async function nuthatch(args: readonly string[], options: RunOptions = {}
   return command.ended;
 }
 
-/** A running `nuthatch`, which the test must end. */
+/** A running `nuthatch` command. The test is responsible for stopping it. */
 export class Command {
   readonly child: ChildProcess;
   readonly ended: Promise<Ended>;
@@ -41,7 +41,7 @@ export class Command {
     args: readonly string[],
     { variables = {}, nodeArgs = [], program = ownProgram }: RunOptions = {},
   ) {
-    // The variables of the developer must not reach the command.
+    // The developer's own environment variables must not change how the command behaves.
     const own = Object.entries(process.env).filter(
       ([name]) => !name.startsWith('NUTHATCH_') && name !== 'FORCE_COLOR',
     );
@@ -70,12 +70,13 @@ export class Command {
     });
   }
 
-  /** Waits for a match in standard output. */
+  /** Waits until standard output matches the pattern. */
   async printed(pattern: RegExp): Promise<RegExpExecArray> {
     for (;;) {
       const match = pattern.exec(this.stdout);
       if (match !== null) return match;
-      if (this.#isOver) throw new Error(`ended before it printed ${pattern}: ${this.stdout}${this.stderr}`);
+      if (this.#isOver)
+        throw new Error(`The command exited before it printed ${pattern}: ${this.stdout}${this.stderr}`);
       await new Promise<void>((resolve) => this.#waiters.push(resolve));
     }
   }
@@ -91,7 +92,7 @@ export class Command {
   }
 }
 
-/** Starts a node on a free port, and ends it after `use`. */
+/** Starts a node on a free port, calls `use`, and then kills the node. */
 export async function withNode<T>(
   args: readonly string[],
   use: (node: Command, port: number) => Promise<T>,

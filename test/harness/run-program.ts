@@ -1,10 +1,10 @@
-/** Runs a program of this machine to its end. */
+/** Runs an installed program, such as redis-cli or Python, and waits until it exits. */
 import { spawn } from 'node:child_process';
 
 /** The Python of the Linux distribution, even if another one is on the PATH. */
 export const python = '/usr/bin/python3';
 
-/** For `skip`: false if redis-py is installed, otherwise how to install it. */
+/** A value for the `skip` option of a test: false if redis-py is installed, or else how to install it. */
 export const pythonRedisMissing = await runProgram(python, ['-c', 'import redis']).then(
   () => false as const,
   () => 'python3-redis is not installed: apt-get install python3-redis',
@@ -20,7 +20,8 @@ export function runProgram(program: string, args: readonly string[], input = '')
     child.on('error', reject);
     child.on('close', (code) => {
       if (code === 0) resolve(output);
-      else reject(new Error(`${program} ${args.join(' ').slice(0, 300)} ended with ${code}: ${output}`));
+      else
+        reject(new Error(`${program} ${args.join(' ').slice(0, 300)} exited with code ${code}: ${output}`));
     });
     child.stdin.on('error', () => {});
     child.stdin.end(input);

@@ -1,4 +1,4 @@
-/** Random choices, which are the same for the same seed. */
+/** A random generator for tests. The same seed always produces the same choices. */
 import { Random } from '#layers/base';
 
 export class Seeded extends Random {

@@ -1,43 +1,71 @@
 /**
- * Starts servers as child processes: a node, and a real redis-server to compare with. Each gets a free port, writes
- * nothing to disk, and is stopped by its process id, even if the test run crashes.
+ * Starts servers as child processes: Nuthatch, Redis, Valkey, or any other program that listens on a port. Each server
+ * gets a free port, and is killed when this process exits, even after a crash.
  */
-import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
+import { type ChildProcess, type SpawnOptions, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { connect, createServer } from 'node:net';
 import { fileURLToPath } from 'node:url';
+import { becomesTrue } from './eventually.js';
 
 export interface TestServer {
   readonly name: string;
   readonly port: number;
   readonly pid: number;
-  /** Why the process ended by itself; undefined while it runs. */
+  /** The exit code or signal with which the process has exited, or undefined while it is running. */
   readonly ended: string | undefined;
-  /** What the process has printed so far. */
+  /** The last 20,000 characters that the process has printed. */
   readonly output: string;
-  /** Resident memory in bytes. 0 except on Linux; tests that need it are then skipped. */
+  /** Returns the resident memory in bytes. It works only on Linux, and returns 0 elsewhere. */
   residentBytes(): number;
-  /** CPU time of the process so far, in ms. 0 except on Linux. */
+  /** Returns the CPU time that the process has used. It works only on Linux, and returns 0 elsewhere. */
   cpuMs(): number;
   signal(name: NodeJS.Signals): void;
-  /** Ends the process and waits for it. */
+  /** Sends SIGTERM, or SIGKILL if that does not help, and waits until the process has exited. */
   stop(): Promise<void>;
 }
 
-const startDeadlineMs = 20_000;
+export interface StartOptions {
+  /** The port on which the server will listen. The default is a free one. */
+  readonly port?: number | undefined;
+  /** The user that runs the server. The default is the current user. */
+  readonly uid?: number | undefined;
+  /** Replaces `child_process.spawn`. The benchmarks use this to pin a server to a core. */
+  readonly spawn?: Spawn | undefined;
+  /**
+   * A request that the server must answer before it counts as started. It is sent every millisecond, so that the start
+   * can be timed. Without it, the server counts as started once it accepts a connection.
+   */
+  readonly probe?: string;
+}
 
-/** Whether the program can be run with `--version`. */
+export type Spawn = (program: string, args: string[], options: SpawnOptions) => ChildProcess;
+
+const START_TIMEOUT_MS = 20_000;
+const STOP_TIMEOUT_MS = 5_000;
+/** By default, the cluster bus of Nuthatch, Redis and Valkey listens this far above the port for clients. */
+export const BUS_PORT_OFFSET = 10_000;
+/** Free ports are below 32,768, where Linux starts to assign ports itself, so no other program gets them by chance. */
+const FIRST_PORT = 20_000;
+const PORT_COUNT = 12_000;
+
+const running = new Set<ChildProcess>();
+process.on('exit', () => {
+  for (const child of running) child.kill('SIGKILL');
+});
+
+/** Returns true if the program can be run with `--version`. */
 export function installed(program: string): boolean {
   return spawnSync(program, ['--version'], { stdio: 'ignore' }).status === 0;
 }
 
-/** Why tests that need this program are skipped; false if it is installed. */
+/** Returns a value for the `skip` option of a test: false if the program is installed, or else how to install it. */
 export function missing(program: string, packageName = program): string | false {
   return !installed(program) && `${program} is missing: apt-get install ${packageName}`;
 }
 
-/** The same for the redis-server on which caches are tested. */
+/** Works like `missing`, for a redis-server of at least the given version. */
 export function missingRedis(least: '6.2' | '7.0' = '7.0'): string | false {
   return (
     !(redisVersion() >= Number(least)) &&
@@ -45,7 +73,7 @@ export function missingRedis(least: '6.2' | '7.0' = '7.0'): string | false {
   );
 }
 
-/** Why replies are not compared with those of Redis; false if they are. Later versions have other error texts. */
+/** Works like `missing`, for tests that compare replies with Redis 7.0. Later versions have other error texts. */
 export function missingRedis70(): string | false {
   return (
     redisVersion() !== 7 &&
@@ -53,7 +81,7 @@ export function missingRedis70(): string | false {
   );
 }
 
-/** 7.2 for version 7.2.8; NaN if the program is not installed. */
+/** Returns the major and minor version as a number, such as 7.2 for 7.2.8, or NaN if the program is not installed. */
 export function redisVersion(program = 'redis-server'): number {
   const { stdout } = spawnSync(program, ['--version'], { encoding: 'utf8' });
   return Number(/ v=(\d+\.\d+)/.exec(stdout ?? '')?.[1]);
@@ -78,7 +106,13 @@ export async function startRedis(
   return start(program, (port) => [program, '--port', String(port), ...always, ...args]);
 }
 
-/** Starts a node with these flags, on a free port if none is given. `nodeArgs`: arguments of Node.js itself. */
+/**
+ * Starts a Nuthatch server.
+ *
+ * @param flags Additional flags for `nuthatch start`.
+ * @param nodeArgs Arguments for Node.js itself.
+ * @param port The default is a free port.
+ */
 export async function startNuthatch(
   flags: readonly string[] = [],
   nodeArgs: readonly string[] = [],
@@ -89,70 +123,80 @@ export async function startNuthatch(
   return start(
     'nuthatch',
     (port) => [process.execPath, ...nodeArgs, program, 'start', '--port', String(port), ...always, ...flags],
-    undefined,
-    port,
+    { port },
   );
 }
 
-/**
- * A port on which nothing listens now. It is below the range from which the system assigns ports, so that no other
- * program gets it before the server listens.
- */
+/** Returns a random port on which nothing listens. */
 export async function freePort(): Promise<number> {
   for (;;) {
-    const port = 20_000 + Math.floor(Math.random() * 12_000);
-    const server = createServer().listen(port, '127.0.0.1');
-    const isFree = await once(server, 'listening').then(
-      () => true,
-      (error: NodeJS.ErrnoException) => {
-        if (error.code !== 'EADDRINUSE') throw error;
-        return false;
-      },
-    );
-    if (!isFree) continue;
-    server.close();
-    await once(server, 'close');
-    return port;
+    const port = FIRST_PORT + Math.floor(Math.random() * PORT_COUNT);
+    if (await isPortFree(port)) return port;
   }
 }
 
-/** Starts a program that listens on the port `given`, or else on a free one. `uid`: the user that runs it. */
+/** Returns a free port whose default cluster bus port is free too. */
+export async function freeClusterPort(): Promise<number> {
+  for (;;) {
+    const busPort = await freePort();
+    if (busPort - BUS_PORT_OFFSET >= FIRST_PORT && (await isPortFree(busPort - BUS_PORT_OFFSET)))
+      return busPort - BUS_PORT_OFFSET;
+  }
+}
+
+export async function isPortFree(port: number): Promise<boolean> {
+  const server = createServer().listen(port, '127.0.0.1');
+  try {
+    await once(server, 'listening');
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code === 'EADDRINUSE') return false;
+    throw error;
+  }
+  await once(server.close(), 'close');
+  return true;
+}
+
+/**
+ * Starts a server, and resolves when it is listening.
+ *
+ * @param name Names the server in error messages.
+ * @param command Returns the program and its arguments for a port.
+ */
 export async function start(
   name: string,
   command: (port: number) => string[],
-  uid?: number,
-  given?: number,
+  options: StartOptions = {},
 ): Promise<TestServer> {
-  const port = given ?? (await freePort());
+  const { uid, probe, spawn: spawnChild = spawn as Spawn } = options;
+  const port = options.port ?? (await freePort());
   const [program, ...args] = command(port);
-  const child = spawn(program, args, {
+  const child = spawnChild(program, args, {
     stdio: ['ignore', 'pipe', 'pipe'],
     ...(uid !== undefined && { uid }),
   });
   const server = new ServerProcess(name, port, child);
-  const until = performance.now() + startDeadlineMs;
-  while (!(await answers(port))) {
-    if (server.ended !== undefined)
-      throw new Error(`${name} did not start (${server.ended}): ${server.output}`);
-    if (performance.now() > until) {
-      await server.stop();
-      throw new Error(
-        `${name} did not answer on port ${port} within ${startDeadlineMs} ms: ${server.output}`,
-      );
-    }
-  }
-  return server;
+  const isListening = async (): Promise<boolean> => {
+    if (await answers(port, probe)) return true;
+    if (server.ended === undefined) return false;
+    throw new Error(`${name} did not start (${server.ended}): ${server.output}`);
+  };
+  const intervalMs = probe === undefined ? 20 : 1;
+  if (await becomesTrue(isListening, { timeoutMs: START_TIMEOUT_MS, intervalMs })) return server;
+  await server.stop();
+  throw new Error(`${name} did not answer on port ${port} within ${START_TIMEOUT_MS} ms: ${server.output}`);
 }
 
-/** Whether a connection to the port is accepted. If not, it returns after 20 ms, so that callers need not wait. */
-async function answers(port: number): Promise<boolean> {
-  const socket = connect({ port, host: '127.0.0.1' });
-  const accepted = await new Promise<boolean>((resolve) => {
-    socket.on('connect', () => resolve(true));
-    socket.on('error', () => setTimeout(resolve, 20, false));
+/** Returns true if the port accepts a connection, and also replies to the probe if there is one. */
+async function answers(port: number, probe: string | undefined): Promise<boolean> {
+  const socket = connect({ port, host: '127.0.0.1', noDelay: true });
+  const hasAnswered = await new Promise<boolean>((resolve) => {
+    socket.on('connect', () => (probe === undefined ? resolve(true) : socket.write(probe)));
+    socket.on('data', () => resolve(true));
+    socket.on('error', () => resolve(false));
+    socket.on('close', () => resolve(false));
   });
   socket.destroy();
-  return accepted;
+  return hasAnswered;
 }
 
 class ServerProcess implements TestServer {
@@ -168,14 +212,13 @@ class ServerProcess implements TestServer {
     this.port = port;
     this.pid = child.pid ?? 0;
     this.#child = child;
-    const killWithUs = () => child.kill('SIGKILL');
-    process.once('exit', killWithUs);
+    running.add(child);
     child.once('error', (error) => {
       this.ended ??= error.message;
     });
     child.once('exit', (code, signal) => {
       this.ended ??= signal ? `signal ${signal}` : `exit code ${code}`;
-      process.removeListener('exit', killWithUs);
+      running.delete(child);
     });
     const take = (chunk: Buffer) => {
       this.output = (this.output + chunk.toString()).slice(-20_000);
@@ -189,7 +232,8 @@ class ServerProcess implements TestServer {
   }
 
   cpuMs(): number {
-    // Fields 14 and 15, in ticks of 10 ms. The name of the program is in parentheses before them, and may have spaces.
+    // Fields 14 and 15 hold the user and system time in ticks of 10 ms. Counting starts after the name of the program,
+    // which is in parentheses and may contain spaces.
     const fields = this.#proc('stat').split(') ')[1]?.split(' ') ?? [];
     return fields.length > 12 ? (Number(fields[11]) + Number(fields[12])) * 10 : 0;
   }
@@ -202,7 +246,7 @@ class ServerProcess implements TestServer {
     if (this.#child.exitCode !== null || this.#child.signalCode !== null) return;
     const exit = once(this.#child, 'exit');
     this.#child.kill('SIGTERM');
-    const timer = setTimeout(() => this.#child.kill('SIGKILL'), 5_000);
+    const timer = setTimeout(() => this.#child.kill('SIGKILL'), STOP_TIMEOUT_MS);
     await exit;
     clearTimeout(timer);
   }

@@ -1,71 +1,106 @@
 /**
- * A TCP proxy before a server, with which a test can stop the traffic or cut connections.
+ * A TCP proxy with which a test controls the network between clients and a server.
  *
- *   client --> proxy.port --> server.port        hang: bytes wait; cut: all connections end
+ *   client --> proxy.port --> proxy.targetPort
+ *
+ * `hang` stops all traffic, and `cut` closes all connections. To delay, hold back or rewrite bytes, pass a `relay`.
  */
 import { once } from 'node:events';
-import { connect, createServer, type Server, type Socket } from 'node:net';
+import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
+
+/**
+ * Is called with the two sockets of each new connection, and returns the handlers for its bytes. A direction without a
+ * handler is forwarded unchanged.
+ */
+export type Relay = (
+  client: Socket,
+  server: Socket,
+) => {
+  readonly onClientData?: (chunk: Buffer) => void;
+  readonly onServerData?: (chunk: Buffer) => void;
+};
+
+export interface TcpProxyOptions {
+  /** The loopback address on which the proxy listens. The default is 127.0.0.1, where the server always listens. */
+  readonly host?: string;
+  /** The port on which the proxy listens. The default is a free one. */
+  readonly port?: number;
+  readonly relay?: Relay;
+}
 
 export class TcpProxy {
-  readonly port: number;
-  readonly #server: Server;
+  /** The port of the server. As with a DNS record, a change affects only new connections. */
+  targetPort: number;
+  /** The number of connections that the proxy has accepted so far. */
+  connections = 0;
+
+  readonly #listener = createServer({ pauseOnConnect: true });
   readonly #sockets = new Set<Socket>();
-  #hangs = false;
+  readonly #relay: Relay | undefined;
+  #port = 0;
+  #isHanging = false;
 
-  private constructor(server: Server, port: number, target: number) {
-    this.port = port;
-    this.#server = server;
-    server.on('connection', (socket: Socket) => this.#join(socket, connect(target, '127.0.0.1')));
+  private constructor(targetPort: number, relay: Relay | undefined) {
+    this.targetPort = targetPort;
+    this.#relay = relay;
+    this.#listener.on('connection', (client: Socket) => this.#accept(client));
   }
 
-  static async start(target: number): Promise<TcpProxy> {
-    const server = createServer({ pauseOnConnect: true });
-    server.listen(0, '127.0.0.1');
-    await once(server, 'listening');
-    const address = server.address();
-    if (address === null || typeof address === 'string') throw new Error('a TCP server has an address');
-    return new TcpProxy(server, address.port, target);
+  static async start(targetPort: number, options: TcpProxyOptions = {}): Promise<TcpProxy> {
+    const { host = '127.0.0.1', port = 0, relay } = options;
+    const proxy = new TcpProxy(targetPort, relay);
+    await once(proxy.#listener.listen(port, host), 'listening');
+    proxy.#port = (proxy.#listener.address() as AddressInfo).port;
+    return proxy;
   }
 
-  /** No bytes pass in either direction. Connections are still accepted. */
+  /** The port to which clients connect. */
+  get port(): number {
+    return this.#port;
+  }
+
+  /** Stops forwarding in both directions until `resume` is called. New connections are still accepted. */
   hang(): void {
-    this.#hangs = true;
+    this.#isHanging = true;
     for (const socket of this.#sockets) socket.pause();
   }
 
   resume(): void {
-    this.#hangs = false;
+    this.#isHanging = false;
     for (const socket of this.#sockets) socket.resume();
   }
 
-  /** Ends all connections. */
+  /** Closes all open connections. Clients can reconnect. */
   cut(): void {
     for (const socket of this.#sockets) socket.destroy();
   }
 
   async stop(): Promise<void> {
-    // Otherwise a client that connects now would be paused for ever.
-    this.#hangs = false;
+    // A client that connects right now would otherwise stay paused, and the listener would never close.
+    this.#isHanging = false;
     this.cut();
-    this.#server.close();
-    await once(this.#server, 'close');
+    await once(this.#listener.close(), 'close');
   }
 
-  #join(a: Socket, b: Socket): void {
-    for (const [from, to] of [
-      [a, b],
-      [b, a],
-    ]) {
-      this.#sockets.add(from);
-      from.setNoDelay();
-      from.on('data', (chunk: Buffer) => to.write(chunk));
-      from.on('error', () => {});
-      from.on('close', () => {
-        this.#sockets.delete(from);
-        to.destroy();
-      });
-      if (this.#hangs) from.pause();
-      else from.resume();
-    }
+  #accept(client: Socket): void {
+    this.connections++;
+    const server = connect(this.targetPort, '127.0.0.1');
+    const handlers = this.#relay?.(client, server);
+    this.#forward(client, server, handlers?.onClientData);
+    this.#forward(server, client, handlers?.onServerData);
+  }
+
+  #forward(from: Socket, to: Socket, onData: ((chunk: Buffer) => void) | undefined): void {
+    this.#sockets.add(from);
+    from.setNoDelay();
+    from.on('data', onData ?? ((chunk: Buffer) => to.write(chunk)));
+    // Every error is followed by a 'close' event.
+    from.on('error', () => {});
+    from.on('close', () => {
+      this.#sockets.delete(from);
+      to.destroy();
+    });
+    if (this.#isHanging) from.pause();
+    else from.resume();
   }
 }

@@ -1,26 +1,25 @@
 /** The event `busyKey`. A node is busy only under a long load, so a proxy adds its push. */
 import assert from 'node:assert/strict';
-import { once } from 'node:events';
-import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
+import type { Socket } from 'node:net';
 import { test } from 'node:test';
 import { type CacheEvents, createCache } from '#layers/client';
 import { startNuthatch, type TestServer } from '../harness/servers.js';
+import { TcpProxy } from '../harness/tcp-proxy.js';
 
 test('the event busyKey names the key without the prefix, and no key of another cache', async (t) => {
   const server = (await startNuthatch()) as TestServer;
   const sockets: Socket[] = [];
-  const proxy = createServer((socket) => {
-    sockets.push(socket);
-    const node = connect(server.port, '127.0.0.1');
-    for (const one of [socket, node]) one.on('error', () => {});
-    socket.pipe(node).pipe(socket);
-  }).listen(0, '127.0.0.1');
-  await once(proxy, 'listening');
-  const node = `127.0.0.1:${(proxy.address() as AddressInfo).port}`;
+  const proxy = await TcpProxy.start(server.port, {
+    relay(client) {
+      sockets.push(client);
+      return {};
+    },
+  });
+  const node = `127.0.0.1:${proxy.port}`;
   const cache = createCache({ url: `redis://${node}`, prefix: 'shop:', deadline: '10s' });
   t.after(async () => {
     await cache.close();
-    proxy.close();
+    await proxy.stop();
     await server.stop();
   });
   const events: CacheEvents['busyKey'][] = [];

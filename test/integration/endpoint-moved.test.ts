@@ -3,9 +3,7 @@
  * old primary continues as a replica.
  */
 import assert from 'node:assert/strict';
-import { once } from 'node:events';
 import { mkdtempSync, rmSync } from 'node:fs';
-import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
@@ -14,56 +12,25 @@ import { createCache } from '#layers/client';
 import { Connection } from '#src/client/connection/connection.js';
 import { utf8Text } from '#src/client/connection/string-decoders.js';
 import { missingRedis, startRedis, type TestServer } from '../harness/servers.js';
+import { TcpProxy } from '../harness/tcp-proxy.js';
 
 const DEADLINE_MS = 10_000;
 
-/** An address that leads to one server, and later to another one. Open connections stay where they are. */
-class Endpoint {
-  /** The port to which new connections lead. */
-  target = 0;
-  /** The number of connections that were opened. */
-  connections = 0;
-  readonly #server = createServer((client) => {
-    this.connections++;
-    const server = connect(this.target, '127.0.0.1');
-    client.pipe(server).pipe(client);
-    for (const socket of [client, server]) {
-      this.#sockets.add(socket);
-      socket.on('error', () => {});
-      socket.on('close', () => {
-        this.#sockets.delete(socket);
-        // After a reset `pipe` would leave the other one open.
-        client.destroySoon();
-        server.destroySoon();
-      });
-    }
-  });
-  readonly #sockets = new Set<Socket>();
-
-  get port(): number {
-    return (this.#server.address() as AddressInfo).port;
-  }
-
-  async listen(): Promise<void> {
-    await once(this.#server.listen(0, '127.0.0.1'), 'listening');
-  }
-
-  async stop(): Promise<void> {
-    for (const socket of this.#sockets) socket.destroy();
-    await once(this.#server.close(), 'close');
-  }
-}
-
 /** Two servers, the second a replica of the first, and an endpoint, whose new connections lead to the primary. */
 class ManagedRedis {
-  readonly endpoint = new Endpoint();
+  readonly endpoint: TcpProxy;
   readonly #folder: string;
   readonly #servers: readonly TestServer[];
   readonly #admins: readonly Connection[];
 
-  private constructor(folder: string, servers: readonly TestServer[], admins: readonly Connection[]) {
+  private constructor(
+    endpoint: TcpProxy,
+    folder: string,
+    servers: readonly TestServer[],
+    admins: readonly Connection[],
+  ) {
     this.#folder = folder;
-    this.endpoint.target = servers[0].port;
+    this.endpoint = endpoint;
     this.#servers = servers;
     this.#admins = admins;
   }
@@ -75,8 +42,7 @@ class ManagedRedis {
       startRedis(['--dir', folder, '--dbfilename', name, '--repl-diskless-sync-delay', '0']);
     const servers = (await Promise.all([start('first.rdb'), start('second.rdb')])) as TestServer[];
     const admins = servers.map(({ port }) => new Connection({ port, deadlineMs: DEADLINE_MS }));
-    const redis = new ManagedRedis(folder, servers, admins);
-    await redis.endpoint.listen();
+    const redis = new ManagedRedis(await TcpProxy.start(servers[0].port), folder, servers, admins);
     await Promise.all(admins.map((admin) => admin.ready()));
     await redis.#follow(1, 0);
     return redis;
@@ -92,7 +58,7 @@ class ManagedRedis {
   }
 
   move(): void {
-    this.endpoint.target = this.#servers[1].port;
+    this.endpoint.targetPort = this.#servers[1].port;
   }
 
   /** The number of connections with this name to one of the servers. */

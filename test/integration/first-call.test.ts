@@ -2,17 +2,35 @@
 import assert from 'node:assert/strict';
 import { execFileSync, spawnSync } from 'node:child_process';
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import type { Socket } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { type CacheOptions, createCache } from '#layers/client';
-import { DistantProxy } from '../harness/distant-proxy.js';
 import { missingRedis, startNuthatch, startRedis, type TestServer } from '../harness/servers.js';
+import { type Relay, TcpProxy } from '../harness/tcp-proxy.js';
 
 /** A round trip of 50 ms. */
 const DELAY_MS = 25;
 /** On a busy machine the first call may load, rightly. Then another cache is tried. */
 const PATIENCE_MS = 60_000;
+
+/** Makes the server seem far away. The client's first bytes wait one extra round trip, like a TCP handshake. */
+const distant: Relay = (client, server) => ({
+  onClientData: delayedWriter(server, 2 * DELAY_MS),
+  onServerData: delayedWriter(client, 0),
+});
+
+function delayedWriter(to: Socket, handshakeMs: number): (chunk: Buffer) => void {
+  const chunks: Buffer[] = [];
+  const connectedMs = performance.now() + handshakeMs;
+  return (chunk) => {
+    chunks.push(chunk);
+    const waitMs = Math.max(0, connectedMs - performance.now()) + DELAY_MS;
+    // Timers of different lengths may fire out of order, so each one sends the oldest chunk.
+    setTimeout(() => to.write(chunks.shift() as Buffer), waitMs);
+  };
+}
 
 const noOpenssl =
   spawnSync('openssl', ['version']).status !== 0 && 'openssl is not installed: apt-get install openssl';
@@ -49,7 +67,7 @@ const ways: Readonly<Record<string, Way>> = {
 for (const [name, { skip, start, url, options }] of Object.entries(ways)) {
   test(name, { skip }, async (t) => {
     const server = (await start()) as TestServer;
-    const proxy = await DistantProxy.start(server.port, DELAY_MS);
+    const proxy = await TcpProxy.start(server.port, { relay: distant });
     t.after(async () => {
       await proxy.stop();
       await server.stop();

@@ -17,7 +17,7 @@ test('a cache works where scripts need a key and cannot call TIME', { skip: miss
   t.after(async () => {
     admin.close();
     end();
-    proxy.stop();
+    await proxy.stop();
     await server.stop();
   });
   assert.match(String(await admin.call('EVAL', 'return 1', '0')), /without any input keys/);

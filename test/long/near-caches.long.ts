@@ -1,14 +1,40 @@
 /** Near caches over real servers: lost and delayed invalidations, and the limit of their size. */
 import assert from 'node:assert/strict';
+import type { Socket } from 'node:net';
 import { after, before, describe, test } from 'node:test';
 import { type Cache, createCache } from '#layers/client';
 import { Connection } from '#src/client/connection/connection.js';
 import { eventually } from '../harness/eventually.js';
 import { missing, missingRedis, startNuthatch, startRedis, type TestServer } from '../harness/servers.js';
-import { SplicingProxy } from '../harness/splicing-proxy.js';
-import { TcpProxy } from '../harness/tcp-proxy.js';
+import { type Relay, TcpProxy } from '../harness/tcp-proxy.js';
 
 const KB = 1_024;
+
+/** Holds back the output of the server, and then delivers it in a single write, as a network may. */
+class HeldOutput {
+  readonly #chunks = new Map<Socket, Buffer[]>();
+  #isHolding = false;
+
+  readonly relay: Relay = (client) => {
+    const chunks: Buffer[] = [];
+    this.#chunks.set(client, chunks);
+    client.on('close', () => this.#chunks.delete(client));
+    return { onServerData: (chunk) => (this.#isHolding ? chunks.push(chunk) : client.write(chunk)) };
+  };
+
+  get held(): string {
+    return Buffer.concat([...this.#chunks.values()].flat()).toString('latin1');
+  }
+
+  hold(): void {
+    this.#isHolding = true;
+  }
+
+  release(): void {
+    this.#isHolding = false;
+    for (const [client, chunks] of this.#chunks) client.write(Buffer.concat(chunks.splice(0)));
+  }
+}
 
 for (const name of ['nuthatch', 'redis'] as const) {
   const skip = name === 'redis' && missingRedis();
@@ -66,17 +92,18 @@ for (const name of ['nuthatch', 'redis'] as const) {
 
     test('if a reply and an invalidation behind it arrive together, the value is not kept', async () => {
       for (const change of [['FLUSHALL'], ['DEL', 'splice'], ['SET', 'splice', '"new"']]) {
-        const proxy = await SplicingProxy.start(server.port);
+        const output = new HeldOutput();
+        const proxy = await TcpProxy.start(server.port, { relay: output.relay });
         const cache = nearCache(proxy.port);
         try {
           await cache.ready();
           await peer.set('splice', 'value before');
-          proxy.hold();
+          output.hold();
           const reading = cache.getOrLoad('splice', () => 'no');
-          await eventually(() => proxy.held.includes('value before'), 'the answer is on its way');
+          await eventually(() => output.held.includes('value before'), 'the answer is on its way');
           await plain.call(change);
-          await eventually(() => proxy.held.includes('invalidate'), 'the invalidation is behind the reply');
-          proxy.release();
+          await eventually(() => output.held.includes('invalidate'), 'the invalidation is behind the reply');
+          output.release();
           assert.equal(await reading, 'value before', 'the reply was sent before the change');
           assert.equal(cache.stats().near?.entries, 0);
           assert.equal(await cache.getOrLoad('splice', () => 'new'), 'new');

@@ -10,6 +10,7 @@
  */
 import assert from 'node:assert/strict';
 import { mkdtemp, rm } from 'node:fs/promises';
+import type { Socket } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
@@ -17,7 +18,7 @@ import { setTimeout as passes } from 'node:timers/promises';
 import { type Cache, createCache } from '#layers/client';
 import { type RunningNode, startNode } from '#layers/server';
 import { startTestCluster } from '#layers/testing';
-import { FAR_NAME, RegionProxy } from '../harness/region-proxy.js';
+import { type Relay, TcpProxy } from '../harness/tcp-proxy.js';
 
 const CUT_MS = 1_000 * Number(process.env['NUTHATCH_CUT_SECONDS'] ?? 15);
 const NORMAL_MS = 4_000;
@@ -34,10 +35,51 @@ const DIRECT = '127.0.0.1';
 const ANNOUNCED = '127.0.0.2';
 const silent = { debug: () => {}, info: () => {}, warn: () => {}, error: () => {} };
 
-/** A cluster of one shard, whose nodes announce addresses of proxies. */
+/** The name that clients in the other region send with HELLO. */
+const FAR_NAME = 'other-region';
+const ONE_WAY_MS = 40;
+
+/**
+ * The network between the regions. It delays the connections of clients named `FAR_NAME`, and leaves all others alone.
+ * While it is cut, bytes wait, as they do when TCP retransmits lost packets.
+ */
+class RegionLink {
+  readonly #held: (() => void)[] = [];
+  #isCut = false;
+
+  readonly relay: Relay = (client, server) => {
+    let isFar: boolean | undefined;
+    const forward = (to: Socket, chunk: Buffer) => (isFar ? this.#send(to, chunk) : to.write(chunk));
+    return {
+      onClientData(chunk) {
+        isFar ??= chunk.includes(FAR_NAME);
+        forward(server, chunk);
+      },
+      onServerData: (chunk) => forward(client, chunk),
+    };
+  };
+
+  cut(): void {
+    this.#isCut = true;
+  }
+
+  heal(): void {
+    this.#isCut = false;
+    for (const send of this.#held.splice(0)) send();
+  }
+
+  #send(to: Socket, chunk: Buffer): void {
+    if (this.#isCut) this.#held.push(() => this.#send(to, chunk));
+    // Timers of the same length fire in order.
+    else setTimeout(() => !to.destroyed && to.write(chunk), ONE_WAY_MS);
+  }
+}
+
+/** A cluster of one shard, whose nodes announce the addresses of proxies. */
 class FarCluster {
   readonly nodes: RunningNode[] = [];
-  readonly #proxies: RegionProxy[] = [];
+  readonly #link = new RegionLink();
+  readonly #proxies: TcpProxy[] = [];
   #folder = '';
 
   async start(): Promise<void> {
@@ -58,7 +100,7 @@ class FarCluster {
       });
       this.nodes.push(node);
       for (const port of [node.port, node.cluster?.busPort ?? 0])
-        this.#proxies.push(await RegionProxy.start(ANNOUNCED, port, DIRECT));
+        this.#proxies.push(await TcpProxy.start(port, { host: ANNOUNCED, port, relay: this.#link.relay }));
     }
     const addresses = this.nodes.map(({ port }) => `${ANNOUNCED}:${port}`);
     const problems: (string | undefined)[] = [];
@@ -80,11 +122,11 @@ class FarCluster {
   }
 
   cut(): void {
-    for (const proxy of this.#proxies) proxy.cut();
+    this.#link.cut();
   }
 
   heal(): void {
-    for (const proxy of this.#proxies) proxy.heal();
+    this.#link.heal();
   }
 
   async stop(): Promise<void> {

@@ -1,13 +1,12 @@
 /** A cluster is replaced and its name leads to the new one, but one node of the old cluster stays up. */
 import assert from 'node:assert/strict';
-import { once } from 'node:events';
-import { type AddressInfo, connect, createServer } from 'node:net';
 import { describe, test } from 'node:test';
 import { type Cache, createCache } from '#layers/client';
 import { startTestCluster } from '#layers/testing';
 import { eventually } from '../harness/eventually.js';
 import { RedisCluster } from '../harness/redis-cluster.js';
 import { missingRedis } from '../harness/servers.js';
+import { TcpProxy } from '../harness/tcp-proxy.js';
 
 const portOf = (url: string): number => Number(new URL(url).port);
 
@@ -17,32 +16,24 @@ async function followsReplacement(
   newUrl: string,
   stopOthers: () => Promise<unknown>,
 ): Promise<void> {
-  // As with a name in DNS, a change affects only new connections.
-  let target = portOf(oldUrl);
-  let connections = 0;
-  const name = createServer((client) => {
-    connections++;
-    const node = connect(target, '127.0.0.1').on('error', () => client.destroy());
-    client.on('error', () => node.destroy());
-    client.pipe(node).pipe(client);
-  }).listen(0, '127.0.0.1');
-  await once(name, 'listening');
+  // The proxy stands in for a DNS name.
+  const name = await TcpProxy.start(portOf(oldUrl));
   const open = (url: string): Cache => {
     const cache = createCache({ url, invalidationDeadline: '1m' });
     cache.on('cacheError', () => {});
     return cache;
   };
-  const [running, fresh] = [open(`127.0.0.1:${(name.address() as AddressInfo).port}`), open(newUrl)];
+  const [running, fresh] = [open(`127.0.0.1:${name.port}`), open(newUrl)];
   try {
     await running.set('price', 'in the old cluster');
     await fresh.set('price', 'in the new cluster');
     await stopOthers();
-    const before = connections;
+    const before = name.connections;
     await eventually(async () => {
       await running.get('price');
-      return connections > before;
+      return name.connections > before;
     }, 'the seed is asked again, while it still leads to the old node');
-    target = portOf(newUrl);
+    name.targetPort = portOf(newUrl);
     await eventually(
       async () => (await running.get('price')) === 'in the new cluster',
       'the new cluster is used',
@@ -51,7 +42,7 @@ async function followsReplacement(
     assert.equal(await fresh.peek('price'), undefined);
   } finally {
     await Promise.all([running.close(), fresh.close()]);
-    name.close();
+    await name.stop();
   }
 }
 

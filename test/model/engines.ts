@@ -141,7 +141,7 @@ export async function redisEngine(how: RedisEngineOptions = {}): Promise<ModelEn
     makeRoom: () => callAll(ports, 'CONFIG', 'SET', 'maxmemory', '0'),
     async stop() {
       for (const { end } of clients.values()) end();
-      proxy?.stop();
+      await proxy?.stop();
       await (cluster ?? server)?.stop();
     },
   };
