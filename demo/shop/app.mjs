@@ -86,6 +86,10 @@ function tellOfCache(
   return cache.on('reachable', ({ node, problem }) => {
     // In a cluster a replica answers instead.
     if (cache.stats().cluster !== undefined && node !== undefined) return;
-    say(problem ? `the cache is away, the shop asks the database: ${problem.message}` : 'the cache is back');
+    say(
+      problem
+        ? `The cache is unreachable, so the shop reads from the database. ${problem.message}`
+        : 'The cache is reachable again.',
+    );
   });
 }

@@ -65,8 +65,8 @@ async function openPostgres(url) {
 function whyNot(error) {
   // PostgreSQL's own errors have a severity.
   return error.severity === undefined
-    ? `PostgreSQL cannot be reached (${error.message}): check DATABASE_URL, or unset it to use PGlite.`
-    : `PostgreSQL refuses (${error.message}): check the user, password and database in DATABASE_URL.`;
+    ? `PostgreSQL cannot be reached (${error.message}). Check DATABASE_URL, or unset it to use PGlite.`
+    : `PostgreSQL rejected the connection (${error.message}). Check the user, password and database in DATABASE_URL.`;
 }
 
 /** @returns {Promise<Database>} */
@@ -91,13 +91,13 @@ async function openPglite() {
     else query?.reject(new Error(problem));
   });
   worker.on('error', end);
-  worker.on('exit', () => end(new Error('PGlite has ended')));
+  worker.on('exit', () => end(new Error('PGlite has exited.')));
   /** @type {Query} */
   const query = (text, values) =>
     new Promise((resolve, reject) => {
       if (ended !== undefined) return reject(ended);
       if (waiting.size >= MAX_WAITING)
-        return reject(new Error(`${MAX_WAITING} queries wait for PGlite already`));
+        return reject(new Error(`${MAX_WAITING} queries are already waiting for PGlite.`));
       waiting.set(++lastId, { resolve, reject });
       worker.postMessage({ id: lastId, text, values });
     });

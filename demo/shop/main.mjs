@@ -30,12 +30,12 @@ else if (process.env.npm_lifecycle_event === 'start')
 
 try {
   const settings = readSettings(process.env);
-  if (settings.databaseUrl === undefined) say('starting the shop: its database takes a few seconds');
+  if (settings.databaseUrl === undefined) say('Starting the demo shop. Its database takes a few seconds.');
   const { startApp } = await import('./app.mjs');
   const started = await startApp(settings, say);
   app = started;
   if (isStopping) await end(0);
-  say(`the shop is open: ${started.url}`);
+  say(`The demo shop is running at ${started.url}`);
   if (isChild) {
     timer = setInterval(
       () => process.connected && process.send?.({ figures: started.figures() }),
@@ -75,16 +75,16 @@ function explained(error) {
   switch (error?.code) {
     case 'ERR_MODULE_NOT_FOUND':
       return /nuthatch/.test(message) && !/pg|color/.test(message)
-        ? `Nuthatch is not built: run npm run build in the repository. (${message})`
-        : `A package of the example is missing: run npm install in demo/shop. (${message})`;
+        ? `Nuthatch has not been built. Run npm run build in the root of the repository. (${message})`
+        : `A dependency of the demo is missing. Run npm install in demo/shop. (${message})`;
     case 'EADDRINUSE':
-      return `Port ${process.env.PORT} is taken: set PORT to another one, or to 0 for a free one.`;
+      return `Port ${process.env.PORT} is already in use. Set PORT to another port, or to 0 for a free one.`;
     case 'EACCES':
-      return `Port ${process.env.PORT} may not be used by you: set PORT to one from 1024 on, or to 0 for a free one.`;
+      return `You are not allowed to listen on port ${process.env.PORT}. Set PORT to 1024 or higher, or to 0 for a free one.`;
     case 'OPTIONS':
       return `CACHE_URL: ${error.problems.join(' ')}`;
     case '42501':
-      return `PostgreSQL refuses (${message}): the user in DATABASE_URL needs the right to make the schema paint_shop, and to use it.`;
+      return `PostgreSQL denied access (${message}). The user in DATABASE_URL must be allowed to create and use the schema paint_shop.`;
     default:
       return `The shop cannot start: ${error?.stack ?? message}`;
   }

@@ -17,7 +17,7 @@ export async function seed(database, colors, say) {
     await query('SELECT pg_advisory_xact_lock($1)', [LOCK]);
     const [found] = await query("SELECT to_regclass('paint_shop.reviews') IS NOT NULL AS exists", []);
     if (found?.exists) return;
-    say(`filling the database: ${paints.length} paints, ${reviews.length} reviews`);
+    say(`Filling the database with ${paints.length} paints and ${reviews.length} reviews.`);
     for (const statement of SCHEMA) await query(statement, []);
     /** @param {string} table @param {Record<string, string>} columns @param {readonly Record<string, unknown>[]} rows */
     const insert = async (table, columns, rows) => {

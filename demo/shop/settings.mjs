@@ -2,11 +2,10 @@
 
 export const variables = Object.freeze({
   CACHE_URL:
-    'the cache, a server or a cluster of Nuthatch, Redis or Valkey, several URLs separated by commas: redis://127.0.0.1:6379 unless said otherwise',
-  DATABASE_URL:
-    'a PostgreSQL database, postgres://user:password@host:5432/name; without it PGlite is started',
-  PORT: 'where the shop listens on 127.0.0.1; 8080 unless said otherwise, or a free port if that is taken',
-  LOAD: 'requests a second that it sends to itself; 100 unless said otherwise, 0 for none',
+    'It names a Nuthatch, Redis or Valkey server, or several separated by commas. The default is redis://127.0.0.1:6379.',
+  DATABASE_URL: 'It has the form postgres://user:password@host:5432/name. Unset it to use PGlite.',
+  PORT: 'It is the port of the shop. The default is 8080, or a free port if that is in use.',
+  LOAD: 'It is the number of requests per second that the shop sends to itself. The default is 100.',
 });
 
 /** This is no benchmark: the shop, its load and its database share the machine. */
@@ -29,13 +28,13 @@ export function readSettings(environment) {
   const given = (name) => environment[name]?.trim() || undefined;
   /** @param {keyof typeof variables} name @param {string} schemes */
   const noUrl = (name, schemes) =>
-    problems.push(`${name} is not a URL that begins with ${schemes}: give ${variables[name]}.`);
+    problems.push(`${name} must be a URL that starts with ${schemes}. ${variables[name]}`);
   /** @param {keyof typeof variables} name @param {number} fallback @param {number} max */
   const count = (name, fallback, max) => {
     const text = given(name);
     if (text === undefined) return fallback;
     if (/^\d{1,9}$/.test(text) && Number(text) <= max) return Number(text);
-    problems.push(`${name} is "${text}": give a whole number from 0 to ${max}, ${variables[name]}.`);
+    problems.push(`${name} must be an integer from 0 to ${max}, but is "${text}". ${variables[name]}`);
     return fallback;
   };
   // The hosts of Sentinels are separated by commas too, but only URLs have a scheme.

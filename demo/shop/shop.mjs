@@ -104,7 +104,8 @@ export async function startShop(catalog, figures, port) {
     const isGet = request.method === 'GET' || request.method === 'HEAD';
     if (more.length > 0) throw nothingAt(url);
     if (third === undefined) {
-      if (!isGet) throw new HttpError(405, 'Everything here is read with GET; a price is changed with POST.');
+      if (!isGet)
+        throw new HttpError(405, 'This URL supports only GET. POST is used only to change a price.');
       if (first === '' && second === undefined) return showStart();
       if (first === 'stats' && second === undefined) return { data: figures() };
       if (first === 'search' && second === undefined) return showSearch(url.searchParams.get('q') ?? '');
@@ -138,7 +139,7 @@ export async function startShop(catalog, figures, port) {
   async function showCategory(slug, text) {
     const page = Number(text);
     if (!Number.isInteger(page) || page < 1 || page > CATEGORY_PAGES)
-      throw new HttpError(400, `page is "${text}": give a number from 1 to ${CATEGORY_PAGES}.`);
+      throw new HttpError(400, `The page must be a number from 1 to ${CATEGORY_PAGES}, but is "${text}".`);
     shop.reads++;
     const found = await catalog.categoryPage(slug, page);
     if (found === undefined) throw new HttpError(404, `There is no page ${page} of a category "${slug}".`);
@@ -151,7 +152,7 @@ export async function startShop(catalog, figures, port) {
     if (prefix === '' || prefix.length > MAX_SEARCH_CHARS)
       throw new HttpError(
         400,
-        `q is ${prefix.length} characters long: give 1 to ${MAX_SEARCH_CHARS}, as in /search?q=sun.`,
+        `The search term must have 1 to ${MAX_SEARCH_CHARS} characters, but has ${prefix.length}. Try /search?q=sun.`,
       );
     shop.reads++;
     const products = (await catalog.search(prefix)) ?? [];
@@ -197,7 +198,7 @@ function nothingAt(url) {
 function idOf(text) {
   const id = Number(text);
   if (/^\d+$/.test(text) && id >= 1 && id <= MAX_ID) return id;
-  throw new HttpError(400, `"${text}" is no product's id: give a whole number from 1 on.`);
+  throw new HttpError(400, `The product id must be a positive integer, but is "${text}".`);
 }
 
 /** @param {string} body */

@@ -42,8 +42,8 @@ export function statusLines(figures, before, seconds, { columns, color }) {
   const rest = others.length === 0 ? '' : ` and ${others.length} more`;
   const { cluster } = figures.cache;
   const saved = `${count(queries.saved)} of ${count(figures.reads)} queries saved`;
-  const kept = figures.cache.near === undefined ? 'not kept in this process' : 'hot products, no network';
-  const old = prices.oldSeen === 1 ? '1 old one' : `${count(prices.oldSeen)} old ones`;
+  const kept = figures.cache.near === undefined ? 'the near cache is off' : 'hot products, no network';
+  const stale = prices.oldSeen === 1 ? '1 stale price' : `${count(prices.oldSeen)} stale prices`;
   /** @type {Piece[][]} */
   const lines = [
     [
@@ -68,7 +68,7 @@ export function statusLines(figures, before, seconds, { columns, color }) {
     [
       ['prices    ', DIM],
       [count(prices.changed).padEnd(9), BOLD],
-      [`changed; ${old} seen after a change`, ''],
+      [`changed; ${stale} seen after a change`, ''],
     ],
   ];
   if (famous !== null) {
@@ -80,9 +80,9 @@ export function statusLines(figures, before, seconds, { columns, color }) {
     ]);
   }
   const troubles = [
-    [figures.failures, 'answers failed'],
-    [load?.skipped ?? 0, 'requests skipped, since the shop was too slow for them'],
-    [load?.failed ?? 0, `requests of the load failed, the last one: ${load?.problem}`],
+    [figures.failures, 'requests failed'],
+    [load?.skipped ?? 0, 'simulated requests were skipped because the shop was too slow'],
+    [load?.failed ?? 0, `simulated requests failed; last error: ${load?.problem}`],
   ].flatMap(([times, what]) => (times === 0 ? [] : [`${count(Number(times))} ${what}`]));
   for (const [place, trouble] of troubles.entries())
     lines.push([
@@ -102,14 +102,14 @@ export function statusLine(figures, before, seconds) {
     `${count(queries.saved)} of ${count(figures.reads)} queries saved`,
     `answers ${times(figures.answerMs)}`,
     `queries ${times(queries.ms)}`,
-    `${count(prices.changed)} prices changed, ${count(prices.oldSeen)} old ones seen`,
+    `${count(prices.changed)} prices changed, ${count(prices.oldSeen)} stale prices seen`,
   ].join('   ');
 }
 
 /** Who answers its reads. @param {NonNullable<Figures['famous']>} famous @param {string} server */
 function famousText({ isHot, nearPerSecond, remotePerSecond }, server) {
   return isHot
-    ? `: ${count(nearPerSecond)} reads/s in this process, ${count(remotePerSecond)}/s by ${server}`
+    ? `: ${count(nearPerSecond)} reads/s from the near cache, ${count(remotePerSecond)}/s from ${server}`
     : `: ${server} answers all its reads`;
 }
 

@@ -53,7 +53,7 @@ describe('the status', () => {
     assert.ok(
       statusLines(figures(3, { failures: 7 }), undefined, 2, plain)
         .at(-1)
-        ?.includes('7 answers failed'),
+        ?.includes('7 requests failed'),
     );
   });
 
@@ -71,7 +71,7 @@ describe('the status', () => {
       statusLines(figures(1, { load, hot }), undefined, 1, plain).find((line) => line.includes('famous'));
     assert.equal(lineWith([]), '  famous    Sea Foam: the node answers all its reads');
     const hot = { key: 'product:7', hotMs: 1, nearPerSecond: 79.6, remotePerSecond: 1.2 };
-    assert.equal(lineWith([hot]), '  famous    Sea Foam: 80 reads/s in this process, 1/s by the node');
+    assert.equal(lineWith([hot]), '  famous    Sea Foam: 80 reads/s from the near cache, 1/s from the node');
   });
 
   it('shows the nodes of a cluster as one source', () => {
@@ -98,7 +98,7 @@ describe('the status', () => {
     assert.equal(
       statusLine(figures(3), figures(1), 2),
       'shop: 110 requests/s   90.0% hits   270 of 300 queries saved   answers p50 1.23 ms, p99 1.23 ms   ' +
-        'queries p50 1.23 ms, p99 1.23 ms   3 prices changed, 0 old ones seen',
+        'queries p50 1.23 ms, p99 1.23 ms   3 prices changed, 0 stale prices seen',
     );
   });
 });

@@ -1,4 +1,4 @@
-/** The example in demo/shop, on PGlite and on a real PostgreSQL: its pages, its prices, its load, its end. */
+/** The demo in demo/shop, on PGlite and on a real PostgreSQL: its pages, its prices, its load, its end. */
 import assert from 'node:assert/strict';
 import { spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
@@ -75,7 +75,7 @@ async function figuresWhen(app: App, isWanted: (figures: Figures) => boolean): P
   }
 }
 
-describe('the example shop', { skip }, () => {
+describe('the demo shop', { skip }, () => {
   it('passes the compiler', () => {
     const compiler = join(checkout, 'node_modules', 'typescript', 'bin', 'tsc');
     const done = spawnSync(process.execPath, [compiler, '-p', folder, '--pretty', 'false'], {
@@ -94,7 +94,7 @@ const databases: Record<string, () => Promise<TestPostgres | undefined>> = {
 };
 
 for (const [name, startDatabase] of Object.entries(databases)) {
-  describe(`the example shop on ${name}`, { skip }, () => {
+  describe(`the demo shop on ${name}`, { skip }, () => {
     let database: TestPostgres | undefined;
     let node: RunningNode;
     let app: App;
@@ -171,11 +171,11 @@ for (const [name, startDatabase] of Object.entries(databases)) {
     test('the error for a wrong request says what is wrong', async () => {
       const wrong: [path: string, status: number, says: RegExp][] = [
         ['/products/999999', 404, /no product 999999/],
-        ['/products/x', 400, /"x" is no product's id/],
+        ['/products/x', 400, /product id must be a positive integer, but is "x"/],
         ['/categories/none', 404, /no page 1 of a category "none"/],
         ['/categories/blues?page=9', 400, /from 1 to 8/],
         ['/categories/%ff', 400, /not well-formed/],
-        ['/search?q=', 400, /give 1 to 40/],
+        ['/search?q=', 400, /must have 1 to 40 characters/],
         ['/nothing/here', 404, /Try \//],
         ['/products/1/price', 405, /POST/],
       ];
@@ -274,12 +274,12 @@ describe('main.mjs', { skip }, () => {
     assert.equal(settings.code, 1);
     assert.match(
       settings.stderr,
-      /^CACHE_URL is not a URL .*\nPORT is "x": give a whole number from 0 to 65535.*\n$/,
+      /^CACHE_URL must be a URL .*\nPORT must be an integer from 0 to 65535, but is "x".*\n$/,
     );
     // Port 1 is nobody's.
     const database = await run({ DATABASE_URL: 'postgres://shop@127.0.0.1:1/shop' });
     assert.equal(database.code, 1);
-    assert.match(database.stderr, /^PostgreSQL cannot be reached .*: check DATABASE_URL, or unset it.*\n$/);
+    assert.match(database.stderr, /^PostgreSQL cannot be reached .*\. Check DATABASE_URL, or unset it.*\n$/);
     // A server, but none of PostgreSQL.
     const server = createServer((socket) => socket.end('HTTP/1.1 400 Bad Request\r\n\r\n')).listen(
       0,
@@ -318,8 +318,8 @@ describe('npm start', { skip }, () => {
     });
     let url = '';
     try {
-      await npm.printed('the shop is open: ');
-      url = /the shop is open: (\S+)/.exec(npm.output)?.[1] ?? '';
+      await npm.printed('The demo shop is running at ');
+      url = /The demo shop is running at (\S+)/.exec(npm.output)?.[1] ?? '';
       assert.match(npm.output, /is a cluster of 3 shards with 1 replica each on ports/);
       await npm.printed('ok: 3 shards');
       process.kill(npm.pid, 'SIGUSR2');
