@@ -59,6 +59,7 @@ export async function generatePages(root) {
     logLevel: 'Error',
     // The build checks the types.
     skipErrorChecking: true,
+    preservedTypeAnnotationTags: ['@throws'],
     disableSources: true,
     excludeExternals: true,
     excludeInternal: true,

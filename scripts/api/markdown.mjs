@@ -153,8 +153,9 @@ class Page {
 
   /** Renders the summary of a comment, then `parameters`, and then its tags. */
   #comment(comment, parameters = '') {
-    const tags = (comment?.blockTags ?? []).map(({ tag, name, content }) => {
-      const title = tagTitles[tag] ?? tag[1].toUpperCase() + tag.slice(2);
+    const tags = (comment?.blockTags ?? []).map(({ tag, name, content, typeAnnotation }) => {
+      let title = tagTitles[tag] ?? tag[1].toUpperCase() + tag.slice(2);
+      if (typeAnnotation) title += ` ${this.#link(typeAnnotation.replace(/^\{|\}$/g, ''))}`;
       let text = this.#text(content);
       // TypeDoc puts a default value into a code block, which is too much for one line.
       if (title === 'Default') text = text.replace(/^```.*\n(.*)\n```$/, '`$1`');
@@ -165,7 +166,7 @@ class Page {
 
   #text(parts) {
     const texts = parts.map(({ kind, text }) => {
-      if (kind === 'inline-tag') return this.#targets.has(text) ? this.#link(text) : code(text);
+      if (kind === 'inline-tag') return this.#link(text);
       if (kind === 'code')
         return text.replace(/^```(\w*).*/, (_, language) => `\`\`\`${language || 'ts'} no-run`);
       if (kind !== 'text') return text;
@@ -186,8 +187,9 @@ class Page {
     return [...new Set(declaration.match(/\b[A-Z]\w+/g))].filter((name) => this.#targets.has(name));
   }
 
+  /** A name that is not exported is shown without a link. */
   #link(name) {
-    return `[${code(name)}](${this.#targets.get(name)})`;
+    return this.#targets.has(name) ? `[${code(name)}](${this.#targets.get(name)})` : code(name);
   }
 }
 
