@@ -1,4 +1,4 @@
-/** The engine for Redis and Valkey with its own connections. test/long tests it with clients of the application. */
+/** Runs the conformance suite on Redis and Valkey over our own connections. test/long covers existing clients. */
 import { testOnRedis } from './on-redis.js';
 import { ownConnections } from './redis-world.js';
 

@@ -1,4 +1,4 @@
-/** Runs the common test suite of all engines. test/long runs it on clusters, too. */
+/** Runs the conformance suite on memory and on a standalone node. test/long also runs it on clusters. */
 import { testEngine } from './conformance.js';
 import { memoryWorld } from './memory-world.js';
 import { startNuthatchWorld } from './nuthatch-world.js';

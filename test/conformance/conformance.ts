@@ -1,10 +1,11 @@
 /**
- * The suite for all engines: it tests what the interface `Engine` promises.
+ * The conformance suite, which checks that an engine gives the guarantees of the `Engine` interface.
  *
- *   testEngine('nuthatch', startNodeWorld, { freesOnClose: true, readsPlainly: true, tracks: true });
+ *   testEngine('a Nuthatch node', startNuthatchWorld, { freesOnClose: true, readsPlainly: true, tracks: true });
  */
 import { after, before, describe, test } from 'node:test';
 import { ReplyFailure } from '#layers/client';
+import { connectionFailures } from './connection-failures.js';
 import { counters } from './counters.js';
 import { fences } from './fences.js';
 import { hotKeys } from './hot-keys.js';
@@ -12,15 +13,14 @@ import { invalidations } from './invalidations.js';
 import { leases } from './leases.js';
 import { tags } from './tags.js';
 import { tracking } from './tracking.js';
-import { trouble } from './trouble.js';
 import { values } from './values.js';
 import { type EngineTraits, type EngineWorld, Stage } from './world.js';
 
-/** By title. */
+/** Test cases by their names. */
 export type Cases = Readonly<Record<string, (stage: Stage) => Promise<void>>>;
 
-/** If its node was cut off. */
-const MOST_TRIES = 5;
+/** The maximum number of attempts for a test whose node was cut off from its cluster. */
+const MAX_ATTEMPTS = 5;
 
 export function testEngine(
   name: string,
@@ -36,7 +36,7 @@ export function testEngine(
     after(async () => {
       await world.stop();
     });
-    const parts = [leases, fences, invalidations, values, counters, tags, trouble];
+    const parts = [leases, fences, invalidations, values, counters, tags, connectionFailures];
     if (traits.tracks) parts.push(tracking, hotKeys);
     for (const cases of parts) {
       for (const [title, body] of Object.entries<Cases[string]>(cases)) {
@@ -46,7 +46,7 @@ export function testEngine(
             try {
               return await body(stage);
             } catch (error) {
-              if (tries === MOST_TRIES || !isCutOff(error)) throw error;
+              if (tries === MAX_ATTEMPTS || !isCutOff(error)) throw error;
             } finally {
               stage.end();
             }
@@ -57,7 +57,9 @@ export function testEngine(
   });
 }
 
-/** A node that stood still for a second refuses writes, rightly. Then the case is repeated. */
+/**
+ * A cluster node that stalls for a second loses its write lease and correctly refuses writes. The test is then retried.
+ */
 function isCutOff(error: unknown): boolean {
   return error instanceof ReplyFailure && ['CUTOFF', 'CLUSTERDOWN'].includes(error.replyCode);
 }

@@ -9,7 +9,7 @@ async function add(client: EngineClient, key: string, by: number, ttlMs = TTL_MS
 }
 
 export const counters: Cases = {
-  'a counter starts at 0, and no call is lost': async (stage) => {
+  'a counter starts at 0, and no concurrent increment is lost': async (stage) => {
     const clients = await stage.clients(3);
     const key = stage.key();
     const sums = await Promise.all(clients.flatMap((client) => [1, 2, 3].map((by) => add(client, key, by))));
@@ -20,7 +20,7 @@ export const counters: Cases = {
     assert.equal(await add(clients[0], key, 2 ** 52), 2 ** 52 - 2);
   },
 
-  'later calls do not extend the lifetime of a counter': async (stage) => {
+  'later increments do not extend the TTL of a counter': async (stage) => {
     const client = await stage.client();
     const key = stage.key();
     await add(client, key, 1, TTL_MS / 2);
@@ -35,7 +35,7 @@ export const counters: Cases = {
     await client.put(key, 99);
     assert.equal(await add(client, key, 1), 100);
     const { ms } = await client.read(key, 'look');
-    assert.ok(ms <= TTL_MS, 'its lifetime is kept');
+    assert.ok(ms <= TTL_MS, 'the TTL is kept');
     for (const value of [{ a: 1 }, 'text', 1.5, '']) {
       await client.put(key, value);
       await assert.rejects(add(client, key, 1), failsWith(['REPLY'], false));
@@ -43,7 +43,7 @@ export const counters: Cases = {
     }
   },
 
-  'a counter that is stale starts again from 0, with a new lifetime': async (stage) => {
+  'a stale counter restarts from 0 with a new TTL': async (stage) => {
     const client = await stage.client();
     const key = stage.key();
     await add(client, key, 5);

@@ -1,4 +1,4 @@
-/** No fill after an invalidation: what voids a token, and what does not. */
+/** Tests that no fill is accepted after an invalidation, by checking which operations void a load lease. */
 import assert from 'node:assert/strict';
 import type { Cases } from './conformance.js';
 import type { EngineClient, Stage } from './world.js';
@@ -22,7 +22,7 @@ const plainChanges: readonly (readonly string[])[] = [
   ['FLUSHALL'],
 ];
 
-/** After a refused fill nobody reads its value. */
+/** Asserts that the fill is refused, and that no client can read its value afterwards. */
 async function assertRefused(
   loader: EngineClient,
   reader: EngineClient,
@@ -88,7 +88,7 @@ export const fences: Cases = {
     }
   },
 
-  async 'a lease survives changes of other keys, reads, and the expiry of its entry'(stage) {
+  async 'a load lease survives changes of other keys, reads, and the expiry of its entry'(stage) {
     const [a, b] = await stage.clients(2);
     for (const [name, change] of Object.entries(changes)) {
       const key = stage.key(`kept ${name}`);

@@ -1,11 +1,11 @@
-/** With `isKeptNear` an engine may leave out the changes of other keys, if it says so with the answer. */
+/** With `isKeptNear`, an engine need not track the other keys, provided that it marks their answers as untracked. */
 import assert from 'node:assert/strict';
 import type { Cases } from './conformance.js';
 
 const UNTRACKED = -1;
 
 export const hotKeys: Cases = {
-  async 'changes are reported for keys that are kept near, and for all others whose answers were not marked as untracked'(
+  async 'changes are reported for keys in the near cache, and for any other key whose answer is not marked as untracked'(
     stage,
   ) {
     const other = await stage.client();

@@ -1,9 +1,9 @@
-/** Deletes, soft expiry, clears, writes and writers. */
+/** Tests deletes, marking entries as stale, deleting by prefix, puts and write-throughs. */
 import assert from 'node:assert/strict';
 import type { Cases } from './conformance.js';
 import { DEADLINE_MS, type EngineClient } from './world.js';
 
-/** More than a server scans at once. */
+/** This is more keys than fit into one page of a scan. */
 const MANY = 2_500;
 
 export const invalidations: Cases = {
@@ -16,7 +16,7 @@ export const invalidations: Cases = {
     assert.equal((await a.read(key, 'look')).status, 'miss');
     await a.lease(key);
     assert.equal((await b.read(key)).status, 'wait');
-    assert.equal(await a.remove(key), false, 'a lease is no entry');
+    assert.equal(await a.remove(key), false, 'a load lease is not an entry');
     await b.hears('woken', key);
     await b.lease(key);
   },
@@ -63,7 +63,7 @@ export const invalidations: Cases = {
     await b.lease(key);
   },
 
-  async 'a write-through voids the lease of a load'(stage) {
+  async 'a write-through voids the load lease of a load in flight'(stage) {
     const [a, b] = await stage.clients(2);
     const key = stage.key();
     const load = await b.lease(key);
@@ -117,7 +117,7 @@ export const invalidations: Cases = {
     assert.equal(await a.clear(stage.key('nothing')), 0);
   },
 
-  async 'clear voids loads under way, and wakes their waiting readers'(stage) {
+  async 'clear voids the loads in flight, and wakes their waiting readers'(stage) {
     const [a, b] = await stage.clients(2);
     const [absent, there, other] = [stage.key('c:absent'), stage.key('c:there'), stage.key('d:other')];
     await a.put(there, 'old');
@@ -125,7 +125,7 @@ export const invalidations: Cases = {
     const tokens = new Map<string, string>();
     for (const key of [absent, there, other]) tokens.set(key, await a.lease(key));
     for (const key of [absent, there, other]) await b.read(key);
-    assert.equal(await b.clear(stage.key('c:')), 1, 'leases are no entries');
+    assert.equal(await b.clear(stage.key('c:')), 1, 'load leases are not entries');
     await b.hears('woken', absent);
     await b.hears('woken', there);
     for (const key of [absent, there]) {
@@ -134,7 +134,7 @@ export const invalidations: Cases = {
     assert.equal(await a.fill(other, String(tokens.get(other)), 'good'), true);
   },
 
-  async 'clear finds many keys, and without a prefix all'(stage) {
+  async 'clear deletes more keys than fit into one page, and deletes all keys if the prefix is empty'(stage) {
     const [a, b] = await stage.clients(2);
     const names = Array.from({ length: MANY }, (_, i) => `many:${i}`);
     await Promise.all(names.map((name) => a.put(stage.key(name), name)));

@@ -1,4 +1,4 @@
-/** Who loads, who waits, and how a load ends. */
+/** Tests which reader loads a key, which readers wait, and the ways in which a load can finish. */
 import assert from 'node:assert/strict';
 import { eventually } from '../harness/eventually.js';
 import type { Cases } from './conformance.js';
@@ -31,9 +31,12 @@ export const leases: Cases = {
       assert.deepEqual([answer.status, answer.value, answer.loadMs], ['hit', { name: 'Ada' }, 7]);
       assert.equal(answer.isThere, true);
       assert.equal(answer.valueBytes, 14);
-      assert.ok(answer.ms > 0 && answer.ms <= 30_000, 'until it is stale, not until it is gone');
+      assert.ok(
+        answer.ms > 0 && answer.ms <= 30_000,
+        'ms is the time until the value is stale, not until it expires',
+      );
     }
-    assert.equal(await loader.fill(key, load.token, 'again'), false, 'a token is good once');
+    assert.equal(await loader.fill(key, load.token, 'again'), false, 'a token can be used only once');
     assert.deepEqual(await loader.hit(key), { name: 'Ada' });
   },
 
@@ -55,7 +58,7 @@ export const leases: Cases = {
     assert.equal(await b.hit(key), 'new');
   },
 
-  async 'an entry expires after its lifetime'(stage) {
+  async 'an entry expires after its TTL'(stage) {
     const a = await stage.client();
     const key = stage.key();
     await a.put(key, 'short', { ttlMs: SHORT_MS, freshMs: SHORT_MS });
@@ -65,7 +68,7 @@ export const leases: Cases = {
     assert.deepEqual([answer.status, answer.isThere], ['load', false]);
   },
 
-  async 'an entry without a lifetime does not expire'(stage) {
+  async 'an entry without a TTL does not expire'(stage) {
     const a = await stage.client();
     const key = stage.key();
     const never = Number.POSITIVE_INFINITY;
@@ -84,7 +87,11 @@ export const leases: Cases = {
     assert.deepEqual([early.status, early.value, early.ms], ['refresh', 'old', 0]);
     assert.ok(early.token !== undefined);
     const second = await b.read(key, 'early');
-    assert.deepEqual([second.status, second.value], ['hit', 'old'], 'somebody does already');
+    assert.deepEqual(
+      [second.status, second.value],
+      ['hit', 'old'],
+      'another client is already refreshing it',
+    );
     assert.equal(await b.hit(key), 'old');
     assert.equal(await a.fill(key, early.token, 'new'), true);
     assert.equal(await b.hit(key), 'new');
@@ -92,7 +99,7 @@ export const leases: Cases = {
     assert.equal(missing.status, 'load');
   },
 
-  async "in mode 'look' a reader gets no lease and does not wait"(stage) {
+  async "in mode 'look' a reader gets no load lease and does not wait"(stage) {
     const [a, b] = await stage.clients(2);
     const key = stage.key();
     assert.equal((await a.read(key, 'look')).status, 'miss');
@@ -104,7 +111,7 @@ export const leases: Cases = {
     assert.equal(await a.markStale(key), true);
     const stale = await a.read(key, 'look');
     assert.deepEqual([stale.status, stale.value, stale.token, stale.leaseMs], ['stale', 1, undefined, 0]);
-    assert.equal((await b.read(key)).status, 'refresh', 'the lease was left');
+    assert.equal((await b.read(key)).status, 'refresh', 'the load lease is still available');
     assert.equal(a.count('woken', key), 0);
   },
 
@@ -119,9 +126,9 @@ export const leases: Cases = {
       const answer = await client.read(key);
       assert.deepEqual([answer.status, answer.error, answer.isThere], ['failed', 'no dätabase', false]);
     }
-    assert.equal(await a.fill(key, token, 'late'), false, 'the token went with it');
+    assert.equal(await a.fill(key, token, 'late'), false, 'the token is no longer valid');
     await b.put(key, 'old');
-    assert.equal(await b.hit(key), 'old', 'a write ends it');
+    assert.equal(await b.hit(key), 'old', 'a write clears the shared error');
     await b.markStale(key);
     const refresh = await a.lease(key);
     await a.fail(key, refresh, 'again', SHORT_MS);
@@ -129,10 +136,10 @@ export const leases: Cases = {
     assert.deepEqual([stale.status, stale.error, stale.value], ['failed', 'again', 'old']);
     assert.deepEqual([stale.isThere, stale.loadMs], [true, 7]);
     await stage.world.pass(SHORT_MS + 100);
-    assert.equal((await b.read(key)).status, 'refresh', 'its time is over');
+    assert.equal((await b.read(key)).status, 'refresh', 'the shared error has expired');
   },
 
-  async 'a lease that is given back without an error can be granted again'(stage) {
+  async 'a load lease that is released without an error can be granted again'(stage) {
     const [a, b] = await stage.clients(2);
     const key = stage.key();
     const token = await a.lease(key);
@@ -145,7 +152,7 @@ export const leases: Cases = {
     assert.equal(await b.fill(key, next, 1), true);
   },
 
-  async 'a lease lasts as long as it is renewed'(stage) {
+  async 'a load lease lasts as long as it is renewed'(stage) {
     const [a, b] = await stage.clients(2, { leaseMs: SHORT_MS });
     const key = stage.key();
     const token = await a.lease(key);
@@ -160,13 +167,13 @@ export const leases: Cases = {
     assert.equal(await a.renew(key, token), false);
     assert.equal(await a.fill(key, token, 'late'), false);
     const next = await b.read(key);
-    assert.equal(next.status, 'load', 'the next who asks loads');
+    assert.equal(next.status, 'load', 'the next reader gets the load lease');
     assert.equal(await b.fill(key, String(next.token), 'in time'), true);
     assert.equal(await a.renew(key, String(next.token)), false, 'nobody loads now');
     assert.equal(await a.hit(key), 'in time');
   },
 
-  async 'the leases of a closed client can be granted again'(stage) {
+  async 'the load leases of a closed client can be granted again'(stage) {
     const [a, b] = await stage.clients(2, { leaseMs: stage.traits.freesOnClose ? 60_000 : SHORT_MS });
     const key = stage.key();
     await a.lease(key);
@@ -177,7 +184,7 @@ export const leases: Cases = {
     await b.lease(key);
   },
 
-  async 'every waiting reader is woken, under many loads, failures and deletes at once'(stage) {
+  async 'every waiting reader is woken, even with many concurrent loads, failures and deletes'(stage) {
     const clients = await stage.clients(4);
     const key = stage.key();
     let loads = 0;
@@ -200,7 +207,7 @@ export const leases: Cases = {
     };
     for (let round = 0; round < 20; round++) {
       const values = await Promise.all(clients.flatMap((client) => [until(client), until(client)]));
-      assert.equal(new Set(values).size, 1, 'all have the one value');
+      assert.equal(new Set(values).size, 1, 'all readers have the same value');
       await (clients[round % 4] as EngineClient).remove(key);
     }
   },

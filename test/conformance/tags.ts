@@ -1,13 +1,13 @@
-/** Tags: deleted or expired at once, on all nodes, and fenced like deletes. */
+/** Tests that deleting or expiring a tag affects its values on all nodes, and voids their loads in flight. */
 import assert from 'node:assert/strict';
 import { randomUUID } from 'node:crypto';
 import type { Cases } from './conformance.js';
 import { DEADLINE_MS } from './world.js';
 
-/** Enough for all nodes of a world. */
+/** There are enough keys to reach every node. */
 const KEYS = Array.from({ length: 12 }, (_, i) => `tagged:${i}`);
 
-/** Worlds are used by several tests. */
+/** Returns a unique tag, because several tests share the same servers. */
 export const newTag = (): string => `tag:${randomUUID()}`;
 
 export const tags: Cases = {

@@ -1,4 +1,7 @@
-/** What a near cache relies on: after a read, each change by others is reported, in the order of the answers. */
+/**
+ * Tests what the near cache relies on: after a read, every change by another client is reported, and notifications keep
+ * their order relative to the answers.
+ */
 import assert from 'node:assert/strict';
 import type { Answer } from '#src/client/drivers/engine.js';
 import { eventually } from '../harness/eventually.js';
@@ -46,7 +49,7 @@ export const tracking: Cases = {
           await change(b, key, stage);
           await eventually(
             () => a.count('invalidated', key) > heard,
-            `${name} is told after ${way}, ${round}`,
+            `${name} is reported after ${way}, ${round}`,
           );
         }
       }
@@ -63,7 +66,7 @@ export const tracking: Cases = {
     await plain('FLUSHALL');
     await eventually(
       () => a.told.some(({ what, key: of }) => what === 'invalidated' && (of === undefined || of === key)),
-      'the flush is told',
+      'the flush is reported',
     );
   },
 
@@ -77,10 +80,8 @@ export const tracking: Cases = {
     assert.equal(a.count('invalidated'), 0);
   },
 
-  /** So a near cache that drops what is reported, and keeps values with a later ticket, never keeps an outdated one. */
-  async 'every answer that is not the newest state is followed by an invalidation, under many changes at once'(
-    stage,
-  ) {
+  /** This ensures that a near cache never keeps a stale value, as long as it drops reported keys and checks tickets. */
+  async 'every stale answer is followed by an invalidation, even with many concurrent changes'(stage) {
     const [reader, writer] = await stage.clients(2, { tracks: true });
     const key = stage.key();
     let written = 0;
@@ -96,7 +97,7 @@ export const tracking: Cases = {
         while (isWriting) answers.push(await reader.read(key, 'look'));
       };
       await Promise.all([write(), read(), read(), read()]);
-      // Reports from before this answer have arrived with it.
+      // Once this answer has arrived, so have all earlier invalidations.
       answers.push(await reader.read(key, 'look'));
       const told = reader.told.findLast(({ what }) => what === 'invalidated')?.at ?? 0;
       for (const { ticket, value } of answers) {

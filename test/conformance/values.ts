@@ -1,4 +1,4 @@
-/** Values and keys of all kinds, also those of other programs. */
+/** Tests all kinds of values and keys, including those written by other programs. */
 import assert from 'node:assert/strict';
 import type { Cases } from './conformance.js';
 import { payload } from './world.js';
@@ -71,7 +71,7 @@ export const values: Cases = {
     await a.put(key, null, { data: '', isAbsent: true });
     const absent = await b.read(key, 'early');
     assert.deepEqual([absent.status, absent.value], ['refresh', undefined]);
-    assert.equal(await b.fill(key, String(absent.token), null, { data: every }), true, 'the token is whole');
+    assert.equal(await b.fill(key, String(absent.token), null, { data: every }), true, 'the token is intact');
   },
 
   async 'large values are returned completely'(stage) {
@@ -88,7 +88,7 @@ export const values: Cases = {
     for (const key of [one, two]) await a.remove(key);
   },
 
-  async 'a key can be any text, also an empty one'(stage) {
+  async 'a key can be any string, even an empty one'(stage) {
     const [a, b] = await stage.clients(2, { tracks: true });
     const names = [
       'ä\u{1f426}',
@@ -116,7 +116,9 @@ export const values: Cases = {
     }
   },
 
-  async 'a value that another program has SET is fresh, and text if the serializer cannot decode it'(stage) {
+  async 'a value that another program has SET is fresh, and is returned as a string if the serializer cannot decode it'(
+    stage,
+  ) {
     const { plain } = stage.world;
     if (plain === undefined) return;
     const a = await stage.client();

@@ -133,7 +133,7 @@ describe('caches over a client that is there already', { skip }, () => {
       client.destroy();
     }
     assert.throws(() => over(client.legacy() as unknown as NodeRedisClient), {
-      message: /client comes from legacy\(\) of node-redis.*give the client itself/,
+      message: /client comes from legacy\(\) of node-redis.*Pass the original client/,
     });
   });
 
@@ -199,7 +199,7 @@ test('a client object that is connected to a Nuthatch node is refused, with the 
   try {
     for (const client of [ioredis, nodeRedis]) {
       const engine = createExistingClientDriver(client, options, host);
-      const error = { code: 'UNSUPPORTED_SERVER', message: /give createCache its URL/ };
+      const error = { code: 'UNSUPPORTED_SERVER', message: /pass its URL to createCache/ };
       await assert.rejects(engine.ready(), error);
       await assert.rejects(engine.read('k', 'lease', DEADLINE_MS, returnAnswer), error);
       engine.close();
@@ -309,14 +309,22 @@ describe('client objects that the application passes', { skip }, () => {
   test('unsupported clients and options are refused, with an alternative', () => {
     const lazy = { lazyConnect: true };
     const refused: [client: unknown, tracks: boolean, problem: RegExp][] = [
-      [new Redis(lazy), true, /a near cache needs a connection of its own.*give a URL/],
-      [new Redis({ ...lazy, stringNumbers: true }), false, /option stringNumbers.*make it without/],
-      [new Redis({ ...lazy, role: 'slave' }), false, /replicas take no writes; give one without/],
-      [createClientPool(), false, /a pool of node-redis.*give a client of createClient/],
-      [{}, false, /not one of ioredis, iovalkey, node-redis or @valkey/],
-      [null, false, /client is null; give/],
-      [undefined, false, /client is undefined; give/],
-      ['redis://:secret@localhost', false, /^client is a string; give .* or a URL as url\.$/],
+      [new Redis(lazy), true, /A near cache needs its own connection.*Pass a URL/],
+      [new Redis({ ...lazy, stringNumbers: true }), false, /option stringNumbers.*Create the client without/],
+      [
+        new Redis({ ...lazy, role: 'slave' }),
+        false,
+        /replicas do not accept writes\. Create the client without/,
+      ],
+      [createClientPool(), false, /a node-redis pool.*Pass a client from createClient/],
+      [{}, false, /not recognized\. Pass a client from ioredis, iovalkey, node-redis or @valkey/],
+      [null, false, /client must come from .*, but is null\./],
+      [undefined, false, /client must come from .*, but is undefined\./],
+      [
+        'redis://:secret@localhost',
+        false,
+        /^The Redis client must .*, but is a string\. To connect to a URL, use the url option\.$/,
+      ],
     ];
     for (const [client, tracks, problem] of refused) {
       const make = (): Engine =>

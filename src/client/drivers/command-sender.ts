@@ -2,16 +2,16 @@ import type { Reply } from '../../resp/index.js';
 import type { Argument } from '../connection/command-encoder.js';
 import type { CallOptions } from '../connection/connection.js';
 
-/** A `Connection`, or a client of another library. Answers come in the order of the commands. */
+/** Sends commands to a server, through a `Connection` or another library's client. Replies arrive in command order. */
 export interface CommandSender {
   call<B = Uint8Array, R = Reply<B>>(args: readonly Argument[], options?: CallOptions<B, R>): Promise<R>;
-  /** Only if it calls a whole cluster: the primaries that may have keys with this prefix. */
+  /** Lists the primaries that may hold keys with this prefix. Only a sender that serves a whole cluster has it. */
   readonly primaries?: ((prefix: string, deadlineMs: number) => Promise<Primaries>) | undefined;
 }
 
 export interface Primaries {
-  /** One for each primary, which sends only SCAN. */
+  /** One sender for each primary. These senders accept only SCAN. */
   readonly callers: readonly CommandSender[];
-  /** Whether keys may have moved between primaries since. */
+  /** Resolves to true if keys may have moved between the primaries since they were listed. */
   haveMoved(deadlineMs: number): Promise<boolean>;
 }

@@ -11,7 +11,7 @@ import { deleteByPrefix } from './delete-by-prefix.js';
 const PAGE_MS = 100;
 const DEADLINE_MS = 1_000;
 
-/** A server that answers each SCAN with one key, after PAGE_MS. */
+/** A server that replies to each SCAN with one key, after PAGE_MS. */
 class Server implements CommandSender {
   readonly keys: string[];
   readonly cursors: number[] = [];
@@ -43,7 +43,7 @@ function clear(world: CacheWorld, caller: CommandSender, deleted: string[] = [])
   return deleteByPrefix(caller, { prefix: '', deadlineMs: DEADLINE_MS, time: world.time, remove });
 }
 
-/** The connection is lost after five pages, for `outageMs`. */
+/** Makes the connection fail for `outageMs` after five pages. */
 async function interrupted(outageMs: number, runIds: readonly (string | undefined)[]) {
   const world = new CacheWorld();
   const server = new Server(world, 10);
@@ -72,7 +72,7 @@ test('a scan continues from its cursor after a lost connection', async () => {
   assert.deepEqual(cursors, [0, 1, 2, 3, 4, 5, 6, 7, 8, 9]);
 });
 
-test('a scan fails if it cannot be sure that the same process answers', async () => {
+test('a scan fails if it cannot be sure that the same server process is replying', async () => {
   for (const runIds of [
     ['first', 'second'],
     [undefined, undefined],
@@ -83,7 +83,7 @@ test('a scan fails if it cannot be sure that the same process answers', async ()
   }
 });
 
-test('a scan fails after its deadline without progress', async () => {
+test('a scan fails if it makes no progress for the length of its deadline', async () => {
   assert.equal((await interrupted(2 * DEADLINE_MS, ['first', 'first'])).code, 'CONNECTION_LOST');
 });
 
@@ -101,7 +101,7 @@ test('the primaries of a cluster are scanned in parallel', async () => {
   assert.equal(await read(world, clear(world, cluster), 5 * PAGE_MS), 15);
 });
 
-test('a key is found although it moves to a primary that was already scanned', async () => {
+test('a key is found even if it moves to a primary that was already scanned', async () => {
   const world = new CacheWorld();
   const servers = [new Server(world, 0), new Server(world, 0)];
   const deleted: string[] = [];

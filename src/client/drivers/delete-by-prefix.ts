@@ -1,10 +1,10 @@
 /**
- * Deletes the keys with a prefix, one page of SCAN after another. Keys that exist during the whole scan are certainly
- * deleted, and newer ones may be.
+ * Deletes all keys that start with a prefix, one page of SCAN at a time. A key that exists throughout the scan is
+ * always deleted. A key that is created during the scan may or may not be.
  *
  * The deadline applies to each page, so a scan of any length finishes as long as the server makes progress. A page that
- * gets no answer is retried from the same cursor. A cursor means nothing to another process, so the scan fails instead if
- * the server has restarted or was replaced meanwhile, and the caller starts again.
+ * receives no reply is retried from the same cursor. However, a cursor is valid only in the server process that issued
+ * it. If the server has restarted or been replaced in the meantime, the scan fails and the caller starts over.
  */
 import { bulkBytes, type Reply } from '../../resp/index.js';
 import { isOverloaded } from '../batch/backpressure.js';
@@ -16,9 +16,9 @@ import { pause, type TimeSource } from '../time.js';
 import type { CommandSender } from './command-sender.js';
 import { leftMs } from './left-ms.js';
 
-/** A server looks at this many keys at once, in a fraction of a millisecond. */
+/** The number of keys that the server examines for one page, which takes it a fraction of a millisecond. */
 const PAGE_KEYS = 1_000;
-/** A call with a longer deadline would keep the connection from noticing that its server hangs. */
+/** The longest deadline of a single command. A longer one would keep the connection from noticing a hung server. */
 const MAX_CALL_MS = 5_000;
 const RETRY_MS = 50;
 const OVERLOADED_RETRY_MS = 1;
@@ -33,7 +33,7 @@ export interface PrefixDeletion {
   remove(keys: Uint8Array[], deadlineMs: number): Promise<number>[];
 }
 
-/** Resolves to the number of deleted entries. Over the client of a cluster, all primaries are scanned in parallel. */
+/** Resolves to the number of deleted entries. With a cluster client, all primaries are scanned in parallel. */
 export async function deleteByPrefix(caller: CommandSender, deletion: PrefixDeletion): Promise<number> {
   if (caller.primaries === undefined) return new Scan(caller, deletion).run();
   const callMs = callDeadline(deletion.deadlineMs);
@@ -43,12 +43,13 @@ export async function deleteByPrefix(caller: CommandSender, deletion: PrefixDele
   };
   const primaries = await caller.primaries(deletion.prefix, callMs);
   const deleted = await scanAll(primaries.callers);
-  // A key may have moved to a part of another primary that was already scanned. It rarely moves twice.
+  // A key may have moved to a part of another primary that was already scanned. Keys rarely move twice in a row, so one
+  // more scan is enough.
   if (!(await primaries.haveMoved(callMs))) return deleted;
   return deleted + (await scanAll((await caller.primaries(deletion.prefix, callMs)).callers));
 }
 
-/** The deadline for one command of a scan. */
+/** Returns the deadline for one command of a scan. */
 export function callDeadline(pageMs: number): number {
   return Math.min(pageMs, MAX_CALL_MS);
 }
@@ -59,7 +60,7 @@ class Scan {
   #cursor = START;
   #deleted = 0;
   #endMs = 0;
-  /** The process that the cursor belongs to. It is only asked for if there is more than one page. */
+  /** The run ID of the server process that issued the cursor. It is requested only if there is more than one page. */
   #runId: Promise<string | undefined> | undefined;
 
   constructor(caller: CommandSender, deletion: PrefixDeletion) {
@@ -77,7 +78,7 @@ class Scan {
 
   async #deletePageWithRetries(): Promise<void> {
     const { time } = this.#deletion;
-    /** The failure after which another server may be answering. */
+    /** The most recent failure after which a different server process may be answering. */
     let interruption: unknown;
     for (;;) {
       try {
@@ -129,5 +130,5 @@ function pageOf(reply: Reply): { cursor: string; keys: Uint8Array[] } {
       return { cursor: Buffer.from(cursor).toString('latin1'), keys: keys as Uint8Array[] };
     }
   }
-  throw new ClientError('PROTOCOL', 'SCAN was not answered with a cursor and keys');
+  throw new ClientError('PROTOCOL', 'The reply to SCAN does not consist of a cursor and a list of keys.');
 }

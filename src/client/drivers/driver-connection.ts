@@ -1,16 +1,19 @@
 /**
- * The connection of an engine, and what it reports to the engine's host:
+ * Opens the connection of a driver, and translates what happens on it into calls of the `EngineListener`:
  *
- *   ready       reachable; with `tracks` the heartbeat starts, and the server is sound from now on
- *   answered    sound up to the time when the heartbeat was sent, since earlier pushes have arrived
- *   lapsed      unsound: the server is silent, and pushes may be late
- *   broken      unreachable, and unsound: pushes are lost
- *   push        `invalidate [keys]`: invalidated; anything else is for the engine
+ *   the connection is ready    The node is reachable. With `tracks`, it is trusted and the heartbeat starts.
+ *   a heartbeat is answered    The node is trusted up to the time of sending, since all earlier pushes have arrived.
+ *   the heartbeat lapses       The node is untrusted, because the server is silent and pushes may be late.
+ *   the connection breaks      The node is unreachable. It is also untrusted, because pushes are being lost.
+ *   a push arrives             The keys of an `invalidate` push are invalidated. The driver handles all other pushes.
  *
- * Nuthatch answers the heartbeat with the number of its pushes; if fewer or more have arrived, the node is unsound.
- * Cluster nodes without a write lease answer nil, and are unsound because others may change their keys. If the node
- * grants read leases, it is sound with the first of them, and never lapses: near values are hidden when a lease is over.
- * Without `tracks`, leases begin on demand: drivers/nuthatch/read-lease-heartbeat.ts.
+ * A Nuthatch node answers the heartbeat with the number of invalidations that it has pushed. If a different number has
+ * arrived, the node is untrusted. A cluster node without a write lease answers nil. It is untrusted too, because
+ * another node may be changing its keys.
+ *
+ * A node that grants read leases is trusted from the first read lease on, and its heartbeat never lapses. Instead, the
+ * near cache stops serving the node's values when the read lease expires. Without `tracks`, read leases are requested
+ * on demand (see nuthatch/read-lease-heartbeat.ts).
  */
 import type { Reply } from '../../resp/index.js';
 import type { Argument } from '../connection/command-encoder.js';
@@ -20,27 +23,30 @@ import { type ConnectionOptions, connectionDefaults, serverText } from '../conne
 import { hostTime } from '../time.js';
 import { type EngineListener, type EngineOptions, mayUseNearCache } from './engine.js';
 import { Heartbeat } from './heartbeat.js';
-import { type LeaseReports, ReadLeaseHeartbeat } from './nuthatch/read-lease-heartbeat.js';
+import { ReadLeaseHeartbeat, type ReadLeaseListener } from './nuthatch/read-lease-heartbeat.js';
 
 export type DriverServer = Omit<ConnectionOptions, 'setup' | 'onPush' | 'onEvent'>;
 
-export interface EngineConnectionNeeds {
+export interface DriverConnectionOptions {
   readonly setup: readonly (readonly Argument[])[];
   /** See `ConnectionOptions`. */
   readonly optionalSetup?: readonly (readonly Argument[])[];
-  /** Given if the server may grant read leases: the command that turns on invalidations for a lease on demand. */
+  /** The command that enables invalidations for an on-demand read lease. Set it if the server may grant read leases. */
   readonly tracking?: readonly Argument[];
-  /** Called for an invalidation after the host. */
-  readonly pushed: (items: readonly Reply<string>[]) => void;
-  /** Command of the heartbeat, which answers the number of invalidations sent on this connection; nil: unknown. */
+  /** Receives the server's pushes. For an invalidation, it is called after the listener. */
+  readonly onPush: (items: readonly Reply<string>[]) => void;
+  /**
+   * The heartbeat command. A numeric reply is the number of invalidations sent on this connection, and nil means that
+   * the number is unknown.
+   */
   readonly heartbeat: readonly Argument[];
-  /** Whether the answer shows a change without an invalidation. Default: never. */
+  /** Returns true if the reply to a heartbeat reveals a change for which no invalidation was sent. */
   readonly hasMissed?: (reply: Reply<unknown> | undefined) => boolean;
-  /** Whether this connection has caused the invalidation itself. Default: never. */
+  /** Returns true if this connection caused the invalidation itself, in which case it is ignored. */
   readonly isOwn?: (keys: Reply<string> | undefined) => boolean;
 }
 
-export interface EngineConnection {
+export interface DriverConnection {
   readonly connection: Connection;
   readonly leases: ReadLeaseHeartbeat;
 }
@@ -48,9 +54,9 @@ export interface EngineConnection {
 export function openDriverConnection(
   server: DriverServer,
   options: EngineOptions,
-  host: EngineListener,
-  needs: EngineConnectionNeeds,
-): EngineConnection {
+  listener: EngineListener,
+  needs: DriverConnectionOptions,
+): DriverConnection {
   const { tracks, node = 0 } = options;
   const isOnDemand = !tracks && needs.tracking !== undefined && mayUseNearCache(options);
   const time = server.time ?? hostTime;
@@ -59,26 +65,26 @@ export function openDriverConnection(
     heartbeat.stop();
     leases.stop();
     if (event.kind === 'ready') {
-      if (isOnDemand) host.onReadLeasesOffered?.(true, node);
+      if (isOnDemand) listener.onReadLeasesOffered?.(true, node);
       if (isOnDemand || (tracks && needs.tracking !== undefined)) leases.start();
       else if (tracks) startUnleased();
-      host.onReachability(undefined, node, addressOf(server));
+      listener.onReachability(undefined, node, addressOf(server));
     } else if (event.kind === 'broken') {
       pushes = 0;
-      if ((tracks || isOnDemand) && event.wasReady) host.onUntrusted(node);
-      host.onReachability(event.error, node, addressOf(server));
+      if ((tracks || isOnDemand) && event.wasReady) listener.onUntrusted(node);
+      listener.onReachability(event.error, node, addressOf(server));
     }
   };
   const onPush = (items: Reply<string>[]): void => {
     if ((tracks || isOnDemand) && items[0] === 'invalidate') {
       pushes++;
       if (needs.isOwn?.(items[1]) === true) return;
-      tellInvalidated(items[1], (key) => host.onInvalidated(key, node));
+      tellInvalidated(items[1], (key) => listener.onInvalidated(key, node));
       leases.pushed();
     }
-    needs.pushed(items);
+    needs.onPush(items);
   };
-  const onReached = (): void => host.onSocketConnected?.();
+  const onReached = (): void => listener.onSocketConnected?.();
   const { setup, optionalSetup = [] } = needs;
   const connection = new Connection({ ...server, setup, optionalSetup, onReached, onEvent, onPush });
   const heartbeat = new Heartbeat(connection, time, {
@@ -86,39 +92,45 @@ export function openDriverConnection(
     answered: (reply, sentMs) => {
       if (typeof reply === 'number' && reply !== pushes) {
         pushes = reply;
-        host.onUntrusted(node);
+        listener.onUntrusted(node);
       }
-      if (needs.hasMissed?.(reply) === true) host.onUntrusted(node);
-      if (reply === null) host.onUntrusted(node);
-      else host.onTrusted(sentMs, node);
+      if (needs.hasMissed?.(reply) === true) listener.onUntrusted(node);
+      if (reply === null) listener.onUntrusted(node);
+      else listener.onTrusted(sentMs, node);
     },
-    lapsed: () => host.onUntrusted(node),
+    lapsed: () => listener.onUntrusted(node),
   });
   const startUnleased = (): void => {
     heartbeat.start();
-    host.onTrusted(time.now(), node);
+    listener.onTrusted(time.now(), node);
   };
-  const reports: LeaseReports = {
-    granted: (sentMs, untilMs) => host.onTrusted(sentMs, node, untilMs),
-    lost: () => host.onUntrusted(node),
-    refused: () => {
-      if (isOnDemand) host.onReadLeasesOffered?.(false, node);
+  const reports: ReadLeaseListener = {
+    onGranted: (sentMs, untilMs) => listener.onTrusted(sentMs, node, untilMs),
+    onLost: () => listener.onUntrusted(node),
+    onRefused: () => {
+      if (isOnDemand) listener.onReadLeasesOffered?.(false, node);
       else startUnleased();
     },
-    takeNearReads: (most) => host.takeNearReads?.(node, most) ?? [],
+    takeNearReads: (most) => listener.takeNearReads?.(node, most) ?? [],
   };
   const leases = new ReadLeaseHeartbeat(connection, time, reports, isOnDemand ? needs.tracking : undefined);
   connection.connect();
   return { connection, leases };
 }
 
-/** nil stands for all keys. */
-export function tellInvalidated(keys: Reply<string> | undefined, told: (key?: string) => void): void {
-  if (!Array.isArray(keys)) told(undefined);
-  else for (const key of keys) told(String(key));
+/**
+ * Calls `onKey` for each key of an `invalidate` push. If the push names no keys, which means that all keys have
+ * changed, it calls `onKey` once with undefined.
+ */
+export function tellInvalidated(keys: Reply<string> | undefined, onKey: (key?: string) => void): void {
+  if (!Array.isArray(keys)) onKey(undefined);
+  else for (const key of keys) onKey(String(key));
 }
 
-/** For messages, and for the ring: "10.0.0.1:6379", "[::1]:6379", "/run/redis.sock", or a group of Sentinels. */
+/**
+ * Returns the name of a server as used in messages and on the hash ring: "10.0.0.1:6379", "[::1]:6379",
+ * "/run/redis.sock", or the name of a Sentinel group.
+ */
 export function addressOf({
   host = connectionDefaults.host,
   port = connectionDefaults.port,

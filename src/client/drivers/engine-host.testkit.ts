@@ -1,4 +1,4 @@
-/** An EngineListener that records its calls as text in `told`, except for the frequent ones of `sound`. */
+/** An EngineListener that records its calls as strings. The frequent calls of `onTrusted` go to a separate list. */
 import type { EngineListener } from './engine.js';
 
 export function notingHost(told: string[], sinceMs: number[] = []): EngineListener {

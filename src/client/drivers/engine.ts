@@ -1,15 +1,18 @@
 /**
- * The interface between a cache and its storage: a Nuthatch node or cluster, a Redis or Valkey server, or memory.
+ * The engine is the interface between a cache and its storage, which can be a Nuthatch node or cluster, a Redis or
+ * Valkey server, or memory. A driver implements it for one server, and a router implements it for several.
  *
- * An engine may have several nodes, numbered from 0. Answers and reports name the node, since the near cache needs it.
+ * The nodes of an engine are numbered from 0. Every answer and notification carries the number of its node, because the
+ * near cache decides for each node whether it can be trusted.
  *
- * All engines guarantee, and one test suite checks:
- * - Of all readers of a missing or stale key, one gets the lease. Its fill is accepted only if the key was neither
- *   deleted nor written since; expiry and eviction do not count. See docs/protocol.md.
- * - Readers that were answered `wait` or `stale` are woken when that load has ended, or when its lease expires.
- * - Times are those of the server; only durations are sent.
- * - Calls settle within their deadline, with a ClientError if they fail. Only reads are repeated if they may have been
- *   executed. Leases that are granted too late are given back.
+ * Every engine gives the following guarantees, which test/conformance checks:
+ * - When several clients read a missing or stale key, exactly one is granted the load lease. Its fill is accepted only
+ *   if the key has not been deleted or written since. Expiry and eviction do not count as changes. See
+ *   docs/protocol.md.
+ * - A reader that received `wait` or `stale` is notified when the other load finishes or its load lease expires.
+ * - Only durations are sent to the server. Points in time always come from the server's own clock.
+ * - Every call settles within its deadline, and rejects with a ClientError if it fails. A call that may have been
+ *   executed is retried only if it is a read. A load lease that is granted after the deadline is released.
  */
 
 import { ClientError, ReplyFailure } from '../errors.js';
@@ -20,14 +23,15 @@ import type { Answer } from './answer.js';
 
 export type { Answer, AnswerStatus } from './answer.js';
 
-/** Converts the outcome of a read to the result of its promise, which saves a second promise. */
+/** Turns the outcome of a read into the result of its promise. Compared with `then`, this saves a promise per read. */
 export interface ReadHandler<R> {
-  /** Called in the order of the stream, before later pushes are handled. What it throws goes to `failed`. */
+  /** Called as soon as the reply has been read, before any later push is handled. If it throws, `onError` is called. */
   onAnswer(answer: Answer): R | Promise<R>;
-  /** Called later. What it throws rejects the promise. */
+  /** Called asynchronously if the read fails. If it throws, the promise of the read rejects. */
   onError(error: unknown): R | Promise<R>;
 }
 
+/** A handler that makes a read resolve to the answer itself. */
 export const returnAnswer: ReadHandler<Answer> = {
   onAnswer: (answer) => answer,
   onError: (error) => {
@@ -35,88 +39,129 @@ export const returnAnswer: ReadHandler<Answer> = {
   },
 };
 
-/** For answers that do not come from a stream. */
-export function handleRead<R>(promise: Promise<Answer>, reading: ReadHandler<R>): Promise<R> {
-  return promise.then((answer) => reading.onAnswer(answer)).catch((error) => reading.onError(error));
+/** Passes the outcome of a promise to a handler. It is meant for answers that do not come from a connection. */
+export function handleRead<R>(promise: Promise<Answer>, handler: ReadHandler<R>): Promise<R> {
+  return promise.then((answer) => handler.onAnswer(answer)).catch((error) => handler.onError(error));
 }
 
+/** An entry to be stored. */
 export interface Payload {
+  /** The serialized value. */
   readonly data: string | Uint8Array;
+  /** The time until the entry is removed, including the period in which it is stale. */
   readonly ttlMs: number;
-  /** Ms until it becomes stale, at most `ttlMs`. */
+  /** The time until the entry becomes stale. It is at most `ttlMs`. */
   readonly freshMs: number;
+  /** How long the load took. Readers use it to decide when to refresh early. */
   readonly loadMs: number;
-  /** Whether the entry records that nothing was found. */
+  /** True if the entry records that the loader found nothing. */
   readonly isAbsent: boolean;
-  /** As `tagName` makes them. */
+  /** The tags of the entry, in the form that `tagName` returns. */
   readonly tags?: readonly string[] | undefined;
 }
 
+/** The options of `Engine.increment`. */
 export interface CounterOptions {
-  /** The tags of a new counter, as `tagName` makes them. */
+  /** The tags that a new counter receives, in the form that `tagName` returns. */
   readonly tags?: readonly string[] | undefined;
-  /** The serializer does not store integers as decimal digits, so values that a cache has stored are refused. */
+  /**
+   * True if the serializer does not write integers as decimal digits. A value that a cache has stored then cannot be
+   * incremented, unless it matches `decoded`.
+   */
   readonly isEncoded?: boolean;
-  /** The exception: if the key has this value, it counts as this integer. */
+  /** A stored value that the client has already decoded. If the key still holds `data`, it counts as `value`. */
   readonly decoded?: { readonly data: string | Uint8Array; readonly value: number } | undefined;
 }
 
-/** For early refreshes, in ms. Nobody awaits them, so their process may be frozen meanwhile. Renewals are longer. */
+/**
+ * The initial duration of the load lease for an early refresh. It is short because nobody awaits an early refresh, so a
+ * serverless platform may freeze the process in the middle of it. Renewals last for the usual duration.
+ */
 export const EARLY_LEASE_MS = 1_000;
 
-/** The ticket of an answer that must not be kept near, since changes of its key are not reported. */
+/**
+ * The ticket of an answer that must not enter the near cache, because the server will not report changes of its key.
+ */
 export const UNTRACKED = -1;
 
+/** Determines whether a read requests the load lease. */
 export type ReadMode =
-  /** Ask for the lease if there is no fresh value. */
+  /** Requests the load lease if there is no fresh value. */
   | 'lease'
-  /** Ask for the lease even if there is one, for at most `EARLY_LEASE_MS`. */
+  /** Requests the load lease even if there is a fresh value, for at most `EARLY_LEASE_MS`. */
   | 'early'
-  /** Do not ask for a lease. */
+  /** Never requests the load lease. */
   | 'look'
-  /** As `look`, for a hot key on a replica of a Nuthatch cluster. Only a hit without `staleMs` is current. */
+  /**
+   * Reads a hot key from a replica in a Nuthatch cluster, without requesting the load lease. The answer is up to date
+   * only if it is a hit without `staleMs`.
+   */
   | 'copy';
 
-/** What an engine reports to the cache. All methods are called synchronously, in the order of the stream of answers. */
+/**
+ * Receives the notifications of an engine. All methods are called synchronously, in the order in which the replies and
+ * pushes arrive from the server.
+ */
 export interface EngineListener {
-  /** The load that a reader waits for has ended. */
+  /** Called when a load that a reader is waiting for has finished. */
   onLoadFinished(key: string): void;
-  /** Another client has changed the key, or (undefined) any key of the node may have changed. Only with `tracks`. */
+  /**
+   * Called when another client has changed a key. If `key` is undefined, any key of the node may have changed. It
+   * requires `tracks`.
+   */
   onInvalidated(key: string | undefined, node: number): void;
-  /** Invalidations of this node may have been lost: keep nothing of it near until `sound`. Only with `tracks`. */
+  /**
+   * Called when invalidations from a node may have been lost. The near cache must not keep values of that node until
+   * `onTrusted` is called. It requires `tracks`.
+   */
   onUntrusted(node: number): void;
   /**
-   * All changes on this node before `sinceMs`, on the engine's clock, were reported. Only with `tracks`. `leasedUntilMs`:
-   * the node waits for this process with deletes until then, on the `leaseClock`, and near values may not be served
-   * later. Undefined: it grants no read leases.
+   * Called when all changes that were made on a node before a certain time have been reported. It requires `tracks`.
+   *
+   * @param sinceMs That time, on the engine's clock.
+   * @param leasedUntilMs The end of the read lease, on the `leaseClock`. Until then, the node holds back its replies to
+   *   deletes until this process has confirmed them. Afterwards, the near cache must not serve the node's values. It is
+   *   undefined if the node grants no read leases.
    */
   onTrusted(sinceMs: number, node: number, leasedUntilMs?: number): void;
   /**
-   * Whether the node grants read leases to those who want to keep a value. Only without `tracks`, and with `isKeptNear`.
+   * Reports whether a node grants read leases on demand. It is called only if `isKeptNear` is set and `tracks` is not.
    */
   onReadLeasesOffered?(isOffered: boolean, node: number): void;
-  /** The server does not report changes. Nothing of it is kept near until the next connection. Only with `tracks`. */
+  /**
+   * Called when a server refuses to report changes. None of its values enter the near cache until the next connection.
+   * It requires `tracks`.
+   */
   onTrackingRefused?(error: ClientError, node: number): void;
-  /** The reads or the writes of this key keep a server busy. `server`: HOST:PORT. */
+  /** Called when the reads or the writes of a single key are keeping a server busy. `server` is given as HOST:PORT. */
   onBusyKey?(key: string, by: 'reads' | 'writes', server: string): void;
-  /** Called when an answer is read. */
+  /**
+   * Called at the moment when an answer is read. It returns a ticket, which the near cache later uses to check whether
+   * the key has been invalidated since.
+   */
   drawTicket(node: number): number;
-  /** The near reads of at most `most` keys of this node since the last call. The most read first. */
+  /**
+   * Returns how often the node's keys were read from the near cache since the previous call. The list has at most
+   * `most` keys, starting with the one that was read most often.
+   */
   takeNearReads?(node: number, most: number): readonly [key: string, reads: number][];
   /** Calls can go to this engine from now on, instead of the one that reports it. It is not to be closed. */
   redirected?(engine: Engine): void;
   /**
-   * Nodes with this home (see `homeOf`) can be reached (undefined), or not. Called for each attempt. `server`:
-   * HOST:PORT; undefined: all with this home.
+   * Called after each attempt to connect.
+   *
+   * @param problem The reason why the server is unreachable, or undefined if it is reachable.
+   * @param home The home of the affected nodes (see `Engine.homeOf`).
+   * @param server The server as HOST:PORT. If it is undefined, the report applies to all servers of that home.
    */
   onReachability(problem: Error | undefined, home: number, server?: string): void;
-  /** A server has accepted a connection, which is not ready yet. */
+  /** Called when a server has accepted a connection, before the handshake. */
   onSocketConnected?(): void;
 }
 
 const ignore = (): void => {};
 
-/** Ignores all reports. */
+/** A listener that ignores all notifications. */
 export const silentListener: EngineListener = Object.freeze({
   onLoadFinished: ignore,
   onInvalidated: ignore,
@@ -126,82 +171,115 @@ export const silentListener: EngineListener = Object.freeze({
   onReachability: ignore,
 });
 
-/** For an engine within another one, which handles `reachable` itself. */
+/** Creates the listener for an engine that is wrapped by another one. It forwards everything except reachability. */
 export function forwardingListener(
-  host: EngineListener,
-  reachable: EngineListener['onReachability'],
+  listener: EngineListener,
+  onReachability: EngineListener['onReachability'],
 ): EngineListener {
   return {
-    onLoadFinished: (key) => host.onLoadFinished(key),
-    onInvalidated: (key, node) => host.onInvalidated(key, node),
-    onUntrusted: (node) => host.onUntrusted(node),
-    onTrusted: (sinceMs, node, leasedUntilMs) => host.onTrusted(sinceMs, node, leasedUntilMs),
-    onReadLeasesOffered: (isOffered, node) => host.onReadLeasesOffered?.(isOffered, node),
-    onTrackingRefused: (error, node) => host.onTrackingRefused?.(error, node),
-    onBusyKey: (key, by, server) => host.onBusyKey?.(key, by, server),
-    drawTicket: (node) => host.drawTicket(node),
-    takeNearReads: (node, most) => host.takeNearReads?.(node, most) ?? [],
-    onSocketConnected: () => host.onSocketConnected?.(),
-    onReachability: reachable,
+    onLoadFinished: (key) => listener.onLoadFinished(key),
+    onInvalidated: (key, node) => listener.onInvalidated(key, node),
+    onUntrusted: (node) => listener.onUntrusted(node),
+    onTrusted: (sinceMs, node, leasedUntilMs) => listener.onTrusted(sinceMs, node, leasedUntilMs),
+    onReadLeasesOffered: (isOffered, node) => listener.onReadLeasesOffered?.(isOffered, node),
+    onTrackingRefused: (error, node) => listener.onTrackingRefused?.(error, node),
+    onBusyKey: (key, by, server) => listener.onBusyKey?.(key, by, server),
+    drawTicket: (node) => listener.drawTicket(node),
+    takeNearReads: (node, most) => listener.takeNearReads?.(node, most) ?? [],
+    onSocketConnected: () => listener.onSocketConnected?.(),
+    onReachability,
   };
 }
 
-/** Nodes are given as HOST:PORT. */
+/**
+ * The location of a key in a cluster, as reported by `cache.explain()`. Nodes are given as HOST:PORT.
+ *
+ * @example
+ * const { place } = await cache.explain('user:42');
+ * console.log(place?.slot, place?.primary);
+ */
 export interface KeyPlace {
+  /** The hash slot of the key, from 0 to 16383. */
   readonly slot: number;
+  /** The number of the shard that owns the slot. */
   readonly shard: number;
+  /** The epoch of the shard. In a Nuthatch cluster, it increases whenever the shard gets a new primary. */
   readonly epoch: number;
-  /** Undefined while the shard has no primary. */
+  /** The primary of the shard, or undefined while the shard has none. */
   readonly primary: string | undefined;
-  /** In the order in which a read would try them. */
+  /** The nodes that can serve a read of the key, in the order in which they would be tried. */
   readonly readers: readonly string[];
 }
 
-/** Counts are since the start. */
+/**
+ * The client's view of a cluster, as reported by `cache.stats().cluster`. The counters start at 0 when the cache is
+ * created.
+ *
+ * @example
+ * const { cluster } = cache.stats();
+ * if (cluster !== undefined && cluster.away.length > 0) console.warn('Unreachable nodes:', cluster.away);
+ */
 export interface ClusterStats {
-  /** Empty for Redis and Valkey. */
+  /** The ID of a Nuthatch cluster. It is an empty string for Redis and Valkey. */
   readonly clusterId: string;
-  /** For Redis and Valkey: how many topologies this client has read. */
+  /** The version of the topology. For Redis and Valkey, it is the number of topologies that this client has read. */
   readonly version: number;
+  /** The number of shards. */
   readonly shards: number;
-  /** HOST:PORT of each node with data. */
+  /** The nodes that hold data, as HOST:PORT. */
   readonly nodes: readonly string[];
+  /** The nodes that this client cannot reach at the moment, as HOST:PORT. */
   readonly away: readonly string[];
-  /** Topologies after the first. */
+  /** The number of times that the client has seen the topology change. */
   readonly changes: number;
+  /** The number of MOVED and ASK redirections that the client has received. */
   readonly redirections: number;
-  /** Hits that were not read from a primary with a write lease. */
+  /** The number of hits that came from a replica, or from a primary without a write lease. These may be stale. */
   readonly unleasedHits: number;
-  /** For how many ms the oldest of these may have lacked acknowledged changes. Infinity: unknown, as for replicas of Redis. */
+  /**
+   * How far the stalest of the `unleasedHits` may have lagged behind acknowledged changes, in milliseconds. It is
+   * Infinity if the lag is unknown, as it is for Redis replicas.
+   */
   readonly largestStaleMs: number;
 }
 
+/** Information about the cluster behind an engine. Both methods return undefined until the topology is known. */
 export interface EngineCluster {
   stats(): ClusterStats | undefined;
   placeOf(key: string): KeyPlace | undefined;
 }
 
+/** The interface between a cache and its storage. Each `deadlineMs` is a duration that starts with the call. */
 export interface Engine {
-  /** For messages, such as "nuthatch 0.1.0 at 127.0.0.1:6379". */
+  /** Describes the storage in messages, for example "nuthatch 0.1.0 at 127.0.0.1:6379". */
   readonly description: string;
+  /** Present only if the storage is a cluster. */
   readonly cluster?: EngineCluster | undefined;
+  /** Returns the number of the node that currently serves a key. */
   nodeOf(key: string): number;
-  /** Identifies the key's pending invalidations. Unlike `nodeOf` it never changes, even if the key moves. */
+  /**
+   * Returns the home of a key, which is the number of the queue that holds its pending invalidations. Unlike the result
+   * of `nodeOf`, it stays the same when the key moves to another node.
+   */
   homeOf(key: string): number;
-  /** Resolves when the first call can be made. Rejects if that is not possible in time. */
+  /** Resolves when the engine can accept calls, and rejects if it does not get ready in time. */
   ready(): Promise<void>;
 
-  read<R>(key: string, mode: ReadMode, deadlineMs: number, reading: ReadHandler<R>): Promise<R>;
-  /** Stores a loaded value. Resolves to false if the key was invalidated meanwhile. */
+  /** Reads a key, and resolves to whatever the handler returns for the answer or the error. */
+  read<R>(key: string, mode: ReadMode, deadlineMs: number, handler: ReadHandler<R>): Promise<R>;
+  /** Stores a loaded value under its load lease. Resolves to false if the key was invalidated during the load. */
   fill(key: string, token: string, payload: Payload, deadlineMs: number): Promise<boolean>;
-  /** Gives a lease back. Those who ask within `errorMs` get the `error`. Resolves to whether it was valid. */
+  /**
+   * Releases a load lease without storing a value. Unless `error` is empty, clients that request the load lease within
+   * the next `errorMs` receive that error. Resolves to true if the load lease was still valid.
+   */
   fail(key: string, token: string, error: string, errorMs: number, deadlineMs: number): Promise<boolean>;
-  /** Resolves to false if the lease is void. */
+  /** Extends a load lease. Resolves to false if it is no longer valid. */
   renew(key: string, token: string, deadlineMs: number): Promise<boolean>;
 
-  /** Also voids leases of the key. */
+  /** Stores a value unconditionally, and voids any load lease on the key. */
   put(key: string, payload: Payload, deadlineMs: number): Promise<void>;
-  /** Resolves to whether there was an entry. */
+  /** Deletes a key, and voids any load lease on it. Resolves to true if there was an entry. */
   remove(key: string, deadlineMs: number): Promise<boolean>;
   /** Makes the entry stale. Resolves to whether there was one. */
   markStale?(key: string, deadlineMs: number): Promise<boolean>;
@@ -210,20 +288,26 @@ export interface Engine {
    * written for the first release override only this method.
    */
   soften(key: string, deadlineMs: number): Promise<boolean>;
-  /** Deletes a key, and takes the lease for a write-through. Undefined: there is none; write, but do not fill. */
+  /**
+   * Deletes a key and requests the load lease for a write-through. Resolves to the token, or to undefined if no load
+   * lease was granted. In that case the caller should write to the database, but not fill the cache.
+   */
   beginWrite(key: string, deadlineMs: number): Promise<string | undefined>;
-  /** Also voids leases. Resolves to the number of deleted entries. The deadline applies to each page of the scan. */
+  /**
+   * Deletes all keys that start with a prefix, and voids their load leases. Resolves to the number of deleted entries.
+   * The deadline applies to each page of the scan.
+   */
   clear(prefix: string, deadlineMs: number): Promise<number>;
 
   /**
-   * Deletes or expires all values with a tag, and refuses the fills of loads under way that name it. Rejects if one of
-   * several nodes has not done it. Not all servers have tags.
+   * Deletes or expires all values that have a tag. Loads with that tag that are in flight will have their fills
+   * refused. With several nodes, the call rejects if any of them fails. Not every server supports tags.
    */
   invalidateTag?(tag: string, kind: InvalidationKind, deadlineMs: number): Promise<void>;
 
   /**
-   * Adds to the integer in a key, and resolves to the sum. A missing or stale key counts as 0. `ttlMs`: for a key that
-   * has no lifetime yet. Rejects with the reply of the server if the value is not an integer.
+   * Adds `by` to the integer in a key, and resolves to the sum. A missing or stale key counts as 0. `ttlMs` applies
+   * only if the key has no TTL yet. If the value is not an integer, the call rejects with the server's error reply.
    */
   increment?(
     key: string,
@@ -233,7 +317,7 @@ export interface Engine {
     options?: CounterOptions,
   ): Promise<number>;
 
-  /** Rejects calls under way. */
+  /** Closes the engine, and rejects all calls in flight. */
   close(): void;
 }
 
@@ -249,7 +333,7 @@ export function invalidateTag(
 export function withoutTags({ description }: Pick<Engine, 'description'>): ClientError {
   return new ClientError(
     'UNSUPPORTED_SERVER',
-    `${description} has no tags; use a Nuthatch server, or no tags`,
+    `The server (${description}) does not support tags. Use a Nuthatch server, or do not use tags.`,
   );
 }
 
@@ -261,7 +345,7 @@ export function increment(
   deadlineMs: number,
   options?: CounterOptions,
 ): Promise<number> {
-  const message = `${engine.description} has no counters`;
+  const message = `The server (${engine.description}) does not support counters.`;
   return (
     engine.increment?.(key, by, ttlMs, deadlineMs, options) ??
     Promise.reject(new ClientError('UNSUPPORTED_SERVER', message))
@@ -274,7 +358,10 @@ export function isNotAnInteger(error: unknown): boolean {
   return error instanceof ReplyFailure && error.reply.includes(NOT_AN_INTEGER);
 }
 
-/** The error of a read that might return a value whose tag this process has failed to invalidate. */
+/**
+ * Creates the error for a read that might return a value with a tag that this process has not yet managed to
+ * invalidate.
+ */
 export function tagIsPending(): ClientError {
   const message = 'The value may have a tag whose invalidation the server has not acknowledged yet.';
   return new ClientError('INVALIDATION_PENDING', message);
@@ -284,24 +371,28 @@ export function markStale(engine: Engine, key: string, deadlineMs: number): Prom
   return engine.soften(key, deadlineMs);
 }
 
+/** The options that every engine accepts. */
 export interface EngineOptions {
+  /** Decodes the values that are read. */
   readonly serializer: Serializer;
-  /** Duration of a load lease that is not renewed. */
+  /** How long a load lease lasts unless it is renewed. */
   readonly leaseMs: number;
-  /** Whether to report changes of keys that were read or filled, except those by this engine. */
+  /** If true, the engine reports when other clients change a key that it has read or filled. */
   readonly tracks: boolean;
   /**
-   * Whether the value of a key would be kept near now. An engine can then report only changes of keys for which this was
-   * true when they were read, and answer other reads as `UNTRACKED`. Without `tracks`, it reports them only if the server
-   * has read leases. Default: all keys.
+   * Returns true if the value of a key would currently enter the near cache. By default, this is assumed for all keys.
+   *
+   * An engine may limit tracking to the keys for which this returned true when they were read, and mark all other
+   * answers as `UNTRACKED`. If `tracks` is false, it tracks those keys only on servers that grant read leases.
    */
   readonly isKeptNear?: ((key: string) => boolean) | undefined;
-  /** Reads that may concern one of these tags are rejected with INVALIDATION_PENDING. Default: none. */
+  /** The tags whose invalidation is still pending. A read that may involve one rejects with INVALIDATION_PENDING. */
   readonly pendingTags?: PendingTags | undefined;
+  /** The node number that the engine uses in its answers and notifications. The default is 0. */
   readonly node?: number;
 }
 
-/** Whether the cache may keep values of this engine near. */
+/** Returns true if values from an engine with these options can enter the near cache. */
 export function mayUseNearCache({
   tracks,
   isKeptNear,

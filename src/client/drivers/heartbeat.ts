@@ -1,13 +1,15 @@
 /**
- * Asks a server at regular intervals, so that the near cache knows how late its pushes may be. When the answer arrives,
- * all changes before the question was sent are known, because a connection keeps the order.
+ * Sends a command to the server at regular intervals, so that the near cache knows how late invalidations may be. A
+ * connection preserves order, so once the reply arrives, every change made before the command was sent has been
+ * reported.
  *
- *   beats        1    2    3    4    5      every BEAT_MS
- *   question     o---------x                answered at 3: changes before 1 are known
- *                               o           not answered: at 5 it lapses, LAPSE_BEATS after 1
+ *   beat       1    2    3    4    5     one beat every BEAT_MS
+ *   command    o---------x               The reply arrives at beat 3, so all changes before beat 1 are known.
+ *                             o          No reply arrives. The heartbeat lapses at beat 5, LAPSE_BEATS after beat 1.
  *
- * Beats are counted, not measured: after the event loop was blocked only one runs, and answers that have arrived are
- * read before it. The timer does not keep the process alive.
+ * The heartbeat counts beats instead of measuring time, so that a blocked event loop does not make it lapse. Only one
+ * beat runs after the block, and replies that have already arrived are read first. The timer does not keep the process
+ * alive.
  */
 import type { Reply } from '../../resp/index.js';
 import type { Argument } from '../connection/command-encoder.js';
@@ -18,15 +20,16 @@ import type { Timer, TimeSource } from '../time.js';
 
 const BEAT_MS = 250;
 const LAPSE_BEATS = 4;
-/** Later answers would say nothing that has not lapsed. */
+/** A later reply would be useless, because the heartbeat would have lapsed anyway. */
 const DEADLINE_MS = BEAT_MS * LAPSE_BEATS;
 export const PING = ['PING'] as const;
 
 export interface HeartbeatOptions {
-  /** If the server refuses it, PING is sent from then on. */
+  /** The command to send. If the server refuses it, PING is sent from then on. */
   readonly question: readonly Argument[];
-  /** Called with undefined if the command was refused. `sentMs`: not later than it was sent. */
+  /** Receives the reply, or undefined if the command was refused. The command was sent at or after `sentMs`. */
   readonly answered: (reply: Reply<unknown> | undefined, sentMs: number) => void;
+  /** Called once each time the server has been silent for LAPSE_BEATS. */
   readonly lapsed: () => void;
 }
 
@@ -36,10 +39,10 @@ export class Heartbeat {
   readonly #options: HeartbeatOptions;
   #question: readonly Argument[] = PING;
   #timer: Timer | undefined;
-  #isUnderWay = false;
+  #isInFlight = false;
   #isLapsed = false;
   #beats = 0;
-  /** The number of the newest question, and when it was sent. */
+  /** The beat and the time at which the most recent command was sent. */
   #sentBeat = 0;
   #sentMs = 0;
   #answeredBeat = 0;
@@ -53,7 +56,7 @@ export class Heartbeat {
   start(): void {
     this.stop();
     this.#question = this.#options.question;
-    this.#isUnderWay = false;
+    this.#isInFlight = false;
     this.#isLapsed = false;
     this.#beats = 0;
     this.#answeredBeat = 0;
@@ -68,21 +71,21 @@ export class Heartbeat {
   readonly #beat = (): void => {
     this.#timer = this.#time.later(this.#beat, BEAT_MS, false);
     this.#beats++;
-    if (!this.#isUnderWay) this.#ask();
+    if (!this.#isInFlight) this.#ask();
     if (this.#isLapsed || this.#beats - this.#answeredBeat < LAPSE_BEATS) return;
     this.#isLapsed = true;
     this.#options.lapsed();
   };
 
   #ask(): void {
-    this.#isUnderWay = true;
+    this.#isInFlight = true;
     this.#sentBeat = this.#beats;
     this.#sentMs = this.#time.now();
     this.#connection.call(this.#question, this.#call).catch(this.#failed);
   }
 
   readonly #answered = (reply: Reply<unknown> | undefined): void => {
-    this.#isUnderWay = false;
+    this.#isInFlight = false;
     if (this.#beats - this.#sentBeat >= LAPSE_BEATS) return;
     this.#isLapsed = false;
     this.#answeredBeat = this.#sentBeat;
@@ -90,8 +93,8 @@ export class Heartbeat {
   };
 
   readonly #failed = (error: unknown): void => {
-    this.#isUnderWay = false;
-    // A refusal is an answer too: earlier pushes have arrived.
+    this.#isInFlight = false;
+    // An error reply also proves that all earlier pushes have arrived.
     if (!(error instanceof ReplyFailure)) return;
     this.#question = PING;
     this.#answered(undefined);

@@ -6,7 +6,7 @@ import { READY, type Reply, ReplyReader } from '../../resp/index.js';
 import { ClientError } from '../errors.js';
 import { jsonSerializer, type Serializer } from '../values/serializer.js';
 import { type Answer, type EngineListener, returnAnswer } from './engine.js';
-import { LeaseReplies } from './lease-reply.js';
+import { LeaseReplyPool } from './lease-reply.js';
 
 const NODE = 3;
 
@@ -25,7 +25,7 @@ function hostWithTickets(): EngineListener {
   };
 }
 
-/** Keeps bytes as they are. */
+/** A serializer that leaves bytes unchanged. */
 const plainBytes: Serializer = {
   name: 'bytes',
   reads: 'bytes',
@@ -41,8 +41,8 @@ function wire(items: readonly (string | number | null)[]): string {
   return `*${items.length}\r\n${parts.join('')}`;
 }
 
-/** Reads an answer as a connection does, from chunks cut at these places. */
-function read(replies: LeaseReplies, bytes: string, cuts: readonly number[] = []): Answer {
+/** Decodes a reply as a connection would, from chunks that are split at the given positions. */
+function read(replies: LeaseReplyPool, bytes: string, cuts: readonly number[] = []): Answer {
   const call = replies.next('k', 200, returnAnswer);
   assert.equal(call.deadlineMs, 200);
   const { decode, take } = call;
@@ -52,7 +52,7 @@ function read(replies: LeaseReplies, bytes: string, cuts: readonly number[] = []
   const ends = [...cuts.map((cut) => cut % buffer.length), buffer.length].sort((a, b) => a - b);
   let from = 0;
   for (const end of ends) {
-    // A buffer of its own that is void afterwards, as a read buffer is.
+    // Each chunk has its own buffer, which becomes invalid afterwards like a real read buffer.
     const chunk = Buffer.from(buffer.subarray(from, end));
     from = end;
     reader.feed(new Block(chunk), 0, chunk.length);
@@ -78,7 +78,7 @@ const nothing = {
 const entry = { ...nothing, isThere: true, value: { a: 'ä' }, valueBytes: 10 };
 const value = '{"a":"ä"}';
 
-/** Answers of a primary under its lease. */
+/** Replies from a primary that holds its write lease. */
 const leased: readonly [items: (string | number | null)[], expected: Omit<Answer, 'ticket'>][] = [
   [['hit', value, 500, 12], { ...entry, status: 'hit', ms: 500, loadMs: 12 }],
   [['hit', value, -1, 0], { ...entry, status: 'hit', ms: Number.POSITIVE_INFINITY }],
@@ -123,8 +123,8 @@ const cases: typeof leased = [
   ...leased.map(([items, expected]) => [[...items, 17], { ...expected, staleMs: 17 }] as const),
 ] as typeof leased;
 
-test('every answer is decoded correctly, wherever its chunks end, and one after the other', () => {
-  const replies = new LeaseReplies(jsonSerializer, hostWithTickets(), NODE);
+test('consecutive replies are decoded correctly, wherever their chunks are split', () => {
+  const replies = new LeaseReplyPool(jsonSerializer, hostWithTickets(), NODE);
   let ticket = 40;
   const order = fc.array(
     fc.record({ which: fc.nat(cases.length - 1), cuts: fc.array(fc.nat(), { maxLength: 4 }) }),
@@ -140,8 +140,8 @@ test('every answer is decoded correctly, wherever its chunks end, and one after 
   );
 });
 
-test('an answer that was abandoned in the middle does not disturb the next one', () => {
-  const replies = new LeaseReplies(jsonSerializer, hostWithTickets(), NODE);
+test('a reply that was abandoned halfway does not affect the next one', () => {
+  const replies = new LeaseReplyPool(jsonSerializer, hostWithTickets(), NODE);
   const [items, expected] = cases[0];
   const bytes = Buffer.from(wire(items));
   for (let end = 1; end < bytes.length; end++) {
@@ -155,8 +155,8 @@ test('an answer that was abandoned in the middle does not disturb the next one',
   }
 });
 
-test('a serializer that reads bytes gets a copy that stays valid', () => {
-  const replies = new LeaseReplies(plainBytes, hostWithTickets(), NODE);
+test('a serializer that reads bytes receives a clone that stays valid', () => {
+  const replies = new LeaseReplyPool(plainBytes, hostWithTickets(), NODE);
   for (const cuts of [[], [9, 20]]) {
     const first = read(replies, wire(['hit', 'one', 5, 0]), cuts);
     read(replies, wire(['hit', 'two', 5, 0]), cuts);
@@ -166,8 +166,8 @@ test('a serializer that reads bytes gets a copy that stays valid', () => {
   assert.equal(absent.token, 'aa.0.0.1');
 });
 
-test('an invalid answer is a protocol error', () => {
-  const replies = new LeaseReplies(jsonSerializer, hostWithTickets(), NODE);
+test('an invalid reply is a protocol error', () => {
+  const replies = new LeaseReplyPool(jsonSerializer, hostWithTickets(), NODE);
   const wrong = [
     '+OK\r\n',
     ':1\r\n',
@@ -181,7 +181,8 @@ test('an invalid answer is a protocol error', () => {
   for (const bytes of wrong) {
     assert.throws(
       () => read(replies, bytes),
-      (error) => error instanceof ClientError && error.code === 'PROTOCOL' && /has sent/.test(error.message),
+      (error) =>
+        error instanceof ClientError && error.code === 'PROTOCOL' && /^The server sent /.test(error.message),
       bytes,
     );
   }

@@ -1,20 +1,22 @@
 /**
- * Reads answers to LEASE.GET into an `Answer`, in one pass. The scripts for Redis answer alike.
+ * Decodes a reply to LEASE.GET into an `Answer` in a single pass. The Lua scripts for Redis reply in the same format:
+ * an array that starts with the status, followed by these elements.
  *
- *   hit      value, ms until it is stale or gone (-1: never), load ms
- *   refresh  value, ms since it is stale, load ms, token
- *   stale    value, ms since it is stale, load ms, ms left of the lease
- *   load     token, ms of the lease
- *   wait     ms left of the lease
- *   failed   error, and if there is a stale value: value, ms, load ms
- *   miss
+ *   hit      value, ms until it becomes stale or expires (-1 for never), load duration
+ *   refresh  value, ms since it became stale, load duration, token
+ *   stale    value, ms since it became stale, load duration, ms left of the load lease
+ *   load     token, duration of the load lease
+ *   wait     ms left of the load lease
+ *   failed   error, followed by value, ms since it became stale and load duration if there is a stale value
+ *   miss     (nothing)
  *
- * A nil value means that nothing was found, a nil token that there is no right to fill. Cluster nodes without a write
- * lease add an element: the ms for which the answer may be stale.
+ * A nil value means that the loader found nothing, and a nil token means that the reader may not fill the key. A
+ * cluster node without a write lease appends one more element, which says by how many milliseconds the answer may be
+ * stale.
  *
- * Bulks are decoded from the read buffer: the value by the serializer, the rest as text. They must be counted to know
- * which one is the value, so each call has its own `LeaseReply`, from a pool. After the deadline only the token of an
- * answer is read, to give the lease back.
+ * Bulk strings are decoded straight from the read buffer: the value by the serializer, and all others as strings. The
+ * decoder has to count them to know which one is the value, so each call takes its own `LeaseReply` from a pool. If a
+ * reply arrives after the deadline, only its token is read, so that the load lease can be released.
  */
 import { type Block, byteString, InvariantError } from '../../base/index.js';
 import { bulkBytes, type Reply } from '../../resp/index.js';
@@ -37,58 +39,59 @@ import {
 } from './answer.js';
 import { type EngineListener, type ReadHandler, UNTRACKED } from './engine.js';
 
-const MAX_SPARE = 1_024;
+const MAX_POOLED = 1_024;
 const SHOWN_BYTES = 32;
 
-export class LeaseReplies {
+/** The pool of reply decoders for one driver. */
+export class LeaseReplyPool {
   readonly serializer: Serializer;
-  readonly host: EngineListener;
+  readonly listener: EngineListener;
   readonly node: number;
-  /** The answer came after the deadline. */
-  readonly grantedLate: (key: string, token: string) => void;
-  readonly #spare: LeaseReply<unknown>[] = [];
+  /** Called with a load lease that was granted after the deadline of its read. */
+  readonly onLateGrant: (key: string, token: string) => void;
+  readonly #pooled: LeaseReply<unknown>[] = [];
 
   constructor(
     serializer: Serializer,
-    host: EngineListener,
+    listener: EngineListener,
     node: number,
-    grantedLate: (key: string, token: string) => void = () => {},
+    onLateGrant: (key: string, token: string) => void = () => {},
   ) {
     this.serializer = serializer;
-    this.host = host;
+    this.listener = listener;
     this.node = node;
-    this.grantedLate = grantedLate;
+    this.onLateGrant = onLateGrant;
   }
 
-  /** `isTracked`: the server reports the next change of the key. */
-  next<R>(key: string, deadlineMs: number, reading: ReadHandler<R>, isTracked = true): LeaseReply<R> {
-    const reply = (this.#spare.pop() ?? new LeaseReply(this)) as LeaseReply<R>;
+  /** Returns the call options for one read. `isTracked` says whether the server will report the key's next change. */
+  next<R>(key: string, deadlineMs: number, handler: ReadHandler<R>, isTracked = true): LeaseReply<R> {
+    const reply = (this.#pooled.pop() ?? new LeaseReply(this)) as LeaseReply<R>;
     reply.key = key;
     reply.deadlineMs = deadlineMs;
-    reply.reading = reading;
+    reply.handler = handler;
     reply.isTracked = isTracked;
     return reply;
   }
 
   release(reply: LeaseReply<unknown>): void {
-    if (this.#spare.length < MAX_SPARE) this.#spare.push(reply);
+    if (this.#pooled.length < MAX_POOLED) this.#pooled.push(reply);
   }
 }
 
 class LeaseReply<R> implements ConnectionCallOptions<unknown, R> {
   key = '';
   deadlineMs = 0;
-  reading: ReadHandler<R> = nobody;
+  handler: ReadHandler<R> = nobody;
   isTracked = true;
-  readonly #all: LeaseReplies;
-  /** The number of bulks in the current answer so far. */
+  readonly #all: LeaseReplyPool;
+  /** The number of bulk strings of the current reply that have been decoded so far. */
   #bulks = 0;
   #status: AnswerStatus = 'miss';
   #valueBytes = 0;
-  /** The second bulk of `refresh`, if it is short text. If the value is nil, this is the token. */
+  /** The second bulk string of a `refresh` reply, if it is short. It is the token if the value is nil. */
   #second = '';
 
-  constructor(all: LeaseReplies) {
+  constructor(all: LeaseReplyPool) {
     this.#all = all;
   }
 
@@ -106,27 +109,27 @@ class LeaseReply<R> implements ConnectionCallOptions<unknown, R> {
   };
 
   readonly take = (reply: Reply<unknown>): R => {
-    const { reading } = this;
-    const { host, node } = this.#all;
-    // Before anything else, since the host may react to the answer.
-    const ticket = this.isTracked ? host.drawTicket(node) : UNTRACKED;
+    const { handler } = this;
+    const { listener, node } = this.#all;
+    // The ticket is drawn first, because the listener may react to the answer.
+    const ticket = this.isTracked ? listener.drawTicket(node) : UNTRACKED;
     const answer = this.#answer(reply, ticket, node);
     this.#bulks = 0;
     this.#valueBytes = 0;
     this.#second = '';
     this.key = '';
-    this.reading = nobody;
+    this.handler = nobody;
     this.#all.release(this);
-    // The call's promise resolves to this, even if it is a promise.
-    return reading.onAnswer(answer) as R;
+    // If the handler returns a promise, the promise of the call adopts it.
+    return handler.onAnswer(answer) as R;
   };
 
-  readonly failed = (error: unknown): R | Promise<R> => this.reading.onError(error);
+  readonly failed = (error: unknown): R | Promise<R> => this.handler.onError(error);
 
-  readonly late = lateToken((token) => this.#all.grantedLate(this.key, token));
+  readonly late = lateToken((token) => this.#all.onLateGrant(this.key, token));
 
   #answer(reply: Reply<unknown>, ticket: number, node: number): Answer {
-    if (!Array.isArray(reply) || this.#bulks === 0) throw unexpected('an invalid answer to LEASE.GET');
+    if (!Array.isArray(reply) || this.#bulks === 0) throw unexpected('an invalid reply to LEASE.GET');
     switch (this.#status) {
       case 'hit': {
         const item = reply[1];
@@ -199,15 +202,16 @@ const valueIndexes: Readonly<Record<AnswerStatus, number>> = {
 const nobody: ReadHandler<never> = { onAnswer: unasked, onError: unasked };
 
 function unasked(): never {
-  throw new InvariantError('LeaseReply: an answer to a call that has ended');
+  throw new InvariantError('A LeaseReply received a reply after its call had finished.');
 }
 
-export function lateToken(granted: (token: string) => void): LateAnswer {
+/** Creates a decoder for a reply that arrives after its deadline. It calls `onGranted` if the reply has a token. */
+export function lateToken(onGranted: (token: string) => void): LateAnswer {
   return {
     decode: shortText,
     take: (reply) => {
       const token = grantedToken(reply);
-      if (token !== undefined) granted(token);
+      if (token !== undefined) onGranted(token);
     },
   };
 }
@@ -221,9 +225,13 @@ export function grantedToken(reply: unknown): string | undefined {
       : undefined;
 }
 
+/** Stands for a value that was decoded as null, to distinguish it from a nil in the reply. */
 const NULL = Symbol('null');
 
-/** The text, or an `Unreadable` for a cache, if the serializer fails. */
+/**
+ * Decodes a stored value. If the serializer throws, the result is an `Unreadable` for the serializer of a cache, and
+ * the raw string for any other serializer.
+ */
 export function decodeValue(
   serializer: Serializer,
   block: Block,
@@ -278,7 +286,7 @@ function staleMs(reply: readonly unknown[], index: number): number | undefined {
 function integer(reply: readonly unknown[], place: number): number {
   const value = reply[place];
   if (typeof value === 'number') return value;
-  throw unexpected(`an answer without a number at index ${place}`);
+  throw unexpected(`a reply without a number at index ${place}`);
 }
 
 function textOrNone(value: unknown): string | undefined {
@@ -286,6 +294,6 @@ function textOrNone(value: unknown): string | undefined {
 }
 
 function unexpected(what: string): ClientError {
-  const message = `the server has sent ${what}; check that its version fits that of this library`;
+  const message = `The server sent ${what}. Check that its version is compatible with this library.`;
   return new ClientError('PROTOCOL', message, { mayHaveRun: true });
 }

@@ -7,7 +7,7 @@ import { ValueLimit } from './value-limit.js';
 
 const LARGE = 'x'.repeat(2 * 2 ** 20);
 
-test('only a connection that breaks for two large values in a row lowers the limit, for a minute', async () => {
+test('the limit is lowered for a minute, but only if the connection breaks for two large values in a row', async () => {
   const world = new CacheWorld();
   const server = { call: async () => ['proto-max-bulk-len', '536870912'] } as unknown as CommandSender;
   const limit = new ValueLimit(server, world.time);

@@ -1,10 +1,11 @@
 /**
- * Keeps values that are too large away from the server. A server closes the connection when an argument exceeds its
- * `proto-max-bulk-len` (`--max-value` of a Nuthatch node), and that would fail the calls of all other keys, too.
+ * Prevents oversized values from being sent to the server. A server closes the connection when an argument exceeds its
+ * `proto-max-bulk-len` (`--max-value` on a Nuthatch node), which would also fail the calls for all other keys.
  *
- * No server has a limit below 1 MiB, so it is only asked before a larger value is sent. Some do not allow CONFIG GET, and
- * a limit on the memory of a client may be lower. So if the server refuses a large value, or if the connection breaks
- * for two of them in a row, values of that size or more count as too large for a minute.
+ * No server has a limit below 1 MiB, so the client asks for the limit only before it sends a larger value. Some servers
+ * do not allow CONFIG GET, and a limit on client memory may be lower than the reported one. The client therefore also
+ * learns from failures. If the server refuses a large value, or the connection breaks for two large values in a row,
+ * values of that size or more are rejected for a minute.
  */
 import { ReplyMap } from '../../resp/index.js';
 import { utf8Text } from '../connection/string-decoders.js';
@@ -12,20 +13,20 @@ import { ClientError, isUnanswered, ReplyFailure } from '../errors.js';
 import type { TimeSource } from '../time.js';
 import type { CommandSender } from './command-sender.js';
 
-const LEAST_LIMIT_BYTES = 1024 * 1024;
+const MIN_LIMIT_BYTES = 1024 * 1024;
 const MAX_UTF8_BYTES_PER_CHAR = 3;
-/** An operator may change the limit while the server runs. */
+/** How long a reported limit is remembered. An operator may change it while the server is running. */
 const REPORTED_MS = 10_000;
 const GUESSED_MS = 60_000;
 
 export class ValueLimit {
   readonly #caller: CommandSender;
   readonly #time: TimeSource;
-  /** Infinity if the server does not report its limit, and no value has failed. */
+  /** It is Infinity if the server does not report its limit and no value has failed. */
   #limitBytes = Number.POSITIVE_INFINITY;
   #isReported = false;
   #validUntilMs = Number.NEGATIVE_INFINITY;
-  /** When the connection broke for a large value. Infinity if one has been stored since. */
+  /** When the connection last broke while sending a large value, or Infinity if one has been stored since. */
   #lostMs = Number.POSITIVE_INFINITY;
 
   constructor(caller: CommandSender, time: TimeSource) {
@@ -33,11 +34,11 @@ export class ValueLimit {
     this.#time = time;
   }
 
-  /** Calls `send`, or rejects with TOO_LARGE. A small value is sent at once. */
+  /** Calls `send`, or rejects with TOO_LARGE. For a small value, `send` is called synchronously. */
   send<T>(key: string, data: string | Uint8Array, deadlineMs: number, send: () => Promise<T>): Promise<T> {
-    if (data.length * MAX_UTF8_BYTES_PER_CHAR <= LEAST_LIMIT_BYTES) return send();
+    if (data.length * MAX_UTF8_BYTES_PER_CHAR <= MIN_LIMIT_BYTES) return send();
     const bytes = Buffer.byteLength(data);
-    return bytes <= LEAST_LIMIT_BYTES ? send() : this.#sendLarge(key, bytes, deadlineMs, send);
+    return bytes <= MIN_LIMIT_BYTES ? send() : this.#sendLarge(key, bytes, deadlineMs, send);
   }
 
   async #sendLarge<T>(key: string, bytes: number, deadlineMs: number, send: () => Promise<T>): Promise<T> {
@@ -51,7 +52,8 @@ export class ValueLimit {
     } catch (error) {
       const isRefused = error instanceof ReplyFailure && error.reply.includes('invalid bulk length');
       if (!isRefused && !(error instanceof ClientError && error.code === 'CONNECTION_LOST')) throw error;
-      // Connections also break for other reasons, and then for all values in flight at once.
+      // A connection can break for other reasons, which fails all values in flight at once. So a loss counts as the
+      // second one only if this value was sent after the first.
       const isSecondLoss = sentMs > this.#lostMs;
       this.#lostMs = this.#time.now();
       if (!isRefused && !isSecondLoss) throw error;
@@ -75,14 +77,17 @@ export class ValueLimit {
 
   #tooLarge(key: string, bytes: number): ClientError {
     const limit = this.#isReported
-      ? `accepts at most ${this.#limitBytes}`
+      ? `accepts at most ${this.#limitBytes} bytes`
       : `has closed the connection for a value of ${this.#limitBytes + 1} bytes`;
-    const message = `The value of '${key}' has ${bytes} bytes, but the server ${limit}. Store less, or raise --max-value of a Nuthatch node or proto-max-bulk-len of Redis.`;
+    const message = `The value of '${key}' has ${bytes} bytes, but the server ${limit}. Store a smaller value, or raise --max-value (Nuthatch) or proto-max-bulk-len (Redis).`;
     return new ClientError('TOO_LARGE', message);
   }
 }
 
-/** Client libraries return the reply as a list, a Map or an object, with strings or bytes. */
+/**
+ * Finds the number in a reply to CONFIG GET. Depending on the client library, the reply is an array, a Map or an
+ * object, and holds strings or bytes.
+ */
 function numberIn(reply: unknown): number | undefined {
   if (typeof reply === 'string' || reply instanceof Uint8Array) {
     const text = Buffer.from(reply).toString();

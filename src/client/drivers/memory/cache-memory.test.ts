@@ -20,16 +20,16 @@ function memoryAndEngine(maxBytes = MIB) {
   const time = new ManualTime();
   const memory = new CacheMemory({ maxBytes, time });
   const told: string[] = [];
-  const host = notingHost(told);
-  return { time, memory, told, host, engine: new MemoryDriver(memory, options, host) };
+  const listener = notingHost(told);
+  return { time, memory, told, listener, driver: new MemoryDriver(memory, options, listener) };
 }
 
-test('expired entries are removed, and a lease that ends wakes waiting readers, without a further call', async () => {
-  const { time, memory, told, engine } = memoryAndEngine();
+test('expired entries are removed, and expired load leases wake their readers, even if no further call is made', async () => {
+  const { time, memory, told, driver } = memoryAndEngine();
   const other = new MemoryDriver(memory, options, notingHost([]));
-  for (let i = 0; i < 10; i++) await engine.put(`k${i}`, payload(i, 1_000));
+  for (let i = 0; i < 10; i++) await driver.put(`k${i}`, payload(i, 1_000));
   assert.equal((await other.read('loading', 'lease', 0, returnAnswer)).status, 'load');
-  assert.equal((await engine.read('loading', 'lease', 0, returnAnswer)).status, 'wait');
+  assert.equal((await driver.read('loading', 'lease', 0, returnAnswer)).status, 'wait');
   time.advance(900);
   assert.equal(memory.store.count(0), 10);
   time.advance(4_000);
@@ -41,38 +41,38 @@ test('expired entries are removed, and a lease that ends wakes waiting readers, 
   assert.equal(time.alive, 0, 'upkeep does not keep the process alive');
 });
 
-test('memory is limited: the least recently used entry is evicted', async () => {
-  const { memory, engine } = memoryAndEngine();
+test('the least recently used entry is evicted when the memory is full', async () => {
+  const { memory, driver } = memoryAndEngine();
   const value = 'x'.repeat(10_000);
   for (let i = 0; i < 300; i++) {
-    await engine.put(`k${i}`, payload(value));
-    await engine.read('k0', 'look', 0, returnAnswer);
+    await driver.put(`k${i}`, payload(value));
+    await driver.read('k0', 'look', 0, returnAnswer);
   }
   assert.ok(memory.store.usedBytes + memory.leases.records.usedBytes <= MIB);
   const there: string[] = [];
   for (let i = 0; i < 300; i++) {
-    if ((await engine.read(`k${i}`, 'look', 0, returnAnswer)).isThere) there.push(`k${i}`);
+    if ((await driver.read(`k${i}`, 'look', 0, returnAnswer)).isThere) there.push(`k${i}`);
   }
   assert.ok(there.length > 50 && there.length < 110, `${there.length} are there`);
   assert.ok(there.includes('k0') && there.includes('k299') && !there.includes('k1'));
 });
 
-test('a value that is too large is refused, and its lease is released', async () => {
-  const { engine } = memoryAndEngine();
+test('a value that is too large is refused, and its load lease is released', async () => {
+  const { driver } = memoryAndEngine();
   const large = payload('x'.repeat(2 * MIB));
-  await assert.rejects(engine.put('k', large), code('TOO_LARGE'));
-  const { token } = await engine.read('k', 'lease', 0, returnAnswer);
-  await assert.rejects(engine.fill('k', String(token), large), code('TOO_LARGE'));
-  assert.equal((await engine.read('k', 'lease', 0, returnAnswer)).status, 'load');
-  await assert.rejects(engine.read('k'.repeat(65_537), 'lease', 0, returnAnswer), code('TOO_LARGE'));
+  await assert.rejects(driver.put('k', large), code('TOO_LARGE'));
+  const { token } = await driver.read('k', 'lease', 0, returnAnswer);
+  await assert.rejects(driver.fill('k', String(token), large), code('TOO_LARGE'));
+  assert.equal((await driver.read('k', 'lease', 0, returnAnswer)).status, 'load');
+  await assert.rejects(driver.read('k'.repeat(65_537), 'lease', 0, returnAnswer), code('TOO_LARGE'));
 });
 
-test('without memory for leases, a reader has to load but cannot fill', async () => {
-  const { memory, engine } = memoryAndEngine();
+test('when there is no memory left for load leases, a reader has to load but cannot fill', async () => {
+  const { memory, driver } = memoryAndEngine();
   let answer: Answer;
   let leases = 0;
   do {
-    answer = await engine.read(`k${leases++}`, 'lease', 0, returnAnswer);
+    answer = await driver.read(`k${leases++}`, 'lease', 0, returnAnswer);
     assert.equal(answer.status, 'load');
   } while (answer.token !== undefined && leases < 1_000);
   assert.ok(leases > 50 && leases < 1_000, `${leases} leases`);
@@ -80,8 +80,8 @@ test('without memory for leases, a reader has to load but cannot fill', async ()
   assert.ok(memory.leases.records.usedBytes <= memory.maxBytes / 16);
 });
 
-test('a listener may call the memory at once', async () => {
-  const { memory, engine: loader } = memoryAndEngine();
+test('a listener may use the memory from within a notification', async () => {
+  const { memory, driver: loader } = memoryAndEngine();
   const answers: Promise<Answer>[] = [];
   const order: string[] = [];
   const waiter: MemoryDriver = new MemoryDriver(
@@ -114,7 +114,10 @@ test('a listener may call the memory at once', async () => {
 
 test('an invalid size is refused', () => {
   for (const maxBytes of [0, 1_000, MIB - 1, 1.5 * MIB + 0.5, 2 ** 50, Number.NaN]) {
-    assert.throws(() => new CacheMemory({ maxBytes }), /maxBytes is .*; give an integer from 1048576 to /);
+    assert.throws(
+      () => new CacheMemory({ maxBytes }),
+      /maxBytes must be an integer from 1048576 to \d+ bytes, but is /,
+    );
   }
   assert.equal(new CacheMemory({ maxBytes: '2mb' }).maxBytes, 2 * MIB);
 });

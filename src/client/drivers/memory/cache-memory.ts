@@ -1,10 +1,3 @@
-/**
- * A cache in the memory of this process. Its engines share it as clients share a node: each has its own leases, and is
- * informed of the others' changes, after the current work on the store.
- *
- * Entries and leases together take at most `maxBytes`; the least recently used are evicted.
- */
-
 import { Block, type ByteSize, byteCount, KeyHash, type RandomSource } from '../../../base/index.js';
 import type { Ref } from '../../../store/index.js';
 import { LeaseClient, LoadLeases, MAX_KEY_BYTES, MAX_STORE_BYTES, Store } from '../../../store/index.js';
@@ -13,12 +6,15 @@ import { createRandom } from '../../random.js';
 import { hostTime, localTime, type Timer, type TimeSource } from '../../time.js';
 import type { EngineListener } from '../engine.js';
 
+/** The options of a `CacheMemory`. */
 export interface CacheMemoryOptions {
-  /** Bytes, or text such as '64mb'. Default 64 MiB. */
+  /**
+   * The memory limit, as a number of bytes or a string such as '64mb'. The default is 64 MiB, and the minimum is 1 MiB.
+   */
   readonly maxBytes?: ByteSize;
-  /** Default: those of Node.js. */
+  /** The clock and the timers. The default is those of Node.js. */
   readonly time?: TimeSource;
-  /** Default: seeded at random. */
+  /** The source of random numbers. The default is a generator with a random seed. */
   readonly random?: RandomSource;
 }
 
@@ -29,36 +25,60 @@ const UPKEEP_MS = 100;
 const SLICE_MS = 2;
 const DB = 0;
 
+/** Represents one cache that uses a `CacheMemory`, much as a connection represents a client on a server. */
 export class MemoryClient extends LeaseClient {
   readonly host: EngineListener;
   readonly tracks: boolean;
   readonly node: number;
 
-  constructor(host: EngineListener, tracks: boolean, node: number) {
+  constructor(listener: EngineListener, tracks: boolean, node: number) {
     super();
-    this.host = host;
+    this.host = listener;
     this.tracks = tracks;
     this.node = node;
   }
 }
 
+/**
+ * Storage in the memory of this process, for tests and for programs that have no server.
+ *
+ * Several caches can share one `CacheMemory` in the same way that clients share a server. Each cache holds its own load
+ * leases, and is notified of the changes that the others make. Entries and load leases together use at most `maxBytes`.
+ * When that limit is reached, the least recently used entries are evicted.
+ *
+ * Applications only need the constructor. The methods are used by the caches.
+ *
+ * @example
+ * const memory = new CacheMemory({ maxBytes: '16mb' });
+ * const first = createCache({ memory, ttl: '1m' });
+ * const second = createCache({ memory, ttl: '1m' });
+ * await first.set('greeting', 'hello');
+ * await second.get('greeting'); // 'hello'
+ */
 export class CacheMemory {
+  /** The memory limit in bytes. */
   readonly maxBytes: number;
+  /** The clock that determines when entries and load leases expire. */
   readonly time: TimeSource;
+  /** The entries. */
   readonly store: Store;
+  /** The load leases. */
   readonly leases: LoadLeases;
   readonly #clients = new Set<MemoryClient>();
   readonly #events: (() => void)[] = [];
   #depth = 0;
   #timer: Timer | undefined;
 
-  /** Throws a ClientOptionsError. */
+  /**
+   * @param options The memory limit, and optionally a clock and a source of random numbers for tests.
+   * @throws {ClientOptionsError} If `maxBytes` is not a valid size, or is out of range.
+   */
   constructor(options: CacheMemoryOptions = {}) {
     const { maxBytes: size = DEFAULT_BYTES, time = localTime } = options;
     const maxBytes = typeof size === 'string' ? byteCount(size) : size;
     if (!Number.isInteger(maxBytes) || maxBytes < MIN_BYTES || maxBytes > MAX_STORE_BYTES) {
-      const range = `give an integer from ${MIN_BYTES} to ${MAX_STORE_BYTES}`;
-      throw new ClientOptionsError([`maxBytes is ${String(size)}; ${range}.`]);
+      const range = `from ${MIN_BYTES} to ${MAX_STORE_BYTES} bytes`;
+      throw new ClientOptionsError([`maxBytes must be an integer ${range}, but is ${String(size)}.`]);
     }
     const random = options.random ?? createRandom();
     const leaseBytes = Math.floor(maxBytes * LEASE_SHARE);
@@ -71,40 +91,49 @@ export class CacheMemory {
     this.store.onRemove = (ref) => this.#removed(ref);
     this.leases.records.onWake = (client, _db, key) => {
       const text = Buffer.from(key, 'latin1').toString('utf8');
-      if (client instanceof MemoryClient) this.#tell(client, () => client.host.onLoadFinished(text));
+      if (client instanceof MemoryClient) this.#notify(client, () => client.host.onLoadFinished(text));
     };
   }
 
+  /** Registers a client, which is notified of changes from now on. */
   join(client: MemoryClient): void {
     this.#clients.add(client);
   }
 
+  /** Unregisters a client, and releases its load leases. */
   leave(client: MemoryClient): void {
     this.#clients.delete(client);
     this.run(() => this.leases.records.release(client));
   }
 
-  /** Other clients are informed of changes afterwards. */
+  /** Calls `work`, which may use the store, and returns its result. Clients are notified of changes afterwards. */
   run<T>(work: () => T): T {
-    // 0 would mean no lifetime.
+    // The store's clock must never be 0, because an expiry time of 0 means that an entry does not expire.
     this.store.now = Math.floor(this.time.now()) + 1;
     this.#depth++;
     try {
       return work();
     } finally {
       this.#depth--;
-      if (this.#depth === 0) this.#tellAll();
-      this.#planUpkeep();
+      if (this.#depth === 0) this.#deliverEvents();
+      this.#scheduleUpkeep();
     }
   }
 
-  /** `wasThere`: there was an entry. */
+  /**
+   * Records that a key was written or deleted, which voids its load leases.
+   *
+   * @param by The client that made the change. It is not notified.
+   * @param key The key as a string.
+   * @param block The key as bytes.
+   * @param wasThere True if the change affected an entry. Only then are the other clients notified.
+   */
   changed(by: MemoryClient, key: string, block: Block, wasThere: boolean): void {
     this.leases.changed(DB, block, 0, block.bytes.length);
     if (!wasThere) return;
     for (const client of this.#clients) {
       if (client === by || !client.tracks) continue;
-      this.#tell(client, () => client.host.onInvalidated(key, client.node));
+      this.#notify(client, () => client.host.onInvalidated(key, client.node));
     }
   }
 
@@ -114,7 +143,7 @@ export class CacheMemory {
       if (!client.tracks) continue;
       key ??= this.#keyOf(ref);
       const name = key;
-      this.#tell(client, () => client.host.onInvalidated(name, client.node));
+      this.#notify(client, () => client.host.onInvalidated(name, client.node));
     }
   }
 
@@ -125,14 +154,14 @@ export class CacheMemory {
     return Buffer.from(key.bytes.buffer, key.bytes.byteOffset, length).toString('utf8');
   }
 
-  #tell(client: MemoryClient, event: () => void): void {
+  #notify(client: MemoryClient, event: () => void): void {
     this.#events.push(() => {
       if (this.#clients.has(client)) event();
     });
   }
 
-  #tellAll(): void {
-    // Handlers may cause more events, which only this loop emits.
+  #deliverEvents(): void {
+    // Listeners may cause further events. Raising the depth ensures that only this loop delivers them.
     this.#depth++;
     try {
       for (let event = this.#events.shift(); event !== undefined; event = this.#events.shift()) event();
@@ -141,10 +170,11 @@ export class CacheMemory {
     }
   }
 
-  #planUpkeep(): void {
+  #scheduleUpkeep(): void {
     const isNeeded = this.leases.records.count > 0 || this.store.expiringCount(DB) > 0;
     if (!isNeeded || this.#timer !== undefined) return;
-    // With a fake timer, a test that runs all timers would go on until every value has expired.
+    // This uses a real timer. With a fake one, a test that runs all timers would not stop until every value had
+    // expired.
     const time = this.time === localTime ? hostTime : this.time;
     this.#timer = time.later(this.#upkeep, UPKEEP_MS, false);
   }
@@ -159,10 +189,10 @@ export class CacheMemory {
   };
 }
 
-/** Throws a ClientError if the key is too long. */
+/** Converts a key to bytes. Throws a ClientError with the code TOO_LARGE if the key is too long. */
 export function keyBlock(key: string): Block {
   const block = new Block(Buffer.from(key, 'utf8'));
   if (block.bytes.length <= MAX_KEY_BYTES) return block;
-  const message = `a key of ${block.bytes.length} bytes is too long; at most ${MAX_KEY_BYTES} are taken`;
+  const message = `The key has ${block.bytes.length} bytes, but the limit is ${MAX_KEY_BYTES} bytes. Use a shorter key.`;
   throw new ClientError('TOO_LARGE', message);
 }

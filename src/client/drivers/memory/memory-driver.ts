@@ -1,6 +1,6 @@
 /**
- * The engine over memory of this process, for tests and for programs without a server. It uses the store and the load
- * leases of a node, so a cache behaves alike over both. Deadlines never pass.
+ * The driver for a `CacheMemory`. It uses the same store and the same load leases as a Nuthatch node, so a cache
+ * behaves the same way on both. Its calls never miss a deadline.
  */
 import { Block } from '../../../base/index.js';
 import { incrementCounter, type LeaseAnswer, type Ref, TAG } from '../../../store/index.js';
@@ -43,17 +43,17 @@ export class MemoryDriver implements Engine {
   readonly #leaseMs: number;
   #closed: ClientError | undefined;
 
-  constructor(memory: CacheMemory, options: EngineOptions, host: EngineListener) {
+  constructor(memory: CacheMemory, options: EngineOptions, listener: EngineListener) {
     const { serializer, leaseMs, tracks, node = 0 } = options;
     this.description = `${memory.maxBytes} bytes of memory in this process`;
     this.#memory = memory;
     this.#serializer = serializer;
     this.#leaseMs = leaseMs;
-    this.#client = new MemoryClient(host, tracks, node);
+    this.#client = new MemoryClient(listener, tracks, node);
     memory.join(this.#client);
-    // Later, as with a connection.
+    // Reachability is reported asynchronously, as it is for a connection.
     realQueueMicrotask(() => {
-      if (this.#closed === undefined) host.onReachability(undefined, node);
+      if (this.#closed === undefined) listener.onReachability(undefined, node);
     });
   }
 
@@ -69,7 +69,7 @@ export class MemoryDriver implements Engine {
     return this.#closed === undefined ? Promise.resolve() : Promise.reject(this.#closed);
   }
 
-  read<R>(key: string, mode: ReadMode, _deadlineMs: number, reading: ReadHandler<R>): Promise<R> {
+  read<R>(key: string, mode: ReadMode, _deadlineMs: number, handler: ReadHandler<R>): Promise<R> {
     const isEarly = mode === 'early';
     const options = {
       leaseMs: isEarly ? Math.min(this.#leaseMs, EARLY_LEASE_MS) : this.#leaseMs,
@@ -80,7 +80,7 @@ export class MemoryDriver implements Engine {
     const asked = this.#runOn(key, (block, length, nowMs) =>
       this.#answer(this.#memory.leases.ask(this.#client, DB, block, 0, length, options, nowMs)),
     );
-    return handleRead(asked, reading);
+    return handleRead(asked, handler);
   }
 
   fill(key: string, token: string, payload: Payload): Promise<boolean> {
@@ -172,7 +172,7 @@ export class MemoryDriver implements Engine {
       if (ref === 0) return;
       if (kind === 'delete') store.remove(ref);
       else store.expireTag(ref);
-      // Any value may have had the tag.
+      // The listeners are notified with the tag's own name, since any value may have had the tag.
       this.#memory.changed(this.#client, tag, block, true);
     });
   }
@@ -204,7 +204,7 @@ export class MemoryDriver implements Engine {
 
   close(): void {
     if (this.#closed !== undefined) return;
-    this.#closed = new ClientError('CLOSED', 'this engine was closed');
+    this.#closed = new ClientError('CLOSED', 'The engine has been closed.');
     this.#memory.leave(this.#client);
   }
 
@@ -247,9 +247,9 @@ export class MemoryDriver implements Engine {
   }
 
   #answer({ status, ref, token, ms, leaseMs, error }: LeaseAnswer): Answer {
-    const { host, node } = this.#client;
+    const { host: listener, node } = this.#client;
     const entry = ref === 0 ? undefined : this.#entry(ref, ms);
-    const ticket = host.drawTicket(node);
+    const ticket = listener.drawTicket(node);
     if (status === 'failed') return failedAnswer(error, entry, ticket, node);
     if (entry === undefined) {
       if (status === 'load') return loadAnswer(token, leaseMs, ticket, node);
@@ -284,6 +284,6 @@ export class MemoryDriver implements Engine {
 }
 
 function tooLarge(key: string, length: number): ClientError {
-  const message = `the value of '${key}', ${length} bytes, does not fit into the memory; raise maxBytes, or store less`;
+  const message = `The value of '${key}' has ${length} bytes, and does not fit into the memory of the cache. Store a smaller value, or raise maxBytes.`;
   return new ClientError('TOO_LARGE', message);
 }

@@ -10,34 +10,37 @@ const ASKED = ['LEASE.PUSHES'];
 const PUSH = '>2\r\n$10\r\ninvalidate\r\n*1\r\n$1\r\nk\r\n';
 
 interface Stage {
-  readonly engine: NuthatchDriver;
+  readonly driver: NuthatchDriver;
   readonly peer: FakePeer;
   readonly time: ManualTime;
   readonly told: string[];
-  /** Since when it was told to be sound. */
+  /** The `sinceMs` of each call of `onTrusted`. */
   readonly sinceMs: number[];
 }
 
-/** An engine that is connected to a fake node of the first release, without read leases. */
-async function withEngine(tracks: boolean, body: (stage: Stage) => Promise<void>): Promise<void> {
+/** Runs `body` with a driver that is connected to a fake node which does not support read leases. */
+async function withDriver(
+  { tracks }: { tracks: boolean },
+  body: (stage: Stage) => Promise<void>,
+): Promise<void> {
   const server = await FakeServer.start();
   const time = new ManualTime();
   const told: string[] = [];
   const sinceMs: number[] = [];
-  const host = notingHost(told, sinceMs);
+  const listener = notingHost(told, sinceMs);
   const options = { serializer: jsonSerializer, leaseMs: 5_000, tracks, node: 3 };
-  const engine = new NuthatchDriver({ port: server.port, time }, options, host);
+  const driver = new NuthatchDriver({ port: server.port, time }, options, listener);
   try {
     const peer = await server.peer();
     const commands = await peer.greet(tracks ? 2 : 1);
     if (tracks) assert.deepEqual(commands.at(3), ['CLIENT', 'TRACKING', 'ON', 'NOLOOP']);
-    await engine.ready();
+    await driver.ready();
     if (tracks) await refuseLeases(peer, sinceMs);
     assert.deepEqual(told.splice(0), ['reachable 3']);
     assert.deepEqual(sinceMs.splice(0), tracks ? [time.now()] : []);
-    await body({ engine, peer, time, told, sinceMs });
+    await body({ driver, peer, time, told, sinceMs });
   } finally {
-    engine.close();
+    driver.close();
     await server.stop();
   }
 }
@@ -45,10 +48,10 @@ async function withEngine(tracks: boolean, body: (stage: Stage) => Promise<void>
 async function refuseLeases(peer: FakePeer, sinceMs: readonly number[]): Promise<void> {
   assert.deepEqual(await peer.request(), ['LEASE.PUSHES', '0']);
   peer.write("-ERR wrong number of arguments for 'lease.pushes' command\r\n");
-  await eventually(() => sinceMs.length > 0, 'it goes on without leases');
+  await eventually(() => sinceMs.length > 0, 'the driver continues without read leases');
 }
 
-/** A beat later it is asked, and answers. */
+/** Advances the time to the next heartbeat, and replies to it. */
 async function beat({ peer, time, sinceMs }: Stage, answer: string, asked = ASKED): Promise<void> {
   time.advance(250);
   const sentMs = time.now();
@@ -58,8 +61,8 @@ async function beat({ peer, time, sinceMs }: Stage, answer: string, asked = ASKE
   assert.deepEqual(sinceMs.splice(0), [sentMs]);
 }
 
-test('what is silent for a second is unsound, told once, before the connection counts as broken', async () => {
-  await withEngine(true, async ({ peer, time, told }) => {
+test('a node is reported as untrusted once after 1 s of silence, before the connection counts as broken', async () => {
+  await withDriver({ tracks: true }, async ({ peer, time, told }) => {
     time.advance(250);
     assert.deepEqual(await peer.request(), ASKED);
     time.advance(749);
@@ -69,17 +72,17 @@ test('what is silent for a second is unsound, told once, before the connection c
     time.advance(200);
     assert.deepEqual(told, ['unsound 3'], 'once');
     time.advance(100);
-    assert.deepEqual(told, ['unsound 3', 'unsound 3', 'unreachable 3'], 'the connection is given up');
+    assert.deepEqual(told, ['unsound 3', 'unsound 3', 'unreachable 3'], 'the connection is dropped');
   });
 });
 
-test('a server that answers is sound since it was asked, and asked again a beat later', async () => {
-  await withEngine(true, async ({ peer, time, told, sinceMs }) => {
+test('a node that replies is trusted as of the time when the heartbeat was sent, and gets another one a beat later', async () => {
+  await withDriver({ tracks: true }, async ({ peer, time, told, sinceMs }) => {
     for (let pushes = 1; pushes <= 12; pushes++) {
       time.advance(250);
       const sentMs = time.now();
       assert.deepEqual(await peer.request(), ASKED);
-      // Nearly too late, but it comes.
+      // This reply arrives just in time.
       if (pushes % 3 === 0) time.advance(500);
       peer.write(`${PUSH}:${pushes}\r\n`);
       await eventually(() => sinceMs.length > 0, 'the answer was read');
@@ -89,35 +92,39 @@ test('a server that answers is sound since it was asked, and asked again a beat 
   });
 });
 
-test('a push that was lost makes the node unsound, once; then the count of the node holds', async () => {
-  await withEngine(true, async (stage) => {
+test('a lost push makes the node untrusted once, after which the client adopts the count of the node', async () => {
+  await withDriver({ tracks: true }, async (stage) => {
     const { peer, told } = stage;
     await beat(stage, `${PUSH}${PUSH}:3\r\n`);
     assert.deepEqual(told.splice(0), ['invalidated k of 3', 'invalidated k of 3', 'unsound 3']);
     await beat(stage, ':3\r\n');
-    assert.deepEqual(told, [], 'it is known');
+    assert.deepEqual(told, [], 'the count was adopted');
     await beat(stage, `>2\r\n$10\r\ninvalidate\r\n_\r\n:4\r\n`);
-    assert.deepEqual(told.splice(0), ['invalidated undefined of 3'], 'everything is one push');
+    assert.deepEqual(told.splice(0), ['invalidated undefined of 3'], 'a flush counts as one push');
     await beat(stage, `>2\r\n$10\r\ninvalidate\r\n*2\r\n$1\r\nk\r\n$1\r\nl\r\n:5\r\n`);
-    assert.deepEqual(told.splice(0), ['invalidated k of 3', 'invalidated l of 3'], 'so are two keys');
+    assert.deepEqual(
+      told.splice(0),
+      ['invalidated k of 3', 'invalidated l of 3'],
+      'a push with two keys counts once',
+    );
     await beat(stage, '>3\r\n$5\r\nlease\r\n$1\r\nk\r\n$6\r\nfilled\r\n:5\r\n');
-    assert.deepEqual(told.splice(0), ['woken k'], 'what is no invalidation does not count');
-    // One that nobody counted: sent twice on the way, or not by the node.
+    assert.deepEqual(told.splice(0), ['woken k'], 'other pushes are not counted');
+    // The node did not count this push. It was duplicated in transit, or came from somewhere else.
     await beat(stage, `${PUSH}:5\r\n`);
     assert.deepEqual(told.splice(0), ['invalidated k of 3', 'unsound 3']);
     peer.write(PUSH);
     await beat(stage, ':6\r\n');
-    assert.deepEqual(told.splice(0), ['invalidated k of 3'], 'it came before it was asked for');
+    assert.deepEqual(told.splice(0), ['invalidated k of 3'], 'the push arrived before the heartbeat');
   });
 });
 
-test('a new connection is counted from its beginning', async () => {
+test('the count of pushes restarts with each new connection', async () => {
   const server = await FakeServer.start();
   const time = new ManualTime();
   const told: string[] = [];
   const sinceMs: number[] = [];
   const options = { serializer: jsonSerializer, leaseMs: 5_000, tracks: true, node: 3 };
-  const engine = new NuthatchDriver({ port: server.port, time }, options, notingHost(told, sinceMs));
+  const driver = new NuthatchDriver({ port: server.port, time }, options, notingHost(told, sinceMs));
   try {
     for (const pushes of [2, 1, 0]) {
       const peer = await server.peer();
@@ -125,7 +132,7 @@ test('a new connection is counted from its beginning', async () => {
       await eventually(() => told.includes('reachable 3'), 'it is ready');
       await refuseLeases(peer, sinceMs);
       sinceMs.length = 0;
-      await beat({ engine, peer, time, told, sinceMs }, `${PUSH.repeat(pushes)}:${pushes}\r\n`);
+      await beat({ driver, peer, time, told, sinceMs }, `${PUSH.repeat(pushes)}:${pushes}\r\n`);
       assert.ok(!told.includes('unsound 3'));
       peer.close();
       await eventually(() => told.includes('unreachable 3'), 'it is broken');
@@ -134,13 +141,13 @@ test('a new connection is counted from its beginning', async () => {
       time.advance(2_000);
     }
   } finally {
-    engine.close();
+    driver.close();
     await server.stop();
   }
 });
 
-test('a node that does not know the question is asked PING: it is sound, and silence is told as ever', async () => {
-  await withEngine(true, async (stage) => {
+test('a node that does not know LEASE.PUSHES receives PING instead, and its silence is still detected', async () => {
+  await withDriver({ tracks: true }, async (stage) => {
     const { peer, time, told } = stage;
     await beat(stage, `${PUSH}-ERR unknown command 'LEASE.PUSHES', with args beginning with: \r\n`);
     for (let i = 0; i < 8; i++) await beat(stage, `${PUSH}+PONG\r\n`, ['PING']);
@@ -150,13 +157,13 @@ test('a node that does not know the question is asked PING: it is sound, and sil
     time.advance(500);
     assert.deepEqual(told, []);
     time.advance(250);
-    assert.deepEqual(told, ['unsound 3'], 'a second after the last question that was answered');
+    assert.deepEqual(told, ['unsound 3'], 'one second after the last heartbeat that was answered');
   });
 });
 
-test('answers before a question do not hide that it is not onAnswer: what is pushed behind them waits as well', async () => {
-  await withEngine(true, async ({ engine, peer, time, told, sinceMs }) => {
-    const read = engine.read('k', 'lease', 10_000, returnAnswer);
+test('replies to earlier commands do not hide an unanswered heartbeat, since pushes behind them may be delayed too', async () => {
+  await withDriver({ tracks: true }, async ({ driver, peer, time, told, sinceMs }) => {
+    const read = driver.read('k', 'lease', 10_000, returnAnswer);
     assert.deepEqual(await peer.request(), ['LEASE.GET', 'k']);
     time.advance(250);
     assert.deepEqual(await peer.request(), ASKED);
@@ -170,19 +177,19 @@ test('answers before a question do not hide that it is not onAnswer: what is pus
     await eventually(() => sinceMs.length === 1, 'it was answered');
     assert.deepEqual(told.splice(0), ['invalidated k of 3']);
     time.advance(250);
-    assert.deepEqual(await peer.request(), ASKED, 'and it goes on');
-    assert.deepEqual(told.splice(0), ['unsound 3'], 'what was answered is a second old by now');
+    assert.deepEqual(await peer.request(), ASKED, 'the heartbeat continues');
+    assert.deepEqual(told.splice(0), ['unsound 3'], 'the answered heartbeat is a second old by now');
     time.advance(750);
-    assert.deepEqual(told.splice(0), [], 'it is still unsound');
+    assert.deepEqual(told.splice(0), [], 'the node is still untrusted');
   });
 });
 
-test('an answer that comes so late says nothing', async () => {
-  await withEngine(true, async ({ engine, peer, time, told, sinceMs }) => {
-    // Else the connection would be given up.
-    const removed = engine.remove('k', 60_000);
+test('a heartbeat reply that arrives after the lapse does not make the node trusted', async () => {
+  await withDriver({ tracks: true }, async ({ driver, peer, time, told, sinceMs }) => {
+    // A call with a long deadline keeps the connection from being dropped.
+    const removed = driver.remove('k', 60_000);
     await peer.request();
-    // Asked at 250, and written somewhat later: so it has not been given up when the fifth beat comes.
+    // The heartbeat is issued at 250 ms but written slightly later, so it has not timed out yet at the fifth beat.
     time.advance(259);
     assert.deepEqual(await peer.request(), ASKED);
     time.advance(995);
@@ -193,20 +200,20 @@ test('an answer that comes so late says nothing', async () => {
     time.advance(250);
     assert.deepEqual(await peer.request(), ASKED);
     peer.write(':0\r\n');
-    await eventually(() => sinceMs.length === 1, 'the next one does');
+    await eventually(() => sinceMs.length === 1, 'the next reply makes the node trusted');
     assert.deepEqual(told, ['unsound 3']);
   });
 });
 
-test('while a call with a long deadline is waited for, a question that was given up is asked again', async () => {
-  await withEngine(true, async ({ engine, peer, time, told }) => {
-    const removed = engine.remove('k', 60_000);
+test('a heartbeat that timed out is sent again while a call with a long deadline is in flight', async () => {
+  await withDriver({ tracks: true }, async ({ driver, peer, time, told }) => {
+    const removed = driver.remove('k', 60_000);
     await peer.request();
     time.advance(250);
     assert.deepEqual(await peer.request(), ASKED);
     time.advance(1_100);
     assert.deepEqual(told.splice(0), ['unsound 3']);
-    // The deadline of the question has passed; its rejection is a microtask.
+    // The deadline of the heartbeat has passed, but its rejection is handled in a microtask.
     await Promise.resolve();
     time.advance(250);
     assert.deepEqual(await peer.request(), ASKED);
@@ -219,18 +226,18 @@ test('while a call with a long deadline is waited for, a question that was given
   });
 });
 
-test('without tracking there is no heartbeat, and after the end none', async () => {
-  await withEngine(false, async ({ engine, peer, time, told }) => {
+test('there is no heartbeat without tracking, or after the driver has been closed', async () => {
+  await withDriver({ tracks: false }, async ({ driver, peer, time, told }) => {
     time.advance(10_000);
     assert.equal(peer.unread, 0);
     assert.deepEqual(told, []);
-    engine.close();
+    driver.close();
     assert.equal(time.alive, 0);
   });
-  await withEngine(true, async ({ engine, peer, time, told }) => {
+  await withDriver({ tracks: true }, async ({ driver, peer, time, told }) => {
     time.advance(20);
     assert.equal(time.alive, 0, 'between beats nothing keeps the process alive');
-    engine.close();
+    driver.close();
     time.advance(10_000);
     await peer.closed();
     assert.deepEqual(await peer.unansweredRequest(), ['CLIENT', 'TRACKING', 'OFF']);
@@ -239,9 +246,9 @@ test('without tracking there is no heartbeat, and after the end none', async () 
   });
 });
 
-test('clear voids leases first, then deletes page by page, bytes as they are', async () => {
-  await withEngine(false, async ({ engine, peer }) => {
-    const cleared = engine.clear('a*', 1_000);
+test('clear voids the load leases first, and then deletes the keys page by page without altering their bytes', async () => {
+  await withDriver({ tracks: false }, async ({ driver, peer }) => {
+    const cleared = driver.clear('a*', 1_000);
     assert.deepEqual(await peer.request(), ['LEASE.VOID', 'a*']);
     peer.write(':1\r\n');
     assert.deepEqual(await peer.request(), ['SCAN', '0', 'MATCH', 'a\\**', 'COUNT', '1000']);
@@ -255,7 +262,7 @@ test('clear voids leases first, then deletes page by page, bytes as they are', a
     assert.deepEqual(await peer.request(), ['UNLINK', 'a*2']);
     peer.write(':1\r\n');
     assert.equal(await cleared, 3);
-    const all = engine.clear('', 1_000);
+    const all = driver.clear('', 1_000);
     assert.deepEqual(await peer.request(), ['LEASE.VOID', '']);
     peer.write(':0\r\n');
     assert.deepEqual(await peer.request(), ['SCAN', '0', 'COUNT', '1000']);
@@ -265,11 +272,11 @@ test('clear voids leases first, then deletes page by page, bytes as they are', a
 });
 
 test('increments use INCRBY with a node that does not know LEASE.INCR', async () => {
-  await withEngine(false, async ({ engine, peer }) => {
-    const first = engine.increment('k', 2, 5_000, 1_000, { tags: ['t'] });
+  await withDriver({ tracks: false }, async ({ driver, peer }) => {
+    const first = driver.increment('k', 2, 5_000, 1_000, { tags: ['t'] });
     assert.deepEqual(await peer.request(), ['LEASE.INCR', 'k', '2', 'PX', '5000', 'TAGS', '1', 't']);
     peer.write("-ERR unknown command 'LEASE.INCR'\r\n");
-    for (const count of [() => first, () => engine.increment('k', 2, 5_000, 1_000)]) {
+    for (const count of [() => first, () => driver.increment('k', 2, 5_000, 1_000)]) {
       const sum = count();
       assert.deepEqual(await peer.request(), ['INCRBY', 'k', '2']);
       assert.deepEqual(await peer.request(), ['PEXPIRE', 'k', '5000', 'NX']);
@@ -279,8 +286,8 @@ test('increments use INCRBY with a node that does not know LEASE.INCR', async ()
   });
 });
 
-test('lifetimes are whole numbers within the bounds of the node', async () => {
-  await withEngine(false, async ({ engine, peer }) => {
+test('TTLs are sent as integers within the limits of the node', async () => {
+  await withDriver({ tracks: false }, async ({ driver, peer }) => {
     const never = Number.POSITIVE_INFINITY;
     const fills: readonly (readonly [ttlMs: number, freshMs: number, loadMs: number, words: string])[] = [
       [1_000.4, 500.6, 3.2, 'PX 1000 FRESH 501 LOAD 3'],
@@ -291,7 +298,7 @@ test('lifetimes are whole numbers within the bounds of the node', async () => {
       [1e15, 1e14, 0, ''],
     ];
     for (const [ttlMs, freshMs, loadMs, words] of fills) {
-      const filled = engine.fill('k', 't', { data: 'v', ttlMs, freshMs, loadMs, isAbsent: false }, 1_000);
+      const filled = driver.fill('k', 't', { data: 'v', ttlMs, freshMs, loadMs, isAbsent: false }, 1_000);
       assert.deepEqual((await peer.request()).join(' '), `LEASE.FILL k t v ${words}`.trim());
       peer.write(':0\r\n');
       assert.equal(await filled, false);
@@ -299,13 +306,13 @@ test('lifetimes are whole numbers within the bounds of the node', async () => {
   });
 });
 
-test('pushes are told at their place among the answers', async () => {
-  await withEngine(true, async ({ engine, peer, told }) => {
-    const reading = {
+test('pushes and replies are reported in the order in which they arrive', async () => {
+  await withDriver({ tracks: true }, async ({ driver, peer, told }) => {
+    const handler = {
       onAnswer: ({ status }: Answer) => told.push(status),
       onError: (error: unknown) => assert.fail(String(error)),
     };
-    const reads = [engine.read('a', 'lease', 1_000, reading), engine.read('b', 'look', 1_000, reading)];
+    const reads = [driver.read('a', 'lease', 1_000, handler), driver.read('b', 'look', 1_000, handler)];
     assert.deepEqual(await peer.request(), ['LEASE.GET', 'a']);
     assert.deepEqual(await peer.request(), ['LEASE.GET', 'b', 'NOLEASE']);
     peer.write(
@@ -313,7 +320,7 @@ test('pushes are told at their place among the answers', async () => {
         '>3\r\n$5\r\nlease\r\n$1\r\nw\r\n$6\r\nfilled\r\n*1\r\n$4\r\nmiss\r\n>2\r\n$10\r\ninvalidate\r\n_\r\n',
     );
     await Promise.all(reads);
-    await eventually(() => told.length === 8, 'all was read');
+    await eventually(() => told.length === 8, 'all replies and pushes were read');
     assert.deepEqual(told, [
       'ticket',
       'hit',
@@ -329,7 +336,7 @@ test('pushes are told at their place among the answers', async () => {
 
 const bulk = (text: string): string => `$${Buffer.byteLength(text)}\r\n${text}\r\n`;
 
-test('a lease whose answer comes too late is given back, by its token, and nothing else is', async () => {
+test('a late reply causes a release only if it grants a load lease', async () => {
   const lateAnswers: readonly (readonly [
     mode: ReadMode | 'write',
     answer: string,
@@ -345,12 +352,12 @@ test('a lease whose answer comes too late is given back, by its token, and nothi
     ['lease', `*5\r\n${bulk('stale')}${bulk('1')}:5\r\n:5\r\n:9\r\n`, undefined],
     ['write', '-ERR no\r\n', undefined],
   ];
-  await withEngine(false, async ({ engine, peer, time }) => {
-    // One that is waited for, so that the connection is not given up.
-    const patient = engine.remove('patient', 60_000);
+  await withDriver({ tracks: false }, async ({ driver, peer, time }) => {
+    // A call with a long deadline keeps the connection from being dropped.
+    const patient = driver.remove('patient', 60_000);
     await peer.request();
     const calls = lateAnswers.map(([mode], i) =>
-      mode === 'write' ? engine.beginWrite(`k${i}`, 100) : engine.read(`k${i}`, mode, 100, returnAnswer),
+      mode === 'write' ? driver.beginWrite(`k${i}`, 100) : driver.read(`k${i}`, mode, 100, returnAnswer),
     );
     for (const _ of calls) await peer.request();
     const settled = Promise.allSettled(calls);
@@ -364,7 +371,7 @@ test('a lease whose answer comes too late is given back, by its token, and nothi
       if (token === undefined) continue;
       assert.deepEqual(await peer.request(), ['LEASE.FAIL', `k${i}`, token]);
     }
-    const next = engine.read('next', 'look', 1_000, returnAnswer);
+    const next = driver.read('next', 'look', 1_000, returnAnswer);
     assert.deepEqual(await peer.request(), ['LEASE.GET', 'next', 'NOLEASE']);
     for (const [, , token] of lateAnswers) if (token !== undefined) peer.write(':1\r\n');
     peer.write(`*1\r\n${bulk('miss')}`);
@@ -372,17 +379,17 @@ test('a lease whose answer comes too late is given back, by its token, and nothi
   });
 });
 
-test('the deadline may pass in the middle of the answer that grants the lease', async () => {
+test('a load lease is released even if the deadline passes in the middle of the reply that grants it', async () => {
   const answers: readonly (readonly string[])[] = [
     [`*3\r\n${bulk('load')}`, `${bulk('token')}:5000\r\n`],
     [`*3\r\n${bulk('load')}${bulk('token')}`, ':5000\r\n'],
     [`*5\r\n${bulk('refresh')}`, `${bulk('[1]')}:5\r\n:5\r\n${bulk('token')}`],
     [`*5\r\n${bulk('refresh')}${bulk('[1]')}:5\r\n`, `:5\r\n${bulk('token')}`],
   ];
-  await withEngine(false, async ({ engine, peer, time }) => {
+  await withDriver({ tracks: false }, async ({ driver, peer, time }) => {
     for (const [first, rest] of answers) {
-      const before = engine.remove('before', 1_000);
-      const late = assert.rejects(engine.read('k', 'lease', 100, returnAnswer), { code: 'DEADLINE' });
+      const before = driver.remove('before', 1_000);
+      const late = assert.rejects(driver.read('k', 'lease', 100, returnAnswer), { code: 'DEADLINE' });
       await peer.request();
       await peer.request();
       peer.write(`:1\r\n${first}`);

@@ -1,13 +1,15 @@
 /**
- * The engine for a Nuthatch node. Its methods use these commands (docs/protocol.md), all over one connection:
+ * The driver for a Nuthatch node. It sends these commands over a single connection (see docs/protocol.md):
  *
- *   read          LEASE.GET              renew    LEASE.RENEW       beginWrite    LEASE.GET WRITE
- *   fill, put     LEASE.FILL             fail     LEASE.FAIL        markStale     LEASE.EXPIRE
- *   remove        UNLINK                 clear    LEASE.VOID, then SCAN and UNLINK
- *   invalidateTag LEASE.DELTAG, LEASE.EXPIRETAG              increment    LEASE.INCR
+ *   read        LEASE.GET          remove          UNLINK
+ *   fill, put   LEASE.FILL         markStale       LEASE.EXPIRE
+ *   renew       LEASE.RENEW        clear           LEASE.VOID, then SCAN and UNLINK
+ *   fail        LEASE.FAIL         invalidateTag   LEASE.DELTAG or LEASE.EXPIRETAG
+ *   beginWrite  LEASE.GET WRITE    increment       LEASE.INCR
  *
- * `clear` voids the leases first: otherwise a fill between the two steps would stay. Leases are free when the
- * connection ends. A lease that is granted after the deadline is given back.
+ * `clear` voids the load leases before it deletes the keys. In the opposite order, a fill between the two steps would
+ * survive. The node releases a connection's load leases when the connection closes. The driver releases a load lease
+ * that is granted after the deadline.
  */
 
 import { isOverloaded } from '../../batch/backpressure.js';
@@ -32,64 +34,76 @@ import type {
   ReadMode,
 } from '../engine.js';
 import { EARLY_LEASE_MS, handleRead, tagIsPending } from '../engine.js';
-import { grantedToken, LeaseReplies, lateToken } from '../lease-reply.js';
+import { grantedToken, LeaseReplyPool, lateToken } from '../lease-reply.js';
 import { ValueLimit } from '../value-limit.js';
 import type { ReadLeaseHeartbeat } from './read-lease-heartbeat.js';
 import { retryingRefused } from './retry-refused.js';
 
-/** The node's default, which is not sent. */
+/** The node's default duration of a load lease. The driver omits it from reads to keep them short. */
 const DEFAULT_LEASE_MS = 5_000;
-/** Limits of the node. */
+/** This constant and the next two are limits that the node enforces. */
 const MAX_LEASE_MS = 60_000;
 /** 100 years. */
 const MAX_TTL_MS = 100 * 365 * 86_400_000;
 const MAX_ERROR_CHARS = 1_024;
 const ANY_TOKEN = '*';
-/** The limit for one UNLINK, so that long keys do not fill the connection. */
+/** The limit on the key bytes in one UNLINK, so that long keys do not fill the connection's buffer. */
 const UNLINK_BYTES = 16 * 1024;
-/** How long INCRBY is used for a node that does not know LEASE.INCR. The node may be upgraded meanwhile. */
+/** How long the driver falls back to INCRBY before it tries LEASE.INCR again, in case the node has been upgraded. */
 const OLD_NODE_MS = 10_000;
 
+/** What is known about a Nuthatch node when its driver is created. */
 export interface NuthatchNode {
+  /** The version of the node, for use in messages. */
   readonly version?: string;
-  /** Replicas answer reads too, and the keys of a command must be of one slot. */
+  /**
+   * True if the node belongs to a cluster. It then answers reads even as a replica, and all keys of a command must be
+   * in the same slot.
+   */
   readonly isOfCluster?: boolean;
+  /** Called when the node announces a new version of the cluster's topology. */
   readonly topologyChanged?: (version: number) => void;
+  /** Called when the node announces which hot keys can be read from its replicas. */
   readonly hotKeysChanged?: (keys: readonly string[]) => void;
 }
 
 export class NuthatchDriver implements Engine {
   readonly description: string;
   readonly #connection: Connection;
-  readonly #replies: LeaseReplies;
+  readonly #replies: LeaseReplyPool;
   readonly #time: TimeSource;
   readonly #leaseMs: number;
   readonly #node: number;
   readonly #isOfCluster: boolean;
   readonly #leases: ReadLeaseHeartbeat;
-  /** Leases begin with the first read of a key that `isKeptNear`. */
+  /** True if the read lease is requested only once a key is read for which `isKeptNear` returns true. */
   readonly #isOnDemand: boolean;
-  readonly #host: EngineListener;
+  readonly #listener: EngineListener;
   readonly #isKeptNear: EngineOptions['isKeptNear'];
   readonly #pendingTags: EngineOptions['pendingTags'];
   readonly #valueLimit: ValueLimit;
   #isOldNodeUntilMs = Number.NEGATIVE_INFINITY;
-  /** With the key at index 1. Reused, since `call` copies its arguments. */
+  /** The command for each read mode, with the key at index 1. The arrays can be reused because `call` copies them. */
   readonly #reads: Readonly<Record<ReadMode, Argument[]>>;
 
-  constructor(server: DriverServer, options: EngineOptions, host: EngineListener, known: NuthatchNode = {}) {
+  constructor(
+    server: DriverServer,
+    options: EngineOptions,
+    listener: EngineListener,
+    known: NuthatchNode = {},
+  ) {
     const { version, isOfCluster = false, topologyChanged, hotKeysChanged } = known;
     const { isKeptNear } = options;
     this.#isKeptNear = isKeptNear;
-    this.#host = host;
+    this.#listener = listener;
     this.#isOfCluster = isOfCluster;
     this.description = `nuthatch${version === undefined ? '' : ` ${version}`} at ${addressOf(server)}`;
     this.#isOnDemand = isKeptNear !== undefined && !options.tracks;
     this.#node = options.node ?? 0;
     this.#time = server.time ?? hostTime;
     this.#leaseMs = wholeMs(options.leaseMs, MAX_LEASE_MS);
-    const giveBack = (key: string, token: string): void => this.#giveBack(key, token);
-    this.#replies = new LeaseReplies(options.serializer, host, this.#node, giveBack);
+    const release = (key: string, token: string): void => this.#release(key, token);
+    this.#replies = new LeaseReplyPool(options.serializer, listener, this.#node, release);
     const lasting = this.#leaseMs === DEFAULT_LEASE_MS ? [] : ['LEASE', String(this.#leaseMs)];
     this.#reads = {
       lease: ['LEASE.GET', '', ...lasting],
@@ -98,19 +112,19 @@ export class NuthatchDriver implements Engine {
       copy: ['LEASE.GET', '', 'COPY'],
     };
     const tracking = ['CLIENT', 'TRACKING', 'ON', 'NOLOOP', ...(isKeptNear === undefined ? [] : ['OPTIN'])];
-    const { connection, leases } = openDriverConnection(server, options, host, {
+    const { connection, leases } = openDriverConnection(server, options, listener, {
       setup: [
         ...(isOfCluster ? [['READONLY'], ['CLUSTER', 'TOPOLOGY', 'PUSH']] : []),
         ...(options.tracks ? [tracking] : []),
       ],
       optionalSetup: [['LEASE.ACKS', 'PUSH']],
       tracking,
-      pushed: ([kind, what, key]) => {
-        if (kind === 'lease') host.onLoadFinished(String(what));
+      onPush: ([kind, what, key]) => {
+        if (kind === 'lease') listener.onLoadFinished(String(what));
         else if (kind === 'topology') topologyChanged?.(Number(what));
         else if (kind === 'copies' && Array.isArray(what)) hotKeysChanged?.(what.map(String));
         else if (kind === 'busy' && (what === 'reads' || what === 'writes'))
-          host.onBusyKey?.(String(key), what, addressOf(server));
+          listener.onBusyKey?.(String(key), what, addressOf(server));
       },
       heartbeat: ['LEASE.PUSHES'],
     });
@@ -128,7 +142,7 @@ export class NuthatchDriver implements Engine {
     return this.nodeOf();
   }
 
-  /** Undefined while the node is not connected. */
+  /** The connection, or undefined while the node is not connected. */
   get caller(): CommandSender | undefined {
     return this.#connection.state === 'ready' ? this.#connection : undefined;
   }
@@ -142,13 +156,13 @@ export class NuthatchDriver implements Engine {
     this.#connection.hurry();
   }
 
-  read<R>(key: string, mode: ReadMode, deadlineMs: number, reading: ReadHandler<R>): Promise<R> {
+  read<R>(key: string, mode: ReadMode, deadlineMs: number, handler: ReadHandler<R>): Promise<R> {
     if (this.#pendingTags?.areConfirmedBy(this) === false)
-      return handleRead(Promise.reject(tagIsPending()), reading);
+      return handleRead(Promise.reject(tagIsPending()), handler);
     const args = this.#reads[mode];
     args[1] = key;
     const isTracked = this.#isKeptNear === undefined || (this.#isKeptNear(key) && this.#trackNext());
-    return this.#connection.call(args, this.#replies.next(key, deadlineMs, reading, isTracked));
+    return this.#connection.call(args, this.#replies.next(key, deadlineMs, handler, isTracked));
   }
 
   fill(key: string, token: string, payload: Payload, deadlineMs: number): Promise<boolean> {
@@ -187,18 +201,18 @@ export class NuthatchDriver implements Engine {
 
   beginWrite(key: string, deadlineMs: number): Promise<string | undefined> {
     const args = ['LEASE.GET', key, 'WRITE', 'LEASE', this.#leaseMs];
-    const late = lateToken((token) => this.#giveBack(key, token));
+    const late = lateToken((token) => this.#release(key, token));
     return this.#connection.call(args, { deadlineMs, decode: utf8Text, take: grantedToken, late });
   }
 
   async clear(prefix: string, deadlineMs: number): Promise<number> {
     const caller = this.#isOfCluster ? retryingRefused(this.#connection, this.#time) : this.#connection;
-    // Waits for the answer: a void that is refused and repeated would otherwise come after the deletes.
+    // The reply must be awaited. Otherwise, a LEASE.VOID that is refused and retried could arrive after the deletes.
     await caller.call(['LEASE.VOID', prefix], { deadlineMs: callDeadline(deadlineMs) });
     const remove = (found: Uint8Array[], ms: number): Promise<number>[] => {
-      // Older nodes list the entries of tags, which belong to no slot.
+      // Older nodes also list the entries of tags, which do not belong to any slot.
       const keys = found.filter((key) => tagOffset(key) < 0);
-      // In a cluster the keys of a command must be of one slot.
+      // In a cluster, all keys of a command must be in the same slot.
       const groups = this.#isOfCluster ? keys.map((key) => [key]) : groupsOf(keys);
       return groups.map((group) => caller.call(['UNLINK', ...group], { deadlineMs: ms, take: Number }));
     };
@@ -229,32 +243,33 @@ export class NuthatchDriver implements Engine {
       }
     }
     if (options.tags?.length) {
-      const message = `${this.description} cannot store the tags of counters, so deleteByTag does not delete them. Upgrade the node.`;
+      const message = `The server (${this.description}) cannot store the tags of counters, so deleteByTag does not delete them. Upgrade the node.`;
       warnOnce({ code: 'COUNTER_WITHOUT_TAGS', message });
     }
     const sum = this.#ask(['INCRBY', key, by], deadlineMs, Number);
-    // If it is lost, the next increment sets the lifetime.
+    // If this command is lost, the next increment sets the TTL.
     this.#ask(['PEXPIRE', key, lifetimeMs, 'NX'], deadlineMs, nothing).catch(() => {});
     return sum;
   }
 
   close(): void {
-    // Otherwise deletes of what was near here would wait until the read lease is over.
+    // Tracking is turned off first. Otherwise, deletes of the keys in this near cache would have to wait until the read
+    // lease expires.
     this.#connection.close(this.#leases.isTracking ? ['CLIENT', 'TRACKING', 'OFF'] : undefined);
   }
 
-  /** The node then reports the next change of what the next command reads. False: it grants no read leases. */
+  /** Asks the node to track the key that the next command reads. Returns false if the node grants no read leases. */
   #trackNext(): boolean {
     if (this.#isOnDemand && !this.#leases.keepUp()) return false;
     this.#connection.call(['CLIENT', 'CACHING', 'YES']).catch((error) => {
-      if (error instanceof ReplyFailure || isOverloaded(error)) this.#host.onUntrusted(this.#node);
+      if (error instanceof ReplyFailure || isOverloaded(error)) this.#listener.onUntrusted(this.#node);
     });
     return true;
   }
 
-  #giveBack(key: string, token: string): void {
+  #release(key: string, token: string): void {
     this.#connection.call(['LEASE.FAIL', key, token]).catch(() => {
-      // The lease expires.
+      // The load lease will expire by itself.
     });
   }
 
@@ -267,9 +282,9 @@ export class NuthatchDriver implements Engine {
   ): Promise<R> {
     const { data } = payload;
     const failed = (error: unknown): never => {
-      // A node evicts other keys to make room, so only a value that is larger than its memory gets this error.
+      // A node evicts other keys to make room, so it runs out of memory only if the value alone is too large.
       if (!isOutOfMemory(error)) throw error;
-      const message = `The value of '${key}' has ${Buffer.byteLength(data)} bytes, and does not fit into the memory of ${this.description}. Store less, or raise --max-memory.`;
+      const message = `The value of '${key}' has ${Buffer.byteLength(data)} bytes, and does not fit into the memory of ${this.description}. Store a smaller value, or raise --max-memory.`;
       throw new ClientError('TOO_LARGE', message, { cause: error });
     };
     return this.#valueLimit.send(key, data, deadlineMs, () =>

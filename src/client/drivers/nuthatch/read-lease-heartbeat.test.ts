@@ -12,38 +12,41 @@ const PUSH = '>2\r\n$10\r\ninvalidate\r\n*1\r\n$1\r\nk\r\n';
 const asked = (pushes: number): string[] => ['LEASE.PUSHES', String(pushes)];
 
 interface Stage {
-  readonly engine: NuthatchDriver;
+  readonly driver: NuthatchDriver;
   readonly peer: FakePeer;
   readonly time: ManualTime;
   readonly told: string[];
-  /** Until when near values may be served. */
+  /** The end of each read lease that was granted. */
   readonly untilMs: (number | undefined)[];
 }
 
-/** An engine whose node grants read leases; the first question is not answered yet. */
+/** Runs `body` with a driver whose node grants read leases. The first heartbeat has not been answered yet. */
 async function withLeases(body: (stage: Stage) => Promise<void>): Promise<void> {
   const server = await FakeServer.start();
   const time = new ManualTime();
   const told: string[] = [];
   const untilMs: (number | undefined)[] = [];
-  const host = { ...notingHost(told), sound: (_: number, __: number, until?: number) => untilMs.push(until) };
+  const listener = {
+    ...notingHost(told),
+    onTrusted: (_: number, __: number, until?: number) => untilMs.push(until),
+  };
   const options = { serializer: jsonSerializer, leaseMs: 5_000, tracks: true };
-  const engine = new NuthatchDriver({ port: server.port, time, maxSilenceMs: 10_000 }, options, host);
+  const driver = new NuthatchDriver({ port: server.port, time, maxSilenceMs: 10_000 }, options, listener);
   try {
     const peer = await server.peer();
     await peer.greet(2);
-    await engine.ready();
+    await driver.ready();
     assert.deepEqual(told.splice(0), ['reachable 0']);
-    await body({ engine, peer, time, told, untilMs });
+    await body({ driver, peer, time, told, untilMs });
   } finally {
-    engine.close();
+    driver.close();
     await server.stop();
   }
 }
 
-test('the lease begins before anything is read, and counts from when the node was asked', async () => {
-  await withLeases(async ({ engine, peer, time, untilMs }) => {
-    const read = engine.read('k', 'look', 10_000, returnAnswer);
+test('the read lease is requested before the first read, and is measured from the time of the request', async () => {
+  await withLeases(async ({ driver, peer, time, untilMs }) => {
+    const read = driver.read('k', 'look', 10_000, returnAnswer);
     assert.deepEqual(await peer.request(), asked(0));
     assert.deepEqual(await peer.request(), ['LEASE.GET', 'k', 'NOLEASE']);
     const startMs = time.now();
@@ -54,17 +57,17 @@ test('the lease begins before anything is read, and counts from when the node wa
     time.advance(BEAT_MS - 100);
     assert.deepEqual(await peer.request(), asked(0));
     peer.write(':0\r\n');
-    await eventually(() => untilMs.length === 2, 'it is extended');
+    await eventually(() => untilMs.length === 2, 'the read lease is extended');
     assert.equal(untilMs[1], startMs + BEAT_MS + LEASE_MS);
   });
 });
 
-test('an answer that comes late still begins the lease before anything is read', async () => {
-  await withLeases(async ({ engine, peer, time, untilMs }) => {
+test('a late reply to the heartbeat still starts the read lease before the first read is answered', async () => {
+  await withLeases(async ({ driver, peer, time, untilMs }) => {
     assert.deepEqual(await peer.request(), asked(0));
     const startMs = time.now();
     time.advance(1_020);
-    const read = engine.read('k', 'look', 10_000, returnAnswer);
+    const read = driver.read('k', 'look', 10_000, returnAnswer);
     peer.write(':0\r\n');
     await eventually(() => untilMs.length > 0, 'it was read');
     assert.equal(untilMs[0], startMs + LEASE_MS, 'although it is over by now');
@@ -73,7 +76,7 @@ test('an answer that comes late still begins the lease before anything is read',
   });
 });
 
-test('invalidations are confirmed at once, together if they come together', async () => {
+test('invalidations are confirmed immediately, and together if they arrive together', async () => {
   await withLeases(async ({ peer, time, told, untilMs }) => {
     assert.deepEqual(await peer.request(), asked(0));
     peer.write(`:0\r\n${PUSH}${PUSH}`);
@@ -81,15 +84,15 @@ test('invalidations are confirmed at once, together if they come together', asyn
     assert.deepEqual(told.splice(0), ['invalidated k of 0', 'invalidated k of 0']);
     time.advance(BEAT_MS);
     assert.deepEqual(await peer.request(), asked(2));
-    // One more before the answer.
+    // Another invalidation arrives before the reply.
     peer.write(`${PUSH}:3\r\n`);
     assert.deepEqual(await peer.unansweredRequest(), asked(3));
     assert.deepEqual(told.splice(0), ['invalidated k of 0']);
-    await eventually(() => untilMs.length === 2, 'both questions were answered');
+    await eventually(() => untilMs.length === 2, 'both heartbeats were answered');
   });
 });
 
-test('a lost invalidation, or a node without its write lease, makes everything invalid; then it goes on', async () => {
+test('a lost invalidation or a missing write lease makes the node untrusted until it grants the next read lease', async () => {
   await withLeases(async ({ peer, time, told, untilMs }) => {
     assert.deepEqual(await peer.request(), asked(0));
     peer.write(':2\r\n');
@@ -103,7 +106,7 @@ test('a lost invalidation, or a node without its write lease, makes everything i
     time.advance(BEAT_MS);
     assert.deepEqual(await peer.request(), asked(2));
     peer.write('-ERR out of order\r\n');
-    await eventually(() => told.length === 1, 'nobody knows what it has sent');
+    await eventually(() => told.length === 1, 'the error made the node untrusted');
     assert.deepEqual([told.splice(0), untilMs], [['unsound 0'], []]);
     time.advance(BEAT_MS);
     assert.deepEqual(await peer.request(), asked(2));
@@ -113,10 +116,10 @@ test('a lost invalidation, or a node without its write lease, makes everything i
   });
 });
 
-test('an engine that closes ends its lease, so that no delete waits for it', async () => {
-  await withLeases(async ({ engine, peer }) => {
+test('closing a driver ends its read lease, so that no delete has to wait for it', async () => {
+  await withLeases(async ({ driver, peer }) => {
     assert.deepEqual(await peer.request(), asked(0));
-    engine.close();
+    driver.close();
     assert.deepEqual(await peer.unansweredRequest(), ['CLIENT', 'TRACKING', 'OFF']);
     await peer.closed();
   });

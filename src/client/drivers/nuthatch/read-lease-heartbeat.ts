@@ -1,16 +1,20 @@
 /**
- * Keeps the read lease of a connection to a Nuthatch node (base/read-lease.ts): asks every 250 ms, and says how many
- * invalidations were read. It also says so at once after each event that brought some, since deletes wait for that. It
- * reports the near reads of hot keys, too.
+ * Keeps the read lease of a connection to a Nuthatch node alive (see base/read-lease.ts).
  *
- * A lease `onDemand` begins with the first value that will be kept, and the client sends nothing for it before:
+ * Every 250 ms, the client sends LEASE.PUSHES with the number of invalidations that it has processed. The same command
+ * reports how often hot keys were read from the near cache. The client also confirms invalidations as soon as they
+ * arrive, because the node holds back its replies to deletes until then.
+ *
+ * An on-demand read lease starts with the first read of a value that will enter the near cache. Before that, the client
+ * sends nothing for it.
  *
  *   ready ──keepUp──> beating ──REST_BEATS without keepUp──> resting ──keepUp──> beating
  *
- * Meanwhile the near values are hidden, and invalidations are still counted and confirmed.
+ * While the heartbeat is resting, the near cache does not serve the node's values. Invalidations are still counted and
+ * confirmed.
  *
- * Nodes of the first release refuse the number. Caches that were told to keep values near ask them as other servers:
- * heartbeat.ts.
+ * Older nodes reject LEASE.PUSHES with an argument. A cache that has the `near` option then falls back to the plain
+ * heartbeat in ../heartbeat.ts.
  */
 import { ReadLease } from '../../../base/index.js';
 import type { Reply } from '../../../resp/index.js';
@@ -22,20 +26,22 @@ import { leaseClock, type Timer, type TimeSource } from '../../time.js';
 
 const BEAT_MS = 250;
 const DEADLINE_MS = 1_000;
-/** Most keys that one question names. */
-const MOST_KEYS = 16;
-/** 10 s. A value that is still read is read from the node again every 5 s. */
+/** The maximum number of hot keys that one heartbeat reports. */
+const MAX_REPORTED_KEYS = 16;
+/**
+ * This amounts to 10 s. A value that is still in use is fetched from the node every 5 s, which keeps the beat going.
+ */
 const REST_BEATS = 40;
 const RESOLVED = Promise.resolve();
 
-export interface LeaseReports {
-  /** Changes before `sentMs` are known, and near values may be served until `untilMs` on the `leaseClock`. */
-  readonly granted: (sentMs: number, untilMs: number) => void;
-  /** Invalidations were lost, or the node may not write now: nothing of it may be kept. */
-  readonly lost: () => void;
-  /** The node knows no read leases. */
-  readonly refused: () => void;
-  /** For the node's list of hot keys. */
+export interface ReadLeaseListener {
+  /** All changes before `sentMs` are known, and the near cache may serve values until `untilMs` on the `leaseClock`. */
+  readonly onGranted: (sentMs: number, untilMs: number) => void;
+  /** Invalidations were lost, or the node has no write lease. The near cache must drop all of the node's values. */
+  readonly onLost: () => void;
+  /** The node does not support read leases. */
+  readonly onRefused: () => void;
+  /** Returns the keys that were read most often from the near cache, for the node's list of hot keys. */
   readonly takeNearReads: (most: number) => readonly (readonly [key: string, reads: number])[];
 }
 
@@ -43,14 +49,17 @@ export class ReadLeaseHeartbeat {
   readonly #connection: Connection;
   readonly #time: TimeSource;
   readonly #leaseNow: () => number;
-  readonly #reports: LeaseReports;
-  /** Turns on the invalidations for a lease on demand. Undefined: they are on, and the lease is always kept up. */
+  readonly #reports: ReadLeaseListener;
+  /**
+   * The command that enables invalidations for an on-demand read lease. It is undefined if they are already enabled,
+   * and the read lease is then renewed permanently.
+   */
   readonly #tracking: readonly Argument[] | undefined;
   #lease = new ReadLease();
-  /** Invalidations before those that the lease counts. */
+  /** The number of invalidations that were sent before `#lease` started counting. */
   #earlier = 0;
   #timer: Timer | undefined;
-  /** A question waits for its answer. */
+  /** True while a heartbeat is in flight. */
   #isAsking = false;
   #isPlanned = false;
   #isOn = false;
@@ -60,7 +69,7 @@ export class ReadLeaseHeartbeat {
   constructor(
     connection: Connection,
     time: TimeSource,
-    reports: LeaseReports,
+    reports: ReadLeaseListener,
     tracking?: readonly Argument[],
   ) {
     this.#connection = connection;
@@ -70,7 +79,7 @@ export class ReadLeaseHeartbeat {
     this.#tracking = tracking;
   }
 
-  /** To be called when the connection is ready, before anything is read over it: so the lease begins before. */
+  /** Call this when the connection is ready and before the first read, so that the read lease covers all reads. */
   start(): void {
     this.stop();
     this.#countFrom(0);
@@ -87,13 +96,14 @@ export class ReadLeaseHeartbeat {
     this.#timer = undefined;
   }
 
-  /** Whether the node was asked to report changes on this connection. */
+  /** True if the node has been asked to report changes on this connection. */
   get isTracking(): boolean {
     return this.#isTracking;
   }
 
   /**
-   * For a lease on demand: call it before each read of a value that will be kept. Returns false if the node grants none.
+   * Starts or prolongs an on-demand read lease. Call this before each read of a value that will enter the near cache.
+   * Returns false if the node grants no read leases.
    */
   keepUp(): boolean {
     if (!this.#isOn) return false;
@@ -103,18 +113,18 @@ export class ReadLeaseHeartbeat {
     return true;
   }
 
-  /** An invalidation was read, and its keys were dropped. */
+  /** Call this after an invalidation has arrived and its keys have been dropped from the near cache. */
   pushed(): void {
     this.#lease.pushed();
     if (this.#isPlanned) return;
     this.#isPlanned = true;
-    // Cheaper than queueMicrotask, which makes an AsyncResource.
+    // This is cheaper than queueMicrotask, which creates an AsyncResource.
     void RESOLVED.then(this.#confirm);
   }
 
   readonly #confirm = (): void => {
     this.#isPlanned = false;
-    // An answer would only wake this process again, while others have yet to confirm the same change.
+    // No reply is requested. It would only wake this process again while others still have to confirm the same change.
     if (this.#isOn) sendNow(this.#connection, ['LEASE.PUSHES', this.#earlier + this.#lease.pushes]);
   };
 
@@ -134,7 +144,7 @@ export class ReadLeaseHeartbeat {
 
   #ask(): void {
     const lease = this.#lease;
-    const nearReads = this.#reports.takeNearReads(MOST_KEYS);
+    const nearReads = this.#reports.takeNearReads(MAX_REPORTED_KEYS);
     const sentMs = this.#time.now();
     const sentLeaseMs = this.#leaseNow();
     const answered = (reply: unknown): void => {
@@ -150,7 +160,8 @@ export class ReadLeaseHeartbeat {
         deadlineMs: DEADLINE_MS,
         decode: skipBulk,
         take,
-        // It stands before values that were read later, and these must not be served without a lease.
+        // Even a late reply is processed. It precedes the replies to later reads, whose values must not be served
+        // without a read lease.
         late: { decode: skipBulk, take: answered },
       })
       .catch((error) => {
@@ -158,7 +169,7 @@ export class ReadLeaseHeartbeat {
         this.#isAsking = false;
         if (!(error instanceof ReplyFailure)) return;
         if (!/^ERR (wrong number of arguments|unknown command)/.test(error.reply)) {
-          this.#reports.lost();
+          this.#reports.onLost();
           return;
         }
         this.#refused();
@@ -168,19 +179,19 @@ export class ReadLeaseHeartbeat {
   #refused(): void {
     this.stop();
     this.#countFrom(0);
-    this.#reports.refused();
+    this.#reports.onRefused();
   }
 
   #answered(reply: unknown, sentMs: number, sentLeaseMs: number): void {
     if (typeof reply === 'number' && this.#lease.answered(sentLeaseMs, reply - this.#earlier)) {
-      this.#reports.granted(sentMs, this.#lease.untilMs);
+      this.#reports.onGranted(sentMs, this.#lease.untilMs);
       return;
     }
     if (typeof reply === 'number') this.#countFrom(reply);
-    this.#reports.lost();
+    this.#reports.onLost();
   }
 
-  /** Answers to earlier questions no longer matter. */
+  /** Restarts the count of invalidations. Replies to earlier heartbeats are ignored from now on. */
   #countFrom(pushes: number): void {
     this.#lease = new ReadLease();
     this.#earlier = pushes;

@@ -7,7 +7,7 @@ import { PAUSE_MS, retryingRefused } from './retry-refused.js';
 
 const refusal = new ReplyFailure('UNLINK', 'CLUSTERDOWN try again', 'CLUSTERDOWN');
 
-/** Refuses a command so often. `lateMs`: how much later timers run. */
+/** Refuses a command a given number of times. Timers fire `lateMs` later than they should. */
 async function deadlinesOf(refusals: number, deadlineMs: number, lateMs: number): Promise<number[]> {
   let nowMs = 0;
   const time: TimeSource = {
@@ -29,10 +29,10 @@ async function deadlinesOf(refusals: number, deadlineMs: number, lateMs: number)
   return deadlines;
 }
 
-test('a refused command is repeated with the rest of its time', async () => {
+test('a refused command is retried with the remainder of its deadline', async () => {
   assert.deepEqual(await deadlinesOf(2, 100, 0), [100, 100 - PAUSE_MS, 100 - 2 * PAUSE_MS]);
 });
 
-test('if the process is so busy that the time is over after the pause, the last attempt has 1 ms', async () => {
+test('the last attempt gets 1 ms if the process is so busy that the deadline passes during the pause', async () => {
   assert.deepEqual(await deadlinesOf(1, 100, 200), [100, 1]);
 });

@@ -1,4 +1,4 @@
-/** Repeats commands that a cluster's node refuses because it may not write at the moment. */
+/** Retries commands that a cluster node refuses because it is temporarily not allowed to write. */
 import { ReplyFailure } from '../../errors.js';
 import { pause, type TimeSource } from '../../time.js';
 import type { CommandSender } from '../command-sender.js';
@@ -6,10 +6,10 @@ import { leftMs } from '../left-ms.js';
 
 export const PAUSE_MS = 25;
 
-/** After this many the caller has to look for another primary. */
-const MOST_REFUSALS = 40;
+/** After this many refusals, the error is passed on so that the caller can look for another primary. */
+const MAX_REFUSALS = 40;
 
-/** Whether the command was certainly not executed, and may succeed later. */
+/** Returns true if the command was definitely not executed and may succeed later. */
 export function isRefusedForNow(error: unknown): boolean {
   return error instanceof ReplyFailure && error.retryable && !error.mayHaveRun;
 }
@@ -23,7 +23,7 @@ export function retryingRefused(caller: CommandSender, time: TimeSource): Comman
           return await caller.call(args, { ...options, deadlineMs: leftMs(endMs, time) });
         } catch (error) {
           if (!isRefusedForNow(error) || isReplicaNow(error)) throw error;
-          if (refusals === MOST_REFUSALS || time.now() + PAUSE_MS >= endMs) throw error;
+          if (refusals === MAX_REFUSALS || time.now() + PAUSE_MS >= endMs) throw error;
           await pause(time, PAUSE_MS);
         }
       }

@@ -1,6 +1,7 @@
 /**
- * The engine for a Redis or Valkey server with a connection of its own. Changes are reported by CLIENT TRACKING; if the
- * server refuses that, nothing is kept near and waits poll: server-tracking.ts.
+ * Creates a Redis driver that has its own connection to a Redis or Valkey server. The server reports changes through
+ * CLIENT TRACKING. If it refuses that command, the near cache stays empty and waiting readers poll (see
+ * server-tracking.ts).
  */
 
 import type { Argument } from '../../connection/command-encoder.js';
@@ -12,22 +13,24 @@ import { hostTime } from '../../time.js';
 import type { CommandSender } from '../command-sender.js';
 import { addressOf, type DriverServer, openDriverConnection, tellInvalidated } from '../driver-connection.js';
 import { type EngineListener, type EngineOptions, forwardingListener } from '../engine.js';
-import { EitherWaits } from '../lease-waits.js';
+import { EitherWaits, PolledWaits, PushedWaits } from './lease-waits.js';
 import { OwnInvalidations } from './own-invalidations.js';
-import { PolledWaits } from './polled-waits.js';
-import { PushedWaits } from './pushed-waits.js';
 import { RedisDriver } from './redis-driver.js';
-import { ServerTracking, SWAPS_QUESTION } from './server-tracking.js';
+import { ServerTracking, SWAPDB_COUNT_COMMAND } from './server-tracking.js';
 import type { TagTracker } from './tags/tag-tracker.js';
 
-/** What is special about a node of a cluster. */
+/** The additional options for a node of a Redis Cluster. */
 export interface RedisNodeNeeds {
+  /** The tag tracker that all nodes of the cluster share. */
   readonly tags: TagTracker;
-  /** Commands that each new connection begins with. */
+  /** The commands to send at the start of each new connection. */
   readonly setup: readonly (readonly Argument[])[];
-  /** Called right before each command about a key. */
+  /** Called immediately before each command that has a key, so that it can send ASKING. */
   readonly prepare: (key: string | Uint8Array, caller: CommandSender) => void;
-  /** Whether such commands come before some. Then a read cannot be tracked by itself, and waits poll. */
+  /**
+   * Returns true while some commands must be preceded by ASKING. A single read cannot opt in to tracking during that
+   * time, so waiting readers poll.
+   */
   readonly isPrepared: () => boolean;
 }
 
@@ -36,15 +39,19 @@ export interface ConnectedRedis {
   readonly connection: Connection;
 }
 
-/** Throws a ClientOptionsError. */
-export const createRedisDriver: EngineMaker = (server, options, host, found) =>
-  connectRedis(server, options, host, `${found.kind} ${found.version}`, undefined, found.isDirect).engine;
+/** Throws a ClientOptionsError if the connection options are invalid. */
+export const createRedisDriver: EngineMaker = (server, options, listener, found) =>
+  connectRedis(server, options, listener, `${found.kind} ${found.version}`, undefined, found.isDirect).engine;
 
-/** `name`: for messages. `isDirect`: as in `FoundServer`. Throws a ClientOptionsError. */
+/**
+ * @param name The kind and version of the server, for use in messages.
+ * @param isDirect True if there is no proxy in front of the server, so that invalidations and replies arrive in order.
+ * @throws {ClientOptionsError} If the connection options are invalid.
+ */
 export function connectRedis(
   server: DriverServer,
   options: EngineOptions,
-  host: EngineListener,
+  listener: EngineListener,
   name: string,
   needs?: RedisNodeNeeds,
   isDirect = false,
@@ -52,48 +59,47 @@ export function connectRedis(
   const { tracks, node = 0 } = options;
   const time = server.time ?? hostTime;
   const address = addressOf(server);
-  const refused = (error: ClientError): void => {
-    engine.waits.changed(undefined);
-    engine.tags.reported(undefined);
-    if (tracks) host.onTrackingRefused?.(error, node);
+  const onRefused = (error: ClientError): void => {
+    driver.waits.changed(undefined);
+    driver.tags.reported(undefined);
+    if (tracks) listener.onTrackingRefused?.(error, node);
   };
-  const tracking = new ServerTracking({ tracks, node, address, time, refused }, host);
+  const tracking = new ServerTracking({ tracks, node, address, time, onRefused }, listener);
   const own = tracks
     ? new OwnInvalidations(() => {
-        if (tracking.isGranted)
-          tracking.revoke('it did not report a change that was made over this connection');
+        if (tracking.isGranted) tracking.revoke('a change made over this connection was not reported');
       })
     : undefined;
-  const told: EngineListener = {
-    ...forwardingListener(host, (problem, of, at) => {
+  const connectionListener: EngineListener = {
+    ...forwardingListener(listener, (problem, of, at) => {
       own?.reset();
       if (problem === undefined) tracking.begin(connection);
-      host.onReachability(problem, of, at);
-      if (problem === undefined) engine.connected();
-      else engine.disconnected();
+      listener.onReachability(problem, of, at);
+      if (problem === undefined) driver.connected();
+      else driver.disconnected();
     }),
     onInvalidated: (key, of) => {
-      if (key === undefined || !engine.tags.isTag(key)) host.onInvalidated(key, of);
+      if (key === undefined || !driver.tags.isTag(key)) listener.onInvalidated(key, of);
     },
     onTrusted: (sinceMs, of) => {
-      if (tracking.isGranted && !engine.tags.isRereading) host.onTrusted(sinceMs, of);
+      if (tracking.isGranted && !driver.tags.isRereading) listener.onTrusted(sinceMs, of);
     },
   };
-  const { connection } = openDriverConnection(server, options, told, {
+  const { connection } = openDriverConnection(server, options, connectionListener, {
     setup: needs?.setup ?? [],
-    pushed: ([what, keys]) => {
+    onPush: ([what, keys]) => {
       if (what !== 'invalidate') return;
       tellInvalidated(keys, (key) => {
-        engine.waits.changed(key);
-        engine.tags.reported(key);
+        driver.waits.changed(key);
+        driver.tags.reported(key);
       });
     },
-    heartbeat: SWAPS_QUESTION,
+    heartbeat: SWAPDB_COUNT_COMMAND,
     hasMissed: (reply) => tracking.hasSwapped(reply),
     ...(own !== undefined && { isOwn: (keys) => own.isOwn(keys) }),
   });
   const random = createRandom();
-  const engine = new RedisDriver(
+  const driver = new RedisDriver(
     {
       caller: connection,
       readsDirectly: true,
@@ -101,19 +107,19 @@ export function connectRedis(
       description: `${name} at ${address}`,
       ...(needs !== undefined && { prepare: (key) => needs.prepare(key, connection), tags: needs.tags }),
       own,
-      announce: (granted) => tracking.announce(connection, granted),
+      announce: (onGranted) => tracking.announce(connection, onGranted),
       ...(isDirect && { reportsInOrder: () => tracking.isGranted }),
-      waits: (woken, { look, track }) =>
+      waits: (onWake, { look, track }) =>
         new EitherWaits(
           () => tracking.isGranted && (tracks || needs?.isPrepared() !== true),
-          new PushedWaits(time, woken, tracks ? undefined : track),
-          new PolledWaits(time, random, woken, look),
+          new PushedWaits(time, onWake, tracks ? undefined : track),
+          new PolledWaits(time, random, onWake, look),
         ),
       ready: () => connection.ready(),
       close: () => connection.close(),
     },
     options,
-    host,
+    listener,
   );
-  return { engine, connection };
+  return { engine: driver, connection };
 }

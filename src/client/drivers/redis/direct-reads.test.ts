@@ -4,21 +4,21 @@ import type { FakePeer } from '../../connection/fake-server.testkit.js';
 import type { Engine } from '../engine.js';
 import { type Answer, returnAnswer } from '../engine.js';
 import { readScript } from './lua/read.js';
-import { called, hit, withEngine } from './redis-driver.testkit.js';
+import { called, hit, withDriver } from './redis-driver.testkit.js';
 
-/** The server's clock, in ms. */
+/** The time on the server's clock. */
 const NOW_MS = 1_764_041_158_000;
 const bulk = (text: string): string => `$${text.length}\r\n${text}\r\n`;
 const CLOCK = `*2\r\n${bulk(String(NOW_MS / 1_000))}${bulk('0')}`;
 
-/** Reads a key for which the server has this text, until GET is answered. `isFirst`: the server is asked for its time too. */
+/** Reads a key, and replies to the GET with this string. If `isFirst` is true, it also expects a TIME command. */
 async function read(
-  engine: Engine,
+  driver: Engine,
   peer: FakePeer,
   stored: string,
   isFirst = false,
 ): Promise<{ readonly answer: Promise<Answer> }> {
-  const answer = engine.read('k', 'lease', 5_000, returnAnswer);
+  const answer = driver.read('k', 'lease', 5_000, returnAnswer);
   if (isFirst) {
     assert.deepEqual(await peer.request(), ['TIME']);
     peer.write(CLOCK);
@@ -29,15 +29,15 @@ async function read(
 }
 
 test('GET is enough for a value whose header says that it is fresh', async () => {
-  await withEngine(false, async ({ engine, peer, time }) => {
+  await withDriver({ tracks: false }, async ({ driver, peer, time }) => {
     time.advance(1_000);
     const later = NOW_MS + 500;
     const reads = [
-      await read(engine, peer, `\0nh1 v ${later} 42\n{"a":1}`, true),
-      await read(engine, peer, `\0nh1 v ${later} 0\nnull`),
-      await read(engine, peer, `\0nh1 a ${later} 7\n`),
-      // It is being refreshed.
-      await read(engine, peer, `\0nh1 v ${later} 42 0 l TOKEN ${later}\n"v"`),
+      await read(driver, peer, `\0nh1 v ${later} 42\n{"a":1}`, true),
+      await read(driver, peer, `\0nh1 v ${later} 0\nnull`),
+      await read(driver, peer, `\0nh1 a ${later} 7\n`),
+      // The value is being refreshed.
+      await read(driver, peer, `\0nh1 v ${later} 42 0 l TOKEN ${later}\n"v"`),
     ];
     const answers = await Promise.all(reads.map(({ answer }) => answer));
     const seen = answers.map(({ status, isThere, value, valueBytes, ms, loadMs }) => {
@@ -54,7 +54,7 @@ test('GET is enough for a value whose header says that it is fresh', async () =>
 });
 
 test('everything else is read by the script', async () => {
-  await withEngine(false, async ({ engine, peer, time }) => {
+  await withDriver({ tracks: false }, async ({ driver, peer, time }) => {
     time.advance(1_000);
     const later = NOW_MS + 500;
     let isFirst = true;
@@ -64,7 +64,7 @@ test('everything else is read by the script', async () => {
       `\0nh1 - 0 0 0 l TOKEN ${later}\n`,
       `\0nh1 v ${later} 42 0 f 5 ${later}\nerror"v"`,
       '"of another program"',
-      // Nearly a header.
+      // This almost looks like a header.
       '\0nh1 v 1764041158000',
       `\0nh1 v ${later} 42`,
       `\0nh1 v ${later} 42 0 l TOKEN`,
@@ -72,7 +72,7 @@ test('everything else is read by the script', async () => {
       '\0nh1 v ',
       '',
     ]) {
-      const { answer } = await read(engine, peer, stored, isFirst);
+      const { answer } = await read(driver, peer, stored, isFirst);
       isFirst = false;
       await called(peer, readScript, 'k');
       peer.write(hit('"of the script"'));
@@ -82,15 +82,15 @@ test('everything else is read by the script', async () => {
 });
 
 test('without permission for GET, everything is read by the script', async () => {
-  await withEngine(false, async ({ engine, peer, time }) => {
+  await withDriver({ tracks: false }, async ({ driver, peer, time }) => {
     time.advance(1_000);
-    const first = engine.read('k', 'lease', 5_000, returnAnswer);
+    const first = driver.read('k', 'lease', 5_000, returnAnswer);
     await peer.request();
     peer.write(CLOCK);
     assert.deepEqual(await peer.request(), ['GET', 'k']);
     peer.write("-NOPERM this user has no permissions to run the 'get' command\r\n");
-    for (const reading of [first, undefined]) {
-      const value = reading ?? engine.read('k', 'lease', 5_000, returnAnswer);
+    for (const handler of [first, undefined]) {
+      const value = handler ?? driver.read('k', 'lease', 5_000, returnAnswer);
       const [command] = await peer.request();
       assert.match(command, /^EVAL/);
       peer.write(hit('1'));
@@ -99,10 +99,10 @@ test('without permission for GET, everything is read by the script', async () =>
   });
 });
 
-test('a read without a lease needs only GET to find that there is no value', async () => {
-  await withEngine(false, async ({ engine, peer, time }) => {
+test('a read that requests no load lease needs only GET to find that there is no value', async () => {
+  await withDriver({ tracks: false }, async ({ driver, peer, time }) => {
     time.advance(1_000);
-    const answer = engine.read('k', 'look', 5_000, returnAnswer);
+    const answer = driver.read('k', 'look', 5_000, returnAnswer);
     await peer.request();
     await peer.request();
     peer.write(`${CLOCK}_\r\n`);
@@ -111,28 +111,28 @@ test('a read without a lease needs only GET to find that there is no value', asy
   });
 });
 
-test('an expired entry is not a hit, although a lease keeps its key', async () => {
-  await withEngine(false, async ({ engine, peer, time }) => {
+test('an expired entry is not a hit, even if a load lease keeps its key alive', async () => {
+  await withDriver({ tracks: false }, async ({ driver, peer, time }) => {
     time.advance(1_000);
     const later = NOW_MS + 5_000;
     const stored = `\0nh1 v ${later} 42 ${NOW_MS - 1} l TOKEN ${later}\n"old"`;
-    const { answer } = await read(engine, peer, stored, true);
+    const { answer } = await read(driver, peer, stored, true);
     answer.catch(() => {});
     assert.match((await peer.request())[0] as string, /^EVAL/, 'the script decides');
   });
 });
 
-test('after the process was suspended, values count as fresh only when the server has told its time', async () => {
-  await withEngine(false, async ({ engine, peer, time }) => {
+test('after the process was suspended, no value counts as fresh until the server clock has been read again', async () => {
+  await withDriver({ tracks: false }, async ({ driver, peer, time }) => {
     time.advance(1_000);
     let wallMs = NOW_MS;
     Object.assign(time, { wallMs: () => wallMs + time.now() });
     const stored = `\0nh1 v ${NOW_MS + 500} 42\n"v"`;
-    assert.equal((await (await read(engine, peer, stored, true)).answer).status, 'hit');
-    assert.equal((await (await read(engine, peer, stored)).answer).status, 'hit');
-    // The monotonic clock has stood still meanwhile.
+    assert.equal((await (await read(driver, peer, stored, true)).answer).status, 'hit');
+    assert.equal((await (await read(driver, peer, stored)).answer).status, 'hit');
+    // The monotonic clock stopped while the process was suspended.
     wallMs += 3_000;
-    void engine.read('k', 'lease', 5_000, returnAnswer).catch(() => {});
+    void driver.read('k', 'lease', 5_000, returnAnswer).catch(() => {});
     assert.deepEqual(await peer.request(), ['TIME']);
   });
 });

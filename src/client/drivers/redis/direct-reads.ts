@@ -1,14 +1,16 @@
 /**
- * Reads with GET, which costs the server a small part of what the script costs that grants leases. Most reads are hits.
+ * Reads keys with a plain GET where possible. Most reads are hits, and GET costs the server only a fraction of what the
+ * read script costs. What happens next depends on the reply:
  *
- *   a fresh value                                is the answer
- *   no key, and no lease is asked for            is the answer too
- *   a fresh value whose tags are unchanged       is the answer, if the server reports changes of tags
- *   another value with tags                      is compared with their keys: drivers/redis/tags/tagged-reads.ts
- *   anything else                                the script is asked, which decides by itself
+ * - A fresh value without tags is a hit.
+ * - A missing key is a miss, if no load lease was requested.
+ * - A fresh value whose tags are known to be unchanged is a hit. This requires a server that reports changes of tags.
+ * - For any other value with tags, the tags are checked first (see tags/tagged-reads.ts).
+ * - In all other cases, the key is read again with the script.
  *
- * The header of a value (open-key.ts) says until when it is fresh, on the server's clock. That clock is read once a
- * second. Our estimate is up to a round trip ahead, so no value is served for too long.
+ * The header of a value (see lua/open-key.ts) says until when the value is fresh, on the server's clock. The client
+ * reads that clock once per second. Its estimate runs ahead by up to one round trip, so no value is served for too
+ * long.
  */
 import type { Block } from '../../../base/index.js';
 import type { Reply } from '../../../resp/index.js';
@@ -25,32 +27,32 @@ import { MAGIC, TAGS_HEAD, tagsEnd } from './tags/tag-format.js';
 import type { AskScript, ExpectedTags, TaggedReads } from './tags/tagged-reads.js';
 import type { UnsentValues } from './tags/unsent-values.js';
 
-/** The clocks of two machines drift apart by less than a tenth of a ms in this time. */
+/** How often the server's clock is read. Two machines drift apart by less than 0.1 ms in this time. */
 const CLOCK_MS = 1_000;
 const CLOCK_DEADLINE_MS = 1_000;
 const MAX_JUMP_MS = 5;
-const MAX_SPARE = 1_024;
+const MAX_POOLED = 1_024;
 
 export class DirectReads {
   readonly parts: RedisDriverParts;
   readonly serializer: Serializer;
-  readonly host: EngineListener;
+  readonly listener: EngineListener;
   readonly node: number;
   readonly ask: AskScript;
   readonly tagged: TaggedReads;
   readonly unsent: UnsentValues;
-  /** Server's wall clock minus our monotonic one. NaN: unknown, so nothing is known to be fresh. */
+  /** The server's wall clock minus our monotonic clock. While it is NaN (unknown), no value counts as fresh. */
   offsetMs = Number.NaN;
   #clockMs = Number.NEGATIVE_INFINITY;
-  /** Our wall clock minus our monotonic one. */
+  /** Our wall clock minus our monotonic clock. */
   #aheadMs = 0;
   #isRefused = false;
-  readonly #spare: DirectRead<unknown>[] = [];
+  readonly #pooled: DirectRead<unknown>[] = [];
 
   constructor(
     parts: RedisDriverParts,
     serializer: Serializer,
-    host: EngineListener,
+    listener: EngineListener,
     node: number,
     ask: AskScript,
     tagged: TaggedReads,
@@ -58,28 +60,28 @@ export class DirectReads {
   ) {
     this.parts = parts;
     this.serializer = serializer;
-    this.host = host;
+    this.listener = listener;
     this.node = node;
     this.ask = ask;
     this.tagged = tagged;
     this.unsent = unsent;
   }
 
-  read<R>(key: string, mode: ReadMode, deadlineMs: number, reading: ReadHandler<R>): Promise<R> {
+  read<R>(key: string, mode: ReadMode, deadlineMs: number, handler: ReadHandler<R>): Promise<R> {
     if (this.#isRefused || this.unsent.sent(key) !== undefined)
-      return this.ask(key, mode, deadlineMs, reading);
+      return this.ask(key, mode, deadlineMs, handler);
     const { caller, time, prepare } = this.parts;
     const nowMs = time.now();
     const aheadMs = (time.wallMs?.() ?? nowMs) - nowMs;
-    // Monotonic clocks may stand still while a process is suspended.
+    // The monotonic clock may stop while the process is suspended, which shows as a jump of the wall clock.
     const hasJumped = Math.abs(aheadMs - this.#aheadMs) > MAX_JUMP_MS;
     if (nowMs - this.#clockMs >= CLOCK_MS || hasJumped) this.#readClock(nowMs);
     this.#aheadMs = aheadMs;
-    const read = (this.#spare.pop() ?? new DirectRead(this)) as DirectRead<R>;
-    read.begin(key, mode, deadlineMs, reading, nowMs);
+    const read = (this.#pooled.pop() ?? new DirectRead(this)) as DirectRead<R>;
+    read.begin(key, mode, deadlineMs, handler, nowMs);
     prepare?.(key);
     const answer = caller.call(['GET', key], read);
-    // Tags whose changes are reported are known when the answer comes.
+    // If the server reports changes of tags, there is no need to request them along with the value.
     const isAsked = this.tagged.areUsed && !this.knowsTags;
     read.expectedTags = isAsked ? this.tagged.expect(key, nowMs + deadlineMs) : undefined;
     return answer;
@@ -89,19 +91,19 @@ export class DirectReads {
     return this.parts.reportsInOrder?.() === true;
   }
 
-  /** The next connection may lead to another server. */
+  /** Forgets the server's clock, because the next connection may lead to a different server. */
   disconnected(): void {
     this.offsetMs = Number.NaN;
     this.#clockMs = Number.NEGATIVE_INFINITY;
   }
 
-  /** The user may not call GET. */
+  /** Switches to the script for all reads, because the user has no permission to call GET. */
   refused(): void {
     this.#isRefused = true;
   }
 
   release(read: DirectRead<unknown>): void {
-    if (this.#spare.length < MAX_SPARE) this.#spare.push(read);
+    if (this.#pooled.length < MAX_POOLED) this.#pooled.push(read);
   }
 
   #readClock(nowMs: number): void {
@@ -117,38 +119,38 @@ export class DirectReads {
   }
 }
 
-/** Reused. */
+/** The call options and the decoder for one GET. Instances are pooled, so that a read need not allocate one. */
 class DirectRead<R> implements ConnectionCallOptions<unknown, R> {
   deadlineMs = 0;
   expectedTags: ExpectedTags | undefined;
   readonly #all: DirectReads;
   #key = '';
   #mode: ReadMode = 'look';
-  #reading: ReadHandler<R> | undefined;
+  #handler: ReadHandler<R> | undefined;
   #sentMs = 0;
-  // The value of the current answer.
+  // These fields describe the value in the current reply.
   #isThere = false;
   #isHit = false;
   #isAbsent = false;
   #freshMs = 0;
   #loadMs = 0;
   #valueBytes = 0;
-  /** '' without tags. */
-  #tagHeader = '';
-  /** The tags are known to be unchanged. */
+  /** The tag header, if the value has tags that still need to be checked or passed to the script. */
+  #tagHeader: string | undefined;
+  /** True if the tags are known to be unchanged. */
   #isCurrent = false;
-  /** Where the header is read. */
+  /** The current position while the header is being parsed. */
   #at = 0;
 
   constructor(all: DirectReads) {
     this.#all = all;
   }
 
-  begin(key: string, mode: ReadMode, deadlineMs: number, reading: ReadHandler<R>, nowMs: number): void {
+  begin(key: string, mode: ReadMode, deadlineMs: number, handler: ReadHandler<R>, nowMs: number): void {
     this.#key = key;
     this.#mode = mode;
     this.deadlineMs = deadlineMs;
-    this.#reading = reading;
+    this.#handler = handler;
     this.#sentMs = nowMs;
     this.#isThere = false;
     this.#isHit = false;
@@ -174,11 +176,12 @@ class DirectRead<R> implements ConnectionCallOptions<unknown, R> {
     this.#at = at + FIELDS_AT;
     const freshUntilMs = this.#number(bytes, end);
     this.#freshMs = freshUntilMs - (this.#sentMs + this.#all.offsetMs);
-    // Also if the clock is unknown.
+    // The comparison is negated so that an unknown clock (NaN) also makes the value count as not fresh.
     if (!(this.#freshMs > 0) || bytes[this.#at++] !== BLANK) return null;
     this.#loadMs = this.#number(bytes, end);
     if (bytes[this.#at] === BLANK) {
-      // The end of the entry, and the letter of a record. Behind the header of a failed load stands its error.
+      // The expiry time of the entry and the letter of a lease record follow. Only a load lease is handled here. After
+      // a failed load, for example, the error sits between the header and the value.
       this.#at++;
       const endsMs = this.#number(bytes, end);
       if (endsMs > 0 && endsMs <= this.#sentMs + this.#all.offsetMs) return null;
@@ -196,27 +199,27 @@ class DirectRead<R> implements ConnectionCallOptions<unknown, R> {
 
   readonly take = (value: unknown): R => {
     const all = this.#all;
-    const reading = this.#reading as ReadHandler<R>;
+    const handler = this.#handler as ReadHandler<R>;
     all.parts.own?.answered();
-    if (this.#tagHeader !== '') return this.#checkTags(reading, value) as R;
+    if (this.#tagHeader !== undefined) return this.#checkTags(this.#tagHeader, handler, value) as R;
     if (this.expectedTags !== undefined) all.tagged.forget(this.#key);
     const isMiss = !this.#isThere && this.#mode === 'look';
-    if (!this.#isHit && !isMiss) return this.#askScript(reading) as R;
-    const ticket = all.host.drawTicket(all.node);
+    if (!this.#isHit && !isMiss) return this.#askScript(handler) as R;
+    const ticket = all.listener.drawTicket(all.node);
     if (isMiss) {
       this.#release();
-      return reading.onAnswer(missAnswer(ticket, all.node)) as R;
+      return handler.onAnswer(missAnswer(ticket, all.node)) as R;
     }
     const answer = this.#hit(value, ticket);
     this.#release();
-    return reading.onAnswer(answer) as R;
+    return handler.onAnswer(answer) as R;
   };
 
   readonly failed = (error: unknown): R | Promise<R> => {
-    const reading = this.#reading as ReadHandler<R>;
-    if (!(error instanceof ReplyFailure) || error.replyCode !== 'NOPERM') return reading.onError(error);
+    const handler = this.#handler as ReadHandler<R>;
+    if (!(error instanceof ReplyFailure) || error.replyCode !== 'NOPERM') return handler.onError(error);
     this.#all.refused();
-    return this.#askScript(reading);
+    return this.#askScript(handler);
   };
 
   #hit(value: unknown, ticket: number): Answer {
@@ -224,18 +227,18 @@ class DirectRead<R> implements ConnectionCallOptions<unknown, R> {
     return hitAnswer(found, this.#valueBytes, this.#freshMs, this.#loadMs, ticket, this.#all.node);
   }
 
-  #checkTags(reading: ReadHandler<R>, value: unknown): Promise<R> {
+  #checkTags(header: string, handler: ReadHandler<R>, value: unknown): Promise<R> {
     const { tagged } = this.#all;
-    const [header, key, mode] = [this.#tagHeader, this.#key, this.#mode];
+    const [key, mode] = [this.#key, this.#mode];
     const expectedTags = this.#isCurrent ? tagged.unchanged(header) : this.expectedTags;
     const endMs = this.#sentMs + this.deadlineMs;
     const hit = this.#isHit ? this.#hit(value, 0) : undefined;
-    this.#tagHeader = '';
+    this.#tagHeader = undefined;
     this.#release();
-    return tagged.read(header, key, mode, endMs, reading, expectedTags, hit);
+    return tagged.read(header, key, mode, endMs, handler, expectedTags, hit);
   }
 
-  /** Reads digits, up to the first other byte. */
+  /** Parses a decimal number, and stops at the first byte that is not a digit. */
   #number(bytes: Uint8Array, end: number): number {
     let value = 0;
     for (; this.#at < end; this.#at++) {
@@ -246,24 +249,24 @@ class DirectRead<R> implements ConnectionCallOptions<unknown, R> {
     return value;
   }
 
-  #askScript(reading: ReadHandler<R>): Promise<R> {
+  #askScript(handler: ReadHandler<R>): Promise<R> {
     const all = this.#all;
     const [key, mode] = [this.#key, this.#mode];
     const ms = leftMs(this.#sentMs + this.deadlineMs, all.parts.time);
     this.#release();
-    return all.ask(key, mode, ms, reading);
+    return all.ask(key, mode, ms, handler);
   }
 
   #release(): void {
-    this.#reading = undefined;
+    this.#handler = undefined;
     this.#all.release(this as DirectRead<unknown>);
   }
 }
 
-// \0nh1 v 1764041158000 42 0 l TOKEN 1764041162000\n
+// A header looks like this: \0nh1 v 1764041158000 42 0 l TOKEN 1764041162000\n
 const KIND_AT = 5;
 const FIELDS_AT = KIND_AT + 2;
-/** Words, little endian. */
+/** The kinds of entry with their surrounding spaces, as little-endian integers. */
 const VALUE = 0x207620; // " v "
 const NOTHING = 0x206120; // " a "
 const THREE_BYTES = 0xffffff;
@@ -273,7 +276,7 @@ const ZERO = 0x30;
 const ABSENT = 0x61;
 const LEASE = 0x6c;
 
-/** Whether the header of a value begins here. */
+/** Returns true if the header of an entry starts at this position. */
 function isHeader({ view }: Block, at: number, end: number): boolean {
   if (end - at <= FIELDS_AT || view.getInt32(at, true) !== MAGIC) return false;
   const kind = view.getInt32(at + 4, true) & THREE_BYTES;

@@ -1,14 +1,14 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { LeaseTokens, madeAtMs } from './lease-tokens.js';
+import { createdAtMs, LeaseTokens } from './lease-tokens.js';
 
-test('tokens are unique and contain the time when they were made, also after the process was suspended', () => {
+test('tokens are unique and contain their creation time, even after the process was suspended', () => {
   let leaseMs = 1_000;
   const time = { now: () => 1_000, leaseNow: () => leaseMs, later: () => assert.fail() };
   const [tokens, others] = [new LeaseTokens(time), new LeaseTokens(time)];
   const made = [tokens.next(), tokens.next(), others.next()];
   assert.equal(new Set(made).size, 3);
-  assert.equal(madeAtMs(made[0]), 1_000);
+  assert.equal(createdAtMs(made[0]), 1_000);
   leaseMs = 5_000.5;
-  assert.equal(madeAtMs(tokens.next()), 5_000.5);
+  assert.equal(createdAtMs(tokens.next()), 5_000.5);
 });

@@ -4,7 +4,7 @@ import { leaseClock, type TimeSource } from '../../time.js';
 const RANDOM_BYTES = 8;
 const US_PER_MS = 1_000;
 
-/** A token consists of a random prefix of this process, a counter and the time. So none is used twice. */
+/** Creates unique tokens for load leases. Each consists of a random prefix, a counter and the time of its creation. */
 export class LeaseTokens {
   readonly #prefix = `${randomBytes(RANDOM_BYTES).toString('base64url')}.`;
   readonly #now: () => number;
@@ -15,12 +15,12 @@ export class LeaseTokens {
   }
 
   next(): string {
-    const madeUs = Math.ceil(this.#now() * US_PER_MS);
-    return `${this.#prefix}${(++this.#count).toString(36)}.${madeUs.toString(36)}`;
+    const createdUs = Math.ceil(this.#now() * US_PER_MS);
+    return `${this.#prefix}${(++this.#count).toString(36)}.${createdUs.toString(36)}`;
   }
 }
 
-/** When a token of this process was made, on the `leaseClock`. */
-export function madeAtMs(token: string): number {
+/** Returns the time on the `leaseClock` at which this process created a token. */
+export function createdAtMs(token: string): number {
   return Number.parseInt(token.slice(token.lastIndexOf('.') + 1), 36) / US_PER_MS;
 }

@@ -13,7 +13,7 @@ function staged(): Stage {
   return { own, unreliable: () => count };
 }
 
-test('Redis 7 and Valkey: the push after the answer is for our own change, the next one of the key is not', () => {
+test('on Redis 7 and Valkey, the push after the reply is our own, but the next push for the key is not', () => {
   const { own, unreliable } = staged();
   own.wrote('k');
   assert.equal(own.isOwn(['k']), true);
@@ -23,7 +23,7 @@ test('Redis 7 and Valkey: the push after the answer is for our own change, the n
   assert.equal(unreliable(), 0);
 });
 
-test("Redis 6.2: a push before the answer may be for our own change, one after it is for another client's", () => {
+test('on Redis 6.2, a push before the reply may be our own, but a push after it is from another client', () => {
   const { own, unreliable } = staged();
   assert.equal(own.isOwn(['k']), false);
   own.wrote('k');
@@ -33,7 +33,7 @@ test("Redis 6.2: a push before the answer may be for our own change, one after i
   assert.equal(unreliable(), 0);
 });
 
-test('a push before the answer can be an eviction, of this key or another', () => {
+test('a push before the reply can be an eviction of this key or of another one', () => {
   const { own, unreliable } = staged();
   assert.equal(own.isOwn(['k']), false);
   own.wrote('k');
@@ -48,7 +48,7 @@ test('a push before the answer can be an eviction, of this key or another', () =
   assert.equal(unreliable(), 0);
 });
 
-test('pushes of a server that does not report a write at once are not relied on', () => {
+test('a server that does not report a write immediately is considered unreliable', () => {
   for (const next of ['an answer', 'a write', 'another key', 'everything']) {
     const { own, unreliable } = staged();
     own.wrote('k');

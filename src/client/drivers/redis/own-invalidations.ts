@@ -1,40 +1,42 @@
 /**
- * Recognizes invalidations that this connection has caused itself.
+ * Recognizes the invalidations that this connection has caused itself.
  *
- * With NOLOOP the server would not send them, but would also hide keys that it evicts while it executes our commands. A
- * script reads each key before it writes it, so the server always reports that write, next to the script's answer:
+ * The NOLOOP option of CLIENT TRACKING would suppress them, but it would also suppress the invalidations for keys that
+ * the server evicts while it executes our commands. Without NOLOOP, the server reports every write of our scripts,
+ * because a script reads its key before writing it. That push arrives next to the script's reply:
  *
- *   Redis 7, Valkey    answer, push k     the push after the answer is our own
- *   Redis 6.2          push k, answer     the push counts as another client's change, since the answer comes later
+ *   Redis 7, Valkey    reply, then push     The push that follows the reply is recognized as our own.
+ *   Redis 6.2          push, then reply     The push is treated as another client's change, since it arrives first.
  *
- * If something else comes where our own push is due, the server does not report all changes in order, and cannot be
- * relied on.
+ * If anything else arrives where our own push is expected, the server does not report all changes in order, and its
+ * invalidations cannot be relied on.
  */
 export class OwnInvalidations {
-  readonly #unreliable: () => void;
-  /** Unless an answer has followed. */
+  readonly #onUnreliable: () => void;
+  /** The key of the most recent push, unless a reply has arrived since. */
   #pushed: string | undefined;
-  /** The push of this key must come next. */
+  /** The key whose push must arrive next. */
   #due: string | undefined;
 
-  /** Called if a push that was due did not come. */
-  constructor(unreliable: () => void) {
-    this.#unreliable = unreliable;
+  /** @param onUnreliable Called when an expected push does not arrive. */
+  constructor(onUnreliable: () => void) {
+    this.#onUnreliable = onUnreliable;
   }
 
-  /** A script has certainly written the key. */
+  /** Call this for a reply which shows that a script has written the key. */
   wrote(key: string): void {
-    const wasToldBefore = this.#pushed === key;
+    const wasPushedBefore = this.#pushed === key;
     this.answered();
-    if (!wasToldBefore) this.#due = key;
+    if (!wasPushedBefore) this.#due = key;
   }
 
+  /** Call this for any other reply. */
   answered(): void {
     this.#pushed = undefined;
     if (this.#due !== undefined) this.#missing();
   }
 
-  /** Returns whether the invalidation is our own. */
+  /** Call this for each invalidation. Returns true if this connection caused it. */
   isOwn(keys: unknown): boolean {
     const key = Array.isArray(keys) && keys.length === 1 ? String(keys[0]) : undefined;
     if (this.#due !== undefined) {
@@ -55,6 +57,6 @@ export class OwnInvalidations {
 
   #missing(): void {
     this.#due = undefined;
-    this.#unreliable();
+    this.#onUnreliable();
   }
 }

@@ -1,7 +1,7 @@
-/** What differs between an engine with its own connection and one over the client of another library. */
+/** The parts of a Redis driver that depend on whether it has its own connection or uses another library's client. */
 import type { TimeSource } from '../../time.js';
 import type { CommandSender } from '../command-sender.js';
-import type { LeaseWaits, Watch } from '../lease-waits.js';
+import type { LeaseWaits, Watch } from './lease-waits.js';
 import type { OwnInvalidations } from './own-invalidations.js';
 import type { TagTracker } from './tags/tag-tracker.js';
 
@@ -11,26 +11,32 @@ export interface RedisDriverParts {
   readonly ready: () => Promise<void>;
   readonly close: () => void;
   readonly time: TimeSource;
-  readonly waits: (woken: (key: string) => void, watches: Watches) => LeaseWaits;
-  /** Undefined if the server reports only the changes of other clients. */
+  /** Creates the object that wakes readers who are waiting for another client's load. */
+  readonly waits: (onWake: (key: string) => void, watches: Watches) => LeaseWaits;
+  /** Recognizes the invalidations for the driver's own writes. It is undefined if the server does not send those. */
   readonly own?: OwnInvalidations | undefined;
-  /** Fresh values can be read with GET: answers come in order, and whole. */
+  /** True if fresh values can be read with a plain GET, which requires that replies arrive complete and in order. */
   readonly readsDirectly?: boolean;
-  /** In a cluster, where the keys of tags may be on other servers than their values. */
+  /** The shared tag tracker of a cluster, where a tag's key may be on a different server than its values. */
   readonly tags?: TagTracker | undefined;
-  /** What `caller` puts before all keys. */
+  /** The prefix that `caller` prepends to all keys. */
   readonly keyPrefix?: string;
-  /** Calls the server that has the key of a tag. */
+  /** Runs a call through the circuit breaker of the server that holds the key of a tag. */
   readonly guardTag?: GuardTag | undefined;
-  /** Called right before each command about a key. */
+  /** Called immediately before each command that has a key. */
   readonly prepare?: (key: string | Uint8Array) => void;
-  /** The server is to report changes of what the next command reads. `granted`: called before the answer to that. */
-  readonly announce?: (granted?: () => void) => void;
-  /** Whether the server reports changes, and each before the answers to later commands. */
+  /**
+   * Asks the server to track the key that the next command reads. If the server agrees, `onGranted` is called before
+   * the reply to that command is handled.
+   */
+  readonly announce?: (onGranted?: () => void) => void;
+  /** Returns true if the server reports changes, and each report arrives before the replies to later commands. */
   readonly reportsInOrder?: () => boolean;
 }
 
-/** `isChange`: the call changes the tag, and is made even if its server did not answer recently. */
+/**
+ * If `isChange` is true, the call changes the tag, and is attempted even if the server has recently failed to reply.
+ */
 export type GuardTag = <T>(
   tag: string,
   deadlineMs: number,
@@ -38,8 +44,10 @@ export type GuardTag = <T>(
   isChange: boolean,
 ) => Promise<T>;
 
+/** The two ways to ask how long a load lease still lasts. */
 export interface Watches {
+  /** Only asks. */
   readonly look: Watch;
-  /** The server reports the next change. */
+  /** Also makes the server report the next change of the key. */
   readonly track: Watch;
 }

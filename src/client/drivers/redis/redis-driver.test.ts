@@ -10,18 +10,18 @@ import { readScript } from './lua/read.js';
 import { removeScript } from './lua/remove.js';
 import { renewScript } from './lua/renew.js';
 import { watchScript } from './lua/watch.js';
-import { called, hit, invalidate, MISS, tracked, WAIT, withEngine } from './redis-driver.testkit.js';
+import { called, hit, invalidate, MISS, tracked, WAIT, withDriver } from './redis-driver.testkit.js';
 
-test('the description contains server, version and address', async () => {
-  await withEngine(false, async ({ engine }) => {
-    assert.match(engine.description, /^valkey 8\.1\.0 at 127\.0\.0\.1:\d+$/);
+test('the description contains the kind of server, its version and its address', async () => {
+  await withDriver({ tracks: false }, async ({ driver }) => {
+    assert.match(driver.description, /^valkey 8\.1\.0 at 127\.0\.0\.1:\d+$/);
   });
 });
 
-test('calls are executed in order, and each is sent once, also on a new connection', async () => {
-  await withEngine(false, async ({ server, engine, peer, time, told }) => {
+test('calls are executed in order, and each is sent only once, even on a new connection', async () => {
+  await withDriver({ tracks: false }, async ({ server, driver, peer, time, told }) => {
     const data = { data: '1', ttlMs: 1_000, freshMs: 1_000, loadMs: 0, isAbsent: false };
-    const both = (): Promise<unknown> => Promise.all([engine.put('k', data, 200), engine.remove('k', 200)]);
+    const both = (): Promise<unknown> => Promise.all([driver.put('k', data, 200), driver.remove('k', 200)]);
     const executed = async (by: FakePeer): Promise<void> => {
       await called(by, putScript, 'k');
       await called(by, removeScript, 'k');
@@ -39,7 +39,7 @@ test('calls are executed in order, and each is sent once, also on a new connecti
     const next = await server.peer();
     await next.greet();
     await tracked(next, false);
-    await engine.ready();
+    await driver.ready();
     const done = both();
     await executed(next);
     await done;
@@ -47,19 +47,19 @@ test('calls are executed in order, and each is sent once, also on a new connecti
   });
 });
 
-test('a script that the server does not know is sent as text once, with the same arguments', async () => {
-  await withEngine(false, async ({ engine, peer }) => {
-    const first = engine.read('k', 'lease', 200, returnAnswer);
+test('a script that the server does not know is retried once with EVAL and the same arguments', async () => {
+  await withDriver({ tracks: false }, async ({ driver, peer }) => {
+    const first = driver.read('k', 'lease', 200, returnAnswer);
     await called(peer, readScript, 'k');
     peer.write(MISS);
     await first;
-    const read = engine.read('k', 'lease', 200, returnAnswer);
+    const read = driver.read('k', 'lease', 200, returnAnswer);
     const args = await called(peer, readScript, 'k');
     peer.write('-NOSCRIPT No matching script. Please use EVAL.\r\n');
     assert.deepEqual(await called(peer, readScript, 'k', true), args);
     peer.write(MISS);
     assert.equal((await read).status, 'miss');
-    const again = assert.rejects(engine.read('k', 'look', 200, returnAnswer), code('REPLY'));
+    const again = assert.rejects(driver.read('k', 'look', 200, returnAnswer), code('REPLY'));
     await called(peer, readScript, 'k');
     peer.write('-NOSCRIPT no\r\n');
     await called(peer, readScript, 'k', true);
@@ -69,12 +69,12 @@ test('a script that the server does not know is sent as text once, with the same
 });
 
 test('both attempts together stay within the deadline', async () => {
-  await withEngine(false, async ({ engine, peer, time }) => {
-    const first = markStale(engine, 'k', 200);
+  await withDriver({ tracks: false }, async ({ driver, peer, time }) => {
+    const first = markStale(driver, 'k', 200);
     await peer.request();
     peer.write(':0\r\n');
     await first;
-    const late = assert.rejects(markStale(engine, 'k', 200), code('DEADLINE'));
+    const late = assert.rejects(markStale(driver, 'k', 200), code('DEADLINE'));
     await peer.request();
     time.advance(150);
     peer.write('-NOSCRIPT no\r\n');
@@ -85,30 +85,30 @@ test('both attempts together stay within the deadline', async () => {
 });
 
 test('a waiting reader tracks the key with CLIENT CACHING and a read, and is woken by the push', async () => {
-  await withEngine(false, async ({ engine, peer, time, told }) => {
-    const read = engine.read('k', 'lease', 200, returnAnswer);
+  await withDriver({ tracks: false }, async ({ driver, peer, time, told }) => {
+    const read = driver.read('k', 'lease', 200, returnAnswer);
     await called(peer, readScript, 'k');
     peer.write(WAIT);
     assert.equal((await read).status, 'wait');
     assert.deepEqual(await peer.request(), ['CLIENT', 'CACHING', 'YES']);
     await called(peer, watchScript, 'k');
     peer.write('+OK\r\n:3000\r\n');
-    const other = engine.read('k', 'lease', 200, returnAnswer);
+    const other = driver.read('k', 'lease', 200, returnAnswer);
     await called(peer, readScript, 'k');
     peer.write(WAIT);
     await other;
     assert.equal(peer.unread, 0, 'it is watched already');
     peer.write(invalidate('other') + invalidate('k') + invalidate('k'));
-    await eventually(() => told.includes('woken k'), 'it was woken');
+    await eventually(() => told.includes('woken k'), 'the reader was woken');
     time.advance(10_000);
     assert.deepEqual(told, ['ticket', 'ticket', 'woken k']);
   });
 });
 
-test('a tracking read that is sent again is preceded by CLIENT CACHING again', async () => {
-  await withEngine(false, async ({ engine, peer }) => {
+test('a tracked read that is retried is preceded by CLIENT CACHING again', async () => {
+  await withDriver({ tracks: false }, async ({ driver, peer }) => {
     for (const key of ['first', 'k']) {
-      const read = engine.read(key, 'lease', 200, returnAnswer);
+      const read = driver.read(key, 'lease', 200, returnAnswer);
       await called(peer, readScript, key);
       peer.write(WAIT);
       await read;
@@ -127,15 +127,15 @@ test('a tracking read that is sent again is preceded by CLIENT CACHING again', a
   });
 });
 
-test('with tracking, a change is reported to the host before waiting readers are woken', async () => {
-  await withEngine(true, async ({ engine, peer, told }) => {
-    const read = engine.read('k', 'lease', 200, returnAnswer);
+test('with tracking, a change is reported to the listener before waiting readers are woken', async () => {
+  await withDriver({ tracks: true }, async ({ driver, peer, told }) => {
+    const read = driver.read('k', 'lease', 200, returnAnswer);
     await called(peer, readScript, 'k');
     peer.write(WAIT + invalidate('k'));
     await read;
     assert.deepEqual(told, ['ticket', 'invalidated k of 0', 'woken k']);
     assert.equal(peer.unread, 0);
-    const again = engine.read('k', 'lease', 200, returnAnswer);
+    const again = driver.read('k', 'lease', 200, returnAnswer);
     await called(peer, readScript, 'k');
     peer.write(`${WAIT}>2\r\n$10\r\ninvalidate\r\n_\r\n`);
     await again;
@@ -144,22 +144,22 @@ test('with tracking, a change is reported to the host before waiting readers are
 });
 
 test('a connection that breaks wakes all waiting readers', async () => {
-  await withEngine(true, async ({ engine, peer, told }) => {
-    const read = engine.read('k', 'lease', 200, returnAnswer);
+  await withDriver({ tracks: true }, async ({ driver, peer, told }) => {
+    const read = driver.read('k', 'lease', 200, returnAnswer);
     await called(peer, readScript, 'k');
     peer.write(WAIT);
     await read;
     peer.close();
-    await eventually(() => told.includes('woken k'), 'it was woken');
+    await eventually(() => told.includes('woken k'), 'the reader was woken');
     assert.deepEqual(told, ['ticket', 'unsound 0', 'unreachable 0', 'woken k']);
   });
 });
 
-test('a write by this process wakes its own waiting readers when the answer arrives', async () => {
-  await withEngine(true, async ({ engine, peer, told }) => {
-    const read = engine.read('k', 'lease', 200, returnAnswer);
+test('a write by this process wakes its own waiting readers when the reply arrives', async () => {
+  await withDriver({ tracks: true }, async ({ driver, peer, told }) => {
+    const read = driver.read('k', 'lease', 200, returnAnswer);
     await called(peer, readScript, 'k');
-    const removed = engine.remove('k', 200);
+    const removed = driver.remove('k', 200);
     await called(peer, removeScript, 'k');
     peer.write(`${WAIT}:0\r\n`);
     assert.equal((await read).status, 'wait');
@@ -168,10 +168,10 @@ test('a write by this process wakes its own waiting readers when the answer arri
   });
 });
 
-test('a lease whose answer came too late is given back', async () => {
-  await withEngine(false, async ({ engine, peer, time }) => {
+test('a load lease is released if the reply that grants it arrives too late', async () => {
+  await withDriver({ tracks: false }, async ({ driver, peer, time }) => {
     for (const mode of ['lease', 'early', 'look'] as const) {
-      const late = assert.rejects(engine.read('k', mode, 200, returnAnswer), code('DEADLINE'));
+      const late = assert.rejects(driver.read('k', mode, 200, returnAnswer), code('DEADLINE'));
       const [asked, token] = await called(peer, readScript, 'k');
       assert.equal(asked, mode);
       time.advance(220);
@@ -180,7 +180,7 @@ test('a lease whose answer came too late is given back', async () => {
       assert.deepEqual(await called(peer, failScript, 'k'), [token, '', '0']);
       peer.write(`${MISS}:1\r\n`);
     }
-    const late = assert.rejects(engine.beginWrite('k', 200), code('DEADLINE'));
+    const late = assert.rejects(driver.beginWrite('k', 200), code('DEADLINE'));
     const [, , , , token] = await peer.request();
     time.advance(220);
     await late;
@@ -189,11 +189,11 @@ test('a lease whose answer came too late is given back', async () => {
 });
 
 test('a write that timed out is reported as a change at its deadline, and again when the server reports that it ran', async () => {
-  await withEngine(true, async ({ engine, peer, time, told }) => {
-    const read = engine.read('k', 'look', 5_000, returnAnswer);
+  await withDriver({ tracks: true }, async ({ driver, peer, time, told }) => {
+    const read = driver.read('k', 'look', 5_000, returnAnswer);
     const data = { data: '1', ttlMs: 1_000, freshMs: 500, loadMs: 3, isAbsent: false };
     await called(peer, readScript, 'k');
-    const late = assert.rejects(engine.put('k', data, 200), code('DEADLINE'));
+    const late = assert.rejects(driver.put('k', data, 200), code('DEADLINE'));
     assert.deepEqual(await called(peer, putScript, 'k'), ['1', '1000', '500', '3', '0', '']);
     time.advance(220);
     await late;
@@ -201,14 +201,14 @@ test('a write that timed out is reported as a change at its deadline, and again 
     peer.write(hit('0'));
     assert.equal((await read).value, 0, 'the old value, from before the write');
     peer.write(`:1\r\n${invalidate('k')}`);
-    await eventually(() => told.length === 3, 'it was told again');
+    await eventually(() => told.length === 3, 'the listener was notified again');
     assert.deepEqual(told, ['invalidated k of 0', 'ticket', 'invalidated k of 0']);
   });
 });
 
 test('without a near cache, a write that timed out is not reported', async () => {
-  await withEngine(false, async ({ engine, peer, time, told }) => {
-    const late = assert.rejects(engine.remove('k', 200), code('DEADLINE'));
+  await withDriver({ tracks: false }, async ({ driver, peer, time, told }) => {
+    const late = assert.rejects(driver.remove('k', 200), code('DEADLINE'));
     await called(peer, removeScript, 'k');
     time.advance(220);
     await late;
@@ -217,8 +217,8 @@ test('without a near cache, a write that timed out is not reported', async () =>
   });
 });
 
-test('lifetimes are rounded up to whole ms, and 0 means no limit', async () => {
-  await withEngine(false, async ({ engine, peer }) => {
+test('TTLs are rounded up to whole milliseconds, and 0 means no expiry', async () => {
+  await withDriver({ tracks: false }, async ({ driver, peer }) => {
     const base = { data: 'x', ttlMs: 1_000, freshMs: 1_000, loadMs: 0, isAbsent: false };
     const cases = [
       [{}, ['1000', '1000', '0', '0']],
@@ -229,7 +229,7 @@ test('lifetimes are rounded up to whole ms, and 0 means no limit', async () => {
       [{ ttlMs: 1e15, freshMs: 1e14, isAbsent: true }, ['0', '0', '0', '1']],
     ] as const;
     for (const [changes, expected] of cases) {
-      const put = engine.put('k', { ...base, ...changes }, 200);
+      const put = driver.put('k', { ...base, ...changes }, 200);
       assert.deepEqual((await called(peer, putScript, 'k')).slice(1, -1), expected);
       peer.write(':1\r\n');
       await put;
@@ -238,8 +238,8 @@ test('lifetimes are rounded up to whole ms, and 0 means no limit', async () => {
 });
 
 test('a clear that finds no keys on a replica is rejected', async () => {
-  await withEngine(false, async ({ engine, peer }) => {
-    const cleared = assert.rejects(engine.clear('p:', 200), { replyCode: 'READONLY' });
+  await withDriver({ tracks: false }, async ({ driver, peer }) => {
+    const cleared = assert.rejects(driver.clear('p:', 200), { replyCode: 'READONLY' });
     await called(peer, removeScript, 'p:');
     peer.write('-READONLY a replica\r\n');
     await cleared;
@@ -247,30 +247,26 @@ test('a clear that finds no keys on a replica is rejected', async () => {
   });
 });
 
-test('lease times are whole ms', async () => {
-  await withEngine(
-    false,
-    async ({ engine, peer }) => {
-      const read = engine.read('k', 'lease', 200, returnAnswer);
-      assert.equal((await called(peer, readScript, 'k'))[2], '334');
-      const renewed = engine.renew('k', 't', 200);
-      assert.deepEqual(await called(peer, renewScript, 'k'), ['t', '334']);
-      const write = engine.beginWrite('k', 200);
-      assert.equal((await called(peer, beginWriteScript, 'k'))[1], '334');
-      peer.write(`${MISS}:1\r\n*3\r\n$4\r\nload\r\n_\r\n:0\r\n`);
-      await Promise.all([read, renewed, write]);
-    },
-    1_000 / 3,
-  );
+test('the duration of a load lease is sent in whole milliseconds', async () => {
+  await withDriver({ tracks: false, leaseMs: 1_000 / 3 }, async ({ driver, peer }) => {
+    const read = driver.read('k', 'lease', 200, returnAnswer);
+    assert.equal((await called(peer, readScript, 'k'))[2], '334');
+    const renewed = driver.renew('k', 't', 200);
+    assert.deepEqual(await called(peer, renewScript, 'k'), ['t', '334']);
+    const write = driver.beginWrite('k', 200);
+    assert.equal((await called(peer, beginWriteScript, 'k'))[1], '334');
+    peer.write(`${MISS}:1\r\n*3\r\n$4\r\nload\r\n_\r\n:0\r\n`);
+    await Promise.all([read, renewed, write]);
+  });
 });
 
-test('an invalid answer of a script is a protocol error', async () => {
-  await withEngine(false, async ({ engine, peer }) => {
-    const wrong = assert.rejects(engine.remove('k', 200), code('PROTOCOL'));
+test('an invalid reply from a script is a protocol error', async () => {
+  await withDriver({ tracks: false }, async ({ driver, peer }) => {
+    const wrong = assert.rejects(driver.remove('k', 200), code('PROTOCOL'));
     await called(peer, removeScript, 'k');
     peer.write('+OK\r\n');
     await wrong;
-    const scan = assert.rejects(engine.clear('p:', 200), code('PROTOCOL'));
+    const scan = assert.rejects(driver.clear('p:', 200), code('PROTOCOL'));
     await called(peer, removeScript, 'p:');
     peer.write(':0\r\n');
     assert.deepEqual(await peer.request(), ['SCAN', '0', 'MATCH', 'p:*', 'COUNT', '1000']);

@@ -1,4 +1,4 @@
-/** An engine for Redis over a server that does what a test says. */
+/** Connects a Redis driver to a fake server whose replies the test controls. */
 import assert from 'node:assert/strict';
 import { type FakePeer, FakeServer, ManualTime } from '../../connection/fake-server.testkit.js';
 import { jsonSerializer } from '../../values/serializer.js';
@@ -10,12 +10,12 @@ import { readScript } from './lua/read.js';
 
 export interface Stage {
   readonly server: FakeServer;
-  readonly engine: Engine;
+  readonly driver: Engine;
   readonly peer: FakePeer;
   readonly time: ManualTime;
   readonly told: string[];
-  /** Since when the server was said to be sound, each time. */
-  readonly soundMs: number[];
+  /** The `sinceMs` of each call of `onTrusted`. */
+  readonly trustedSinceMs: number[];
 }
 
 export const SWAPS = ['LATENCY', 'HISTOGRAM', 'swapdb'];
@@ -23,48 +23,57 @@ export const WAIT = '*2\r\n$4\r\nwait\r\n:4000\r\n';
 export const MISS = '*1\r\n$4\r\nmiss\r\n';
 export const hit = (json: string): string =>
   `*4\r\n$3\r\nhit\r\n$${json.length}\r\n${json}\r\n:100\r\n:0\r\n`;
-/** The push that invalidates a key. */
+/** Returns the push that invalidates a key. */
 export const invalidate = (key: string): string =>
   `>2\r\n$10\r\ninvalidate\r\n*1\r\n$${key.length}\r\n${key}\r\n`;
 
-/** An engine over a server that does what the test says, and `answer`s to CLIENT TRACKING. `isDirect`: see `FoundServer`. */
-export async function withEngine(
-  tracks: boolean,
+interface StageOptions {
+  readonly tracks: boolean;
+  readonly leaseMs?: number;
+  /** The server's reply to CLIENT TRACKING. */
+  readonly trackingReply?: string;
+  /** True if there is no proxy in front of the server. */
+  readonly isDirect?: boolean;
+}
+
+/** Runs `body` with a driver that is connected to a fake server. */
+export async function withDriver(
+  { tracks, leaseMs = 5_000, trackingReply: answer = '+OK', isDirect = false }: StageOptions,
   body: (stage: Stage) => Promise<void>,
-  leaseMs = 5_000,
-  answer = '+OK',
-  isDirect = false,
 ): Promise<void> {
   const server = await FakeServer.start();
   const time = new ManualTime();
   const told: string[] = [];
-  const soundMs: number[] = [];
-  const engine = createRedisDriver(
+  const trustedSinceMs: number[] = [];
+  const driver = createRedisDriver(
     { port: server.port, time },
     { serializer: jsonSerializer, leaseMs, tracks },
-    { ...notingHost(told, soundMs), ...{ onTrackingRefused: ({ message }: Error) => told.push(message) } },
+    {
+      ...notingHost(told, trustedSinceMs),
+      ...{ onTrackingRefused: ({ message }: Error) => told.push(message) },
+    },
     { kind: 'valkey', version: '8.1.0', mode: 'standalone', isDirect },
   );
   try {
-    const ready = engine.ready();
+    const ready = driver.ready();
     const peer = await server.peer();
     await peer.greet();
     await tracked(peer, tracks, answer);
     await ready;
-    // What stands behind the grant in the stream.
-    const before = engine.read('before', 'look', 200, returnAnswer);
+    // Once this read is answered, the earlier reply to CLIENT TRACKING has been processed too.
+    const before = driver.read('before', 'look', 200, returnAnswer);
     await called(peer, readScript, 'before');
     peer.write(MISS);
     await before;
     if (answer === '+OK') assert.deepEqual(told.splice(0), ['reachable 0', 'ticket']);
-    await body({ server, engine, peer, time, told, soundMs });
+    await body({ server, driver, peer, time, told, trustedSinceMs });
   } finally {
-    engine.close();
+    driver.close();
     await server.stop();
   }
 }
 
-/** Answers CLIENT TRACKING, which the engine sends over every new connection. */
+/** Replies to CLIENT TRACKING, which the driver sends on every new connection. */
 export async function tracked(peer: FakePeer, tracks: boolean, answer = '+OK'): Promise<void> {
   assert.deepEqual(await peer.request(), ['CLIENT', 'TRACKING', 'ON', ...(tracks ? [] : ['OPTIN'])]);
   peer.write(`${answer}\r\n`);
@@ -73,10 +82,13 @@ export async function tracked(peer: FakePeer, tracks: boolean, answer = '+OK'): 
   peer.write('%0\r\n');
 }
 
-/** Scripts that were sent as text, by the connection. */
+/** The scripts whose source each connection has already sent. */
 const known = new WeakMap<FakePeer, Set<LuaScript>>();
 
-/** The next command is a script over the key, as text if it is the first time or the server has `forgotten` it; returns its arguments. */
+/**
+ * Asserts that the next command runs this script on this key, and returns its arguments. The command must be EVAL the
+ * first time and after the server has `forgotten` the script, and EVALSHA otherwise.
+ */
 export async function called(
   peer: FakePeer,
   script: LuaScript,
@@ -91,10 +103,10 @@ export async function called(
   return args;
 }
 
-/** A value without a header, about which the script has to be asked. */
+/** A value without a header, which makes the driver fall back to the read script. */
 export const PLAIN = '$1\r\n1\r\n';
 
-/** The next call of a script. Reads that come before do not learn enough, and not what time it is. */
+/** Returns the next script call. Any GET or TIME before it receives a reply that makes the driver use the script. */
 async function scriptCall(peer: FakePeer): Promise<string[]> {
   for (;;) {
     const words = await peer.request();

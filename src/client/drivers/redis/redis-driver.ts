@@ -1,10 +1,11 @@
 /**
- * The engine for a Redis or Valkey server. Load leases are scripts, with one round trip each: drivers/redis/lua/open-key.ts shows
- * what is stored. They answer as a Nuthatch node does to the LEASE commands; docs/on-redis.md lists the differences.
+ * The driver for a Redis or Valkey server. Load leases are implemented by Lua scripts that take one round trip each,
+ * and lua/open-key.ts shows what they store. The scripts reply in the same way as the LEASE commands of a Nuthatch
+ * node. docs/on-redis.md lists the differences.
  *
- * Tokens are made here, so a lease can be given back even if its answer was late. Reads that wait for a key are woken
- * when one of our own writes is answered, since not every server reports changes; a write that was given up counts as
- * one.
+ * The client creates the tokens, so it can release a load lease even if the reply that granted it never arrived. Not
+ * every server reports changes, so the driver itself wakes the readers that are waiting for a key when it writes that
+ * key. It does the same when a write misses its deadline, since the write may have been executed.
  */
 import type { Reply } from '../../../resp/index.js';
 import type { Argument } from '../../connection/command-encoder.js';
@@ -25,13 +26,12 @@ import type {
   ReadMode,
 } from '../engine.js';
 import { EARLY_LEASE_MS, UNTRACKED } from '../engine.js';
-import { LeaseReplies } from '../lease-reply.js';
-import type { LeaseWaits } from '../lease-waits.js';
+import { LeaseReplyPool } from '../lease-reply.js';
 import { leftMs } from '../left-ms.js';
 import { ValueLimit } from '../value-limit.js';
 import { DirectReads } from './direct-reads.js';
-import { entryArguments, hasTags, lifeMsOf, type TaggedPayload, wholeMs } from './entry-arguments.js';
-import { LeaseTokens, madeAtMs } from './lease-tokens.js';
+import { createdAtMs, LeaseTokens } from './lease-tokens.js';
+import type { LeaseWaits } from './lease-waits.js';
 import { beginWriteScript } from './lua/begin-write.js';
 import { failScript } from './lua/fail.js';
 import { fillScript } from './lua/fill.js';
@@ -43,7 +43,6 @@ import { readScript } from './lua/read.js';
 import { removeScript } from './lua/remove.js';
 import { renewScript } from './lua/renew.js';
 import { watchScript } from './lua/watch.js';
-import { RecentFills } from './recent-fills.js';
 import type { RedisDriverParts } from './redis-driver-parts.js';
 import { ScriptCalls } from './script-calls.js';
 import { TagKeys } from './tags/tag-keys.js';
@@ -55,22 +54,34 @@ import {
   tagArguments,
   tagHeaderIn,
 } from './tags/tagged-reads.js';
-import { isLate, UnusedLeases } from './unused-leases.js';
+import { isLate, RecentFills, UnusedLeases } from './unused-leases.js';
 
-/** Each takes some 45 bytes. */
+/** The maximum number of concurrent write-throughs of one key. Each adds about 45 bytes to the key's header. */
 const MAX_WRITERS = 64;
 const MAX_ERROR_CHARS = 1_024;
-/** For commands that no caller waits for. */
-const ASIDE_MS = 1_000;
+/** The deadline for commands that no caller is waiting for. */
+const BACKGROUND_DEADLINE_MS = 1_000;
+
+interface WriteKind {
+  /** True if a reply of 1 means that the script has written the key, so that an invalidation for it will follow. */
+  readonly expectsOwnPush: boolean;
+  /** See `ScriptCall.isDue`. */
+  readonly isDue: boolean;
+}
+
+const PLAIN_WRITE: WriteKind = { expectsOwnPush: false, isDue: false };
+const TAGGED_PUT: WriteKind = { expectsOwnPush: false, isDue: true };
+const FILL: WriteKind = { expectsOwnPush: true, isDue: true };
+const RENEWAL: WriteKind = { expectsOwnPush: true, isDue: false };
 
 export class RedisDriver implements Engine {
   readonly waits: LeaseWaits;
   readonly #parts: RedisDriverParts;
   readonly #options: EngineOptions;
-  readonly #host: EngineListener;
+  readonly #listener: EngineListener;
   readonly #node: number;
   readonly #scripts: ScriptCalls;
-  readonly #replies: LeaseReplies;
+  readonly #replies: LeaseReplyPool;
   readonly tagKeys: TagKeys;
   readonly tags: TagTracker;
   readonly #tagged: TaggedReads;
@@ -81,17 +92,17 @@ export class RedisDriver implements Engine {
   readonly #direct: DirectReads | undefined;
   readonly #valueLimit: ValueLimit;
 
-  constructor(parts: RedisDriverParts, options: EngineOptions, host: EngineListener) {
+  constructor(parts: RedisDriverParts, options: EngineOptions, listener: EngineListener) {
     this.#parts = parts;
     this.#options = options;
-    this.#host = host;
+    this.#listener = listener;
     this.#node = options.node ?? 0;
     this.#leaseMs = wholeMs(options.leaseMs);
     this.#fills = new RecentFills(this.#leaseMs);
     this.#scripts = new ScriptCalls(parts.caller, parts.time, parts.prepare);
     this.#valueLimit = new ValueLimit(parts.caller, parts.time);
     this.#unused = new UnusedLeases(this.#scripts);
-    this.#replies = new LeaseReplies(options.serializer, host, this.#node);
+    this.#replies = new LeaseReplyPool(options.serializer, listener, this.#node);
     this.#tokens = new LeaseTokens(parts.time);
     this.tagKeys = new TagKeys(parts, this.#scripts);
     this.tags =
@@ -108,15 +119,23 @@ export class RedisDriver implements Engine {
       });
     const ask: AskScript = (...read) => this.#askScript(...read);
     this.#tagged = new TaggedReads(this.tags, parts.time, ask, () =>
-      this.tags.areReported ? host.drawTicket(this.#node) : UNTRACKED,
+      this.tags.areReported ? listener.drawTicket(this.#node) : UNTRACKED,
     );
     if (parts.readsDirectly === true) {
       const { unsent } = this.#scripts;
-      this.#direct = new DirectReads(parts, options.serializer, host, this.#node, ask, this.#tagged, unsent);
+      this.#direct = new DirectReads(
+        parts,
+        options.serializer,
+        listener,
+        this.#node,
+        ask,
+        this.#tagged,
+        unsent,
+      );
     }
-    this.waits = parts.waits((key) => host.onLoadFinished(key), {
-      look: (key) => this.#watch(key, false),
-      track: (key) => this.#watch(key, true),
+    this.waits = parts.waits((key) => listener.onLoadFinished(key), {
+      look: (key) => this.#watch(key),
+      track: (key) => this.#watch(key, parts.announce),
     });
   }
 
@@ -136,22 +155,22 @@ export class RedisDriver implements Engine {
     return this.#parts.ready();
   }
 
-  read<R>(key: string, mode: ReadMode, deadlineMs: number, reading: ReadHandler<R>): Promise<R> {
+  read<R>(key: string, mode: ReadMode, deadlineMs: number, handler: ReadHandler<R>): Promise<R> {
     if (this.#direct !== undefined && mode !== 'early')
-      return this.#direct.read(key, mode, deadlineMs, reading);
+      return this.#direct.read(key, mode, deadlineMs, handler);
     const endMs = this.#parts.time.now() + deadlineMs;
     const tags = this.#tagged.areUsed ? this.#tagged.expect(key, endMs) : undefined;
     return tags === undefined
-      ? this.#askScript(key, mode, deadlineMs, reading)
-      : this.#tagged.read(tags.header, key, mode, endMs, reading, tags);
+      ? this.#askScript(key, mode, deadlineMs, handler)
+      : this.#tagged.read(tags.header, key, mode, endMs, handler, tags);
   }
 
-  /** `tags`: of the value, as compared with their keys. */
+  /** Reads a key with the read script. `tags` is the result of comparing the value's tags with their current state. */
   async #askScript<R>(
     key: string,
     mode: ReadMode,
     deadlineMs: number,
-    reading: ReadHandler<R>,
+    handler: ReadHandler<R>,
     tags?: AskedTags,
   ): Promise<R> {
     const endMs = this.#parts.time.now() + deadlineMs;
@@ -160,20 +179,24 @@ export class RedisDriver implements Engine {
       if (token === undefined) this.#parts.own?.answered();
       else this.#parts.own?.wrote(key);
       if (leaseMs > 0 && (status === 'wait' || status === 'stale')) this.waits.begin(key, leaseMs);
-      return reading.onAnswer(tags === undefined ? answer : withTicket(answer, tags.ticket));
+      return handler.onAnswer(tags === undefined ? answer : withTicket(answer, tags.ticket));
     };
-    const failed = (error: unknown): R | Promise<R> => reading.onError(error);
+    const failed = (error: unknown): R | Promise<R> => handler.onError(error);
     const { decode, take } = this.#replies.next(key, deadlineMs, { onAnswer: answered, onError: failed });
-    const wanted = mode === 'look' ? '' : this.#tokens.next();
-    const args = [mode, wanted, mode === 'early' ? Math.min(this.#leaseMs, EARLY_LEASE_MS) : this.#leaseMs];
+    const newToken = mode === 'look' ? undefined : this.#tokens.next();
+    const args = [
+      mode,
+      newToken ?? '',
+      mode === 'early' ? Math.min(this.#leaseMs, EARLY_LEASE_MS) : this.#leaseMs,
+    ];
     if (tags !== undefined) args.push(...tagArguments(tags));
     try {
       return await this.#scripts.run(readScript, key, args, { deadlineMs, decode, take });
     } catch (error) {
       const header = tagHeaderIn(error);
-      if (header !== undefined) return this.#tagged.read(header, key, mode, endMs, reading);
-      if (wanted !== '') this.#unused.abandon(key, wanted, error);
-      return reading.onError(error);
+      if (header !== undefined) return this.#tagged.read(header, key, mode, endMs, handler);
+      if (newToken !== undefined) this.#unused.requestFailed(key, newToken, error);
+      return handler.onError(error);
     }
   }
 
@@ -187,14 +210,14 @@ export class RedisDriver implements Engine {
     const { time } = this.#parts;
     const endMs = time.now() + deadlineMs;
     const tags = hasTags(payload) ? await this.#openTags(key, payload, endMs) : undefined;
-    if (tags !== undefined && tags.unchangedSinceMs > madeAtMs(token)) {
-      this.#unused.giveBack(key, token);
+    if (tags !== undefined && tags.unchangedSinceMs > createdAtMs(token)) {
+      this.#unused.release(key, token);
       return false;
     }
     const args = [token, ...entryArguments(payload, tags)];
-    const isStored = (await this.#write(fillScript, key, args, leftMs(endMs, time), true, true)) === 1;
+    const isStored = (await this.#write(fillScript, key, args, leftMs(endMs, time), FILL)) === 1;
     if (isStored) this.#fills.add(key, token, time.now());
-    // The cache would keep it near.
+    // Changes of the tags might go unnoticed, so the value must be kept out of the near cache.
     if (tags !== undefined && !this.tags.areReported) this.#tellInvalidated(key);
     return isStored;
   }
@@ -202,7 +225,7 @@ export class RedisDriver implements Engine {
   fail(key: string, token: string, error: string, errorMs: number, deadlineMs: number): Promise<boolean> {
     const args = [token, error.slice(0, MAX_ERROR_CHARS), wholeMs(errorMs)];
     const failed = (problem: unknown): never => {
-      this.#unused.abandon(key, token, problem, true);
+      this.#unused.releaseFailed(key, token, problem);
       throw problem;
     };
     return this.#write(failScript, key, args, deadlineMs).then((count) => count === 1, failed);
@@ -210,7 +233,7 @@ export class RedisDriver implements Engine {
 
   async renew(key: string, token: string, deadlineMs: number): Promise<boolean> {
     const args = [token, this.#leaseMs];
-    const take = (reply: Reply): number => this.#counted(key, reply, true);
+    const take = (reply: Reply): number => this.#counted(key, reply, RENEWAL);
     return (await this.#scripts.run(renewScript, key, args, { deadlineMs, take })) === 1;
   }
 
@@ -223,7 +246,13 @@ export class RedisDriver implements Engine {
     const endMs = time.now() + deadlineMs;
     const tags = hasTags(payload) ? await this.#openTags(key, payload, endMs) : undefined;
     const args = entryArguments(payload, tags);
-    await this.#write(putScript, key, args, leftMs(endMs, time), false, tags !== undefined);
+    await this.#write(
+      putScript,
+      key,
+      args,
+      leftMs(endMs, time),
+      tags === undefined ? PLAIN_WRITE : TAGGED_PUT,
+    );
   }
 
   async remove(key: string, deadlineMs: number): Promise<boolean> {
@@ -257,7 +286,7 @@ export class RedisDriver implements Engine {
       );
     };
     try {
-      // Most increments find their counter, and need not open its tags.
+      // The counter usually exists, so the first attempt does not spend a round trip on its tags.
       return await add(tags.length === 0 ? '' : UNOPENED_TAGS);
     } catch (error) {
       if (!(error instanceof ReplyFailure) || error.replyCode !== UNOPENED_TAGS) throw error;
@@ -276,7 +305,7 @@ export class RedisDriver implements Engine {
     try {
       return await this.#scripts.run(beginWriteScript, key, args, options);
     } catch (error) {
-      this.#unused.abandon(key, token, error);
+      this.#unused.requestFailed(key, token, error);
       if (isLate(error)) this.#changed(key);
       throw error;
     }
@@ -286,7 +315,7 @@ export class RedisDriver implements Engine {
     return this.tags.change(tag, kind, deadlineMs);
   }
 
-  /** `remove` for a key that may not be UTF-8. */
+  /** Like `remove`, but for a key that may not be valid UTF-8. */
   removeBytes(key: Uint8Array, deadlineMs: number): Promise<boolean> {
     return this.#scripts.run(removeScript, key, [], {
       deadlineMs,
@@ -294,7 +323,7 @@ export class RedisDriver implements Engine {
     });
   }
 
-  /** `remove`: how each key is deleted. */
+  /** A cluster passes its own `remove`, which deletes a single key. */
   async clear(
     prefix: string,
     deadlineMs: number,
@@ -303,34 +332,40 @@ export class RedisDriver implements Engine {
     const { time, caller } = this.#parts;
     await this.#scripts.unsent.allSent();
     const prefixBytes = Buffer.from(prefix);
-    // A prefix that ends within the marker of a tag's name is meant for keys that only look similar.
+    // If the prefix ends inside the marker of a tag's name, the tag's key matches only by accident and must be kept.
     const isMeant = (key: Uint8Array): boolean => tagOffset(key) < 0 || tagOffset(key) >= prefixBytes.length;
     const removeAll = (keys: Uint8Array[], ms: number): Promise<number>[] =>
       keys.filter(isMeant).map((key) => remove(key, ms).then(Number));
     try {
-      // Deletes the key that equals the prefix. And a replica, which may lack the keys, refuses this command.
+      // This deletes the key that equals the prefix. It also makes the call fail on a replica, which may lack some
+      // keys.
       const removed = Number(await remove(prefixBytes, callDeadline(deadlineMs)));
       return removed + (await deleteByPrefix(caller, { prefix, deadlineMs, time, remove: removeAll }));
     } catch (error) {
       if (isLate(error)) this.#changed(undefined);
       throw error;
     } finally {
-      // Keys that are waited for may have been deleted, and the server does not report our own changes.
+      // Keys that readers are waiting for may have been deleted, and the server does not report our own changes.
       this.waits.changed(undefined);
     }
   }
 
-  /** The keys of leases that a successor of this server may still have, by token. They are forgotten here. */
+  /**
+   * Returns and forgets the recent fills, as a map from token to key. After a failover, the new primary may still have
+   * their load leases.
+   */
   takeFills(): ReadonlyMap<string, string> {
     return this.#fills.take(this.#parts.time.now());
   }
 
-  /** Gives back leases that could not be given back without a connection, or may be left after a failover. */
+  /**
+   * Releases the load leases that could not be released while disconnected, or that a failover may have left behind.
+   */
   connected(): void {
     this.#unused.connected(this.takeFills());
   }
 
-  /** Changes are not reported now, so all waiting reads are woken. */
+  /** Wakes all waiting readers, because no changes are reported without a connection. */
   disconnected(): void {
     this.#scripts.disconnected();
     this.#direct?.disconnected();
@@ -347,54 +382,90 @@ export class RedisDriver implements Engine {
     return this.#scripts.unsent.add(key, this.tags.open(payload.tags, lifeMsOf(payload), endMs));
   }
 
-  /** `isOwn`: see `#counted`. `isDue`: see `ScriptCall`. */
   async #write(
     script: LuaScript,
     key: string,
     args: readonly Argument[],
     deadlineMs: number,
-    isOwn = false,
-    isDue = false,
+    kind = PLAIN_WRITE,
   ): Promise<number> {
     const take = (reply: Reply): number => {
       this.waits.changed(key);
-      return this.#counted(key, reply, isOwn);
+      return this.#counted(key, reply, kind);
     };
     try {
-      return await this.#scripts.run(script, key, args, { deadlineMs, take, isDue });
+      return await this.#scripts.run(script, key, args, { deadlineMs, take, isDue: kind.isDue });
     } catch (error) {
       if (isLate(error)) this.#changed(key);
       throw error;
     }
   }
 
-  /** `isOwn`: if the script answers 1, it has written the key. */
-  #counted(key: string, reply: Reply, isOwn: boolean): number {
+  #counted(key: string, reply: Reply, { expectsOwnPush }: WriteKind): number {
     const { own } = this.#parts;
-    if (isOwn && reply === 1) own?.wrote(key);
+    if (expectsOwnPush && reply === 1) own?.wrote(key);
     else own?.answered();
     return count(reply);
   }
 
-  async #watch(key: string, isAnnounced: boolean): Promise<number> {
-    const announce = isAnnounced ? this.#parts.announce : undefined;
-    return this.#scripts.run(watchScript, key, [], { deadlineMs: ASIDE_MS, take: count }, () => announce?.());
+  async #watch(key: string, announce?: () => void): Promise<number> {
+    return this.#scripts.run(
+      watchScript,
+      key,
+      [],
+      { deadlineMs: BACKGROUND_DEADLINE_MS, take: count },
+      announce,
+    );
   }
 
-  /** Undefined: any key. */
+  /** Reports that a key may have changed, or that any key may have if `key` is undefined. */
   #changed(key: string | undefined): void {
     this.waits.changed(key);
     this.#tellInvalidated(key);
   }
 
   #tellInvalidated(key: string | undefined): void {
-    if (this.#options.tracks) this.#host.onInvalidated(key, this.#node);
+    if (this.#options.tracks) this.#listener.onInvalidated(key, this.#node);
   }
 }
 
 function count(reply: Reply): number {
   if (typeof reply === 'number') return reply;
-  throw new ClientError('PROTOCOL', `a script was answered with ${typeof reply} where a number was due`, {
-    mayHaveRun: true,
-  });
+  throw new ClientError(
+    'PROTOCOL',
+    `A script should have returned a number, but its reply has the type ${typeof reply}.`,
+    {
+      mayHaveRun: true,
+    },
+  );
+}
+
+/** 100 years. An entry with a longer TTL is stored without one, because Lua prints only 14 digits exactly. */
+const MAX_MS = 100 * 365 * 86_400_000;
+
+/**
+ * Converts an entry to the arguments of the fill and put scripts. The end of its freshness is stored even if the key
+ * expires at the same time, because direct-reads.ts needs it.
+ */
+function entryArguments(payload: Payload, tags: OpenTags | undefined): Argument[] {
+  const { data, ttlMs, freshMs, loadMs, isAbsent } = payload;
+  const aliveMs = freshMs > MAX_MS ? 0 : wholeMs(Math.max(1, Math.min(freshMs, ttlMs)));
+  return [data, lifeMsOf(payload), aliveMs, wholeMs(loadMs), isAbsent ? 1 : 0, tags?.header ?? ''];
+}
+
+interface TaggedPayload extends Payload {
+  readonly tags: readonly string[];
+}
+
+function hasTags(payload: Payload): payload is TaggedPayload {
+  return payload.tags !== undefined && payload.tags.length > 0;
+}
+
+/** Returns the TTL as the scripts expect it, where 0 means that the entry never expires. */
+function lifeMsOf({ ttlMs }: Payload): number {
+  return ttlMs > MAX_MS ? 0 : wholeMs(Math.max(1, ttlMs));
+}
+
+function wholeMs(ms: number): number {
+  return Math.min(MAX_MS, Math.max(0, Math.ceil(ms)));
 }

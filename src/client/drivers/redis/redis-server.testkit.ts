@@ -1,6 +1,6 @@
 /**
- * Real servers for tests of what runs on them: redis-server and valkey-server, each if it is installed. They keep nothing on disk,
- * listen on a port that was free a moment ago, and end with the test process at the latest.
+ * Starts real servers for testing the Lua scripts: redis-server and valkey-server, if they are installed. The servers
+ * write nothing to disk, listen on a free port, and are killed when the test process exits at the latest.
  */
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
@@ -8,25 +8,25 @@ import { createServer } from 'node:net';
 import { after, before, describe } from 'node:test';
 import { Connection, type ConnectionOptions } from '../../index.js';
 
-/** For calls that must not fail because the machine is busy. */
+/** A deadline that is long enough even on a busy machine. */
 export const PATIENCE_MS = 10_000;
 
 interface ServerProgram {
   readonly name: string;
-  /** Why tests on it are skipped; false: it is installed. */
+  /** The reason for skipping the tests, or false if the program is installed. */
   readonly skip: string | false;
 }
 
 const serverPrograms: readonly ServerProgram[] = ['redis-server', 'valkey-server']
   .map((name) => ({ name, isInstalled: isOfUse(name) }))
-  // The one that most have is asked for; the other is used where it is.
+  // A missing redis-server is reported as skipped tests, whereas valkey-server is optional.
   .filter(({ name, isInstalled }) => isInstalled || name === 'redis-server')
   .map(({ name, isInstalled }) => ({
     name,
     skip: isInstalled ? false : `${name} 7.0 or newer is missing: apt-get install ${name}`,
   }));
 
-/** Whether version 7.0 or newer is installed. */
+/** Returns true if version 7.0 or newer is installed. */
 function isOfUse(program: string): boolean {
   const { stdout } = spawnSync(program, ['--version'], { encoding: 'utf8' });
   return / v=([7-9]|\d\d)\./.test(stdout ?? '');
@@ -52,7 +52,7 @@ class RedisProcess {
     return server;
   }
 
-  /** A connection that is ready, and closed when the server stops. */
+  /** Opens a connection, which is closed when the server stops. */
   async connect(options: ConnectionOptions = {}): Promise<Connection> {
     const connection = new Connection({
       port: this.port,
@@ -73,7 +73,7 @@ class RedisProcess {
   }
 }
 
-/** Describes tests once for each kind of server, on a process of its own, to which `connect` gives connections. */
+/** Defines a suite for each kind of server. Each suite has its own server process, which `connect` connects to. */
 export function onEachServer(title: string, body: (connect: () => Promise<Connection>) => void): void {
   for (const { name, skip } of serverPrograms) {
     describe(`${title} on ${name}`, { skip }, () => {

@@ -1,7 +1,7 @@
 /**
- * Runs scripts: the first time over a connection by their text (EVAL), later by their hash (EVALSHA). Commands are
- * executed in order, so the server knows the script by then. If it has forgotten it after SCRIPT FLUSH, it answers
- * NOSCRIPT and has executed nothing; the call is then sent again by its text.
+ * Runs Lua scripts. The first call on a connection sends the source with EVAL, and later calls send only the hash with
+ * EVALSHA. They need not wait for the first reply, because the server executes commands in order. After SCRIPT FLUSH,
+ * the server replies NOSCRIPT without executing anything, and the call is retried with EVAL.
  */
 import type { Argument } from '../../connection/command-encoder.js';
 import type { CallOptions } from '../../connection/connection.js';
@@ -14,7 +14,9 @@ import { UnsentValues } from './tags/unsent-values.js';
 
 export interface ScriptCall<B, R> extends CallOptions<B, R> {
   readonly deadlineMs: number;
-  /** Later calls about the key have waited for this one (UnsentValues), so it waits for nothing. */
+  /**
+   * True if later calls for the key have been waiting for this one (see `UnsentValues`), so it must not wait itself.
+   */
   readonly isDue?: boolean;
 }
 
@@ -25,7 +27,7 @@ export class ScriptCalls {
   readonly #sent = new Set<LuaScript>();
   readonly unsent = new UnsentValues();
 
-  /** `prepare` is called right before each attempt of any script. */
+  /** @param prepare Called immediately before each attempt to run any script. */
   constructor(caller: CommandSender, time: TimeSource, prepare?: (key: string | Uint8Array) => void) {
     this.#caller = caller;
     this.#time = time;
@@ -36,7 +38,7 @@ export class ScriptCalls {
     this.#sent.clear();
   }
 
-  /** Runs a script on one key, within the deadline. `before`: like `prepare`, for this call alone. */
+  /** Runs a script on one key. `before` is called immediately before each attempt of this call. */
   async run<B, R>(
     script: LuaScript,
     key: string | Uint8Array,

@@ -1,9 +1,10 @@
 /**
- * Turns on CLIENT TRACKING for a connection, before any other command. If the server refuses it, nothing is kept near,
- * the application is informed, and waits poll.
+ * Enables CLIENT TRACKING on a connection before any other command is sent. If the server refuses, the near cache stays
+ * empty, the application is notified, and waiting readers poll.
  *
- * SWAPDB changes all keys of a database without a report. The heartbeat asks how often it was called (from Redis 7.0
- * on, if the user may): when the number changes, all near values are dropped.
+ * SWAPDB changes all keys of a database without sending invalidations. The heartbeat therefore asks how often SWAPDB
+ * has been called, and the near cache is emptied when that number changes. This requires Redis 7.0 or newer, and
+ * permission to call LATENCY.
  */
 import { type Reply, ReplyMap } from '../../../resp/index.js';
 import { skipBulk } from '../../connection/string-decoders.js';
@@ -12,38 +13,38 @@ import { pause, type TimeSource } from '../../time.js';
 import type { CommandSender } from '../command-sender.js';
 import type { EngineListener } from '../engine.js';
 
-/** Returns how often SWAPDB was called. */
-export const SWAPS_QUESTION = ['LATENCY', 'HISTOGRAM', 'swapdb'] as const;
+/** The command whose reply says how often SWAPDB has been called. */
+export const SWAPDB_COUNT_COMMAND = ['LATENCY', 'HISTOGRAM', 'swapdb'] as const;
 const DEADLINE_MS = 1_000;
 const RETRY_MS = 250;
 
 export interface ServerTrackingOptions {
-  /** False: only announced reads are tracked. */
+  /** If false, only the reads that follow a call of `announce` are tracked. */
   readonly tracks: boolean;
   readonly node: number;
-  /** For messages. */
+  /** The server's address, for use in messages. */
   readonly address: string;
   readonly time: TimeSource;
-  readonly refused: (error: ClientError) => void;
+  readonly onRefused: (error: ClientError) => void;
 }
 
 export class ServerTracking {
   readonly #options: ServerTrackingOptions;
-  readonly #host: EngineListener;
+  readonly #listener: EngineListener;
   #isGranted = false;
-  /** Undefined: unknown. */
+  /** The last known number of SWAPDB calls. */
   #swaps: number | undefined;
 
-  constructor(options: ServerTrackingOptions, host: EngineListener) {
+  constructor(options: ServerTrackingOptions, listener: EngineListener) {
     this.#options = options;
-    this.#host = host;
+    this.#listener = listener;
   }
 
   get isGranted(): boolean {
     return this.#isGranted;
   }
 
-  /** A new connection, over which nothing was sent yet. */
+  /** Call this for each new connection, before anything else is sent on it. */
   begin(caller: CommandSender): void {
     this.#isGranted = false;
     this.#swaps = undefined;
@@ -51,19 +52,20 @@ export class ServerTracking {
     if (!this.#options.tracks) return;
     const take = (reply: Reply<unknown>): void => void this.hasSwapped(reply);
     // Redis 6.2 does not know the command, so SWAPDB goes unnoticed.
-    caller.call(SWAPS_QUESTION, { deadlineMs: DEADLINE_MS, decode: skipBulk, take }).catch(() => {});
+    caller.call(SWAPDB_COUNT_COMMAND, { deadlineMs: DEADLINE_MS, decode: skipBulk, take }).catch(() => {});
   }
 
   /**
-   * The server is to report changes of what the next command reads. CLIENT CACHING applies to that, and nothing comes
-   * between two calls of the same tick. `granted`: called before the answer to that command.
+   * Asks the server to track the key that the next command reads. CLIENT CACHING applies only to the next command, so
+   * the caller must send that command in the same tick. If the server agrees, `onGranted` is called before the reply to
+   * that command is handled.
    */
-  announce(caller: CommandSender, granted: () => void = () => {}): void {
+  announce(caller: CommandSender, onGranted: () => void = () => {}): void {
     if (this.#options.tracks) {
-      granted();
+      onGranted();
       return;
     }
-    const call = { deadlineMs: DEADLINE_MS, take: granted };
+    const call = { deadlineMs: DEADLINE_MS, take: onGranted };
     caller.call(['CLIENT', 'CACHING', 'YES'], call).catch((error) => {
       if (!(error instanceof ReplyFailure)) return;
       const wasGranted = this.#isGranted;
@@ -73,14 +75,14 @@ export class ServerTracking {
   }
 
   revoke(why: string, cause?: unknown): void {
-    const { tracks, node, address, refused } = this.#options;
+    const { tracks, node, address, onRefused } = this.#options;
     this.#isGranted = false;
-    if (tracks) this.#host.onUntrusted(node);
-    const message = `${address} does not report changes by other clients: ${why}. Nothing is kept near; let this user call CLIENT TRACKING, use a server that knows it, or leave out near`;
-    refused(new ClientError('UNSUPPORTED_SERVER', message, { cause }));
+    if (tracks) this.#listener.onUntrusted(node);
+    const message = `The server at ${address} does not report changes by other clients (${why}), so the near cache stays empty. Allow this user to call CLIENT TRACKING, use a server that supports it, or remove the near option.`;
+    onRefused(new ClientError('UNSUPPORTED_SERVER', message, { cause }));
   }
 
-  /** Since the last answer. */
+  /** Returns true if this reply to SWAPDB_COUNT_COMMAND shows that SWAPDB was called since the previous reply. */
   hasSwapped(reply: Reply<unknown> | undefined): boolean {
     const swaps = swapsOf(reply);
     if (swaps === undefined) return false;
@@ -100,22 +102,25 @@ export class ServerTracking {
         const isBusy = error instanceof ReplyFailure && error.retryable;
         if (error instanceof ReplyFailure && !isBusy) return this.revoke(error.reply, error);
         if (!isBusy && !(error instanceof ClientError && error.code === 'DEADLINE')) return;
-        // Earlier reads are not tracked.
-        if (tracks) this.#host.onUntrusted(node);
+        // The reads that were sent in the meantime are not tracked.
+        if (tracks) this.#listener.onUntrusted(node);
         if (isBusy) await pause(time, RETRY_MS, false);
       }
     }
   }
 
-  /** Reads are sent right after the command. Changes before `sentMs` are already contained in what they return. */
+  /** All reads are sent after CLIENT TRACKING, so their replies already reflect every change before `sentMs`. */
   #granted(sentMs: number): void {
     const { tracks, node } = this.#options;
     this.#isGranted = true;
-    if (tracks) this.#host.onTrusted(sentMs, node);
+    if (tracks) this.#listener.onTrusted(sentMs, node);
   }
 }
 
-/** Reads `{ swapdb: { calls: 3, ... } }`, which is empty at first. Undefined for any other answer. */
+/**
+ * Extracts the count from `{ swapdb: { calls: 3, ... } }`. The map is empty until SWAPDB is first called. Returns
+ * undefined for any other reply.
+ */
 function swapsOf(reply: Reply<unknown> | undefined): number | undefined {
   if (!(reply instanceof ReplyMap)) return undefined;
   if (reply.items.length === 0) return 0;

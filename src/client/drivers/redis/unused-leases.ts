@@ -1,42 +1,48 @@
 /**
- * Gives back leases that nobody will use: at once if the server answered too late, otherwise after the next connection.
- * Until then, other processes wait for a value.
+ * Releases load leases that nobody is going to use, because other processes would otherwise wait for a value until they
+ * expire. If a call has missed its deadline, the load lease is released immediately. If the connection has failed, it
+ * is released after reconnecting.
  */
 import { ClientError, ReplyFailure } from '../../errors.js';
 import { failScript } from './lua/fail.js';
 import type { ScriptCalls } from './script-calls.js';
 
 const DEADLINE_MS = 1_000;
-/** Further leases are left to expire. */
+/** Load leases beyond this number are left to expire. */
 const MAX_LEASES = 10_000;
 
 export class UnusedLeases {
   readonly #scripts: ScriptCalls;
-  /** To be given back after the next connection: keys by token. */
+  /** The load leases to release after reconnecting, as a map from token to key. */
   readonly #keys = new Map<string, string>();
 
   constructor(scripts: ScriptCalls) {
     this.#scripts = scripts;
   }
 
-  /** `error`: of the call that asked for the lease; if it `isHeld`, of the call that should have ended it. */
-  abandon(key: string, token: string, error: unknown, isHeld = false): void {
-    const mayExist = isHeld || (error instanceof ClientError && error.mayHaveRun);
-    if (isLate(error)) this.giveBack(key, token);
-    else if (mayExist && !(error instanceof ReplyFailure)) this.#remember(key, token);
+  /** Call this when the request for a load lease has failed. The server may have granted it nevertheless. */
+  requestFailed(key: string, token: string, error: unknown): void {
+    if (isLate(error) || (error instanceof ClientError && error.mayHaveRun))
+      this.releaseFailed(key, token, error);
   }
 
-  giveBack(key: string, token: string): void {
+  /** Call this when the call that should have released a load lease has failed. */
+  releaseFailed(key: string, token: string, error: unknown): void {
+    if (isLate(error)) this.release(key, token);
+    else if (!(error instanceof ReplyFailure)) this.#remember(key, token);
+  }
+
+  release(key: string, token: string): void {
     this.#scripts.run(failScript, key, [token, '', 0], { deadlineMs: DEADLINE_MS }).catch((error) => {
       if (!(error instanceof ReplyFailure) && !isLate(error)) this.#remember(key, token);
     });
   }
 
-  /** `others`: keys by token, of leases that may be left after a failover. */
+  /** Releases the remembered load leases. `others` adds those that a failover may have left behind, by token. */
   connected(others: ReadonlyMap<string, string>): void {
     const leases = [...this.#keys, ...others];
     this.#keys.clear();
-    for (const [token, key] of leases) this.giveBack(key, token);
+    for (const [token, key] of leases) this.release(key, token);
   }
 
   #remember(key: string, token: string): void {
@@ -46,4 +52,44 @@ export class UnusedLeases {
 
 export function isLate(error: unknown): boolean {
   return error instanceof ClientError && error.code === 'DEADLINE';
+}
+
+/** Fills beyond this number are not remembered. */
+const MAX_FILLS = 10_000;
+
+/**
+ * Remembers the fills whose load lease would not have expired yet. Replication is asynchronous, so after a failover the
+ * new primary may have the load lease but not the value. Readers of that key would wait until the load lease expires.
+ * To prevent this, the driver releases these load leases on the new primary, which has no effect if the value did
+ * arrive.
+ */
+export class RecentFills {
+  readonly #leaseMs: number;
+  /** The key and time of each fill by its token, oldest first. */
+  readonly #fills = new Map<string, { readonly key: string; readonly ms: number }>();
+
+  constructor(leaseMs: number) {
+    this.#leaseMs = leaseMs;
+  }
+
+  add(key: string, token: string, nowMs: number): void {
+    this.#forget(nowMs);
+    if (this.#fills.size < MAX_FILLS) this.#fills.set(token, { key, ms: nowMs });
+  }
+
+  /** Returns a map from token to key, and forgets all fills. */
+  take(nowMs: number): Map<string, string> {
+    this.#forget(nowMs);
+    const keys = new Map([...this.#fills].map(([token, { key }]) => [token, key]));
+    this.#fills.clear();
+    return keys;
+  }
+
+  /** Forgets the fills whose load lease has expired. */
+  #forget(nowMs: number): void {
+    for (const [token, { ms }] of this.#fills) {
+      if (nowMs - ms < this.#leaseMs) return;
+      this.#fills.delete(token);
+    }
+  }
 }

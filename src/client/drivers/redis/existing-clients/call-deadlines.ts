@@ -1,24 +1,26 @@
 /**
- * Deadlines for promises of other libraries. As in connection/link.ts, a call behind many others has more time, and
- * deadlines are checked only after the answers that have arrived.
+ * Applies deadlines to the promises of other client libraries. As on our own connections, a call that is queued behind
+ * many others gets extra time, and replies that have already arrived are processed before a deadline is checked.
  */
 import { NOT_IN_WHEEL, TimerWheel, WheelEntry } from '../../../../base/index.js';
 import type { Timer, TimeSource } from '../../../time.js';
 
 const TICK_MS = 10;
-const LEAST_CALLS_PER_MS = 5;
-/** 5 s, longer than usual deadlines. */
+const MIN_CALLS_PER_MS = 5;
+/** One turn of the wheel takes about 5 s, which is longer than the usual deadlines. */
 const WHEEL = { tickMs: TICK_MS, slots: 512 };
 
-/** The value is called when the deadline passes. */
+/** A timer whose value is the function to call when the deadline passes. */
 type Deadline = WheelEntry<() => void>;
 
 export interface Outcomes<T, R> {
-  resolved(value: T): R;
-  rejected(error: unknown): unknown;
-  /** The deadline has passed, or `fail` or `close` was called with this error. */
-  late(error: Error | undefined): Error;
-  /** Converts an error to a result. */
+  /** Converts the library's reply to the result of the call. */
+  onResolved(value: T): R;
+  /** Converts the library's error to the error of the call. */
+  onRejected(error: unknown): unknown;
+  /** Returns the error for a call whose deadline has passed. If `fail` or `close` ended it, it receives their error. */
+  onAbandoned(error: Error | undefined): Error;
+  /** Converts the error of a failed call to a result. */
   readonly failed?: ((error: unknown) => R | Promise<R>) | undefined;
 }
 
@@ -27,7 +29,7 @@ export class CallDeadlines {
   #wheel: TimerWheel<Deadline>;
   #timer: Timer | undefined;
   #tickMs: number;
-  /** The error of all calls, while `fail` or `close` ends them. */
+  /** The error for all calls, set only while `fail` or `close` is rejecting them. */
   #reason: Error | undefined;
   #end: Error | undefined;
 
@@ -48,7 +50,7 @@ export class CallDeadlines {
     this.fail(this.#end);
   }
 
-  /** Ends all calls under way. */
+  /** Rejects all calls in flight. */
   fail(error: Error): void {
     const ended = this.#wheel;
     this.#wheel = new TimerWheel(WHEEL, this.#time.now());
@@ -57,28 +59,28 @@ export class CallDeadlines {
     this.#reason = undefined;
   }
 
-  /** Settles as `use` decides. */
+  /** Waits up to `ms` for a promise, and settles with what the matching function of `use` returns. */
   within<T, R>(promise: Promise<T>, ms: number, use: Outcomes<T, R>): Promise<R> {
     return new Promise((resolve, reject) => {
       const fail = (error: unknown): void => {
         if (use.failed === undefined) reject(error);
         else resolve(Promise.reject(error).catch(use.failed));
       };
-      const deadline = new WheelEntry(() => fail(use.late(this.#reason)));
+      const deadline = new WheelEntry(() => fail(use.onAbandoned(this.#reason)));
       if (this.#wheel.size === 0) this.#wheel.advance(this.#time.now(), fire);
-      this.#wheel.add(deadline, this.#time.now() + ms + this.#wheel.size / LEAST_CALLS_PER_MS);
+      this.#wheel.add(deadline, this.#time.now() + ms + this.#wheel.size / MIN_CALLS_PER_MS);
       this.#timer ??= this.#time.later(this.#tick, TICK_MS, true);
       promise.then(
         (value) => {
           if (!this.#isInTime(deadline)) return;
           try {
-            resolve(use.resolved(value));
+            resolve(use.onResolved(value));
           } catch (error) {
             fail(error);
           }
         },
         (error: unknown) => {
-          if (this.#isInTime(deadline)) fail(use.rejected(error));
+          if (this.#isInTime(deadline)) fail(use.onRejected(error));
         },
       );
     });

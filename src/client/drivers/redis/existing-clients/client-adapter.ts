@@ -1,38 +1,48 @@
-/** What the cache needs of a client of the application, whatever its library. One class for each library. */
+/** The common interface to an application's Redis client. Each supported library has an adapter that implements it. */
 import type { Argument } from '../../../connection/command-encoder.js';
-import type { ClientEvents } from './client-events.js';
 
 export interface ClientAdapter {
-  /** For messages, such as "node-redis". */
+  /** The name of the library for use in messages, such as "node-redis". */
   readonly library: string;
   readonly isCluster: boolean;
-  /** The client's own key prefix. The cache adds it, before its own, since no library does so for all commands. */
+  /** The client's own key prefix. The cache prepends it itself, because no library does so for all commands. */
   readonly keyPrefix: string | Uint8Array;
-  /** Undefined: the client has no events that tell whether it is ready. */
+  /** It is undefined if the client emits no events that show whether it is ready. */
   readonly events: ClientEvents | undefined;
   readonly isReady: boolean;
-  /** `key` decides the node of a cluster; undefined: any primary. May throw. */
+  /** Sends a command, and may throw. In a cluster, `key` selects the node. Without a key, any primary is used. */
   send(args: readonly Argument[], key: string | Uint8Array | undefined): SentCommand;
   /**
-   * Asks the server of another key about this one. Its answer is a redirection, from which some clients learn that a
-   * slot has another primary.
+   * Deliberately sends a command for `key` to the server of `other`. That server replies with a redirection, from which
+   * some clients learn that the slot has a new primary.
    */
   readonly redirect?: ((key: Argument, other: Argument) => void) | undefined;
-  /** The server's reply that this error stands for, such as "NOSCRIPT No matching script". Undefined: there is none. */
+  /**
+   * Returns the server's error reply that an error of the library represents, such as "NOSCRIPT No matching script".
+   * Returns undefined if the error did not come from the server.
+   */
   replyOf(error: unknown): string | undefined;
 }
 
+type Listener = (...args: unknown[]) => void;
+
+/** The event methods of a client. The cache listens for `ready`, `close`, `end` and `reconnecting`. */
+export interface ClientEvents {
+  on(event: string, listener: Listener): unknown;
+  off(event: string, listener: Listener): unknown;
+}
+
 export interface SentCommand {
-  /** Bulks are bytes. */
+  /** The reply, with bulk strings as bytes. */
   readonly reply: Promise<unknown>;
   /**
-   * The call has timed out or failed. The client must not send the command any more: after a later delete it would
-   * bring the old value back.
+   * Prevents the client from sending or resending the command after the call has timed out or failed. A write that
+   * arrived after a later delete would bring the stale value back.
    */
   withdraw(): void;
 }
 
-/** Server errors begin with a code in capitals, or on Redis 6.2 with a position in a script. Others do not. */
+/** Only server errors start with an uppercase code or, on Redis 6.2, with a position in a script. */
 const SERVER_ERROR = /^([A-Z][A-Z0-9]*|@user_script:) /;
 
 export function serverErrorIn(text: string): string | undefined {

@@ -14,7 +14,7 @@ test('a call that timed out or failed is withdrawn from the client', async () =>
   const late = assert.rejects(caller.call(COMMAND, { deadlineMs: 100 }), {
     code: 'DEADLINE',
     mayHaveRun: true,
-    message: /EVALSHA was not answered over fake within 100 ms/,
+    message: /The fake client received no reply to EVALSHA within 100 ms/,
   });
   const failed = assert.rejects(caller.call(COMMAND, { deadlineMs: 1_000 }), { code: 'CONNECTION_LOST' });
   const answered = caller.call(COMMAND, { deadlineMs: 1_000 });
@@ -39,7 +39,7 @@ test('a call that timed out or failed is withdrawn from the client', async () =>
   assert.equal(client.waiting.length, 4);
 });
 
-test('calls are rejected while the client is not ready, and those under way when it no longer is', async () => {
+test('calls are rejected while the client is not ready, and calls in flight are rejected when it disconnects', async () => {
   const client = new FakeClient(() => undefined);
   const time = new ManualTime();
   const caller = new ClientCaller(client, time);
@@ -58,7 +58,7 @@ test('calls are rejected while the client is not ready, and those under way when
   caller.close();
 });
 
-test('the error of a call can be converted to a result, but not an error in the conversion of an answer', async () => {
+test('the failed callback handles the errors of a call, but not a rejected promise that take returns', async () => {
   const client = new FakeClient(({ args }) => (args[1] === 'late' ? undefined : 1));
   const time = new ManualTime();
   const caller = new ClientCaller(client, time);
@@ -100,7 +100,7 @@ for (const [text, code, retryable, mayHaveRun] of problems) {
   });
 }
 
-test('a client for one server that is connected to a node of a cluster gets an error that says so', async () => {
+test('a standalone client that is connected to a cluster node gets an error that explains this', async () => {
   const answer = (): never => {
     throw new Error('MOVED 9899 127.0.0.1:7002');
   };
@@ -108,7 +108,7 @@ test('a client for one server that is connected to a node of a cluster gets an e
     new ClientCaller(new FakeClient(answer, isCluster), new ManualTime()).call(COMMAND);
   const expected = {
     code: 'UNSUPPORTED_SERVER',
-    message: /give a client for clusters, or the URL of a node$/,
+    message: /Pass a cluster client, or the URL of a node\.$/,
   };
   await assert.rejects(call(false), expected);
   await assert.rejects(call(true), { code: 'REPLY' });

@@ -1,8 +1,8 @@
 /**
- * Sends commands over a client of the application. The client is not changed or closed.
+ * Sends commands through an application's Redis client, without reconfiguring or closing it.
  *
- * While it is not ready, calls are rejected instead of queued. A call that has failed or was given up is withdrawn: the
- * client must not send it later, when a delete may have been acknowledged.
+ * While the client is not ready, calls are rejected instead of queued. A call that fails or times out is withdrawn, so
+ * that the client cannot send it later, after a delete may already have been acknowledged.
  */
 
 import { Block } from '../../../../base/index.js';
@@ -15,12 +15,12 @@ import type { TimeSource } from '../../../time.js';
 import type { CommandSender } from '../../command-sender.js';
 import { CallDeadlines } from './call-deadlines.js';
 import { type ClientAdapter, type SentCommand, textOf } from './client-adapter.js';
-import { ClientKeys, routingKey } from './client-keys.js';
 import { ClientWatch } from './client-watch.js';
 import { primariesOf } from './cluster-scan.js';
+import { ClientKeys, routingKey } from './key-prefix.js';
 
 const DEADLINE_MS = 200;
-/** The libraries' texts for commands that were not sent, or not within the time that their options allow. */
+/** These patterns classify the libraries' error messages, since their errors have no common codes. */
 const NOT_SENT = /isn't (writeable|ready)|client is (closed|offline)/;
 const TOO_MANY = /queue is full|maximum inflight/i;
 const TIMED_OUT = /timed out/i;
@@ -29,20 +29,23 @@ export class ClientCaller implements CommandSender {
   readonly library: string;
   readonly keyPrefix: string;
   readonly primaries?: CommandSender['primaries'];
-  /** Sends keys as they are. */
+  /** A sender that does not prepend the client's key prefix. */
   readonly withoutPrefix: CommandSender = { call: (args, options) => this.#call(args, args, options) };
   readonly #client: ClientAdapter;
   readonly #time: TimeSource;
   readonly #deadlines: CallDeadlines;
   readonly #keys: ClientKeys;
-  readonly #troubled: (key: string | Uint8Array | undefined) => void;
+  readonly #onRetryableFailure: (key: string | Uint8Array | undefined) => void;
   #watch: ClientWatch | undefined;
 
-  /** `troubled` is called when a call has failed that may succeed later. `key`: the one that decides its server. */
+  /**
+   * @param onRetryableFailure Called when a call has failed but may succeed later. It receives the key that selected
+   * the server.
+   */
   constructor(
     client: ClientAdapter,
     time: TimeSource,
-    troubled: (key: string | Uint8Array | undefined) => void = () => {},
+    onRetryableFailure: (key: string | Uint8Array | undefined) => void = () => {},
   ) {
     this.library = client.library;
     this.#client = client;
@@ -50,13 +53,13 @@ export class ClientCaller implements CommandSender {
     this.#deadlines = new CallDeadlines(time);
     this.#keys = new ClientKeys(client.keyPrefix);
     this.keyPrefix = Buffer.from(client.keyPrefix).toString();
-    this.#troubled = troubled;
+    this.#onRetryableFailure = onRetryableFailure;
     if (client.isCluster)
       this.primaries = (prefix, deadlineMs) =>
         primariesOf(this.withoutPrefix, this.#keys, prefix, deadlineMs);
   }
 
-  /** All answers between two losses of the connection come from one server, with one clock. */
+  /** True if all replies between two reported disconnects come from the same server, and thus from the same clock. */
   get isOfOneServer(): boolean {
     return !this.#client.isCluster && this.#client.events !== undefined;
   }
@@ -69,14 +72,14 @@ export class ClientCaller implements CommandSender {
     return this.#deadlines.end;
   }
 
-  /** Calls `told` when the client is or becomes ready, and when it no longer is. */
-  listen(told: (problem: ClientError | undefined) => void): void {
+  /** Calls `onChange` with undefined when the client is or becomes ready, and with an error when it disconnects. */
+  listen(onChange: (problem: ClientError | undefined) => void): void {
     this.#watch = new ClientWatch(this.#client, this.#time, (isReady) => {
       if (!isReady) {
-        const message = `the client of ${this.library} lost its connection before the answer came`;
+        const message = `The ${this.library} client lost its connection before the reply arrived.`;
         this.#deadlines.fail(new ClientError('CONNECTION_LOST', message, { mayHaveRun: true }));
       }
-      told(isReady ? undefined : this.#notConnected());
+      onChange(isReady ? undefined : this.#notConnected());
     });
   }
 
@@ -87,13 +90,13 @@ export class ClientCaller implements CommandSender {
     return this.#call(args, this.#keys.sent(args), options);
   }
 
-  /** The client stays open. */
+  /** Rejects the calls in flight. The application's client stays open. */
   close(): void {
     this.#watch?.close();
-    this.#deadlines.close(new ClientError('CLOSED', 'the cache that used this client was closed'));
+    this.#deadlines.close(new ClientError('CLOSED', 'The cache that used this client has been closed.'));
   }
 
-  /** `words`: the arguments with the prefix of the client. */
+  /** `words` holds the same arguments as `args`, but with the client's key prefix applied. */
   #call<B, R>(
     args: readonly Argument[],
     words: readonly Argument[],
@@ -112,7 +115,7 @@ export class ClientCaller implements CommandSender {
     }
     const key = routingKey(words);
     const failed = (error: ClientError): ClientError => {
-      if (error.retryable && !isOverloaded(error)) this.#troubled(key);
+      if (error.retryable && !isOverloaded(error)) this.#onRetryableFailure(key);
       return error;
     };
     let sent: SentCommand;
@@ -123,47 +126,48 @@ export class ClientCaller implements CommandSender {
     }
     return this.#deadlines.within(sent.reply, deadlineMs, {
       failed: options?.failed,
-      resolved: (reply) => {
+      onResolved: (reply) => {
         const decode = (options?.decode ?? bulkBytes) as (bytes: Block, at: number, length: number) => B;
         const seen = this.#keys.received(command, reply);
         const decoded = decodeReply(seen, (bytes) => decode(new Block(bytes), 0, bytes.length));
         return (options?.take === undefined ? decoded : options.take(decoded)) as R;
       },
-      rejected: (error) => {
+      onRejected: (error) => {
         sent.withdraw();
         return failed(this.#failure(command, error));
       },
-      late: (reason) => {
+      onAbandoned: (reason) => {
         sent.withdraw();
         if (reason !== undefined) return reason;
-        const message = `${command} was not answered over ${this.library} within ${deadlineMs} ms`;
+        const message = `The ${this.library} client received no reply to ${command} within ${deadlineMs} ms.`;
         return failed(new ClientError('DEADLINE', message, { mayHaveRun: true }));
       },
     });
   }
 
   #notConnected(): ClientError {
-    return new ClientError('NOT_CONNECTED', `the client of ${this.library} has no connection at the moment`);
+    return new ClientError('NOT_CONNECTED', `The ${this.library} client is not connected at the moment.`);
   }
 
   #failure(command: string, error: unknown): ClientError {
     const reply = this.#client.replyOf(error);
     if (reply === undefined) return this.#problem(command, error);
     if (command === 'EVAL' && /unknown command/i.test(reply)) {
-      const remedy = 'if it is a Nuthatch node, give createCache its URL instead of this client';
-      return new ClientError('UNSUPPORTED_SERVER', `the server of this client runs no scripts; ${remedy}`);
+      const message =
+        'The server that this client is connected to does not run Lua scripts. If it is a Nuthatch node, pass its URL to createCache instead of this client.';
+      return new ClientError('UNSUPPORTED_SERVER', message);
     }
     if (reply.startsWith('MOVED ') && !this.#client.isCluster) {
-      const message = `this client of ${this.library} is for one server, and is connected to a node of a cluster; give a client for clusters, or the URL of a node`;
+      const message = `This ${this.library} client is meant for a single server, but is connected to a cluster node. Pass a cluster client, or the URL of a node.`;
       return new ClientError('UNSUPPORTED_SERVER', message, { cause: error });
     }
     return new ReplyFailure(command, reply, reply.slice(0, reply.indexOf(' ')));
   }
 
-  /** For errors of the library. */
+  /** Converts an error that comes from the library rather than from the server. */
   #problem(command: string, error: unknown): ClientError {
     const text = textOf(error);
-    const message = `${command} failed over ${this.library}: ${text}`;
+    const message = `${command} failed in the ${this.library} client: ${text}`;
     if (NOT_SENT.test(text)) return new ClientError('NOT_CONNECTED', message, { cause: error });
     if (TOO_MANY.test(text)) return new ClientError('OVERLOADED', message, { cause: error });
     const code = TIMED_OUT.test(text) ? 'DEADLINE' : 'CONNECTION_LOST';

@@ -1,30 +1,29 @@
 import { realQueueMicrotask, type Timer, type TimeSource } from '../../../time.js';
-import type { ClientAdapter } from './client-adapter.js';
-import { followClient } from './client-events.js';
+import type { ClientAdapter, ClientEvents } from './client-adapter.js';
 
 const POLL_MS = 20;
 
 /**
- * Reports when a client becomes ready, and when it no longer is. A client without events is checked when a call finds
- * that it is not ready, and then every POLL_MS until it is.
+ * Reports when an application's client becomes ready, and when it stops being ready. If the client has no events,
+ * polling starts when a call finds that it is not ready, and continues every POLL_MS until it is.
  */
 export class ClientWatch {
   readonly #client: ClientAdapter;
   readonly #time: TimeSource;
-  readonly #told: (isReady: boolean) => void;
+  readonly #onChange: (isReady: boolean) => void;
   readonly #unfollow: (() => void) | undefined;
   #wasReady: boolean | undefined;
   #timer: Timer | undefined;
   #isClosed = false;
 
-  /** Calls `told` later, even if the client is ready now. */
-  constructor(client: ClientAdapter, time: TimeSource, told: (isReady: boolean) => void) {
+  /** `onChange` is always called asynchronously, even if the client is already ready. */
+  constructor(client: ClientAdapter, time: TimeSource, onChange: (isReady: boolean) => void) {
     this.#client = client;
     this.#time = time;
-    this.#told = told;
-    this.#unfollow = client.events === undefined ? undefined : followClient(client.events, this.#note);
+    this.#onChange = onChange;
+    this.#unfollow = client.events === undefined ? undefined : followClient(client.events, this.#report);
     realQueueMicrotask(() => {
-      if (client.isReady) this.#note(true);
+      if (client.isReady) this.#report(true);
       else this.look();
     });
   }
@@ -32,8 +31,8 @@ export class ClientWatch {
   look(): void {
     if (this.#unfollow !== undefined || this.#timer !== undefined || this.#isClosed) return;
     const { isReady } = this.#client;
-    // It may just be connecting for the first time.
-    if (isReady || this.#wasReady === true) this.#note(isReady);
+    // A client that has never been ready may still be opening its first connection, so that is not reported.
+    if (isReady || this.#wasReady === true) this.#report(isReady);
     if (isReady) return;
     this.#timer = this.#time.later(
       () => {
@@ -51,9 +50,54 @@ export class ClientWatch {
     this.#timer?.cancel();
   }
 
-  readonly #note = (isReady: boolean): void => {
+  readonly #report = (isReady: boolean): void => {
     if (this.#isClosed || isReady === this.#wasReady) return;
     this.#wasReady = isReady;
-    this.#told(isReady);
+    this.#onChange(isReady);
+  };
+}
+
+/**
+ * The events that signal a lost connection. Unlike a listener for `error`, listeners for these do not change how the
+ * client behaves.
+ */
+const LOST = ['close', 'end', 'reconnecting'] as const;
+
+/** Shares one listener per event among all caches that use a client, because an emitter warns about more than ten. */
+class ClientFollowers {
+  readonly callbacks = new Set<(isReady: boolean) => void>();
+  readonly #client: ClientEvents;
+
+  constructor(client: ClientEvents) {
+    this.#client = client;
+    client.on('ready', this.#ready);
+    for (const event of LOST) client.on(event, this.#lost);
+  }
+
+  end(): void {
+    this.#client.off('ready', this.#ready);
+    for (const event of LOST) this.#client.off(event, this.#lost);
+  }
+
+  readonly #ready = (): void => {
+    for (const onChange of [...this.callbacks]) onChange(true);
+  };
+
+  readonly #lost = (): void => {
+    for (const onChange of [...this.callbacks]) onChange(false);
+  };
+}
+
+const followed = new WeakMap<ClientEvents, ClientFollowers>();
+
+/** Calls `onChange` when the client connects or disconnects. Returns a function that unsubscribes. */
+function followClient(client: ClientEvents, onChange: (isReady: boolean) => void): () => void {
+  const followers = followed.get(client) ?? new ClientFollowers(client);
+  followed.set(client, followers);
+  followers.callbacks.add(onChange);
+  return () => {
+    if (!followers.callbacks.delete(onChange) || followers.callbacks.size > 0) return;
+    followed.delete(client);
+    followers.end();
   };
 }

@@ -1,6 +1,7 @@
 /**
- * SCAN of each primary over a client of a cluster. The libraries have different ways to reach a single node, but all
- * send a script to the primary of its key. So a page is read by a script, whose key is in a slot of that primary.
+ * Runs SCAN on each primary through a cluster client. Each library has its own way of addressing a single node, but all
+ * of them send a script to the primary that owns its key. So each page is read by a script whose key lies in a slot of
+ * the desired primary.
  */
 import type { Reply } from '../../../../resp/index.js';
 import type { Argument } from '../../../connection/command-encoder.js';
@@ -8,20 +9,26 @@ import type { CallOptions } from '../../../connection/connection.js';
 import { utf8Text } from '../../../connection/string-decoders.js';
 import { ClientError, ReplyFailure } from '../../../errors.js';
 import type { CommandSender, Primaries } from '../../command-sender.js';
-import type { ClientKeys } from './client-keys.js';
+import type { ClientKeys } from './key-prefix.js';
 import { type ClusterPrimary, SlotMap } from './slot-map.js';
 
-/** Some services do not allow CLUSTER in scripts; there the node is not checked. */
+/**
+ * Scans one page after checking that it runs on the expected node. The check is skipped on services that do not allow
+ * CLUSTER in scripts.
+ */
 const SCAN = `
 local id = redis.pcall('CLUSTER', 'MYID')
 if type(id) == 'string' and id ~= ARGV[1] then return false end
 return redis.call('SCAN', unpack(ARGV, 2))`;
-/** Only the line of the node itself shows slots that are being moved: [93->-ID] or [93-<-ID]. */
+/** Checks for slots that are being migrated. A node shows them only in its own line, as [93->-ID] or [93-<-ID]. */
 const IS_MOVING_SLOTS = `
 local nodes = redis.pcall('CLUSTER', 'NODES')
 return type(nodes) == 'string' and string.find(nodes, '%[%d+%-[<>]%-') and 1 or 0`;
 
-/** `keys` adds the key prefix of the client, which `caller` does not. Rejects if a slot has no primary. */
+/**
+ * Lists the primaries that may hold keys with a prefix, and rejects if a slot has no primary. `caller` must not apply
+ * the client's key prefix, because `keys` does that.
+ */
 export async function primariesOf(
   caller: CommandSender,
   keys: ClientKeys,
@@ -46,7 +53,7 @@ export function readSlots(caller: CommandSender, deadlineMs: number): Promise<Sl
   return caller.call(['CLUSTER', 'SLOTS'], { deadlineMs, decode: utf8Text, take });
 }
 
-/** Takes only SCAN, and rejects other commands. */
+/** Sends SCAN to one primary, and rejects all other commands. */
 class PrimaryCaller implements CommandSender {
   readonly #caller: CommandSender;
   readonly #primary: ClusterPrimary;
@@ -62,11 +69,12 @@ class PrimaryCaller implements CommandSender {
 
   async call<B, R>(args: readonly Argument[], options: CallOptions<B, R>): Promise<R> {
     const { id, address } = this.#primary;
-    if (args[0] !== 'SCAN') throw new ClientError('ARGUMENT', `Only SCAN can be sent to ${address} alone.`);
+    if (args[0] !== 'SCAN')
+      throw new ClientError('ARGUMENT', `Only SCAN can be sent directly to ${address}.`);
     const { take } = options;
     const [, ...words] = this.#keys.sent(args);
     const taken = (reply: Reply<B>): R => {
-      if (reply === null) throw new ClientError('NODE_DOWN', 'its slots have another primary');
+      if (reply === null) throw new ClientError('NODE_DOWN', 'Its slots have moved to another primary.');
       const page = this.#keys.received('SCAN', reply) as Reply<B>;
       return take === undefined ? (page as R) : take(page);
     };
@@ -75,7 +83,7 @@ class PrimaryCaller implements CommandSender {
       return await this.#caller.call(script, { ...options, take: taken });
     } catch (error) {
       if (!(error instanceof ClientError) || error instanceof ReplyFailure) throw error;
-      const message = `the keys of the primary ${address} cannot be read: ${error.message}`;
+      const message = `The keys of the primary ${address} cannot be read. ${error.message}`;
       const { code, retryable, mayHaveRun } = error;
       throw new ClientError(code, message, { cause: error, retryable, mayHaveRun });
     }

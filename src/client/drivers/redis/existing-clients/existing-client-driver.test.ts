@@ -8,7 +8,7 @@ import { ClientCaller } from './client-caller.js';
 import { engineOver } from './existing-client-driver.js';
 import { FakeClient } from './fake-client.testkit.js';
 
-test('values and tags are read by scripts only, since the client may send any other read to a replica', async () => {
+test('values and tags are read only with scripts, because the client may send any other read to a replica', async () => {
   const header = writeTagHeader([{ tag: 't', generation: 'g.1', expiries: 0 }]);
   const sent: string[] = [];
   const client = new FakeClient(({ args, key }) => {
@@ -19,7 +19,7 @@ test('values and tags are read by scripts only, since the client may send any ot
   });
   const time = new ManualTime();
   const options = { serializer: jsonSerializer, leaseMs: 5_000, tracks: false };
-  const engine = engineOver(new ClientCaller(client, time), options, silentListener, time);
-  for (let i = 0; i < 2; i++) assert.equal((await engine.read('k', 'lease', 5_000, returnAnswer)).value, 'v');
+  const driver = engineOver(new ClientCaller(client, time), options, silentListener, time);
+  for (let i = 0; i < 2; i++) assert.equal((await driver.read('k', 'lease', 5_000, returnAnswer)).value, 'v');
   assert.deepEqual(sent, ['EVAL k', 'EVAL t', 'EVALSHA k', 'EVALSHA t', 'EVALSHA k']);
 });

@@ -1,11 +1,11 @@
-/** The engine for a client of the application, which stays open when the engine is closed. */
+/** Creates a driver that uses an application's existing Redis client. Closing the driver leaves that client open. */
 
 import { ClientError, ClientOptionsError, ReplyFailure } from '../../../errors.js';
 import { createRandom } from '../../../random.js';
 import { ResponsiveStopwatch } from '../../../responsive-time.js';
 import { hostTime, type TimeSource } from '../../../time.js';
 import type { Engine, EngineListener, EngineOptions } from '../../engine.js';
-import { PolledWaits } from '../polled-waits.js';
+import { PolledWaits } from '../lease-waits.js';
 import { RedisDriver } from '../redis-driver.js';
 import type { GuardTag } from '../redis-driver-parts.js';
 import type { ClientAdapter } from './client-adapter.js';
@@ -16,7 +16,7 @@ import { adapterFor, type ExistingClient } from './existing-client.js';
 const READY_MS = 2_000;
 const POLL_MS = 20;
 
-/** Throws a ClientOptionsError if the client cannot be used, or `tracks` is set. */
+/** Throws a ClientOptionsError if the client cannot be used, or if `tracks` is set. */
 export function createExistingClientDriver(
   client: ExistingClient,
   options: EngineOptions,
@@ -26,7 +26,7 @@ export function createExistingClientDriver(
   const adapter = adapterFor(client);
   if (options.tracks) {
     throw new ClientOptionsError([
-      `a near cache needs a connection of its own, since ${adapter.library} does not pass on invalidations; give a URL, or switch the near cache off.`,
+      `A near cache needs its own connection, because ${adapter.library} does not pass on invalidations. Pass a URL, or turn off the near cache.`,
     ]);
   }
   return hasOwnCircuits(adapter)
@@ -34,12 +34,12 @@ export function createExistingClientDriver(
     : engineOver(new ClientCaller(adapter, time), options, host, time);
 }
 
-/** Whether the engine has circuits itself, and needs none around it. */
+/** Returns true if the driver for this client has its own circuit breakers, so it need not be wrapped in one. */
 export function hasOwnCircuits(adapter: ClientAdapter): boolean {
   return adapter.isCluster || adapter.events === undefined;
 }
 
-/** An engine without a circuit breaker. */
+/** Creates a driver without a circuit breaker. */
 export function engineOver(
   caller: ClientCaller,
   options: EngineOptions,
@@ -61,7 +61,8 @@ export function engineOver(
         await becomesReady(caller, time);
         const runScript = (...keys: string[]) =>
           caller.call(['EVAL', 'return 1', keys.length, ...keys], { deadlineMs: READY_MS });
-        // Some services refuse scripts without keys. Others restrict the keys of a user, so that is tried first.
+        // Some services refuse scripts without keys, and others restrict which keys a user may access. So the script is
+        // tried without a key first, and then with one.
         await runScript().catch((error) =>
           error instanceof ReplyFailure ? runScript('ready') : Promise.reject(error),
         );
@@ -87,7 +88,7 @@ function becomesReady(caller: ClientCaller, time: TimeSource): Promise<void> {
       else if (caller.isReady) resolve();
       else if (stopwatch.elapsedMs < READY_MS) time.later(look, POLL_MS, true);
       else {
-        const message = `the client of ${caller.library} was not connected within ${READY_MS} ms; connect it first`;
+        const message = `The ${caller.library} client did not connect within ${READY_MS} ms. Connect it before you use the cache.`;
         reject(new ClientError('CONNECT_FAILED', message));
       }
     };

@@ -1,4 +1,6 @@
-/** The clients of an application that a cache can use. They are recognized by their methods, so none is imported. */
+/**
+ * Recognizes the Redis clients that a cache can use. They are identified by their methods, so no library is imported.
+ */
 import { ClientOptionsError } from '../../../errors.js';
 import type { ClientAdapter } from './client-adapter.js';
 import { GlideAdapter, type GlideClient } from './glide-adapter.js';
@@ -14,6 +16,18 @@ import {
 
 export type { GlideClient, IoredisClient, NodeRedisClient, NodeRedisCluster, NodeRedisSentinel };
 
+/**
+ * A Redis client that the application already has, and that `createCache` accepts as its `redis` option. It can come
+ * from ioredis, iovalkey, node-redis or Valkey GLIDE.
+ *
+ * The cache never closes the client. A near cache is not available with an existing client. `createCache` throws a
+ * ClientOptionsError for a client that it cannot use, such as a node-redis pool.
+ *
+ * @example
+ * import { Redis } from 'ioredis';
+ *
+ * const cache = createCache({ redis: new Redis(), ttl: '5m' });
+ */
 export type ExistingClient =
   | IoredisClient
   | NodeRedisClient
@@ -23,51 +37,66 @@ export type ExistingClient =
 
 type Methods = Readonly<Record<string, unknown>>;
 
-const ACCEPTED = 'of ioredis, iovalkey, node-redis or @valkey/valkey-glide';
+const LIBRARIES = 'ioredis, iovalkey, node-redis or @valkey/valkey-glide';
 
 /** Throws a ClientOptionsError if the client cannot be used. */
 export function adapterFor(client: ExistingClient): ClientAdapter {
-  const adapter = recognize(client);
-  if (typeof adapter === 'string') throw new ClientOptionsError([adapter]);
-  return adapter;
-}
-
-/** Returns the problem if the client cannot be used. */
-function recognize(client: ExistingClient): ClientAdapter | string {
   if (typeof client !== 'object' || client === null) {
-    // A URL may contain a password, and a function is long.
+    // The value itself is not shown, because a URL may contain a password and a function may be long.
     const given = /string|function/.test(typeof client) ? `a ${typeof client}` : String(client);
-    return `client is ${given}; give one ${ACCEPTED}, or a URL as url.`;
+    refuse(
+      `The Redis client must come from ${LIBRARIES}, but is ${given}. To connect to a URL, use the url option.`,
+    );
   }
   const has = (method: string): boolean => typeof (client as unknown as Methods)[method] === 'function';
-  if (has('callBuffer'))
-    return problemOfIoredis(client as IoredisClient) ?? new IoredisAdapter(client as IoredisClient);
-  if (has('customCommand')) return problemOfGlide(client) ?? new GlideAdapter(client as GlideClient);
-  if (has('then')) return 'client is a promise. Await it, and pass the client that it resolves to.';
+  if (has('callBuffer')) {
+    checkIoredis(client as IoredisClient);
+    return new IoredisAdapter(client as IoredisClient);
+  }
+  if (has('customCommand')) {
+    checkGlide(client);
+    return new GlideAdapter(client as GlideClient);
+  }
+  if (has('then'))
+    refuse('The Redis client is a promise. Await it, and pass the client that it resolves to.');
   if (client.constructor?.name === 'RedisLegacyClient')
-    return 'client comes from legacy() of node-redis, which uses callbacks; give the client itself.';
-  if (!has('sendCommand')) return `client is not one ${ACCEPTED}; give one of these.`;
+    refuse(
+      'The Redis client comes from legacy() of node-redis, which uses callbacks. Pass the original client.',
+    );
+  if (!has('sendCommand')) refuse(`The Redis client was not recognized. Pass a client from ${LIBRARIES}.`);
   if (has('nodeClient')) return adapterOfCluster(client as NodeRedisCluster);
   if (has('getMasterNode')) return adapterOfSentinel(client as NodeRedisSentinel);
   if (has('select')) return adapterOfClient(client as NodeRedisClient);
-  return 'client is a pool of node-redis, which sends the commands of one key over several connections, in any order; give a client of createClient, which sends many at a time.';
+  return refuse(
+    'The Redis client is a node-redis pool, which may reorder the commands for a key because it uses several connections. Pass a client from createClient, which can also have many commands in flight.',
+  );
 }
 
-function problemOfIoredis({ options }: IoredisInternals): string | undefined {
+function checkIoredis({ options }: IoredisInternals): void {
   if (options?.redisOptions?.stringNumbers)
-    return 'client has the option redisOptions.stringNumbers, but the cache needs integer replies as numbers. Create the client without this option.';
-  // Any value in the query of a URL turns the option on, even `false`.
+    refuse(
+      'The Redis client has the option redisOptions.stringNumbers, but the cache needs integer replies as numbers. Create the client without this option.',
+    );
+  // In the query string of a URL, any value turns the option on, even `false`.
   if (options?.stringNumbers)
-    return 'client has the option stringNumbers, and the cache needs numbers as numbers; make it without this option.';
+    refuse(
+      'The Redis client has the option stringNumbers, but the cache needs integer replies as numbers. Create the client without this option.',
+    );
   if (options?.role === 'slave')
-    return "client has the option role: 'slave', and replicas take no writes; give one without.";
-  return undefined;
+    refuse(
+      "The Redis client has the option role: 'slave', but replicas do not accept writes. Create the client without this option.",
+    );
 }
 
-function problemOfGlide(client: object): string | undefined {
+function checkGlide(client: object): void {
   const { config, invokeScriptWithRoute } = client as { config?: Methods; invokeScriptWithRoute?: unknown };
-  // The client for clusters ignores this option.
+  // GLIDE's cluster client ignores this option.
   if (config?.['readOnly'] === true && invokeScriptWithRoute === undefined)
-    return 'client has the option readOnly, but the cache needs to run scripts and to write. Create the client without this option.';
-  return undefined;
+    refuse(
+      'The Redis client has the option readOnly, but the cache needs to run scripts and to write. Create the client without this option.',
+    );
+}
+
+function refuse(problem: string): never {
+  throw new ClientOptionsError([problem]);
 }

@@ -1,4 +1,4 @@
-/** A client of the application that does what a test says. */
+/** A fake of an application's Redis client, whose replies the test controls. */
 import type { Argument } from '../../../connection/command-encoder.js';
 import { type ClientAdapter, type SentCommand, serverErrorIn, textOf } from './client-adapter.js';
 
@@ -16,11 +16,11 @@ export class FakeClient implements ClientAdapter {
   readonly keyPrefix: string;
   readonly events = undefined;
   isReady = true;
-  /** Those that `answer` has left waiting. */
+  /** The commands for which `answer` returned undefined. */
   readonly waiting: FakeCommand[] = [];
   readonly #answer: (command: FakeCommand) => unknown;
 
-  /** `answer` returns undefined for commands that have to wait. */
+  /** @param answer Returns the reply to a command, or undefined to leave the command waiting. */
   constructor(answer: (command: FakeCommand) => unknown, isCluster = false, keyPrefix = '') {
     this.#answer = answer;
     this.isCluster = isCluster;

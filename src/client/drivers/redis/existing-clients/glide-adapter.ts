@@ -1,9 +1,10 @@
 /**
- * @valkey/valkey-glide: clients of one server and of clusters. They have no events.
+ * The adapter for the standalone and cluster clients of @valkey/valkey-glide. These clients emit no events.
  *
- * - The client sends a command again by itself until its `requestTimeout`, and it cannot be withdrawn. So after one that
- *   was given up, others for the same key wait until the client has ended it.
- * - The client rejects commands beyond its `inflightRequestsLimit`. Half of that is used here, and others wait.
+ * - GLIDE retries a command on its own until `requestTimeout`, and offers no way to withdraw it. So when the cache
+ *   gives up on a command, later commands for the same key wait until GLIDE has finished with it.
+ * - GLIDE rejects commands beyond its `inflightRequestsLimit`. The adapter uses half of that limit, and queues the
+ *   rest.
  */
 import type { Argument } from '../../../connection/command-encoder.js';
 import type { ClientAdapter, SentCommand } from './client-adapter.js';
@@ -11,24 +12,33 @@ import { bufferOf, serverErrorIn, textOf } from './client-adapter.js';
 
 type Word = string | Buffer;
 
-/** `GlideClient` and `GlideClusterClient`. */
+/**
+ * The methods of a `GlideClient` or `GlideClusterClient` from Valkey GLIDE by which the cache recognizes it. A
+ * `GlideClient` must not have the `readOnly` option.
+ *
+ * @example
+ * const redis = await GlideClient.createClient({ addresses: [{ host: 'localhost', port: 6379 }] });
+ * const cache = createCache({ redis, ttl: '5m' });
+ */
 export interface GlideClient {
+  /** The method through which the cache sends all of its commands. */
   customCommand(args: Word[], options?: object): Promise<unknown>;
+  /** The cache never calls this method. */
   close(message?: string): void;
 }
 
 interface GlideState {
   readonly isClosed?: boolean;
   readonly inflightRequestsLimit?: number;
-  /** Only clients of clusters have it. */
+  /** Only cluster clients have this method. */
   readonly invokeScriptWithRoute?: unknown;
 }
 
 /** GLIDE's default for `inflightRequestsLimit`. */
 const INFLIGHT_REQUESTS = 1_000;
-/** `Decoder.Bytes`. */
+/** The value 0 is GLIDE's `Decoder.Bytes`. */
 const AS_BYTES = Object.freeze({ decoder: 0 });
-/** GLIDE has names for some codes of errors, and leaves others as they are: "WRONGTYPE: Operation against ...". */
+/** GLIDE replaces some error codes with names of its own. It leaves others, such as WRONGTYPE, as they are. */
 const CODES: Readonly<Record<string, string>> = Object.freeze({
   ResponseError: 'ERR',
   ExecAbortError: 'EXECABORT',
@@ -51,7 +61,7 @@ export class GlideAdapter implements ClientAdapter {
   readonly keyPrefix = '';
   readonly events = undefined;
   readonly #client: GlideClient;
-  /** Commands that were given up, by their keys, until the client has ended them. */
+  /** The commands that the cache has given up on but GLIDE has not finished, by key. */
   readonly #givenUp = new Map<string, Promise<unknown>>();
   #free: number;
   readonly #waiting: (() => void)[] = [];
@@ -110,7 +120,7 @@ function toWord(arg: Argument): Word {
   return arg instanceof Uint8Array ? bufferOf(arg) : String(arg);
 }
 
-/** The same for a key as text and as bytes. */
+/** Returns the same string for a key whether it is passed as a string or as bytes. */
 function nameOf(key: Argument): string {
   return (key instanceof Uint8Array ? bufferOf(key) : Buffer.from(String(key))).toString('latin1');
 }

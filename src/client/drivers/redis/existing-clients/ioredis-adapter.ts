@@ -1,21 +1,33 @@
 /**
- * ioredis and iovalkey: clients of one server, also found by Sentinels, and of clusters.
+ * The adapter for ioredis and iovalkey, including their Sentinel and cluster clients.
  *
- * After a broken connection, and after redirections, the client sends a command again by itself: by default for minutes.
- * A command that was withdrawn becomes a PING, since its place in the client's queues has to stay. The command is an
- * object that `callBuffer` makes and passes to `sendCommand`, so the call goes over an object that inherits from the
- * client, and has a `sendCommand` that notes it. Its `options` switch off two features: prefixes, which ClientKeys adds,
- * and auto-pipelining, which sends other objects.
+ * After a broken connection or a redirection, the client resends a command on its own, by default for minutes. A
+ * command cannot be removed from the client's queues, so withdrawing it turns it into a PING.
+ *
+ * This requires access to the command object, which `callBuffer` creates and passes to `sendCommand`. The adapter
+ * therefore makes its calls through an object that inherits from the client and overrides `sendCommand` to capture the
+ * command. That object also overrides `options` to turn off two features: the key prefix, which `ClientKeys` applies
+ * instead, and auto-pipelining, which would send different command objects.
  */
 import type { Argument } from '../../../connection/command-encoder.js';
-import type { ClientAdapter, SentCommand } from './client-adapter.js';
+import type { ClientAdapter, ClientEvents, SentCommand } from './client-adapter.js';
 import { bufferOf, serverErrorIn, textOf } from './client-adapter.js';
-import type { ClientEvents } from './client-events.js';
 
+/**
+ * The members of a `Redis` or `Cluster` instance from ioredis or iovalkey that the cache uses. The client must not have
+ * the options `stringNumbers` or `role: 'slave'`. Its `keyPrefix` is prepended to all keys of the cache.
+ *
+ * @example
+ * const cache = createCache({ redis: new Redis('redis://localhost:6379'), ttl: '5m' });
+ */
 export interface IoredisClient extends ClientEvents {
+  /** The method through which the cache sends all of its commands. */
   callBuffer(command: string, ...args: (string | Buffer | number)[]): Promise<unknown>;
+  /** The state of the connection, such as 'connecting' or 'ready'. */
   readonly status: string;
+  /** True for a `Cluster`. */
   readonly isCluster?: boolean;
+  /** The options with which the client was created. */
   readonly options?: {
     readonly keyPrefix?: string | undefined;
     readonly stringNumbers?: boolean | undefined;
@@ -25,7 +37,10 @@ export interface IoredisClient extends ClientEvents {
   };
 }
 
-/** What the cache uses of a real client beyond the public type. Options from the query of a URL are strings. */
+/**
+ * The members of a real client that the cache uses beyond the public type. Options that come from the query string of a
+ * URL are strings.
+ */
 export interface IoredisInternals {
   readonly options?: {
     readonly stringNumbers?: unknown;
@@ -57,7 +72,7 @@ export class IoredisAdapter implements ClientAdapter {
   readonly events: ClientEvents;
   readonly #client: IoredisClient;
   readonly #sender: IoredisClient;
-  /** The last one that was sent. */
+  /** The command object that the current call of `send` has captured. */
   #command: Command | undefined;
   /** True from the command that makes a lazy client connect until its reply, or until that attempt has failed. */
   #isWaking = false;
@@ -94,13 +109,13 @@ export class IoredisAdapter implements ClientAdapter {
     const wakes = this.#client.status === 'wait';
     this.#isWaking ||= wakes;
     this.#command = undefined;
-    // Version 4 finds the keys of a command only by its lower-case name.
+    // ioredis 4 finds the keys of a command only if its name is in lowercase.
     const reply = this.#sender.callBuffer(String(name).toLowerCase(), ...rest);
-    if (wakes) reply.then(this.#woken, this.#woken);
+    if (wakes) reply.then(this.#onWake, this.#onWake);
     return new SentIoredisCommand(reply, this.#command);
   }
 
-  readonly #woken = (): void => {
+  readonly #onWake = (): void => {
     this.#isWaking = false;
   };
 
@@ -114,7 +129,7 @@ function checkPrimaries(client: IoredisClient): void {
   const cluster = client as IoredisInternals;
   if (client.status !== 'ready' || cluster.nodes?.('master').length !== 0) return;
   cluster.refreshSlotsCache?.();
-  throw new Error("the connection to the primaries of the cluster isn't ready");
+  throw new Error("The connection to the primaries of the cluster isn't ready.");
 }
 
 class SentIoredisCommand implements SentCommand {
@@ -134,7 +149,8 @@ class SentIoredisCommand implements SentCommand {
 }
 
 /**
- * With `lazyConnect`, the first command makes the client connect. Without the offline queue, the client would reject the
+ * With `lazyConnect`, the first command makes the client connect. Without the offline queue, the client would reject
+ * the
  * first commands at once, although the server is healthy. So the queue is enabled while each of them is handed over.
  */
 function withOfflineQueue({ options }: IoredisInternals, send: () => unknown): unknown {

@@ -8,13 +8,13 @@ interface CallOptions {
   readonly abortSignal: { addEventListener(event: string, listener: () => void): void };
 }
 
-/** The queue of a client that is connecting. */
+/** Imitates the command queue of a client that is still connecting. */
 class FakeQueue {
   readonly commands: unknown[][] = [];
   removed = 0;
   readonly #watches: boolean;
 
-  /** `watches`: for signals, as version 5 and later. */
+  /** If `watches` is true, the queue listens to abort signals, as version 5 and later do. */
   constructor(watches: boolean) {
     this.#watches = watches;
   }
@@ -28,7 +28,7 @@ class FakeQueue {
 
 for (const [version, watches, left] of [
   ['4', false, 'PING'],
-  // It cannot be encoded, so the queue skips it.
+  // This command cannot be encoded, so the queue skips it.
   ['5', true, undefined],
 ] as const) {
   test(`version ${version} keeps withdrawn commands in its queue, and does not send them`, () => {
@@ -43,7 +43,7 @@ for (const [version, watches, left] of [
   });
 }
 
-test('the client of a cluster gets no commands for a server that it has lost', () => {
+test('a cluster client receives no commands for a server from which it is disconnected', () => {
   const sent: unknown[] = [];
   const node = {
     client: undefined as { isReady: boolean } | undefined,

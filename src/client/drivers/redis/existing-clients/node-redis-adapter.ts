@@ -1,70 +1,102 @@
 /**
- * node-redis: clients of one server, of clusters, and of a server that Sentinels name.
+ * The adapter for the standalone, cluster and Sentinel clients of node-redis.
  *
- * - The client keeps commands that it could not send yet, and the one for Sentinels sends those again whose connection
- *   broke. It leaves out what was withdrawn: see `SentNodeRedisCommand`.
- * - The client of a cluster counts as ready while it has lost some servers. Commands for those are refused here.
- * - After a failover, the client of a cluster goes on sending to the old primary: up to version 5 until a server redirects
- *   it, and from version 6 on for 5 s.
+ * - A client queues the commands that it cannot send yet, and the Sentinel client also resends commands after a broken
+ *   connection. Both skip withdrawn commands (see `SentNodeRedisCommand`).
+ * - The cluster client reports that it is ready even while some of its servers are disconnected. The adapter rejects
+ *   commands for those servers.
+ * - After a failover, the cluster client keeps sending commands to the former primary. Up to version 5, it does so
+ *   until a server redirects it. From version 6 on, it does so for 5 s.
  */
 import type { Argument } from '../../../connection/command-encoder.js';
 import { slotOf } from '../../../routing/cluster/slot-of.js';
-import type { ClientAdapter, SentCommand } from './client-adapter.js';
+import type { ClientAdapter, ClientEvents, SentCommand } from './client-adapter.js';
 import { bufferOf, serverErrorIn, textOf } from './client-adapter.js';
-import type { ClientEvents } from './client-events.js';
 
 type Word = string | Buffer;
 
-/** `createClient`. */
+/**
+ * The members of a client from `createClient()` of node-redis that the cache uses. You need to connect the client
+ * yourself.
+ *
+ * @example
+ * const redis = await createClient({ url: 'redis://localhost:6379' }).connect();
+ * const cache = createCache({ redis, ttl: '5m' });
+ */
 export interface NodeRedisClient extends ClientEvents {
+  /** The method through which the cache sends all of its commands. */
   sendCommand(args: Word[], options?: object): Promise<unknown>;
+  /** Distinguishes a client from a pool. The cache never calls this method. */
   select(database: number): Promise<unknown>;
+  /** True while the client is connected. */
   readonly isReady: boolean;
 }
 
-/** `createCluster`. */
+/**
+ * The members of a client from `createCluster()` of node-redis that the cache uses. You need to connect the client
+ * yourself.
+ *
+ * @example
+ * const redis = createCluster({ rootNodes: [{ url: 'redis://localhost:7000' }] });
+ * await redis.connect();
+ * const cache = createCache({ redis, ttl: '5m' });
+ */
 export interface NodeRedisCluster extends ClientEvents {
+  /** The method through which the cache sends all of its commands. */
   sendCommand(
     firstKey: Word | undefined,
     isReadonly: boolean | undefined,
     args: Word[],
     options?: object,
   ): Promise<unknown>;
+  /** The primaries that the client has discovered. */
   readonly masters: readonly unknown[];
+  /** True from `connect()` until the client is closed. */
   readonly isOpen: boolean;
 }
 
-/** What `slots` of a cluster has for each slot. */
+/** An element of the `slots` array of a cluster client. */
 interface Shard {
   readonly master: {
-    /** Undefined: there was no command for it yet. In version 4, a promise while it connects for the first time. */
+    /** It is undefined until the first command. In version 4, it is a promise during the first connection attempt. */
     readonly client?: { readonly isReady?: boolean } | undefined;
-    /** From version 5 on, while it connects for the first time. */
+    /** From version 5 on, this is set during the first connection attempt. */
     readonly connectPromise?: unknown;
   };
 }
 
-/** `createSentinel`. */
+/**
+ * The members of a client from `createSentinel()` of node-redis that the cache uses. You need to connect the client
+ * yourself.
+ *
+ * @example
+ * const redis = createSentinel({ name: 'mymaster', sentinelRootNodes: [{ host: 'localhost', port: 26379 }] });
+ * await redis.connect();
+ * const cache = createCache({ redis, ttl: '5m' });
+ */
 export interface NodeRedisSentinel extends ClientEvents {
+  /** The method through which the cache sends all of its commands. */
   sendCommand(isReadonly: boolean | undefined, args: Word[], options?: object): Promise<unknown>;
+  /** Identifies a Sentinel client. The cache never calls this method. */
   getMasterNode(): unknown;
+  /** True while the client is connected. */
   readonly isReady: boolean;
 }
 
-/** Only in some versions. */
+/** The members that exist only in some versions of node-redis. */
 interface SomeVersions {
   readonly isReady?: boolean;
   readonly slots?: readonly (Shard | undefined)[];
   readonly _keyPrefix?: string | Uint8Array | undefined;
   readonly options?: {
     readonly keyPrefix?: string | Uint8Array | undefined;
-    /** In version 4, where `v4` has the usual functions. */
+    /** An option of version 4. If it is set, the promise-based methods are found under `v4`. */
     readonly legacyMode?: boolean | undefined;
   };
   readonly v4?: Pick<NodeRedisClient, 'sendCommand'>;
 }
 
-/** What differs between clients of one server, of a cluster, and of Sentinels. */
+/** The behavior that differs between the standalone, cluster and Sentinel clients. */
 interface Kind {
   readonly isCluster: boolean;
   readonly events?: ClientEvents;
@@ -73,13 +105,13 @@ interface Kind {
   readonly redirect?: ClientAdapter['redirect'];
 }
 
-/** Returns bulks as bytes, from version 5 on ('$' is their type). */
+/** Makes version 5 and later return bulk strings as bytes. 36 is the character code of their RESP type, '$'. */
 const BULKS_AS_BYTES = Object.freeze({ [36]: Buffer });
 const NO_BYTES = Buffer.alloc(0);
 
 export function adapterOfClient(client: NodeRedisClient): ClientAdapter {
   const { options } = client as SomeVersions;
-  // `v4` throws in versions without it.
+  // Reading `v4` throws unless the client is in legacy mode.
   const sender = options?.legacyMode === true ? ((client as SomeVersions).v4 ?? client) : client;
   return new NodeRedisAdapter(client as SomeVersions, {
     isCluster: false,
@@ -95,15 +127,15 @@ export function adapterOfCluster(client: NodeRedisCluster): ClientAdapter {
     isReady: () => (client as SomeVersions).isReady ?? (client.isOpen && client.masters.length > 0),
     send: (words, key, options) => {
       if (key !== undefined && hasLostServerOf(client as SomeVersions, key))
-        throw new Error("the connection to the server of this key isn't ready");
-      // It takes '' for no key, and any node for that.
+        throw new Error("The connection to the server of this key isn't ready.");
+      // node-redis treats an empty string as no key at all, and would pick an arbitrary node.
       return client.sendCommand(key === '' ? NO_BYTES : key, false, words, options);
     },
     redirect: (key, other) => {
-      // It would follow the redirection to the same server, again and again.
+      // Without this signal, the client would be redirected by the same server again and again.
       const signal = new OnceSignal();
       const words = ['EVAL', 'return 1', '1', toWord(key)];
-      // `signal` is for version 4.
+      // Version 4 calls the option `signal`.
       client.sendCommand(toWord(other), false, words, { abortSignal: signal, signal }).catch(() => {});
     },
   });
@@ -151,8 +183,8 @@ class NodeRedisAdapter implements ClientAdapter {
   send(args: readonly Argument[], key: string | Uint8Array | undefined): SentCommand {
     const words = args.map(toWord);
     const signal = new WithdrawSignal();
-    // These replace the client's `commandOptions`. With `asap`, a command would overtake earlier ones. `returnBuffers` is
-    // for version 4.
+    // These options override the client's `commandOptions`. With `asap`, a command would overtake earlier ones.
+    // `returnBuffers` is for version 4.
     const options = { typeMapping: BULKS_AS_BYTES, returnBuffers: true, asap: false, abortSignal: signal };
     const reply = this.#kind.send(words, key === undefined ? undefined : toWord(key), options);
     return new SentNodeRedisCommand(reply, signal, words);
@@ -167,13 +199,13 @@ class NodeRedisAdapter implements ClientAdapter {
 }
 
 /**
- * A withdrawn command stays in the client's queue, without its words. A real signal would remove it, but up to version 6.1
- * the queue may send nothing more after two commands were removed.
+ * A withdrawn command stays in the client's queue, but loses its arguments. A real AbortSignal would remove it from the
+ * queue. However, up to version 6.1, the queue may stop sending altogether after two commands have been removed.
  */
 class SentNodeRedisCommand implements SentCommand {
   readonly reply: Promise<unknown>;
   readonly #signal: WithdrawSignal;
-  /** The queue keeps this array. */
+  /** The same array that the client's queue holds. */
   readonly #words: unknown[];
 
   constructor(reply: Promise<unknown>, signal: WithdrawSignal, words: Word[]) {
@@ -184,15 +216,18 @@ class SentNodeRedisCommand implements SentCommand {
 
   withdraw(): void {
     this.#signal.aborted = true;
-    // From version 5 on, the queue skips what it cannot encode. Version 4 would throw.
+    // From version 5 on, the queue skips a command that it cannot encode. Version 4 would throw, so it gets a PING.
     this.#words.splice(0, this.#words.length, this.#signal.isWatched ? undefined : 'PING');
   }
 }
 
-/** What node-redis uses of an AbortSignal: it sends nothing again that is aborted. A real signal takes longer to make. */
+/**
+ * The part of an AbortSignal that node-redis uses, which is much cheaper to create than a real one. node-redis does not
+ * resend a command whose signal is aborted.
+ */
 class WithdrawSignal {
   aborted = false;
-  /** Whether the command waits in a queue of version 5 or later. */
+  /** True while the command is waiting in the queue of version 5 or later. */
   isWatched = false;
 
   addEventListener(): void {
@@ -204,7 +239,7 @@ class WithdrawSignal {
   }
 }
 
-/** Lets a command be sent once. */
+/** A signal that allows a command to be sent only once. */
 class OnceSignal {
   aborted = false;
 

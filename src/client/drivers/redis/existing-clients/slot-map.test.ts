@@ -22,7 +22,7 @@ test('each slot belongs to the first node of its range', () => {
   );
 });
 
-test('two maps are equal if all slots have the same primaries, in whatever order they were named', () => {
+test('two maps are equal if all slots have the same primaries, regardless of the order of the reply', () => {
   const slots = new SlotMap([
     [0, 9, node(1)],
     [10, 16383, node(2)],
@@ -46,7 +46,7 @@ test('two maps are equal if all slots have the same primaries, in whatever order
   assert.ok(!slots.equals(new SlotMap([[0, 9, node(1)]])));
 });
 
-test('each primary is reached by a key with the prefix', () => {
+test('keysWith finds a key with the prefix for each primary', () => {
   const slots = new SlotMap([
     [0, 8191, node(1)],
     [8192, 16382, node(2)],
@@ -62,7 +62,7 @@ test('each primary is reached by a key with the prefix', () => {
   }
 });
 
-test('with a hash tag in the prefix there is one primary, and other slots may lack theirs', () => {
+test('a prefix with a hash tag needs only one primary, even if other slots have none', () => {
   const prefix = '{shop}:';
   const slot = textSlot(prefix);
   const [[primary, key], ...others] = new SlotMap([[slot, slot, node(1)]]).keysWith(Buffer.from(prefix));
@@ -75,13 +75,13 @@ test('with a hash tag in the prefix there is one primary, and other slots may la
   ]);
   assert.throws(() => without.keysWith(Buffer.from(prefix)), {
     code: 'NODE_DOWN',
-    message: new RegExp(`slot ${slot} `),
+    message: new RegExp(`^Slot ${slot} `),
   });
   assert.throws(() => without.keysWith(Buffer.from('shop:')), { code: 'NODE_DOWN', retryable: true });
   assert.throws(() => new SlotMap([]).keysWith(Buffer.from('')), { code: 'NODE_DOWN' });
 });
 
-test('any other reply than slots is an error', () => {
+test('a reply that is not a list of slots is an error', () => {
   for (const reply of [null, 'OK', [1], [[0, 1]]])
     assert.throws(() => new SlotMap(reply), { code: 'PROTOCOL' });
 });

@@ -1,4 +1,4 @@
-/** Which primary has which slots of a Redis or Valkey cluster, as CLUSTER SLOTS tells. */
+/** Maps the slots of a Redis or Valkey cluster to their primaries, according to CLUSTER SLOTS. */
 import { SLOT_COUNT } from '../../../../base/index.js';
 import type { Reply } from '../../../../resp/index.js';
 import { ClientError } from '../../../errors.js';
@@ -7,20 +7,20 @@ import { slotOf } from '../../../routing/cluster/slot-of.js';
 
 export interface ClusterPrimary {
   readonly id: string;
-  /** HOST:PORT, as the cluster knows it. */
+  /** The HOST:PORT under which the cluster knows the node. */
   readonly address: string;
 }
 
 const NOBODY = 0xffff;
-/** This many keys do not have the same slot by chance. */
+/** If this many keys all have the same slot, their prefix must contain a hash tag. */
 const ENOUGH = 16;
 
 export class SlotMap {
   readonly primaries: readonly ClusterPrimary[];
-  /** Places in `primaries`. */
+  /** For each slot, the index of its owner in `primaries`. */
   readonly #owners = new Uint16Array(SLOT_COUNT).fill(NOBODY);
 
-  /** Throws a ClientError if this is no reply of CLUSTER SLOTS. */
+  /** Throws a ClientError if the argument is not a valid reply to CLUSTER SLOTS. */
   constructor(reply: Reply<string>) {
     const places = new Map<string, number>();
     const primaries: ClusterPrimary[] = [];
@@ -43,11 +43,11 @@ export class SlotMap {
     return this.#owners.every((_, slot) => this.ownerOf(slot)?.id === other.ownerOf(slot)?.id);
   }
 
-  /** For each primary that may have keys with this prefix, one such key. Throws if a slot has no primary. */
+  /** Returns one key with this prefix for each primary that may hold such keys. Throws if a slot has no primary. */
   keysWith(prefix: Uint8Array): Map<ClusterPrimary, Buffer> {
     const keys = new Map<ClusterPrimary, Buffer>();
     const slots = new Set<number>();
-    // With a hash tag in the prefix, all keys have one slot. Otherwise numbers reach every slot.
+    // If the prefix contains a hash tag, all keys have the same slot. Otherwise, appending numbers reaches every slot.
     for (let n = 0; keys.size < this.primaries.length && !(n === ENOUGH && slots.size === 1); n++) {
       const key = Buffer.concat([prefix, Buffer.from(String(n))]);
       const slot = slotOf(key);
@@ -58,6 +58,6 @@ export class SlotMap {
     const missing =
       slots.size === 1 ? [...slots].find((slot) => !this.ownerOf(slot)) : this.#owners.indexOf(NOBODY);
     if (missing === undefined || missing === -1) return keys;
-    throw new ClientError('NODE_DOWN', `slot ${missing} of the cluster has no primary at present`);
+    throw new ClientError('NODE_DOWN', `Slot ${missing} of the cluster has no primary at the moment.`);
   }
 }

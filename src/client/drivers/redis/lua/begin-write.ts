@@ -2,7 +2,11 @@ import { luaScript } from './lua-script.js';
 import { openKey } from './open-key.js';
 import { saveKey } from './save-key.js';
 
-/** LEASE.GET WRITE: token, ms of the lease, most writers. Deletes the key even if no lease can be granted. */
+/**
+ * The equivalent of LEASE.GET WRITE. It deletes the key even if no load lease can be granted.
+ *
+ * The arguments are the token, the duration of the load lease, and the maximum number of concurrent writers.
+ */
 export const beginWriteScript = luaScript(
   openKey,
   saveKey,

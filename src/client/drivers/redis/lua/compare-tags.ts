@@ -1,10 +1,11 @@
 /**
- * A script reaches a value, and not the keys of its tags, which may be on other servers. So the caller compares the tag
- * header of the value with them first, and says what it found in three arguments, from number `first` on:
+ * The part of a script that applies changes of tags to a value. A script cannot read the keys of the tags, because they
+ * may be on other servers. So the client first compares them with the value's tag header, and passes the result in
+ * three arguments, starting at index `first`:
  *
- *   1  the tag header that was compared. If the value has another one, the answer is the error TAGGED with that
- *   2  for how many ms the value has been stale because of its tags; -1: it is not, gone: it is deleted
- *   3  the tag header with the present states of the tags
+ *   1  The tag header that was compared. If the value has a different one, the script returns it in a TAGGED error.
+ *   2  How many ms ago a tag made the value stale. It is -1 if none did, and 'gone' if a tag was deleted.
+ *   3  A new tag header with the current states of the tags.
  */
 export const compareTags = (first: number): string => `
 if tags ~= '' then

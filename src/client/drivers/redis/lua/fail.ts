@@ -3,8 +3,10 @@ import { openKey } from './open-key.js';
 import { saveKey } from './save-key.js';
 
 /**
- * LEASE.FAIL: token, error or '', ms for which it is shared. Returns 0 if the token was void. Without memory for the
- * error the lease ends anyway, and a stale value is deleted.
+ * The equivalent of LEASE.FAIL. It returns 0 if the token is no longer valid. If the server has no memory left for the
+ * error, the load lease is released anyway, and a stale value is deleted.
+ *
+ * The arguments are the token, the error (or an empty string), and the time for which other readers receive the error.
  */
 export const failScript = luaScript(
   openKey,

@@ -3,8 +3,10 @@ import { openKey } from './open-key.js';
 import { saveKey } from './save-key.js';
 
 /**
- * LEASE.FILL with a token: token, value, lifetime, ms fresh, ms of the load, 1 if absent, tag header or ''. Returns 0
- * if refused.
+ * The equivalent of LEASE.FILL with a token. It returns 0 if the fill is refused.
+ *
+ * The arguments are the token, the value, the TTL, the time for which the value is fresh, the duration of the load, a
+ * flag that is 1 if the loader found nothing, and the tag header (or an empty string).
  */
 export const fillScript = luaScript(
   openKey,

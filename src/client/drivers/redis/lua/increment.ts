@@ -3,17 +3,17 @@ import { luaScript } from './lua-script.js';
 import { openKey, readValue } from './open-key.js';
 import { saveKey } from './save-key.js';
 
-/** Instead of a tag header: a new counter needs tags, whose states the client has not read yet. */
+/** Passed in place of a tag header when a new counter would need tags whose states the client has not read yet. */
 export const UNOPENED_TAGS = 'UNOPENED';
 
 /**
- * LEASE.INCR. Voids leases. The arguments are:
+ * The equivalent of LEASE.INCR. It voids the load leases on the key. The arguments are:
  *
- *   1     what to add
- *   2, 3  the lifetime and the tag header of a new counter. For UNOPENED_TAGS the answer is an error of that name
- *   4     1 if values with a load time are not decimal digits
- *   5, 6  such a value and the integer that it stands for; '' if none is known
- *   7...  those of compare-tags.ts
+ *   1     The amount to add.
+ *   2, 3  The TTL and tag header of a new counter. With UNOPENED_TAGS, a missing counter yields an error of that name.
+ *   4     1 if the values that a cache has stored, which have a load duration, are not written as decimal digits.
+ *   5, 6  One such value and the integer that it represents, or empty strings if none is known.
+ *   7...  The arguments of compare-tags.ts.
  */
 export const incrementScript = luaScript(
   openKey,

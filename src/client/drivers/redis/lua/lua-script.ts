@@ -2,11 +2,14 @@ import { createHash } from 'node:crypto';
 
 export interface LuaScript {
   readonly source: string;
-  /** SHA-1 of the source in hexadecimal, for EVALSHA. */
+  /** The SHA-1 hash of the source in hexadecimal, for EVALSHA. */
   readonly hash: string;
 }
 
-/** Each piece sees the locals of the earlier ones. */
+/**
+ * Joins pieces of Lua into one script, in which each piece sees the local variables of the earlier ones. Indentation
+ * and whole-line comments are removed, so they affect neither the size nor the hash of the script.
+ */
 export function luaScript(...pieces: readonly string[]): LuaScript {
   const source = pieces.map(withoutComments).join('\n');
   return Object.freeze({ source, hash: createHash('sha1').update(source).digest('hex') });

@@ -3,8 +3,9 @@ import { openKey } from './open-key.js';
 import { saveKey } from './save-key.js';
 
 /**
- * LEASE.EXPIRE of one key. Returns whether there was an entry. Without memory for the header the key is deleted. A
- * missing key is deleted too, so that a replica refuses the command.
+ * The equivalent of LEASE.EXPIRE for one key. It returns 1 if there was an entry. If the server has no memory left for
+ * the header, the key is deleted instead. The script calls UNLINK even for a missing key, so that it fails on a
+ * replica.
  */
 export const markStaleScript = luaScript(
   openKey,

@@ -1,38 +1,48 @@
 /**
- * The first part of every script: reads the key.
+ * The first part of every script for a cache key. It reads the key and parses its header.
  *
- * Everything about a key is in the key itself, so other clients' commands (DEL, SET, FLUSHALL, RENAME) affect its
- * leases as well. A value without header was stored by SET, and is fresh until it expires.
+ * All state of a key is stored in the key itself, so commands from other clients (DEL, SET, FLUSHALL, RENAME) affect
+ * its load leases as well. A value without a header was stored by SET, and is fresh until it expires.
  *
- *   \0nh1 v 1764041158000 42\n{"name":"Ada"}                         a value, fresh until then; loaded in 42 ms
- *   \0nh1 a 1764041158000 42\n                                       records that nothing was found
- *   \0nh1 v 1764041158000 42 0 l TOKEN 1764041162000\n{"name":...    is being refreshed, under a lease until then
- *   \0nh1 - 0 0 0 l TOKEN 1764041162000\n                            no entry; is being loaded
- *   \0nh1 - 0 0 0 f 16 1764041162000\ndatabase is down               the load failed: 16 bytes of error, until then
- *   \0nh1 - 0 0 0 w TOKEN 1764041162000\n                            a write is under way
- *   \0nh1 - 0 0 0 c TOKEN 1764041162000 TOKEN 1764041163000\n        writes overlap, or the key changed: no fill
- *         |   | | |
- *         |   | | end of the entry; 0: when the key expires. A lease can keep the key longer (save-key.ts)
- *         |   | ms of the load
- *         |   fresh until; 0: until it expires
- *         kind of entry
+ *   \0nh1 v 1764041158000 42\n{"name":"Ada"}                       a value that is fresh until then; loaded in 42 ms
+ *   \0nh1 a 1764041158000 42\n                                     a record that the loader found nothing
+ *   \0nh1 v 1764041158000 42 0 l TOKEN 1764041162000\n{"name":...  a value that is being refreshed under a load lease
+ *   \0nh1 - 0 0 0 l TOKEN 1764041162000\n                          no entry, but a load is in flight
+ *   \0nh1 - 0 0 0 f 16 1764041162000\ndatabase is down             a failed load, whose error has 16 bytes
+ *   \0nh1 - 0 0 0 w TOKEN 1764041162000\n                          a write-through is in progress
+ *   \0nh1 - 0 0 0 c TOKEN 1764041162000 TOKEN 1764041163000\n      writes overlap or the key changed, so none may fill
+ *         | | | | |
+ *         | | | | the lease record: its letter, then each token with the time at which it expires
+ *         | | | when the entry expires, or 0 if it expires with the key. A load lease can outlive it (save-key.ts).
+ *         | | the duration of the load in ms
+ *         | when the entry becomes stale, or 0 if it is fresh until it expires
+ *         the kind of entry
  *
- * A value with tags has a tag header before all this: drivers/redis/tags/tag-format.ts.
+ * If a value has tags, a tag header precedes all of this (see ../tags/tag-format.ts).
  *
- * Locals for the next parts: now (the server's clock, ms), exists, kind, fresh, load, ends (end of the entry, 0:
- * never), hasOwnLifetime (`ends` is when the key expires), value (after `readValue`; false if there is none), tags (the
- * tag header, or ''), record (its letter, or -), names and stops (tokens and their ends), last (the last of these),
- * failure (text of the error), alien (the error for a key that is no string).
+ * The later parts of a script can use these local variables:
  *
- * Cost: one read of the first HEAD_BYTES, and one of the lifetime. Expired parts are ignored, and removed by the next
- * write.
+ *   now                 the server's clock in ms
+ *   exists              true if the key exists
+ *   kind, fresh, load   the first three fields of the header
+ *   ends                when the entry expires, or 0 for never
+ *   hasOwnLifetime      true if `ends` is the expiry time of the key itself
+ *   value               the value after `readValue` has run, or false if there is none
+ *   tags                the tag header, or an empty string
+ *   record              the letter of the lease record, or '-' if there is none
+ *   names, stops, last  the tokens, their expiry times, and the latest of those times
+ *   failure             the error of a failed load
+ *   alien               the server's error if the key holds another type than a string
+ *
+ * This part costs one read of the first HEAD_BYTES and one read of the TTL. Expired entries and load leases are
+ * ignored, and the next write removes them.
  */
 
 import { serverClock } from './server-clock.js';
 
 export const openKey = String.raw`
 local MAGIC = '\0nh1 '
--- More than the longest header: 64 writers, or an error of 1,024 chars.
+-- This exceeds the longest header, which has 64 writers or an error of 1,024 characters.
 local HEAD_BYTES = 4096
 local key = KEYS[1]
 ${serverClock}
@@ -46,7 +56,7 @@ local tags, tagsBytes = '', 0
 if string.find(text, '^%znh1 %- 0 0 0 c %[') then
   local line = '^%znh1 %- 0 0 0 c ([^\n]+)\n()'
   local found, stop = string.match(text, line)
-  -- Many tags are longer than the first read.
+  -- A header with many tags can be longer than the first read.
   if not found then found, stop = string.match(redis.call('GET', key), line) end
   if found then
     tags, tagsBytes = found, stop - 1

@@ -2,7 +2,7 @@ import { luaScript } from './lua-script.js';
 import { openKey } from './open-key.js';
 import { saveKey } from './save-key.js';
 
-/** LEASE.FILL with *: as fill.ts, without the token. Voids leases. */
+/** The equivalent of LEASE.FILL with `*`. It takes the arguments of fill.ts except the token, and voids load leases. */
 export const putScript = luaScript(
   openKey,
   saveKey,

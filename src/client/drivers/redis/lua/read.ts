@@ -4,9 +4,12 @@ import { openKey, readValue } from './open-key.js';
 import { saveKey } from './save-key.js';
 
 /**
- * LEASE.GET: mode (lease, early, look), token, ms of the lease, and the arguments of compare-tags.ts. Hits are answered
- * before the functions for writing are made. Without memory no lease is granted. A replica answers with an error if it
- * has no value. A value of false is sent as nil: nothing was found.
+ * The equivalent of LEASE.GET. The arguments are the mode (lease, early or look), the token, the duration of the load
+ * lease, and the arguments of compare-tags.ts.
+ *
+ * A hit returns before the functions for writing are defined, so it does not pay for them. A server that is out of
+ * memory grants no load lease. A replica that has no value replies with an error. If the entry records that the loader
+ * found nothing, `value` is false, which Redis sends as nil.
  */
 export const readScript = luaScript(
   openKey,
@@ -17,7 +20,7 @@ local mode, token, leaseMs = ARGV[1], ARGV[2], tonumber(ARGV[3])
 `,
   compareTags(4),
   `
--- Ms until the entry is stale or gone, -1: never, 0: it is stale.
+-- The time until the entry becomes stale or expires. It is -1 for never, and 0 if the entry is already stale.
 local freshMs = 0
 if kind ~= '-' and (fresh == 0 or fresh > now) then
   local stop = fresh
@@ -44,10 +47,10 @@ end
   `
 record, names, stops = 'l', {token}, {now + leaseMs}
 local isGranted, refusal = save(true)
--- A replica says so: the client may be connected to what was the primary.
+-- The READONLY error is passed on, because the client may still be connected to a former primary.
 if kind == '-' and not isGranted and string.find(refusal.err, 'READONLY', 1, true) then return refusal end
 if kind == '-' then return {'load', isGranted and token, isGranted and leaseMs or 0} end
--- A refresh before its time saves others from waiting; without a right to fill it would save nobody.
+-- An early refresh is pointless if its result cannot be stored.
 if isFresh and not isGranted then return {'hit', value, freshMs, load} end
 return {'refresh', value, isFresh and 0 or now - fresh, load, isGranted and token}
 `,

@@ -4,11 +4,12 @@ import fc from 'fast-check';
 import { Block, byteString, KeyHash, Random } from '../../../../base/index.js';
 import { LeaseClient, LoadLeases, Store } from '../../../../store/index.js';
 import { onEachServer } from '../redis-server.testkit.js';
-import { ScriptsInTime, START_MS } from './scripts-in-time.testkit.js';
+import { ScriptsWithClock, START_MS } from './scripts-with-clock.testkit.js';
 
 /**
- * Random interleavings of clients that read, load, write, delete and wait, and of strangers who know no leases: the scripts
- * answer every one of them as the load leases of a node do.
+ * Checks that the scripts reply exactly as the load leases of a Nuthatch node do. It runs random interleavings of
+ * clients that read, load, write, delete and wait, mixed with plain commands from programs that know nothing of load
+ * leases.
  */
 const KEYS = 3;
 const RUNS = Number(process.env['RUNS'] ?? 40);
@@ -32,14 +33,14 @@ interface Entry {
   readonly isAbsent: boolean;
 }
 
-/** A grant, as the node names it and as the scripts do. */
+/** A granted load lease, with its token in the node and its token in the scripts. */
 interface Given {
   readonly key: string;
   readonly theirs: string;
   readonly ours: string;
 }
 
-/** The node's load leases, answering in the words of the scripts. */
+/** The load leases of a node, with their answers converted to the reply format of the scripts. */
 class Model {
   readonly store = new Store({ maxBytes: 2 ** 20, hash: new KeyHash(1, 2), random: new Random(3) });
   readonly leases = new LoadLeases(this.store, 'aa', 2 ** 20, START_MS);
@@ -54,7 +55,7 @@ class Model {
     this.nowMs += ms;
     this.store.now = this.nowMs;
     this.leases.records.advance(this.nowMs);
-    // The scripts end an entry one millisecond earlier than a node does: see open-key.ts.
+    // The scripts expire an entry one millisecond earlier than a node does (see open-key.ts).
     for (let key = 0; key < KEYS; key++) {
       const ref = this.ref(`k${key}`);
       if (ref !== 0 && this.store.expiry(ref) === this.nowMs) this.store.remove(ref);
@@ -99,14 +100,14 @@ class Model {
     this.leases.changed(0, Block.of(key), 0, key.length);
   }
 
-  /** What a stranger does to a key takes its writers off the record too: the record is the key. */
+  /** When another program changes a key, its writers are forgotten too, because the record is stored in the key. */
   strange(key: string): void {
     this.changed(key);
     const record = this.leases.records.find(0, Block.of(key), 0, key.length);
     if (record !== undefined) this.leases.records.end(record, 'freed');
   }
 
-  /** Whether anybody loads or writes the key, or an error is shared. */
+  /** Returns a nonzero time if a client is loading or writing the key, or if the error of a load is being shared. */
   leaseMs(key: string): number {
     const state = this.leases.records.current(`\0${key}`, this.nowMs)?.state;
     if (state === undefined) return 0;
@@ -119,11 +120,11 @@ class Model {
 class World {
   readonly model = new Model();
   readonly given: Given[] = [];
-  readonly at: ScriptsInTime;
+  readonly at: ScriptsWithClock;
   accepted = 0;
   refused = 0;
 
-  constructor(at: ScriptsInTime) {
+  constructor(at: ScriptsWithClock) {
     this.at = at;
     at.nowMs = START_MS;
   }
@@ -187,7 +188,7 @@ class World {
 
   async use(op: Extract<Operation, { kind: 'fill' | 'fail' | 'renew' }>): Promise<void> {
     const { at, model } = this;
-    // Mostly one of the last.
+    // This usually picks one of the most recent grants.
     const one = this.given.at(-1 - (op.grant % Math.max(1, this.given.length)));
     if (one === undefined) return;
     const { key, ours, theirs } = one;
@@ -229,7 +230,7 @@ class World {
       for (const record of model.leases.records.all()) model.leases.records.end(record, 'freed');
       model.store.flushAll();
     } else if (op.kind === 'foreign PEXPIRE') {
-      // Of a key with a lease the lifetime is not the entry's alone.
+      // If a key has a load lease, its TTL does not belong to the entry alone.
       if (ref === 0 || model.leaseMs(key) !== 0) return;
       const expiry = model.store.expiry(ref);
       const end = model.nowMs + op.ms;
@@ -275,7 +276,7 @@ const operation = fc.oneof(
 
 onEachServer('scripts', (connect) => {
   test('the scripts answer like the load leases of a node', async () => {
-    const at = new ScriptsInTime(await connect());
+    const at = new ScriptsWithClock(await connect());
     let accepted = 0;
     let refused = 0;
     const ops = fc.array(operation, { minLength: 1, maxLength: 80, size: 'max' });

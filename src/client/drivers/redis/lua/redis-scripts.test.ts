@@ -1,18 +1,18 @@
 import assert from 'node:assert/strict';
 import { beforeEach, test } from 'node:test';
 import { onEachServer } from '../redis-server.testkit.js';
-import { ScriptsInTime, START_MS } from './scripts-in-time.testkit.js';
+import { ScriptsWithClock, START_MS } from './scripts-with-clock.testkit.js';
 
 onEachServer('scripts', (connect) => {
-  let at: ScriptsInTime;
+  let at: ScriptsWithClock;
   beforeEach(async () => {
-    at = new ScriptsInTime(await connect());
+    at = new ScriptsWithClock(await connect());
     await at.call('FLUSHALL');
   });
 
   test('after a miss one reader loads, the others wait, and all get the filled value', async () => {
     assert.deepEqual(await at.read('k', 'look'), ['miss']);
-    assert.equal(await at.call('EXISTS', 'k'), 0, 'a look leaves nothing');
+    assert.equal(await at.call('EXISTS', 'k'), 0, 'a read without a load lease stores nothing');
     assert.deepEqual(await at.read('k', 'lease', 'a.1'), ['load', 'a.1', 5_000]);
     assert.equal(await at.call('GET', 'k'), `\0nh1 - 0 0 0 l a.1 ${START_MS + 5_000}\n`);
     assert.equal(await at.call('PEXPIRETIME', 'k'), START_MS + 5_000);
@@ -28,7 +28,7 @@ onEachServer('scripts', (connect) => {
     assert.equal(await at.call('PEXPIRETIME', 'k'), START_MS + 11_000);
     assert.deepEqual(await at.read('k', 'lease', 'b.3'), ['hit', 'v', 8_000, 42]);
     assert.deepEqual(await at.read('k', 'look'), ['hit', 'v', 8_000, 42]);
-    assert.equal(await at.fill('k', 'a.1', 'again'), 0, 'a token is good once');
+    assert.equal(await at.fill('k', 'a.1', 'again'), 0, 'a token can be used only once');
   });
 
   test('a value that never becomes stale and took no time to load is stored without a header', async () => {
@@ -42,7 +42,7 @@ onEachServer('scripts', (connect) => {
     assert.deepEqual(await at.read('k'), ['hit', 'short', 700, 0]);
   });
 
-  test('a stale value is refreshed by one reader and served to the others, and its lifetime stays', async () => {
+  test('a stale value is refreshed by one reader and served to the others, and keeps its TTL', async () => {
     await at.run('put', 'k', 'v', 60_000, 1_000, 7, 0);
     await at.pass(3_000);
     assert.deepEqual(await at.read('k', 'look'), ['stale', 'v', 2_000, 7, 0]);
@@ -59,7 +59,7 @@ onEachServer('scripts', (connect) => {
     assert.deepEqual(await at.read('k', 'lease', 'b.1'), ['hit', 'w', 1_000, 8]);
   });
 
-  test('early: one reader refreshes a fresh value, which is a hit for the others', async () => {
+  test('in early mode, one reader refreshes a fresh value while the others get a hit', async () => {
     await at.run('put', 'k', 'v', 60_000, 9_000, 7, 0);
     assert.deepEqual(await at.read('k', 'early', 'a.1'), ['refresh', 'v', 0, 7, 'a.1']);
     assert.deepEqual(await at.read('k', 'early', 'b.1'), ['hit', 'v', 9_000, 7]);
@@ -67,7 +67,7 @@ onEachServer('scripts', (connect) => {
     assert.equal(await at.fill('k', 'a.1', 'w'), 1);
   });
 
-  test('a value of another program is a hit, and keeps its lifetime when it is refreshed or marked stale', async () => {
+  test('a value from another program is a hit, and keeps its TTL when it is refreshed or marked stale', async () => {
     await at.call('SET', 'k', 'theirs', 'PXAT', START_MS + 9_000);
     assert.deepEqual(await at.read('k'), ['hit', 'theirs', 9_000, 0]);
     assert.equal(await at.run('markStale', 'k'), 1);
@@ -114,7 +114,7 @@ onEachServer('scripts', (connect) => {
     assert.deepEqual(await at.read('k', 'lease', 'a.4'), ['refresh', 'v', 1_000, 7, 'a.4']);
   });
 
-  test('a lease outlives the entry that it refreshes', async () => {
+  test('a load lease outlives the entry that it refreshes', async () => {
     await at.run('put', 'k', 'v', 2_000, 1_000, 7, 0);
     await at.pass(1_500);
     assert.deepEqual(await at.read('k', 'lease', 'a.1'), ['refresh', 'v', 500, 7, 'a.1']);
@@ -132,16 +132,24 @@ onEachServer('scripts', (connect) => {
     await at.read('k', 'lease', 'a.2');
     assert.equal(await at.call('PEXPIRETIME', 'k'), START_MS + 8_501);
     assert.equal(await at.run('fail', 'k', 'a.2', '', 0), 1);
-    assert.equal(await at.call('PEXPIRETIME', 'k'), START_MS + 4_001, 'given back, it lives as before');
+    assert.equal(
+      await at.call('PEXPIRETIME', 'k'),
+      START_MS + 4_001,
+      'after the release, the key has its former TTL',
+    );
 
     await at.read('k', 'lease', 'a.3');
     await at.call('PEXPIREAT', 'k', START_MS + 3_700);
     assert.equal(await at.run('renew', 'k', 'a.3', 5_000), 1);
     assert.equal(await at.run('fail', 'k', 'a.3', '', 0), 1);
-    assert.equal(await at.call('PEXPIRETIME', 'k'), START_MS + 3_700, 'or as short as strangers said');
+    assert.equal(
+      await at.call('PEXPIRETIME', 'k'),
+      START_MS + 3_700,
+      'or as short as other programs have set it',
+    );
   });
 
-  test('a write-through deletes the key, and readers wait; overlapping writers are both refused', async () => {
+  test('a write-through deletes the key and makes readers wait, and overlapping writers are both refused', async () => {
     await at.run('put', 'k', 'v', 60_000, 0, 0, 0);
     assert.deepEqual(await at.run('beginWrite', 'k', 'a.1', 5_000, 64), ['load', 'a.1', 5_000]);
     assert.deepEqual(await at.read('k'), ['wait', 5_000]);
@@ -187,7 +195,7 @@ onEachServer('scripts', (connect) => {
 
   test('values of any bytes and any length are stored unchanged', async () => {
     const bytes = Uint8Array.from({ length: 9_000 }, (_, i) => i & 255);
-    // Around the length up to which a key is read at once, with each header.
+    // These lengths lie around the size of the first read, for each kind of header.
     const around = Array.from({ length: 30 }, (_, i) => 3_690 + i * 14);
     for (const length of [0, 1, 255, ...around, 9_000]) {
       const value = bytes.subarray(0, length);
@@ -218,7 +226,7 @@ onEachServer('scripts', (connect) => {
     }
   });
 
-  test('a value that only resembles a header is a value', async () => {
+  test('a value that merely resembles a header is treated as a value', async () => {
     const values = [
       '\0nh1 ',
       '\0nh1 v',
@@ -255,7 +263,7 @@ onEachServer('scripts', (connect) => {
     assert.deepEqual(await at.run('beginWrite', 'k', 'w', 5_000, 64), ['load', 'w', 5_000]);
   });
 
-  test('without memory a reader loads and does not fill, and deletes work', async () => {
+  test('when the server is out of memory, a reader loads without filling, and deletes still work', async () => {
     await at.run('put', 'stale', 'v', 60_000, 1, 7, 0);
     await at.run('put', 'fresh', 'v', 60_000, 9_000, 7, 0);
     await at.run('put', 'soft', 'v', 60_000, 9_000, 7, 0);
@@ -285,7 +293,7 @@ onEachServer('scripts', (connect) => {
     }
   });
 
-  test('a replica serves its values, and refuses leases and all invalidations', async () => {
+  test('a replica serves its values, but refuses load leases and all invalidations', async () => {
     await at.run('put', 'k', 'v', 60_000, 9_000, 7, 0);
     await at.call('REPLICAOF', '127.0.0.1', '1');
     try {

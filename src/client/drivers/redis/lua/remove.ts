@@ -3,8 +3,9 @@ import { openKey } from './open-key.js';
 import { saveKey } from './save-key.js';
 
 /**
- * DEL of one key. Returns whether there was an entry. Writers are kept, as overlapping. A missing key is deleted too,
- * so that a replica, which may not have it yet, refuses the command.
+ * Deletes one key, and returns 1 if there was an entry. Write-throughs in progress stay in the lease record, but may no
+ * longer fill. The script calls UNLINK even for a missing key, so that it fails on a replica that has not received the
+ * key yet.
  */
 export const removeScript = luaScript(
   openKey,

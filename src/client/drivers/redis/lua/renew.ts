@@ -2,7 +2,7 @@ import { luaScript } from './lua-script.js';
 import { openKey } from './open-key.js';
 import { saveKey } from './save-key.js';
 
-/** LEASE.RENEW: token, ms of the lease. Returns 0 if the token is void. */
+/** The equivalent of LEASE.RENEW. It takes the token and the new duration, and returns 0 if the token is not valid. */
 export const renewScript = luaScript(
   openKey,
   saveKey,

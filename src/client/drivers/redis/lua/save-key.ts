@@ -1,14 +1,16 @@
 /**
- * The last part of every script that writes: stores the locals of open-key.ts in the key.
+ * The part of a script that writes the local variables of open-key.ts back to the key.
  *
- *   entry     ----------------------------->|                the key lives until the later end. If that is the lease's,
- *   lease               ------------------------->|          the header has the end of the entry
- *   key       ----------------------------------->|
+ *   entry       ----------------------------->|
+ *   load lease            ------------------------->|
+ *   key         ----------------------------------->|
  *
- * So a lease outlives the entry that it refreshes. A plain value is stored without a header unless it looks like one.
+ * The key lives until both the entry and the load lease have expired, so a load lease can outlive the entry that it
+ * refreshes. In that case, the header records when the entry expires. A plain value is stored without a header, unless
+ * the value itself looks like one.
  *
- * Afterwards the key is read again: with tracking, a server forgets its readers when a key is written. In a cluster that
- * fails if the key was deleted while its slot is moved.
+ * After a write, the key is read again, because CLIENT TRACKING forgets the readers of a key when it is written. In a
+ * cluster, that read fails if the key was deleted while its slot is being migrated.
  */
 
 import { readValue } from './open-key.js';
@@ -22,14 +24,14 @@ local function holderOf(token)
   return 0
 end
 
--- A lease ends without a fill.
+-- Releases a load lease without a fill.
 local function drop(i)
   table.remove(names, i)
   table.remove(stops, i)
   if #names == 0 then record = '-' end
 end
 
--- The key changes: loads are void; writers stay, none of which may fill.
+-- Called when the key changes. It voids a load. Writers stay in the record, but none of them may fill.
 local function void()
   if record == 'w' then
     record = 'c'
@@ -38,7 +40,7 @@ local function void()
   end
 end
 
--- There is an entry: its value, gone after so many ms, stale after so many; 0: never. Without tags, tagHeader is '' or nil.
+-- Sets the entry. For lifetimeMs and freshMs, 0 means forever. If there are no tags, tagHeader is '' or nil.
 local function setEntry(bytes, lifetimeMs, freshMs, loadMs, isAbsent, tagHeader)
   kind, value, hasOwnLifetime, alien = 'v', bytes, false, false
   if isAbsent == '1' then kind = 'a' end
@@ -52,7 +54,8 @@ local function unsetEntry()
   kind, value, fresh, load, ends = '-', false, 0, 0, 0
 end
 
--- Writes it all. Tells whether that went well, and else the error; unless it may fail, a server without memory ends the script.
+-- Writes the key, and returns whether that succeeded along with the server's reply. Unless mayFail is set, an error
+-- such as running out of memory aborts the script.
 local function save(mayFail)
   local run = mayFail and redis.pcall or redis.call
   if kind == '-' and record == '-' then

@@ -1,9 +1,10 @@
 /**
- * A part of a script that sets the local `now` to the server's clock, in ms. It needs the local `key`.
+ * The part of a script that sets the local variable `now` to the server's clock in milliseconds. It requires the local
+ * variable `key`.
  *
- * Some managed services refuse TIME in scripts. The clock is then derived from the key: it is the time at which the key
- * expires, minus the time that the key has left. A key without a lifetime gets one for a moment, and a missing key is
- * created for a moment. If the server refuses that write, it will also refuse those for which the time would matter.
+ * Some managed services refuse TIME in scripts. The clock is then derived from the key, as its expiry time minus its
+ * remaining TTL. For this purpose, a key without a TTL briefly gets one, and a missing key is briefly created. If the
+ * server refuses that write, it will also refuse the writes for which the time would matter.
  */
 export const serverClock = `
 local clock, now = redis.pcall('TIME'), 0

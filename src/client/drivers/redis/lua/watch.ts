@@ -1,7 +1,7 @@
 import { luaScript } from './lua-script.js';
 import { openKey } from './open-key.js';
 
-/** Returns the rest of the key's leases in ms; 0 if no client loads or writes it. */
+/** Returns how many milliseconds are left of the load leases on a key, or 0 if no client is loading or writing it. */
 export const watchScript = luaScript(
   openKey,
   `

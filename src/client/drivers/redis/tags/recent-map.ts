@@ -1,8 +1,10 @@
 /**
- * A Map that forgets what was not used for long. It keeps the last `least` entries, and at most twice as many.
+ * A map that forgets entries which have not been used recently. It keeps at least the `least` most recently used
+ * entries, and at most twice as many.
  *
- * A full Map becomes the old one, and what is still used moves to the next. To delete the oldest entry of one Map would
- * take 20 µs, since V8 looks for it behind all deleted ones.
+ * It consists of a young and an old Map. When the young one is full, it replaces the old one, and entries move back to
+ * the young Map when they are used. Deleting the oldest entry of a single Map would take 20 µs, because V8 has to skip
+ * all deleted entries to find it.
  */
 export class RecentMap<V extends {}> {
   readonly #least: number;

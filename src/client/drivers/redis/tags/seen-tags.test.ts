@@ -23,11 +23,11 @@ beforeEach(() => {
 const state = (generation: string, changedMs = 0, expiries = 0): TagState => ({
   ...{ generation, changedMs, expiries, expiredMs: [] },
 });
-/** Until now, at the latest. */
+/** Asserts that the time is not before `sinceMs`, and is later only by the allowance for clock drift. */
 const assertUnchangedSince = (actual: number, sinceMs: number): void =>
   assert.ok(actual >= sinceMs && actual <= sinceMs + 0.05 * (nowMs - sinceMs) + 2, `${actual}, ${sinceMs}`);
 
-test('a tag that was seen before is unchanged since then, whatever the clock of its server says', () => {
+test('a tag in the same state as before is unchanged since it was first seen, whatever the server clock says', () => {
   seen.see('t', state('a', SERVER_MS));
   nowMs += 500;
   assert.equal(seen.see('t', state('a', SERVER_MS), SERVER_MS + 1), 10_000);
@@ -35,7 +35,7 @@ test('a tag that was seen before is unchanged since then, whatever the clock of 
   assert.equal(seen.see('t', state('a', SERVER_MS + 400, 1), SERVER_MS + 400), 10_500);
 });
 
-test('when another one was changed, its server knows', () => {
+test('for a tag that was not seen before, the server clock determines when it last changed', () => {
   assertUnchangedSince(seen.see('t', state('a', SERVER_MS), SERVER_MS + 3_000), 7_000);
   assert.equal(seen.see('now', state('a', SERVER_MS), SERVER_MS), nowMs);
   seen.see('first read', state('a', SERVER_MS));
@@ -43,10 +43,10 @@ test('when another one was changed, its server knows', () => {
   assertUnchangedSince(seen.see('first read', state('a', SERVER_MS), SERVER_MS + 1_100), 9_000);
 });
 
-test('a new tag was never changed; one whose key was lost may have been until then', () => {
+test('a new tag has never changed, but a tag whose key was lost may have changed until the loss was noticed', () => {
   assert.ok(seen.see('t', state('a')) < 0);
   nowMs += 100;
-  assert.equal(seen.see('t', state('b')), nowMs, 'another process has made it again');
+  assert.equal(seen.see('t', state('b')), nowMs, 'another process has recreated the key');
   nowMs += 100;
   assert.equal(seen.see('t', undefined), nowMs);
   nowMs += 100;
@@ -56,7 +56,7 @@ test('a new tag was never changed; one whose key was lost may have been until th
   assert.equal(seen.see('t', state('c')), nowMs - 200);
 });
 
-test('a key that was not used for an hour has ended, and is not lost', () => {
+test('the key of a tag that was unused for an hour counts as expired rather than lost', () => {
   seen.see('t', state('a'));
   nowMs += HOUR_MS - 1;
   seen.see('t', state('a'));
@@ -66,7 +66,7 @@ test('a key that was not used for an hour has ended, and is not lost', () => {
   assert.ok(seen.see('t', state('c')) < 0);
 });
 
-test('it reports tags with another state than before, and each loss once', () => {
+test('a tag is reported when its state changes, and each loss of its key is reported once', () => {
   seen.see('t', undefined);
   seen.see('t', state('a'));
   seen.see('t', state('a'));
@@ -84,7 +84,7 @@ test('a state is known until the server reports a change, and counts as seen unt
   const stored = { tag, generation: 'a', expiries: 1 };
   seen.see(tag, state('a', 0, 1));
   assert.equal(seen.isCurrent(stored), false, 'the server reports nothing');
-  seen.see(tag, state('a', 0, 1), undefined, true);
+  seen.seeTracked(tag, state('a', 0, 1));
   seen.see(tag, state('a', 0, 1));
   assert.equal(seen.isCurrent(stored), true);
   assert.equal(seen.isCurrent({ ...stored, generation: 'b' }), false);
@@ -97,9 +97,9 @@ test('a state is known until the server reports a change, and counts as seen unt
   assert.equal(seen.see(tag, state('b')), nowMs, 'it was lost just now');
 });
 
-test('no state is known when the server reports nothing any more, or another state is seen', () => {
+test('a state is no longer known once the server stops reporting changes, or a different state is seen', () => {
   const [a, b] = ['a', 'b'].map((name) => ({ tag: tagName('', name), generation: 'g', expiries: 0 }));
-  for (const { tag } of [a, b]) seen.see(tag, state('g'), undefined, true);
+  for (const { tag } of [a, b]) seen.seeTracked(tag, state('g'));
   const { ended } = seen;
   seen.see(a.tag, state('h'));
   assert.ok(seen.ended > ended);
@@ -109,7 +109,7 @@ test('no state is known when the server reports nothing any more, or another sta
   assert.equal(seen.isCurrent(b), false);
 });
 
-test('it remembers the last 20,000', () => {
+test('the 20,000 most recently seen tags are remembered', () => {
   assert.equal(seen.isEmpty, true);
   for (let i = 0; i < 100_000; i++) seen.see(`${i}`, state('a'));
   assert.deepEqual([seen.has('59999'), seen.has('80000'), seen.isEmpty], [false, true, false]);

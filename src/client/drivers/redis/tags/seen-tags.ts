@@ -1,38 +1,38 @@
 /**
- * The states of tags that this process has seen, and since when each tag is unchanged. A loaded value is not stored if
- * one of its tags may have changed since the load began.
+ * Remembers the tag states that this process has seen, and works out since when each tag has been unchanged. A loaded
+ * value is not stored if any of its tags may have changed since the load began.
  *
- *   the tag has the state that was seen before     it is unchanged since then
- *   it has another one, with a last change         the server's clock says how long ago that was
- *   it was seen before, and is missing or new      its key was lost, and with it all changes until now
- *   it is new, and was not seen before             it was never changed
+ *   The tag has the same state as before.            It has been unchanged since it was first seen in that state.
+ *   It has a new state with a time of last change.   The server's clock shows how long ago that change was.
+ *   It was seen before, but is now missing or new.   Its key was lost, so it may have changed at any time until now.
+ *   It is new, and was never seen before.            It is assumed never to have changed.
  *
- * In the last case the key may also have been lost, right after a change: docs/consistency.md.
+ * In the last case, the key could also have been lost right after a change. docs/consistency.md describes this limit.
  *
- * If the server reports the next change of a tag, its state is known until then, and values are compared with it without
- * asking the server.
+ * If the server has promised to report the next change of a tag, the tag's state is known until that report arrives.
+ * During that time, values are validated without asking the server.
  */
 import { isTagName } from '../../../tag-names.js';
 import { RecentMap } from './recent-map.js';
 import type { StoredTag, TagState } from './tag-format.js';
 
 interface SeenTag {
-  /** '': its key was missing. */
+  /** It equals `MISSING.generation` if the tag's key was missing. */
   readonly generation: string;
   readonly expiries: number;
   unchangedSinceMs: number;
-  /** When it was last seen. UNTIL_REPORTED: it is known. */
+  /** When the state was last confirmed, or UNTIL_REPORTED while the server is tracking the tag's key. */
   seenMs: number;
   /** When its key was last read. */
   readMs: number;
 }
 
-/** The key of a tag lives at least this long after it was opened or changed. Longer than loads take. */
-export const LEAST_LIFE_MS = 3_600_000;
-/** Clocks run at rates within 5 % of each other. */
-const LEAST_RATE = 0.95;
-/** Some 200 bytes each, and up to twice as many. */
-const LEAST_SEEN = 20_000;
+/** The minimum TTL of a tag's key after it has been opened or changed. It must be longer than any load. */
+export const MIN_TAG_TTL_MS = 3_600_000;
+/** The clocks of client and server are assumed to run at rates within 5% of each other. */
+const MIN_CLOCK_RATE = 0.95;
+/** Each tag takes about 200 bytes, and up to twice this number of tags may be kept. */
+const MIN_REMEMBERED_TAGS = 20_000;
 /** Redis measures idle times in seconds. */
 const IDLE_MS = 1_000;
 const UNTIL_REPORTED = Number.POSITIVE_INFINITY;
@@ -40,15 +40,17 @@ const MISSING = { generation: '', expiries: 0, changedMs: 0 } as const;
 
 export class SeenTags {
   readonly #now: () => number;
-  readonly #changed: (tag: string) => void;
-  /** By tag. */
-  readonly #seen = new RecentMap<SeenTag>(LEAST_SEEN);
+  readonly #onChanged: (tag: string) => void;
+  readonly #seen = new RecentMap<SeenTag>(MIN_REMEMBERED_TAGS);
   #ended = 0;
 
-  /** `now`: goes on while the process is suspended. `changed`: the tag has another state than was seen before. */
-  constructor(now: () => number, changed: (tag: string) => void) {
+  /**
+   * @param now A clock that keeps running while the process is suspended.
+   * @param onChanged Called when a tag is seen in a different state than before.
+   */
+  constructor(now: () => number, onChanged: (tag: string) => void) {
     this.#now = now;
-    this.#changed = changed;
+    this.#onChanged = onChanged;
   }
 
   get isEmpty(): boolean {
@@ -59,18 +61,18 @@ export class SeenTags {
     return this.#seen.get(tag) !== undefined;
   }
 
-  /** Grows whenever a state may have ceased to be known. */
+  /** A counter that increases whenever a state that was known may have stopped being current. */
   get ended(): number {
     return this.#ended;
   }
 
-  /** Whether the tag is known to have this state. */
+  /** Returns true if the tag is known to have this state. */
   isCurrent({ tag, generation, expiries }: StoredTag): boolean {
     const seen = this.#seen.get(tag);
     return seen?.seenMs === UNTIL_REPORTED && seen.generation === generation && seen.expiries === expiries;
   }
 
-  /** Whether the key of the tag has not been read for a while. If so, the caller must read it. */
+  /** Returns true if the tag's key has not been read for a while. The caller must then read it. */
   takeIdle(tag: string): boolean {
     const seen = this.#seen.get(tag);
     const nowMs = this.#now();
@@ -79,22 +81,41 @@ export class SeenTags {
     return true;
   }
 
-  /** The server has reported a change of this key; undefined: it reports none any more. */
+  /** Call this when the server reports a change of a key, or with undefined when it has stopped reporting changes. */
   reported(key: string | undefined): void {
-    // Also if the tag was forgotten meanwhile.
+    // The counter must increase even if the tag has been forgotten in the meantime.
     if (key === undefined || isTagName(key)) this.#ended++;
     for (const seen of key === undefined ? this.#seen.values() : [this.#seen.get(key)])
       if (seen?.seenMs === UNTIL_REPORTED) seen.seenMs = this.#now();
   }
 
   /**
-   * Returns since when the tag is unchanged. `state`: undefined if its key is missing. `serverMs`: the server's time, if
-   * it is known. `isReported`: the server reports the next change. Then this must be called in the order of the stream.
+   * Records the state of a tag, and returns the time since which the tag has been unchanged.
+   *
+   * @param state The state, or undefined if the tag's key is missing.
+   * @param serverMs The server's current time, if it is known.
    */
-  see(tag: string, state: TagState | undefined, serverMs?: number, isReported = false): number {
-    const { generation, expiries, changedMs } = state ?? MISSING;
+  see(tag: string, state: TagState | undefined, serverMs?: number): number {
     const nowMs = this.#now();
-    const seenMs = isReported ? UNTIL_REPORTED : nowMs;
+    return this.#record(tag, state, serverMs, nowMs, nowMs);
+  }
+
+  /**
+   * Like `see`, but for a tag whose next change the server will report. It must be called as soon as the reply has been
+   * read, before any later push is handled.
+   */
+  seeTracked(tag: string, state: TagState | undefined): number {
+    return this.#record(tag, state, undefined, this.#now(), UNTIL_REPORTED);
+  }
+
+  #record(
+    tag: string,
+    state: TagState | undefined,
+    serverMs: number | undefined,
+    nowMs: number,
+    seenMs: number,
+  ): number {
+    const { generation, expiries, changedMs } = state ?? MISSING;
     const before = this.#seen.get(tag);
     const unchangedSinceMs = changedMs > 0 ? nowMs - leastAgeMs(changedMs, serverMs) : lostMs(before, nowMs);
     if (before?.generation === generation && before.expiries === expiries) {
@@ -103,23 +124,23 @@ export class SeenTags {
       before.unchangedSinceMs = Math.min(before.unchangedSinceMs, unchangedSinceMs);
       return before.unchangedSinceMs;
     }
-    // A tag that is missing from the start is of no interest.
+    // A tag that has always been missing is not worth remembering.
     if (before === undefined && state === undefined) return unchangedSinceMs;
     if (before !== undefined) this.reported(tag);
     this.#seen.set(tag, { generation, expiries, unchangedSinceMs, seenMs, readMs: nowMs });
-    if (before !== undefined && before.generation !== MISSING.generation) this.#changed(tag);
+    if (before !== undefined && before.generation !== MISSING.generation) this.#onChanged(tag);
     return unchangedSinceMs;
   }
 }
 
 function leastAgeMs(changedMs: number, serverMs = changedMs): number {
   // Both times were rounded down.
-  return LEAST_RATE * Math.max(0, serverMs - changedMs - 1);
+  return MIN_CLOCK_RATE * Math.max(0, serverMs - changedMs - 1);
 }
 
-/** Until when changes of a tag may have been lost, if its key is missing or new. */
+/** For a tag whose key is missing or new, returns the latest time at which a change may have been lost. */
 function lostMs(before: SeenTag | undefined, nowMs: number): number {
-  // If there was a key, its life may be over.
-  if (before === undefined || nowMs - before.seenMs >= LEAST_LIFE_MS) return Number.NEGATIVE_INFINITY;
+  // After MIN_TAG_TTL_MS, the key may simply have expired.
+  if (before === undefined || nowMs - before.seenMs >= MIN_TAG_TTL_MS) return Number.NEGATIVE_INFINITY;
   return before.generation === MISSING.generation ? before.unchangedSinceMs : nowMs;
 }

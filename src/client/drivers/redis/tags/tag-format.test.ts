@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { readTagHeader, readTagState, staleForMs, TAGS_HEAD, writeTagHeader } from './tag-format.js';
 
-test('what a value says of its tags is ASCII without blanks, and is read as it was written', () => {
+test('a tag header consists of ASCII characters without spaces, and can be parsed again', () => {
   const names = ['red', 'größe 5', 'a\nb', '\u{1f426}', '"[\\]"', 'p:\0tag:x'];
   const header = names.map((tag, i) => ({ tag, generation: `g.${i}`, expiries: i }));
   const text = writeTagHeader(header);
@@ -10,14 +10,14 @@ test('what a value says of its tags is ASCII without blanks, and is read as it w
   assert.deepEqual(readTagHeader(text), header);
 });
 
-test('the state of a tag; other texts are none', () => {
+test('the state of a tag is parsed, and other strings are not mistaken for one', () => {
   const state = { generation: 'g.1', changedMs: 30, expiries: 2, expiredMs: [20, 30] };
   assert.deepEqual(readTagState(`${TAGS_HEAD}g.1 30 2 20 30\n`), state);
   for (const text of ['', 'g.1 30 2', `${TAGS_HEAD}g.1 30\n`])
     assert.equal(readTagState(text), undefined, text);
 });
 
-test('a value is stale since the first expiry that it does not know, and gone if that is forgotten', () => {
+test('a value is stale from the first expiry after it was stored, and counts as deleted once that time is forgotten', () => {
   const state = { generation: 'g', changedMs: 90, expiries: 10, expiredMs: [20, 30, 40, 50, 60, 70, 80, 90] };
   const knowing = (expiries: number): number | undefined =>
     staleForMs({ tag: 't', generation: 'g', expiries }, state, 100);

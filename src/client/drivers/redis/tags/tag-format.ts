@@ -1,46 +1,48 @@
 /**
- * What Redis and Valkey servers store about tags. Each tag has a key with its name, which contains its state. A value
- * with tags begins with a tag header, the states that its tags had when its load began. Its usual content follows:
+ * The format in which tags are stored on Redis and Valkey. Each tag has a key that holds its state. A value with tags
+ * starts with a tag header, which records the states that its tags had when its load began. The usual content follows.
  *
  *   tag      \0nh1 - 0 0 0 c Xy3.1 1764041158000 2 1764041150000 1764041158000\n
- *                            |     |             | when it was expired, the last MAX_EXPIRIES times
- *                            |     |             how often it was expired
- *                            |     last change; 0: none since it is in use
- *                            generation: another one after each deletion
+ *                            |     |             | the times of the last MAX_EXPIRIES expiries
+ *                            |     |             how often the tag has been expired
+ *                            |     the time of the last change, or 0 if there has been none
+ *                            the generation, which changes whenever the tag is deleted
  *   value    \0nh1 - 0 0 0 c ["shop:\u0000tag:red","Xy3.1",2]\n\0nh1 v 1764041158000 42\n{"name":"Ada"}
  *
- *   the tag is missing, or of another generation   the value is gone
- *   the tag was expired since                      the value is stale from the first time on
- *   more than MAX_EXPIRIES times                   it is gone, since that time is not known any more
+ * A read compares the tag header with the current states:
+ * - If a tag is missing or has another generation, the value counts as deleted.
+ * - If a tag has been expired since, the value has been stale since the first of those expiries.
+ * - If that has happened more than MAX_EXPIRIES times, the value counts as deleted, because the time of the first
+ *   expiry is no longer known.
  *
- * Versions of this library without tags read such a first line as "no entry", and load the value again.
+ * Versions of this library that do not support tags read a tag header as "no entry", and load the value again.
  */
 
-/** What the keys of tags, and values with tags, begin with. */
+/** The first bytes of a tag's state, and of a value that has tags. */
 export const TAGS_HEAD = '\0nh1 - 0 0 0 c ';
-/** The first word of this and of all other headers, little endian: "\0nh1". */
+/** The first four bytes of every header, "\0nh1", as a little-endian integer. */
 export const MAGIC = 0x31686e00;
 export const MAX_EXPIRIES = 8;
 const NEWLINE = 0x0a;
-/** [ */
+/** The character '['. */
 const TAG_LIST = 0x5b;
 
 export interface TagState {
   readonly generation: string;
-  /** On the server's clock, in ms; 0: never. */
+  /** The time of the last change on the server's clock, or 0 if the tag has never changed. */
   readonly changedMs: number;
   readonly expiries: number;
   readonly expiredMs: readonly number[];
 }
 
-/** The state of a tag as a value contains it. */
+/** The state of a tag as it is recorded in the tag header of a value. */
 export interface StoredTag {
   readonly tag: string;
   readonly generation: string;
   readonly expiries: number;
 }
 
-/** Undefined: the key is missing, or another program has written it. */
+/** Parses the content of a tag's key. Returns undefined if the key is missing or was written by another program. */
 export function readTagState(text: string | null): TagState | undefined {
   if (text === null || !text.startsWith(TAGS_HEAD)) return undefined;
   const [generation, changedMs, expiries, ...expiredMs] = text.slice(TAGS_HEAD.length, -1).split(' ');
@@ -53,7 +55,10 @@ export function readTagState(text: string | null): TagState | undefined {
   };
 }
 
-/** The part between TAGS_HEAD and the newline: ASCII without blanks, since it is also sent in error replies. */
+/**
+ * Returns the part of a tag header between TAGS_HEAD and the newline. It consists of ASCII characters without spaces,
+ * because it is also sent in error replies.
+ */
 export function writeTagHeader(tags: readonly StoredTag[]): string {
   const items = tags.flatMap(({ tag, generation, expiries }) => [tag, generation, expiries]);
   return JSON.stringify(items).replace(/[^!-~]/g, escaped);
@@ -67,7 +72,7 @@ export function readTagHeader(text: string): StoredTag[] {
   return tags;
 }
 
-/** Where the first line of a value ends, if it contains tags; otherwise `at`. */
+/** Returns the end of a value's tag header, or `at` if the value has none. */
 export function tagsEnd(bytes: Uint8Array, at: number, end: number): number {
   for (let i = 0; i < TAGS_HEAD.length; i++) if (bytes[at + i] !== TAGS_HEAD.charCodeAt(i)) return at;
   const first = at + TAGS_HEAD.length;
@@ -75,7 +80,10 @@ export function tagsEnd(bytes: Uint8Array, at: number, end: number): number {
   return bytes[first] !== TAG_LIST || newline < 0 || newline >= end ? at : newline + 1;
 }
 
-/** Ms since the first expiry after `stored`; undefined: the value is gone. `nowMs`: on the server's clock. */
+/**
+ * Returns the time since the first expiry that followed the stored state, or undefined if the value counts as deleted.
+ * `nowMs` is a time on the server's clock.
+ */
 export function staleForMs({ expiries }: StoredTag, state: TagState, nowMs: number): number | undefined {
   const firstMs = state.expiredMs.at(expiries - state.expiries);
   return firstMs === undefined ? undefined : Math.max(0, nowMs - firstMs);

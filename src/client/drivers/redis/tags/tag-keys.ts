@@ -1,4 +1,4 @@
-/** The commands about the key of a tag, at the server that has it. */
+/** The commands that read and change the key of a tag on the server that holds it. */
 import type { Reply } from '../../../../resp/index.js';
 import { utf8Text } from '../../../connection/string-decoders.js';
 import { ClientError } from '../../../errors.js';
@@ -10,12 +10,15 @@ import { changeTagScript, openTagScript, readTagScript } from './tag-scripts.js'
 
 export interface OpenedTag {
   readonly state: TagState;
-  /** The server's time, in ms. */
+  /** The server's current time. */
   readonly nowMs: number;
 }
 
-/** Called in the order of the stream. `isReported`: the server reports the next change. */
-export type SawTag = (state: TagState | undefined, isReported: boolean) => void;
+/**
+ * Called as soon as the state of a tag has been read, before any later push is handled. `isReported` is true if the
+ * server will report the tag's next change.
+ */
+export type TagStateCallback = (state: TagState | undefined, isReported: boolean) => void;
 
 export type TagCommands = Pick<TagKeys, 'read' | 'open' | 'change'>;
 
@@ -28,17 +31,17 @@ export class TagKeys {
     this.#scripts = scripts;
   }
 
-  /** Resolves to undefined if the key is missing. */
-  read(tag: string, deadlineMs: number, saw: SawTag): Promise<TagState | undefined> {
+  /** Reads the state of a tag. Resolves to undefined if its key is missing. */
+  read(tag: string, deadlineMs: number, onState: TagStateCallback): Promise<TagState | undefined> {
     const { caller, prepare, readsDirectly, reportsInOrder, announce } = this.#parts;
     let isAnnounced = false;
     const take = (reply: Reply<string>): TagState | undefined => {
       const state = this.#state(reply);
-      saw(state, isAnnounced && reportsInOrder?.() === true);
+      onState(state, isAnnounced && reportsInOrder?.() === true);
       return state;
     };
     const options = { deadlineMs, decode: utf8Text, take };
-    // A replica may lack the last changes.
+    // The client might send a plain GET to a replica, which may lack the latest changes. Scripts go to the primary.
     if (readsDirectly !== true) return this.#scripts.run(readTagScript, tag, [], options);
     prepare?.(tag);
     if (reportsInOrder?.() === true)
@@ -48,13 +51,19 @@ export class TagKeys {
     return caller.call(['GET', tag], options);
   }
 
-  /** `neededMs`: for how long at least; 0: for ever. A new tag gets this `generation`. */
+  /**
+   * Ensures that the key of a tag exists and lives for at least `neededMs`, or forever if that is 0. If the key has to
+   * be created, it gets this `generation`.
+   */
   open(tag: string, generation: string, neededMs: number, deadlineMs: number): Promise<OpenedTag> {
     const take = (reply: Reply<string>): OpenedTag => {
       const [text = null, nowMs] = Array.isArray(reply) ? reply : [];
       const state = this.#state(text);
       if (state !== undefined && typeof nowMs === 'number') return { state, nowMs };
-      throw new ClientError('PROTOCOL', 'the script for a tag was not answered with its state and the time');
+      throw new ClientError(
+        'PROTOCOL',
+        "The script that opens a tag did not return the tag's state and the time.",
+      );
     };
     const options = { deadlineMs, decode: utf8Text, take };
     return this.#scripts.run(openTagScript, tag, [generation, neededMs], options);

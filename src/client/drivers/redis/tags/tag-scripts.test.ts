@@ -1,36 +1,36 @@
 import assert from 'node:assert/strict';
 import { beforeEach, test } from 'node:test';
-import { ScriptsInTime, START_MS } from '../lua/scripts-in-time.testkit.js';
+import { ScriptsWithClock, START_MS } from '../lua/scripts-with-clock.testkit.js';
 import { onEachServer } from '../redis-server.testkit.js';
 import { TAGS_HEAD, writeTagHeader } from './tag-format.js';
 
 const HOUR_MS = 3_600_000;
 const one = writeTagHeader([{ tag: 't', generation: 'g.1', expiries: 0 }]);
 const expired = writeTagHeader([{ tag: 't', generation: 'g.1', expiries: 1 }]);
-/** Longer than what the scripts read first. */
+/** A tag header that is longer than the first read of the scripts. */
 const many = writeTagHeader(
   Array.from({ length: 32 }, (_, i) => ({ tag: `${i}`.padEnd(256, 'x'), generation: 'g.1', expiries: 0 })),
 );
 
 onEachServer('tags', (connect) => {
-  let at: ScriptsInTime;
+  let at: ScriptsWithClock;
   beforeEach(async () => {
-    at = new ScriptsInTime(await connect());
+    at = new ScriptsWithClock(await connect());
     await at.call('FLUSHALL');
   });
 
-  test('a tag is made by its first value, and lives twice as long as needed', async () => {
+  test('the key of a tag is created for its first value, and lives twice as long as needed', async () => {
     const lifeMs = async (): Promise<number> => Number(await at.call('PEXPIRETIME', 't')) - at.nowMs;
     const text = `${TAGS_HEAD}g.1 0 0\n`;
     const open = (generation: string, neededMs: number) => at.run('openTag', 't', generation, neededMs);
-    // The server's clock is not that of the test.
+    // The server sets TTLs by its real clock, so the test has to set the expiry times itself.
     assert.deepEqual(await open('g.1', HOUR_MS), [text, START_MS]);
     await at.call('PEXPIREAT', 't', START_MS + HOUR_MS);
     await open('g.2', HOUR_MS);
     assert.equal(await lifeMs(), HOUR_MS, 'it lives long enough');
     await at.call('PEXPIREAT', 't', START_MS + HOUR_MS - 1);
     await open('g.3', HOUR_MS);
-    assert.ok(Number(await at.call('PTTL', 't')) > HOUR_MS, 'now it does');
+    assert.ok(Number(await at.call('PTTL', 't')) > HOUR_MS, 'the TTL was extended');
     await at.call('PEXPIREAT', 't', START_MS + HOUR_MS);
     await open('g.3', 0);
     assert.equal(await at.call('PEXPIRETIME', 't'), -1);
@@ -39,7 +39,7 @@ onEachServer('tags', (connect) => {
     assert.deepEqual(await open('g.5', HOUR_MS), [`${TAGS_HEAD}g.5 0 0\n`, START_MS]);
   });
 
-  test('deleting a tag begins a generation, expiring it keeps the last eight times', async () => {
+  test('deleting a tag starts a new generation, and expiring it records the last eight times', async () => {
     await at.run('openTag', 't', 'g.1', 0);
     for (let i = 1; i <= 9; i++) {
       await at.pass(1);
@@ -55,7 +55,7 @@ onEachServer('tags', (connect) => {
     assert.equal(
       await at.run('changeTag', 't', 'g.3', HOUR_MS, 'expire'),
       unknown,
-      'loads under way are void',
+      'loads in flight are voided',
     );
   });
 
@@ -78,7 +78,7 @@ onEachServer('tags', (connect) => {
     'a value with a tag': one,
     'a value with many tags': many,
   })) {
-    test(`${title} is answered to those who know how these are`, async () => {
+    test(`${title} is returned only to a client that has checked its tags`, async () => {
       await at.run('put', 'k', 'v', 60_000, 10_000, 42, 0, header);
       assert.equal(await at.call('GET', 'k'), `${TAGS_HEAD}${header}\n\0nh1 v ${START_MS + 10_000} 42\nv`);
       await assert.rejects(at.read('k'), { reply: `TAGGED ${header}`, replyCode: 'TAGGED' });
@@ -96,7 +96,7 @@ onEachServer('tags', (connect) => {
       assert.deepEqual(
         await read('lease', 'a.2', -1),
         ['hit', 'v', 10_000, 42],
-        'those who look change nothing',
+        'reads without a load lease change nothing',
       );
       assert.deepEqual(await read('lease', 'a.2', 300, expired), ['refresh', 'v', 300, 42, 'a.2']);
       const rest = at.run('read', 'k', 'lease', 'b.2', 5_000, expired, -1, expired);
@@ -109,7 +109,7 @@ onEachServer('tags', (connect) => {
     });
   }
 
-  test('tags and their values are no entries to versions of this library without tags', async () => {
+  test('versions of this library without tags see neither a tag nor its values as entries', async () => {
     await at.run('openTag', 't', 'g.1', 0);
     assert.deepEqual(await at.read('t', 'look'), ['miss']);
     assert.equal(await at.run('remove', 't'), 0, 'clearing a cache does not count them');

@@ -1,10 +1,10 @@
-/** The scripts for the key of a tag. tag-format.ts shows its text. */
+/** The Lua scripts for the key of a tag. tag-format.ts describes the content of that key. */
 
 import { luaScript } from '../lua/lua-script.js';
 import { serverClock } from '../lua/server-clock.js';
 import { MAX_EXPIRIES } from './tag-format.js';
 
-/** GET, for clients that would send that to a replica. */
+/** Wraps GET in a script, for clients that would send a plain GET to a replica. */
 export const readTagScript = luaScript("return redis.call('GET', KEYS[1])");
 
 const begin = String.raw`
@@ -22,11 +22,12 @@ local left = generation and redis.call('PTTL', key) or 0
 `;
 
 /**
- * Generation of a new tag, ms for which the tag is needed; 0: for ever. Returns the text, and the server's time. The key
- * lives twice as long as needed, so that it is rarely written.
+ * Ensures that the key of a tag exists, and returns its content and the server's time. The arguments are the generation
+ * for a new tag and the time for which the tag is needed, where 0 means forever. The key gets twice that time as its
+ * TTL, so that it rarely has to be written.
  *
- * With tracking, the server reports a write to those who have read the key before, and forgets them. So a missing key
- * is written before it is read, and read again after another write.
+ * With CLIENT TRACKING, the server reports a write to the clients that have read the key, and then forgets them. The
+ * script therefore creates a missing key before reading it, and reads the key again after any other write.
  */
 export const openTagScript = luaScript(
   begin,
@@ -41,7 +42,7 @@ write(new, 'NX')
   readTag,
   serverClock,
   `
--- Another program has written the key.
+-- If the key cannot be parsed, another program has written it.
 if not generation then text = new end
 if left >= 0 and (neededMs == 0 or left < neededMs) then
   write(text)
@@ -52,10 +53,11 @@ return {text, now}
 );
 
 /**
- * The next generation, ms for which the tag is needed at least, 'delete' or 'expire'. Returns the text.
+ * Deletes or expires a tag, and returns the new content of its key. The arguments are the next generation, the minimum
+ * TTL, and either 'delete' or 'expire'.
  *
- * The key is deleted before it is written. A server that is full refuses only the first write of a script, and never
- * refuses a delete. So the tag changes even then, which also keeps loads in flight from being stored.
+ * The key is deleted before it is written. A server that is out of memory refuses only the first write of a script, and
+ * never refuses a delete. So the tag changes even on a full server, which also keeps loads in flight from being stored.
  */
 export const changeTagScript = luaScript(
   begin,

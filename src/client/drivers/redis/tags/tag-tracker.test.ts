@@ -6,13 +6,13 @@ import type { InvalidationKind } from '../../../invalidate/retry-queue.pure.js';
 import type { TimeSource } from '../../../time.js';
 import { silentListener } from '../../engine.js';
 import type { TagState } from './tag-format.js';
-import type { OpenedTag, SawTag, TagCommands } from './tag-keys.js';
+import type { OpenedTag, TagCommands, TagStateCallback } from './tag-keys.js';
 import { type CheckedTags, TagTracker, type TagTrackerParts } from './tag-tracker.js';
 
 const END_MS = 100_000;
 const LIFE_MS = 60_000;
 
-/** What servers do, with a clock of their own. Each answer takes a while. */
+/** Imitates the tag commands of a server that has its own clock. Each reply takes some time. */
 class TagServer implements TagCommands {
   readonly time: ManualTime;
   readonly tags = new Map<string, TagState>();
@@ -24,7 +24,7 @@ class TagServer implements TagCommands {
     this.time = time;
   }
 
-  async read(tag: string, _deadlineMs: number, saw: SawTag): Promise<TagState | undefined> {
+  async read(tag: string, _deadlineMs: number, saw: TagStateCallback): Promise<TagState | undefined> {
     this.reads++;
     const state = this.tags.get(tag);
     await Promise.resolve();
@@ -64,7 +64,7 @@ let time: ManualTime;
 let server: TagServer;
 let told: (string | undefined)[];
 
-/** Of one process. */
+/** Creates the tag tracker of one process. */
 function newStates(clock: TimeSource = time): TagTracker {
   return new TagTracker({
     time: clock,
@@ -83,7 +83,7 @@ async function stored(states: TagTracker, ...tags: string[]): Promise<string> {
   return (await states.open(tags, LIFE_MS, END_MS)).header;
 }
 
-test('a value is current until one of its tags is expired, and gone when one is deleted or lost', async () => {
+test('a value is current until one of its tags is expired, and counts as deleted when one is deleted or lost', async () => {
   const [mine, others] = [newStates(), newStates()];
   const header = await stored(mine, 'a', 'b');
   const staleMs = async (value: string): Promise<number> => (await mine.check(value, END_MS)).staleMs;
@@ -107,7 +107,7 @@ test('a value is current until one of its tags is expired, and gone when one is 
 });
 
 for (const kind of ['delete', 'expire'] as const) {
-  test(`a process that never saw a tag learns when it was told to ${kind}`, async () => {
+  test(`a process that has never seen a tag finds out when another process called ${kind} on it`, async () => {
     const others = newStates();
     await stored(others, 'a');
     time.advance(1_000);
@@ -119,7 +119,7 @@ for (const kind of ['delete', 'expire'] as const) {
   });
 }
 
-test('a change while this process was suspended counts, though its monotonic clock stood still', async () => {
+test('a change made while this process was suspended is noticed, although its monotonic clock had stopped', async () => {
   await newStates().change('a', 'delete', LIFE_MS);
   const beganMs = time.now();
   const states = newStates({ now: () => beganMs, leaseNow: () => time.now(), later: () => assert.fail() });
@@ -129,7 +129,7 @@ test('a change while this process was suspended counts, though its monotonic clo
   assert.ok((await states.open(['a'], LIFE_MS, END_MS)).unchangedSinceMs > beganMs);
 });
 
-test('clients with and without a prefix of their own read the tags of each other', async () => {
+test('clients with and without their own key prefix can read the same tags', async () => {
   const at: TagTrackerParts['at'] = (tag, ms, call) =>
     call(
       {
@@ -147,7 +147,7 @@ test('clients with and without a prefix of their own read the tags of each other
   assert.equal((await prefixed.check(other, END_MS)).staleMs, Number.POSITIVE_INFINITY, 'out of its reach');
 });
 
-test('reads of one event share the answer about a tag, later ones ask again', async () => {
+test('reads in the same tick share one request for a tag, and later reads send a new one', async () => {
   const states = newStates();
   const header = await stored(states, 'a');
   await Promise.all([states.check(header, END_MS), states.check(header, END_MS)]);
@@ -158,7 +158,7 @@ test('reads of one event share the answer about a tag, later ones ask again', as
   await assert.rejects(states.check(header, END_MS), { code: 'NODE_DOWN', message: /tag 'a' .*no answer/ });
 });
 
-test('a reported write of a tag drops near values only if the tag has changed', async () => {
+test('a reported write to a tag drops values from the near cache only if the tag has changed', async () => {
   const states = newStates();
   assert.equal(states.isTag('a'), false, 'a key, as far as this process knows');
   await stored(states, 'a');
@@ -177,15 +177,15 @@ test('a reported write of a tag drops near values only if the tag has changed', 
   assert.deepEqual(told, ['a', 'a'], 'nobody knows');
 });
 
-test('in a cluster, values with tags are near only while all nodes report changes', async () => {
+test('in a cluster, values with tags stay in the near cache only while all nodes are trusted', async () => {
   const states = newStates();
-  const host = states.hostOf(silentListener);
-  host.onUntrusted(1);
+  const listener = states.hostOf(silentListener);
+  listener.onUntrusted(1);
   assert.deepEqual([told, states.areReported], [[], false], 'no tag was used yet');
-  host.onTrusted(0, 1);
+  listener.onTrusted(0, 1);
   await stored(states, 'a');
   assert.equal(states.areReported, true);
-  host.onUntrusted(2);
+  listener.onUntrusted(2);
   assert.deepEqual([told, states.areReported], [[undefined], false]);
   states.left([2]);
   assert.equal(states.areReported, true);

@@ -1,23 +1,22 @@
 /**
- * Tags on Redis and Valkey. Each value contains the states that its tags had when its load began, and each read compares
- * them with the keys of the tags (tag-format.ts). So a tag is deleted or expired by one write. Nothing needs a value and
- * its tags in one slot.
+ * Implements tags on Redis and Valkey. Each value records the states that its tags had when its load began, and each
+ * read compares them with the current states in the tags' keys (see tag-format.ts). Deleting or expiring a tag
+ * therefore takes a single write, and a value does not have to be in the same slot as its tags.
  *
- *   read    GET value, GET each tag           A change that was acknowledged before the read began is seen.
- *   fill    open each tag, then the script    Refused if a tag has changed since the load began. After a later change,
- *                                             the stored states are outdated.
+ * - A read fetches the value and each of its tags. It sees every change that was acknowledged before the read began.
+ * - A fill opens each tag, which creates or prolongs the tag's key, and then runs the fill script. The fill is refused
+ *   if a tag has changed since the load began, which seen-tags.ts decides. If a tag changes later, the stored states no
+ *   longer match.
  *
- * seen-tags.ts decides whether a tag has changed since a load began.
- *
- * A server that stands alone reports changes of tags over the connection on which their values are read, before the
- * answers to later reads. So a tag is read only after a change:
+ * A standalone server reports a tag's change on the same connection on which the values are read, ahead of the replies
+ * to later reads. So a tag has to be read only once, and again after each change:
  *
  *   GET value ──> value                           GET tag ──> its state, which is known from now on
- *   GET value ──> value                           a hit
- *   GET value ──> "the tag has changed", value    GET tag ──> another state: the value is gone
+ *   GET value ──> value                           This is a hit, and the tag is not read.
+ *   GET value ──> "the tag has changed", value    GET tag ──> a new state, so the value counts as deleted
  *
- * Near caches: the server reports writes to keys that this process has read. Most writes to the key of a tag only extend
- * its lifetime, so the tag is read again before near values are dropped.
+ * The near cache relies on the server to report writes to the keys that this process has read. Most writes to a tag's
+ * key only extend its TTL, so the tag is read again before any values are dropped from the near cache.
  */
 
 import type { Block } from '../../../../base/index.js';
@@ -29,12 +28,15 @@ import { leaseClock, type TimeSource } from '../../../time.js';
 import { type EngineListener, tagIsPending } from '../../engine.js';
 import { leftMs } from '../../left-ms.js';
 import { LeaseTokens } from '../lease-tokens.js';
-import { CurrentHeaders } from './current-headers.js';
-import { LEAST_LIFE_MS, SeenTags } from './seen-tags.js';
+import { MIN_TAG_TTL_MS, SeenTags } from './seen-tags.js';
 import { readTagHeader, type StoredTag, staleForMs, type TagState, writeTagHeader } from './tag-format.js';
-import type { OpenedTag, SawTag, TagCommands } from './tag-keys.js';
+import { TagHeaderCache } from './tag-header-cache.js';
+import type { OpenedTag, TagCommands, TagStateCallback } from './tag-keys.js';
 
-/** Calls the server that has the key of the tag. `isChange`: also if it did not answer recently. */
+/**
+ * Runs a call on the server that holds the key of a tag. If `isChange` is true, the call is attempted even if that
+ * server has recently failed to reply.
+ */
 export type AtTag = <R>(
   tag: string,
   deadlineMs: number,
@@ -45,28 +47,35 @@ export type AtTag = <R>(
 export interface TagTrackerParts {
   readonly time: TimeSource;
   readonly at: AtTag;
-  /** What the client puts before all keys. Tag headers contain it, for clients with another prefix or none. */
+  /**
+   * The prefix that the client prepends to all keys. Tag headers include it, so that clients with a different prefix or
+   * none can find the tags.
+   */
   readonly keyPrefix?: string | undefined;
-  /** Values with one of these tags cannot be read. */
+  /** The tags whose invalidation is still pending. Values with one of these tags cannot be read. */
   readonly pending?: PendingTags | undefined;
-  /** Values with the tag are gone or stale; undefined: those of any tag may be. */
+  /**
+   * Called when the values with a tag have been deleted or expired. If `tag` is undefined, any tag may have changed.
+   */
   readonly changed: (tag: string | undefined) => void;
 }
 
-/** The tags of a value, compared with their keys. */
+/** The result of comparing the tags of a value with their current states. */
 export interface CheckedTags {
   /** The tag header of the value. */
   readonly header: string;
-  /** For how long the value has been stale because of them. CURRENT: it is not, Infinity: it is gone. */
+  /**
+   * How long ago a tag made the value stale. It is CURRENT if none did, and Infinity if the value counts as deleted.
+   */
   readonly staleMs: number;
-  /** The tag header with the present states. */
+  /** A tag header with the current states. */
   readonly newHeader: string;
 }
 
 export interface OpenTags {
-  /** The tag header for the value. */
+  /** The tag header to store with the value. */
   readonly header: string;
-  /** None has changed since then, on the clock of this process. */
+  /** The time, on this process's clock, since which none of the tags has changed. */
   readonly unchangedSinceMs: number;
 }
 
@@ -79,44 +88,44 @@ export class TagTracker {
   readonly #keyPrefix: string;
   readonly #generations: LeaseTokens;
   readonly #seen: SeenTags;
-  readonly #current: CurrentHeaders;
-  /** Reads that are not sent yet, and shared until then: by tag, and by tag header. */
+  readonly #current: TagHeaderCache;
+  /** The reads that have not been sent yet, by tag and by tag header. Callers share them until they are sent. */
   readonly #reads = new Map<string, Promise<TagState | undefined>>();
   readonly #checks = new Map<string, Promise<CheckedTags>>();
   #sent: Promise<void> = Promise.resolve();
   #rereads = 0;
-  /** Nodes whose reports may have been lost. */
-  readonly #unsound = new Set<number>();
+  /** The nodes whose invalidations may have been lost. */
+  readonly #untrusted = new Set<number>();
 
   constructor(parts: TagTrackerParts) {
     this.#parts = parts;
     this.#keyPrefix = parts.keyPrefix ?? '';
     this.#generations = new LeaseTokens(parts.time);
     this.#seen = new SeenTags(leaseClock(parts.time), parts.changed);
-    this.#current = new CurrentHeaders(this.#seen, (tag) => this.#touch(tag));
+    this.#current = new TagHeaderCache(this.#seen, (tag) => this.#touch(tag));
   }
 
   /**
-   * For a value that has just been read, in the order of the stream: where its first line ends, if that names tags that
-   * are known to be unchanged. Otherwise `at`.
+   * Returns the end of a value's tag header if all of its tags are known to be unchanged, and `at` otherwise. It must
+   * be called as soon as the value has been read, before any later push is handled.
    */
   endOfCurrent(block: Block, at: number, end: number, nowMs = this.#parts.time.now()): number {
     return this.#parts.pending?.isEmpty === false ? at : this.#current.endOf(block, at, end, nowMs);
   }
 
-  /** The server has reported a change of this key; undefined: it reports none any more. */
+  /** Call this when the server reports a change of a key, or with undefined when it has stopped reporting changes. */
   reported(key: string | undefined): void {
     this.#seen.reported(key);
   }
 
-  /** `header`: the tag header of a value. */
+  /** Compares the tag header of a value with the current states of its tags. */
   check(header: string, endMs: number): Promise<CheckedTags> {
     const asked = this.#checks.get(header);
     if (asked !== undefined) return asked;
     const check = this.#checkAll(header, endMs);
-    // The value may have other tags by now, and then nobody waits for this.
+    // If the value turns out to have different tags by now, nobody awaits this promise.
     check.catch(() => {});
-    // Otherwise no tag is within reach of this client.
+    // If no read was queued, this client cannot reach any of the tags, and nothing would remove the entry again.
     if (this.#reads.size > 0) this.#checks.set(header, check);
     return check;
   }
@@ -134,9 +143,9 @@ export class TagTracker {
     return { header, staleMs, newHeader };
   }
 
-  /** For a value that is stored now, and lives for `lifeMs`; 0: for ever. */
+  /** Opens the tags of a value that is about to be stored with a TTL of `lifeMs`, where 0 means forever. */
   async open(tags: readonly string[], lifeMs: number, endMs: number): Promise<OpenTags> {
-    const neededMs = lifeMs === 0 ? 0 : Math.max(lifeMs, LEAST_LIFE_MS);
+    const neededMs = lifeMs === 0 ? 0 : Math.max(lifeMs, MIN_TAG_TTL_MS);
     const opened = await Promise.all(tags.map((tag) => this.#open(tag, neededMs, endMs)));
     const unchangedSinceMs = Math.max(...opened.map((one) => one.unchangedSinceMs));
     return { header: writeTagHeader(opened), unchangedSinceMs };
@@ -145,11 +154,14 @@ export class TagTracker {
   async change(tag: string, kind: InvalidationKind, deadlineMs: number): Promise<void> {
     const generation = this.#generations.next();
     const change = (keys: TagCommands, ms: number): Promise<TagState | undefined> =>
-      keys.change(tag, generation, LEAST_LIFE_MS, kind, ms);
+      keys.change(tag, generation, MIN_TAG_TTL_MS, kind, ms);
     this.#seen.see(tag, await this.#parts.at(tag, deadlineMs, change, true));
   }
 
-  /** To be called when the server reports a write to a key. If it is the key of a tag, that is read again. */
+  /**
+   * Call this when the server reports a write to a key. If it is the key of a known tag, the method starts reading the
+   * tag again and returns true.
+   */
   isTag(key: string): boolean {
     if (!this.#seen.has(key)) return false;
     this.#rereads++;
@@ -159,49 +171,49 @@ export class TagTracker {
     return true;
   }
 
-  /** Whether near values may be outdated by a tag that is being read again. */
+  /** True while a tag is being read again, which may reveal that values in the near cache are stale. */
   get isRereading(): boolean {
     return this.#rereads > 0;
   }
 
   /**
-   * In a cluster, the tags of a near value may be on other nodes than the value. So it is kept only while all of them
-   * report changes.
+   * Wraps the listener for the nodes of a cluster. The tags of a value may be on other nodes than the value itself, so
+   * a value with tags stays in the near cache only while all nodes are trusted.
    */
-  hostOf(host: EngineListener): EngineListener {
+  hostOf(listener: EngineListener): EngineListener {
     return {
-      ...host,
+      ...listener,
       onUntrusted: (node) => {
-        host.onUntrusted(node);
-        const isNews = !this.#unsound.has(node);
-        this.#unsound.add(node);
+        listener.onUntrusted(node);
+        const isNews = !this.#untrusted.has(node);
+        this.#untrusted.add(node);
         if (isNews && !this.#seen.isEmpty) this.#parts.changed(undefined);
       },
       onTrusted: (sinceMs, node) => {
-        this.#unsound.delete(node);
-        host.onTrusted(sinceMs, node);
+        this.#untrusted.delete(node);
+        listener.onTrusted(sinceMs, node);
       },
     };
   }
 
-  /** These nodes have left the cluster. */
+  /** Forgets nodes that have left the cluster. */
   left(nodes: Iterable<number>): void {
-    for (const node of nodes) this.#unsound.delete(node);
+    for (const node of nodes) this.#untrusted.delete(node);
   }
 
-  /** Whether all changes of tags are reported, so that values with tags may be kept near. */
+  /** True if all changes of tags are being reported, so that values with tags may enter the near cache. */
   get areReported(): boolean {
-    return this.#unsound.size === 0;
+    return this.#untrusted.size === 0;
   }
 
   /** Reads a tag whose state is known, so that the server does not evict it as unused. */
   #touch(tag: string): void {
     this.#read(tag, this.#parts.time.now() + REREAD_MS).catch(() => {
-      // The next period tries again.
+      // The read is retried in the next period of `TagHeaderCache`.
     });
   }
 
-  /** `name`: as values contain it. Tags that this client cannot reach count as missing. */
+  /** Reads a tag by the name in a tag header. A tag outside this client's key prefix counts as missing. */
   #readStored(name: string, endMs: number): Promise<TagState | undefined> | undefined {
     return name.startsWith(this.#keyPrefix)
       ? this.#read(name.slice(this.#keyPrefix.length), endMs)
@@ -215,9 +227,9 @@ export class TagTracker {
   ): Promise<StoredTag & { readonly staleMs: number }> {
     if (isCurrent(stored, state)) return { ...stored, staleMs: CURRENT };
     if (state?.generation !== stored.generation) return { ...stored, staleMs: GONE };
-    // Only the server's clock says how long ago it was expired.
+    // Only the server's clock can tell how long ago the tag was expired.
     const tag = stored.tag.slice(this.#keyPrefix.length);
-    const { state: present, nowMs } = await this.#openKey(tag, LEAST_LIFE_MS, endMs);
+    const { state: present, nowMs } = await this.#openKey(tag, MIN_TAG_TTL_MS, endMs);
     if (present.generation !== stored.generation) return { ...stored, staleMs: GONE };
     return { ...stored, expiries: present.expiries, staleMs: staleForMs(stored, present, nowMs) ?? GONE };
   }
@@ -252,11 +264,14 @@ export class TagTracker {
         this.#checks.clear();
       });
     const { at, time } = this.#parts;
-    const saw: SawTag = (state, isReported) => this.#seen.see(tag, state, undefined, isReported);
-    const sent = this.#sent.then(() => at(tag, leftMs(endMs, time), (keys, ms) => keys.read(tag, ms, saw)));
+    const onState: TagStateCallback = (state, isReported) =>
+      isReported ? this.#seen.seeTracked(tag, state) : this.#seen.see(tag, state);
+    const sent = this.#sent.then(() =>
+      at(tag, leftMs(endMs, time), (keys, ms) => keys.read(tag, ms, onState)),
+    );
     const read = sent.catch((cause: Error) => {
       if (isOverloaded(cause)) throw cause;
-      throw new ClientError('NODE_DOWN', `the tag '${tag}' cannot be read: ${cause.message}`, { cause });
+      throw new ClientError('NODE_DOWN', `The tag '${tag}' cannot be read. ${cause.message}`, { cause });
     });
     this.#reads.set(tag, read);
     return read;

@@ -4,7 +4,7 @@ import type { FakePeer } from '../../../connection/fake-server.testkit.js';
 import { tagName } from '../../../tag-names.js';
 import { returnAnswer } from '../../engine.js';
 import { readScript } from '../lua/read.js';
-import { called, invalidate, MISS, type Stage, withEngine } from '../redis-driver.testkit.js';
+import { called, invalidate, MISS, type Stage, withDriver } from '../redis-driver.testkit.js';
 import { TAGS_HEAD, writeTagHeader } from './tag-format.js';
 
 const NOW_MS = 1_764_041_158_000;
@@ -14,16 +14,16 @@ const value = `\0nh1 v ${NOW_MS + 60_000} 42\n"v"`;
 const tagged = bulk(`${TAGS_HEAD}${header}\n${value}`);
 const tag = (generation: string): string => bulk(`${TAGS_HEAD}${generation} 0 0\n`);
 
-/** Receives these commands, without answering. */
+/** Asserts that these commands arrive, without replying to them. */
 async function asked(peer: FakePeer, ...commands: string[][]): Promise<void> {
   for (const command of commands) assert.deepEqual(await peer.request(), command);
 }
 
-test('a value with tags takes a second round trip at first, and then one', async () => {
-  await withEngine(false, async ({ engine, peer, time }) => {
-    // Then the server is asked what time it is.
+test('a value with tags takes two round trips the first time, and one after that', async () => {
+  await withDriver({ tracks: false }, async ({ driver, peer, time }) => {
+    // After a second, the driver reads the server clock again.
     time.advance(1_000);
-    const read = () => engine.read('k', 'lease', 5_000, returnAnswer);
+    const read = () => driver.read('k', 'lease', 5_000, returnAnswer);
     const first = read();
     await asked(peer, ['TIME'], ['GET', 'k']);
     peer.write(`*2\r\n${bulk(String(NOW_MS / 1_000))}${bulk('0')}${tagged}`);
@@ -48,18 +48,18 @@ test('a value with tags takes a second round trip at first, and then one', async
   });
 });
 
-test('the server is asked about tags only after it has reported a change', async () => {
+test('a tracked tag is read again only after the server has reported a change', async () => {
   const TAG = tagName('', 't');
   const line = `${TAGS_HEAD}${writeTagHeader([{ tag: TAG, generation: 'g.1', expiries: 0 }])}\n`;
   const named = bulk(`${line}${value}`);
-  const body = async ({ engine, peer, time }: Stage): Promise<void> => {
+  const body = async ({ driver, peer, time }: Stage): Promise<void> => {
     time.advance(1_000);
-    const read = () => engine.read('k', 'lease', 5_000, returnAnswer);
+    const read = () => driver.read('k', 'lease', 5_000, returnAnswer);
     const first = read();
     await asked(peer, ['TIME'], ['GET', 'k']);
     peer.write(`*2\r\n${bulk(String(NOW_MS / 1_000))}${bulk('0')}${named}`);
     await asked(peer, ['CLIENT', 'CACHING', 'YES'], ['GET', TAG]);
-    // The next read is answered right behind.
+    // The reply to the next read arrives directly after the reply for the tag.
     const second = read();
     await asked(peer, ['GET', 'k']);
     peer.write(`+OK\r\n${tag('g.1')}${named}`);
@@ -92,13 +92,13 @@ test('the server is asked about tags only after it has reported a change', async
     peer.write(named + tag('g.1'));
     assert.equal((await last).value, 'v', 'nothing is reported');
   };
-  await withEngine(false, body, 5_000, '+OK', true);
+  await withDriver({ tracks: false, isDirect: true }, body);
 });
 
-test('the script hears that a tag was deleted, and asks about tags that it finds instead', async () => {
-  await withEngine(false, async ({ engine, peer }) => {
+test('the script is informed that a tag was deleted, and makes the client check any other tags that it finds', async () => {
+  await withDriver({ tracks: false }, async ({ driver, peer }) => {
     const other = writeTagHeader([{ tag: 'u', generation: 'g.7', expiries: 0 }]);
-    const read = engine.read('k', 'lease', 5_000, returnAnswer);
+    const read = driver.read('k', 'lease', 5_000, returnAnswer);
     await asked(peer, ['GET', 'k']);
     peer.write(tagged);
     await asked(peer, ['GET', 't']);
@@ -114,8 +114,8 @@ test('the script hears that a tag was deleted, and asks about tags that it finds
 });
 
 test('if the tags cannot be read, the value is not served', async () => {
-  await withEngine(false, async ({ engine, peer }) => {
-    const read = assert.rejects(engine.read('k', 'lease', 5_000, returnAnswer), { code: 'NODE_DOWN' });
+  await withDriver({ tracks: false }, async ({ driver, peer }) => {
+    const read = assert.rejects(driver.read('k', 'lease', 5_000, returnAnswer), { code: 'NODE_DOWN' });
     await asked(peer, ['GET', 'k']);
     peer.write(tagged);
     await asked(peer, ['GET', 't']);

@@ -1,11 +1,11 @@
 /**
- * Reads of values with tags. The tag header is compared with the keys of the tags first.
+ * Reads values that have tags. The value's tag header is first compared with the current states of the tags. If no tag
+ * has changed and the value is fresh, it is a hit. In all other cases the read script decides, and receives the result
+ * of the comparison as arguments.
  *
- *   no tag has changed     a fresh value is the answer
- *   anything else          the script decides, with the result of the comparison as arguments
- *
- * Only its header says which tags a value has. Unless the server reports changes of tags, headers of recently read keys
- * are remembered, so that the next read asks for the value and its tags at once, in one round trip.
+ * The tags of a value are known only from its header, which would make a second round trip necessary. So unless the
+ * server reports changes of tags, the headers of recently read keys are remembered. The next read then requests the
+ * value and its tags together.
  */
 import { isOverloaded } from '../../../batch/backpressure.js';
 import { ReplyFailure } from '../../../errors.js';
@@ -16,38 +16,41 @@ import { leftMs } from '../../left-ms.js';
 import { RecentMap } from './recent-map.js';
 import { type CheckedTags, CURRENT, type TagTracker } from './tag-tracker.js';
 
-/** The tags of a value that is asked for. */
+/** The checked tags of a value that is about to be read with the script. */
 export interface AskedTags extends CheckedTags {
-  /** For the answer. It is drawn before the tags are read, so that later changes keep the value out of near caches. */
+  /**
+   * The ticket for the answer. It is drawn before the tags are read, so that any later change keeps the value out of
+   * the near cache.
+   */
   readonly ticket: number;
 }
 
-/** Asks the script. */
+/** Reads a key with the read script. */
 export type AskScript = <R>(
   key: string,
   mode: ReadMode,
   deadlineMs: number,
-  reading: ReadHandler<R>,
+  handler: ReadHandler<R>,
   tags?: AskedTags,
 ) => Promise<R>;
 
-/** Tags that a value had when it was last read, which are being compared. */
+/** A comparison in flight of the tags that a value had when it was last read. */
 export interface ExpectedTags {
   readonly header: string;
   readonly ticket: number;
   readonly checked: Promise<CheckedTags>;
 }
 
-/** Some 300 bytes each, and up to twice as many. */
-const LEAST_REMEMBERED = 10_000;
+/** Each header takes about 300 bytes, and up to twice this number of headers may be kept. */
+const MIN_REMEMBERED_HEADERS = 10_000;
 
 export class TaggedReads {
   readonly tags: TagTracker;
   readonly #time: TimeSource;
   readonly #ask: AskScript;
   readonly #drawTicket: () => number;
-  /** Tag headers by key. */
-  readonly #remembered = new RecentMap<string>(LEAST_REMEMBERED);
+  /** The tag headers of recently read values, by key. */
+  readonly #remembered = new RecentMap<string>(MIN_REMEMBERED_HEADERS);
 
   constructor(tags: TagTracker, time: TimeSource, ask: AskScript, drawTicket: () => number) {
     this.tags = tags;
@@ -56,35 +59,35 @@ export class TaggedReads {
     this.#drawTicket = drawTicket;
   }
 
-  /** False: no value with tags was read yet. */
+  /** False until a value with tags has been read. */
   get areUsed(): boolean {
     return !this.#remembered.isEmpty;
   }
 
-  /** Called when the value is asked for. */
+  /** Call this when a value is requested. If its tag header is remembered, the comparison starts right away. */
   expect(key: string, endMs: number): ExpectedTags | undefined {
     const header = this.#remembered.get(key);
     return header === undefined ? undefined : this.#check(header, endMs);
   }
 
-  /** For a value that was just read, whose tags are known to be unchanged. */
+  /** Returns a finished comparison for a value that has just been read and whose tags are known to be unchanged. */
   unchanged(header: string): ExpectedTags {
     const checked = Promise.resolve({ header, staleMs: CURRENT, newHeader: header });
     return { header, ticket: this.#drawTicket(), checked };
   }
 
-  /** The value has no tags any more. */
+  /** Call this when a value turns out to have no tags any more. */
   forget(key: string): void {
     this.#remembered.delete(key);
   }
 
-  /** `header`: the tag header of the value. `hit`: the answer if no tag has changed. */
+  /** Completes the read of a value that has this tag header. `hit` is the answer to use if no tag has changed. */
   read<R>(
     header: string,
     key: string,
     mode: ReadMode,
     endMs: number,
-    reading: ReadHandler<R>,
+    handler: ReadHandler<R>,
     expected?: ExpectedTags,
     hit?: Answer,
   ): Promise<R> {
@@ -92,22 +95,26 @@ export class TaggedReads {
     if (this.#remembered.get(key) !== header) this.#remembered.set(key, header);
     const compared = (tags: CheckedTags): R | Promise<R> => {
       if (hit === undefined || tags.staleMs >= 0)
-        return this.#ask(key, mode, leftMs(endMs, this.#time), reading, { ...tags, ticket });
+        return this.#ask(key, mode, leftMs(endMs, this.#time), handler, { ...tags, ticket });
       try {
-        return reading.onAnswer(withTicket(hit, ticket));
+        return handler.onAnswer(withTicket(hit, ticket));
       } catch (error) {
-        return reading.onError(error);
+        return handler.onError(error);
       }
     };
-    // Tags that were asked for together with the value may not have found room on the connection. Now there is some.
+    // The connection may have had no room for the tag reads that were sent along with the value. The value's reply has
+    // freed some, so they are retried.
     const failed = (error: unknown): R | Promise<R> =>
       isOverloaded(error) && checked === expected?.checked
-        ? this.read(header, key, mode, endMs, reading)
-        : reading.onError(error);
+        ? this.read(header, key, mode, endMs, handler)
+        : handler.onError(error);
     return checked.then(compared, failed);
   }
 
-  /** For a script that writes what it reads. `tags`: its arguments for compare-tags.ts, none at first. */
+  /**
+   * Runs a script that both reads and writes a key. `call` receives the arguments for compare-tags.ts. They are empty
+   * at first, and are filled in if the script reports that the value has tags.
+   */
   async write<R>(
     deadlineMs: number,
     call: (tags: (string | number)[], deadlineMs: number) => Promise<R>,
@@ -129,14 +136,16 @@ export class TaggedReads {
   }
 }
 
-/** The tag header, if the script has refused to answer because it was not compared. */
+/** Returns the value's tag header if a script has refused to run because that header was not compared. */
 export function tagHeaderIn(error: unknown): string | undefined {
   return error instanceof ReplyFailure && error.replyCode === 'TAGGED'
     ? error.reply.slice(error.replyCode.length + 1)
     : undefined;
 }
 
-/** For the read script, which gets no Infinity. */
+/**
+ * Converts a comparison to the arguments of compare-tags.ts. Infinity cannot be passed to a script, so it is 'gone'.
+ */
 export function tagArguments({ header, staleMs, newHeader }: CheckedTags): (string | number)[] {
   return [header, staleMs === Number.POSITIVE_INFINITY ? 'gone' : staleMs, newHeader];
 }

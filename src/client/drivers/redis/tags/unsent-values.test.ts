@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { UnsentValues } from './unsent-values.js';
 
-test('values of a key are due in their order, and what waits comes after them', async () => {
+test('the values of a key are sent in order, and waiting calls are sent after them', async () => {
   const unsent = new UnsentValues();
   const done: string[] = [];
   const tags: { resolve(text: string): void; reject(error: Error): void }[] = [];
@@ -16,7 +16,7 @@ test('values of a key are due in their order, and what waits comes after them', 
   const waiting = unsent.sent('k')?.then(() => done.push('later'));
   assert.equal(unsent.sent('other'), undefined);
   tags[2].resolve('c');
-  // Nobody has asked for it yet.
+  // Nothing is awaiting this promise yet, so its rejection must not count as unhandled.
   tags[1].reject(new Error('no answer'));
   await new Promise((resolve) => setImmediate(resolve));
   assert.deepEqual(done, []);

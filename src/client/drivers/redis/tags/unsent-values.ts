@@ -1,17 +1,17 @@
 /**
- * Values with tags are sent after the answer about their tags. Later calls about the same key wait until then, so that
- * the server gets all calls about it in the order in which they were made.
+ * Preserves the order of the calls for a key. A value with tags can be sent only after its tags have been opened, which
+ * takes a round trip. Later calls for the same key wait until then, so that they do not overtake it.
  *
- *   put      tags? ──────────> answer, value ──────>
- *   remove        waits ────────────── remove ────────>
+ *   put      open the tags ──────> reply, send the value ──────>
+ *   remove         wait ─────────────────────────── send the delete ──────>
  */
 import { allOrError } from '../../../routing/all-or-error.js';
 
 export class UnsentValues {
-  /** By key. Resolved right after the last value of the key was sent. */
+  /** For each key, a promise that resolves right after its last value has been sent. */
   readonly #sent = new Map<string, Promise<void>>();
 
-  /** Resolves to `tags` when the value can be sent, which must happen at once. */
+  /** Resolves to the result of `tags` when it is the value's turn. The caller must then send the value immediately. */
   add<T>(key: string, tags: Promise<T>): Promise<T> {
     const before = this.#sent.get(key);
     const due = before === undefined ? tags : allOrError<unknown>([before, tags]).then(() => tags);
@@ -23,7 +23,7 @@ export class UnsentValues {
     return due;
   }
 
-  /** Resolves when all values of the key were sent; undefined if none is waiting. */
+  /** Returns a promise that resolves when all values for a key have been sent, or undefined if none is waiting. */
   sent(key: string | Uint8Array): Promise<void> | undefined {
     return this.#sent.size === 0 || typeof key !== 'string' ? undefined : this.#sent.get(key);
   }

@@ -1,13 +1,13 @@
-/** Deadlines, broken connections and closing. */
+/** Tests missed deadlines, broken connections and closing. */
 import assert from 'node:assert/strict';
 import { returnAnswer } from '#src/client/drivers/engine.js';
 import type { Cases } from './conformance.js';
 import { failsWith, payload } from './world.js';
 
-/** Of calls over a lost connection. */
+/** The error codes that a call may have when its connection is lost. */
 const LOST = ['CONNECTION_LOST', 'NOT_CONNECTED', 'UNRESPONSIVE', 'DEADLINE'];
 
-export const trouble: Cases = {
+export const connectionFailures: Cases = {
   async 'a call that is not answered is rejected at its deadline'(stage) {
     const { network } = stage.world;
     if (network === undefined) return;
@@ -32,7 +32,7 @@ export const trouble: Cases = {
     }
   },
 
-  async 'a lease that is granted after its deadline is given back'(stage) {
+  async 'a load lease that is granted after the deadline is released'(stage) {
     const { network } = stage.world;
     if (network === undefined) return;
     const [a, b] = await stage.clients(2);
@@ -40,7 +40,7 @@ export const trouble: Cases = {
     await a.put(stale, 'old');
     await a.markStale(stale);
     network.hang();
-    // While a call with a long deadline waits, the connection does not count as broken on a busy machine.
+    // This call has a long deadline, which keeps the connection from counting as broken on a busy machine.
     const patient = a.read(stage.key('patient'), 'look');
     try {
       const calls: readonly Promise<unknown>[] = [
@@ -53,13 +53,13 @@ export const trouble: Cases = {
       network.resume();
     }
     await patient;
-    // An answer to a later call shows that they were executed.
+    // The answer to a later call proves that the earlier calls have been executed.
     await a.read(stage.key('behind'), 'look');
     assert.equal(a.count('unreachable'), 0);
     for (const key of [missed, stale, written]) await b.leaseInTime(key);
   },
 
-  async 'a lost connection is made again, and meanwhile calls are rejected at once'(stage) {
+  async 'a lost connection is reopened, and calls are rejected immediately in the meantime'(stage) {
     const { network } = stage.world;
     if (network === undefined) return;
     const a = await stage.client({ tracks: true });
@@ -92,7 +92,7 @@ export const trouble: Cases = {
     try {
       await under;
       await a.hears('unreachable');
-      // One after the other, so that they are also given up in this order.
+      // The deadlines differ, so that the calls time out in the order in which they were made.
       const calls = [50, 100, 150].map((ms) => a.engine.remove(key, ms));
       for (const call of calls) await assert.rejects(call, failsWith(LOST, true));
     } finally {

@@ -1,30 +1,32 @@
 /**
- * Recognizes the first lines of values whose tags are known to be unchanged, by their bytes: a line is parsed again only
- * after a tag has changed.
+ * Remembers the tag headers whose tags are known to be unchanged. A hit can then be validated by comparing bytes, and a
+ * header has to be parsed again only after a tag has changed. A tag header is the first line of a value (see
+ * tag-format.ts).
  *
- *   line       \0nh1 - 0 0 0 c ["shop:\u0000tag:red","Xy3.1",2]\n       of tag-format.ts
+ *   a line     \0nh1 - 0 0 0 c ["shop:\u0000tag:red","Xy3.1",2]\n
  *   #lines     [length: uint32][line] [length][line] ...
- *   #places    hash of a line ──> where it stands in #lines
+ *   #places    hash of a line ──> its offset in #lines
  *
- * The server does not see these uses of a tag, and would evict its key before the values. So all lines are forgotten
- * every TOUCH_MS, and the next use of a tag that the server has not seen for a while is reported.
+ * The server does not see these uses of a tag, so it would evict the tag's key as idle before it evicts the values. To
+ * prevent that, all lines are forgotten every TOUCH_MS. When a line is parsed again, `onIdle` is called for each tag
+ * whose key has not been read recently.
  */
 import { Block, copyBytes, equalBytes } from '../../../../base/index.js';
 import { latin1Text } from '../../../connection/string-decoders.js';
 import type { SeenTags } from './seen-tags.js';
 import { MAGIC, readTagHeader, TAGS_HEAD, tagsEnd } from './tag-format.js';
 
-/** For some 30,000 lines. When it is full, it is emptied. */
+/** This is enough for about 30,000 lines. When the buffer is full, it is emptied. */
 const MAX_BYTES = 2 * 1024 * 1024;
 const WORD_BYTES = 4;
 const TOUCH_MS = 5_000;
 
-export class CurrentHeaders {
+export class TagHeaderCache {
   readonly #seen: SeenTags;
   readonly #places = new Map<number, number>();
   #lines: Block | undefined;
   #bytes = 0;
-  /** `ended` of the tags when the first line was added. */
+  /** The value of `SeenTags.ended` when the first line was added. */
   #ended = 0;
   readonly #onIdle: (tag: string) => void;
   #periodEndMs = Number.NEGATIVE_INFINITY;
@@ -34,9 +36,9 @@ export class CurrentHeaders {
     this.#seen = seen;
   }
 
-  /** Where the line ends that begins at `at`; `at` if it is no such line. */
+  /** Returns the end of the line that starts at `at` if it is a tag header with unchanged tags, and `at` otherwise. */
   endOf(block: Block, at: number, end: number, nowMs: number): number {
-    // Another program's value may be long, and in one line.
+    // This check avoids hashing another program's value, which may be one very long line.
     if (end - at <= TAGS_HEAD.length || block.view.getInt32(at, true) !== MAGIC) return at;
     if (nowMs >= this.#periodEndMs) this.#beginPeriod(nowMs);
     if (this.#ended !== this.#seen.ended) this.#clear();
@@ -79,7 +81,10 @@ export class CurrentHeaders {
   }
 }
 
-/** Of the line without its last word, which has at most how often the last tag was expired. */
+/**
+ * Hashes a line four bytes at a time. The last few bytes are skipped, but they hold at most the expiry count of the
+ * last tag.
+ */
 function hashOf({ view }: Block, at: number, end: number): number {
   let hash = 0;
   for (let i = at + TAGS_HEAD.length; i <= end - WORD_BYTES; i += WORD_BYTES) {
@@ -90,7 +95,7 @@ function hashOf({ view }: Block, at: number, end: number): number {
   return hash;
 }
 
-/** Whether one of the four bytes is 0x0a. Source: Bit Twiddling Hacks, "Determine if a word has a zero byte". */
+/** Returns true if any of the four bytes is 0x0a. See Bit Twiddling Hacks, "Determine if a word has a zero byte". */
 function hasNewline(word: number): boolean {
   const zeros = word ^ 0x0a0a0a0a;
   return ((zeros - 0x01010101) & ~zeros & 0x80808080) !== 0;

@@ -1,6 +1,7 @@
 /**
- * The scripts under a clock that a test moves. Where they ask the server for the time, or how long a key lives, they get
- * it from the test; the keys themselves live until long after the test, and what has expired is deleted when time moves.
+ * Runs the scripts with a clock that the test controls. The scripts are patched to take the current time from their
+ * last argument. The fake clock lies far in the future, so the server never expires a key. Instead, expired keys are
+ * deleted when the test advances the clock.
  */
 import assert from 'node:assert/strict';
 import type { Reply } from '../../../../resp/index.js';
@@ -21,7 +22,7 @@ import { watchScript } from './watch.js';
 
 const TEXT = { decode: utf8Text, deadlineMs: PATIENCE_MS };
 const UNTAGGED_PUT = 5;
-/** In the year 2100, so that no key expires by itself. */
+/** A time in the year 2100, so that no key expires by itself. */
 export const START_MS = 4_102_444_800_000;
 
 export const scripts = {
@@ -55,7 +56,7 @@ const timed = Object.fromEntries(
   Object.entries(scripts).map(([name, script]) => [name, inTime(script)]),
 ) as Record<keyof typeof scripts, LuaScript>;
 
-export class ScriptsInTime {
+export class ScriptsWithClock {
   readonly connection: Connection;
   nowMs = START_MS;
 
@@ -63,14 +64,14 @@ export class ScriptsInTime {
     this.connection = connection;
   }
 
-  /** Runs a script; its answer with all texts decoded. */
+  /** Runs a script, and resolves to its reply with all bulk strings decoded. */
   run(name: keyof typeof scripts, key: string, ...args: Argument[]): Promise<Reply<string>> {
-    // The last argument of a value is about its tags.
+    // Tests may omit the last argument of `put`, which is the tag header.
     const all = name === 'put' && args.length === UNTAGGED_PUT ? [...args, ''] : args;
     return this.connection.call(['EVAL', timed[name].source, 1, key, ...all, this.nowMs], TEXT);
   }
 
-  /** The text of a script, which takes the time as its last argument. */
+  /** Returns the source of a patched script, which takes the time as its last argument. */
   source(name: keyof typeof scripts): string {
     return timed[name].source;
   }
@@ -83,12 +84,12 @@ export class ScriptsInTime {
     return this.run('fill', key, token, value, ttl, fresh, load, absent, tagHeader);
   }
 
-  /** A plain command, as a stranger would send it. */
+  /** Sends a plain command, as an unrelated client would. */
   call(...args: Argument[]): Promise<Reply<string>> {
     return this.connection.call(args, TEXT);
   }
 
-  /** Time passes, and what has expired is gone. */
+  /** Advances the clock, and deletes those of the given keys that have expired. */
   async pass(ms: number, ...keys: string[]): Promise<void> {
     this.nowMs += ms;
     for (const key of keys) {

@@ -1,18 +1,17 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { ManualTime } from '../connection/fake-server.testkit.js';
+import { ManualTime } from '../../connection/fake-server.testkit.js';
 import type { LeaseWaits, Watch } from './lease-waits.js';
-import { PolledWaits } from './redis/polled-waits.js';
-import { PushedWaits } from './redis/pushed-waits.js';
+import { PolledWaits, PushedWaits } from './lease-waits.js';
 
-/** Draws the longest waits. */
+/** A random source that always yields the longest backoff. */
 const longest = { uint32: () => 2 ** 32 - 1, below: () => 0 };
 
 interface Stage {
   readonly time: ManualTime;
   readonly woken: string[];
   readonly waits: LeaseWaits;
-  /** Questions under way, oldest first. */
+  /** The calls of `watch` that are in flight, oldest first. */
   readonly asked: { key: string; answer: (leftMs: number) => void; fail: () => void }[];
 }
 
@@ -33,10 +32,10 @@ const tracked: Make = (time, woken) => new PushedWaits(time, woken, undefined);
 const optIn: Make = (time, woken, watch) => new PushedWaits(time, woken, watch);
 const polled: Make = (time, woken, watch) => new PolledWaits(time, longest, woken, watch);
 
-/** Lets what a promise resumes run. */
+/** Lets pending promise callbacks run. */
 const settled = () => new Promise((resolve) => setImmediate(resolve));
 
-test('pushed: a change wakes the key once, or else the end of the lease does', () => {
+test('with pushes, a key is woken once, either by a change or by the end of its load lease', () => {
   const { time, woken, waits, asked } = staged(tracked);
   waits.changed('a');
   waits.begin('a', 5_000);
@@ -57,7 +56,7 @@ test('pushed: a change wakes the key once, or else the end of the lease does', (
   assert.equal(asked.length, 0);
 });
 
-test('pushed after CLIENT CACHING: the key is read once more, and that answer counts', async () => {
+test('with opt-in tracking, the key is read once more, and that reply decides how long to wait', async () => {
   const { time, woken, waits, asked } = staged(optIn);
   for (const key of ['held', 'ended', 'lost']) waits.begin(key, 1_000);
   waits.begin('held', 1_000);
@@ -77,7 +76,7 @@ test('pushed after CLIENT CACHING: the key is read once more, and that answer co
   assert.deepEqual(woken, ['ended', 'lost', 'held']);
 });
 
-test('pushed after CLIENT CACHING: an answer that comes after the wake does nothing', async () => {
+test('with opt-in tracking, a reply that arrives after the key was woken is ignored', async () => {
   const { time, woken, waits, asked } = staged(optIn);
   waits.begin('a', 1_000);
   waits.changed('a');
@@ -87,7 +86,7 @@ test('pushed after CLIENT CACHING: an answer that comes after the wake does noth
   assert.deepEqual(woken, ['a']);
 });
 
-test('polled: the key is checked at growing intervals until the lease has ended', async () => {
+test('with polling, the key is checked at growing intervals until its load lease has ended', async () => {
   const { time, woken, waits, asked } = staged(polled);
   waits.begin('a', 5_000);
   waits.begin('a', 5_000);
@@ -109,7 +108,7 @@ test('polled: the key is checked at growing intervals until the lease has ended'
   assert.equal(asked.length, 6);
 });
 
-test('polled: if the server cannot be asked, the key is woken when the lease ends', async () => {
+test('with polling, a key is woken at the end of its load lease if the polls fail', async () => {
   const { time, woken, waits, asked } = staged(polled);
   waits.begin('a', 400);
   for (let ms = 0; ms < 380; ms++) {
@@ -128,7 +127,7 @@ test('polled: if the server cannot be asked, the key is woken when the lease end
   assert.deepEqual(woken, ['a']);
 });
 
-test('polled: a change by this process wakes the key at once, and a poll under way changes nothing', async () => {
+test('with polling, a change by this process wakes the key immediately, and a poll in flight is ignored', async () => {
   const { time, woken, waits, asked } = staged(polled);
   waits.begin('a', 5_000);
   time.advance(40);

@@ -1,4 +1,7 @@
-/** With `isKeptNear`, the node tracks only the keys that are kept near, and by default nothing before the first of them. */
+/**
+ * With `isKeptNear`, the node tracks only the keys that enter the near cache. By default, tracking does not even start
+ * until the first of those keys is read.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { eventually, type FakePeer, FakeServer, ManualTime } from '../../connection/fake-server.testkit.js';
@@ -13,32 +16,35 @@ const BEAT = ['LEASE.PUSHES', '0'];
 const OFF = ['CLIENT', 'TRACKING', 'OFF'];
 const LOOK = (key: string): string[] => ['LEASE.GET', key, 'NOLEASE'];
 const BEAT_MS = 250;
-/** After the last read of a hot key. */
+/** The number of heartbeats that follow the last read of a hot key. */
 const REST_BEATS = 40;
 const MISS = '*1\r\n$4\r\nmiss\r\n';
 
 interface Stage {
-  readonly engine: NuthatchDriver;
+  readonly driver: NuthatchDriver;
   readonly peer: FakePeer;
   readonly time: ManualTime;
   readonly told: string[];
-  /** Since when changes are known, for each answered question. */
+  /** The `sinceMs` of each heartbeat that was answered. */
   readonly leases: number[];
 }
 
-async function withEngine(tracks: boolean, body: (stage: Stage) => Promise<void>): Promise<void> {
+async function withDriver(
+  { tracks }: { tracks: boolean },
+  body: (stage: Stage) => Promise<void>,
+): Promise<void> {
   const server = await FakeServer.start();
   const time = new ManualTime();
   const told: string[] = [];
   const leases: number[] = [];
-  const host: EngineListener = {
+  const listener: EngineListener = {
     ...notingHost(told, leases),
     drawTicket: () => 7,
     onReadLeasesOffered: (isOffered, node) => told.push(`${isOffered ? 'leases' : 'no leases'} of ${node}`),
   };
   const isKeptNear = (key: string): boolean => key === 'hot';
   const options = { serializer: jsonSerializer, leaseMs: 5_000, tracks, isKeptNear };
-  const engine = new NuthatchDriver({ port: server.port, time, maxSilenceMs: 60_000 }, options, host);
+  const driver = new NuthatchDriver({ port: server.port, time, maxSilenceMs: 60_000 }, options, listener);
   try {
     const peer = await server.peer();
     const setup = await peer.greet(tracks ? 2 : 1);
@@ -46,29 +52,29 @@ async function withEngine(tracks: boolean, body: (stage: Stage) => Promise<void>
       setup.some((command) => command.join() === TRACKING.join()),
       tracks,
     );
-    await engine.ready();
-    await body({ engine, peer, time, told, leases });
+    await driver.ready();
+    await body({ driver, peer, time, told, leases });
   } finally {
-    engine.close();
+    driver.close();
     await server.stop();
   }
 }
 
-/** The next commands of the engine. */
+/** Returns the next commands that the driver sends. */
 async function requests(peer: FakePeer, count: number): Promise<string[][]> {
   const all: string[][] = [];
   while (all.length < count) all.push(await peer.request());
   return all;
 }
 
-test('reads of hot keys are announced, and the answers to others say that nothing is reported', async () => {
+test('reads of hot keys opt in to tracking, and the answers for other keys are marked as untracked', async () => {
   for (const tracks of [true, false]) {
-    await withEngine(tracks, async ({ engine, peer, told }) => {
+    await withDriver({ tracks }, async ({ driver, peer, told }) => {
       if (tracks) {
         assert.deepEqual(await peer.request(), BEAT);
         peer.write(':0\r\n');
       }
-      const reads = ['cold', 'hot', 'cold'].map((key) => engine.read(key, 'look', 10_000, returnAnswer));
+      const reads = ['cold', 'hot', 'cold'].map((key) => driver.read(key, 'look', 10_000, returnAnswer));
       const begun = tracks ? [] : [TRACKING, BEAT];
       const all = [LOOK('cold'), ...begun, CACHING, LOOK('hot'), LOOK('cold')];
       assert.deepEqual(await requests(peer, all.length), all);
@@ -76,17 +82,17 @@ test('reads of hot keys are announced, and the answers to others say that nothin
       const tickets = (await Promise.all(reads)).map(({ ticket }) => ticket);
       assert.deepEqual(tickets, [UNTRACKED, 7, UNTRACKED]);
       assert.deepEqual(told, [...(tracks ? [] : ['leases of 0']), 'reachable 0']);
-      engine.close();
+      driver.close();
       assert.deepEqual(await peer.unansweredRequest(), OFF);
     });
   }
 });
 
-test('without hot keys a client sends nothing, and after some seconds without them nothing more', async () => {
-  await withEngine(false, async ({ engine, peer, time, leases }) => {
+test('heartbeats start with the first read of a hot key, and stop some seconds after the last one', async () => {
+  await withDriver({ tracks: false }, async ({ driver, peer, time, leases }) => {
     time.advance(60_000);
     for (let round = 0; round < 2; round++) {
-      const read = engine.read('hot', 'look', 10_000, returnAnswer);
+      const read = driver.read('hot', 'look', 10_000, returnAnswer);
       const all = [...(round === 0 ? [TRACKING] : []), BEAT, CACHING, LOOK('hot')];
       assert.deepEqual(await requests(peer, all.length), all);
       peer.write(`${round === 0 ? '+OK\r\n' : ''}:0\r\n+OK\r\n${MISS}`);
@@ -100,25 +106,25 @@ test('without hot keys a client sends nothing, and after some seconds without th
       await eventually(() => leases.splice(0).length === 1, 'the last one was answered');
       time.advance(60_000);
     }
-    const read = engine.read('cold', 'look', 10_000, returnAnswer);
+    const read = driver.read('cold', 'look', 10_000, returnAnswer);
     assert.deepEqual(await peer.request(), LOOK('cold'));
     peer.write(MISS);
     await read;
   });
 });
 
-test('a node of the first release, and one that refuses CLIENT TRACKING, is asked once', async () => {
+test('a node that refuses read leases or CLIENT TRACKING is asked only once', async () => {
   for (const replies of [
     `+OK\r\n-ERR wrong number of arguments\r\n+OK\r\n`,
     '-NOPERM\r\n-ERR no\r\n-ERR no\r\n',
   ]) {
-    await withEngine(false, async ({ engine, peer, told }) => {
-      const first = engine.read('hot', 'look', 10_000, returnAnswer);
+    await withDriver({ tracks: false }, async ({ driver, peer, told }) => {
+      const first = driver.read('hot', 'look', 10_000, returnAnswer);
       assert.deepEqual(await requests(peer, 4), [TRACKING, BEAT, CACHING, LOOK('hot')]);
       peer.write(`${replies}${MISS}`);
       await first;
-      await eventually(() => told.includes('no leases of 0'), 'it was told');
-      const second = engine.read('hot', 'look', 10_000, returnAnswer);
+      await eventually(() => told.includes('no leases of 0'), 'the listener was notified');
+      const second = driver.read('hot', 'look', 10_000, returnAnswer);
       assert.deepEqual(await peer.request(), LOOK('hot'));
       peer.write(MISS);
       assert.equal((await second).ticket, UNTRACKED);
@@ -126,14 +132,14 @@ test('a node of the first release, and one that refuses CLIENT TRACKING, is aske
   }
 });
 
-test('if the announcement is refused, nothing of the node is kept near', async () => {
-  await withEngine(true, async ({ engine, peer, told }) => {
+test('the node becomes untrusted if it refuses CLIENT CACHING', async () => {
+  await withDriver({ tracks: true }, async ({ driver, peer, told }) => {
     assert.deepEqual(await peer.request(), BEAT);
     peer.write(':0\r\n');
-    const read = engine.read('hot', 'look', 10_000, returnAnswer);
+    const read = driver.read('hot', 'look', 10_000, returnAnswer);
     assert.deepEqual(await peer.request(), CACHING);
     peer.write(`-NOPERM no\r\n${MISS}`);
     await read;
-    await eventually(() => told.includes('unsound 0'), 'it was told');
+    await eventually(() => told.includes('unsound 0'), 'the listener was notified');
   });
 });

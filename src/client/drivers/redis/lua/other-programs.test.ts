@@ -1,13 +1,13 @@
 import assert from 'node:assert/strict';
 import { beforeEach, test } from 'node:test';
 import { onEachServer } from '../redis-server.testkit.js';
-import { ScriptsInTime, START_MS } from './scripts-in-time.testkit.js';
+import { ScriptsWithClock, START_MS } from './scripts-with-clock.testkit.js';
 
-/** What a holder does between its grant and its fill. */
+/** The steps that occur between the grant of a load lease and the fill. */
 const steps = ['', 'renew', 'wait', 'read by others'] as const;
 
-/** How a lease is taken, with what in the key before. */
-const grants: Record<string, (at: ScriptsInTime) => Promise<unknown>> = {
+/** The ways to obtain a load lease, each with a different previous content of the key. */
+const grants: Record<string, (at: ScriptsWithClock) => Promise<unknown>> = {
   'of a miss': (at) => at.read('k', 'lease', 'mine'),
   'of a stale value': async (at) => {
     await at.run('put', 'k', 'old', 60_000, 1, 3, 0);
@@ -18,14 +18,17 @@ const grants: Record<string, (at: ScriptsInTime) => Promise<unknown>> = {
     await at.run('put', 'k', 'old', 60_000, 9_000, 3, 0);
     await at.read('k', 'early', 'mine');
   },
-  'of what a stranger set': async (at) => {
+  'of a value from another program': async (at) => {
     await at.call('SET', 'k', 'old');
     await at.read('k', 'early', 'mine');
   },
   'of a writer': (at) => at.run('beginWrite', 'k', 'mine', 5_000, 64),
 };
 
-/** What strangers do to the key, and what GET says then; undefined: their doing changes no value, so the fill counts. */
+/**
+ * The commands that another program sends, and what GET returns afterwards. If `leaves` is undefined, the commands do
+ * not change the value, so the fill must be accepted.
+ */
 const doings: Record<string, { commands: (string | number)[][]; leaves?: string | null }> = {
   DEL: { commands: [['DEL', 'k']], leaves: null },
   UNLINK: { commands: [['UNLINK', 'k']], leaves: null },
@@ -66,13 +69,13 @@ const doings: Record<string, { commands: (string | number)[][]; leaves?: string 
   GET: { commands: [['GET', 'k']] },
 };
 
-onEachServer('strangers', (connect) => {
-  let at: ScriptsInTime;
+onEachServer('commands from other programs', (connect) => {
+  let at: ScriptsWithClock;
   beforeEach(async () => {
-    at = new ScriptsInTime(await connect());
+    at = new ScriptsWithClock(await connect());
   });
 
-  /** The step `place` comes after the stranger, the others before. */
+  /** Runs all steps, and lets the other program act just before the step with the index `place`. */
   async function play(grant: string, doing: string, place: number): Promise<void> {
     await at.call('FLUSHALL');
     await grants[grant]?.(at);
@@ -85,7 +88,7 @@ onEachServer('strangers', (connect) => {
   }
 
   for (const grant of Object.keys(grants)) {
-    test(`between the steps of a load ${grant}`, async () => {
+    test(`the fill ${grant} is refused only if another program has changed the value`, async () => {
       for (const [doing, { leaves }] of Object.entries(doings)) {
         for (const place of steps.keys()) {
           const what = `${doing} before step ${place}`;
@@ -105,7 +108,7 @@ onEachServer('strangers', (connect) => {
     });
   }
 
-  test('readers of a renamed key wait no longer than its lease', async () => {
+  test('readers of a renamed key wait no longer than its load lease lasts', async () => {
     await play('of a miss', 'RENAME away', 0);
     assert.deepEqual(await at.read('moved'), ['wait', 4_900]);
     await at.pass(4_901, 'moved');

@@ -2,12 +2,12 @@ import assert from 'node:assert/strict';
 import { beforeEach, test } from 'node:test';
 import { Block } from '../../../../base/index.js';
 import { tagName } from '../../../tag-names.js';
-import { CurrentHeaders } from './current-headers.js';
 import { SeenTags } from './seen-tags.js';
 import { TAGS_HEAD, writeTagHeader } from './tag-format.js';
+import { TagHeaderCache } from './tag-header-cache.js';
 
 let seen: SeenTags;
-let headers: CurrentHeaders;
+let headers: TagHeaderCache;
 let used: string[];
 let nowMs: number;
 
@@ -18,16 +18,16 @@ beforeEach(() => {
   );
   used = [];
   nowMs = 0;
-  headers = new CurrentHeaders(seen, (tag) => used.push(tag));
+  headers = new TagHeaderCache(seen, (tag) => used.push(tag));
 });
 
 const see = (tag: string, expiries = 0): number =>
-  seen.see(tagName('', tag), { generation: 'g', changedMs: 0, expiries, expiredMs: [] }, undefined, true);
+  seen.seeTracked(tagName('', tag), { generation: 'g', changedMs: 0, expiries, expiredMs: [] });
 
 const lineOf = (tags: readonly string[], expiries = 0): string =>
   `${TAGS_HEAD}${writeTagHeader(tags.map((tag) => ({ tag: tagName('', tag), generation: 'g', expiries })))}\n`;
 
-/** Whether the line is known to be current, when it stands in the middle of other bytes. */
+/** Returns true if the line is recognized as current when it is surrounded by other bytes. */
 function isCurrent(line: string): boolean {
   const at = 3;
   const text = `abc${line}\0nh1 v 0 0\n"v"`;
@@ -51,7 +51,7 @@ test('a line is current while all its tags are known to be unchanged', () => {
   assert.deepEqual([isCurrent(lineOf(['b'])), isCurrent(lineOf(['b'], 1))], [false, true]);
 });
 
-test('lines are told apart wherever they differ, and however long they are', () => {
+test('lines of any length are distinguished, wherever they differ', () => {
   for (let length = 1; length < 40; length++) {
     const tag = 'x'.repeat(length);
     see(tag);
@@ -61,7 +61,7 @@ test('lines are told apart wherever they differ, and however long they are', () 
   }
 });
 
-test('it goes on when its memory is full, and without room for a line', () => {
+test('lines are still recognized when the buffer is full, or when a line is larger than the buffer', () => {
   const tags = Array.from({ length: 5_000 }, (_, i) => `${i}`.padStart(500, '-'));
   for (let times = 0; times < 2; times++)
     for (const tag of tags) {
@@ -73,7 +73,7 @@ test('it goes on when its memory is full, and without room for a line', () => {
   assert.equal(isCurrent(large), true);
 });
 
-test('other text is no such line', () => {
+test('other strings are not mistaken for a tag header', () => {
   see('a');
   for (const text of [
     '',
@@ -86,7 +86,7 @@ test('other text is no such line', () => {
     const block = Block.of(text);
     assert.equal(headers.endOf(block, 0, text.length, 0), 0, text);
   }
-  // It would throw if it read on.
+  // Reading any further would throw, because the end lies outside the block.
   assert.equal(headers.endOf(Block.of('x'.repeat(80)), 0, 1_000, 0), 0, 'its first word is enough');
 });
 

@@ -1,27 +1,27 @@
 /**
- * A limited set of keys with a timer each. When the time is over, or there are too many keys, `due` is called and the
- * key removed. The timers do not keep the process alive.
+ * A bounded set of keys, each with its own timer. When a timer expires, the key is removed and `onDue` is called. If
+ * the set is full, the oldest key becomes due early. The timers do not keep the process alive.
  */
-import { TimerWheel, WheelEntry } from '../../base/index.js';
-import type { Timer, TimeSource } from '../time.js';
+import { TimerWheel, WheelEntry } from '../../../base/index.js';
+import type { Timer, TimeSource } from '../../time.js';
 
 const TICK_MS = 10;
 const WHEEL = { tickMs: TICK_MS, slots: 512 };
-/** Each takes some 200 bytes. Beyond this the oldest key is due early. */
+/** Each key takes about 200 bytes. */
 const MAX_KEYS = 65_536;
 
 type TimedKey = WheelEntry<string>;
 
 export class KeyTimers {
   readonly #time: TimeSource;
-  readonly #due: (key: string) => void;
+  readonly #onDue: (key: string) => void;
   readonly #keys = new Map<string, TimedKey>();
   readonly #wheel: TimerWheel<TimedKey>;
   #timer: Timer | undefined;
 
-  constructor(time: TimeSource, due: (key: string) => void) {
+  constructor(time: TimeSource, onDue: (key: string) => void) {
     this.#time = time;
-    this.#due = due;
+    this.#onDue = onDue;
     this.#wheel = new TimerWheel(WHEEL, time.now());
   }
 
@@ -41,7 +41,7 @@ export class KeyTimers {
       this.#keys.set(key, item);
     }
     this.#wheel.remove(item);
-    // The wheel may not have turned for a long time.
+    // An empty wheel is not advanced, so its idea of the current time may be far behind.
     if (this.#wheel.size === 0) this.#wheel.advance(this.#time.now(), this.#fire);
     this.#wheel.add(item, this.#time.now() + ms);
     this.#timer ??= this.#time.later(this.#tick, TICK_MS, false);
@@ -77,6 +77,6 @@ export class KeyTimers {
   readonly #fire = (item: TimedKey): void => {
     this.#wheel.remove(item);
     this.#keys.delete(item.value);
-    this.#due(item.value);
+    this.#onDue(item.value);
   };
 }

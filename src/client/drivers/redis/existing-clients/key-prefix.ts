@@ -1,10 +1,11 @@
 /**
- * Keys of a client with a `keyPrefix`. The cache sees only keys with the prefix, and without it. No library adds it to
- * all commands: ioredis leaves out SCAN, and node-redis whatever goes over `sendCommand`. So it is added here:
+ * Applies the `keyPrefix` of an application's client. The cache sees only the keys that have this prefix, and sees them
+ * with the prefix removed. No library applies the prefix to all commands: ioredis skips SCAN, and node-redis skips
+ * everything that goes through `sendCommand`. So it is applied here:
  *
- *   GET             to the key
- *   EVAL, EVALSHA   to the keys
- *   SCAN            to the pattern; it is removed from the keys of the reply
+ *   GET             The prefix is prepended to the key.
+ *   EVAL, EVALSHA   The prefix is prepended to each key.
+ *   SCAN            The prefix is prepended to the pattern, and removed from the keys in the reply.
  */
 import { InvariantError } from '../../../../base/index.js';
 import type { Argument } from '../../../connection/command-encoder.js';
@@ -18,10 +19,10 @@ const keyless: ReadonlySet<unknown> = new Set([
   'SCRIPT',
   'TIME',
 ]);
-/** EVAL text 2 key key argument ... */
+/** The index of the first key in `EVAL script numkeys key ...`. */
 const SCRIPT_KEYS = 3;
 
-/** The key that decides the node of a command in a cluster, if it has one. */
+/** Returns the key that determines which cluster node receives a command, if the command has a key. */
 export function routingKey(args: readonly Argument[]): string | Uint8Array | undefined {
   const isScript = args[0] === 'EVALSHA' || args[0] === 'EVAL';
   const isKeyless = isScript ? Number(args[2]) === 0 : args[0] !== 'GET';
@@ -47,7 +48,7 @@ export class ClientKeys {
     if (command === 'GET') return [command, this.joined(args[1])];
     if (keyless.has(command)) return args;
     if (command !== 'EVAL' && command !== 'EVALSHA')
-      throw new InvariantError(`ClientKeys: which arguments of ${String(command)} are keys is not known`);
+      throw new InvariantError(`ClientKeys does not know which arguments of ${String(command)} are keys.`);
     const end = SCRIPT_KEYS + Number(args[2]);
     return args.map((arg, place) => (place >= SCRIPT_KEYS && place < end ? this.joined(arg) : arg));
   }

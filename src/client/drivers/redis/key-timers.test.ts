@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { ManualTime } from '../connection/fake-server.testkit.js';
+import { ManualTime } from '../../connection/fake-server.testkit.js';
 import { KeyTimers } from './key-timers.js';
 
 function staged(): { time: ManualTime; due: string[]; timers: KeyTimers } {
@@ -9,7 +9,7 @@ function staged(): { time: ManualTime; due: string[]; timers: KeyTimers } {
   return { time, due, timers: new KeyTimers(time, (key) => due.push(key)) };
 }
 
-test('each key is due at its time, not before, and once', () => {
+test('each key becomes due exactly once, and not before its time', () => {
   const { time, due, timers } = staged();
   timers.set('late', 20_000);
   timers.set('soon', 100);
@@ -25,7 +25,7 @@ test('each key is due at its time, not before, and once', () => {
   assert.equal(due.length, 3);
 });
 
-test('a new time replaces the former one, even if it is earlier', () => {
+test('setting a key again replaces its time, even with an earlier one', () => {
   const { time, due, timers } = staged();
   timers.set('a', 100);
   timers.set('b', 5_000);
@@ -37,7 +37,7 @@ test('a new time replaces the former one, even if it is earlier', () => {
   assert.deepEqual(due, ['b', 'a']);
 });
 
-test('a removed key is never due, and times are right after a long idle time', () => {
+test('a removed key never becomes due, and timers are accurate after a long idle period', () => {
   const { time, due, timers } = staged();
   timers.set('a', 100);
   assert.equal(timers.take('a'), true);
@@ -57,7 +57,7 @@ test('a removed key is never due, and times are right after a long idle time', (
   assert.deepEqual(due, ['d']);
 });
 
-test('if there are too many keys, the oldest is due at once', () => {
+test('if there are too many keys, the oldest one becomes due immediately', () => {
   const { due, timers } = staged();
   for (let i = 0; i <= 65_536; i++) timers.set(`k${i}`, 1_000);
   assert.deepEqual(due, ['k0']);
@@ -66,7 +66,7 @@ test('if there are too many keys, the oldest is due at once', () => {
   assert.equal(timers.size, 65_536, 'one that is there needs no room');
 });
 
-test('the callback for a due key may set and remove others', () => {
+test('the callback for a due key may set and remove other keys', () => {
   const time = new ManualTime();
   const due: string[] = [];
   const timers = new KeyTimers(time, (key) => {

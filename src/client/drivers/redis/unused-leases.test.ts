@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { RecentFills } from './recent-fills.js';
+import { RecentFills } from './unused-leases.js';
 
-test('fills are remembered for the length of a lease, and taken once', () => {
+test('fills are remembered for the duration of a load lease, and are returned only once', () => {
   const fills = new RecentFills(100);
   fills.add('a', 'token a', 0);
   fills.add('b', 'token b', 60);
