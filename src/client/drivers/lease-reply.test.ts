@@ -5,7 +5,8 @@ import { Block } from '../../base/index.js';
 import { READY, type Reply, ReplyReader } from '../../resp/index.js';
 import { ClientError } from '../errors.js';
 import { jsonSerializer, type Serializer } from '../values/serializer.js';
-import { type Answer, type EngineListener, returnAnswer } from './engine.js';
+import type { Answer } from './answer.js';
+import { type EngineListener, returnAnswer } from './engine.js';
 import { LeaseReplyPool } from './lease-reply.js';
 
 const NODE = 3;

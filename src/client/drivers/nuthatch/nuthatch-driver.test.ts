@@ -2,7 +2,8 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { eventually, type FakePeer, FakeServer, ManualTime } from '../../connection/fake-server.testkit.js';
 import { jsonSerializer } from '../../values/serializer.js';
-import { type Answer, type ReadMode, returnAnswer } from '../engine.js';
+import type { Answer } from '../answer.js';
+import { type ReadMode, returnAnswer } from '../engine.js';
 import { notingHost } from '../engine-host.testkit.js';
 import { NuthatchDriver } from './nuthatch-driver.js';
 

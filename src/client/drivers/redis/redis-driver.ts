@@ -13,10 +13,10 @@ import { utf8Text } from '../../connection/string-decoders.js';
 import { ClientError, ReplyFailure } from '../../errors.js';
 import type { InvalidationKind } from '../../invalidate/retry-queue.pure.js';
 import { tagOffset } from '../../tag-names.js';
+import type { Answer } from '../answer.js';
 import { withTicket } from '../answer.js';
 import { callDeadline, deleteByPrefix } from '../delete-by-prefix.js';
 import type {
-  Answer,
   CounterOptions,
   Engine,
   EngineListener,

@@ -184,7 +184,7 @@ test('a server that fails to report a write by this client is untrusted until th
     peer.write(':1\r\n:1\r\n');
     await renewed;
     assert.equal(told[0], 'unsound 0');
-    assert.match(told[1], /does not report changes by other clients \(a change made over this connection/);
+    assert.match(told[1], /does not report changes by other clients: a change made over this connection/);
     time.advance(250);
     await peer.request();
     peer.write('%0\r\n');

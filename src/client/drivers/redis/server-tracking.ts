@@ -78,7 +78,7 @@ export class ServerTracking {
     const { tracks, node, address, onRefused } = this.#options;
     this.#isGranted = false;
     if (tracks) this.#listener.onUntrusted(node);
-    const message = `The server at ${address} does not report changes by other clients (${why}), so the near cache stays empty. Allow this user to call CLIENT TRACKING, use a server that supports it, or remove the near option.`;
+    const message = `The server at ${address} does not report changes by other clients: ${why.replace(/\.$/, '')}. The near cache stays empty. Allow this user to call CLIENT TRACKING, use a server that supports it, or remove the near option.`;
     onRefused(new ClientError('UNSUPPORTED_SERVER', message, { cause }));
   }
 

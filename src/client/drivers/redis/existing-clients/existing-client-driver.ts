@@ -20,7 +20,7 @@ const POLL_MS = 20;
 export function createExistingClientDriver(
   client: ExistingClient,
   options: EngineOptions,
-  host: EngineListener,
+  listener: EngineListener,
   time: TimeSource = hostTime,
 ): Engine {
   const adapter = adapterFor(client);
@@ -30,8 +30,8 @@ export function createExistingClientDriver(
     ]);
   }
   return hasOwnCircuits(adapter)
-    ? new ClusterClientDriver(adapter, options, host, time, engineOver)
-    : engineOver(new ClientCaller(adapter, time), options, host, time);
+    ? new ClusterClientDriver(adapter, options, listener, time, engineOver)
+    : engineOver(new ClientCaller(adapter, time), options, listener, time);
 }
 
 /** Returns true if the driver for this client has its own circuit breakers, so it need not be wrapped in one. */
@@ -43,19 +43,19 @@ export function hasOwnCircuits(adapter: ClientAdapter): boolean {
 export function engineOver(
   caller: ClientCaller,
   options: EngineOptions,
-  host: EngineListener,
+  listener: EngineListener,
   time: TimeSource,
   guardTag?: GuardTag,
 ): RedisDriver {
   const random = createRandom();
-  const engine = new RedisDriver(
+  const driver = new RedisDriver(
     {
       caller,
       readsDirectly: caller.isOfOneServer,
       time,
       guardTag,
       keyPrefix: caller.keyPrefix,
-      waits: (woken, { look }) => new PolledWaits(time, random, woken, look),
+      waits: (onWake, { look }) => new PolledWaits(time, random, onWake, look),
       description: `redis over ${caller.library}`,
       ready: async () => {
         await becomesReady(caller, time);
@@ -70,28 +70,28 @@ export function engineOver(
       close: () => caller.close(),
     },
     options,
-    host,
+    listener,
   );
   caller.listen((problem) => {
-    host.onReachability(problem, options.node ?? 0);
-    if (problem === undefined) engine.connected();
-    else engine.disconnected();
+    listener.onReachability(problem, options.node ?? 0);
+    if (problem === undefined) driver.connected();
+    else driver.disconnected();
   });
-  return engine;
+  return driver;
 }
 
 function becomesReady(caller: ClientCaller, time: TimeSource): Promise<void> {
   const stopwatch = new ResponsiveStopwatch(time);
   return new Promise<void>((resolve, reject) => {
-    const look = (): void => {
+    const poll = (): void => {
       if (caller.end !== undefined) reject(caller.end);
       else if (caller.isReady) resolve();
-      else if (stopwatch.elapsedMs < READY_MS) time.later(look, POLL_MS, true);
+      else if (stopwatch.elapsedMs < READY_MS) time.later(poll, POLL_MS, true);
       else {
         const message = `The ${caller.library} client did not connect within ${READY_MS} ms. Connect it before you use the cache.`;
         reject(new ClientError('CONNECT_FAILED', message));
       }
     };
-    look();
+    poll();
   }).finally(() => stopwatch.stop());
 }
