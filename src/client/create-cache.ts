@@ -27,9 +27,6 @@ import { type CacheServer, overNodes, overServer } from './storage/server-storag
 import type { Storage } from './storage/storage.js';
 import { hostTime, localTime } from './time.js';
 
-/** @deprecated The earlier name of `CacheServer`. */
-export type CacheNode = CacheServer;
-
 /** The storage, which is one of `url`, `nodes`, `sentinel`, `redis` and `memory`, and the behavior of a cache. */
 export interface CacheOptions extends CacheBehavior {
   /** redis://user:password@host:port/database, rediss:// for TLS, `host:port`, or redis+unix:///run/redis.sock. */

@@ -39,10 +39,10 @@ test('a connection does not give up on a healthy server because the thread was b
 test('the first calls still wait for the connection after the thread was blocked', async () => {
   const time = new ManualTime();
   const startup = new StartupWait(time);
-  const early = startup.wait(200, async () => {});
+  const early = startup.run(200, async () => {});
   block(time);
-  const late = startup.wait(200, async () => {});
-  assert.equal(startup.isOn, true);
+  const late = startup.run(200, async () => {});
+  assert.equal(startup.isWaiting, true);
   time.advance(200);
   await Promise.all([early, late]);
 });

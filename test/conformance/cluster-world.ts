@@ -5,6 +5,7 @@ import { startTestCluster, type TestCluster } from '#layers/testing';
 import { Connection } from '#src/client/connection/connection.js';
 import { utf8Text } from '#src/client/connection/string-decoders.js';
 import { ClusterRouter } from '#src/client/routing/cluster/cluster-router.js';
+import { nuthatchCluster } from '#src/client/routing/cluster/nuthatch-cluster.js';
 import { hostTime } from '#src/client/time.js';
 import { DEADLINE_MS, type EngineWorld } from './world.js';
 
@@ -27,7 +28,14 @@ export async function startClusterWorld(): Promise<EngineWorld> {
   return {
     connect: (options, host) =>
       new ClusterRouter(
-        { ...options, seeds, reads: 'primary', time: hostTime, random: new Random(seed++) },
+        {
+          ...options,
+          kind: nuthatchCluster,
+          seeds,
+          reads: 'primary',
+          time: hostTime,
+          random: new Random(seed++),
+        },
         host,
       ),
     async pass(ms) {

@@ -1,27 +1,51 @@
 /** Runs the conformance suite on the memory driver, with one or several nodes and a clock that the test advances. */
-import { CacheMemory } from '#layers/client';
+import { CacheMemory, MemoryEngine, RoutedEngine, type RoutedEngineOptions } from '#layers/client';
+import { toHost, toInternalEngine } from '#src/client/deprecated/engine-adapters.js';
 import type { Engine, EngineListener, EngineOptions } from '#src/client/drivers/engine.js';
 import { MemoryDriver } from '#src/client/drivers/memory/memory-driver.js';
-import { RingRouter } from '#src/client/routing/ring/ring-router.js';
+import { fixedSource } from '#src/client/routing/engine-source.js';
+import { RingRouter, type RingRouterOptions } from '#src/client/routing/ring/ring-router.js';
 import type { TimeSource } from '#src/client/time.js';
 import { Seeded } from '../harness/seeded.js';
 import type { EngineWorld } from './world.js';
 
 const MAX_BYTES = 64 * 2 ** 20;
 
-/** With several ids, the engine routes keys among several nodes, each of which has its own memory. */
+/** With several ids, the engine is a ring over one memory for each id. */
 export function memoryWorld(...ids: readonly string[]): () => Promise<EngineWorld> {
+  return worldOf(ids, (memories, time, options, listener) => {
+    const createDriver = (id: string, node: number, inner: EngineListener): Engine =>
+      new MemoryDriver(memories.get(id) as CacheMemory, { ...options, node }, inner);
+    if (ids.length === 1) return createDriver(ids[0], 0, listener);
+    const connect: RingRouterOptions['connect'] = (...args) => fixedSource(createDriver(...args));
+    return new RingRouter({ nodes: ids.map((id) => ({ id })), connect, time, random }, listener);
+  });
+}
+
+/** The same ring, built from the deprecated exports. Each call and each report passes their adapters in both directions. */
+export function deprecatedMemoryWorld(...ids: readonly string[]): () => Promise<EngineWorld> {
+  return worldOf(ids, (memories, time, options, listener) => {
+    const make: RoutedEngineOptions['make'] = (id, node, host) =>
+      new MemoryEngine(memories.get(id) as CacheMemory, { ...options, node }, host);
+    return toInternalEngine(
+      new RoutedEngine({ nodes: ids.map((id) => ({ id })), make, time, random }, toHost(listener)),
+    );
+  });
+}
+
+type CreateEngine = (
+  memories: ReadonlyMap<string, CacheMemory>,
+  time: TimeSource,
+  options: EngineOptions,
+  listener: EngineListener,
+) => Engine;
+
+function worldOf(ids: readonly string[], createEngine: CreateEngine): () => Promise<EngineWorld> {
   return async () => {
     const { time, pass } = movableTime();
     const memories = new Map(ids.map((id) => [id, new CacheMemory({ maxBytes: MAX_BYTES, time })]));
-    const connect = (options: EngineOptions, host: EngineListener): Engine => {
-      const make = (id: string, node: number, inner: EngineListener): Engine =>
-        new MemoryDriver(memories.get(id) as CacheMemory, { ...options, node }, inner);
-      if (ids.length === 1) return make(ids[0], 0, host);
-      return new RingRouter({ nodes: ids.map((id) => ({ id })), make, time, random }, host);
-    };
     return {
-      connect,
+      connect: (options, listener) => createEngine(memories, time, options, listener),
       pass,
       async stop() {
         for (const memory of memories.values()) memory.store.verify();

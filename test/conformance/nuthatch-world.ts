@@ -4,7 +4,8 @@ import { startNode } from '#layers/server';
 import { Connection } from '#src/client/connection/connection.js';
 import { utf8Text } from '#src/client/connection/string-decoders.js';
 import type { DriverServer } from '#src/client/drivers/driver-connection.js';
-import { DetectEngine } from '#src/client/routing/detect-engine.js';
+import { ForwardingEngine } from '#src/client/routing/engine-source.js';
+import { ServerProbe } from '#src/client/routing/server-probe.js';
 import { TcpProxy } from '../harness/tcp-proxy.js';
 import { DEADLINE_MS, type EngineWorld } from './world.js';
 
@@ -25,11 +26,13 @@ export async function startNuthatchWorld(): Promise<EngineWorld> {
   await other.ready();
   return {
     connect: (options, host) =>
-      new DetectEngine(server, options, host, {
-        redis: (_server, _options, _host, found) => {
-          throw new Error(`a node was taken for ${found.kind} ${found.version}`);
-        },
-      }),
+      new ForwardingEngine(
+        new ServerProbe(server, options, host, {
+          createRedisDriver: (_server, _options, _host, found) => {
+            throw new Error(`a node was taken for ${found.kind} ${found.version}`);
+          },
+        }),
+      ),
     async pass(ms) {
       passedMs += ms;
     },

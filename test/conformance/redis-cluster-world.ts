@@ -1,26 +1,38 @@
 /** Runs the conformance suite on a real cluster of Redis or Valkey servers. */
 import { Random, textSlot } from '#layers/base';
+import { ClusterEngine, redisCluster as deprecatedRedisCluster } from '#layers/client';
+import { toHost, toInternalEngine } from '#src/client/deprecated/engine-adapters.js';
 import { ClusterRouter } from '#src/client/routing/cluster/cluster-router.js';
 import { redisCluster } from '#src/client/routing/cluster/redis/redis-cluster.js';
 import { hostTime } from '#src/client/time.js';
 import { RedisCluster } from '../harness/redis-cluster.js';
 import { DEADLINE_MS, type EngineWorld } from './world.js';
 
-/** A real server's clock cannot be advanced, so `pass` really waits. */
-export async function startRedisClusterWorld(program: string): Promise<EngineWorld> {
+/**
+ * The clock of a real cluster cannot be advanced, so the tests wait. With `api` set to 'deprecated', the engine is built
+ * from the deprecated exports.
+ */
+export async function startRedisClusterWorld(
+  program: string,
+  api: 'internal' | 'deprecated' = 'internal',
+): Promise<EngineWorld> {
   const cluster = await RedisCluster.start(program);
   const seeds = cluster.ports.map((port) => ({ port, connectDeadlineMs: DEADLINE_MS, maxRetryMs: 50 }));
   let seed = 1;
   return {
-    connect: (options, host) =>
-      new ClusterRouter(
-        {
-          ...options,
-          ...{ seeds, reads: 'primary', time: hostTime, random: new Random(seed++) },
-          kind: redisCluster('redis', 'primary'),
-        },
-        host,
-      ),
+    connect(engineOptions, listener) {
+      const options = {
+        ...engineOptions,
+        seeds,
+        reads: 'primary' as const,
+        time: hostTime,
+        random: new Random(seed++),
+      };
+      if (api === 'internal')
+        return new ClusterRouter({ ...options, kind: redisCluster('redis', 'primary') }, listener);
+      const kind = deprecatedRedisCluster('redis', 'primary');
+      return toInternalEngine(new ClusterEngine({ ...options, kind }, toHost(listener)));
+    },
     pass: (ms) => new Promise((resolve) => setTimeout(resolve, ms)),
     async plain(...words) {
       const isForAll = words[0].startsWith('FLUSH');

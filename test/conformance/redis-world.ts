@@ -2,9 +2,9 @@
 import { Connection } from '#src/client/connection/connection.js';
 import { utf8Text } from '#src/client/connection/string-decoders.js';
 import type { Engine, EngineListener, EngineOptions } from '#src/client/drivers/engine.js';
-import { createRedisDriver } from '#src/client/drivers/redis/connect-redis.js';
 import { createExistingClientDriver } from '#src/client/drivers/redis/existing-clients/existing-client-driver.js';
-import { DetectEngine } from '#src/client/routing/detect-engine.js';
+import { ForwardingEngine } from '#src/client/routing/engine-source.js';
+import { ServerProbe } from '#src/client/routing/server-probe.js';
 import { startRedis } from '../harness/servers.js';
 import { TcpProxy } from '../harness/tcp-proxy.js';
 import {
@@ -28,9 +28,9 @@ export interface Way {
 export function ownConnections(): Way {
   return {
     connect: (port, options, host) =>
-      new DetectEngine({ port, connectDeadlineMs: DEADLINE_MS, maxRetryMs: RETRY_MS }, options, host, {
-        redis: createRedisDriver,
-      }),
+      new ForwardingEngine(
+        new ServerProbe({ port, connectDeadlineMs: DEADLINE_MS, maxRetryMs: RETRY_MS }, options, host),
+      ),
   };
 }
 

@@ -12,8 +12,8 @@ import { type Reply, ReplyVerbatim } from '#layers/resp';
 import { Connection } from '#src/client/connection/connection.js';
 import { SentinelGroup } from '#src/client/connection/sentinel-group.js';
 import { utf8Text } from '#src/client/connection/string-decoders.js';
-import { createRedisDriver } from '#src/client/drivers/redis/connect-redis.js';
-import { DetectEngine } from '#src/client/routing/detect-engine.js';
+import { ForwardingEngine } from '#src/client/routing/engine-source.js';
+import { ServerProbe } from '#src/client/routing/server-probe.js';
 import { eventually } from '../harness/eventually.js';
 import { start, startRedis, type TestServer } from '../harness/servers.js';
 import { TcpProxy } from '../harness/tcp-proxy.js';
@@ -145,7 +145,7 @@ export async function startSentinelWorld(program: string): Promise<EngineWorld> 
     connect(options, host) {
       const endpoint = new SentinelGroup(GROUP, sentinels);
       const server = { endpoint, connectDeadlineMs: DEADLINE_MS, maxRetryMs: RETRY_MS };
-      return new DetectEngine(server, options, host, { redis: createRedisDriver });
+      return new ForwardingEngine(new ServerProbe(server, options, host));
     },
     pass: (ms) => sleep(ms),
     plain: (...words) => admin.call(words, { decode: utf8Text }),

@@ -23,7 +23,9 @@ import { after, before, test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { missingRelease, RELEASES } from '../harness/releases.js';
 
-const ENTRIES = ['client/index', 'lru/index', 'metrics/index', 'node/server', 'testing/index'];
+const ENTRIES = ['client/index', 'lru/index', 'metrics/index', 'server/server', 'testing/index'];
+/** Where the released versions have an entry whose directory has been renamed since. */
+const RELEASED_PATHS: Readonly<Record<string, string>> = { 'server/server': 'node/server' };
 /** The types whose values applications create. The library creates the others, so those may gain required members. */
 const INPUT_TYPES = /(Options|Behavior|Client|Serializer|Source)$/;
 
@@ -69,7 +71,7 @@ declare function isAssignable<_ extends To, To>(): void;
 before(() => {
   symlinkSync(join(checkout, 'node_modules'), join(folder, 'node_modules'));
   writeFileSync(join(folder, 'package.json'), '{ "type": "module" }');
-  declare(join(checkout, 'src'), 'current');
+  assert.deepEqual(declare(join(checkout, 'src'), 'current', ENTRIES), ENTRIES);
 });
 after(() => rmSync(folder, { recursive: true, force: true }));
 
@@ -81,7 +83,8 @@ for (const commit of RELEASES) {
     mkdirSync(sources);
     const archive = execFileSync('git', ['archive', commit, 'src'], { cwd: checkout, maxBuffer: 2 ** 28 });
     execFileSync('tar', ['-x', '-C', sources], { input: archive });
-    const entries = declare(join(sources, 'src'), commit);
+    const declared = declare(join(sources, 'src'), commit, ENTRIES.map(releasedPath));
+    const entries = ENTRIES.filter((entry) => declared.includes(releasedPath(entry)));
     const checks = entries.flatMap((entry, index) => checksOf(commit, entry, index));
     assert.ok(checks.length > 100, 'the exports were found');
     const lines = [...PRELUDE.split('\n'), ...checks];
@@ -90,6 +93,10 @@ for (const commit of RELEASES) {
     const withLines = output.replaceAll(/^\w+\.ts\((\d+),\d+\):/gm, (_, line) => `${lines[line - 1]}\n `);
     assert.ok(output === '', withLines);
   });
+}
+
+function releasedPath(entry: string): string {
+  return RELEASED_PATHS[entry] ?? entry;
 }
 
 /** Returns the errors. */
@@ -113,9 +120,9 @@ function compile(...args: string[]): string {
 }
 
 /** Writes the declarations of the public modules to the directory `name`, and returns the modules that exist. */
-function declare(sources: string, name: string): string[] {
+function declare(sources: string, name: string, wanted: readonly string[]): string[] {
   const existing = new Set(readdirSync(sources, { recursive: true, encoding: 'utf8' }));
-  const entries = ENTRIES.filter((entry) => existing.has(`${entry}.ts`));
+  const entries = wanted.filter((entry) => existing.has(`${entry}.ts`));
   const files = entries.map((entry) => join(sources, `${entry}.ts`));
   const emit = ['--declaration', '--emitDeclarationOnly', '--noCheck', '--removeComments'];
   assert.equal(compile(...emit, '--rootDir', sources, '--outDir', name, ...files), '');
@@ -134,10 +141,10 @@ function declare(sources: string, name: string): string[] {
 function checksOf(commit: string, entry: string, index: number): string[] {
   const [old, current] = [`Old${index}`, `New${index}`];
   const checks = [
-    `import type * as ${old} from './${commit}/${entry}.js';`,
+    `import type * as ${old} from './${commit}/${releasedPath(entry)}.js';`,
     `import type * as ${current} from './current/${entry}.js';`,
   ];
-  for (const { name, kind, parameters } of exportsOf(join(folder, commit), entry)) {
+  for (const { name, kind, parameters } of exportsOf(join(folder, commit), releasedPath(entry))) {
     if (kind !== 'interface' && kind !== 'type') {
       const [before, now] = [old, current].map((module) => `typeof ${module}.${name}`);
       checks.push(

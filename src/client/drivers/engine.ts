@@ -282,7 +282,7 @@ export interface Engine {
   /** Deletes a key, and voids any load lease on it. Resolves to true if there was an entry. */
   remove(key: string, deadlineMs: number): Promise<boolean>;
   /** Makes the entry stale. Resolves to whether there was one. */
-  markStale?(key: string, deadlineMs: number): Promise<boolean>;
+  markStale(key: string, deadlineMs: number): Promise<boolean>;
   /**
    * @deprecated The earlier name of `markStale`. All engines need it, and the cache calls it: subclasses that were
    * written for the first release override only this method.
@@ -303,13 +303,13 @@ export interface Engine {
    * Deletes or expires all values that have a tag. Loads with that tag that are in flight will have their fills
    * refused. With several nodes, the call rejects if any of them fails. Not every server supports tags.
    */
-  invalidateTag?(tag: string, kind: InvalidationKind, deadlineMs: number): Promise<void>;
+  invalidateTag(tag: string, kind: InvalidationKind, deadlineMs: number): Promise<void>;
 
   /**
    * Adds `by` to the integer in a key, and resolves to the sum. A missing or stale key counts as 0. `ttlMs` applies
    * only if the key has no TTL yet. If the value is not an integer, the call rejects with the server's error reply.
    */
-  increment?(
+  increment(
     key: string,
     by: number,
     ttlMs: number,

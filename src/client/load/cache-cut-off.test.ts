@@ -1,4 +1,5 @@
 /** What a cache makes of a primary that is cut off: it grants leases, says that it is cut off, and stores nothing. */
+
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Random } from '../../base/index.js';
@@ -9,6 +10,7 @@ import { type CacheBehavior, resolveBehavior, throwProblems } from '../options.j
 import { ClusterRouter } from '../routing/cluster/cluster-router.js';
 import { timePasses } from '../routing/cluster/cluster-stage.testkit.js';
 import { array, FakeCluster, type FakeNode } from '../routing/cluster/fake-cluster.testkit.js';
+import { nuthatchCluster } from '../routing/cluster/nuthatch-cluster.js';
 import { KEPT_MS } from './unstored-values.pure.js';
 
 const CUT_OFF = '-CUTOFF this node may not write at present\r\n';
@@ -42,7 +44,7 @@ async function withCutOff(
   const resolved = resolveBehavior({ deadline: '10s', ...behavior }, problems);
   throwProblems(problems);
   const seeds = [{ port: node.port, time, random: new Random(1) }];
-  const ofCluster = { seeds, reads: 'primary' as const, time, random: new Random(1) };
+  const ofCluster = { kind: nuthatchCluster, seeds, reads: 'primary' as const, time, random: new Random(1) };
   const cache = new Cache(
     new CacheCore(
       resolved,

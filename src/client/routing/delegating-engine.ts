@@ -2,47 +2,56 @@ import type { CounterOptions, Engine, Payload, ReadHandler, ReadMode } from '../
 import { increment, invalidateTag, markStale } from '../drivers/engine.js';
 import type { InvalidationKind } from '../invalidate/retry-queue.pure.js';
 
-/** `own`: the engine's own form of a token, if it differs. */
-export type EngineCall<T> = (engine: Engine, deadlineMs: number, own?: string) => Promise<T>;
+/**
+ * One call of an `Engine` method, which can be made on whichever engine a router picks. A router that wraps the tokens
+ * of load leases passes the unwrapped token as `driverToken`.
+ */
+export type EngineCall<T> = (engine: Engine, deadlineMs: number, driverToken?: string) => Promise<T>;
 
-/** Passes calls to other engines, as `pass` decides. Subclasses pass reads, the hot path, themselves. */
+/**
+ * The base class of engines that pass their calls on to other engines. It funnels all methods into `delegate`, so that a
+ * subclass writes its routing once. Subclasses implement `read` themselves, because it must not allocate a closure.
+ */
 export abstract class DelegatingEngine implements Engine {
   abstract readonly description: string;
   abstract nodeOf(key: string): number;
   abstract homeOf(key: string): number;
   abstract ready(): Promise<void>;
-  abstract read<R>(key: string, mode: ReadMode, deadlineMs: number, reading: ReadHandler<R>): Promise<R>;
+  abstract read<R>(key: string, mode: ReadMode, deadlineMs: number, handler: ReadHandler<R>): Promise<R>;
   abstract close(): void;
-  /** `token`: of the lease that the call is about. */
-  protected abstract pass<T>(key: string, ms: number, call: EngineCall<T>, token?: string): Promise<T>;
+  /** Makes `call` on the engine that is responsible for `key`. `token` is set if the call concerns a load lease. */
+  protected abstract delegate<T>(
+    key: string,
+    deadlineMs: number,
+    call: EngineCall<T>,
+    token?: string,
+  ): Promise<T>;
 
   fill(key: string, token: string, payload: Payload, deadlineMs: number): Promise<boolean> {
-    return this.pass(key, deadlineMs, (engine, ms, own = token) => engine.fill(key, own, payload, ms), token);
+    const call: EngineCall<boolean> = (engine, ms, lease = token) => engine.fill(key, lease, payload, ms);
+    return this.delegate(key, deadlineMs, call, token);
   }
 
   fail(key: string, token: string, error: string, errorMs: number, deadlineMs: number): Promise<boolean> {
-    return this.pass(
-      key,
-      deadlineMs,
-      (engine, ms, own = token) => engine.fail(key, own, error, errorMs, ms),
-      token,
-    );
+    const call: EngineCall<boolean> = (engine, ms, lease = token) =>
+      engine.fail(key, lease, error, errorMs, ms);
+    return this.delegate(key, deadlineMs, call, token);
   }
 
   renew(key: string, token: string, deadlineMs: number): Promise<boolean> {
-    return this.pass(key, deadlineMs, (engine, ms, own = token) => engine.renew(key, own, ms), token);
+    return this.delegate(key, deadlineMs, (engine, ms, lease = token) => engine.renew(key, lease, ms), token);
   }
 
   put(key: string, payload: Payload, deadlineMs: number): Promise<void> {
-    return this.pass(key, deadlineMs, (engine, ms) => engine.put(key, payload, ms));
+    return this.delegate(key, deadlineMs, (engine, ms) => engine.put(key, payload, ms));
   }
 
   remove(key: string, deadlineMs: number): Promise<boolean> {
-    return this.pass(key, deadlineMs, (engine, ms) => engine.remove(key, ms));
+    return this.delegate(key, deadlineMs, (engine, ms) => engine.remove(key, ms));
   }
 
   markStale(key: string, deadlineMs: number): Promise<boolean> {
-    return this.pass(key, deadlineMs, (engine, ms) => markStale(engine, key, ms));
+    return this.delegate(key, deadlineMs, (engine, ms) => markStale(engine, key, ms));
   }
 
   /** @deprecated Call `markStale`. */
@@ -51,15 +60,15 @@ export abstract class DelegatingEngine implements Engine {
   }
 
   beginWrite(key: string, deadlineMs: number): Promise<string | undefined> {
-    return this.pass(key, deadlineMs, (engine, ms) => engine.beginWrite(key, ms));
+    return this.delegate(key, deadlineMs, (engine, ms) => engine.beginWrite(key, ms));
   }
 
   clear(prefix: string, deadlineMs: number): Promise<number> {
-    return this.pass(prefix, deadlineMs, (engine, ms) => engine.clear(prefix, ms));
+    return this.delegate(prefix, deadlineMs, (engine, ms) => engine.clear(prefix, ms));
   }
 
   invalidateTag(tag: string, kind: InvalidationKind, deadlineMs: number): Promise<void> {
-    return this.pass(tag, deadlineMs, (engine, ms) => invalidateTag(engine, tag, kind, ms));
+    return this.delegate(tag, deadlineMs, (engine, ms) => invalidateTag(engine, tag, kind, ms));
   }
 
   increment(
@@ -69,6 +78,6 @@ export abstract class DelegatingEngine implements Engine {
     deadlineMs: number,
     options?: CounterOptions,
   ): Promise<number> {
-    return this.pass(key, deadlineMs, (engine, ms) => increment(engine, key, by, ttlMs, ms, options));
+    return this.delegate(key, deadlineMs, (engine, ms) => increment(engine, key, by, ttlMs, ms, options));
   }
 }

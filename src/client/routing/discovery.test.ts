@@ -10,15 +10,14 @@ import { ClientError } from '../errors.js';
 import { jsonSerializer } from '../values/serializer.js';
 import { ClusterRouter } from './cluster/cluster-router.js';
 import { array, FakeCluster, type FakeNode } from './cluster/fake-cluster.testkit.js';
-import { DetectEngine } from './detect-engine.js';
-import { ServersEngine } from './discovery.js';
+import { Discovery } from './discovery.js';
 
-/** However busy the machine is. */
+/** Deadlines that are long enough on a busy machine. */
 const PATIENT = { deadline: '10s', invalidationDeadline: '60s' } as const;
 const HIT = array('hit', '"v"', 1_000, 0);
 const urlOf = ({ port }: FakeNode): string => `redis://127.0.0.1:${port}`;
 
-/** A cache over these servers, of which `standalone` is in no cluster. */
+/** Runs `body` with a cache over two fake nodes of a cluster. The nodes listed in `standalone` are not part of it. */
 async function withCache(
   standalone: readonly number[],
   open: (nodes: readonly FakeNode[]) => Cache,
@@ -41,7 +40,7 @@ async function withCache(
   }
 }
 
-/** What the cache says when it is asked for a key. */
+/** Returns the error that the cache gives for a read, if any. */
 async function problemOf(cache: Cache): Promise<ClientError | undefined> {
   try {
     await cache.peek('k');
@@ -52,7 +51,7 @@ async function problemOf(cache: Cache): Promise<ClientError | undefined> {
   }
 }
 
-test('any node of a cluster leads to the whole cluster, and so does a list of nodes with a dead one', async () => {
+test('the client finds the whole cluster from any node, and from a list that contains a dead node', async () => {
   const dead = 'redis://127.0.0.1:1';
   for (const open of [
     ([, r]: readonly FakeNode[]) => createCache({ url: urlOf(r), ...PATIENT }),
@@ -77,24 +76,16 @@ test('the first reads of a process wait until the kind of the servers is known',
   const options = { serializer: jsonSerializer, leaseMs: 5_000, tracks: false };
   const random = new Random(1);
   const server = { port: cluster.nodes[0].port, time, random };
-  const redis = (): never => assert.fail('it is no Redis');
-  const engine = new ServersEngine(
-    {
-      servers: ['a server'],
-      time,
-      tracks: false,
-      makeStandalone: (host, found) => new DetectEngine(server, options, host, { redis, found }),
-      makeCluster: (host) =>
-        new ClusterRouter({ ...options, seeds: [server], reads: 'primary', time, random }, host),
-    },
+  const discovery = new Discovery(
+    { ...options, servers: [server], reads: 'primary', time, random },
     notingHost([]),
   );
   try {
     let value: unknown;
-    const read = engine.read('k', 'lease', 200, returnAnswer).then((answer) => {
+    const read = discovery.engine.read('k', 'lease', 200, returnAnswer).then((answer) => {
       value = answer.value;
     });
-    // Only a moment passes.
+    // Far less time passes than the read may wait.
     time.advance(1);
     await eventually(() => {
       time.advance(0);
@@ -102,13 +93,14 @@ test('the first reads of a process wait until the kind of the servers is known',
     }, 'the read is answered');
     await read;
     assert.equal(value, 'v');
+    assert.ok(discovery.engine instanceof ClusterRouter, 'later calls go straight to the router');
   } finally {
-    engine.close();
+    discovery.close();
     await cluster.stop();
   }
 });
 
-test('standalone nodes form a ring, without a topology in stats and explain', async () => {
+test('standalone nodes form a ring, for which stats() and explain() report no cluster', async () => {
   await withCache(
     [0, 1],
     (nodes) => createCache({ nodes: nodes.map(urlOf), ...PATIENT }),
@@ -121,7 +113,7 @@ test('standalone nodes form a ring, without a topology in stats and explain', as
   );
 });
 
-test('an unreachable node is reported once, with its name, however often it is tried', async () => {
+test('an unreachable node is reported once, by its address, however often the client tries to connect', async () => {
   for (const standalone of [[], [0, 1]]) {
     await withCache(
       standalone,
@@ -133,7 +125,7 @@ test('an unreachable node is reported once, with its name, however often it is t
         for (const node of nodes) {
           await node.stop();
           await eventually(() => told.at(-1) === `127.0.0.1:${node.port} true`, 'it is told');
-          // Some attempts to reach it.
+          // The client makes several attempts to reconnect in this time.
           await new Promise((resolve) => setTimeout(resolve, 300));
         }
         assert.deepEqual(
@@ -156,11 +148,11 @@ test('standalone and cluster nodes in one list are refused, whichever answers fi
           if (event.problem !== undefined) problem = event.problem as ClientError;
         });
         await eventually(() => problem?.code === 'UNSUPPORTED_SERVER', 'it is told');
-        const of = `127.0.0.1:${nodes[1 - standalone].port} is of a Nuthatch cluster, and 127.0.0.1:${nodes[standalone].port} is not`;
+        const of = `Nuthatch cluster (127.0.0.1:${nodes[1 - standalone].port}) with other servers (127.0.0.1:${nodes[standalone].port})`;
         assert.ok(problem?.message.includes(of), problem?.message);
         assert.equal((await problemOf(cache))?.code, 'UNSUPPORTED_SERVER');
-        await assert.rejects(cache.ready(), /name nodes of one cluster only/);
-        // Reads load.
+        await assert.rejects(cache.ready(), /List either nodes of one cluster or standalone servers/);
+        // Reads still work, by running the loader.
         assert.equal(await cache.getOrLoad('k', () => 'loaded'), 'loaded');
       },
     );
@@ -188,11 +180,11 @@ test('nodes of two clusters in one list are refused, even if one cluster is crea
         await eventually(() => problems.some(({ message }) => /several/.test(message)), 'it is told');
         const problem = await problemOf(cache);
         assert.equal(problem?.code, 'UNSUPPORTED_SERVER');
-        for (const part of [`127.0.0.1:${nodes[0].port} of fake`, `127.0.0.1:${nodes[1].port} of other`])
+        for (const part of [`fake (127.0.0.1:${nodes[0].port})`, `other (127.0.0.1:${nodes[1].port})`])
           assert.ok(problem.message.includes(part), problem.message);
         const deleted = assert.rejects(cache.delete('k'), { code: 'CLOSED' });
         await eventually(() => cache.stats().pendingInvalidations === 1, 'nobody is asked to delete');
-        await assert.rejects(cache.ready(), /name nodes of one cluster only/);
+        await assert.rejects(cache.ready(), /List nodes of one cluster only/);
         assert.equal(await cache.getOrLoad('k', () => 'loaded'), 'loaded');
         cache.close();
         await deleted;
@@ -201,7 +193,7 @@ test('nodes of two clusters in one list are refused, even if one cluster is crea
   }
 });
 
-test('a delete that no server could receive is pending, whatever the kind of the servers', async () => {
+test('a delete that is made before the cluster is known stays pending, and is sent when it is', async () => {
   await withCache(
     [],
     (nodes) => {

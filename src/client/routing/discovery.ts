@@ -1,205 +1,245 @@
 /**
- * The engine for servers of which only addresses are known. Each server is asked what it is. Then all calls go to one
- * engine:
+ * Finds out what the servers behind the configured addresses are, and yields the router for them:
  *
- *   standalone servers                         `makeStandalone`: one server, or a ring of several
- *   nodes of one cluster                       `makeCluster`, with these servers as seeds
- *   a mixture, or nodes of several clusters    none: UNSUPPORTED_SERVER
+ *   one standalone server                       its ServerNode
+ *   several standalone servers                  a RingRouter
+ *   nodes of one cluster                        a ClusterRouter, which uses the addresses as seeds
+ *   a mixture, or nodes of several clusters     no router: calls are rejected with UNSUPPORTED_SERVER
  *
- * All servers are asked, whatever the first answers, so that all processes with the same list use the same engine. If
- * one used a ring and the others a cluster, it would delete keys in the wrong places.
+ * Each address has a ServerProbe. All of them are asked, whatever the first one answers, so that all processes with the
+ * same list of addresses choose the same router. If one process used a ring and the others a cluster, it would delete
+ * keys in the wrong places. The choice is made again when a probe finds a different kind of server at its address.
+ *
+ * Calls wait until the first server has answered, and for a cluster until its topology is known (startup-wait.ts).
  */
-
-import type { Engine, EngineCluster, EngineListener, ReadHandler, ReadMode } from '../drivers/engine.js';
-import { forwardingListener, handleRead } from '../drivers/engine.js';
+import type { RandomSource } from '../../base/index.js';
+import { addressOf, type DriverServer } from '../drivers/driver-connection.js';
+import type { Engine, EngineListener, EngineOptions } from '../drivers/engine.js';
+import { forwardingListener, mayUseNearCache } from '../drivers/engine.js';
 import { ClientError } from '../errors.js';
 import { SharedWait } from '../shared-wait.js';
 import type { TimeSource } from '../time.js';
-import type { EngineCall } from './delegating-engine.js';
-import { type ClusterChoice, chooseEngine, type FoundServer, isClusterChoice } from './server-kind.js';
-import { StartingEngine } from './starting-engine.js';
+import { ClusterRouter } from './cluster/cluster-router.js';
+import type { ReadsFrom } from './cluster/cluster-routes.pure.js';
+import { nuthatchCluster } from './cluster/nuthatch-cluster.js';
+import { redisCluster } from './cluster/redis/redis-cluster.js';
+import { type EngineSource, RejectingEngine } from './engine-source.js';
+import type { FeedServers } from './feed-servers.js';
+import type { RingNode } from './ring/ring-nodes.pure.js';
+import { RingRouter } from './ring/ring-router.js';
+import { type ClusterServerKind, type FoundServer, isClusterKind, serverKindOf } from './server-kind.js';
+import { ServerNode } from './server-node.js';
+import { ServerProbe } from './server-probe.js';
+import { StartupWait, WaitingEngine } from './startup-wait.js';
 
-export type ServerFound = (index: number, found: FoundServer) => void;
-
-export interface ServersEngineOptions {
-  /** For messages. */
-  readonly servers: readonly string[];
+export interface DiscoveryOptions extends EngineOptions {
+  /** The configured servers. With `ring` they must be sorted by their ids, which is how a ring numbers its nodes. */
+  readonly servers: readonly DriverServer[];
+  /** The ids and weights of the servers, if the application passed a list. */
+  readonly ring?: readonly RingNode[] | undefined;
+  readonly reads: ReadsFrom;
   readonly time: TimeSource;
-  readonly tracks: boolean;
-  /** The home of a key is the index of its server. */
-  readonly makeStandalone: (host: EngineListener, found: ServerFound) => Engine;
-  readonly makeCluster: (host: EngineListener, found: FoundServer) => Engine;
+  readonly random: RandomSource;
+  /** Is notified of the primaries if the servers turn out to be a cluster. */
+  readonly feedServers?: FeedServers;
 }
 
-type Kind = 'standalone' | ClusterChoice;
+type Deployment = 'standalone' | ClusterServerKind;
 
-const clusterNames: readonly (readonly [ClusterChoice, string])[] = [
+/** What one of the configured servers has answered. */
+interface Finding {
+  readonly deployment: Deployment;
+  readonly clusterId: string | undefined;
+}
+
+const productNames: readonly (readonly [ClusterServerKind, string])[] = [
   ['nuthatch-cluster', 'Nuthatch'],
   ['redis-cluster', 'Redis or Valkey'],
 ];
 
-export class ServersEngine extends StartingEngine {
-  readonly #options: ServersEngineOptions;
-  readonly #host: EngineListener;
+export class Discovery implements EngineSource {
+  readonly #options: DiscoveryOptions;
+  readonly #listener: EngineListener;
+  readonly #startup: StartupWait;
+  readonly #waiting: WaitingEngine;
+  /** The router for standalone servers. It exists from the start, because its nodes own the probes. */
   readonly #standalone: Engine;
-  #cluster: Engine | undefined;
-  #chosen: Kind = 'standalone';
-  #refusal: ClientError | undefined;
-  /** By index; undefined until the server has answered. */
-  readonly #kinds: (Kind | undefined)[];
-  readonly #clusterIds: (string | undefined)[];
-  readonly #unreachable = new Set<number>();
-  readonly #choice = new SharedWait();
+  #cluster: { readonly kind: ClusterServerKind; readonly router: ClusterRouter } | undefined;
+  /** Set while the list of servers is refused. */
+  #refusal: RejectingEngine | undefined;
+  /** For each server, what it has answered so far. */
+  readonly #findings: (Finding | undefined)[];
+  /** The servers whose first attempt to connect has succeeded or failed. */
+  readonly #attempted = new Set<number>();
+  readonly #routerChanged = new SharedWait();
   #isClosed = false;
 
-  constructor(options: ServersEngineOptions, host: EngineListener) {
-    super(options.time);
+  constructor(options: DiscoveryOptions, listener: EngineListener) {
     this.#options = options;
-    this.#host = host;
-    this.#kinds = options.servers.map(() => undefined);
-    this.#clusterIds = options.servers.map(() => undefined);
-    const standaloneHost = forwardingListener(host, (problem, home, server) =>
-      this.#standaloneReached(problem, home, server),
+    this.#listener = listener;
+    this.#findings = options.servers.map(() => undefined);
+    this.#startup = new StartupWait(options.time);
+    const router = (): Engine => this.#router;
+    this.#waiting = new WaitingEngine(
+      {
+        get engine() {
+          return router();
+        },
+        ready: () => this.ready(),
+        close: () => this.close(),
+      },
+      this.#startup,
     );
-    const reached = (): void => this.startup.reached();
-    this.#standalone = options.makeStandalone(
-      { ...standaloneHost, onSocketConnected: reached },
-      (index, found) => this.#found(index, found),
-    );
+    this.#standalone = this.#createStandaloneRouter();
   }
 
-  get description(): string {
-    return this.#engine.description;
-  }
-
-  get cluster(): EngineCluster | undefined {
-    return this.#engine.cluster;
-  }
-
-  nodeOf(key: string): number {
-    return this.#engine.nodeOf(key);
-  }
-
-  homeOf(key: string): number {
-    // The same for every choice, so that pending invalidations are found again.
-    return this.#standalone.homeOf(key);
+  get engine(): Engine {
+    return this.#startup.isWaiting ? this.#waiting : this.#router;
   }
 
   async ready(): Promise<void> {
     for (;;) {
-      if (this.#refusal !== undefined) throw this.#refusal;
-      const engine = this.#engine;
+      const router = this.#router;
       try {
-        await Promise.race([engine.ready(), this.#choice.promise]);
+        await Promise.race([router.ready(), this.#routerChanged.promise]);
       } catch (error) {
-        if (engine === this.#engine && this.#refusal === undefined) throw error;
+        if (router === this.#router) throw error;
       }
-      if (engine === this.#engine && this.#refusal === undefined) return;
+      if (router === this.#router) return;
     }
-  }
-
-  protected readNow<R>(key: string, mode: ReadMode, deadlineMs: number, reading: ReadHandler<R>): Promise<R> {
-    if (this.#refusal !== undefined) return handleRead(Promise.reject(this.#refusal), reading);
-    return this.#engine.read(key, mode, deadlineMs, reading);
-  }
-
-  protected passNow<T>(_key: string, deadlineMs: number, call: EngineCall<T>): Promise<T> {
-    if (this.#refusal !== undefined) return Promise.reject(this.#refusal);
-    return call(this.#engine, deadlineMs);
   }
 
   close(): void {
     this.#isClosed = true;
     this.#standalone.close();
-    this.#cluster?.close();
-    this.startup.over();
+    this.#cluster?.router.close();
+    this.#startup.end();
   }
 
-  get #engine(): Engine {
-    return this.#cluster ?? this.#standalone;
+  get #router(): Engine {
+    return this.#refusal ?? this.#cluster?.router ?? this.#standalone;
   }
 
-  #found(index: number, found: FoundServer): void {
+  #createStandaloneRouter(): Engine {
+    const { servers, ring, time, random } = this.#options;
+    const listener: EngineListener = {
+      ...forwardingListener(this.#listener, (problem, home, server) =>
+        this.#onStandaloneReachability(problem, home, server),
+      ),
+      onSocketConnected: () => this.#startup.onSocketConnected(),
+    };
+    const probe = (node: number, nodeListener: EngineListener): ServerProbe =>
+      new ServerProbe(servers[node], { ...this.#options, node }, nodeListener, {
+        onFound: (found) => this.#onFound(node, found),
+      });
+    if (ring === undefined) return new ServerNode((inner) => probe(0, inner), listener, { time, random });
+    return new RingRouter(
+      { nodes: ring, connect: (_id, node, inner) => probe(node, inner), time, random },
+      listener,
+    );
+  }
+
+  #createClusterRouter({ kind: product }: FoundServer): ClusterRouter {
+    const { servers: seeds, reads } = this.#options;
+    const kind = product === 'nuthatch' ? nuthatchCluster : redisCluster(product, reads);
+    // A key has the same home with every router, so that its pending invalidations are found again after a change.
+    const homeOf = (key: string): number => this.#standalone.homeOf(key);
+    const listener = forwardingListener(this.#listener, (problem, _home, server) => {
+      // The first success that a cluster router reports is its first topology.
+      if (problem === undefined) this.#startup.end();
+      this.#reportForAllHomes(problem, server);
+    });
+    return new ClusterRouter({ ...this.#options, seeds, kind, homeOf }, listener);
+  }
+
+  #onFound(index: number, found: FoundServer): void {
     if (this.#isClosed) return;
-    const choice = chooseEngine(found);
-    const kind = isClusterChoice(choice) ? choice : 'standalone';
-    const isKnown = this.#kinds[index] === kind && this.#clusterIds[index] === found.clusterId;
-    this.#kinds[index] = kind;
-    this.#clusterIds[index] = found.clusterId;
-    if (isKnown) return;
-    const problem = this.#mixture();
-    if (problem !== undefined) this.#refuse(problem);
-    else {
-      this.#choose(kind, found);
-      this.#reportAll(undefined);
+    const kind = serverKindOf(found);
+    const deployment = isClusterKind(kind) ? kind : 'standalone';
+    const known = this.#findings[index];
+    if (known?.deployment === deployment && known.clusterId === found.clusterId) return;
+    this.#findings[index] = { deployment, clusterId: found.clusterId };
+    const conflict = this.#findConflict();
+    if (conflict !== undefined) {
+      this.#refuse(conflict);
+      return;
     }
-    this.startup.over();
-    // The cluster's engine asks the servers from now on.
-    if (problem === undefined && this.#kinds.every((_, at) => this.#isOfKnownCluster(at)))
-      this.#standalone.close();
+    this.#choose(deployment, found);
+    this.#reportForAllHomes(undefined);
+    // The probes have nothing more to find out, and the cluster router watches the servers from now on.
+    if (this.#findings.every((finding) => this.#isInKnownCluster(finding))) this.#standalone.close();
   }
 
-  #isOfKnownCluster(index: number): boolean {
-    const kind = this.#kinds[index];
-    if (kind !== 'nuthatch-cluster') return kind === 'redis-cluster';
-    return this.#kinds.length === 1 || this.#clusterIds[index] !== undefined;
+  #isInKnownCluster(finding: Finding | undefined): boolean {
+    if (finding?.deployment !== 'nuthatch-cluster') return finding?.deployment === 'redis-cluster';
+    return this.#findings.length === 1 || finding.clusterId !== undefined;
   }
 
-  #mixture(): string | undefined {
-    const where = (isMeant: (index: number) => boolean): string =>
-      this.#options.servers.filter((_, index) => isMeant(index)).join(', ');
-    for (const [kind, name] of clusterNames) {
-      const inside = where((index) => this.#kinds[index] === kind);
-      const others = where((index) => this.#kinds[index] !== undefined && this.#kinds[index] !== kind);
-      if (inside !== '' && others !== '')
-        return `${inside} is of a ${name} cluster, and ${others} is not; name nodes of one cluster only, or standalone nodes only`;
+  /** Returns an error if the servers that have answered cannot be used together. */
+  #findConflict(): ClientError | undefined {
+    const addressesOf = (isMeant: (finding: Finding) => boolean): string[] =>
+      this.#findings.flatMap((finding, index) =>
+        finding !== undefined && isMeant(finding) ? [addressOf(this.#options.servers[index])] : [],
+      );
+    for (const [kind, product] of productNames) {
+      const inside = addressesOf(({ deployment }) => deployment === kind);
+      const outside = addressesOf(({ deployment }) => deployment !== kind);
+      if (inside.length === 0 || outside.length === 0) continue;
+      const message = `The option \`nodes\` mixes nodes of a ${product} cluster (${inside.join(', ')}) with other servers (${outside.join(', ')}). List either nodes of one cluster or standalone servers.`;
+      return new ClientError('UNSUPPORTED_SERVER', message);
     }
-    const ids = [...new Set(this.#clusterIds.filter((id) => id !== undefined))];
-    if (ids.length < 2) return undefined;
-    const groups = ids.map((id) => `${where((index) => this.#clusterIds[index] === id)} of ${id}`);
-    return `these are nodes of several Nuthatch clusters: ${groups.join(', ')}; name nodes of one cluster only`;
+    const ids = new Set(this.#findings.flatMap((finding) => finding?.clusterId ?? []));
+    if (ids.size < 2) return undefined;
+    const clusters = [...ids].map(
+      (id) => `${id} (${addressesOf(({ clusterId }) => clusterId === id).join(', ')})`,
+    );
+    const message = `The option \`nodes\` lists nodes of several Nuthatch clusters: ${clusters.join(' and ')}. List nodes of one cluster only.`;
+    return new ClientError('UNSUPPORTED_SERVER', message);
   }
 
-  #choose(kind: Kind, found: FoundServer): void {
-    const wasRefused = this.#refusal !== undefined;
+  #choose(deployment: Deployment, found: FoundServer): void {
+    const before = this.#router;
     this.#refusal = undefined;
-    if (kind === this.#chosen && !wasRefused) return;
-    if (kind !== this.#chosen) this.#leaveCluster();
-    this.#chosen = kind;
-    if (kind !== 'standalone') {
-      const host = forwardingListener(this.#host, (problem, _, server) => this.#reportAll(problem, server));
-      this.#cluster ??= this.#options.makeCluster(host, found);
+    if (deployment !== this.#cluster?.kind) {
+      this.#closeCluster();
+      if (deployment === 'standalone') this.#startup.end();
+      else {
+        this.#startup.restart();
+        this.#startup.onSocketConnected();
+        this.#cluster = { kind: deployment, router: this.#createClusterRouter(found) };
+      }
     }
-    this.#choice.end();
+    if (this.#router !== before) this.#routerChanged.end();
   }
 
-  #refuse(message: string): void {
-    this.#refusal = new ClientError('UNSUPPORTED_SERVER', message);
-    this.#leaveCluster();
-    // Changes of near values are not reported any more.
-    if (this.#options.tracks) this.#host.onInvalidated(undefined, 0);
-    this.#reportAll(this.#refusal);
-    this.#choice.end();
+  #refuse(error: ClientError): void {
+    this.#refusal = new RejectingEngine(error, this.#standalone);
+    this.#closeCluster();
+    // Changes of the values in the near cache are no longer reported.
+    if (mayUseNearCache(this.#options)) this.#listener.onInvalidated(undefined, 0);
+    this.#reportForAllHomes(error);
+    this.#routerChanged.end();
+    this.#startup.end();
   }
 
-  #leaveCluster(): void {
-    this.#cluster?.close();
+  #closeCluster(): void {
+    this.#cluster?.router.close();
     this.#cluster = undefined;
-    this.#chosen = 'standalone';
   }
 
-  /** A pending invalidation may have any home. */
-  #reportAll(problem: Error | undefined, server?: string): void {
-    for (const home of this.#kinds.keys()) this.#host.onReachability(problem, home, server);
+  /** A report about a cluster or about the whole list concerns the pending invalidations of every home. */
+  #reportForAllHomes(problem: Error | undefined, server?: string): void {
+    for (const home of this.#findings.keys()) this.#listener.onReachability(problem, home, server);
   }
 
-  #standaloneReached(problem: Error | undefined, home: number, server: string | undefined): void {
-    if (this.#cluster !== undefined || this.#refusal !== undefined) return;
-    this.#unreachable.add(home);
-    if (this.#unreachable.size === this.#kinds.length) this.startup.over();
-    const isKnown = this.#kinds.some((kind) => kind !== undefined);
-    // Until one server has answered, or all have failed, there is nothing to report.
-    if (isKnown || this.#unreachable.size === this.#kinds.length)
-      this.#host.onReachability(problem, home, isKnown ? server : undefined);
+  #onStandaloneReachability(problem: Error | undefined, home: number, server: string | undefined): void {
+    if (this.#router !== this.#standalone) return;
+    this.#attempted.add(home);
+    const areAllAttempted = this.#attempted.size === this.#findings.length;
+    if (areAllAttempted) this.#startup.end();
+    const hasAnyAnswered = this.#findings.some((finding) => finding !== undefined);
+    // There is nothing to report until one server has answered or all have failed.
+    if (hasAnyAnswered || areAllAttempted)
+      this.#listener.onReachability(problem, home, hasAnyAnswered ? server : undefined);
   }
 }

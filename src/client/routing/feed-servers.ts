@@ -1,6 +1,6 @@
 /**
- * The servers that a cache can ask about other caches and about changes: those it was given, or the primaries of their
- * cluster.
+ * The servers on which a cache counts other processes and listens for changed keys. These are the configured servers, or
+ * the primaries if the servers turn out to be a cluster.
  */
 import { SentinelGroup, sentinelAddresses } from '../connection/sentinel-group.js';
 import { addressOf, type DriverServer } from '../drivers/driver-connection.js';
@@ -18,7 +18,7 @@ export class FeedServers {
     return this.#all;
   }
 
-  /** The servers where caches meet on these channels: in a cluster the primaries of the channels, else all servers. */
+  /** Returns the servers on which caches subscribe to these channels: in a cluster their primaries, and otherwise all. */
   serversOf(channels: readonly string[]): readonly DriverServer[] {
     const holderOf = this.#holderOf;
     if (holderOf === undefined) return this.#all;
@@ -26,7 +26,7 @@ export class FeedServers {
     return [...new Map(holders.map((server) => [nameOf(server), server])).values()];
   }
 
-  /** The servers turned out to be a cluster, or its topology has changed. */
+  /** Called when the servers have turned out to be a cluster, and whenever its topology changes. */
   follow(primaries: readonly DriverServer[], holderOf: (channel: string) => DriverServer | undefined): void {
     this.#all = primaries;
     this.#holderOf = holderOf;
@@ -40,7 +40,7 @@ export class FeedServers {
   }
 }
 
-/** Objects are made when their server is added, and closed when it is removed. */
+/** Keeps one object for each server. It is created when the server is added, and closed when the server is removed. */
 export class PerServer<T extends { close(): void }> {
   readonly #make: (server: DriverServer) => T;
   readonly #kept = new Map<string, T>();
@@ -53,7 +53,7 @@ export class PerServer<T extends { close(): void }> {
     return [...this.#kept.values()];
   }
 
-  /** Returns the new objects. */
+  /** Replaces the list of servers, and returns the objects that were created for the new ones. */
   keep(servers: readonly DriverServer[]): readonly T[] {
     const names = new Set(servers.map(nameOf));
     for (const [name, kept] of this.#kept) {
@@ -81,7 +81,7 @@ export class PerServer<T extends { close(): void }> {
 export function fleetIdOf(servers: readonly DriverServer[]): string {
   const ids = servers.map((server) => {
     const { username, clientName, endpoint } = server;
-    // The address of a group is only its name, and unrelated groups are often all called `mymaster`.
+    // The address of a Sentinel group is only its name, and unrelated groups are often all called `mymaster`.
     const sentinels = endpoint instanceof SentinelGroup ? sentinelAddresses(endpoint) : [];
     return [addressOf(server), sentinels, username, clientName];
   });

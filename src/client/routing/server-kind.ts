@@ -1,70 +1,70 @@
 /**
- * Decides which engine a server gets. Support for another kind of server starts here.
+ * Tells from a server's reply to INFO what kind of server it is. To support another kind of server, start here.
  *
- *   a Nuthatch node                          'nuthatch': a NuthatchDriver for this server
- *   Redis from 6.2 on, Valkey                'redis': what `EngineMakers.redis` makes for this server
- *   a node of a cluster of either            'nuthatch-cluster', 'redis-cluster': one ClusterRouter for all its nodes
- *   older Redis, a Sentinel                  refused
+ *   'nuthatch'            a standalone Nuthatch node
+ *   'redis'               a standalone server of Valkey, or of Redis 6.2 or later
+ *   'nuthatch-cluster'    a node of a Nuthatch cluster
+ *   'redis-cluster'       a node of a Redis or Valkey cluster
+ *   'sentinel'            a Sentinel, which cannot be used because it stores no keys
+ *   'old-redis'           a version of Redis that cannot be used
  */
 import { replyText } from '../connection/reply-text.js';
 import type { DriverServer } from '../drivers/driver-connection.js';
 import type { Engine, EngineListener, EngineOptions } from '../drivers/engine.js';
 
+export type ClusterServerKind = 'nuthatch-cluster' | 'redis-cluster';
+export type ServerKind = 'nuthatch' | 'redis' | ClusterServerKind | 'sentinel' | 'old-redis';
+
+/** What a server says about itself. */
 export interface FoundServer {
   readonly kind: 'nuthatch' | 'redis' | 'valkey';
-  /** Its own version, not the Redis version that it is compatible with. */
+  /** The server's own version, not the version of Redis that it is compatible with. */
   readonly version: string;
+  /** 'standalone', 'cluster' or 'sentinel'. */
   readonly mode: string;
-  /** Undefined for Redis and Valkey, and for a node that has not joined its cluster yet. */
+  /** The id of a Nuthatch cluster. It is undefined for Redis and Valkey, and until a node has joined its cluster. */
   readonly clusterId?: string | undefined;
-  /** For Redis and Valkey. False: a proxy may stand before the server, and its answers can overtake reports of changes. */
+  /**
+   * True if the client talks to Redis or Valkey directly. Otherwise there may be a proxy in between, and replies can
+   * overtake invalidation messages.
+   */
   readonly isDirect?: boolean | undefined;
 }
 
+/** Creates the driver for a standalone server. */
 export type EngineMaker = (
   server: DriverServer,
   options: EngineOptions,
-  host: EngineListener,
+  listener: EngineListener,
   found: FoundServer,
 ) => Engine;
 
-export interface EngineMakers {
-  /** For Redis and Valkey. */
-  readonly redis: EngineMaker;
-  /** Called before the engine is made. `node` is its number. */
-  readonly found?: (node: number, found: FoundServer) => void;
-}
+/** Earlier versions lack the PXAT option of SET, which the scripts for load leases need. */
+export const OLDEST_REDIS = [6, 2] as const;
 
-export type ClusterChoice = 'nuthatch-cluster' | 'redis-cluster';
-export type EngineChoice = 'nuthatch' | 'redis' | ClusterChoice | { readonly refused: string };
-
-/** Older versions have no SET with PXAT, which leases need. */
-const OLDEST_REDIS = [6, 2] as const;
-
-export function chooseEngine({ kind, version, mode }: FoundServer): EngineChoice {
-  if (mode === 'sentinel')
-    return { refused: ', a Sentinel, which keeps no keys; give redis+sentinel://HOST:PORT/GROUP' };
+export function serverKindOf({ kind, version, mode }: FoundServer): ServerKind {
+  if (mode === 'sentinel') return 'sentinel';
   if (kind === 'nuthatch') return mode === 'cluster' ? 'nuthatch-cluster' : 'nuthatch';
   const [major = 0, minor = 0] = version.split('.').map(Number);
   const [oldestMajor, oldestMinor] = OLDEST_REDIS;
   const isOld = kind === 'redis' && (major < oldestMajor || (major === oldestMajor && minor < oldestMinor));
-  if (isOld) return { refused: `; Redis ${OLDEST_REDIS.join('.')} or newer is needed` };
+  if (isOld) return 'old-redis';
   return mode === 'cluster' ? 'redis-cluster' : 'redis';
 }
 
-export function isClusterChoice(choice: EngineChoice): choice is ClusterChoice {
-  return choice === 'nuthatch-cluster' || choice === 'redis-cluster';
+export function isClusterKind(kind: ServerKind): kind is ClusterServerKind {
+  return kind === 'nuthatch-cluster' || kind === 'redis-cluster';
 }
 
-/** `info`: the reply of INFO server. `mode`: from the greeting. */
-export function foundServer(info: unknown, mode: string): FoundServer {
+/** Parses the reply to INFO server. `mode` comes from the server's reply to HELLO. */
+export function parseServerInfo(info: unknown, mode: string): FoundServer {
   const text = replyText(info);
   const field = (name: string): string | undefined => new RegExp(`^${name}:(\\S+)`, 'm').exec(text)?.[1];
   const nuthatch = field('nuthatch_version');
   if (nuthatch !== undefined)
     return { kind: 'nuthatch', version: nuthatch, mode, clusterId: field('nuthatch_cluster_id') };
   const valkey = field('valkey_version');
-  // Proxies, such as that of Redis Cloud, do not name a program.
+  // Proxies, such as the one of Redis Cloud, do not report an executable.
   const isDirect = field('executable') !== undefined;
   if (valkey !== undefined) return { kind: 'valkey', version: valkey, mode, isDirect };
   return { kind: 'redis', version: field('redis_version') ?? 'unknown', mode, isDirect };

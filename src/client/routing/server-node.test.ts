@@ -7,10 +7,11 @@ import { notingHost } from '../drivers/engine-host.testkit.js';
 import { NuthatchDriver } from '../drivers/nuthatch/nuthatch-driver.js';
 import { jsonSerializer } from '../values/serializer.js';
 import { circuitDefaults } from './circuit-breaker.pure.js';
+import { fixedSource } from './engine-source.js';
 import { ServerNode } from './server-node.js';
 
 const { maxFailuresInRow, firstPauseMs } = circuitDefaults;
-/** The longest of each wait that has jitter. */
+/** Makes every wait with jitter as long as it can be. */
 const random = { uint32: () => 2 ** 32 - 1, below: () => 0 };
 const MISS = '*1\r\n$4\r\nmiss\r\n';
 const PAYLOAD = { data: '1', ttlMs: 1_000, freshMs: 500, loadMs: 0, isAbsent: false };
@@ -22,13 +23,16 @@ interface Stage {
   readonly time: ManualTime;
 }
 
-async function withGuarded(body: (stage: Stage) => Promise<void>): Promise<void> {
+async function withNode(body: (stage: Stage) => Promise<void>): Promise<void> {
   const server = await FakeServer.start();
   const time = new ManualTime();
   const options = { serializer: jsonSerializer, leaseMs: 5_000, tracks: false };
   const engine = new ServerNode(
-    // It is patient, so that what ends the calls is their deadline.
-    (host) => new NuthatchDriver({ port: server.port, time, random, maxSilenceMs: 60_000 }, options, host),
+    // The connection tolerates a long silence, so that calls end by their deadline and not by a reconnect.
+    (host) =>
+      fixedSource(
+        new NuthatchDriver({ port: server.port, time, random, maxSilenceMs: 60_000 }, options, host),
+      ),
     notingHost([]),
     { time, random },
   );
@@ -43,7 +47,7 @@ async function withGuarded(body: (stage: Stage) => Promise<void>): Promise<void>
   }
 }
 
-/** Reads that are not answered, until the circuit is open. */
+/** Sends reads that get no answer until the circuit breaker opens. */
 async function letItOpen({ engine, peer, time }: Stage): Promise<void> {
   for (let i = 0; i < maxFailuresInRow; i++) {
     const read = assert.rejects(engine.read('k', 'look', 100, returnAnswer), code('DEADLINE'));
@@ -60,7 +64,7 @@ test('the first calls wait for a connection until their deadline, and fail when 
   const options = { serializer: jsonSerializer, leaseMs: 5_000, tracks: false };
   const start = () =>
     new ServerNode(
-      (host) => new NuthatchDriver({ port: server.port, time, random }, options, host),
+      (host) => fixedSource(new NuthatchDriver({ port: server.port, time, random }, options, host)),
       notingHost([]),
       { time, random },
     );
@@ -79,8 +83,8 @@ test('the first calls wait for a connection until their deadline, and fail when 
   await server.stop();
 });
 
-test('after some unanswered calls, reads, fills and renewals are rejected at once, but writes and invalidations are still tried', async () => {
-  await withGuarded(async (stage) => {
+test('an open circuit breaker rejects reads, fills and renewals at once, but still sends writes and invalidations', async () => {
+  await withNode(async (stage) => {
     const { engine, peer } = stage;
     await letItOpen(stage);
     const refused: readonly (() => Promise<unknown>)[] = [
@@ -91,14 +95,17 @@ test('after some unanswered calls, reads, fills and renewals are rejected at onc
     for (const call of refused) {
       await assert.rejects(call(), (error: Error & { retryable: boolean; mayHaveRun: boolean }) => {
         assert.deepEqual([error.retryable, error.mayHaveRun], [true, false]);
-        assert.match(error.message, /^nuthatch at 127\.0\.0\.1:\d+ did not answer recently/);
+        assert.match(
+          error.message,
+          /^The circuit breaker is open, because nuthatch at 127\.0\.0\.1:\d+ has not/,
+        );
         return code('NODE_DOWN')(error);
       });
     }
     assert.equal(peer.unread, 0);
     const urgent: readonly [string, () => Promise<unknown>][] = [
       ['LEASE.FILL', () => engine.put('k', PAYLOAD, 1_000)],
-      // Whoever waits for a lease that nobody holds waits until it is over.
+      // If this were not sent, other readers would wait until the load lease expires.
       ['LEASE.FAIL', () => engine.fail('k', 'token', '', 0, 1_000)],
       ['UNLINK', () => engine.remove('k', 1_000)],
       ['LEASE.EXPIRE', () => engine.markStale('k', 1_000)],
@@ -112,8 +119,8 @@ test('after some unanswered calls, reads, fills and renewals are rejected at onc
   });
 });
 
-test('after the pause one call is the probe, and its answer closes the circuit', async () => {
-  await withGuarded(async (stage) => {
+test('after the pause one call is let through as a trial, and its answer closes the circuit breaker', async () => {
+  await withNode(async (stage) => {
     const { engine, peer, time } = stage;
     await letItOpen(stage);
     time.advance(firstPauseMs + 1);
@@ -131,7 +138,7 @@ test('after the pause one call is the probe, and its answer closes the circuit',
 });
 
 test('an answer to an invalidation ends the pause, and so does a new connection', async () => {
-  await withGuarded(async (stage) => {
+  await withNode(async (stage) => {
     const { engine, peer, server, time } = stage;
     await letItOpen(stage);
     const removed = engine.remove('k', 1_000);
@@ -156,8 +163,8 @@ test('an answer to an invalidation ends the pause, and so does a new connection'
   });
 });
 
-test('a read that was sent before the circuit opened is not counted after it', async () => {
-  await withGuarded(async (stage) => {
+test('the answer to a read that was sent before the circuit breaker opened does not close it', async () => {
+  await withNode(async (stage) => {
     const { engine, peer, time } = stage;
     const early = engine.read('early', 'look', 60_000, returnAnswer);
     await peer.request();
@@ -176,7 +183,7 @@ test('a read that was sent before the circuit opened is not counted after it', a
 });
 
 test('an error reply counts as an answer', async () => {
-  await withGuarded(async ({ engine, peer }) => {
+  await withNode(async ({ engine, peer }) => {
     for (let i = 0; i < 3 * maxFailuresInRow; i++) {
       const read = assert.rejects(engine.read('k', 'look', 100, returnAnswer), code('REPLY'));
       await peer.request();
@@ -187,8 +194,8 @@ test('an error reply counts as an answer', async () => {
   });
 });
 
-test('a call that could not be sent does not count', async () => {
-  await withGuarded(async (stage) => {
+test('a call that fails before it is sent counts as neither a success nor a failure', async () => {
+  await withNode(async (stage) => {
     const { engine, peer, time } = stage;
     await letItOpen(stage);
     const tooLarge = 'k'.repeat(65 * 2 ** 20);

@@ -1,14 +1,18 @@
 /**
- * An engine behind a circuit: while its node does not answer, calls fail at once and cost no deadline.
+ * One server as a router sees it: a circuit breaker around the server's driver. While the server does not answer, calls
+ * fail at once instead of waiting for their deadline. For a single standalone server, its node is the whole router.
  *
- *   read, fill, renew     admitted by the circuit; if it is open they reject with NODE_DOWN, and nothing was sent
- *   everything else       always sent, since these calls give leases back or invalidate
+ *   read, fill, renew    need the admission of the circuit breaker. If it is open, they reject with NODE_DOWN unsent.
+ *   all other calls      are always sent, because they release load leases or invalidate keys.
  *
- * Deadlines and missing or broken connections are failures. Error replies are not, and errors of this process do not
- * count. A new connection, or an answer to a call that needed no admission, ends the pause of an open circuit.
+ * A missed deadline and a missing or broken connection count as failures. An error reply counts as a success, and an
+ * error that arose in this process does not count at all. A new connection, or a reply to a call that needed no
+ * admission, lets an open circuit breaker try the server again at once.
+ *
+ * A new node holds back its calls until its first attempt to connect has succeeded or failed (startup-wait.ts).
  */
 import { CoarseClock, type RandomSource } from '../../base/index.js';
-import type { Answer, Engine, EngineListener, Payload, ReadHandler, ReadMode } from '../drivers/engine.js';
+import type { Answer, EngineListener, Payload, ReadHandler, ReadMode } from '../drivers/engine.js';
 import { forwardingListener, handleRead } from '../drivers/engine.js';
 import { ClientError, type ClientErrorCode, ReplyFailure } from '../errors.js';
 import type { TimeSource } from '../time.js';
@@ -18,14 +22,18 @@ import {
   type CircuitState,
   type CircuitTicket,
 } from './circuit-breaker.pure.js';
-import type { EngineCall } from './delegating-engine.js';
-import { StartingEngine } from './starting-engine.js';
+import { DelegatingEngine, type EngineCall } from './delegating-engine.js';
+import type { EngineSource } from './engine-source.js';
+import { StartupWait } from './startup-wait.js';
 
-export interface GuardedEngineOptions {
+export interface ServerNodeOptions {
   readonly time: TimeSource;
   readonly random: RandomSource;
   readonly circuit?: CircuitOptions;
 }
+
+/** Whether a call needs the admission of the circuit breaker, or is sent in any state. */
+export type Admission = 'if admitted' | 'always';
 
 const NO_ANSWER: ReadonlySet<ClientErrorCode> = new Set([
   'DEADLINE',
@@ -36,125 +44,145 @@ const NO_ANSWER: ReadonlySet<ClientErrorCode> = new Set([
   'PROTOCOL',
 ]);
 
-export class ServerNode extends StartingEngine {
-  readonly #engine: Engine;
-  /** Gets the calls: `#engine`, or that of its server, once it is known. */
-  #callee: Engine;
+export class ServerNode<Source extends EngineSource = EngineSource> extends DelegatingEngine {
+  /** Yields the driver of the server. */
+  readonly source: Source;
   readonly #time: TimeSource;
-  readonly #circuit: CircuitBreaker;
-  readonly #reports: Reports;
-  #refusal: ClientError | undefined;
+  readonly #startup: StartupWait;
+  readonly #breaker: CircuitBreaker;
+  readonly #outcomes: Outcomes;
+  #openCircuitError: ClientError | undefined;
 
-  /** `make` gets a host that also informs the circuit. */
-  constructor(make: (host: EngineListener) => Engine, host: EngineListener, options: GuardedEngineOptions) {
-    super(options.time);
-    this.#time = options.time;
-    this.#circuit = new CircuitBreaker(options.time.now(), options.random, options.circuit);
-    this.#reports = new Reports(this.#circuit, options.time);
-    const inner = forwardingListener(host, (problem, node, server) => {
-      this.startup.over();
-      if (problem === undefined) this.#heard();
-      host.onReachability(problem, node, server);
+  /** `connect` starts connecting. The listener that it is passed informs this node as well as `listener`. */
+  constructor(
+    connect: (listener: EngineListener) => Source,
+    listener: EngineListener,
+    { time, random, circuit }: ServerNodeOptions,
+  ) {
+    super();
+    this.#time = time;
+    this.#startup = new StartupWait(time);
+    this.#breaker = new CircuitBreaker(time.now(), random, circuit);
+    this.#outcomes = new Outcomes(this.#breaker, time);
+    this.source = connect({
+      ...forwardingListener(listener, (problem, node, server) => {
+        if (problem === undefined) this.onReachable();
+        else this.#startup.end();
+        listener.onReachability(problem, node, server);
+      }),
+      onSocketConnected: () => {
+        this.#startup.onSocketConnected();
+        listener.onSocketConnected?.();
+      },
     });
-    const reached = (): void => {
-      this.startup.reached();
-      host.onSocketConnected?.();
-    };
-    const redirected = (engine: Engine): void => {
-      this.#callee = engine;
-    };
-    this.#engine = make({ ...inner, onSocketConnected: reached, redirected });
-    this.#callee = this.#engine;
   }
 
   get description(): string {
-    return this.#engine.description;
+    return this.source.engine.description;
   }
 
   get circuit(): CircuitState {
-    return this.#circuit.state;
+    return this.#breaker.state;
   }
 
   nodeOf(key: string): number {
-    return this.#engine.nodeOf(key);
+    return this.source.engine.nodeOf(key);
   }
 
   homeOf(key: string): number {
-    return this.#engine.homeOf(key);
+    return this.source.engine.homeOf(key);
   }
 
   ready(): Promise<void> {
-    return this.#engine.ready();
+    return this.source.ready();
   }
 
-  protected readNow<R>(key: string, mode: ReadMode, deadlineMs: number, reading: ReadHandler<R>): Promise<R> {
-    const ticket = this.#admits();
-    if (ticket === 0) return handleRead(this.#refused(), reading);
-    return this.#callee.read(key, mode, deadlineMs, new GuardedReading(this.#reports, ticket, reading));
+  read<R>(key: string, mode: ReadMode, deadlineMs: number, handler: ReadHandler<R>): Promise<R> {
+    if (this.#startup.isWaiting) return this.#readLater(key, mode, deadlineMs, handler);
+    const ticket = this.#admit();
+    if (ticket === 0) return handleRead(this.#rejectUnsent(), handler);
+    return this.source.engine.read(key, mode, deadlineMs, new CountedRead(this.#outcomes, ticket, handler));
+  }
+
+  /** Split out of `read` so that later reads allocate no closure. */
+  #readLater<R>(key: string, mode: ReadMode, deadlineMs: number, handler: ReadHandler<R>): Promise<R> {
+    return this.#startup.run(deadlineMs, () => this.read(key, mode, deadlineMs, handler));
   }
 
   override fill(key: string, token: string, payload: Payload, deadlineMs: number): Promise<boolean> {
-    const fill = (): Promise<boolean> => this.#callee.fill(key, token, payload, deadlineMs);
-    return this.started(deadlineMs, () => this.#admitted(fill));
+    return this.send('if admitted', deadlineMs, () =>
+      this.source.engine.fill(key, token, payload, deadlineMs),
+    );
   }
 
   override renew(key: string, token: string, deadlineMs: number): Promise<boolean> {
-    return this.#admitted(() => this.#callee.renew(key, token, deadlineMs));
+    return this.#sendIfAdmitted(() => this.source.engine.renew(key, token, deadlineMs));
   }
 
-  protected passNow<T>(_key: string, deadlineMs: number, call: EngineCall<T>): Promise<T> {
-    return this.#listened(call(this.#callee, deadlineMs));
+  /** Makes any call to the server under the rules of this node, including calls that are not methods of `Engine`. */
+  send<T>(admission: Admission, deadlineMs: number, call: () => Promise<T>): Promise<T> {
+    return this.#startup.run(deadlineMs, () =>
+      admission === 'always' ? this.#sendAlways(call) : this.#sendIfAdmitted(call),
+    );
   }
+
+  /** Notes that the server has just answered, for example to the handshake of a new connection. */
+  readonly onReachable = (): void => {
+    if (this.#startup.isWaiting) this.#startup.end();
+    this.#breaker.heard(this.#time.now());
+  };
 
   close(): void {
-    this.#engine.close();
-    this.startup.over();
+    this.source.close();
+    this.#startup.end();
   }
 
-  #admits(): CircuitTicket {
-    return this.#circuit.closedTicket || this.#circuit.admits(this.#time.now());
+  protected delegate<T>(_key: string, deadlineMs: number, call: EngineCall<T>): Promise<T> {
+    return this.send('always', deadlineMs, () => call(this.source.engine, deadlineMs));
   }
 
-  /** For calls that are not methods of `Engine`. `isAdmitted`: they are sent in any state of the circuit. */
-  guard<T>(deadlineMs: number, call: () => Promise<T>, isAdmitted = false): Promise<T> {
-    return this.started(deadlineMs, () => (isAdmitted ? this.#listened(call()) : this.#admitted(call)));
+  /** Returns 0 if the circuit breaker does not admit a call now. */
+  #admit(): CircuitTicket {
+    return this.#breaker.closedTicket || this.#breaker.admits(this.#time.now());
   }
 
-  #admitted<T>(call: () => Promise<T>): Promise<T> {
-    const ticket = this.#admits();
-    if (ticket === 0) return this.#refused();
+  #sendIfAdmitted<T>(call: () => Promise<T>): Promise<T> {
+    const ticket = this.#admit();
+    if (ticket === 0) return this.#rejectUnsent();
     const outcome = call();
     outcome.then(
-      () => this.#reports.succeeded(ticket),
-      (error) => this.#reports.failed(ticket, error),
+      () => this.#outcomes.onSuccess(ticket),
+      (error) => this.#outcomes.onError(ticket, error),
     );
     return outcome;
   }
 
-  #listened<T>(call: Promise<T>): Promise<T> {
-    call.then(this.#heard, (error) => {
-      if (error instanceof ReplyFailure) this.#heard();
+  #sendAlways<T>(call: () => Promise<T>): Promise<T> {
+    const outcome = call();
+    outcome.then(this.onReachable, (error) => {
+      if (error instanceof ReplyFailure) this.onReachable();
     });
-    return call;
+    return outcome;
   }
 
-  readonly #heard = (): void => this.#circuit.heard(this.#time.now());
-
-  #refused(): Promise<never> {
-    const message = `${this.#engine.description} did not answer recently, and is not asked for a moment`;
-    this.#refusal ??= new ClientError('NODE_DOWN', message);
-    return Promise.reject(this.#refusal);
+  #rejectUnsent(): Promise<never> {
+    this.#openCircuitError ??= new ClientError(
+      'NODE_DOWN',
+      `The circuit breaker is open, because ${this.description} has not answered recently. The client will try it again shortly.`,
+    );
+    return Promise.reject(this.#openCircuitError);
   }
 }
 
-class Reports {
-  readonly #circuit: CircuitBreaker;
+/** Reports the outcomes of admitted calls to the circuit breaker. */
+class Outcomes {
+  readonly #breaker: CircuitBreaker;
   readonly #time: TimeSource;
-  /** Successes are frequent, and counted by seconds. */
+  /** Successes are frequent and only counted per second, so a cheap clock is exact enough for them. */
   readonly #clock: CoarseClock;
 
-  constructor(circuit: CircuitBreaker, time: TimeSource) {
-    this.#circuit = circuit;
+  constructor(breaker: CircuitBreaker, time: TimeSource) {
+    this.#breaker = breaker;
     this.#time = time;
     this.#clock = new CoarseClock(
       () => time.now(),
@@ -162,38 +190,36 @@ class Reports {
     );
   }
 
-  succeeded(ticket: CircuitTicket): void {
-    this.#circuit.succeeded(ticket, this.#clock.now());
+  onSuccess(ticket: CircuitTicket): void {
+    this.#breaker.succeeded(ticket, this.#clock.now());
   }
 
-  failed(ticket: CircuitTicket, error: unknown): void {
-    if (isUnanswered(error)) this.#circuit.failed(ticket, this.#time.now());
-    else if (error instanceof ReplyFailure) this.#circuit.succeeded(ticket, this.#time.now());
+  onError(ticket: CircuitTicket, error: unknown): void {
+    if (error instanceof ClientError && NO_ANSWER.has(error.code))
+      this.#breaker.failed(ticket, this.#time.now());
+    else if (error instanceof ReplyFailure) this.#breaker.succeeded(ticket, this.#time.now());
   }
 }
 
-class GuardedReading<R> implements ReadHandler<R> {
-  readonly #reports: Reports;
+/** Reports the outcome of a read to the circuit breaker before the caller's handler gets it. */
+class CountedRead<R> implements ReadHandler<R> {
+  readonly #outcomes: Outcomes;
   readonly #ticket: CircuitTicket;
-  readonly #reading: ReadHandler<R>;
+  readonly #handler: ReadHandler<R>;
 
-  constructor(reports: Reports, ticket: CircuitTicket, reading: ReadHandler<R>) {
-    this.#reports = reports;
+  constructor(outcomes: Outcomes, ticket: CircuitTicket, handler: ReadHandler<R>) {
+    this.#outcomes = outcomes;
     this.#ticket = ticket;
-    this.#reading = reading;
+    this.#handler = handler;
   }
 
   onAnswer(answer: Answer): R | Promise<R> {
-    this.#reports.succeeded(this.#ticket);
-    return this.#reading.onAnswer(answer);
+    this.#outcomes.onSuccess(this.#ticket);
+    return this.#handler.onAnswer(answer);
   }
 
   onError(error: unknown): R | Promise<R> {
-    this.#reports.failed(this.#ticket, error);
-    return this.#reading.onError(error);
+    this.#outcomes.onError(this.#ticket, error);
+    return this.#handler.onError(error);
   }
-}
-
-function isUnanswered(error: unknown): boolean {
-  return error instanceof ClientError && NO_ANSWER.has(error.code);
 }

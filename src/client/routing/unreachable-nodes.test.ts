@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import { ClientError } from '../errors.js';
 import { UnreachableNodes } from './unreachable-nodes.js';
 
-test('a change is reported when a node goes away, comes back, or needs another remedy', () => {
+test('an event is emitted when a node becomes unreachable, comes back, or starts to fail permanently', () => {
   const away = new UnreachableNodes();
   const lost = new ClientError('CONNECTION_LOST', 'it broke');
   const failed = new ClientError('CONNECT_FAILED', 'nobody listens');
@@ -23,7 +23,7 @@ test('a change is reported when a node goes away, comes back, or needs another r
   ]);
 });
 
-test('without a listener, the process warns until a node was reached', () => {
+test('without a listener, a warning is emitted only if no node has ever been reached', () => {
   const away = new UnreachableNodes();
   const problem = new ClientError('CONNECT_FAILED', 'nobody listens');
   const warnings: Error[] = [];

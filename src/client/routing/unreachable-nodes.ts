@@ -1,6 +1,6 @@
 /**
- * Nodes that cannot be reached. Engines report each attempt; the application gets an event when a node becomes
- * unreachable or is back.
+ * Remembers which nodes cannot be reached. Engines report every attempt to connect, but the application only gets an event
+ * when a node becomes unreachable or comes back.
  */
 
 import { ClientError } from '../errors.js';
@@ -10,14 +10,14 @@ export class UnreachableNodes {
   readonly #problems = new Map<string | undefined, Error>();
   #wasReached = false;
 
-  /** Undefined: the cache as a whole. */
+  /** The addresses of the unreachable nodes. An undefined entry stands for the cache as a whole. */
   get nodes(): readonly (string | undefined)[] {
     return [...this.#problems.keys()];
   }
 
   /**
-   * Notes an attempt to reach a node (undefined: any). If its state has changed, `emit` is called, which returns
-   * whether anybody listens. If nobody does, and no node was reached yet, `warn` is called.
+   * Notes the outcome of an attempt to reach a node. If the state of the node has changed, this calls `emit`, which returns
+   * whether the event has a listener. If it has none, and no node has ever been reached, this calls `warn`.
    */
   note(
     node: string | undefined,
@@ -36,19 +36,20 @@ export class UnreachableNodes {
     }
     const before = this.#problems.get(node);
     this.#problems.set(node, problem);
-    return before === undefined || isPassing(before) !== isPassing(problem);
+    return before === undefined || isTemporary(before) !== isTemporary(problem);
   }
 }
 
-/** Once per process: everything works without a cache, so a wrong address would go unnoticed. */
+/** Warns once per process. The application keeps working without a cache, so a wrong address would otherwise go unnoticed. */
 export function warnUnreachable(problem: Error): void {
   warnOnce({
     code: 'UNREACHABLE',
-    message: `The cache cannot be reached, so reads go to the database: ${problem.message}`,
-    detail: "A listener of the cache's event `reachable` or `cacheError` takes the place of this warning.",
+    message: `The cache cannot be reached, so reads go to the database. ${problem.message}`,
+    detail:
+      'To handle this yourself and silence the warning, listen for the event `reachable` or `cacheError`.',
   });
 }
 
-function isPassing(problem: Error): boolean {
+function isTemporary(problem: Error): boolean {
   return !(problem instanceof ClientError) || problem.retryable;
 }

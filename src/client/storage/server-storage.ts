@@ -1,33 +1,20 @@
-/**
- * Storage in one or several servers. What they are is known when they have answered:
- *
- *   ServersEngine ─┬─> ServerNode ──> NuthatchDriver or RedisDriver     one server; DetectEngine has asked it
- *                  ├─> RingRouter ───> a ServerNode for each server   independent servers
- *                  └─> ClusterRouter ──> a ServerNode for each node     a cluster
- */
-
+/** Storage on one or several servers. routing/discovery.ts finds out what they are, and yields the router for them. */
 import type { CacheConnection } from '../connection/cache-connection.js';
 import type { ConnectionOptions } from '../connection/connection-options.js';
 import { serverAt } from '../connection/server-address.js';
 import { addressOf } from '../drivers/driver-connection.js';
-import { type Engine, type EngineListener, type EngineOptions, mayUseNearCache } from '../drivers/engine.js';
-import { createRedisDriver } from '../drivers/redis/connect-redis.js';
 import { changesOfServers } from '../invalidate/change-feed.js';
 import { ProcessCounter } from '../limit/process-counter.js';
 import { checkObject } from '../options.js';
 import { createRandom } from '../random.js';
-import { ClusterRouter } from '../routing/cluster/cluster-router.js';
 import type { ReadsFrom } from '../routing/cluster/cluster-routes.pure.js';
-import { redisCluster } from '../routing/cluster/redis/redis-cluster.js';
-import { DetectEngine } from '../routing/detect-engine.js';
-import { type ServerFound, ServersEngine } from '../routing/discovery.js';
+import { Discovery } from '../routing/discovery.js';
+import { ForwardingEngine } from '../routing/engine-source.js';
 import { FeedServers, fleetIdOf } from '../routing/feed-servers.js';
 import { HashRing } from '../routing/ring/hash-ring.pure.js';
 import type { RingNode } from '../routing/ring/ring-nodes.pure.js';
-import { RingRouter } from '../routing/ring/ring-router.js';
-import type { EngineMakers } from '../routing/server-kind.js';
 import { hostTime } from '../time.js';
-import { guarded, type Storage } from './storage.js';
+import type { Storage } from './storage.js';
 
 /** One of several independent servers. */
 export interface CacheServer {
@@ -45,13 +32,9 @@ export interface ServerStorageOptions {
 }
 
 const serverNames: readonly (keyof CacheServer)[] = ['url', 'weight', 'id'];
-const MAKERS: EngineMakers = { redis: createRedisDriver };
 
 export function overServer(url: string, options: ServerStorageOptions, problems: string[]): Storage {
-  const server = serverAt(url, problems, options.connection);
-  return overServers([server], options, (host, engineOptions, found) =>
-    guarded(host, (inner) => new DetectEngine(server, engineOptions, inner, { ...MAKERS, found })),
-  );
+  return overServers([serverAt(url, problems, options.connection)], undefined, options);
 }
 
 export function overNodes(
@@ -80,37 +63,22 @@ export function overNodes(
   }
   const ids = [...servers.keys()].sort();
   const inOrder = ids.map((id) => servers.get(id) ?? {});
-  return overServers(inOrder, options, (host, engineOptions, found) => {
-    const make = (id: string, node: number, inner: EngineListener): Engine =>
-      new DetectEngine(servers.get(id) ?? {}, { ...engineOptions, node }, inner, { ...MAKERS, found });
-    return new RingRouter({ nodes: ring, make, time: hostTime, random: createRandom() }, host);
-  });
+  return overServers(inOrder, ring, options);
 }
 
 function overServers(
   servers: readonly ConnectionOptions[],
+  ring: readonly RingNode[] | undefined,
   { reads }: ServerStorageOptions,
-  makeStandalone: (host: EngineListener, options: EngineOptions, found: ServerFound) => Engine,
 ): Storage {
   const feedServers = new FeedServers(servers);
-  const startEngine: Storage['startEngine'] = (host, options) => {
-    const random = createRandom();
-    const ofCluster = { ...options, seeds: servers, reads, time: hostTime, random, feedServers };
-    return new ServersEngine(
-      {
-        servers: servers.map(addressOf),
-        time: hostTime,
-        tracks: mayUseNearCache(options),
-        makeStandalone: (inner, found) => makeStandalone(inner, options, found),
-        makeCluster: (inner, { kind }) =>
-          new ClusterRouter(
-            kind === 'nuthatch' ? ofCluster : { ...ofCluster, kind: redisCluster(kind, reads) },
-            inner,
-          ),
-      },
-      host,
+  const startEngine: Storage['startEngine'] = (listener, options) =>
+    new ForwardingEngine(
+      new Discovery(
+        { ...options, servers, ring, reads, time: hostTime, random: createRandom(), feedServers },
+        listener,
+      ),
     );
-  };
   return {
     startEngine,
     feeds: {

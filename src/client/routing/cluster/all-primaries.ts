@@ -1,101 +1,96 @@
 /**
- * Calls to all primaries of a cluster at once: for keys with a prefix, or with a tag. If a shard has got another primary
- * meanwhile, some keys may have been missed.
+ * Sends a call to all primaries of a cluster at once, to invalidate the keys with a prefix or with a tag. If a shard gets
+ * another primary in the meantime, some keys may have been missed, so the call does not report success.
  */
-
-import { type Engine, invalidateTag } from '../../drivers/engine.js';
 import { ClientError } from '../../errors.js';
 import type { InvalidationKind } from '../../invalidate/retry-queue.pure.js';
 import { allOrError } from '../all-or-error.js';
+import type { ClusterNode, ClusterNodes } from './cluster-nodes.js';
 
-export interface AllPrimariesParts {
+export interface AllPrimariesOptions {
   /** See `ClusterKind.movesKeys`. */
   readonly movesKeys: boolean;
-  /** One for each shard, undefined if it has none. Throws while no shard is known. */
+  readonly nodes: ClusterNodes;
+  /** Returns the primary of each shard, or undefined for a shard that has none. Throws while no topology is known. */
   primaries(): readonly (number | undefined)[];
-  engineOf(node: number): Engine;
-  failed(node: number, error: unknown): void;
-  /** Names the cluster in errors. */
+  /** Names the cluster in error messages. */
   description(): string;
+  onError(node: number, error: unknown): void;
 }
 
 export class AllPrimaries {
-  readonly #parts: AllPrimariesParts;
-  readonly #calls = new Set<{ readonly primary: number; readonly replaced: () => void }>();
+  readonly #options: AllPrimariesOptions;
+  readonly #callsInFlight = new Set<{ readonly primary: number; readonly onReplaced: () => void }>();
   #moves = 0;
 
-  constructor(parts: AllPrimariesParts) {
-    this.#parts = parts;
+  constructor(options: AllPrimariesOptions) {
+    this.#options = options;
   }
 
-  /** Resolves to the number of deleted entries. */
+  /** Resolves to the number of deleted keys. */
   async clear(prefix: string, deadlineMs: number): Promise<number> {
     const moves = this.#moves;
     const deleted = await this.#clear(prefix, deadlineMs);
     if (this.#moves === moves) return deleted;
-    // A key that has moved meanwhile may have been missed at both nodes. It rarely moves twice.
-    if (this.#parts.movesKeys) return deleted + (await this.#clear(prefix, deadlineMs));
-    throw movedMeanwhile(`keys that begin with '${prefix}' were deleted`);
+    // A key that migrated during the scan may have been missed on both nodes. It is unlikely to migrate twice.
+    if (this.#options.movesKeys) return deleted + (await this.#clear(prefix, deadlineMs));
+    throw primaryChanged(`the keys that begin with '${prefix}' were being deleted`);
   }
 
-  /** Deletes or expires a tag. */
-  async change(tag: string, kind: InvalidationKind, deadlineMs: number): Promise<void> {
+  async invalidateTag(tag: string, kind: InvalidationKind, deadlineMs: number): Promise<void> {
     const moves = this.#moves;
-    await this.#call((engine) => invalidateTag(engine, tag, kind, deadlineMs));
-    if (this.#moves !== moves) throw movedMeanwhile('a tag was changed');
+    await this.#callAll((node) => node.invalidateTag(tag, kind, deadlineMs));
+    if (this.#moves !== moves) throw primaryChanged('a tag was being invalidated');
   }
 
-  /** Called when a shard gets another primary, or when keys move. */
-  moved(): void {
+  /** Called when a shard gets another primary, or when keys migrate. */
+  onKeysMoved(): void {
     this.#moves++;
   }
 
   /** Called when these nodes are no longer primaries. */
-  replaced(nodes: readonly number[]): void {
-    for (const call of this.#calls) if (nodes.includes(call.primary)) call.replaced();
+  onPrimariesReplaced(nodes: readonly number[]): void {
+    for (const call of this.#callsInFlight) if (nodes.includes(call.primary)) call.onReplaced();
   }
 
   async #clear(prefix: string, deadlineMs: number): Promise<number> {
-    const deleted = await this.#call((engine) => engine.clear(prefix, deadlineMs));
+    const deleted = await this.#callAll((node) =>
+      node.send('always', deadlineMs, () => node.source.clear(prefix, deadlineMs)),
+    );
     return deleted.reduce((sum, count) => sum + count, 0);
   }
 
-  /** Waits for all of them, and then rejects if one has failed. */
-  async #call<T>(call: (engine: Engine) => Promise<T>): Promise<T[]> {
-    const { primaries, engineOf, failed, description } = this.#parts;
+  /** Waits for all primaries, and then rejects if one of them has failed. */
+  async #callAll<T>(call: (node: ClusterNode) => Promise<T>): Promise<T[]> {
+    const { primaries, nodes, onError } = this.#options;
     const calls = primaries().map(async (primary) => {
-      if (primary === undefined) throw noPrimary(description());
+      if (primary === undefined) throw this.#noPrimary();
       try {
-        return await this.#untilReplaced(primary, call(engineOf(primary)));
+        return await this.#untilReplaced(primary, call(nodes.get(primary)));
       } catch (error) {
-        failed(primary, error);
+        onError(primary, error);
         throw error;
       }
     });
     return allOrError(calls);
   }
 
-  /** Rejects when the node loses its role, since it may hang while its successor answers. */
+  /** Rejects as soon as the node is no longer a primary, because it may hang while its successor already answers. */
   #untilReplaced<T>(primary: number, call: Promise<T>): Promise<T> {
     return new Promise((resolve, reject) => {
-      const waiter = { primary, replaced: () => reject(noPrimary(this.#parts.description())) };
-      this.#calls.add(waiter);
-      call.then(resolve, reject).finally(() => this.#calls.delete(waiter));
+      const inFlight = { primary, onReplaced: () => reject(this.#noPrimary()) };
+      this.#callsInFlight.add(inFlight);
+      call.then(resolve, reject).finally(() => this.#callsInFlight.delete(inFlight));
     });
+  }
+
+  #noPrimary(): ClientError {
+    const message = `There is currently no primary for one of the shards in ${this.#options.description()}.`;
+    return new ClientError('NODE_DOWN', message);
   }
 }
 
-export function noPrimary(what: string): ClientError {
-  return new ClientError('NODE_DOWN', `${what} has no primary at present`);
-}
-
-/** Redis and Valkey clusters may lack slots. */
-export function noNode(slot: number, cluster: string): ClientError {
-  const message = `no node of ${cluster} has slot ${slot}: redis-cli --cluster check lists such slots, and --cluster fix assigns them`;
-  return new ClientError('NODE_DOWN', message);
-}
-
-function movedMeanwhile(what: string): ClientError {
-  const message = `a shard has got another primary while ${what}; try again`;
+function primaryChanged(during: string): ClientError {
+  const message = `The primary of a shard changed while ${during}. Try again.`;
   return new ClientError('NODE_DOWN', message, { mayHaveRun: true });
 }

@@ -1,92 +1,106 @@
 /**
- * What differs between kinds of clusters. ClusterRouter does the rest.
+ * What differs between the kinds of clusters. ClusterRouter does everything that they have in common.
  *
- *   Nuthatch         nuthatch-cluster.ts      topologies have versions; replicas say how old their answers may be
- *   Redis, Valkey    routing/cluster/redis/redis-cluster.ts   the newer of two maps is found by config epochs; keys move one by one
+ *   Nuthatch (nuthatch-cluster.ts)             Topologies have version numbers, and a replica says how stale its answer
+ *                                              may be.
+ *   Redis, Valkey (redis/redis-cluster.ts)     Config epochs tell which of two topologies is newer, and a slot migrates
+ *                                              one key at a time.
  */
-
 import type { CommandSender } from '../../drivers/command-sender.js';
 import type { DriverServer } from '../../drivers/driver-connection.js';
-import type { Engine, EngineListener, EngineOptions } from '../../drivers/engine.js';
+import type { EngineListener, EngineOptions } from '../../drivers/engine.js';
 import type { TagKeys } from '../../drivers/redis/tags/tag-keys.js';
 import type { TagTracker, TagTrackerParts } from '../../drivers/redis/tags/tag-tracker.js';
+import type { EngineSource } from '../engine-source.js';
 import type { ClusterTopology } from './cluster-routes.pure.js';
 
 export interface ClusterKind {
-  /** For messages. */
+  /** The name of the product, for error messages. */
   readonly name: string;
   /**
-   * False: a lease can only end at the node that granted it. True: everything about a key, its leases too, moves with
-   * the key, one key after another, and redirections may name nodes that are in no topology yet.
+   * True if keys migrate between nodes one at a time, together with their load leases. A redirection may then name a node
+   * that is not in the topology yet. If false, a load lease can only be ended at the node that granted it.
    */
   readonly movesKeys: boolean;
-  newReader(): TopologyReader;
-  /** Undefined: each shard has the tags of its values. */
-  newTags?(parts: TagTrackerParts): TagTracker;
-  newNode(
+  createTopologyReader(): TopologyReader;
+  /** Present if a tag lives on one node for the whole cluster. Otherwise each shard keeps the tags of its own values. */
+  createTagTracker?(parts: TagTrackerParts): TagTracker;
+  /** Starts connecting to one node of the cluster. */
+  connect(
     server: DriverServer,
     options: EngineOptions,
-    host: EngineListener,
-    place: NodePlace,
-  ): ClusterDriver;
-  /** The command was certainly not executed, and may succeed soon. */
+    listener: EngineListener,
+    cluster: MemberContext,
+  ): ClusterMember;
+  /** Returns true if the error says that the command was not executed, and may succeed soon. */
   isRefusedForNow(error: unknown): boolean;
 }
 
-/** A node that can be asked for the topology. */
+/** The connection to one node of a cluster. It yields the driver for the node's current role. */
+export interface ClusterMember extends EngineSource {
+  /** Sends other commands to the node. It is undefined while the node is not connected. */
+  readonly caller: CommandSender | undefined;
+  /** Sends the commands for the tags that live on this node. */
+  readonly tagKeys?: TagKeys;
+  /** Skips the pause before the next attempt to connect. */
+  hurry(): void;
+  /** Deletes the keys with a prefix from this node, and resolves to their number. */
+  clear(prefix: string, deadlineMs: number): Promise<number>;
+  /** Sends ASKING before each command for this slot, because an ASK redirection has named this node. */
+  startImporting?(slot: number): void;
+  /** Stops sending ASKING, because there is a new topology. */
+  stopImporting?(): void;
+  /**
+   * Returns the keys that were filled a moment ago, by the token of their load lease, and forgets them. If this node has
+   * just failed, its successor may have replicated such a lease, but not the fill that ended it.
+   */
+  takeFills?(): ReadonlyMap<string, string>;
+  /** Deletes a key that may not be valid UTF-8. */
+  removeBytes?(key: Uint8Array, deadlineMs: number): Promise<boolean>;
+}
+
+/** What a member needs from the router of its cluster. */
+export interface MemberContext {
+  /** See `ClusterKind.createTagTracker`. */
+  readonly tags: TagTracker | undefined;
+  /** Returns true if the topology lists the node as a replica. */
+  readonly isReplica: () => boolean;
+  /** Returns the node's slots in the topology, such as "0-5460 5462-5462". */
+  readonly slots: () => string;
+  /** Deletes a key from whichever node has it now. */
+  readonly remove: (key: Uint8Array, deadlineMs: number) => Promise<boolean>;
+  /** Called when the node reports that a newer topology exists. */
+  readonly onTopologyChanged: (version: number) => void;
+  /** Called with the node's hot keys, which may be read from all copies of their shard. */
+  readonly onHotKeysChanged: (keys: readonly string[]) => void;
+  /** Called when keys are migrating, which means that a scan may have missed some. */
+  readonly onKeysMoving: () => void;
+}
+
+/** A connected node that can be asked for the topology. */
 export interface AskedNode {
-  /** Undefined: one of the addresses that the application has given. */
+  /** The node's number in the known topology. It is undefined for a seed, which is an address that the application passed. */
   readonly number: number | undefined;
   readonly host: string;
   readonly caller: CommandSender;
 }
 
+export interface TopologyQuestion {
+  /** The topology that the client is using. */
+  readonly known: ClusterTopology | undefined;
+  /** True if the node probably has a newer topology. */
+  readonly expectsNewer: boolean;
+  /** True if no node has confirmed `known` for so long that even the topology of another cluster may replace it. */
+  readonly acceptsAny: boolean;
+}
+
 export interface TopologyReader {
   /**
-   * Resolves to the node's topology, to `known` if that is the same, or to undefined if the node has no newer one.
-   * Rejects with a ClientError if it has none at all. `expectsNewer`: it probably has a newer one. `acceptsAny`: no node
-   * has confirmed `known` for so long that even the topology of another cluster may replace it.
+   * Asks a node for its topology.
+   *
+   * @returns `known` if the node confirms it, the node's topology if that is different, or undefined if the node has
+   *   nothing newer to offer.
+   * @throws {ClientError} If the node has no topology at all.
    */
-  read(
-    node: AskedNode,
-    known: ClusterTopology | undefined,
-    expectsNewer: boolean,
-    acceptsAny: boolean,
-  ): Promise<ClusterTopology | undefined>;
-}
-
-/** What the engine of a node has to know of the cluster. */
-export interface NodePlace {
-  /** See `ClusterKind.newTags`. */
-  readonly tags: TagTracker | undefined;
-  /** As the topology says. */
-  readonly isReplica: () => boolean;
-  /** The node has reported a newer topology. */
-  readonly topologyChanged: (version: number) => void;
-  /** `keys`: the hot keys of the node, which may be read from all copies of their shard. */
-  readonly hotKeysChanged: (keys: readonly string[]) => void;
-  /** The node's slots in the topology, such as "0-5460 5462-5462". */
-  readonly slots: () => string;
-  /** Keys move at the moment, so a search for keys may have missed some. */
-  readonly keysMove: () => void;
-  /** Deletes a key, wherever it is now. */
-  readonly remove: (key: Uint8Array, deadlineMs: number) => Promise<boolean>;
-}
-
-export interface ClusterDriver extends Engine {
-  /** Undefined while the node is not connected. */
-  readonly caller: CommandSender | undefined;
-  /** For the tags whose keys it has. */
-  readonly tagKeys?: TagKeys;
-  /** See `Connection.hurry`. */
-  hurry(): void;
-  /**
-   * An ASK redirection has named this node: commands for the slot need an ASKING, until the next topology (`slot` is
-   * undefined).
-   */
-  imports?(slot: number | undefined): void;
-  /** Keys by token, of leases that the successor of this node may still have. */
-  takeFills?(): ReadonlyMap<string, string>;
-  /** `remove` for a key that may not be UTF-8. */
-  removeBytes?(key: Uint8Array, deadlineMs: number): Promise<boolean>;
+  read(node: AskedNode, question: TopologyQuestion): Promise<ClusterTopology | undefined>;
 }

@@ -1,56 +1,60 @@
 /**
- * A read of one key in a cluster.
+ * One read of a key in a cluster. It asks one node after another until it has an answer that the caller can use.
  *
- *   a hit, or any answer of a primary            answered
- *   a replica has no fresh value                 asks the primary for the lease; if it is silent, uses this answer
- *   a replica has no current value of a hot key  the same
- *   the primary answers without a write lease    wait for its successor
- *   MOVED, ASK                                   ask the node that it names
- *   no answer, CLUSTERDOWN                       ask the next copy; in a Redis Cluster, the primary again after a pause
+ *   what happens                                     what the read does
+ *   a hit, or any answer of a primary                passes it to the caller
+ *   a replica has no fresh value                     asks the primary for the load lease, and falls back to this answer
+ *   a replica has no current value of a hot key      the same
+ *   the primary answers without a write lease        waits for its successor
+ *   MOVED or ASK                                     asks the node that the reply names
+ *   no answer, or CLUSTERDOWN                        asks the next copy; in a Redis Cluster, the primary after a pause
  *
- * Reads may be repeated: leases that are granted too late are given back. While there are other copies, one gets half
- * of the remaining time, so a primary that hangs costs half a deadline until its circuit opens. If no primary answers,
- * the caller loads without a lease, and stores nothing.
+ * It is safe to retry a read, because the driver releases a load lease that is granted too late. As long as there are other
+ * copies to ask, a node gets half of the remaining time. So a primary that hangs costs half of the deadline until its
+ * circuit breaker opens. If no primary answers, the caller loads the value without a lease and does not store it.
  */
 import { isOverloaded } from '../../batch/backpressure.js';
-import { withoutLease, withToken } from '../../drivers/answer.js';
-import type { Answer, Engine, ReadHandler, ReadMode } from '../../drivers/engine.js';
+import { type Answer, withoutLease, withToken } from '../../drivers/answer.js';
+import type { Engine, ReadHandler, ReadMode } from '../../drivers/engine.js';
 import { leftMs } from '../../drivers/left-ms.js';
 import { isRefusedForNow, PAUSE_MS } from '../../drivers/nuthatch/retry-refused.js';
 import { ClientError } from '../../errors.js';
 import { pause, type TimeSource } from '../../time.js';
+import type { ClusterRoutes } from './cluster-routes.pure.js';
 
-export const MAX_HOPS = 3;
+export const MAX_REDIRECTIONS = 3;
 
+/** What a read needs from the router of its cluster. */
 export interface ReadContext {
   readonly time: TimeSource;
-  engineOf(node: number): Engine;
-  knows(node: number): boolean;
+  readonly routes: ClusterRoutes;
+  nodeOf(number: number): Engine;
+  /** Called when a node that the topology lists as a primary answers without a write lease, in the given role. */
+  onWriteLeaseMissing(node: number, role: 'primary' | 'replica'): void;
+  onWriteLeaseHeld(node: number): void;
   /**
-   * The node that the topology has as primary answered without a write lease; `isReplica`: because it is a replica.
-   * Returns whether it lost its lease a moment ago. Then its hits wait for the successor, which may have accepted
-   * deletes since.
+   * Returns true if a primary lost its write lease only a moment ago. Its hits then wait for its successor, which may have
+   * accepted deletes since.
    */
-  demoted(node: number, isReplica: boolean): boolean;
-  leased(node: number): void;
-  primaryOf(slot: number): number | undefined;
-  /** `mayTryNext`: another node may answer. `next`: the node that the error names. */
-  failed(
+  hasJustLostWriteLease(node: number): boolean;
+  /** Called when a read fails at a node. Returns whether another node may be able to answer, and which one the error names. */
+  onError(
     node: number,
     error: ClientError,
     slot: number,
-  ): { readonly mayTryNext: boolean; readonly next: number | undefined };
-  /** Whether the shard will soon answer, and no other copy will until then. */
-  isRetried(error: unknown): boolean;
-  unleasedHit(staleMs: number): void;
+  ): { readonly mayTryNext: boolean; readonly redirectedTo: number | undefined };
+  /** Called when the caller gets a hit from a node without a write lease. */
+  onUnleasedHit(staleMs: number): void;
+  /** Returns true if the primary will soon answer again, and no other copy will until then. */
+  shouldRetryPrimary(error: unknown): boolean;
 }
 
 export interface ReadPlan<R> {
-  /** The nodes to ask, one after the other. */
+  /** The nodes to ask, one after another. */
   readonly order: readonly number[];
-  readonly reading: ReadHandler<R>;
-  /** The key is hot: replicas have its current value, or say that they do not. */
-  readonly isShared: boolean;
+  readonly handler: ReadHandler<R>;
+  /** True if the key is hot. A replica then either has its current value, or says that it does not. */
+  readonly isHotKey: boolean;
 }
 
 export class ClusterRead<R> implements ReadHandler<R> {
@@ -58,16 +62,19 @@ export class ClusterRead<R> implements ReadHandler<R> {
   readonly #key: string;
   readonly #slot: number;
   readonly #mode: ReadMode;
-  readonly #reading: ReadHandler<R>;
+  readonly #handler: ReadHandler<R>;
   readonly #order: readonly number[];
-  readonly #isShared: boolean;
+  readonly #isHotKey: boolean;
   readonly #endMs: number;
-  #at = 0;
-  #hops = 0;
-  #asked = 0;
-  #isPrimaryAsked = false;
-  #isCopyAsked = false;
-  /** The answer to give if no primary answers. */
+  /** The position in `#order`. */
+  #index = 0;
+  #redirections = 0;
+  /** The node whose answer is awaited. */
+  #node = 0;
+  #hasAskedPrimary = false;
+  /** True if `#node` is a replica that is being asked for a hot key. */
+  #isHotKeyReplica = false;
+  /** The answer to use if no primary answers. */
   #fallback: Answer | undefined;
   #formerPrimary: number | undefined;
 
@@ -77,134 +84,145 @@ export class ClusterRead<R> implements ReadHandler<R> {
     slot: number,
     mode: ReadMode,
     deadlineMs: number,
-    { order, reading, isShared }: ReadPlan<R>,
+    { order, handler, isHotKey }: ReadPlan<R>,
   ) {
     this.#context = context;
     this.#key = key;
     this.#slot = slot;
     this.#mode = mode;
-    this.#reading = reading;
+    this.#handler = handler;
     this.#order = order;
-    this.#isShared = isShared;
+    this.#isHotKey = isHotKey;
     this.#endMs = context.time.now() + deadlineMs;
   }
 
-  begin(deadlineMs: number): Promise<R> {
+  start(deadlineMs: number): Promise<R> {
     return this.#ask(this.#order[0], deadlineMs);
   }
 
   onAnswer(answer: Answer): R | Promise<R> {
     const { status, staleMs, leaseMs } = answer;
-    if (this.#isCopyAsked) {
+    if (this.#isHotKeyReplica) {
       const isCurrent = status === 'hit' && staleMs === undefined;
-      return isCurrent ? this.#reading.onAnswer(answer) : this.#askPrimary(answer);
+      return isCurrent ? this.#handler.onAnswer(answer) : this.#askPrimary(answer);
     }
     if (staleMs === undefined) {
-      this.#context.leased(this.#asked);
-      return this.#reading.onAnswer(grantedBy(this.#asked, answer));
+      this.#context.onWriteLeaseHeld(this.#node);
+      return this.#handler.onAnswer(withWrappedToken(answer, this.#node));
     }
-    const isKnownPrimary = this.#asked === this.#context.primaryOf(this.#slot);
+    const isListedAsPrimary = this.#node === this.#primary;
     const isFromReplica = status === 'miss' || (status === 'stale' && leaseMs === 0);
-    const isRecent = isKnownPrimary && this.#context.demoted(this.#asked, isFromReplica);
+    if (isListedAsPrimary)
+      this.#context.onWriteLeaseMissing(this.#node, isFromReplica ? 'replica' : 'primary');
     if (status === 'hit') {
-      if (!isRecent) return this.#reading.onAnswer(this.#withoutPrimary(answer));
-      this.#fallback = answer;
-      this.#formerPrimary = this.#asked;
-      return this.#askSuccessor();
+      if (isListedAsPrimary && this.#context.hasJustLostWriteLease(this.#node)) return this.#giveUpOn(answer);
+      return this.#handler.onAnswer(this.#withoutPrimary(answer));
     }
-    // A primary, even if cut off: it has granted a lease, or knows who holds it.
-    if (!isFromReplica) return this.#reading.onAnswer(grantedBy(this.#asked, answer));
-    if (isKnownPrimary && this.#mode !== 'look') {
-      this.#fallback = answer;
-      this.#formerPrimary = this.#asked;
-      return this.#askSuccessor();
-    }
+    // Even a primary that is cut off from the others grants load leases, and knows who holds one.
+    if (!isFromReplica) return this.#handler.onAnswer(withWrappedToken(answer, this.#node));
+    if (isListedAsPrimary && this.#mode !== 'look') return this.#giveUpOn(answer);
     return this.#askPrimary(answer);
   }
 
-  /** `answer`: the fallback. */
-  #askPrimary(answer: Answer): R | Promise<R> {
-    this.#fallback = answer;
-    const primary = this.#isPrimaryAsked ? undefined : this.#context.primaryOf(this.#slot);
-    const leftMs = this.#endMs - this.#context.time.now();
-    if (primary === undefined || leftMs <= 0) return this.#reading.onAnswer(this.#withoutPrimary(answer));
-    // Other replicas have nothing newer.
-    this.#at = this.#order.length;
-    return this.#ask(primary, leftMs);
-  }
-
   onError(error: unknown): R | Promise<R> {
-    // The node is well, so the caller waits for room instead of asking a replica.
-    if (isOverloaded(error)) return this.#reading.onError(error);
+    // The node is healthy and only the connection is full, so the caller waits for room instead of asking a replica.
+    if (isOverloaded(error)) return this.#handler.onError(error);
     if (this.#formerPrimary !== undefined && isRefusedForNow(error)) return this.#askSuccessor();
-    // Replicas of the first release refuse mode 'copy'.
-    const other = this.#isCopyAsked ? this.#context.primaryOf(this.#slot) : undefined;
-    const next = this.#after(error) ?? other;
-    const leftMs = next === undefined ? 0 : this.#endMs - this.#context.time.now();
-    if (next !== undefined && leftMs > 0) return this.#ask(next, leftMs);
-    if (this.#fallback !== undefined) return this.#reading.onAnswer(this.#withoutPrimary(this.#fallback));
-    return this.#context.isRetried(error) ? this.#askLater(error) : this.#reading.onError(error);
+    // A replica of an older version refuses reads of hot keys.
+    const primary = this.#isHotKeyReplica ? this.#primary : undefined;
+    const next = this.#nextNodeAfter(error) ?? primary;
+    const remainingMs = next === undefined ? 0 : this.#endMs - this.#context.time.now();
+    if (next !== undefined && remainingMs > 0) return this.#ask(next, remainingMs);
+    if (this.#fallback !== undefined) return this.#handler.onAnswer(this.#withoutPrimary(this.#fallback));
+    return this.#context.shouldRetryPrimary(error) ? this.#retryPrimary(error) : this.#handler.onError(error);
   }
 
-  #ask(node: number, leftMs: number): Promise<R> {
-    this.#asked = node;
-    this.#isPrimaryAsked ||= node === this.#context.primaryOf(this.#slot);
-    const isLast = this.#at + 1 >= this.#order.length;
-    const deadlineMs = isLast ? leftMs : Math.max(1, leftMs / 2);
-    this.#isCopyAsked = this.#isShared && node !== this.#context.primaryOf(this.#slot);
-    const mode = this.#isCopyAsked ? 'copy' : this.#mode;
-    return this.#context.engineOf(node).read(this.#key, mode, Math.ceil(deadlineMs), this);
+  get #primary(): number | undefined {
+    return this.#context.routes.primaryOf(this.#slot);
   }
 
-  /** Waits for the new primary. Until that may write, no node grants leases, and all readers would load. */
+  #ask(node: number, remainingMs: number): Promise<R> {
+    const isPrimary = node === this.#primary;
+    this.#node = node;
+    this.#hasAskedPrimary ||= isPrimary;
+    this.#isHotKeyReplica = this.#isHotKey && !isPrimary;
+    const isLast = this.#index + 1 >= this.#order.length;
+    const deadlineMs = isLast ? remainingMs : Math.max(1, remainingMs / 2);
+    const mode = this.#isHotKeyReplica ? 'copy' : this.#mode;
+    return this.#context.nodeOf(node).read(this.#key, mode, Math.ceil(deadlineMs), this);
+  }
+
+  #askPrimary(fallback: Answer): R | Promise<R> {
+    this.#fallback = fallback;
+    const primary = this.#hasAskedPrimary ? undefined : this.#primary;
+    const remainingMs = this.#endMs - this.#context.time.now();
+    if (primary === undefined || remainingMs <= 0)
+      return this.#handler.onAnswer(this.#withoutPrimary(fallback));
+    // The other replicas have nothing newer, so they are skipped.
+    this.#index = this.#order.length;
+    return this.#ask(primary, remainingMs);
+  }
+
+  /** Treats the node that gave this answer as a former primary, and uses the answer only if no successor appears in time. */
+  #giveUpOn(fallback: Answer): Promise<R> {
+    this.#fallback = fallback;
+    this.#formerPrimary = this.#node;
+    return this.#askSuccessor();
+  }
+
+  /** Waits for the new primary. Until it may write, no node grants load leases, so every reader would run its loader. */
   async #askSuccessor(): Promise<R> {
     const { time } = this.#context;
     while (time.now() + PAUSE_MS < this.#endMs) {
       await pause(time, PAUSE_MS);
-      const primary = this.#context.primaryOf(this.#slot);
+      const primary = this.#primary;
       if (primary === undefined || primary === this.#formerPrimary) continue;
-      this.#at = this.#order.length;
+      this.#index = this.#order.length;
       return this.#ask(primary, leftMs(this.#endMs, time));
     }
-    return this.#reading.onAnswer(this.#withoutPrimary(this.#fallback as Answer));
+    return this.#handler.onAnswer(this.#withoutPrimary(this.#fallback as Answer));
   }
 
-  async #askLater(error: unknown): Promise<R> {
+  async #retryPrimary(error: unknown): Promise<R> {
     const { time } = this.#context;
-    if (time.now() + PAUSE_MS >= this.#endMs) return this.#reading.onError(error);
+    if (time.now() + PAUSE_MS >= this.#endMs) return this.#handler.onError(error);
     await pause(time, PAUSE_MS);
-    return this.#ask(this.#context.primaryOf(this.#slot) ?? this.#asked, leftMs(this.#endMs, time));
+    return this.#ask(this.#primary ?? this.#node, leftMs(this.#endMs, time));
   }
 
-  #after(error: unknown): number | undefined {
+  #nextNodeAfter(error: unknown): number | undefined {
     if (!(error instanceof ClientError)) return undefined;
-    const { mayTryNext, next } = this.#context.failed(this.#asked, error, this.#slot);
+    const { mayTryNext, redirectedTo } = this.#context.onError(this.#node, error, this.#slot);
     if (!mayTryNext) return undefined;
-    if (next !== undefined && this.#hops++ < MAX_HOPS) return next;
-    while (++this.#at < this.#order.length) {
-      const node = this.#order[this.#at];
-      const isAsked = this.#isPrimaryAsked && node === this.#context.primaryOf(this.#slot);
-      if (!isAsked && this.#context.knows(node)) return node;
+    if (redirectedTo !== undefined && this.#redirections++ < MAX_REDIRECTIONS) return redirectedTo;
+    while (++this.#index < this.#order.length) {
+      const node = this.#order[this.#index];
+      const wasAsked = this.#hasAskedPrimary && node === this.#primary;
+      if (!wasAsked && this.#context.routes.node(node) !== undefined) return node;
     }
     return undefined;
   }
 
+  /** Adapts an answer for the case that no primary is available: the caller may use a hit, or load without a lease. */
   #withoutPrimary(answer: Answer): Answer {
     if (answer.status === 'hit') {
-      this.#context.unleasedHit(answer.staleMs ?? 0);
+      this.#context.onUnleasedHit(answer.staleMs ?? 0);
       return answer;
     }
     return this.#mode === 'look' ? answer : withoutLease(answer);
   }
 }
 
-/** The node that granted a token of the cluster engine, and the node's own token. */
-export function readToken(token: string): { readonly granter: number; readonly own: string } {
-  const colon = token.indexOf(':');
-  return { granter: Number(token.slice(0, colon)), own: token.slice(colon + 1) };
+/** Adds the number of the node that granted a load lease to its token, because the lease has to be ended at that node. */
+export function wrapToken(granter: number, driverToken: string): string {
+  return `${granter}:${driverToken}`;
 }
 
-/** The lease can only end at the node that granted it. */
-function grantedBy(granter: number, answer: Answer): Answer {
-  return answer.token === undefined ? answer : withToken(answer, `${granter}:${answer.token}`);
+export function unwrapToken(token: string): { readonly granter: number; readonly driverToken: string } {
+  const colon = token.indexOf(':');
+  return { granter: Number(token.slice(0, colon)), driverToken: token.slice(colon + 1) };
+}
+
+function withWrappedToken(answer: Answer, granter: number): Answer {
+  return answer.token === undefined ? answer : withToken(answer, wrapToken(granter, answer.token));
 }

@@ -10,6 +10,7 @@ import { jsonSerializer } from '../../values/serializer.js';
 import { ClusterRouter } from './cluster-router.js';
 import { KEY, lateOutcome, outcome, withCluster } from './cluster-stage.testkit.js';
 import { array, FakeCluster, withPrimary } from './fake-cluster.testkit.js';
+import { nuthatchCluster } from './nuthatch-cluster.js';
 
 const HIT = array('hit', '"v"', 1_000, 0);
 const hitAfter = (staleMs: number): string => array('hit', '"v"', 1_000, 0, staleMs);
@@ -31,7 +32,7 @@ test('a primary that does not answer costs half of the deadline, and then the re
   });
 });
 
-test('if no primary answers, a read that misses has to load, but not to store', async () => {
+test('if no primary answers, a miss tells the caller to load the value without storing it', async () => {
   await withCluster(async (stage) => {
     const { p, r, read } = stage;
     p.answer = () => DOWN;
@@ -40,12 +41,12 @@ test('if no primary answers, a read that misses has to load, but not to store', 
     r.answer = () => array('stale', '"v"', 40, 0, 0, 3);
     const { value } = await outcome(read());
     assert.deepEqual([value?.status, value?.value, value?.ms, value?.token], ['refresh', 'v', 40, undefined]);
-    // Who only looks is told what there is.
+    // A read that does not ask for a load lease gets the answer unchanged.
     assert.equal((await outcome(read('look'))).value?.status, 'stale');
     r.answer = () => DOWN;
     assert.equal(((await outcome(read())).error as ReplyFailure).replyCode, 'CLUSTERDOWN');
     const asked = r.asked.length;
-    // A lease is granted by nobody else.
+    // Only a primary can grant a load lease.
     assert.ok((await outcome(read('early'))).error);
     assert.equal(r.asked.length, asked);
   });
@@ -66,14 +67,14 @@ test('a redirection is followed at once, and its sender is asked for the topolog
     assert.equal(p.asked.length, 1, 'it is asked no more');
     assert.equal(engine.cluster.stats()?.redirections, 1);
     assert.equal(engine.cluster.placeOf(KEY)?.primary, `127.0.0.1:${r.port}`);
-    // One that lags is not believed.
+    // The topology of a node that lags behind is ignored.
     r.topology = cluster.first();
     await stage.passes(() => r.topologyReads > 1, 'it was asked');
     assert.equal(engine.cluster.stats()?.version, 2);
   });
 });
 
-test('after a hand-over, the lease is requested from the new primary as soon as that may write', async () => {
+test('after a planned failover, the load lease is requested from the new primary as soon as it may write', async () => {
   await withCluster(async (stage) => {
     const { cluster, p, r, read } = stage;
     p.answer = () => array('miss', 3);
@@ -88,7 +89,7 @@ test('after a hand-over, the lease is requested from the new primary as soon as 
   });
 });
 
-test('the hit of a primary that has just lost its lease waits for the successor, which may have newer deletes; later it is served', async () => {
+test('a hit from a primary that has just lost its write lease waits for the successor, and is served if none appears', async () => {
   await withCluster(async (stage) => {
     const { cluster, p, r, read, engine, time } = stage;
     p.answer = () => hitAfter(5);
@@ -97,7 +98,7 @@ test('the hit of a primary that has just lost its lease waits for the successor,
     await stage.passes(() => p.asked.length > 0, 'the former primary is asked');
     cluster.agree(withPrimary(cluster.first(), 1));
     assert.equal((await reading).value?.status, 'load');
-    // Nobody has taken over: it is cut off.
+    // No other node has taken over, so the primary is merely cut off.
     r.answer = () => hitAfter(5);
     assert.equal((await lateOutcome(stage, read())).value?.status, 'hit', 'when the deadline is over');
     time.advance(300);
@@ -106,7 +107,7 @@ test('the hit of a primary that has just lost its lease waits for the successor,
   });
 });
 
-test('a lease ends at the node that granted it, even if another node is primary by then', async () => {
+test('a load lease is ended at the node that granted it, even if another node is the primary by then', async () => {
   await withCluster(async ({ cluster, p, r, read, engine, passes }) => {
     p.answer = () => array('load', 'token', 5_000);
     const { token } = (await outcome(read())).value ?? {};
@@ -122,7 +123,7 @@ test('a lease ends at the node that granted it, even if another node is primary 
   });
 });
 
-test('other nodes than a primary that is cut off are asked for the topology, too', async () => {
+test('when the primary is cut off, the other nodes are asked for the topology too', async () => {
   for (const answer of [hitAfter(2_000), DOWN]) {
     await withCluster(async ({ engine, cluster, p, r, read, passes }) => {
       p.answer = () => answer;
@@ -157,7 +158,7 @@ test('a call fails if two nodes redirect it to each other', async () => {
   });
 });
 
-test('a call that was certainly not executed is repeated within its deadline, one that may have been executed is not', async () => {
+test('a call is retried within its deadline only if it was certainly not executed', async () => {
   await withCluster(async (stage) => {
     const { engine, p } = stage;
     let refusals = 3;
@@ -175,7 +176,7 @@ test('a call that was certainly not executed is repeated within its deadline, on
   });
 });
 
-test('with `any`, a read that misses at a replica gets the lease from the primary', async () => {
+test("with reads: 'any', a read that misses at a replica gets the load lease from the primary", async () => {
   await withCluster(
     async ({ p, r, read }) => {
       p.answer = () => array('load', 'token', 5_000);
@@ -192,7 +193,7 @@ test('with `any`, a read that misses at a replica gets the lease from the primar
   );
 });
 
-test('a failover drops the near values of both primaries, wakes waiting readers, and moves calls to the new primary', async () => {
+test('a failover drops both primaries from the near cache, wakes waiting readers, and sends calls to the new primary', async () => {
   await withCluster(
     async (stage) => {
       const { cluster, p, r, told, sinceMs, read, engine } = stage;
@@ -215,7 +216,7 @@ test('a failover drops the near values of both primaries, wakes waiting readers,
   );
 });
 
-test('near values of a node that cannot report changes are not served', async () => {
+test('a node that cannot report changes is not trusted by the near cache', async () => {
   await withCluster(
     async (stage) => {
       const { p, told, sinceMs } = stage;
@@ -274,7 +275,7 @@ test('until a node has sent the topology, calls are rejected, and ready() waits'
   const options = { serializer: jsonSerializer, leaseMs: 5_000, tracks: false, reads: 'primary' as const };
   const random = new Random(1);
   const engine = new ClusterRouter(
-    { ...options, seeds: [{ port, time, random }], time, random },
+    { ...options, kind: nuthatchCluster, seeds: [{ port, time, random }], time, random },
     notingHost(told),
   );
   try {
@@ -287,9 +288,9 @@ test('until a node has sent the topology, calls are rejected, and ready() waits'
       return problem !== undefined;
     }, 'it is not ready');
     assert.match(problem!.message, /nuthatch cluster init/);
-    // The first calls of a process wait for so long.
+    // The topology stays unknown for a while.
     time.advance(1_000);
-    await assert.rejects(engine.remove(KEY, 100), /is not known.*nuthatch cluster init/);
+    await assert.rejects(engine.remove(KEY, 100), /is unknown.*nuthatch cluster init/);
     assert.equal(told.filter((each) => each === 'unreachable 0').length, 1, 'it is told once');
     cluster.agree(cluster.first());
     await eventually(() => {
@@ -302,7 +303,7 @@ test('until a node has sent the topology, calls are rejected, and ready() waits'
   }
 });
 
-test('when a node reports a newer topology, that is read at once, and only once', async () => {
+test('when a node reports a newer topology, the client fetches it at once, and only once', async () => {
   await withCluster(async ({ engine, cluster, p, r, time, passes }) => {
     assert.equal(engine.cluster.stats()?.version, 1);
     const reads = () => p.topologyReads + r.topologyReads;
@@ -316,11 +317,11 @@ test('when a node reports a newer topology, that is read at once, and only once'
   });
 });
 
-test('a node that a new topology names is connected at once, however long it was away', async () => {
+test('the client connects at once to a node that a new topology names, however long it was unreachable', async () => {
   await withCluster(
     async ({ engine, cluster, p, r, passes }) => {
       const isAway = () => engine.cluster.stats()?.away.length === 1;
-      // Each time it is waited for longer.
+      // The pause between attempts to connect grows each time.
       for (let round = 0; round < 8; round++) {
         await passes(() => !isAway(), 'it is there');
         r.drop();
@@ -347,12 +348,12 @@ test('clear waits while a primary may not write', async () => {
     assert.deepEqual([value, error], [2, undefined], 'each is counted once');
     assert.ok(refusals < 0);
     const commands = p.asked.map((line) => line.split(' ')[0]);
-    // A load from before it could be stored behind a SCAN that has not seen it.
+    // Otherwise a load that began earlier could store its value after the scan has passed the key.
     assert.ok(commands.lastIndexOf('LEASE.VOID') < commands.indexOf('SCAN'), 'the leases go first');
   });
 });
 
-test('clear does not wait for a node that has become a replica, and not for long for one that refuses', async () => {
+test('clear does not wait for a node that has become a replica, and waits only briefly for one that refuses it', async () => {
   await withCluster(async (stage) => {
     const { p, engine, time } = stage;
     p.answer = () => "-READONLY You can't write against a read only replica.\r\n";
@@ -381,7 +382,7 @@ test('clear does not wait for a primary that hangs once it has a successor', asy
   });
 });
 
-test('while a shard has no primary, clear deletes at the other shards and is rejected', async () => {
+test('while a shard has no primary, clear deletes the keys of the other shards and then rejects', async () => {
   await withCluster(async (stage) => {
     const { cluster, engine, passes, p } = stage;
     const { nodes, version } = cluster.first();

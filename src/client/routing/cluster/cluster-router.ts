@@ -1,144 +1,147 @@
 /**
- * The engine for a cluster: of Nuthatch nodes, or of Redis or Valkey servers. cluster-kind.ts shows how they differ.
+ * The router for a cluster of Nuthatch nodes, or of Redis or Valkey servers. cluster-kind.ts describes how these differ.
  *
- *   read                 the copies of the key's shard, in order, until one answers: cluster-read.ts
- *   clear                all primaries
- *   everything else      the primary, or the node that MOVED or ASK names
+ *   read                 goes to the copies of the key's shard, in order, until one answers (cluster-read.ts)
+ *   clear                goes to all primaries (all-primaries.ts)
+ *   all other calls      go to the primary, or to the node that a MOVED or ASK reply names
  *
- * Topologies come from topology-watch.ts, and routes from cluster-routes.pure.ts. Each node has a circuit, and is
- * connected from the start if it is a primary, and otherwise when a read needs it.
+ * topology-watch.ts keeps the topology current, and cluster-routes.pure.ts maps a slot to its nodes. The router connects
+ * to primaries at once, and to replicas when a read needs them.
  *
- * - Calls that were certainly not executed (MOVED, CLUSTERDOWN) are repeated within the deadline. Those that may have
- *   been (UNCERTAIN, a broken connection) are not; invalidations are repeated by the cache, since a delete may be done
- *   twice.
- * - When a shard gets another primary or epoch, near values of its old and new primary are dropped, waiting reads are
- *   woken, and pending invalidations tried again.
- * - A node without a write lease says so with each answer and heartbeat, and its values are not kept near. So a near
- *   value belongs to the (shard, epoch) under which it was read.
+ * - A call that was certainly not executed (MOVED, CLUSTERDOWN) is retried within its deadline. A call that may have been
+ *   executed (UNCERTAIN, a broken connection) is not. The cache retries invalidations itself, because those are idempotent.
+ * - When a shard gets another primary or epoch, the near cache drops the values from its old and its new primary, waiting
+ *   reads are woken, and pending invalidations are retried.
+ * - A node without a write lease says so in each answer and heartbeat, and its values do not enter the near cache. So a
+ *   value in the near cache always belongs to the epoch of the shard in which it was read.
  */
-
 import { textSlot } from '../../../base/index.js';
 import { isOverloaded } from '../../batch/backpressure.js';
 import { connectionDefaults } from '../../connection/connection-options.js';
 import { addressOf } from '../../drivers/driver-connection.js';
-import type { Engine, EngineCluster, EngineListener, ReadHandler, ReadMode } from '../../drivers/engine.js';
+import type {
+  ClusterStats,
+  EngineCluster,
+  EngineListener,
+  KeyPlace,
+  ReadHandler,
+  ReadMode,
+} from '../../drivers/engine.js';
 import { forwardingListener, handleRead, mayUseNearCache } from '../../drivers/engine.js';
 import { leftMs } from '../../drivers/left-ms.js';
 import { PAUSE_MS } from '../../drivers/nuthatch/retry-refused.js';
+import type { TagKeys } from '../../drivers/redis/tags/tag-keys.js';
 import type { TagTracker } from '../../drivers/redis/tags/tag-tracker.js';
 import { ClientError, ReplyFailure } from '../../errors.js';
 import type { InvalidationKind } from '../../invalidate/retry-queue.pure.js';
 import { SharedWait } from '../../shared-wait.js';
-import { pause, type TimeSource } from '../../time.js';
-import type { EngineCall } from '../delegating-engine.js';
+import { pause } from '../../time.js';
+import { DelegatingEngine, type EngineCall } from '../delegating-engine.js';
 import type { FeedServers } from '../feed-servers.js';
-import { StartingEngine } from '../starting-engine.js';
-import { AllPrimaries, noNode, noPrimary } from './all-primaries.js';
-import type { AskedNode, ClusterKind, NodePlace } from './cluster-kind.js';
-import { ClusterNodes, type ClusterNodesOptions } from './cluster-nodes.js';
-import { ClusterRead, MAX_HOPS, type ReadContext, readToken } from './cluster-read.js';
-import { clusterStats, keyPlace } from './cluster-report.js';
+import { AllPrimaries } from './all-primaries.js';
+import type { AskedNode, ClusterKind, MemberContext } from './cluster-kind.js';
+import { type ClusterNode, ClusterNodes, type ClusterNodesOptions } from './cluster-nodes.js';
+import { ClusterRead, MAX_REDIRECTIONS, type ReadContext, unwrapToken, wrapToken } from './cluster-read.js';
 import { ClusterRoutes, type LearntTopology, type ReadsFrom } from './cluster-routes.pure.js';
-import { Demotions } from './demotions.js';
 import { HotKeyReplicaReads } from './hot-key-replica-reads.js';
-import { nuthatchCluster } from './nuthatch-cluster.js';
 import { redirectionOf } from './redirection.js';
 import { slotOf } from './slot-of.js';
 import { TopologyWatch } from './topology-watch.js';
 
-const GIVE_BACK_MS = 1_000;
+const RELEASE_DEADLINE_MS = 1_000;
+/**
+ * For this long after a primary has lost its write lease, its hits wait for its successor. That is enough to learn the
+ * successor after a planned failover.
+ */
+const SUCCESSOR_WAIT_MS = 300;
 
 export interface ClusterRouterOptions extends ClusterNodesOptions {
   readonly reads: ReadsFrom;
-  /** Gets the primaries of each new topology. */
-  readonly feedServers?: FeedServers;
-  /** @deprecated The earlier name of `feedServers`. */
-  readonly news?: FeedServers;
-  /** Default: a Nuthatch cluster. */
-  readonly kind?: ClusterKind;
+  /** Is notified of the primaries of each new topology. */
+  readonly feedServers?: FeedServers | undefined;
+  /** Implements `Engine.homeOf`. By default all keys have the same home. */
+  readonly homeOf?: (key: string) => number;
 }
 
-export class ClusterRouter extends StartingEngine {
+export class ClusterRouter extends DelegatingEngine {
   readonly #options: ClusterRouterOptions;
   readonly #kind: ClusterKind;
-  readonly #host: EngineListener;
+  readonly #listener: EngineListener;
+  /** The listener that the nodes report to. */
+  readonly #nodeListener: EngineListener;
+  /** The home for which the router makes its reports. */
+  readonly #home: number;
   readonly #routes: ClusterRoutes;
   readonly #watch: TopologyWatch;
   readonly #nodes: ClusterNodes;
-  readonly #context: ReadContext;
-  readonly #counts = { changes: 0, redirections: 0, unleasedHits: 0, largestStaleMs: 0 };
-  readonly #topologyKnown: SharedWait;
-  /** The error of calls while no topology is known. */
-  #absence: ClientError;
-  readonly #all: AllPrimaries;
+  readonly #allPrimaries: AllPrimaries;
   readonly #tags: TagTracker | undefined;
-  readonly #nodeHost: EngineListener;
-  readonly #demotions = new Demotions();
-  readonly #copyReads: HotKeyReplicaReads;
+  readonly #hotKeyReads: HotKeyReplicaReads;
+  readonly #readContext: ReadContext;
+  readonly #counts = { changes: 0, redirections: 0, unleasedHits: 0, largestStaleMs: 0 };
+  readonly #firstTopology: SharedWait;
+  /** Since when each node that the topology lists as a primary has been answering without a write lease. */
+  readonly #withoutWriteLeaseSinceMs = new Map<number, number>();
+  /** The error for calls while no topology is known. */
+  #noTopology: ClientError;
   #primaries: ReadonlySet<number> = new Set();
-  #isKnown = false;
+  #hasTopology = false;
   #isClosed = false;
 
-  constructor(options: ClusterRouterOptions, host: EngineListener) {
-    super(options.time);
+  constructor(options: ClusterRouterOptions, listener: EngineListener) {
+    super();
+    const { kind, time, seeds } = options;
     this.#options = options;
-    this.#kind = options.kind ?? nuthatchCluster;
-    this.#host = host;
+    this.#kind = kind;
+    this.#listener = listener;
+    this.#home = options.node ?? 0;
     this.#routes = new ClusterRoutes(options.reads);
-    this.#copyReads = new HotKeyReplicaReads(options, (node) => this.#nodes.isReady(node));
-    // The servers answered before this engine was created.
-    this.startup.reached();
-    this.#context = this.#contextOf(options.time);
-    const ms = options.seeds[0]?.connectDeadlineMs ?? connectionDefaults.connectDeadlineMs;
-    const late = (): Error => {
-      const message = `${this.description} was not known within ${ms} ms; ${this.#absence.message}`;
-      return new ClientError('CONNECT_FAILED', message, { cause: this.#absence });
-    };
-    this.#topologyKnown = new SharedWait({ time: options.time, ms, late });
-    this.#tags = this.#kind.newTags?.({
-      time: options.time,
-      pending: options.pendingTags,
-      at: (tag, ms, call, isChange) =>
-        this.#write(textSlot(tag), ms, (_engine, left, node) =>
-          this.#nodes.callTag(node, left, (keys) => call(keys, left), isChange),
-        ),
-      changed: (tag) => {
-        if (options.tracks) host.onInvalidated(tag, this.homeOf());
-      },
-    });
-    const nodeHost = forwardingListener(host, (problem, node, server) =>
-      this.#reached(node, problem, server),
+    this.#hotKeyReads = new HotKeyReplicaReads(
+      options,
+      (node) => this.#nodes.get(node).source.caller !== undefined,
     );
-    this.#nodeHost = this.#tags?.hostOf(nodeHost) ?? nodeHost;
-    const placeOf = (node: number): NodePlace => this.#placeOf(node);
-    this.#nodes = new ClusterNodes(this.#kind, options, this.#routes, this.#nodeHost, placeOf);
-    this.#all = new AllPrimaries({
-      movesKeys: this.#kind.movesKeys,
+    this.#readContext = this.#createReadContext();
+    this.#noTopology = new ClientError(
+      'NOT_CONNECTED',
+      `Still waiting for the topology of ${this.description}.`,
+    );
+    const ms = seeds[0]?.connectDeadlineMs ?? connectionDefaults.connectDeadlineMs;
+    const late = (): Error => {
+      const message = `The cluster was not ready within ${ms} ms. ${this.#noTopology.message}`;
+      return new ClientError('CONNECT_FAILED', message, { cause: this.#noTopology });
+    };
+    this.#firstTopology = new SharedWait({ time, ms, late });
+    this.#tags = this.#createTagTracker();
+    const nodeListener = forwardingListener(listener, (problem, node, server) =>
+      this.#onNodeReachability(node, problem, server),
+    );
+    this.#nodeListener = this.#tags?.hostOf(nodeListener) ?? nodeListener;
+    this.#nodes = new ClusterNodes(options, this.#routes, this.#nodeListener, (node) =>
+      this.#contextOf(node),
+    );
+    this.#allPrimaries = new AllPrimaries({
+      movesKeys: kind.movesKeys,
+      nodes: this.#nodes,
       primaries: () => {
-        if (this.#routes.topology === undefined) throw this.#absence;
+        if (this.#routes.topology === undefined) throw this.#noTopology;
         return [...this.#routes.shards].map(({ primary }) => primary);
       },
-      engineOf: (node) => this.#nodes.engineOf(node),
-      failed: (node, error) => this.#failed(node, error),
       description: () => this.description,
+      onError: (node, error) => this.#onCallFailed(node, error),
     });
-    this.#absence = new ClientError(
-      'NOT_CONNECTED',
-      `no node of ${this.description} has sent its topology yet`,
-    );
     this.#watch = new TopologyWatch({
-      seeds: options.seeds,
-      time: options.time,
+      seeds,
+      time,
       routes: this.#routes,
-      reader: this.#kind.newReader(),
+      reader: kind.createTopologyReader(),
       connectedNodes: () => this.#nodes.connectedNodes(),
-      learnt: (learnt) => this.#learnt(learnt),
-      notAnswered: ({ number }) => {
-        if (number !== undefined) this.#checkNode(number);
+      onTopology: (learnt) => this.#onTopology(learnt),
+      onNoAnswer: ({ number }) => {
+        if (number !== undefined) this.#suspect(number);
       },
-      notFound: (problem) => this.#topologyNotFound(problem),
-      everySecond: () => {
-        if (options.reads === 'nearest') this.#nodes.measure();
+      onNoTopology: (problem) => this.#onNoTopology(problem),
+      onEverySecond: () => {
+        if (options.reads === 'nearest') this.#nodes.measureRoundTrips();
       },
     });
   }
@@ -150,119 +153,92 @@ export class ClusterRouter extends StartingEngine {
     return `a ${this.#kind.name} cluster of ${topology.shards.length} shards at ${nodes.join(', ')}`;
   }
 
+  readonly cluster: EngineCluster = {
+    stats: () => this.#stats(),
+    placeOf: (key) => this.#placeOf(key),
+  };
+
   nodeOf(key: string): number {
     const shard = this.#routes.shardOf(textSlot(key));
     return shard?.primary ?? shard?.copies[0] ?? 0;
   }
 
-  homeOf(): number {
-    return this.#options.node ?? 0;
+  homeOf(key: string): number {
+    return this.#options.homeOf?.(key) ?? this.#home;
   }
 
-  readonly cluster: EngineCluster = {
-    stats: () => clusterStats(this.#routes, this.#counts),
-    placeOf: (key) => keyPlace(this.#routes, key),
-  };
-
+  /** Resolves when the topology is known and at least one primary is connected. */
   async ready(): Promise<void> {
-    if (this.#isClosed) throw this.#absence;
-    if (this.#routes.topology === undefined) await this.#topologyKnown.promise;
-    const primaries = [...this.#routes.shards].flatMap(({ primary }) => primary ?? []);
-    const outcomes = await Promise.allSettled(primaries.map((node) => this.#nodes.engineOf(node).ready()));
+    if (this.#isClosed) throw this.#noTopology;
+    if (this.#routes.topology === undefined) await this.#firstTopology.promise;
+    const outcomes = await Promise.allSettled(
+      this.#currentPrimaries().map((node) => this.#nodes.get(node).ready()),
+    );
     if (outcomes.some(({ status }) => status === 'fulfilled')) return;
     const [first] = outcomes;
-    throw first?.status === 'rejected' ? first.reason : noPrimary(this.description);
+    if (first?.status === 'rejected') throw first.reason;
+    throw new ClientError('NODE_DOWN', `There is currently no primary in ${this.description}.`);
   }
 
-  protected readNow<R>(key: string, mode: ReadMode, deadlineMs: number, reading: ReadHandler<R>): Promise<R> {
+  read<R>(key: string, mode: ReadMode, deadlineMs: number, handler: ReadHandler<R>): Promise<R> {
     const slot = textSlot(key);
     const drawn = this.#options.reads === 'any' ? this.#options.random.uint32() / 2 ** 32 : 0;
     const order = mode === 'early' ? this.#primaryOnly(slot) : this.#routes.readersOf(slot, drawn);
-    if (order.length === 0) return handleRead(Promise.reject(this.#unserved(slot)), reading);
-    const plan = this.#copyReads.plan(key, order, reading) ?? { order, reading, isShared: false };
-    return new ClusterRead(this.#context, key, slot, mode, deadlineMs, plan).begin(deadlineMs);
+    if (order.length === 0) return handleRead(Promise.reject(this.#unservedSlotError(slot)), handler);
+    const plan = this.#hotKeyReads.plan(key, order, handler) ?? { order, handler, isHotKey: false };
+    return new ClusterRead(this.#readContext, key, slot, mode, deadlineMs, plan).start(deadlineMs);
   }
 
   override beginWrite(key: string, deadlineMs: number): Promise<string | undefined> {
-    const begin = async (engine: Engine, ms: number, node: number): Promise<string | undefined> => {
-      const token = await engine.beginWrite(key, ms);
-      return token === undefined ? undefined : `${node}:${token}`;
-    };
-    return this.started(deadlineMs, () => this.#write(textSlot(key), deadlineMs, begin));
+    return this.#sendToPrimary(textSlot(key), deadlineMs, async (node, ms, number) => {
+      const token = await node.beginWrite(key, ms);
+      return token === undefined ? undefined : wrapToken(number, token);
+    });
   }
 
   override clear(prefix: string, deadlineMs: number): Promise<number> {
-    return this.started(deadlineMs, () => this.#all.clear(prefix, deadlineMs));
+    return this.#allPrimaries.clear(prefix, deadlineMs);
   }
 
   override invalidateTag(tag: string, kind: InvalidationKind, deadlineMs: number): Promise<void> {
-    const holder = this.#tags ?? this.#all;
-    return this.started(deadlineMs, () => holder.change(tag, kind, deadlineMs));
+    if (this.#tags !== undefined) return this.#tags.change(tag, kind, deadlineMs);
+    return this.#allPrimaries.invalidateTag(tag, kind, deadlineMs);
   }
 
   close(): void {
     if (this.#isClosed) return;
     this.#isClosed = true;
-    this.#absence = new ClientError('CLOSED', `the connections to ${this.description} were closed`);
+    this.#noTopology = new ClientError('CLOSED', `The connections to ${this.description} were closed.`);
     this.#watch.close();
     this.#nodes.close();
-    this.startup.over();
-    this.#topologyKnown.end(this.#absence);
+    this.#firstTopology.end(this.#noTopology);
   }
 
-  // -- calls
+  // -- Calls
 
-  protected passNow<T>(key: string, deadlineMs: number, call: EngineCall<T>, token?: string): Promise<T> {
-    const { granter = -1, own } = token === undefined ? {} : readToken(token);
+  protected delegate<T>(key: string, deadlineMs: number, call: EngineCall<T>, token?: string): Promise<T> {
+    const { granter = -1, driverToken } = token === undefined ? {} : unwrapToken(token);
     const first = this.#kind.movesKeys ? undefined : this.#routes.node(granter)?.number;
-    return this.#write(textSlot(key), deadlineMs, (engine, ms) => call(engine, ms, own), first);
+    return this.#sendToPrimary(textSlot(key), deadlineMs, (node, ms) => call(node, ms, driverToken), first);
   }
 
-  #contextOf(time: TimeSource): ReadContext {
-    const counts = this.#counts;
-    return {
-      time,
-      engineOf: (node) => this.#nodes.engineOf(node),
-      knows: (node) => this.#routes.node(node) !== undefined,
-      demoted: (node, isReplica) => {
-        this.#checkNode(node, isReplica ? this.#nodes.connectedNode(node) : undefined);
-        return this.#options.reads === 'primary' && this.#demotions.isRecent(node, time.now());
-      },
-      leased: (node) => this.#demotions.end(node),
-      primaryOf: (slot) => this.#routes.primaryOf(slot),
-      failed: (node, error, slot) => {
-        const next = this.#failed(node, error, slot);
-        const isFromClosedNode = error.code === 'CLOSED' && !this.#isClosed;
-        return {
-          mayTryNext: error.retryable || redirectionOf(error, '') !== undefined || isFromClosedNode,
-          next,
-        };
-      },
-      isRetried: (error) => this.#kind.movesKeys && this.#kind.isRefusedForNow(error),
-      unleasedHit: (staleMs) => {
-        counts.unleasedHits++;
-        counts.largestStaleMs = Math.max(counts.largestStaleMs, staleMs);
-      },
-    };
-  }
-
-  /** `first`: the node to try first, if not the primary. */
-  async #write<T>(
+  /** Sends a call to the primary of a slot, or to the node `first`. Follows redirections, and retries refused calls. */
+  async #sendToPrimary<T>(
     slot: number,
     deadlineMs: number,
-    send: (engine: Engine, deadlineMs: number, node: number) => Promise<T>,
+    send: (node: ClusterNode, deadlineMs: number, number: number) => Promise<T>,
     first?: number,
   ): Promise<T> {
     const { time } = this.#options;
     const endMs = time.now() + deadlineMs;
     let node = first ?? this.#routes.primaryOf(slot);
-    for (let hops = 0; ; ) {
-      if (node === undefined) throw this.#unserved(slot);
+    for (let redirections = 0; ; ) {
+      if (node === undefined) throw this.#unservedSlotError(slot);
       try {
-        return await send(this.#nodes.engineOf(node), leftMs(endMs, time), node);
+        return await send(this.#nodes.get(node), leftMs(endMs, time), node);
       } catch (error) {
-        const next = this.#failed(node, error, slot);
-        const isRedirected = next !== undefined && hops++ < MAX_HOPS;
+        const next = this.#onCallFailed(node, error, slot);
+        const isRedirected = next !== undefined && redirections++ < MAX_REDIRECTIONS;
         if (!isRedirected && !this.#kind.isRefusedForNow(error)) throw error;
         const pauseMs = isRedirected ? 0 : PAUSE_MS;
         if (time.now() + pauseMs >= endMs || this.#isClosed) throw error;
@@ -272,21 +248,22 @@ export class ClusterRouter extends StartingEngine {
     }
   }
 
-  /** Returns the node that the failed one has named for the slot instead, if any. */
-  #failed(node: number | undefined, error: unknown, slot?: number): number | undefined {
-    if (!(error instanceof ClientError) || isOverloaded(error) || node === undefined) return undefined;
-    const named = redirectionOf(error, this.#routes.node(node)?.host ?? '');
-    if (named === undefined) {
-      if (error.retryable || isUncertain(error)) this.#checkNode(node);
+  /** Looks for a newer topology if the error suggests one. If the error is a redirection, returns the node that it names. */
+  #onCallFailed(node: number, error: unknown, slot?: number): number | undefined {
+    if (!(error instanceof ClientError) || isOverloaded(error)) return undefined;
+    const redirection = redirectionOf(error, this.#routes.node(node)?.host ?? '');
+    if (redirection === undefined) {
+      const isUncertain = error instanceof ReplyFailure && error.replyCode === 'UNCERTAIN';
+      if (error.retryable || isUncertain) this.#suspect(node);
       return undefined;
     }
-    const { host, port, isForNow } = named;
+    const { kind, host, port } = redirection;
     this.#counts.redirections++;
-    if (!isForNow) this.#watch.checkSoon(this.#nodes.connectedNode(node));
+    if (kind === 'MOVED') this.#watch.checkSoon(this.#nodes.connectedNode(node));
     if (host === undefined) return undefined;
     if (!this.#kind.movesKeys) return this.#routes.nodeAt(host, port)?.number;
     const next = this.#routes.numberAt(host, port);
-    if (isForNow && slot !== undefined) this.#nodes.imports(next, slot);
+    if (kind === 'ASK' && slot !== undefined) this.#nodes.get(next).source.startImporting?.(slot);
     return next;
   }
 
@@ -295,106 +272,190 @@ export class ClusterRouter extends StartingEngine {
     return primary === undefined ? [] : [primary];
   }
 
-  #unserved(slot: number): ClientError {
-    if (this.#routes.topology === undefined) return this.#absence;
+  #unservedSlotError(slot: number): ClientError {
+    if (this.#routes.topology === undefined) return this.#noTopology;
     this.#watch.checkSoon();
-    if (this.#routes.shardOf(slot) === undefined) return noNode(slot, this.description);
-    return noPrimary(`slot ${slot} of ${this.description}`);
+    // Only a Redis or Valkey cluster can have slots that belong to no shard.
+    const message =
+      this.#routes.shardOf(slot) === undefined
+        ? `Slot ${slot} is not assigned to any node in ${this.description}. Run \`redis-cli --cluster check\` to list such slots, and \`redis-cli --cluster fix\` to assign them.`
+        : `There is currently no primary for slot ${slot} in ${this.description}.`;
+    return new ClientError('NODE_DOWN', message);
   }
 
-  // -- nodes
+  // -- What the parts need from the router
 
-  #placeOf(node: number): NodePlace {
+  #createReadContext(): ReadContext {
+    const { time, reads } = this.#options;
+    const sinceMs = this.#withoutWriteLeaseSinceMs;
+    return {
+      time,
+      routes: this.#routes,
+      nodeOf: (node) => this.#nodes.get(node),
+      onWriteLeaseMissing: (node, role) => {
+        this.#suspect(node, role === 'replica' ? this.#nodes.connectedNode(node) : undefined);
+        if (!sinceMs.has(node)) sinceMs.set(node, time.now());
+      },
+      onWriteLeaseHeld: (node) => {
+        if (sinceMs.size > 0) sinceMs.delete(node);
+      },
+      hasJustLostWriteLease: (node) =>
+        reads === 'primary' &&
+        time.now() - (sinceMs.get(node) ?? Number.NEGATIVE_INFINITY) < SUCCESSOR_WAIT_MS,
+      onError: (node, error, slot) => {
+        const redirectedTo = this.#onCallFailed(node, error, slot);
+        const isFromRemovedNode = error.code === 'CLOSED' && !this.#isClosed;
+        const mayTryNext = error.retryable || redirectionOf(error, '') !== undefined || isFromRemovedNode;
+        return { mayTryNext, redirectedTo };
+      },
+      onUnleasedHit: (staleMs) => {
+        this.#counts.unleasedHits++;
+        this.#counts.largestStaleMs = Math.max(this.#counts.largestStaleMs, staleMs);
+      },
+      shouldRetryPrimary: (error) => this.#kind.movesKeys && this.#kind.isRefusedForNow(error),
+    };
+  }
+
+  #createTagTracker(): TagTracker | undefined {
+    const { time, pendingTags, tracks } = this.#options;
+    return this.#kind.createTagTracker?.({
+      time,
+      pending: pendingTags,
+      at: (tag, deadlineMs, call, isChange) =>
+        this.#sendToPrimary(textSlot(tag), deadlineMs, (node, ms) =>
+          node.send(isChange ? 'always' : 'if admitted', ms, () => call(node.source.tagKeys as TagKeys, ms)),
+        ),
+      changed: (tag) => {
+        if (tracks) this.#listener.onInvalidated(tag, this.#home);
+      },
+    });
+  }
+
+  #contextOf(node: number): MemberContext {
     return {
       tags: this.#tags,
       isReplica: () => this.#routes.isReplica(node),
       slots: () => this.#routes.slotsOf(node),
-      topologyChanged: (version) => this.#watch.versionReported(version, this.#nodes.connectedNode(node)),
-      hotKeysChanged: (keys) => this.#copyReads.learn(node, keys),
-      keysMove: () => {
-        this.#all.moved();
+      remove: (key, deadlineMs) =>
+        this.#sendToPrimary(
+          slotOf(key),
+          deadlineMs,
+          async ({ source }, ms) => (await source.removeBytes?.(key, ms)) === true,
+        ),
+      onTopologyChanged: (version) => this.#watch.onVersionReported(version, this.#nodes.connectedNode(node)),
+      onHotKeysChanged: (keys) => this.#hotKeyReads.setHotKeys(node, keys),
+      onKeysMoving: () => {
+        this.#allPrimaries.onKeysMoved();
         this.#watch.checkSoon();
       },
-      remove: (key, deadlineMs) =>
-        this.#write(slotOf(key), deadlineMs, (_engine, ms, at) => this.#nodes.removeBytes(at, key, ms)),
     };
   }
 
-  #reached(number: number, problem: Error | undefined, server: string | undefined): void {
-    this.#routes.setAway(number, problem !== undefined);
+  // -- Changes of nodes and of the topology
+
+  #onNodeReachability(node: number, problem: Error | undefined, server: string | undefined): void {
+    this.#routes.setAway(node, problem !== undefined);
     if (problem !== undefined) {
-      this.#copyReads.learn(number, []);
-      this.#checkNode(number);
+      this.#hotKeyReads.setHotKeys(node, []);
+      this.#suspect(node);
     }
-    this.#host.onReachability(problem, this.homeOf(), server);
+    this.#listener.onReachability(problem, this.#home, server);
   }
 
-  /** A node has a problem. The other copies of its shard may know the new primary; `knowing` certainly does. */
-  #checkNode(number: number, knowing?: AskedNode): void {
-    this.#watch.checkSoon(knowing);
+  /**
+   * Looks for a newer topology, because a node has a problem. If that node is a primary, this also connects to its
+   * replicas, which may know its successor. `informed` is a node that certainly knows.
+   */
+  #suspect(node: number, informed?: AskedNode): void {
+    this.#watch.checkSoon(informed);
     for (const { primary, copies } of this.#routes.shards)
-      if (primary === number) for (const copy of copies) this.#nodes.engineOf(copy);
+      if (primary === node) for (const copy of copies) this.#nodes.get(copy);
   }
 
-  // -- topology
-
-  #learnt({ moved, gone }: LearntTopology): void {
-    const isFirst = !this.#isKnown;
-    this.#isKnown = true;
-    const primaries = new Set([...this.#routes.shards].flatMap(({ primary }) => primary ?? []));
-    const replaced = [...this.#primaries].filter((one) => gone.includes(one) || !primaries.has(one));
-    const fills = replaced.flatMap((number) => [...this.#nodes.takeFills(number)]);
+  #onTopology({ moved, gone }: LearntTopology): void {
+    const isFirst = !this.#hasTopology;
+    this.#hasTopology = true;
+    const primaries = new Set(this.#currentPrimaries());
+    const replaced = [...this.#primaries].filter((node) => gone.includes(node) || !primaries.has(node));
+    const recentFills = replaced.flatMap((node) => [...this.#nodes.takeFills(node)]);
     this.#primaries = primaries;
-    this.#nodes.leave(gone);
-    this.#nodes.endImports();
-    if (mayUseNearCache(this.#options)) for (const number of moved) this.#nodeHost.onUntrusted(number);
+    this.#nodes.remove(gone);
+    this.#nodes.stopImporting();
+    if (mayUseNearCache(this.#options)) for (const node of moved) this.#nodeListener.onUntrusted(node);
     this.#tags?.left(gone);
     for (const { primary, copies } of this.#routes.shards) {
-      if (primary !== undefined) this.#nodes.hurry(primary);
-      if (this.#options.reads !== 'primary') for (const copy of copies) this.#nodes.hurry(copy);
+      if (primary !== undefined) this.#nodes.get(primary).source.hurry();
+      if (this.#options.reads !== 'primary') for (const copy of copies) this.#nodes.get(copy).source.hurry();
     }
-    this.#follow();
-    this.startup.over();
-    this.#topologyKnown.end();
+    this.#updateFeedServers();
+    this.#firstTopology.end();
     if (!isFirst) this.#counts.changes++;
-    if (moved.length > 0) this.#all.moved();
-    this.#all.replaced(replaced);
-    for (const [token, key] of fills) this.#giveBack(key, token);
-    // Calls that wait at the old primary would not be woken, and pending invalidations may succeed now.
-    if (isFirst || moved.length > 0) this.#host.onReachability(undefined, this.homeOf());
+    if (moved.length > 0) this.#allPrimaries.onKeysMoved();
+    this.#allPrimaries.onPrimariesReplaced(replaced);
+    for (const [token, key] of recentFills) this.#releaseLease(key, token);
+    // The old primary will never wake the reads that wait there, and pending invalidations may succeed now.
+    if (isFirst || moved.length > 0) this.#listener.onReachability(undefined, this.#home);
   }
 
-  /** The successor of a primary may have a lease that has ended with a value. */
-  #giveBack(key: string, token: string): void {
-    const given = this.#write(textSlot(key), GIVE_BACK_MS, (engine, ms) =>
-      engine.fail(key, token, '', 0, ms),
-    );
-    given.catch(() => {
-      // The lease expires.
+  #onNoTopology(problem: ClientError): void {
+    const message = `The topology of ${this.description} is unknown. ${problem.message}`;
+    const isNewProblem = message !== this.#noTopology.message;
+    this.#noTopology = new ClientError('NOT_CONNECTED', message, { cause: problem });
+    if (isNewProblem) this.#listener.onReachability(problem, this.#home);
+    this.#firstTopology.end(problem);
+  }
+
+  /** Releases a load lease that a new primary may still hold, although the old primary had already accepted its fill. */
+  #releaseLease(key: string, token: string): void {
+    const release = (node: ClusterNode, ms: number): Promise<boolean> => node.fail(key, token, '', 0, ms);
+    this.#sendToPrimary(textSlot(key), RELEASE_DEADLINE_MS, release).catch(() => {
+      // The lease expires by itself.
     });
   }
 
-  #follow(): void {
-    const primaries = [...this.#routes.shards].flatMap(({ primary }) => primary ?? []);
-    const { feedServers = this.#options.news } = this.#options;
-    feedServers?.follow(
-      primaries.map((number) => this.#nodes.serverOf(number)),
+  #updateFeedServers(): void {
+    this.#options.feedServers?.follow(
+      this.#currentPrimaries().map((node) => this.#nodes.serverOf(node)),
       (channel) => {
-        const holder = this.#routes.primaryOf(textSlot(channel));
-        return holder === undefined ? undefined : this.#nodes.serverOf(holder);
+        const primary = this.#routes.primaryOf(textSlot(channel));
+        return primary === undefined ? undefined : this.#nodes.serverOf(primary);
       },
     );
   }
 
-  #topologyNotFound(problem: ClientError): void {
-    const message = `${this.description} is not known: ${problem.message}`;
-    const isNewProblem = message !== this.#absence.message;
-    this.#absence = new ClientError('NOT_CONNECTED', message, { cause: problem });
-    if (isNewProblem) this.#host.onReachability(problem, this.homeOf());
-    this.#topologyKnown.end(problem);
+  #currentPrimaries(): number[] {
+    return [...this.#routes.shards].flatMap(({ primary }) => primary ?? []);
   }
-}
 
-function isUncertain(error: ClientError): boolean {
-  return error instanceof ReplyFailure && error.replyCode === 'UNCERTAIN';
+  // -- Reports for `cache.stats()` and `cache.explain()`
+
+  #stats(): ClusterStats | undefined {
+    const routes = this.#routes;
+    const { topology } = routes;
+    if (topology === undefined) return undefined;
+    const nodes = [...routes.nodes];
+    return {
+      clusterId: topology.clusterId,
+      version: topology.version,
+      shards: topology.shards.length,
+      nodes: nodes.map(addressOf),
+      away: nodes.filter(({ number }) => routes.isAway(number)).map(addressOf),
+      ...this.#counts,
+    };
+  }
+
+  #placeOf(key: string): KeyPlace | undefined {
+    const slot = textSlot(key);
+    const route = this.#routes.shardOf(slot);
+    if (route === undefined) return undefined;
+    const { shard, primary } = route;
+    const addressAt = (node: number): string => addressOf(this.#routes.node(node) ?? {});
+    return {
+      slot,
+      shard: shard.id,
+      epoch: shard.epoch,
+      primary: primary === undefined ? undefined : addressAt(primary),
+      readers: this.#routes.readersOf(slot, 0).map(addressAt),
+    };
+  }
 }

@@ -1,4 +1,5 @@
-/** An engine that is a client of a cluster of one shard, played by servers of the test. */
+/** Sets up a cluster router that is connected to a fake cluster with one shard. */
+
 import assert from 'node:assert/strict';
 import { setTimeout as sleep, setImmediate as turn } from 'node:timers/promises';
 import { Random } from '../../../base/index.js';
@@ -10,13 +11,14 @@ import { jsonSerializer } from '../../values/serializer.js';
 import { ClusterRouter } from './cluster-router.js';
 import type { ReadsFrom } from './cluster-routes.pure.js';
 import { FakeCluster, type FakeNode } from './fake-cluster.testkit.js';
+import { nuthatchCluster } from './nuthatch-cluster.js';
 
 export const KEY = 'k';
 
 export interface Stage {
   readonly engine: ClusterRouter;
   readonly cluster: FakeCluster;
-  /** The primary, and a replica. */
+  /** `p` is the primary, and `r` is its replica. */
   readonly p: FakeNode;
   readonly r: FakeNode;
   readonly time: ManualTime;
@@ -28,8 +30,8 @@ export interface Stage {
 }
 
 /**
- * How much faster than real time it may pass. If it were more, all deadlines would pass while a busy machine delays the
- * replies.
+ * How much faster than real time the test's clock may run. If it ran faster, all deadlines would pass while a busy machine
+ * delays the replies.
  */
 const SPEED = 5;
 const MAX_WAIT_MS = 30_000;
@@ -50,7 +52,7 @@ export async function timePasses(time: ManualTime, until: () => boolean, what: s
   }
 }
 
-/** A client of a cluster of one shard: a primary and a replica, both of which answer that there is nothing. */
+/** Runs `body` with a primary and a replica, both of which answer every read with a miss. */
 export async function withCluster(
   body: (stage: Stage) => Promise<void>,
   { reads = 'primary', tracks = false }: { reads?: ReadsFrom; tracks?: boolean } = {},
@@ -63,7 +65,7 @@ export async function withCluster(
   const options = { serializer: jsonSerializer, leaseMs: 5_000, tracks };
   const seeds = cluster.nodes.map(({ port }) => ({ port, time, random: new Random(1) }));
   const engine = new ClusterRouter(
-    { ...options, seeds, reads, time, random: new Random(1) },
+    { ...options, kind: nuthatchCluster, seeds, reads, time, random: new Random(1) },
     notingHost(told, sinceMs),
   );
   const passes: Stage['passes'] = (until, what) => timePasses(time, until, what);

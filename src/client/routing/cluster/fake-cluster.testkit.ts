@@ -1,6 +1,5 @@
 /**
- * Nodes of a cluster that say what a test tells them: a topology, and to each command about a key whatever the test
- * wants.
+ * Fake nodes of a Nuthatch cluster. A test decides which topology they report, and how they answer commands for keys.
  *
  *   const cluster = await FakeCluster.start(2);
  *   cluster.agree(topology);                         all nodes report it
@@ -28,10 +27,10 @@ export const array = (...items: readonly (string | number | null)[]): string =>
 
 export class FakeNode {
   readonly port: number;
-  /** Commands about keys that have come. */
+  /** The commands for keys that the node has received. */
   readonly asked: string[] = [];
   answer: (words: readonly string[]) => string | undefined = () => array('miss');
-  /** Called first for every command; undefined: the node replies as usual. */
+  /** Called first for every command. If it returns undefined, the node replies as usual. */
   replies: (words: readonly string[]) => string | undefined = () => undefined;
   /** The answer to LEASE.PUSHES. */
   pushes: number | null = 0;
@@ -41,7 +40,7 @@ export class FakeNode {
   holdsPings = false;
   /** While true, the node records commands but answers none. */
   hangs = false;
-  /** How often it was asked for its topology. */
+  /** How often the node has been asked for its topology. */
   topologyReads = 0;
   readonly #server: Server;
   readonly #sockets = new Set<Socket>();
@@ -82,12 +81,12 @@ export class FakeNode {
     for (const socket of this.#pinged.splice(0)) socket.write(PONG);
   }
 
-  /** All its connections end. */
+  /** Closes all connections of the node. */
   drop(): void {
     for (const socket of this.#sockets) socket.destroy();
   }
 
-  /** All its connections end, and no new ones can be made. */
+  /** Closes all connections of the node, and accepts no new ones. */
   async stop(): Promise<void> {
     this.drop();
     if (!this.#server.listening) return;
@@ -171,7 +170,7 @@ export class FakeCluster {
     return new FakeCluster(await Promise.all(Array.from({ length: count }, () => FakeNode.start())));
   }
 
-  /** One shard: the first node is its primary, the others its replicas. */
+  /** Returns a topology with one shard. The first node is its primary, and the others are its replicas. */
   first(clusterId = 'fake'): Topology {
     const nodes = this.nodes.map(({ port }, i) => ({
       node: `n-${i}`,
@@ -203,7 +202,7 @@ export class FakeCluster {
   }
 }
 
-/** The next version, in which the node with this number is primary and the others follow. */
+/** Returns the next version of a topology, in which the node with this number is the primary. */
 export function withPrimary(topology: Topology, primary: number): Topology {
   const shards = topology.shards.map((shard): Shard => {
     const lives = topology.nodes.map(({ node, incarnation }) => ({ node, incarnation }));

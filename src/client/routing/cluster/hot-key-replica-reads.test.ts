@@ -6,20 +6,20 @@ import { array } from './fake-cluster.testkit.js';
 
 const READS = 40;
 
-/** Reads the key, several times at once, and returns how many reads the primary and the replica have got. */
+/** Reads the key several times at once, and returns how many of the reads went to the primary and to the replica. */
 async function spread({ p, r, read }: Stage, mode?: ReadMode): Promise<[primary: number, replica: number]> {
   const before = [p.asked.length, r.asked.length] as const;
   await Promise.all(Array.from({ length: READS }, () => read(mode)));
   return [p.asked.length - before[0], r.asked.length - before[1]];
 }
 
-/** Reads until that is so. */
+/** Keeps reading until the condition holds. */
 async function readsUntil(stage: Stage, isSo: (atReplica: number) => boolean): Promise<void> {
   for (let round = 0; round < 1_000; round++) if (isSo((await spread(stage))[1])) return;
   assert.fail('the client still asks the same nodes');
 }
 
-/** The primary says that the key is hot, and others, too. The replica is connected. */
+/** Lets the primary announce its hot keys, and waits until the replica is connected. */
 async function heat(stage: Stage, ...others: readonly string[]): Promise<void> {
   for (const node of [stage.p, stage.r]) node.answer = () => array('hit', '"v"', -1, 0);
   stage.p.pushHotKeys(KEY, ...others);
@@ -40,7 +40,7 @@ test('reads of a hot key are spread over the copies of its shard until it cools 
   });
 });
 
-test('after some seconds without an answer of the primary, only the primary is asked, since the key may have cooled down', async () => {
+test('after some seconds without an answer from the primary, only the primary is asked, because the key may have cooled down', async () => {
   await withCluster(async (stage) => {
     await heat(stage);
     stage.time.advance(4_000);
@@ -50,7 +50,7 @@ test('after some seconds without an answer of the primary, only the primary is a
   });
 });
 
-test('a key that could be confused with a hot key in other bytes is read from the primary', async () => {
+test('a key whose bytes could be confused with those of a hot key is read from the primary', async () => {
   await withCluster(async (stage) => {
     const key = `${KEY}\ufffd`;
     await heat(stage, key);
@@ -62,7 +62,7 @@ test('a key that could be confused with a hot key in other bytes is read from th
   });
 });
 
-test('the primary is asked if the value of a replica may be old', async () => {
+test('the primary is asked if the value of a replica may be stale', async () => {
   await withCluster(async (stage) => {
     await heat(stage);
     stage.r.answer = () => array('hit', '"old"', -1, 0, 7);

@@ -1,33 +1,49 @@
-/** Topologies of a Nuthatch cluster have versions, so a node is first asked for its version. */
+/**
+ * What is special about a Nuthatch cluster. Its topologies have version numbers, so the client asks a node for its version
+ * first, and fetches the topology only if that differs.
+ */
 import { type Reply, ReplyMap } from '../../../resp/index.js';
 import { decodeTopology, isRefusal, type Topology } from '../../../topology/index.js';
 import { replyText } from '../../connection/reply-text.js';
 import { NuthatchDriver } from '../../drivers/nuthatch/nuthatch-driver.js';
 import { isRefusedForNow } from '../../drivers/nuthatch/retry-refused.js';
 import { ClientError } from '../../errors.js';
+import { fixedSource } from '../engine-source.js';
 import type { ClusterKind, TopologyReader } from './cluster-kind.js';
-import { ANSWER } from './topology-watch.js';
+import { TOPOLOGY_CALL } from './topology-watch.js';
 
 export const nuthatchCluster: ClusterKind = {
   name: 'nuthatch',
   movesKeys: false,
-  newReader: () => reader,
-  newNode: (server, options, host, { topologyChanged, hotKeysChanged }) =>
-    new NuthatchDriver(server, options, host, { isOfCluster: true, topologyChanged, hotKeysChanged }),
+  createTopologyReader: () => reader,
+  connect: (server, options, listener, { onTopologyChanged, onHotKeysChanged }) => {
+    const driver = new NuthatchDriver(server, options, listener, {
+      isOfCluster: true,
+      topologyChanged: onTopologyChanged,
+      hotKeysChanged: onHotKeysChanged,
+    });
+    return {
+      ...fixedSource(driver),
+      get caller() {
+        return driver.caller;
+      },
+      hurry: () => driver.hurry(),
+      clear: (prefix, deadlineMs) => driver.clear(prefix, deadlineMs),
+    };
+  },
   isRefusedForNow,
 };
 
 const reader: TopologyReader = {
-  async read({ caller }, known, expectsNewer) {
+  async read({ caller }, { known, expectsNewer }) {
     if (!expectsNewer) {
-      const version = versionOf(await caller.call(['CLUSTER', 'INFO'], ANSWER));
+      const version = versionOf(await caller.call(['CLUSTER', 'INFO'], TOPOLOGY_CALL));
       if (version === undefined) return undefined;
       if (version === known?.version) return known;
     }
-    const topology = topologyOf(await caller.call(['CLUSTER', 'TOPOLOGY'], ANSWER));
+    const topology = topologyOf(await caller.call(['CLUSTER', 'TOPOLOGY'], TOPOLOGY_CALL));
     if (topology !== undefined) return topology;
-    const message =
-      'the node has not heard of a cluster that it belongs to yet: begin one with nuthatch cluster init';
+    const message = 'The node does not belong to a cluster yet. Create one with `nuthatch cluster init`.';
     throw new ClientError('NOT_CONNECTED', message);
   },
 };
@@ -37,12 +53,12 @@ function versionOf(reply: Reply<string>): number | undefined {
   return version === undefined ? undefined : Number(version);
 }
 
-/** Undefined if the node knows none. Throws a ClientError. */
+/** Returns undefined if the node has no topology. Throws a ClientError if the topology cannot be decoded. */
 function topologyOf(reply: Reply<string>): Topology | undefined {
   if (!(reply instanceof ReplyMap)) return undefined;
   const { items } = reply;
   const at = items.findIndex((item, i) => i % 2 === 0 && item === 'topology');
   const topology = decodeTopology(String(items[at + 1]));
   if (!isRefusal(topology)) return topology;
-  throw new ClientError('PROTOCOL', `the topology of the cluster cannot be read: ${topology.refused}`);
+  throw new ClientError('PROTOCOL', `The topology of the cluster cannot be read: ${topology.refused}`);
 }

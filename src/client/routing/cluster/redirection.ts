@@ -1,26 +1,26 @@
-/** What MOVED and ASK say. */
+/** Parses the MOVED and ASK replies with which a node of a cluster redirects a command to another node. */
 import { type ClientError, ReplyFailure } from '../../errors.js';
 
-/** What Redis sends as host if nodes are reached by their host names, and this one has none. */
+/** Redis sends this as the host if the cluster announces host names, and the node has none. */
 export const NAMELESS = '?';
 
 export interface Redirection {
-  /** Undefined: unknown. */
+  /** MOVED: the slot belongs to the other node. ASK: the slot is migrating, and only this command should go there. */
+  readonly kind: 'MOVED' | 'ASK';
+  /** The host of the other node, or undefined if the reply does not name one. */
   readonly host: string | undefined;
   readonly port: number;
-  /** ASK: only for the next command. */
-  readonly isForNow: boolean;
 }
 
-/** `answering`: the host of the node that sent it, which an empty host stands for. */
-export function redirectionOf(error: ClientError, answering: string): Redirection | undefined {
+/** Returns undefined if the error is not a redirection. An empty host in the reply stands for `senderHost`. */
+export function redirectionOf(error: ClientError, senderHost: string): Redirection | undefined {
   if (!(error instanceof ReplyFailure)) return undefined;
-  const isForNow = error.replyCode === 'ASK';
-  if (!isForNow && error.replyCode !== 'MOVED') return undefined;
+  const kind = error.replyCode;
+  if (kind !== 'ASK' && kind !== 'MOVED') return undefined;
   const [, , address = ''] = error.reply.split(' ');
   const colon = address.lastIndexOf(':');
   const port = Number(address.slice(colon + 1));
   if (colon < 0 || !Number.isInteger(port)) return undefined;
-  const host = address.slice(0, colon) || answering;
-  return { host: host === NAMELESS ? undefined : host, port, isForNow };
+  const host = address.slice(0, colon) || senderHost;
+  return { kind, host: host === NAMELESS ? undefined : host, port };
 }

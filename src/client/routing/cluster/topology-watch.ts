@@ -1,16 +1,17 @@
 /**
- * Keeps the topology current. It asks one node after another for a newer one:
+ * Keeps the topology current, by asking one node after another whether there is a newer one.
  *
- *   normally                                     every CHECK_MS
- *   after a MOVED, a refusal or a broken node    every FAST_CHECK_MS, for FAST_CHECKS_FOR_MS
- *   a node redirected a call, or reported a      that node, at once
- *   newer topology
- *   no node is connected                         the seeds
- *   the cluster has been broken for a while      the seeds as well, every CHECK_MS
+ *   when                                                   it asks
+ *   normally                                               the next node, every CHECK_MS
+ *   after a MOVED, a refusal or a broken connection        the next node, every FAST_CHECK_MS for FAST_CHECKS_FOR_MS
+ *   a node has redirected a call or reported a change      that node, as soon as possible
+ *   no node is connected                                   the seeds
+ *   the cluster has been broken for a while                the seeds as well, every CHECK_MS
  *
- * Older topologies are ignored. The topology of another cluster is accepted after OTHER_CLUSTER_AFTER_MS: from any node if
- * none has confirmed the known topology in that time, and from a seed if the cluster has been broken for that long. When
- * a cluster is replaced, some of its old nodes may stay up and go on confirming a topology that no longer works.
+ * Older topologies are ignored. The topology of a different cluster is accepted only after OTHER_CLUSTER_AFTER_MS: from
+ * any node if none has confirmed the known topology in that time, and from a seed if the cluster has been broken for that
+ * long. The second rule is needed because, when a cluster is replaced, some of its old nodes may stay up and keep
+ * confirming a topology that no longer works.
  */
 
 import { Connection } from '../../connection/connection.js';
@@ -24,31 +25,31 @@ import type { ClusterRoutes, LearntTopology } from './cluster-routes.pure.js';
 
 const CHECK_MS = 1_000;
 const FAST_CHECK_MS = 100;
-/** Longer than a failover. */
+/** This is longer than a failover takes. */
 const FAST_CHECKS_FOR_MS = 5_000;
-const ANSWER_MS = 1_000;
+const CALL_DEADLINE_MS = 1_000;
 const OTHER_CLUSTER_AFTER_MS = 5_000;
-/** The name of a seed may lead to another server by now, which only a new connection shows. */
+/** A connection to a seed is closed after this time, because its host name may resolve to another server by then. */
 const SEED_CONNECTION_MS = 2_000;
-export const ANSWER = Object.freeze({ deadlineMs: ANSWER_MS, decode: utf8Text });
+export const TOPOLOGY_CALL = Object.freeze({ deadlineMs: CALL_DEADLINE_MS, decode: utf8Text });
 
-export interface TopologyWatchParts {
+export interface TopologyWatchOptions {
   readonly seeds: readonly DriverServer[];
   readonly time: TimeSource;
   readonly routes: ClusterRoutes;
   readonly reader: TopologyReader;
-  /** Each call starts with another node. */
+  /** Returns the connected nodes, in an order that rotates with each call. */
   connectedNodes(): readonly AskedNode[];
-  learnt(learnt: LearntTopology): void;
-  /** It may be the only connected node. */
-  notAnswered(node: AskedNode): void;
-  /** No seed knows a topology. */
-  notFound(problem: ClientError): void;
-  everySecond(): void;
+  onTopology(learnt: LearntTopology): void;
+  /** Called when a node has not answered. It may be the only connected node, so the router should connect to others. */
+  onNoAnswer(node: AskedNode): void;
+  /** Called when none of the seeds can provide a first topology. */
+  onNoTopology(problem: ClientError): void;
+  onEverySecond(): void;
 }
 
 export class TopologyWatch {
-  readonly #parts: TopologyWatchParts;
+  readonly #options: TopologyWatchOptions;
   readonly #seeds: readonly Seed[];
   #timer: Timer | undefined;
   #isAsking = false;
@@ -62,30 +63,30 @@ export class TopologyWatch {
   #brokenSinceMs: number | undefined;
   #seedAskedMs = Number.NEGATIVE_INFINITY;
   /** A node that should know a newer topology. */
-  #newerAt: AskedNode | undefined;
+  #informedNode: AskedNode | undefined;
   #isClosed = false;
 
-  constructor(parts: TopologyWatchParts) {
-    this.#parts = parts;
-    this.#seeds = parts.seeds.map((server) => new Seed(server, parts.time, this.#seedChanged));
+  constructor(options: TopologyWatchOptions) {
+    this.#options = options;
+    this.#seeds = options.seeds.map((server) => new Seed(server, options.time, this.#onSeedChanged));
     this.#schedule();
     for (const seed of this.#seeds) seed.open();
   }
 
-  /** A newer topology may solve a problem. `knowing`: a node that should know it. */
-  checkSoon(knowing?: AskedNode): void {
-    const now = this.#parts.time.now();
+  /** Checks more often for a while, because a newer topology may solve a problem. `informed` is a node that should know it. */
+  checkSoon(informed?: AskedNode): void {
+    const now = this.#options.time.now();
     const isScheduled = now < this.#fastUntilMs && this.#timer !== undefined;
     this.#fastUntilMs = now + FAST_CHECKS_FOR_MS;
-    this.#newerAt = knowing ?? this.#newerAt;
-    // Called for each failed call, so this must be cheap.
+    this.#informedNode = informed ?? this.#informedNode;
+    // This runs for each failed call, so it must not reset the timer every time.
     if (!isScheduled) this.#schedule();
   }
 
-  versionReported(version: number, knowing: AskedNode | undefined): void {
-    const known = this.#parts.routes.topology?.version ?? 0;
-    if (version <= known || this.#newerAt !== undefined) return;
-    this.#newerAt = knowing;
+  onVersionReported(version: number, informed: AskedNode | undefined): void {
+    const known = this.#options.routes.topology?.version ?? 0;
+    if (version <= known || this.#informedNode !== undefined) return;
+    this.#informedNode = informed;
     this.#schedule();
   }
 
@@ -95,9 +96,9 @@ export class TopologyWatch {
     for (const seed of this.#seeds) seed.close();
   }
 
-  readonly #seedChanged = (problem: ClientError | undefined): void => {
+  readonly #onSeedChanged = (problem: ClientError | undefined): void => {
     if (problem !== undefined) {
-      this.#seedFailed(problem);
+      this.#onSeedFailed(problem);
       return;
     }
     this.#askedMs = Number.NEGATIVE_INFINITY;
@@ -105,16 +106,18 @@ export class TopologyWatch {
     this.#schedule();
   };
 
-  #seedFailed(problem: ClientError): void {
-    const isKnown = this.#parts.routes.topology !== undefined;
-    if (!isKnown && this.#seeds.every((seed) => seed.problem !== undefined)) this.#parts.notFound(problem);
+  #onSeedFailed(problem: ClientError): void {
+    const isKnown = this.#options.routes.topology !== undefined;
+    if (!isKnown && this.#seeds.every((seed) => seed.problem !== undefined))
+      this.#options.onNoTopology(problem);
   }
 
   #schedule(): void {
     if (this.#isClosed || this.#isAsking) return;
-    const { time, routes } = this.#parts;
+    const { time, routes } = this.#options;
     const now = time.now();
-    const isFast = routes.topology === undefined || now < this.#fastUntilMs || this.#newerAt !== undefined;
+    const isFast =
+      routes.topology === undefined || now < this.#fastUntilMs || this.#informedNode !== undefined;
     const dueMs = this.#askedMs + (isFast ? FAST_CHECK_MS : CHECK_MS);
     this.#timer?.cancel();
     const ask = (): void => {
@@ -125,23 +128,23 @@ export class TopologyWatch {
   }
 
   async #ask(): Promise<void> {
-    const { time } = this.#parts;
+    const { time } = this.#options;
     const now = time.now();
     this.#askedMs = now;
     this.#isAsking = true;
     if (now - this.#lastSecondMs >= 1_000) {
       this.#lastSecondMs = now;
-      this.#parts.everySecond();
+      this.#options.onEverySecond();
     }
-    const knowing = this.#newerAt;
-    this.#newerAt = undefined;
-    const [first] = this.#parts.connectedNodes();
-    const node = knowing ?? first;
-    if (node !== undefined) await this.#askNode(node, knowing !== undefined);
+    const informed = this.#informedNode;
+    this.#informedNode = undefined;
+    const [first] = this.#options.connectedNodes();
+    const node = informed ?? first;
+    if (node !== undefined) await this.#askNode(node, { expectsNewer: informed !== undefined });
     this.#brokenSinceMs = this.#isBroken() ? (this.#brokenSinceMs ?? now) : undefined;
     const mayBeReplaced = now - (this.#brokenSinceMs ?? now) >= OTHER_CLUSTER_AFTER_MS;
     if (node === undefined || (mayBeReplaced && now - this.#seedAskedMs >= CHECK_MS)) {
-      await this.#askSeed(mayBeReplaced);
+      await this.#askSeed({ mayBeReplaced });
     } else if (first !== undefined && !mayBeReplaced) {
       for (const seed of this.#seeds) seed.close();
     }
@@ -151,7 +154,7 @@ export class TopologyWatch {
 
   /** True if a shard has no working primary, or if half of the nodes are lost, so that the rest may have no quorum. */
   #isBroken(): boolean {
-    const { routes } = this.#parts;
+    const { routes } = this.#options;
     const isLost = (node: number | undefined): boolean =>
       node === undefined || routes.isAway(node) || this.#unconfirming.has(node);
     const shards = [...routes.shards];
@@ -160,68 +163,71 @@ export class TopologyWatch {
     return shards.some(({ primary }) => isLost(primary)) || (lost > 0 && 2 * lost >= nodes.length);
   }
 
-  async #askNode(node: AskedNode, expectsNewer: boolean): Promise<void> {
+  async #askNode(node: AskedNode, { expectsNewer }: { expectsNewer: boolean }): Promise<void> {
     let isConfirmed = false;
     try {
-      isConfirmed = await this.#askOf(node, expectsNewer, false);
+      isConfirmed = await this.#readTopology(node, { expectsNewer, mayBeReplaced: false });
     } catch {
-      if (!this.#isClosed) this.#parts.notAnswered(node);
+      if (!this.#isClosed) this.#options.onNoAnswer(node);
     }
     if (node.number === undefined) return;
     if (isConfirmed) this.#unconfirming.delete(node.number);
     else this.#unconfirming.add(node.number);
   }
 
-  async #askSeed(mayBeReplaced: boolean): Promise<void> {
+  async #askSeed({ mayBeReplaced }: { mayBeReplaced: boolean }): Promise<void> {
     if (this.#isClosed) return;
     for (const seed of this.#seeds) seed.open();
     const ready = this.#seeds.filter(({ node }) => node !== undefined);
-    // In turn, since one of them may know no topology.
+    // The seeds take turns, because one of them may have no topology.
     const seed = ready[this.#seedTurn++ % Math.max(1, ready.length)];
     if (seed?.node === undefined) return;
-    this.#seedAskedMs = this.#parts.time.now();
+    this.#seedAskedMs = this.#options.time.now();
     try {
-      await this.#askOf(seed.node, true, mayBeReplaced);
+      await this.#readTopology(seed.node, { expectsNewer: true, mayBeReplaced });
       seed.problem = undefined;
     } catch (error) {
       seed.problem = error as ClientError;
-      this.#seedFailed(seed.problem);
+      this.#onSeedFailed(seed.problem);
     }
     seed.closeIfOld();
   }
 
   /** Resolves to whether the node belongs to the cluster that the client uses from now on. */
-  async #askOf(node: AskedNode, expectsNewer: boolean, acceptsOtherCluster: boolean): Promise<boolean> {
-    const { routes, time, reader } = this.#parts;
+  async #readTopology(
+    node: AskedNode,
+    { expectsNewer, mayBeReplaced }: { expectsNewer: boolean; mayBeReplaced: boolean },
+  ): Promise<boolean> {
+    const { routes, time, reader } = this.#options;
     const known = routes.topology;
     const acceptsAny = time.now() - this.#confirmedMs >= OTHER_CLUSTER_AFTER_MS;
-    const topology = await reader.read(node, known, expectsNewer, acceptsAny);
+    const topology = await reader.read(node, { known, expectsNewer, acceptsAny });
     if (this.#isClosed || topology === undefined) return false;
     if (known === undefined || known.clusterId === topology.clusterId) this.#confirmedMs = time.now();
-    const learnt = topology === known ? undefined : routes.learn(topology, acceptsAny || acceptsOtherCluster);
+    const learnt = topology === known ? undefined : routes.learn(topology, acceptsAny || mayBeReplaced);
     if (learnt !== undefined) {
       this.#confirmedMs = time.now();
       this.#unconfirming.clear();
       this.#brokenSinceMs = undefined;
-      this.#parts.learnt(learnt);
+      this.#options.onTopology(learnt);
     }
     return routes.topology?.clusterId === topology.clusterId;
   }
 }
 
-/** An address that the application has configured. It is connected only while the nodes of the topology do not suffice. */
+/** An address that the application has configured. The client connects to it only while the known nodes are of no help. */
 class Seed {
   problem: ClientError | undefined;
   readonly #server: DriverServer;
-  readonly #changed: (problem: ClientError | undefined) => void;
+  readonly #onChange: (problem: ClientError | undefined) => void;
   readonly #time: TimeSource;
   #connection: Connection | undefined;
   #readySinceMs = 0;
 
-  constructor(server: DriverServer, time: TimeSource, changed: (problem: ClientError | undefined) => void) {
+  constructor(server: DriverServer, time: TimeSource, onChange: (problem: ClientError | undefined) => void) {
     this.#server = server;
     this.#time = time;
-    this.#changed = changed;
+    this.#onChange = onChange;
   }
 
   get node(): AskedNode | undefined {
@@ -238,7 +244,7 @@ class Seed {
         if (event.kind === 'closed') return;
         if (event.kind === 'ready') this.#readySinceMs = this.#time.now();
         this.problem = event.kind === 'ready' ? this.#problemOf(event.server.mode) : event.error;
-        this.#changed(this.problem);
+        this.#onChange(this.problem);
       },
     });
     this.#connection.connect();
@@ -255,7 +261,7 @@ class Seed {
 
   #problemOf(mode: string): ClientError | undefined {
     if (mode === 'cluster') return undefined;
-    const message = `${addressOf(this.#server)} is not in a cluster, but the client expects a node of one there`;
+    const message = `The server at ${addressOf(this.#server)} is a standalone server, but a node of a cluster is expected there.`;
     return new ClientError('UNSUPPORTED_SERVER', message);
   }
 }

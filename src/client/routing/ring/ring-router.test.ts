@@ -10,6 +10,7 @@ import { NuthatchDriver } from '../../drivers/nuthatch/nuthatch-driver.js';
 import { ClientError } from '../../errors.js';
 import { hostTime } from '../../time.js';
 import { jsonSerializer } from '../../values/serializer.js';
+import { fixedSource } from '../engine-source.js';
 import { HashRing } from './hash-ring.pure.js';
 import { RingRouter } from './ring-router.js';
 
@@ -20,7 +21,7 @@ const payload = (value: unknown) => {
   const data = jsonSerializer.encode(value);
   return { data, ttlMs: 60_000, freshMs: 30_000, loadMs: 0, isAbsent: false };
 };
-/** Nothing listens there: connections are refused. */
+/** Nothing listens on this port, so connections are refused. */
 const DEAD_PORT = 1;
 
 function routed(memories: ReadonlyMap<string, CacheMemory>, told: string[]): RingRouter {
@@ -30,10 +31,13 @@ function routed(memories: ReadonlyMap<string, CacheMemory>, told: string[]): Rin
     return new NuthatchDriver({ port: DEAD_PORT, connectDeadlineMs: 1_000 }, { ...options, node }, host);
   };
   const nodes = ids.map((id) => ({ id }));
-  return new RingRouter({ nodes, make, time: hostTime, random: new Random(1) }, notingHost(told));
+  return new RingRouter(
+    { nodes, connect: (...args) => fixedSource(make(...args)), time: hostTime, random: new Random(1) },
+    notingHost(told),
+  );
 }
 
-test('every key has one node, and reports name it', async () => {
+test('each key belongs to one node, and answers and invalidations carry the number of that node', async () => {
   const memories = new Map(ids.map((id) => [id, new CacheMemory({ maxBytes: 2 ** 20 })]));
   const ring = new HashRing(ids.map((id) => ({ id })));
   const told: string[] = [];
@@ -60,7 +64,7 @@ test('every key has one node, and reports name it', async () => {
   await assert.rejects(engine.read('k', 'look', 1_000, returnAnswer), code('CLOSED'));
 });
 
-test('calls for keys of a dead node fail, and can be repeated; its keys do not move to other nodes', async () => {
+test('calls for the keys of a dead node fail with a retryable error, and the keys do not move to other nodes', async () => {
   const [dead, ...alive] = ids;
   const memories = new Map(alive.map((id) => [id, new CacheMemory({ maxBytes: 2 ** 20 })]));
   const ring = new HashRing(ids.map((id) => ({ id })));
@@ -91,7 +95,7 @@ test('calls for keys of a dead node fail, and can be repeated; its keys do not m
 test('if no node can be reached, the error says so', async () => {
   const engine = routed(new Map(), []);
   await assert.rejects(engine.ready(), (error: Error) => {
-    assert.match(error.message, /^none of 3 nodes: .* is ready: .*was not ready within 1000 ms/);
+    assert.match(error.message, /^None of the servers is ready \(10\.0\.0\.1:6379, .*\)\. .*within 1000 ms/);
     return code('CONNECT_FAILED')(error);
   });
   engine.close();

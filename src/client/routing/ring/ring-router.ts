@@ -1,96 +1,86 @@
 /**
- * The engine for several independent nodes, among which a ring distributes the keys.
+ * The router for several standalone servers. It distributes the keys among them by consistent hashing.
  *
- * - Keys of a node that is down are not given to others: the node would come back with values that were deleted
- *   meanwhile. Their calls fail with a retryable error.
+ * - The keys of a server that is down do not move to other servers, because it would come back with values that were
+ *   deleted in the meantime. Calls for those keys fail with a retryable error instead.
  * - Nodes are numbered in the order of their sorted ids.
- * - `clear` and `invalidateTag` succeed only if all nodes have done it.
+ * - `clear` and `invalidateTag` go to all nodes, and succeed only if they succeed on all of them.
  */
-import type { RandomSource } from '../../../base/index.js';
-import type { Engine, EngineListener, ReadHandler, ReadMode } from '../../drivers/engine.js';
+import type { EngineListener, ReadHandler, ReadMode } from '../../drivers/engine.js';
 import { ClientError } from '../../errors.js';
 import type { InvalidationKind } from '../../invalidate/retry-queue.pure.js';
-import type { TimeSource } from '../../time.js';
 import { allOrError } from '../all-or-error.js';
-import type { CircuitOptions } from '../circuit-breaker.pure.js';
 import { DelegatingEngine, type EngineCall } from '../delegating-engine.js';
-import { ServerNode } from '../server-node.js';
+import type { EngineSource } from '../engine-source.js';
+import { ServerNode, type ServerNodeOptions } from '../server-node.js';
 import { HashRing } from './hash-ring.pure.js';
 import type { RingNode } from './ring-nodes.pure.js';
 
-export interface RingRouterOptions {
-  /** Ids and weights. All clients must use the same. */
+export interface RingRouterOptions extends ServerNodeOptions {
+  /** The ids and weights of the servers. All clients must use the same ones. */
   readonly nodes: readonly RingNode[];
-  readonly make: (id: string, node: number, host: EngineListener) => Engine;
-  readonly time: TimeSource;
-  readonly random: RandomSource;
-  readonly circuit?: CircuitOptions;
+  /** Starts connecting to the server with this id and node number. */
+  readonly connect: (id: string, node: number, listener: EngineListener) => EngineSource;
 }
 
 export class RingRouter extends DelegatingEngine {
   readonly description: string;
   readonly #ring: HashRing;
-  readonly #engines: readonly ServerNode[];
-  readonly #engineOf: ReadonlyMap<string, ServerNode>;
-  readonly #nodeOf: ReadonlyMap<string, number>;
+  readonly #nodes: readonly ServerNode[];
+  readonly #numberById: ReadonlyMap<string, number>;
 
-  /** Throws a RingNodesError. */
-  constructor(options: RingRouterOptions, host: EngineListener) {
+  /** @throws {RingNodesError} If the ids or weights are invalid. */
+  constructor(options: RingRouterOptions, listener: EngineListener) {
     super();
     this.#ring = new HashRing(options.nodes);
     const { ids } = this.#ring;
-    this.#engines = ids.map(
-      (id, node) => new ServerNode((inner) => options.make(id, node, inner), host, options),
+    this.#nodes = ids.map(
+      (id, node) => new ServerNode((inner) => options.connect(id, node, inner), listener, options),
     );
-    this.#engineOf = new Map(this.#engines.map((engine, node) => [ids[node], engine]));
-    this.#nodeOf = new Map(ids.map((id, node) => [id, node]));
+    this.#numberById = new Map(ids.map((id, node) => [id, node]));
     this.description = `${ids.length} nodes: ${ids.join(', ')}`;
   }
 
   nodeOf(key: string): number {
-    return this.#nodeOf.get(this.#ring.pick(key)) as number;
+    return this.#numberById.get(this.#ring.pick(key)) as number;
   }
 
   homeOf(key: string): number {
     return this.nodeOf(key);
   }
 
-  /** One ready node is enough. */
+  /** Resolves as soon as one node is ready. */
   async ready(): Promise<void> {
     try {
-      await Promise.any(this.#engines.map((engine) => engine.ready()));
+      await Promise.any(this.#nodes.map((node) => node.ready()));
     } catch (error) {
       const { errors } = error as AggregateError;
       const closed = errors.find((each) => each instanceof ClientError && each.code === 'CLOSED');
       if (closed !== undefined) throw closed;
-      const message = `none of ${this.description} is ready: ${(errors[0] as Error).message}`;
+      const message = `None of the servers is ready (${this.#ring.ids.join(', ')}). ${(errors[0] as Error).message}`;
       const isRetryable = errors.some((each) => !(each instanceof ClientError) || each.retryable);
       throw new ClientError('CONNECT_FAILED', message, { cause: error, retryable: isRetryable });
     }
   }
 
-  read<R>(key: string, mode: ReadMode, deadlineMs: number, reading: ReadHandler<R>): Promise<R> {
-    return this.#of(key).read(key, mode, deadlineMs, reading);
-  }
-
-  protected pass<T>(key: string, deadlineMs: number, call: EngineCall<T>): Promise<T> {
-    return call(this.#of(key), deadlineMs);
+  read<R>(key: string, mode: ReadMode, deadlineMs: number, handler: ReadHandler<R>): Promise<R> {
+    return this.#nodes[this.nodeOf(key)].read(key, mode, deadlineMs, handler);
   }
 
   override async clear(prefix: string, deadlineMs: number): Promise<number> {
-    const deleted = await allOrError(this.#engines.map((engine) => engine.clear(prefix, deadlineMs)));
+    const deleted = await allOrError(this.#nodes.map((node) => node.clear(prefix, deadlineMs)));
     return deleted.reduce((sum, count) => sum + count, 0);
   }
 
   override async invalidateTag(tag: string, kind: InvalidationKind, deadlineMs: number): Promise<void> {
-    await allOrError(this.#engines.map((engine) => engine.invalidateTag(tag, kind, deadlineMs)));
+    await allOrError(this.#nodes.map((node) => node.invalidateTag(tag, kind, deadlineMs)));
   }
 
   close(): void {
-    for (const engine of this.#engines) engine.close();
+    for (const node of this.#nodes) node.close();
   }
 
-  #of(key: string): ServerNode {
-    return this.#engineOf.get(this.#ring.pick(key)) as ServerNode;
+  protected delegate<T>(key: string, deadlineMs: number, call: EngineCall<T>): Promise<T> {
+    return call(this.#nodes[this.nodeOf(key)], deadlineMs);
   }
 }

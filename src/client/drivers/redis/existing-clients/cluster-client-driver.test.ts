@@ -33,7 +33,7 @@ class Stage {
     const options = { serializer: jsonSerializer, leaseMs: 5_000, tracks: false };
     const host = {
       ...notingHost([]),
-      reachable: (problem: Error | undefined, _: number, server = 'all') =>
+      onReachability: (problem: Error | undefined, _: number, server = 'all') =>
         this.told.push(`${server} ${problem === undefined ? 'reachable' : 'unreachable'}`),
     };
     this.engine = new ClusterClientDriver(client, options, host, this.time, engineOver);

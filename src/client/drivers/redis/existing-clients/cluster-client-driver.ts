@@ -14,9 +14,10 @@ import { SLOT_COUNT } from '../../../../base/index.js';
 import { ClientError, ReplyFailure } from '../../../errors.js';
 import { createRandom } from '../../../random.js';
 import { slotOf } from '../../../routing/cluster/slot-of.js';
-import type { EngineCall } from '../../../routing/delegating-engine.js';
+import { DelegatingEngine, type EngineCall } from '../../../routing/delegating-engine.js';
+import { fixedSource } from '../../../routing/engine-source.js';
 import { ServerNode } from '../../../routing/server-node.js';
-import { StartingEngine } from '../../../routing/starting-engine.js';
+import { StartupWait } from '../../../routing/startup-wait.js';
 import type { Timer, TimeSource } from '../../../time.js';
 import type { Engine, EngineListener, EngineOptions, ReadHandler, ReadMode } from '../../engine.js';
 import { forwardingListener } from '../../engine.js';
@@ -48,8 +49,6 @@ interface Node {
   /** Undefined: there is one server. */
   readonly address: string | undefined;
   readonly engine: ServerNode;
-  /** Ends the pause of its circuit. */
-  readonly answered: () => void;
   /** The key of a call that has failed, until the server answers. */
   failedKey: string | Uint8Array | undefined;
   isAway: boolean;
@@ -57,7 +56,7 @@ interface Node {
   isNew: boolean;
 }
 
-export class ClusterClientDriver extends StartingEngine {
+export class ClusterClientDriver extends DelegatingEngine {
   readonly #caller: ClientCaller;
   readonly #client: ClientAdapter;
   readonly #keyPrefix: string;
@@ -65,6 +64,7 @@ export class ClusterClientDriver extends StartingEngine {
   readonly #home: number;
   readonly #time: TimeSource;
   readonly #engine: RedisDriver;
+  readonly #startup: StartupWait;
   #slots: SlotMap | undefined;
   /** By id. */
   readonly #nodes = new Map<string, Node>();
@@ -84,7 +84,8 @@ export class ClusterClientDriver extends StartingEngine {
     time: TimeSource,
     make: MakeEngine,
   ) {
-    super(time);
+    super();
+    this.#startup = new StartupWait(time);
     this.#caller = new ClientCaller(client, time, (key) => this.#checkNode(key));
     this.#client = client;
     this.#keyPrefix = Buffer.from(client.keyPrefix).toString();
@@ -92,13 +93,13 @@ export class ClusterClientDriver extends StartingEngine {
     this.#home = options.node ?? 0;
     this.#time = time;
     const told = forwardingListener(host, (problem) => {
-      this.startup.over();
+      this.#startup.end();
       if (problem === undefined) this.#lookLater(0);
       this.#reportAll(problem);
     });
     this.#engine = make(this.#caller, options, told, time, (tag, ms, call, isChange) => {
       const owner = this.#ownerOf(this.#keyPrefix + tag);
-      return owner === undefined ? call() : owner.engine.guard(ms, call, isChange);
+      return owner === undefined ? call() : owner.engine.send(isChange ? 'always' : 'if admitted', ms, call);
     });
   }
 
@@ -118,23 +119,29 @@ export class ClusterClientDriver extends StartingEngine {
     return this.#engine.ready();
   }
 
-  protected readNow<R>(key: string, mode: ReadMode, deadlineMs: number, reading: ReadHandler<R>): Promise<R> {
+  read<R>(key: string, mode: ReadMode, deadlineMs: number, reading: ReadHandler<R>): Promise<R> {
+    if (this.#startup.isWaiting) return this.#readLater(key, mode, deadlineMs, reading);
     return this.#engineOf(key).read(key, mode, deadlineMs, reading);
   }
 
+  /** Split out of `read` so that later reads allocate no closure. */
+  #readLater<R>(key: string, mode: ReadMode, deadlineMs: number, reading: ReadHandler<R>): Promise<R> {
+    return this.#startup.run(deadlineMs, () => this.read(key, mode, deadlineMs, reading));
+  }
+
   override clear(prefix: string, deadlineMs: number): Promise<number> {
-    return this.started(deadlineMs, () => this.#engine.clear(prefix, deadlineMs));
+    return this.#startup.run(deadlineMs, () => this.#engine.clear(prefix, deadlineMs));
   }
 
   close(): void {
     this.#isClosed = true;
     this.#timer?.cancel();
     this.#engine.close();
-    this.startup.over();
+    this.#startup.end();
   }
 
-  protected passNow<T>(key: string, deadlineMs: number, call: EngineCall<T>): Promise<T> {
-    return call(this.#engineOf(key), deadlineMs);
+  protected delegate<T>(key: string, deadlineMs: number, call: EngineCall<T>): Promise<T> {
+    return this.#startup.run(deadlineMs, () => call(this.#engineOf(key), deadlineMs));
   }
 
   #engineOf(key: string): Engine {
@@ -205,21 +212,16 @@ export class ClusterClientDriver extends StartingEngine {
   }
 
   #newNode(id: string, address: string | undefined): Node {
-    let answered = (): void => {};
-    const make = (inner: EngineListener): Engine => {
-      answered = () => inner.onReachability(undefined, this.#home);
-      return this.#engine;
-    };
-    const host = forwardingListener(this.#host, () => {});
-    const engine = new ServerNode(make, host, { time: this.#time, random: createRandom() });
-    answered();
+    const options = { time: this.#time, random: createRandom() };
+    // All nodes share the one driver, whose reports do not pass through them.
+    const engine = new ServerNode(() => fixedSource(this.#engine), this.#host, options);
+    engine.onReachable();
     const isNew = this.#slots !== undefined;
     return {
       id,
       number: ++this.#numbers,
       address,
       engine,
-      answered,
       failedKey: undefined,
       isAway: false,
       isNew,
@@ -243,7 +245,7 @@ export class ClusterClientDriver extends StartingEngine {
     }
     node.isNew = false;
     node.failedKey = undefined;
-    node.answered();
+    node.engine.onReachable();
     this.#report(node, undefined);
   }
 

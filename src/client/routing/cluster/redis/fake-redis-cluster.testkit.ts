@@ -40,13 +40,13 @@ export interface Owner {
 
 export class FakeRedisNode {
   readonly node: FakeNode;
-  /** What it was asked, such as 'EVALSHA read k', 'GET k', 'ASKING' or 'SCAN'. */
+  /** The commands that the node has received, such as 'EVALSHA read k', 'GET k', 'ASKING' or 'SCAN'. */
   readonly asked: string[] = [];
-  /** How often it was asked for the map. */
+  /** How often the node has been asked for the slot map. */
   mapReads = 0;
-  /** Such as '[5-<-ID]', behind its slots in CLUSTER NODES. */
+  /** Appended to the node's slots in CLUSTER NODES, such as '[5-<-ID]'. */
   moving = '';
-  /** How it is called in CLUSTER SLOTS; default: its address. */
+  /** The host under which CLUSTER SLOTS lists the node. The default is its address. */
   endpoint: string | null = '127.0.0.1';
   readonly #all: () => readonly FakeRedisNode[];
   owners: readonly Owner[] = [];
@@ -137,7 +137,7 @@ export interface RedisStage {
   readonly told: string[];
   agree(owners: readonly Owner[]): void;
   read(key: string, mode?: ReadMode): Promise<Answer>;
-  /** Lets time pass until it is so. */
+  /** Advances time until the condition holds. */
   passes(until: () => boolean, what: string): Promise<void>;
 }
 
@@ -147,7 +147,7 @@ export const FIRST: readonly Owner[] = [
   { first: 8192, last: 16_383, primary: 1, epoch: 2 },
 ];
 
-/** An engine that has read the topology `FIRST`. */
+/** Runs `body` with a router that has read the topology `FIRST`. */
 export async function withRedisCluster(
   body: (stage: RedisStage) => Promise<void>,
   {

@@ -10,16 +10,16 @@ import { RedisTopologyReader } from './redis-topology-reader.js';
 
 const HIT = array('hit', '"v"', 1_000, 0);
 const SLOT = 7629;
-/** Time passes fast in these tests. */
+/** The deadline is long, because the clock of these tests runs fast. */
 const PATIENCE_MS = 10_000;
 const NOSCRIPT = '-NOSCRIPT No matching script.\r\n';
 
-/** The node without slots has got all of the first one. */
+/** The node that had no slots has taken over all slots of the first node. */
 const MOVED: readonly Owner[] = [{ first: 0, last: 8191, primary: 3, epoch: 3 }, FIRST[1]];
 
 const settled = <T>(stage: RedisStage, promise: Promise<T>) => lateOutcome({ passes: stage.passes }, promise);
 
-test('an ASK is followed for one call: ASKING precedes each attempt, and the slot map stays', async () => {
+test('an ASK redirects only one call: ASKING precedes each attempt, and the slot map does not change', async () => {
   await withRedisCluster(async ({ nodes, read, engine }) => {
     const [source, , , target] = nodes;
     source.answer = () => `-ASK ${SLOT} 127.0.0.1:${target.port}\r\n`;
@@ -47,7 +47,7 @@ test('a MOVED is followed at once, also to an unknown node, and the slot map is 
   await withRedisCluster(async (stage) => {
     const { nodes, read, engine, agree, passes } = stage;
     const [source, , , target] = nodes;
-    // An empty host is that of the node which answers.
+    // An empty host stands for the host of the node that replies.
     source.answer = () => `-MOVED ${SLOT} :${target.port}\r\n`;
     target.answer = () => HIT;
     assert.equal((await read('k')).value, 'v');
@@ -74,13 +74,13 @@ test('the slot map of a node that lags behind is ignored until no node confirms 
     const reads = laggard.mapReads;
     await passes(() => laggard.mapReads > reads + 1, 'it is asked');
     assert.equal(primary(), `127.0.0.1:${nodes[3].port}`);
-    // The cluster was formed anew.
+    // The cluster has been created again.
     agree(FIRST);
     await passes(() => primary() === `127.0.0.1:${nodes[0].port}`, 'the other map is accepted');
   });
 });
 
-test('temporarily refused calls are repeated within their deadline', async () => {
+test('calls that are temporarily refused are retried within their deadline', async () => {
   for (const refusal of ['TRYAGAIN', 'CLUSTERDOWN', 'LOADING', 'READONLY', 'MASTERDOWN']) {
     await withRedisCluster(async (stage) => {
       const { nodes, engine, read, time } = stage;
@@ -102,7 +102,7 @@ test('temporarily refused calls are repeated within their deadline', async () =>
   }
 });
 
-test('a call that a server refuses for lack of memory is not repeated', async () => {
+test('a call that a server refuses for lack of memory is not retried', async () => {
   await withRedisCluster(async ({ nodes, engine }) => {
     nodes[0].answer = () => '-OOM command not allowed\r\n';
     assert.equal(((await outcome(engine.remove('k', 1_000))).error as ReplyFailure).replyCode, 'OOM');
@@ -110,7 +110,7 @@ test('a call that a server refuses for lack of memory is not repeated', async ()
   });
 });
 
-test('reads from a replica use a connection of their own, get no lease, and mark their values', async () => {
+test('reads from a replica use a separate connection, get no load lease, and are marked as possibly stale', async () => {
   await withRedisCluster(
     async ({ nodes: [primary, , replica], read }) => {
       primary.answer = () => array('load', 'token', 5_000);
@@ -121,7 +121,7 @@ test('reads from a replica use a connection of their own, get no lease, and mark
       assert.ok(hits.every(({ staleMs }) => staleMs === Number.POSITIVE_INFINITY));
       assert.equal(replica.asked[0], 'READONLY');
       assert.ok(!primary.asked.includes('READONLY'));
-      // What it does not have, the primary is asked for.
+      // If the replica has no value, the primary is asked.
       replica.answer = () => array('miss');
       for (let i = 0; i < 20; i++) assert.equal((await read('k')).status, 'load');
     },
@@ -138,7 +138,7 @@ test('replicas are read only if the options say so, even if the primary is dead'
   });
 });
 
-test('a lease moves with its key, also to the successor of its primary', async () => {
+test('a load lease follows its key, also to the successor of its primary', async () => {
   await withRedisCluster(async ({ nodes, read, engine, agree, passes }) => {
     nodes[0].answer = () => array('load', 'token', 5_000);
     const { token = '' } = await read('k');
@@ -151,7 +151,7 @@ test('a lease moves with its key, also to the successor of its primary', async (
   });
 });
 
-test('a lease whose value the successor of a primary may lack is given back there', async () => {
+test('after a failover, the load lease of a recent fill is released at the new primary', async () => {
   await withRedisCluster(async ({ nodes, read, engine, agree, passes }) => {
     nodes[0].answer = ([, name]) => (name === 'read' ? array('load', 'token', 5_000) : ':1\r\n');
     nodes[2].answer = () => ':1\r\n';
@@ -163,7 +163,7 @@ test('a lease whose value the successor of a primary may lack is given back ther
   });
 });
 
-test('near values of a primary are dropped when it is replaced, and when slots leave it', async () => {
+test('the near cache drops the values of a primary when it is replaced, and when it loses slots', async () => {
   for (const [next, former] of [
     [[{ first: 0, last: 8191, primary: 2, epoch: 3 }, FIRST[1]], 'the primary is replaced'],
     [
@@ -187,7 +187,7 @@ test('near values of a primary are dropped when it is replaced, and when slots l
   }
 });
 
-/** What a node answers to `clear`, which has these keys. */
+/** Returns the replies with which a node that has these keys answers `clear`. */
 function holds(keys: string[]): (words: readonly string[]) => string {
   return ([command, , key]) => {
     if (command === 'SCAN') {
@@ -215,7 +215,7 @@ test('clear deletes at all primaries, and scans again if keys may have moved', a
   });
 });
 
-test('clear fails at a node that has become a replica, since that may lack keys', async () => {
+test('clear fails at a node that has become a replica, because a replica may lack keys', async () => {
   await withRedisCluster(async ({ nodes, engine }) => {
     for (const node of nodes) node.answer = holds([]);
     nodes[0].owners = [{ first: 0, last: 8191, primary: 2, replicas: [0], epoch: 3 }, FIRST[1]];
@@ -230,7 +230,11 @@ test('the error for a node without a cluster says how to form one', async () => 
     const connection = new Connection({ port: node.port });
     await connection.ready();
     const asked = { number: undefined, host: '127.0.0.1', caller: connection };
-    const read = new RedisTopologyReader(false).read(asked, undefined, true, false);
+    const read = new RedisTopologyReader({ readsReplicas: false }).read(asked, {
+      known: undefined,
+      expectsNewer: true,
+      acceptsAny: false,
+    });
     await assert.rejects(read, /redis-cli --cluster create/);
     connection.close();
     assert.equal(engine.description.startsWith('a redis cluster of 2 shards at '), true);
@@ -246,7 +250,8 @@ test('the error for a slot without a node says how to repair the cluster', async
     );
     await assert.rejects(read('k'), {
       code: 'NODE_DOWN',
-      message: /^no node of a redis cluster of 1 shards at .* has slot 7629: redis-cli --cluster check/,
+      message:
+        /^Slot 7629 is not assigned to any node in a redis cluster of 1 shards at .*redis-cli --cluster check/,
     });
   });
 });

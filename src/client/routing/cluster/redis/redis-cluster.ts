@@ -1,15 +1,14 @@
-/** Clusters of Redis (from 6.2 on) and Valkey. */
-
+/** What is special about a cluster of Valkey, or of Redis 6.2 or later. */
 import { TagTracker } from '../../../drivers/redis/tags/tag-tracker.js';
 import { ReplyFailure } from '../../../errors.js';
 import type { ClusterKind } from '../cluster-kind.js';
 import type { ReadsFrom } from '../cluster-routes.pure.js';
-import { RedisClusterDriver } from './redis-cluster-driver.js';
+import { RedisClusterMember } from './redis-cluster-member.js';
 import { RedisTopologyReader } from './redis-topology-reader.js';
 
 /**
- * These errors are temporary, and the command was not executed. Redirections are followed first, and repeated while
- * nodes disagree. Other passing errors, such as OOM, are as on a standalone server.
+ * These errors are temporary, and say that the command was not executed. A redirection is followed first, and the command
+ * is only retried if the nodes keep disagreeing. Other temporary errors, such as OOM, are handled as on a standalone server.
  */
 const refusedForNow: ReadonlySet<string> = new Set([
   'ASK',
@@ -21,16 +20,16 @@ const refusedForNow: ReadonlySet<string> = new Set([
   'TRYAGAIN',
 ]);
 
-/** `name`: 'redis' or 'valkey'. */
+/** `name` is 'redis' or 'valkey', and appears in error messages. */
 export function redisCluster(name: string, reads: ReadsFrom): ClusterKind {
   const readsReplicas = reads !== 'primary';
   return {
     name,
     movesKeys: true,
-    newReader: () => new RedisTopologyReader(readsReplicas),
-    newTags: (parts) => new TagTracker(parts),
-    newNode: (server, options, host, place) =>
-      new RedisClusterDriver(server, options, host, { name, readsReplicas, place }),
+    createTopologyReader: () => new RedisTopologyReader({ readsReplicas }),
+    createTagTracker: (parts) => new TagTracker(parts),
+    connect: (server, options, listener, cluster) =>
+      new RedisClusterMember(server, options, listener, { name, readsReplicas, cluster }),
     isRefusedForNow: (error) => error instanceof ReplyFailure && refusedForNow.has(error.replyCode),
   };
 }

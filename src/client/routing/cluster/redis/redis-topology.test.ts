@@ -9,23 +9,23 @@ c 10.0.0.3:6379@16379 slave a 0 0 7 connected
 `;
 
 const topologyOf = (slots: Reply<string>, nodes = NODES) =>
-  redisTopology(slots, nodes, 'seed.example', 1, true);
+  redisTopology(slots, nodes, 'seed.example', 1, { readsReplicas: true });
 
 function addressesOf(slots: Reply<string>): string[] {
   return topologyOf(slots).nodes.map(({ host, port }) => `${host} ${port}`);
 }
 
-test('a node is reached at its endpoint, in any form of that', () => {
+test('the address of a node is read from every form of endpoint', () => {
   const named = (endpoint: string | null, more: Reply<string> = []): Reply<string> => [
     [0, 16_383, [endpoint, 7000, 'a', more]],
   ];
   assert.deepEqual(addressesOf(named('10.0.0.1')), ['10.0.0.1 7000']);
   assert.deepEqual(addressesOf(named('::1')), ['::1 7000']);
   assert.deepEqual(addressesOf(named('a.example', ['ip', '10.0.0.1'])), ['a.example 7000']);
-  // The same host as the node that was asked.
+  // These stand for the host of the node that was asked.
   assert.deepEqual(addressesOf(named(null)), ['seed.example 7000']);
   assert.deepEqual(addressesOf(named('')), ['seed.example 7000']);
-  // It should have a host name, and has none. RESP3 has a map there, RESP2 a list.
+  // The cluster announces host names, but this node has none. Its IP address is in a map (RESP3) or a list (RESP2).
   assert.deepEqual(addressesOf(named('?', ['ip', '10.0.0.1'])), ['10.0.0.1 7000']);
   assert.deepEqual(addressesOf(named('?', new ReplyMap(['ip', '10.0.0.1']))), ['10.0.0.1 7000']);
   assert.deepEqual(addressesOf(named('?')), []);
@@ -70,17 +70,17 @@ test('a topology is outdated if a slot has an owner with a lower epoch', () => {
   assert.ok(isOutdated(owned('a', 1), owned('b', 2)));
   assert.ok(!isOutdated(owned('b', 2), owned('a', 1)));
   assert.ok(!isOutdated(owned('a', 2), owned('b', 2)));
-  // Epochs are unknown: the last one counts.
+  // Without epochs, the topology that was read last is used.
   assert.ok(!isOutdated(topologyOf([[0, 1, ['a', 6379, 'a', []]]], ''), topologyOf([], '')));
 });
 
-test('the role of a node, its slots, and whether they move are read from CLUSTER NODES', () => {
+test('CLUSTER NODES tells the role of a node, its slots, and whether they are migrating', () => {
   assert.deepEqual(ownLine(NODES), { isPrimary: true, isMoving: true, slots: '0-99 101-101' });
   const replica = NODES.replace('myself,master', 'master').replace(' slave a', ' myself,slave a');
   assert.deepEqual(ownLine(replica), { isPrimary: false, isMoving: false, slots: '' });
   assert.equal(ownLine(''), undefined);
 });
 
-test('an answer that is not a list of slots is a clear error', () => {
+test('a reply that is not a list of slots causes a clear error', () => {
   for (const reply of ['OK', [1, 2], null]) assert.throws(() => topologyOf(reply), { code: 'PROTOCOL' });
 });

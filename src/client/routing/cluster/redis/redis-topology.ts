@@ -1,11 +1,11 @@
 /**
- * The topology of a Redis or Valkey cluster, from CLUSTER SLOTS and CLUSTER NODES.
+ * Builds the topology of a Redis or Valkey cluster from the replies to CLUSTER SLOTS and CLUSTER NODES.
  *
- * It has no version. But each primary has a config epoch, and a slot belongs to the claimant with the highest one: so a
- * node lags behind if it names an owner with a lower epoch than a known one. If CLUSTER NODES is refused, epochs are 0,
- * and what was read last counts.
+ * Such a topology has no version number. But each primary has a config epoch, and a slot belongs to the claimant with the
+ * highest one. So a node lags behind if it names an owner with a lower epoch than the owner that the client knows. If the
+ * user may not call CLUSTER NODES, all epochs are 0, and the topology that was read last is used.
  *
- * Nodes are called by their address, as in MOVED and ASK, and shards by their first slot.
+ * A node is identified by its address, as in MOVED and ASK, and a shard by its first slot.
  */
 import { SLOT_COUNT } from '../../../../base/index.js';
 import { type Reply, ReplyMap } from '../../../../resp/index.js';
@@ -19,16 +19,22 @@ import {
 } from '../cluster-routes.pure.js';
 import { NAMELESS } from '../redirection.js';
 
+export interface RedisTopologyOptions {
+  /** True if replicas may answer reads. */
+  readonly readsReplicas: boolean;
+}
+
 /**
- * `host`: of the node that answered. `readsReplicas`: whether they may answer reads. Throws a ClientError if the reply
- * cannot be read.
+ * `host` is the host of the node that sent the replies.
+ *
+ * @throws {ClientError} If the reply to CLUSTER SLOTS is invalid.
  */
 export function redisTopology(
   slots: Reply<string>,
   nodesText: string,
   host: string,
   version: number,
-  readsReplicas: boolean,
+  { readsReplicas }: RedisTopologyOptions,
 ): ClusterTopology {
   const epochs = configEpochs(nodesText);
   const nodes = new Map<string, RoutedNode>();
@@ -54,13 +60,14 @@ export function redisTopology(
 export interface SlotCopies {
   readonly first: number;
   readonly last: number;
-  /** The primary first. Undefined: its address is unknown. */
+  /** The primary, followed by its replicas. A node whose address is unknown is undefined. */
   readonly copies: readonly (RoutedNode | undefined)[];
 }
 
 /**
- * Reads a reply to CLUSTER SLOTS, in the order of the slots. `host`: of the node that answered. Throws a ClientError if
- * the reply is invalid.
+ * Parses a reply to CLUSTER SLOTS, and sorts it by slot. `host` is the host of the node that sent it.
+ *
+ * @throws {ClientError} If the reply is invalid.
  */
 export function slotRanges(slots: Reply<string>, host: string): SlotCopies[] {
   const ranges = entriesOf(slots).map(([first, last, ...copies]) => ({
@@ -71,7 +78,7 @@ export function slotRanges(slots: Reply<string>, host: string): SlotCopies[] {
   return ranges.sort((a, b) => a.first - b.first);
 }
 
-/** Whether a slot has an owner there that was replaced by the known one. */
+/** Returns true if `topology` gives some slot to an owner that the owner in `known` has already replaced. */
 export function isOutdated(topology: ClusterTopology, known: ClusterTopology): boolean {
   const epochs = epochsBySlot(topology);
   return epochsBySlot(known).some((epoch, slot) => epochs[slot] < epoch);
@@ -83,12 +90,12 @@ export function isOtherCluster(topology: ClusterTopology, known: ClusterTopology
   return !topology.nodes.some(({ incarnation }) => ids.has(incarnation));
 }
 
-/** What CLUSTER NODES says about the node that answers. */
+/** What a node says about itself in CLUSTER NODES. */
 export interface OwnLine {
   readonly isPrimary: boolean;
-  /** A slot is being moved from or to it. */
+  /** True while a slot is migrating from or to the node. */
   readonly isMoving: boolean;
-  /** Such as "0-5460 5462-5462". */
+  /** The slots of the node, such as "0-5460 5462-5462". */
   readonly slots: string;
 }
 
@@ -106,12 +113,12 @@ export function ownLine(nodesText: string): OwnLine | undefined {
   };
 }
 
-// ID ADDRESS FLAGS PRIMARY PING PONG EPOCH LINK SLOTS...
+// The columns of CLUSTER NODES are: ID ADDRESS FLAGS PRIMARY PING PONG EPOCH LINK SLOTS...
 const FLAGS = 2;
 const EPOCH = 6;
 const FIRST_SLOTS = 8;
 
-/** By id. */
+/** Returns the config epoch of each node, by its id. */
 function configEpochs(nodesText: string): Map<string, number> {
   const lines = nodesText.split('\n').map((line) => line.split(' '));
   return new Map(lines.map((words) => [words[0], Number(words[EPOCH]) || 0]));
@@ -127,12 +134,15 @@ function epochsBySlot({ shards, slots }: ClusterTopology): Float64Array {
 function entriesOf(slots: Reply<string>): Reply<string>[][] {
   const isList = Array.isArray(slots) && slots.every((entry) => Array.isArray(entry) && entry.length > 2);
   if (isList) return slots as Reply<string>[][];
-  throw new ClientError('PROTOCOL', 'CLUSTER SLOTS was not answered with ranges of slots and their nodes');
+  throw new ClientError(
+    'PROTOCOL',
+    'The reply to CLUSTER SLOTS is not a list of slot ranges with their nodes.',
+  );
 }
 
 /**
- * Reads an entry such as ['10.0.0.1', 6379, ID, { hostname: 'a.example' }]. An empty or null host is that of the node
- * which answered. Undefined if the address is unknown.
+ * Reads an entry such as ['10.0.0.1', 6379, ID, { hostname: 'a.example' }]. An empty or null host stands for the
+ * host of the node that sent the reply. Returns undefined if the address is unknown.
  */
 function readNode(entry: Reply<string>, answering: string): RoutedNode | undefined {
   if (!Array.isArray(entry)) return undefined;

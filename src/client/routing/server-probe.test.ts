@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import type { ConnectionOptions } from '../connection/connection-options.js';
 import {
   eventually,
   type FakePeer,
@@ -12,25 +13,25 @@ import { type Engine, type EngineListener, returnAnswer } from '../drivers/engin
 import { notingHost } from '../drivers/engine-host.testkit.js';
 import { CacheMemory } from '../drivers/memory/cache-memory.js';
 import { MemoryDriver } from '../drivers/memory/memory-driver.js';
-import type { ConnectionOptions } from '../index.js';
 import { jsonSerializer } from '../values/serializer.js';
-import { DetectEngine } from './detect-engine.js';
+import { ForwardingEngine } from './engine-source.js';
 import type { FoundServer } from './server-kind.js';
+import { ServerProbe } from './server-probe.js';
 
 const MISS = '*1\r\n$4\r\nmiss\r\n';
 
 interface Stage {
   readonly server: FakeServer;
-  readonly engine: DetectEngine;
+  readonly engine: Engine;
   readonly time: ManualTime;
   readonly told: string[];
-  /** What was made for Redis or Valkey. */
+  /** The servers for which a Redis driver has been created. */
   readonly found: FoundServer[];
-  /** The hosts of those engines. */
+  /** The listeners that were passed to those drivers. */
   readonly hosts: EngineListener[];
 }
 
-async function withDetect(
+async function withProbe(
   body: (stage: Stage) => Promise<void>,
   connection: ConnectionOptions = {},
 ): Promise<void> {
@@ -40,13 +41,14 @@ async function withDetect(
   const found: FoundServer[] = [];
   const hosts: EngineListener[] = [];
   const options = { serializer: jsonSerializer, leaseMs: 5_000, tracks: true, node: 2 };
-  const engine = new DetectEngine({ ...connection, port: server.port, time }, options, notingHost(told), {
-    redis: (_server, all, host, what) => {
+  const probe = new ServerProbe({ ...connection, port: server.port, time }, options, notingHost(told), {
+    createRedisDriver: (_server, all, host, what) => {
       found.push(what);
       hosts.push(host);
       return new MemoryDriver(new CacheMemory({ maxBytes: 2 ** 20, time }), all, host);
     },
   });
+  const engine = new ForwardingEngine(probe);
   try {
     await body({ server, engine, time, told, found, hosts });
   } finally {
@@ -55,7 +57,7 @@ async function withDetect(
   }
 }
 
-/** Lets a connection in and takes its question. */
+/** Accepts a connection, answers its handshake, and expects INFO. */
 async function askedBy(server: FakeServer): Promise<FakePeer> {
   const peer = await server.peer();
   await peer.greet();
@@ -63,7 +65,7 @@ async function askedBy(server: FakeServer): Promise<FakePeer> {
   return peer;
 }
 
-/** The same greeting of a server in another mode. */
+/** Returns the reply to HELLO of a server in the given mode. */
 function greetingOf(mode: string): string {
   return GREETING.replace('$10\r\nstandalone', `$${mode.length}\r\n${mode}`);
 }
@@ -79,8 +81,8 @@ const VALKEY = info(
   'redis_version:7.2.4\r\nserver_name:valkey\r\nvalkey_version:8.1.0\r\nexecutable:/valkey-server\r\n',
 );
 
-test('a Nuthatch node is recognized; until then calls are rejected, and ready() waits', async () => {
-  await withDetect(async ({ server, engine, told, found }) => {
+test('calls are rejected and ready() waits until a Nuthatch node has been recognized', async () => {
+  await withProbe(async ({ server, engine, told, found }) => {
     await assert.rejects(engine.read('k', 'lease', 100, returnAnswer), code('NOT_CONNECTED'));
     assert.equal(engine.description, `a server at 127.0.0.1:${server.port}`);
     const ready = engine.ready();
@@ -107,13 +109,13 @@ test('a Nuthatch node is recognized; until then calls are rejected, and ready() 
   });
 });
 
-test('for Redis and Valkey the engine is made by `makers.redis`', async () => {
+test('a Redis or Valkey server gets the Redis driver', async () => {
   for (const [reply, kind, version, isDirect] of [
-    // It names no program.
+    // This reply names no executable, like that of a proxy.
     [REDIS, 'redis', '7.4.0', false],
     [VALKEY, 'valkey', '8.1.0', true],
   ] as const) {
-    await withDetect(async ({ server, engine, found }) => {
+    await withProbe(async ({ server, engine, found }) => {
       const ready = engine.ready();
       (await askedBy(server)).write(reply);
       await ready;
@@ -124,7 +126,7 @@ test('for Redis and Valkey the engine is made by `makers.redis`', async () => {
 });
 
 test('a server that cannot answer INFO yet is asked again, also over a new connection', async () => {
-  await withDetect(async ({ server, engine, time, told, found }) => {
+  await withProbe(async ({ server, engine, time, told, found }) => {
     const ready = assert.rejects(engine.ready(), code('REPLY'));
     const probe = await askedBy(server);
     probe.write('-LOADING loading the dataset in memory\r\n');
@@ -144,7 +146,7 @@ test('a server that cannot answer INFO yet is asked again, also over a new conne
 });
 
 test('a server that answers too late is asked again over another connection', async () => {
-  await withDetect(
+  await withProbe(
     async ({ server, engine, time, told, found }) => {
       const ready = assert.rejects(engine.ready(), code('CONNECT_FAILED'));
       const probe = await askedBy(server);
@@ -162,8 +164,8 @@ test('a server that answers too late is asked again over another connection', as
   );
 });
 
-test('ready() is rejected if the connection breaks before the answer and no other can be made in time', async () => {
-  await withDetect(async ({ server, engine, time, told }) => {
+test('ready() rejects if the connection breaks before the reply and no new one can be opened in time', async () => {
+  await withProbe(async ({ server, engine, time, told }) => {
     const ready = assert.rejects(engine.ready(), code('CONNECT_FAILED'));
     (await askedBy(server)).close();
     await eventually(() => told.length === 1, 'the loss was told');
@@ -172,8 +174,8 @@ test('ready() is rejected if the connection breaks before the answer and no othe
   });
 });
 
-test('a server that was asked over a new connection is not asked again by the old timer', async () => {
-  await withDetect(async ({ server, engine, time, told }) => {
+test('a new connection cancels the timer that would have asked again over the old one', async () => {
+  await withProbe(async ({ server, engine, time, told }) => {
     const ready = assert.rejects(engine.ready(), code('REPLY'));
     const probe = await askedBy(server);
     probe.write('-LOADING loading the dataset in memory\r\n');
@@ -194,13 +196,17 @@ test('a server that was asked over a new connection is not asked again by the ol
   });
 });
 
-test('an unsupported server is refused with a reason until another one has its address', async () => {
+test('an unsupported server is refused with a reason, until another server takes over its address', async () => {
   for (const [mode, reply, why] of [
-    ['standalone', info('redis_version:6.0.16\r\n'), /is redis 6\.0\.16; Redis 6\.2 or newer is needed/],
-    ['cluster', REDIS, /is redis 7\.4\.0, a node of a cluster; give/],
-    ['sentinel', VALKEY, /is valkey 8\.1\.0, a Sentinel, which keeps no keys; give/],
+    [
+      'standalone',
+      info('redis_version:6.0.16\r\n'),
+      /runs redis 6\.0\.16, which is too old\. Upgrade to Redis 6\.2 or later/,
+    ],
+    ['cluster', REDIS, /runs redis 7\.4\.0 as a node of a cluster, but a standalone/],
+    ['sentinel', VALKEY, /runs valkey 8\.1\.0 as a Sentinel, which stores no keys\. Use/],
   ] as const) {
-    await withDetect(async ({ server, engine, time, told, found }) => {
+    await withProbe(async ({ server, engine, time, told, found }) => {
       const ready = assert.rejects(engine.ready(), code('UNSUPPORTED_SERVER'));
       const probe = await server.peer();
       for (let i = 0; i < 3; i++) await probe.request();
@@ -222,10 +228,10 @@ test('an unsupported server is refused with a reason until another one has its a
   }
 });
 
-test('another database of a Redis Cluster is refused with the reason', async () => {
-  await withDetect(
+test('a database other than 0 is refused on a Redis Cluster, with an explanation', async () => {
+  await withProbe(
     async ({ server, engine }) => {
-      const ready = assert.rejects(engine.ready(), /only database 0: leave \/3 out of the URL/);
+      const ready = assert.rejects(engine.ready(), /only database 0\. Remove \/3 from the URL/);
       const peer = await server.peer();
       for (let i = 0; i < 4; i++) await peer.request();
       peer.write(`${greetingOf('cluster')}+OK\r\n+OK\r\n-ERR SELECT is not allowed in cluster mode\r\n`);
@@ -236,8 +242,8 @@ test('another database of a Redis Cluster is refused with the reason', async () 
   );
 });
 
-test('after a reconnect the server is asked again, and another kind of server gets another engine', async () => {
-  await withDetect(async ({ server, engine, told, found, hosts }) => {
+test('after a reconnect the server is asked again, and a different kind of server gets a new driver', async () => {
+  await withProbe(async ({ server, engine, told, found, hosts }) => {
     const ready = engine.ready();
     (await askedBy(server)).write(REDIS);
     await ready;
@@ -258,8 +264,8 @@ test('after a reconnect the server is asked again, and another kind of server ge
   });
 });
 
-test('a closed engine asks no server', async () => {
-  await withDetect(async ({ server, engine, time, told }) => {
+test('a closed probe stops asking the server', async () => {
+  await withProbe(async ({ server, engine, time, told }) => {
     const ready = assert.rejects(engine.ready(), code('CLOSED'));
     const probe = await askedBy(server);
     engine.close();
@@ -270,35 +276,4 @@ test('a closed engine asks no server', async () => {
     time.advance(60_000);
     assert.deepEqual(told, []);
   });
-});
-
-test('the host learns which engine to call, also after another server has taken the address', async () => {
-  const server = await FakeServer.start();
-  const time = new ManualTime();
-  const engines: Engine[] = [];
-  const host = { ...notingHost([]), redirected: (engine: Engine) => engines.push(engine) };
-  const options = { serializer: jsonSerializer, leaseMs: 5_000, tracks: false };
-  const made: MemoryDriver[] = [];
-  const hosts: EngineListener[] = [];
-  const engine = new DetectEngine({ port: server.port, time }, options, host, {
-    redis: (_server, all, inner) => {
-      hosts.push(inner);
-      made.push(new MemoryDriver(new CacheMemory({ maxBytes: 2 ** 20, time }), all, inner));
-      return made.at(-1) as MemoryDriver;
-    },
-  });
-  try {
-    (await askedBy(server)).write(REDIS);
-    await engine.ready();
-    assert.deepEqual(engines.splice(0), made);
-    await eventually(() => hosts.length === 1, 'the first engine is made');
-    hosts[0]?.onReachability(undefined, 0);
-    hosts[0]?.onReachability(undefined, 0);
-    (await askedBy(server)).write(VALKEY);
-    await eventually(() => made.length === 2, 'the second engine is made');
-    assert.deepEqual(engines, [engine, made[1]], 'in between calls are rejected');
-  } finally {
-    engine.close();
-    await server.stop();
-  }
 });

@@ -1,0 +1,210 @@
+/** The exported engine for clusters, and the exported description of a kind of cluster. Both are adapters. */
+import type { RandomSource } from '../../base/index.js';
+import type { CommandSender } from '../drivers/command-sender.js';
+import type { DriverServer } from '../drivers/driver-connection.js';
+import { type EngineCluster, type EngineOptions, forwardingListener } from '../drivers/engine.js';
+import type { TagKeys } from '../drivers/redis/tags/tag-keys.js';
+import type { TagTracker, TagTrackerParts } from '../drivers/redis/tags/tag-tracker.js';
+import type { CircuitOptions } from '../routing/circuit-breaker.pure.js';
+import type {
+  AskedNode,
+  ClusterMember,
+  ClusterKind as InternalKind,
+} from '../routing/cluster/cluster-kind.js';
+import { ClusterRouter } from '../routing/cluster/cluster-router.js';
+import type { ClusterTopology, ReadsFrom } from '../routing/cluster/cluster-routes.pure.js';
+import { nuthatchCluster } from '../routing/cluster/nuthatch-cluster.js';
+import { redisCluster as internalRedisCluster } from '../routing/cluster/redis/redis-cluster.js';
+import { ForwardingEngine, fixedSource } from '../routing/engine-source.js';
+import type { FeedServers } from '../routing/feed-servers.js';
+import { StartupWait, WaitingEngine } from '../routing/startup-wait.js';
+import type { TimeSource } from '../time.js';
+import { ExportedEngine, toHost, toInternalEngine, toListener } from './engine-adapters.js';
+import type { Engine, EngineHost } from './engine-types.js';
+
+/** @deprecated Use `createCache({ url })` with the address of any node. */
+export interface ClusterEngineOptions extends EngineOptions {
+  readonly seeds: readonly DriverServer[];
+  readonly time: TimeSource;
+  readonly random: RandomSource;
+  readonly circuit?: CircuitOptions;
+  readonly reads: ReadsFrom;
+  readonly feedServers?: FeedServers;
+  /** The earlier name of `feedServers`. */
+  readonly news?: FeedServers;
+  /** The default is a Nuthatch cluster. */
+  readonly kind?: ClusterKind;
+}
+
+/** @deprecated Use `createCache({ url })` with the address of any node. */
+export class ClusterEngine extends ExportedEngine {
+  constructor(options: ClusterEngineOptions, host: EngineHost) {
+    // Calls wait for the first topology, which is otherwise the job of Discovery.
+    const startup = new StartupWait(options.time);
+    startup.onSocketConnected();
+    const listener = forwardingListener(toListener(host), (problem, home, server) => {
+      if (problem === undefined) startup.end();
+      host.reachable(problem, home, server);
+    });
+    const kind = options.kind === undefined ? nuthatchCluster : toInternalKind(options.kind);
+    const router = new ClusterRouter(
+      { ...options, kind, feedServers: options.feedServers ?? options.news },
+      listener,
+    );
+    const close = (): void => {
+      router.close();
+      startup.end();
+    };
+    super(new WaitingEngine({ ...fixedSource(router), close }, startup));
+  }
+
+  override get cluster(): EngineCluster {
+    return super.cluster as EngineCluster;
+  }
+}
+
+/** @deprecated Use `createCache({ url })`, which finds out by itself what kind of cluster it is. */
+export interface ClusterKind {
+  readonly name: string;
+  readonly movesKeys: boolean;
+  newReader(): TopologyReader;
+  newTags?(parts: TagTrackerParts): TagTracker;
+  newNode(server: DriverServer, options: EngineOptions, host: EngineHost, place: NodePlace): NodeEngine;
+  isRefusedForNow(error: unknown): boolean;
+}
+
+interface TopologyReader {
+  read(
+    node: AskedNode,
+    known: ClusterTopology | undefined,
+    expectsNewer: boolean,
+    acceptsAny: boolean,
+  ): Promise<ClusterTopology | undefined>;
+}
+
+interface NodePlace {
+  readonly tags: TagTracker | undefined;
+  readonly isReplica: () => boolean;
+  readonly topologyChanged: (version: number) => void;
+  readonly hotKeysChanged: (keys: readonly string[]) => void;
+  readonly slots: () => string;
+  readonly keysMove: () => void;
+  readonly remove: (key: Uint8Array, deadlineMs: number) => Promise<boolean>;
+}
+
+interface NodeEngine extends Engine {
+  readonly caller: CommandSender | undefined;
+  readonly tagKeys?: TagKeys;
+  hurry(): void;
+  imports?(slot: number | undefined): void;
+  takeFills?(): ReadonlyMap<string, string>;
+  removeBytes?(key: Uint8Array, deadlineMs: number): Promise<boolean>;
+}
+
+/** @deprecated Use `createCache({ url })`, which finds out by itself what kind of cluster it is. */
+export function redisCluster(name: string, reads: ReadsFrom): ClusterKind {
+  const kind = internalRedisCluster(name, reads);
+  return {
+    name,
+    movesKeys: kind.movesKeys,
+    newReader: () => {
+      const reader = kind.createTopologyReader();
+      return {
+        read: (node, known, expectsNewer, acceptsAny) =>
+          reader.read(node, { known, expectsNewer, acceptsAny }),
+      };
+    },
+    newTags: (parts) => kind.createTagTracker?.(parts) as TagTracker,
+    newNode: (server, options, host, place) =>
+      new RedisNodeEngine(
+        kind.connect(server, options, toListener(host), {
+          ...place,
+          onTopologyChanged: place.topologyChanged,
+          onHotKeysChanged: place.hotKeysChanged,
+          onKeysMoving: place.keysMove,
+        }),
+      ),
+    isRefusedForNow: kind.isRefusedForNow,
+  };
+}
+
+class RedisNodeEngine extends ExportedEngine implements NodeEngine {
+  readonly #member: Required<ClusterMember>;
+
+  constructor(member: ClusterMember) {
+    super(new ForwardingEngine(member));
+    this.#member = member as Required<ClusterMember>;
+  }
+
+  get caller(): CommandSender | undefined {
+    return this.#member.caller;
+  }
+
+  get tagKeys(): TagKeys {
+    return this.#member.tagKeys;
+  }
+
+  hurry(): void {
+    this.#member.hurry();
+  }
+
+  imports(slot: number | undefined): void {
+    if (slot === undefined) this.#member.stopImporting();
+    else this.#member.startImporting(slot);
+  }
+
+  takeFills(): ReadonlyMap<string, string> {
+    return this.#member.takeFills();
+  }
+
+  removeBytes(key: Uint8Array, deadlineMs: number): Promise<boolean> {
+    return this.#member.removeBytes(key, deadlineMs);
+  }
+
+  override clear(prefix: string, deadlineMs: number): Promise<number> {
+    return this.#member.clear(prefix, deadlineMs);
+  }
+}
+
+function toInternalKind(kind: ClusterKind): InternalKind {
+  return {
+    name: kind.name,
+    movesKeys: kind.movesKeys,
+    createTopologyReader: () => {
+      const reader = kind.newReader();
+      return {
+        read: (node, { known, expectsNewer, acceptsAny }) =>
+          reader.read(node, known, expectsNewer, acceptsAny),
+      };
+    },
+    ...(kind.newTags !== undefined && { createTagTracker: kind.newTags.bind(kind) }),
+    connect: (server, options, listener, cluster) =>
+      toMember(
+        kind.newNode(server, options, toHost(listener), {
+          ...cluster,
+          topologyChanged: cluster.onTopologyChanged,
+          hotKeysChanged: cluster.onHotKeysChanged,
+          keysMove: cluster.onKeysMoving,
+        }),
+      ),
+    isRefusedForNow: (error) => kind.isRefusedForNow(error),
+  };
+}
+
+function toMember(node: NodeEngine): ClusterMember {
+  return {
+    ...fixedSource(toInternalEngine(node)),
+    get caller() {
+      return node.caller;
+    },
+    get tagKeys() {
+      return node.tagKeys as TagKeys;
+    },
+    hurry: () => node.hurry(),
+    clear: (prefix, deadlineMs) => node.clear(prefix, deadlineMs),
+    startImporting: (slot) => node.imports?.(slot),
+    stopImporting: () => node.imports?.(undefined),
+    takeFills: () => node.takeFills?.() ?? new Map(),
+    removeBytes: async (key, deadlineMs) => (await node.removeBytes?.(key, deadlineMs)) === true,
+  };
+}

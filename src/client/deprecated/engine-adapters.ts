@@ -1,0 +1,174 @@
+/** Converts in both directions between the exported interface of engines (engine-types.ts) and the one that the client uses. */
+import type { Answer as InternalAnswer } from '../drivers/answer.js';
+import type {
+  CounterOptions,
+  EngineCluster,
+  EngineListener,
+  Engine as InternalEngine,
+  Payload,
+  ReadMode,
+} from '../drivers/engine.js';
+import { ClientError } from '../errors.js';
+import type { InvalidationKind } from '../invalidate/retry-queue.pure.js';
+import type { Engine, EngineHost, Reading } from './engine-types.js';
+
+/** Presents an internal engine with the exported interface. All exported engine classes extend it. */
+export class ExportedEngine implements Engine {
+  readonly #engine: InternalEngine;
+
+  constructor(engine: InternalEngine) {
+    this.#engine = engine;
+  }
+
+  get description(): string {
+    return this.#engine.description;
+  }
+
+  get cluster(): EngineCluster | undefined {
+    return this.#engine.cluster;
+  }
+
+  nodeOf(key = ''): number {
+    return this.#engine.nodeOf(key);
+  }
+
+  homeOf(key = ''): number {
+    return this.#engine.homeOf(key);
+  }
+
+  ready(): Promise<void> {
+    return this.#engine.ready();
+  }
+
+  read<R>(key: string, mode: ReadMode, deadlineMs: number, reading: Reading<R>): Promise<R> {
+    return this.#engine.read(key, mode, deadlineMs, {
+      onAnswer: (answer) => reading.answered(answer),
+      onError: (error) => reading.failed(error),
+    });
+  }
+
+  fill(key: string, token: string, payload: Payload, deadlineMs: number): Promise<boolean> {
+    return this.#engine.fill(key, token, payload, deadlineMs);
+  }
+
+  fail(key: string, token: string, error: string, errorMs: number, deadlineMs: number): Promise<boolean> {
+    return this.#engine.fail(key, token, error, errorMs, deadlineMs);
+  }
+
+  renew(key: string, token: string, deadlineMs: number): Promise<boolean> {
+    return this.#engine.renew(key, token, deadlineMs);
+  }
+
+  put(key: string, payload: Payload, deadlineMs: number): Promise<void> {
+    return this.#engine.put(key, payload, deadlineMs);
+  }
+
+  remove(key: string, deadlineMs: number): Promise<boolean> {
+    return this.#engine.remove(key, deadlineMs);
+  }
+
+  markStale(key: string, deadlineMs: number): Promise<boolean> {
+    return this.#engine.markStale(key, deadlineMs);
+  }
+
+  soften(key: string, deadlineMs: number): Promise<boolean> {
+    return this.markStale(key, deadlineMs);
+  }
+
+  beginWrite(key: string, deadlineMs: number): Promise<string | undefined> {
+    return this.#engine.beginWrite(key, deadlineMs);
+  }
+
+  clear(prefix: string, deadlineMs: number): Promise<number> {
+    return this.#engine.clear(prefix, deadlineMs);
+  }
+
+  invalidateTag(tag: string, kind: InvalidationKind, deadlineMs: number): Promise<void> {
+    return this.#engine.invalidateTag(tag, kind, deadlineMs);
+  }
+
+  increment(
+    key: string,
+    by: number,
+    ttlMs: number,
+    deadlineMs: number,
+    options?: CounterOptions,
+  ): Promise<number> {
+    return this.#engine.increment(key, by, ttlMs, deadlineMs, options);
+  }
+
+  close(): void {
+    this.#engine.close();
+  }
+}
+
+/** Presents an engine that an application has written, or has subclassed, with the internal interface. */
+export function toInternalEngine(engine: Engine): InternalEngine {
+  const unsupported = (feature: string): Promise<never> =>
+    Promise.reject(
+      new ClientError(
+        'UNSUPPORTED_SERVER',
+        `The engine for ${engine.description} does not support ${feature}.`,
+      ),
+    );
+  return {
+    get description() {
+      return engine.description;
+    },
+    get cluster() {
+      return engine.cluster;
+    },
+    nodeOf: (key) => engine.nodeOf(key),
+    homeOf: (key) => engine.homeOf(key),
+    ready: () => engine.ready(),
+    read: (key, mode, deadlineMs, handler) =>
+      engine.read(key, mode, deadlineMs, {
+        answered: (answer) => handler.onAnswer(answer as InternalAnswer),
+        failed: (error) => handler.onError(error),
+      }),
+    fill: (...args) => engine.fill(...args),
+    fail: (...args) => engine.fail(...args),
+    renew: (...args) => engine.renew(...args),
+    put: (...args) => engine.put(...args),
+    remove: (...args) => engine.remove(...args),
+    markStale: (...args) => engine.soften(...args),
+    soften: (...args) => engine.soften(...args),
+    beginWrite: (...args) => engine.beginWrite(...args),
+    clear: (...args) => engine.clear(...args),
+    invalidateTag: (...args) => engine.invalidateTag?.(...args) ?? unsupported('tags'),
+    increment: (...args) => engine.increment?.(...args) ?? unsupported('counters'),
+    close: () => engine.close(),
+  };
+}
+
+export function toListener(host: EngineHost): EngineListener {
+  return {
+    onLoadFinished: (...args) => host.woken(...args),
+    onInvalidated: (...args) => host.invalidated(...args),
+    onUntrusted: (...args) => host.unsound(...args),
+    onTrusted: (...args) => host.sound(...args),
+    onReadLeasesOffered: (...args) => host.offersLeases?.(...args),
+    onTrackingRefused: (...args) => host.nearRefused?.(...args),
+    onBusyKey: (...args) => host.busy?.(...args),
+    drawTicket: (...args) => host.drawTicket(...args),
+    takeNearReads: (...args) => host.takeNearReads?.(...args) ?? [],
+    onReachability: (...args) => host.reachable(...args),
+    onSocketConnected: () => host.reached?.(),
+  };
+}
+
+export function toHost(listener: EngineListener): EngineHost {
+  return {
+    woken: (...args) => listener.onLoadFinished(...args),
+    invalidated: (...args) => listener.onInvalidated(...args),
+    unsound: (...args) => listener.onUntrusted(...args),
+    sound: (...args) => listener.onTrusted(...args),
+    offersLeases: (...args) => listener.onReadLeasesOffered?.(...args),
+    nearRefused: (...args) => listener.onTrackingRefused?.(...args),
+    busy: (...args) => listener.onBusyKey?.(...args),
+    drawTicket: (...args) => listener.drawTicket(...args),
+    takeNearReads: (...args) => listener.takeNearReads?.(...args) ?? [],
+    reachable: (...args) => listener.onReachability(...args),
+    reached: () => listener.onSocketConnected?.(),
+  };
+}

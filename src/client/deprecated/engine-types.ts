@@ -1,0 +1,130 @@
+/**
+ * The interface of engines as it was exported. The client now uses another one (drivers/engine.ts), and
+ * engine-adapters.ts converts between the two. The members of these types must not change.
+ */
+
+import type { AnswerStatus } from '../drivers/answer.js';
+import type { DriverServer } from '../drivers/driver-connection.js';
+import type { CounterOptions, EngineCluster, EngineOptions, Payload, ReadMode } from '../drivers/engine.js';
+import type { ClientError } from '../errors.js';
+import type { InvalidationKind } from '../invalidate/retry-queue.pure.js';
+import type { FoundServer } from '../routing/server-kind.js';
+
+/**
+ * The answer to a read. Fields that do not apply are 0, '' or undefined.
+ *
+ * @deprecated Engines are internal. Use `createCache`.
+ */
+export interface Answer {
+  readonly status: AnswerStatus;
+  readonly isThere: boolean;
+  readonly value: unknown;
+  readonly valueBytes: number;
+  readonly ms: number;
+  readonly loadMs: number;
+  readonly token: string | undefined;
+  readonly leaseMs: number;
+  readonly error: string;
+  readonly ticket: number;
+  readonly node: number;
+  readonly staleMs: number | undefined;
+}
+
+/**
+ * Converts the outcome of a read to the result of its promise.
+ *
+ * @deprecated Engines are internal. Use `createCache`.
+ */
+export interface Reading<R> {
+  answered(answer: Answer): R | Promise<R>;
+  failed(error: unknown): R | Promise<R>;
+}
+
+/**
+ * Resolves a read to its answer.
+ *
+ * @deprecated Engines are internal. Use `createCache`.
+ */
+export const plainReading: Reading<Answer> = {
+  answered: (answer) => answer,
+  failed: (error) => {
+    throw error;
+  },
+};
+
+/**
+ * Receives the reports of an engine.
+ *
+ * @deprecated Engines are internal. Use the events of a cache.
+ */
+export interface EngineHost {
+  woken(key: string): void;
+  invalidated(key: string | undefined, node: number): void;
+  unsound(node: number): void;
+  sound(sinceMs: number, node: number, leasedUntilMs?: number): void;
+  offersLeases?(isOffered: boolean, node: number): void;
+  nearRefused?(error: ClientError, node: number): void;
+  busy?(key: string, by: 'reads' | 'writes', server: string): void;
+  drawTicket(node: number): number;
+  takeNearReads?(node: number, most: number): readonly [key: string, reads: number][];
+  redirected?(engine: Engine): void;
+  reachable(problem: Error | undefined, home: number, server?: string): void;
+  reached?(): void;
+}
+
+/**
+ * The interface between a cache and its storage.
+ *
+ * @deprecated Engines are internal. Use `createCache`.
+ */
+export interface Engine {
+  readonly description: string;
+  readonly cluster?: EngineCluster | undefined;
+  nodeOf(key: string): number;
+  homeOf(key: string): number;
+  ready(): Promise<void>;
+  read<R>(key: string, mode: ReadMode, deadlineMs: number, reading: Reading<R>): Promise<R>;
+  fill(key: string, token: string, payload: Payload, deadlineMs: number): Promise<boolean>;
+  fail(key: string, token: string, error: string, errorMs: number, deadlineMs: number): Promise<boolean>;
+  renew(key: string, token: string, deadlineMs: number): Promise<boolean>;
+  put(key: string, payload: Payload, deadlineMs: number): Promise<void>;
+  remove(key: string, deadlineMs: number): Promise<boolean>;
+  markStale?(key: string, deadlineMs: number): Promise<boolean>;
+  /** The earlier name of `markStale`. Routers call this one, because a subclass may override only this one. */
+  soften(key: string, deadlineMs: number): Promise<boolean>;
+  beginWrite(key: string, deadlineMs: number): Promise<string | undefined>;
+  clear(prefix: string, deadlineMs: number): Promise<number>;
+  invalidateTag?(tag: string, kind: InvalidationKind, deadlineMs: number): Promise<void>;
+  increment?(
+    key: string,
+    by: number,
+    ttlMs: number,
+    deadlineMs: number,
+    options?: CounterOptions,
+  ): Promise<number>;
+  close(): void;
+}
+
+/**
+ * Creates the engine for a server.
+ *
+ * @deprecated Engines are internal. Use `createCache`.
+ */
+export type EngineMaker = (
+  server: DriverServer,
+  options: EngineOptions,
+  host: EngineHost,
+  found: FoundServer,
+) => Engine;
+
+/**
+ * Tells a `DetectEngine` how to create engines.
+ *
+ * @deprecated Engines are internal. Use `createCache`.
+ */
+export interface EngineMakers {
+  /** Creates the engine for Redis and Valkey. */
+  readonly redis: EngineMaker;
+  /** Called with the number of the node before its engine is created. */
+  readonly found?: (node: number, found: FoundServer) => void;
+}

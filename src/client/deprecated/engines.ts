@@ -1,0 +1,91 @@
+/** The exported engines for standalone servers and for memory. Each is a thin adapter around a driver or a router. */
+import type { RandomSource } from '../../base/index.js';
+import type { CommandSender } from '../drivers/command-sender.js';
+import type { DriverServer } from '../drivers/driver-connection.js';
+import type { EngineOptions } from '../drivers/engine.js';
+import type { CacheMemory } from '../drivers/memory/cache-memory.js';
+import { MemoryDriver } from '../drivers/memory/memory-driver.js';
+import { NuthatchDriver, type NuthatchNode } from '../drivers/nuthatch/nuthatch-driver.js';
+import { createRedisDriver } from '../drivers/redis/connect-redis.js';
+import type { ExistingClient } from '../drivers/redis/existing-clients/existing-client.js';
+import { createExistingClientDriver } from '../drivers/redis/existing-clients/existing-client-driver.js';
+import type { CircuitOptions } from '../routing/circuit-breaker.pure.js';
+import { ForwardingEngine, fixedSource } from '../routing/engine-source.js';
+import type { RingNode } from '../routing/ring/ring-nodes.pure.js';
+import { RingRouter, type RingRouterOptions } from '../routing/ring/ring-router.js';
+import { ServerProbe } from '../routing/server-probe.js';
+import type { TimeSource } from '../time.js';
+import { ExportedEngine, toHost, toInternalEngine, toListener } from './engine-adapters.js';
+import type { Engine, EngineHost, EngineMaker, EngineMakers } from './engine-types.js';
+
+/** @deprecated Use `createCache({ memory })`. */
+export class MemoryEngine extends ExportedEngine {
+  constructor(memory: CacheMemory, options: EngineOptions, host: EngineHost) {
+    super(new MemoryDriver(memory, options, toListener(host)));
+  }
+}
+
+/** @deprecated Use `createCache({ url })`. */
+export class NuthatchEngine extends ExportedEngine {
+  readonly #driver: NuthatchDriver;
+
+  constructor(server: DriverServer, options: EngineOptions, host: EngineHost, known?: NuthatchNode) {
+    const driver = new NuthatchDriver(server, options, toListener(host), known);
+    super(driver);
+    this.#driver = driver;
+  }
+
+  get caller(): CommandSender | undefined {
+    return this.#driver.caller;
+  }
+
+  hurry(): void {
+    this.#driver.hurry();
+  }
+}
+
+/** @deprecated Use `createCache({ url })`. */
+export const makeRedisEngine: EngineMaker = (server, options, host, found) =>
+  new ExportedEngine(createRedisDriver(server, options, toListener(host), found));
+
+/** @deprecated Use `createCache({ redis: client })`. */
+export function redisEngineOver(
+  client: ExistingClient,
+  options: EngineOptions,
+  host: EngineHost,
+  time?: TimeSource,
+): Engine {
+  return new ExportedEngine(createExistingClientDriver(client, options, toListener(host), time));
+}
+
+/** @deprecated Use `createCache({ url })`, which finds out by itself what the server is. */
+export class DetectEngine extends ExportedEngine {
+  constructor(server: DriverServer, options: EngineOptions, host: EngineHost, makers: EngineMakers) {
+    const probe = new ServerProbe(server, options, toListener(host), {
+      onFound: (found) => makers.found?.(options.node ?? 0, found),
+      onDriverChanged: (driver) =>
+        host.redirected?.(driver === undefined ? this : new ExportedEngine(driver)),
+      createRedisDriver: (address, driverOptions, listener, found) =>
+        toInternalEngine(makers.redis(address, driverOptions, toHost(listener), found)),
+    });
+    super(new ForwardingEngine(probe));
+  }
+}
+
+/** @deprecated Use `createCache({ nodes })`. */
+export interface RoutedEngineOptions {
+  readonly nodes: readonly RingNode[];
+  readonly make: (id: string, node: number, host: EngineHost) => Engine;
+  readonly time: TimeSource;
+  readonly random: RandomSource;
+  readonly circuit?: CircuitOptions;
+}
+
+/** @deprecated Use `createCache({ nodes })`. */
+export class RoutedEngine extends ExportedEngine {
+  constructor(options: RoutedEngineOptions, host: EngineHost) {
+    const connect: RingRouterOptions['connect'] = (id, node, listener) =>
+      fixedSource(toInternalEngine(options.make(id, node, toHost(listener))));
+    super(new RingRouter({ ...options, connect }, toListener(host)));
+  }
+}

@@ -1,0 +1,183 @@
+/**
+ * The connections to one node of a Redis or Valkey cluster. There is one for each role that the node has had:
+ *
+ *   as a primary    for load leases, writes, and reads whose values may enter the near cache
+ *   as a replica    in READONLY mode, for reads that never ask for a load lease and whose answers are marked as stale
+ *
+ * When a primary has become a replica, it replies with MOVED on the first connection. So a replica's value is never
+ * mistaken for a current one.
+ *
+ * While a slot migrates, its old node answers for the keys that it still has, and redirects the others to the new node
+ * with ASK. The new node accepts a command for that slot only if it comes directly after ASKING.
+ */
+import type { Connection } from '../../../connection/connection.js';
+import { withStaleMs } from '../../../drivers/answer.js';
+import type { CommandSender } from '../../../drivers/command-sender.js';
+import type { DriverServer } from '../../../drivers/driver-connection.js';
+import type {
+  Engine,
+  EngineListener,
+  EngineOptions,
+  ReadHandler,
+  ReadMode,
+} from '../../../drivers/engine.js';
+import { type ConnectedRedis, connectRedis } from '../../../drivers/redis/connect-redis.js';
+import type { RedisDriver } from '../../../drivers/redis/redis-driver.js';
+import type { TagKeys } from '../../../drivers/redis/tags/tag-keys.js';
+import type { TagTracker } from '../../../drivers/redis/tags/tag-tracker.js';
+import { ClientError } from '../../../errors.js';
+import type { EngineCall } from '../../delegating-engine.js';
+import { ForwardingEngine, fixedSource } from '../../engine-source.js';
+import type { ClusterMember, MemberContext } from '../cluster-kind.js';
+import { slotOf } from '../slot-of.js';
+import { ownLine } from './redis-topology.js';
+import { readClusterNodes } from './redis-topology-reader.js';
+
+export interface RedisClusterMemberOptions {
+  /** The name of the product, for error messages. */
+  readonly name: string;
+  readonly readsReplicas: boolean;
+  readonly cluster: MemberContext;
+}
+
+interface RoleConnection {
+  readonly engine: Engine;
+  readonly connection: Connection;
+}
+
+const ASKING_DEADLINE_MS = 1_000;
+
+export class RedisClusterMember implements ClusterMember {
+  readonly #connect: (role: 'primary' | 'replica') => ConnectedRedis;
+  readonly #readsReplicas: boolean;
+  readonly #cluster: MemberContext;
+  #asPrimary: ConnectedRedis | undefined;
+  #asReplica: RoleConnection | undefined;
+  /** The slots for which an ASK redirection has named this node. */
+  readonly #importing = new Set<number>();
+  #isClosed = false;
+
+  constructor(
+    server: DriverServer,
+    options: EngineOptions,
+    listener: EngineListener,
+    { name, readsReplicas, cluster }: RedisClusterMemberOptions,
+  ) {
+    this.#readsReplicas = readsReplicas;
+    this.#cluster = cluster;
+    this.#connect = (role) => {
+      const roleOptions = role === 'replica' ? { ...options, tracks: false } : options;
+      const connected = connectRedis(server, roleOptions, listener, name, {
+        tags: cluster.tags as TagTracker,
+        setup: role === 'replica' ? [['READONLY']] : [],
+        prepare: (key, caller) => this.#sendAsking(key, caller),
+        isPrepared: () => this.#importing.size > 0,
+      });
+      if (this.#isClosed) connected.engine.close();
+      return connected;
+    };
+    this.#forCurrentRole();
+  }
+
+  get engine(): Engine {
+    return this.#forCurrentRole().engine;
+  }
+
+  get caller(): CommandSender | undefined {
+    const connections = [this.#asPrimary?.connection, this.#asReplica?.connection];
+    return connections.find((connection) => connection?.state === 'ready');
+  }
+
+  get tagKeys(): TagKeys {
+    return this.#primaryDriver.tagKeys;
+  }
+
+  ready(): Promise<void> {
+    return this.engine.ready();
+  }
+
+  hurry(): void {
+    this.#forCurrentRole().connection.hurry();
+  }
+
+  startImporting(slot: number): void {
+    this.#importing.add(slot);
+  }
+
+  stopImporting(): void {
+    this.#importing.clear();
+  }
+
+  takeFills(): ReadonlyMap<string, string> {
+    return this.#asPrimary?.engine.takeFills() ?? new Map();
+  }
+
+  removeBytes(key: Uint8Array, deadlineMs: number): Promise<boolean> {
+    return this.#primaryDriver.removeBytes(key, deadlineMs);
+  }
+
+  /** A scan is complete only if the node has remained the primary of the same slots, so this checks that afterwards. */
+  async clear(prefix: string, deadlineMs: number): Promise<number> {
+    const slots = this.#cluster.slots();
+    const removed = await this.#primaryDriver.clear(prefix, deadlineMs, this.#cluster.remove);
+    const caller = this.#asPrimary?.connection;
+    const self = caller && ownLine(await readClusterNodes(caller));
+    if (self === undefined) return removed;
+    if (self.isMoving || self.slots !== slots) this.#cluster.onKeysMoving();
+    if (self.isPrimary) return removed;
+    const message = `Some keys that begin with '${prefix}' may not have been deleted, because ${this.engine.description} has become a replica. Try again.`;
+    throw new ClientError('NODE_DOWN', message, { mayHaveRun: true });
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    this.#asPrimary?.engine.close();
+    this.#asReplica?.engine.close();
+  }
+
+  get #primaryDriver(): RedisDriver {
+    return (this.#asPrimary ??= this.#connect('primary')).engine;
+  }
+
+  #forCurrentRole(): RoleConnection {
+    if (!this.#readsReplicas || !this.#cluster.isReplica())
+      return (this.#asPrimary ??= this.#connect('primary'));
+    return (this.#asReplica ??= this.#connectAsReplica());
+  }
+
+  #connectAsReplica(): RoleConnection {
+    const { engine, connection } = this.#connect('replica');
+    return { engine: new ReplicaDriver(engine, () => this.#primaryDriver), connection };
+  }
+
+  #sendAsking(key: string | Uint8Array, caller: CommandSender): void {
+    if (this.#importing.size === 0 || !this.#importing.has(slotOf(key))) return;
+    // If ASKING fails, so does the command that follows it, and that one reports the error.
+    caller.call(['ASKING'], { deadlineMs: ASKING_DEADLINE_MS }).catch(() => {});
+  }
+}
+
+/**
+ * The driver for a node that the topology lists as a replica. Reads use the READONLY connection. Other calls only come
+ * here when a redirection says that the node has been promoted, so they use the connection for a primary.
+ */
+class ReplicaDriver extends ForwardingEngine {
+  readonly #primaryDriver: () => Engine;
+
+  constructor(readOnlyDriver: Engine, primaryDriver: () => Engine) {
+    super(fixedSource(readOnlyDriver));
+    this.#primaryDriver = primaryDriver;
+  }
+
+  override read<R>(key: string, _mode: ReadMode, deadlineMs: number, handler: ReadHandler<R>): Promise<R> {
+    return super.read(key, 'look', deadlineMs, {
+      // Redis does not say how far a replica lags behind.
+      onAnswer: (answer) => handler.onAnswer(withStaleMs(answer, Number.POSITIVE_INFINITY)),
+      onError: (error) => handler.onError(error),
+    });
+  }
+
+  protected override delegate<T>(_key: string, deadlineMs: number, call: EngineCall<T>): Promise<T> {
+    return call(this.#primaryDriver(), deadlineMs);
+  }
+}
