@@ -1,63 +1,102 @@
+/** The options of single calls such as `getOrLoad`, `set` and `increment`, and their validation. */
 import { DURATION_FORMS, type Duration, durationMs, nearestName } from '../base/index.js';
 import { ClientOptionsError } from './errors.js';
 import { warnOnce } from './warnings.js';
 
-/** Options of a call. Those left out are taken from the cache's options. Durations: ms, or text such as '5m'. */
+/**
+ * The options of a call that loads or stores a value. An option that you leave out is taken from the cache's options.
+ * A duration is a number of milliseconds or a string such as `'5m'`.
+ *
+ * @example
+ * await cache.getOrLoad('user:7', () => db.user(7), { ttl: '10m', staleIfError: '1h', tags: ['users'] });
+ */
 export interface LoadOptions {
   /**
-   * How long the value is fresh, less up to `jitter`. Default '5m'. Below 1 ms the value is not stored; more than a
-   * year counts as a year. So computed lifetimes, such as the rest of a token's, need no check.
+   * How long the value stays fresh. `jitter` shortens this time by a random amount. If it is less than 1 ms, the value
+   * is not stored, and more than a year is treated as a year. You can therefore pass a computed time, such as the
+   * remaining lifetime of a token, without checking it. Default: `'5m'`.
    */
   readonly ttl?: Duration;
-  /** The largest share by which lifetimes are shortened at random, 0 to 0.9. Default 0.1. */
+  /**
+   * The largest fraction by which `ttl` is randomly shortened, from 0 to 0.9. This keeps values that were stored
+   * together from expiring together. Default: `0.1`.
+   */
   readonly jitter?: number;
-  /** How long after `ttl` the stale value may be served while one process loads a new one. Default 0. */
+  /** How long after `ttl` the stale value may still be returned while one process loads a new one. Default: `0`. */
   readonly staleWhileRevalidate?: Duration;
-  /** How long after `ttl` the stale value may be served if loading fails. Default 0. */
+  /** How long after `ttl` the stale value may still be returned if the loader fails. Default: `0`. */
   readonly staleIfError?: Duration;
-  /** How long a loader's error is returned to all callers without loading again; at most '1m'. Default '1s'. */
+  /**
+   * How long a loader's error is cached. During this time, all callers receive the error and the loader does not run
+   * again. The maximum is `'1m'`. Default: `'1s'`.
+   */
   readonly errorTtl?: Duration;
   /**
-   * Selects further errors that are not shared for `errorTtl`, so that the next caller runs its own loader. Errors with
-   * a `status` or `statusCode` from 400 to 499 are never shared. Default: no others.
+   * A function that returns true for errors that must not be cached for `errorTtl`. After such an error, the next
+   * caller runs its own loader. Errors with a `status` or `statusCode` from 400 to 499 are never cached, whatever this
+   * function returns. By default, all other errors are cached.
    */
   readonly unsharedErrors?: (error: unknown) => boolean;
-  /** Whether a value is loaded again shortly before it becomes stale. Default true. */
+  /** If true, a read shortly before a value becomes stale reloads it in the background. Default: `true`. */
   readonly earlyRefresh?: boolean;
-  /** If the loader takes longer, a stale value within `staleIfError` is served. Default: never. */
+  /**
+   * How long to wait for the loader before returning a stale value instead. This applies only if there is a stale value
+   * that `staleIfError` still allows. Default: no timeout.
+   */
   readonly softTimeout?: Duration;
-  /** If the loader takes longer, the load fails and the loader's `signal` aborts. Default '30s'. */
+  /**
+   * How long the loader may run. After this time, the load fails with `LOAD_TIMEOUT` and the loader's `signal` is
+   * aborted. Default: `'30s'`.
+   */
   readonly hardTimeout?: Duration;
-  /** How long to wait for another process's load; then a stale value is served, or the caller loads. Default '5s'. */
+  /**
+   * How long to wait while another process loads the same key. After this time, the call returns a stale value or runs
+   * its own loader. Default: `'5s'`.
+   */
   readonly waitTimeout?: Duration;
-  /** The loader group, which limits how many loads run at once. Default 'default'. */
+  /**
+   * The name of the loader group, which limits how many loaders run at once. Groups are defined in the cache's `groups`
+   * option. Default: `'default'`.
+   */
   readonly group?: string;
   /**
-   * The value is also deleted or expired by `deleteByTag` and `expireByTag`. The tags of the cache, the part, the call
-   * and the loader add up, to at most 32. Default: none.
+   * Tags by which `deleteByTag` and `expireByTag` can find the value. Each tag is a string of 1 to 256 bytes. A value
+   * gets the tags of the cache, of the part (see `cache.part`), of the call and of the loader, and can have at most 32
+   * in total. Default: none.
    */
   readonly tags?: readonly string[];
   /**
-   * Lets `set`, `delete`, `expire` and `writeThrough` resolve without the node's acknowledgement, once this process has
-   * noted the invalidation for repetition. Other processes may get the old value until then. Default false.
+   * If true, `set`, `delete`, `expire` and `writeThrough` resolve even if the server has not acknowledged the
+   * invalidation, provided that this process has queued it for retrying. Other processes may read the stale value until
+   * a retry succeeds. Default: `false`.
    */
   readonly allowPending?: boolean;
 }
 
+/** The options of a call that reads values, such as `getOrLoad`. */
 export interface ReadOptions extends LoadOptions {
-  /** When it aborts, the call is rejected with its reason. Loads continue for others. Near hits are returned anyway. */
+  /**
+   * Aborting this signal rejects the call with the signal's reason. A running loader continues, because other callers
+   * may need its result. A value in the near cache is returned even if the signal is already aborted.
+   */
   readonly signal?: AbortSignal | undefined;
 }
 
+/**
+ * The options of `cache.increment`.
+ *
+ * @example
+ * const requests = await cache.increment(`requests:${userId}`, 1, { ttl: '1m' });
+ */
 export interface IncrementOptions {
-  /** How long a new counter lives. Later calls do not prolong it. Default: that of the cache. */
+  /** How long a new counter lives. Later increments do not extend this time. Default: the cache's `ttl`. */
   readonly ttl?: Duration;
   /**
-   * Sends the calls for one key within this time as one command, at most '1s'. Each resolves to what it would have got
-   * alone. Default 0: no waiting.
+   * Combines all increments of one key within this time into a single command. Each call still resolves to the count
+   * that it would have received on its own. The maximum is `'1s'`. Default: `0`, which means that calls do not wait.
    */
   readonly combineWithin?: Duration;
-  /** The tags of a new counter, in addition to those of the cache. Default: none. */
+  /** The tags of a new counter, in addition to the cache's tags. Default: none. */
   readonly tags?: readonly string[];
 }
 
@@ -67,6 +106,7 @@ export interface ResolvedIncrement {
   readonly tags: readonly string[];
 }
 
+/** The name of the loader group that always exists, and that loads use unless they set `group`. */
 export const DEFAULT_GROUP = 'default';
 
 const defaultOptions = {
@@ -94,7 +134,7 @@ export const MAX_TIMER_MS = 2_147_483_647;
 const MAX_ERROR_TTL_MS = 60_000;
 const MAX_JITTER = 0.9;
 const MAX_TAGS = 32;
-/** A node takes 512, with the prefix of the cache. */
+/** A server accepts tag names of 512 bytes, but that includes the cache's prefix. */
 const MAX_TAG_BYTES = 256;
 
 interface DurationRule {
@@ -102,7 +142,7 @@ interface DurationRule {
     keyof ResolvedLoadOptions,
     'jitter' | 'earlyRefresh' | 'group' | 'allowPending' | 'tags' | 'unsharedErrors'
   >;
-  /** Undefined: any duration is allowed. */
+  /** The allowed range in milliseconds. Without a range, any duration is accepted and then clamped. */
   readonly range?: readonly [min: number, max: number];
 }
 
@@ -115,7 +155,7 @@ const durations: ReadonlyMap<string, DurationRule> = new Map<keyof LoadOptions, 
   ['hardTimeout', { field: 'hardTimeoutMs', range: [1, MAX_TIMER_MS] }],
   ['waitTimeout', { field: 'waitTimeoutMs', range: [0, MAX_TIMER_MS] }],
 ]);
-const others: ReadonlySet<string> = new Set([
+const otherOptionNames: ReadonlySet<string> = new Set([
   'jitter',
   'earlyRefresh',
   'group',
@@ -124,9 +164,9 @@ const others: ReadonlySet<string> = new Set([
   'unsharedErrors',
 ]);
 
-export const loadOptionNames: readonly string[] = [...durations.keys(), ...others];
+export const loadOptionNames: readonly string[] = [...durations.keys(), ...otherOptionNames];
 
-/** How a message about an unknown name ends: with the name that was probably meant, or with all names. */
+/** Returns the hint for an unknown option: the name that was probably meant, or else a list of all names. */
 export function nearestOrAll(name: string, known: readonly string[]): string {
   const nearest = nearestName(name, known);
   return nearest === undefined ? `The options are ${known.join(', ')}.` : `Did you mean ${nearest}?`;
@@ -136,7 +176,11 @@ export function unknownGroup(group: string): string {
   return `group is '${group}', but the cache has no such loader group. Define it in the groups option of createCache.`;
 }
 
-/** Throws a ClientOptionsError that lists all problems. */
+/**
+ * Validates the options of a call and merges them with `defaults`. Only reads (`isRead`) accept a `signal`.
+ *
+ * @throws {ClientOptionsError} If any option is invalid.
+ */
 export function resolveLoadOptions(
   options: LoadOptions | undefined,
   defaults: ResolvedLoadOptions,
@@ -148,7 +192,7 @@ export function resolveLoadOptions(
   const problems: string[] = [];
   const resolved = checkLoadOptions(options, defaults, problems);
   for (const name in options) {
-    if (durations.has(name) || others.has(name)) continue;
+    if (durations.has(name) || otherOptionNames.has(name)) continue;
     if (name === 'signal' && isRead) checkSignal(options as ReadOptions, problems);
     else problems.push(`${name} is not an option of this call. ${nearestOrAll(name, loadOptionNames)}`);
   }
@@ -160,7 +204,11 @@ export function resolveLoadOptions(
 const incrementNames: readonly (keyof IncrementOptions)[] = ['ttl', 'combineWithin', 'tags'];
 const MAX_COMBINE_MS = 1_000;
 
-/** Throws a ClientOptionsError that lists all problems. */
+/**
+ * Validates the options of `increment` and merges them with `defaults`.
+ *
+ * @throws {ClientOptionsError} If any option is invalid.
+ */
 export function resolveIncrement(
   options: IncrementOptions | undefined,
   defaults: ResolvedLoadOptions,
@@ -172,7 +220,7 @@ export function resolveIncrement(
       problems.push(`${name} is not a counter option. ${nearestOrAll(name, incrementNames)}`);
   }
   const { ttl, combineWithin = 0, tags } = options ?? {};
-  if (ttl !== undefined) warnOfSeconds('ttl', ttl);
+  if (ttl !== undefined) warnIfSeconds('ttl', ttl);
   const resolved = {
     ttlMs: ttl === undefined ? defaults.ttlMs : checkDuration('ttl', ttl, 1, MAX_TTL_MS, problems),
     combineMs: checkDuration('combineWithin', combineWithin, 0, MAX_COMBINE_MS, problems),
@@ -191,12 +239,15 @@ function checkIsObject(options: unknown, example: string): void {
 }
 
 function checkSignal({ signal }: ReadOptions, problems: string[]): void {
-  // Not `instanceof`: test environments have an AbortSignal of their own.
+  // `instanceof` would fail in test environments that bring their own AbortSignal class.
   if (signal !== undefined && typeof signal?.addEventListener !== 'function')
     problems.push(`signal must be an AbortSignal, but is ${shown(signal)}.`);
 }
 
-/** Checks the values, but not for unknown names. Runs for each read with options, so it checks only what is given. */
+/**
+ * Validates the values of the load options, and ignores unknown names. This runs for every read that has options, so it
+ * parses only the durations that the caller passed.
+ */
 export function checkLoadOptions(
   options: LoadOptions,
   defaults: ResolvedLoadOptions,
@@ -234,29 +285,31 @@ export function checkLoadOptions(
   return resolved;
 }
 
-/** In ms; 0 if below 1 ms. Adds a problem if it is not a duration. */
+/**
+ * Converts a lifetime to milliseconds, clamped to a year. Less than 1 ms becomes 0. Adds a problem if it is invalid.
+ */
 export function checkLifetime(name: string, given: Duration, problems: string[]): number {
-  const ms = typeof given === 'number' ? given : textMs(given);
+  const ms = typeof given === 'number' ? given : parseDurationMs(given);
   if (Number.isNaN(ms))
     problems.push(`${name} must be a duration, but is ${shown(given)}. Pass ${DURATION_FORMS}.`);
-  warnOfSeconds(name, given);
+  warnIfSeconds(name, given);
   return ms >= 1 ? Math.min(ms, MAX_TTL_MS) : 0;
 }
 
-/** The numbers that people write for a minute, an hour or a day in seconds. Nobody chooses them as milliseconds. */
+/** Common durations in seconds, such as 60 or 3600. Hardly anybody who writes these numbers means milliseconds. */
 const USUAL_SECONDS: ReadonlySet<Duration> = new Set([
   ...[1, 2, 3, 5, 10, 15, 20, 30].map((minutes) => minutes * 60),
   ...[1, 2, 3, 4, 6, 8, 12].map((hours) => hours * 3_600),
   ...[1, 2, 7, 14, 30].map((days) => days * 86_400),
 ]);
 
-function warnOfSeconds(name: string, given: Duration): void {
+function warnIfSeconds(name: string, given: Duration): void {
   if (typeof given !== 'number' || !USUAL_SECONDS.has(given)) return;
   const message = `${name} is ${given}, which means ${given} milliseconds. Write '${given}s' if you meant seconds, or '${given}ms' to avoid this warning.`;
   warnOnce({ code: 'TTL_IN_SECONDS', message });
 }
 
-/** Returns the tags of both lists, without duplicates. Adds a problem if `given` is not a list of tags. */
+/** Returns the union of both lists of tags. If `given` is invalid, adds a problem and returns `earlier`. */
 export function addTags(
   name: string,
   earlier: readonly string[],
@@ -267,11 +320,14 @@ export function addTags(
     const all = earlier.concat(given);
     return all.length > 1 ? [...new Set(all)] : all;
   }
-  problems.push(wrongTags(name, given));
+  problems.push(invalidTags(name, given));
   return earlier;
 }
 
-/** The option `tags` of a cache, a part or a call. A single list with too many tags can never work, so it is refused. */
+/**
+ * Adds the `tags` option of a cache, a part or a call to the inherited tags. The total is checked later, by
+ * `checkTagCount`. A list that exceeds the limit on its own can never work, so it is rejected here.
+ */
 function resolveTags(
   earlier: readonly string[],
   given: readonly string[] | undefined,
@@ -280,15 +336,15 @@ function resolveTags(
   if (given === undefined) return earlier;
   const all = addTags('tags', earlier, given, problems);
   if (all.length > MAX_TAGS && all !== earlier && new Set(given).size > MAX_TAGS)
-    problems.push(wrongTags('tags', given));
+    problems.push(invalidTags('tags', given));
   return all;
 }
 
-function wrongTags(name: string, given: unknown): string {
+function invalidTags(name: string, given: unknown): string {
   return `${name} must be an array of at most ${MAX_TAGS} strings, each 1 to ${MAX_TAG_BYTES} bytes long, but is ${shown(given)}.`;
 }
 
-/** Adds a problem if the tags from all sources are too many for one value. */
+/** Adds a problem if the tags from all sources together are too many for one value. */
 export function checkTagCount(tags: readonly string[], problems: string[]): void {
   if (tags.length <= MAX_TAGS) return;
   problems.push(
@@ -296,14 +352,14 @@ export function checkTagCount(tags: readonly string[], problems: string[]): void
   );
 }
 
-/** UTF-8 has no lone surrogates: different tags would become the same. */
+/** Lone surrogates are rejected because UTF-8 cannot encode them, so two different tags could become the same. */
 function isTag(tag: unknown): tag is string {
   return (
     typeof tag === 'string' && tag !== '' && tag.isWellFormed() && Buffer.byteLength(tag) <= MAX_TAG_BYTES
   );
 }
 
-/** In ms, from `min` to `max`. Adds a problem if it is not in this range. */
+/** Converts a duration to milliseconds. If it is not between `min` and `max`, adds a problem and returns `min`. */
 export function checkDuration(
   name: string,
   given: Duration,
@@ -311,14 +367,14 @@ export function checkDuration(
   max: number,
   problems: string[],
 ): number {
-  const ms = typeof given === 'number' ? given : textMs(given);
+  const ms = typeof given === 'number' ? given : parseDurationMs(given);
   if (ms >= min && ms <= max) return ms;
   const hint = Number.isNaN(ms) ? ` Pass ${DURATION_FORMS}.` : '';
   problems.push(`${name} must be a duration from ${min} to ${max} ms, but is ${shown(given)}.${hint}`);
   return min;
 }
 
-/** A value as messages show it: '50' differs from 50, and NaN from null. */
+/** Formats a value for an error message, so that the reader can tell "50" from 50, and NaN from null. */
 export function shown(given: unknown): string {
   if (typeof given === 'number') return String(given);
   if (typeof given === 'bigint') return `${given}n`;
@@ -329,11 +385,11 @@ export function shown(given: unknown): string {
   }
 }
 
-/** Parsed durations: programs use few, but each read has one. */
+/** A cache of parsed durations. A program uses only a few different strings, but may pass one with every read. */
 const parsed = new Map<string, number>();
 const MAX_PARSED = 256;
 
-function textMs(text: Exclude<Duration, number>): number {
+function parseDurationMs(text: Exclude<Duration, number>): number {
   const known = parsed.get(text);
   if (known !== undefined) return known;
   const ms = durationMs(text);

@@ -8,7 +8,7 @@ import { type CacheOptions, ClientOptionsError, createCache, jsonSerializer } fr
 
 const run = promisify(execFile);
 
-/** What a cache is told of its options. */
+/** Returns the problems that createCache finds in these options. */
 function problemsOf(options: unknown): readonly string[] {
   try {
     createCache(options as CacheOptions).close();
@@ -19,7 +19,7 @@ function problemsOf(options: unknown): readonly string[] {
   return [];
 }
 
-test('errors name unknown options, and those of the wrong type', () => {
+test('reports unknown options and options of the wrong type', () => {
   const memory = { maxBytes: '1mb' };
   const url = 'redis://127.0.0.1:1';
   for (const [options, ...expected] of [
@@ -81,7 +81,7 @@ test('a process stays alive for a loader that a caller awaits, but not for one i
   assert.equal(behind, 'stale\n');
 });
 
-test('the URL enables TLS, and an option configures it', async () => {
+test('a rediss:// URL enables TLS, and connection.tls configures it', async () => {
   const server = await FakeServer.start({ cert: certificate, key: privateKey });
   const tls = { ca: certificate, servername: 'cache.test' };
   const cache = createCache({ url: `rediss://127.0.0.1:${server.port}`, connection: { tls } });
@@ -93,7 +93,7 @@ test('the URL enables TLS, and an option configures it', async () => {
   }
 });
 
-test('servers can be given without redis://, also in a list', async () => {
+test('accepts addresses without redis://, also in a list of nodes', async () => {
   const server = await FakeServer.start();
   const { port } = server;
   const cache = createCache({ nodes: [`127.0.0.1:${port}`, ` "localhost:${port}" `] });
@@ -105,7 +105,7 @@ test('servers can be given without redis://, also in a list', async () => {
   ]);
 });
 
-test('addresses of IPv6 are written with brackets', async () => {
+test('shows IPv6 addresses in brackets', async () => {
   const cache = createCache({ nodes: ['redis://[::1]:1', 'redis://[::2]'] });
   assert.equal((await cache.explain('k')).engine, '2 nodes: [::1]:1, [::2]:6379');
   cache.close();

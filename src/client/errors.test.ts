@@ -2,9 +2,9 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { ReplyFailure } from './index.js';
 
-/** What Redis 6.2 to 8.8 and Valkey 9.1 answer, by what it says of the command. */
+/** Error replies of Redis 6.2 to 8.8 and Valkey 9.1, grouped by what they imply about the command. */
 const replies = {
-  'not executed, and later it may be': [
+  'not executed, and a retry may succeed': [
     'BUSY Redis is busy running a script. You can only call SCRIPT KILL or SHUTDOWN NOSAVE.',
     'CLUSTERDOWN The cluster is down',
     'INPROG Failover already in progress',
@@ -23,7 +23,7 @@ const replies = {
     "ERR Error running script (call to f_5014): @user_script:1: @user_script: 1: -OOM command not allowed when used memory > 'maxmemory'.",
     "@user_script: 1: -READONLY You can't write against a read only replica.",
   ],
-  'not executed, and never will be': [
+  'not executed, and a retry will not help': [
     'ASK 3999 127.0.0.1:6381',
     "CROSSSLOT Keys in request don't hash to the same slot",
     'DENIED Redis is running in protected mode',
@@ -36,7 +36,7 @@ const replies = {
     'REDIRECT 127.0.0.1:6381',
     'WRONGPASS invalid username-password pair or user is disabled.',
   ],
-  'perhaps executed in part': [
+  'possibly executed in part': [
     'ERR Error running script (call to f_5014): @user_script:1: user_script:1: attempt to index a nil value',
     'ERR value is not an integer or out of range',
     'UNKILLABLE Sorry the script already executed write commands against the dataset.',
@@ -48,13 +48,13 @@ test('an error reply says whether the command was executed, and whether it may s
   for (const [kind, texts] of Object.entries(replies)) {
     for (const text of texts) {
       const { retryable, mayHaveRun } = new ReplyFailure('EVAL', text, text.split(' ')[0]);
-      assert.equal(retryable, kind === 'not executed, and later it may be', text);
-      assert.equal(mayHaveRun, kind === 'perhaps executed in part', text);
+      assert.equal(retryable, kind === 'not executed, and a retry may succeed', text);
+      assert.equal(mayHaveRun, kind === 'possibly executed in part', text);
     }
   }
 });
 
-test('an error within a script has its own code, not that of the script', () => {
+test("reports the code of a command that failed inside a script, not the script's own code", () => {
   const inner = "@user_script: 1: -READONLY You can't write against a read only replica.";
   for (const text of [inner, `ERR Error running script (call to f_5014): @user_script:1: ${inner}`]) {
     const failure = new ReplyFailure('EVAL', text, text.split(' ')[0]);

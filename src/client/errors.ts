@@ -1,10 +1,4 @@
-/**
- * The errors of the client.
- *
- *   retryable    the same call may succeed later
- *   mayHaveRun   the server may have executed the command, so it must not be repeated blindly
- *   cause        the underlying error, if any
- */
+/** The error classes of the client, the table of error codes, and the classification of the server's error replies. */
 
 interface ErrorKind {
   readonly retryable: boolean;
@@ -14,6 +8,13 @@ interface ErrorKind {
 const retry = (meaning: string): ErrorKind => ({ retryable: true, meaning });
 const final = (meaning: string): ErrorKind => ({ retryable: false, meaning });
 
+/**
+ * All error codes of the client. Each entry says what the code means, and whether errors with that code are
+ * `retryable` by default.
+ *
+ * @example
+ * clientErrors.DEADLINE; // { retryable: true, meaning: 'The server did not answer within the deadline.' }
+ */
 export const clientErrors = Object.freeze({
   OPTIONS: final('Some options are invalid. `problems` describes each mistake.'),
   ARGUMENT: final('An argument is invalid, such as a key that is not a string.'),
@@ -48,21 +49,47 @@ export const clientErrors = Object.freeze({
   KEYS_FAILED: final('Some keys of a batch failed. `errors` contains the error for each of them.'),
 } satisfies Record<string, ErrorKind>);
 
+/** The `code` of a {@link ClientError}. {@link clientErrors} describes each code. */
 export type ClientErrorCode = keyof typeof clientErrors;
 
+/** The optional properties of a new {@link ClientError}. */
 export interface ClientErrorDetails {
+  /** The error that caused this one. */
   readonly cause?: unknown;
+  /** Whether the server may have executed the command. Default: `false`. */
   readonly mayHaveRun?: boolean;
+  /** Whether the same call may succeed later. Default: the entry for the code in {@link clientErrors}. */
   readonly retryable?: boolean;
 }
 
+/**
+ * The base class of all errors that the client creates. Use `code` to tell errors apart, because the wording of
+ * messages may change. If another error caused this one, it is available as `cause`.
+ *
+ * @example
+ * try {
+ *   await cache.increment('visits');
+ * } catch (error) {
+ *   const isSafeToRetry = error instanceof ClientError && error.retryable && !error.mayHaveRun;
+ * }
+ */
 export class ClientError extends Error {
   override readonly name: string = 'ClientError';
+  /** The kind of error, such as `'DEADLINE'`. */
   readonly code: ClientErrorCode;
+  /** True if the same call may succeed later. */
   readonly retryable: boolean;
-  /** False: the server has certainly not executed any part of the command. */
+  /**
+   * True if the server may have executed the command, in which case a retry could execute it twice. False if the
+   * server has certainly not executed any part of it.
+   */
   readonly mayHaveRun: boolean;
 
+  /**
+   * @param code The kind of error.
+   * @param message A description for people. Control characters in it are escaped.
+   * @param details The cause, and values for `retryable` and `mayHaveRun`.
+   */
   constructor(code: ClientErrorCode, message: string, details: ClientErrorDetails = {}) {
     super(printable(message), details.cause === undefined ? undefined : { cause: details.cause });
     this.code = code;
@@ -74,16 +101,30 @@ export class ClientError extends Error {
 /** Control characters, line separators, and the marks that change the direction of text. */
 const UNPRINTABLE = /[\p{Cc}\u2028\u2029\u202a-\u202e\u2066-\u2069]/gu;
 
-/** Escapes what could forge a line in a log or control a terminal. Messages contain keys, which users may choose. */
+/**
+ * Escapes characters that could forge a line in a log or control a terminal. This is necessary because messages contain
+ * keys, and keys may come from the application's users.
+ */
 export function printable(message: string): string {
   return String(message).replace(UNPRINTABLE, (character) =>
     character === '\n' ? '\\n' : `\\u${character.charCodeAt(0).toString(16).padStart(4, '0')}`,
   );
 }
 
-/** `problems` has a sentence for each. */
+/**
+ * Reports invalid options, with the code `OPTIONS`. One error lists all the mistakes that were found.
+ *
+ * @example
+ * try {
+ *   createCache({ url: 'redis://localhost', jitter: 2 });
+ * } catch (error) {
+ *   if (error instanceof ClientOptionsError) console.log(error.problems);
+ *   // ['jitter must be a number from 0 to 0.9, but is 2.']
+ * }
+ */
 export class ClientOptionsError extends ClientError {
   override readonly name = 'ClientOptionsError';
+  /** A description of each mistake. */
   readonly problems: readonly string[];
 
   constructor(problems: readonly string[]) {
@@ -92,11 +133,27 @@ export class ClientOptionsError extends ClientError {
   }
 }
 
-/** Its loader group runs and queues as many loads as it may. */
+/**
+ * Reports that a loader was not run, in order to protect the database. The code is `LOAD_SHED`. It happens when the
+ * loader group is at its concurrency limit, and either its queue is full or the load has waited for `maxQueuedMs`.
+ *
+ * @example
+ * try {
+ *   return await cache.getOrLoad(key, loader);
+ * } catch (error) {
+ *   if (error instanceof LoadShed) return new Response('Try again later', { status: 503 });
+ *   throw error;
+ * }
+ */
 export class LoadShed extends ClientError {
   override readonly name = 'LoadShed';
+  /** The name of the loader group that rejected the load. */
   readonly group: string;
 
+  /**
+   * @param group The name of the loader group.
+   * @param why The reason, as a clause that can follow the word "because".
+   */
   constructor(group: string, why: string) {
     super(
       'LOAD_SHED',
@@ -106,11 +163,21 @@ export class LoadShed extends ClientError {
   }
 }
 
-/** The cache may still have the old value. */
+/**
+ * Reports that the server did not acknowledge an invalidation in time, so readers may still get the stale value. The
+ * code is `INVALIDATION_PENDING`. The client keeps retrying in the background, unless the message says otherwise. Set
+ * `allowPending` if the call should resolve instead.
+ */
 export class InvalidationPending extends ClientError {
   override readonly name = 'InvalidationPending';
+  /** The key whose invalidation has not been acknowledged. */
   readonly key: string;
 
+  /**
+   * @param key The key that was to be invalidated.
+   * @param afterMs How long the call waited, in milliseconds.
+   * @param cause The error of the last attempt, if there was one.
+   */
   constructor(key: string, afterMs: number, cause: unknown) {
     super(
       'INVALIDATION_PENDING',
@@ -123,27 +190,41 @@ export class InvalidationPending extends ClientError {
 
 const KEY_TOO_LONG = 'ERR key is too long';
 
+/**
+ * Reports that the server answered a command with an error. The code is `REPLY`, or `TOO_LARGE` if the server rejected
+ * a key as too long. `retryable` and `mayHaveRun` are derived from `replyCode`.
+ *
+ * @example
+ * cache.on('cacheError', ({ error }) => {
+ *   if (error instanceof ReplyFailure && error.replyCode === 'OOM') console.warn('The cache server is full.');
+ * });
+ */
 export class ReplyFailure extends ClientError {
   override readonly name = 'ReplyFailure';
-  /** The whole text, such as "WRONGTYPE Operation against ...". */
+  /** The server's complete error reply, such as "WRONGTYPE Operation against ...". */
   readonly reply: string;
-  /** The first word, such as "MOVED". For an error within a script, that of the inner error. */
+  /** The first word of the reply, such as "MOVED". If a command in a Lua script failed, it is that command's code. */
   readonly replyCode: string;
 
+  /**
+   * @param command The name of the command that failed.
+   * @param reply The server's error reply.
+   * @param replyCode The first word of the reply.
+   */
   constructor(command: string, reply: string, replyCode: string) {
     const code = scriptError.exec(reply)?.[1] ?? replyCode;
     const isTooLarge = reply.startsWith(KEY_TOO_LONG);
     const message = `The server answered ${command} with an error: ${reply}`;
     super(isTooLarge ? 'TOO_LARGE' : 'REPLY', message, {
-      retryable: passingReplies.has(code),
-      mayHaveRun: !isTooLarge && !passingReplies.has(code) && !refusingReplies.has(code),
+      retryable: transientReplies.has(code),
+      mayHaveRun: !isTooLarge && !transientReplies.has(code) && !rejectingReplies.has(code),
     });
     this.reply = reply;
     this.replyCode = code;
   }
 }
 
-/** True if the server did not answer, so that a further call would probably wait in vain. */
+/** Returns true if the error means that the server did not answer, so that another call would probably fail too. */
 export function isUnanswered(error: unknown): boolean {
   return error instanceof ClientError && error.retryable && !(error instanceof ReplyFailure);
 }
@@ -156,11 +237,14 @@ export function isUnknownCommand(error: unknown): boolean {
   return error instanceof ReplyFailure && error.reply.startsWith('ERR unknown command');
 }
 
-/** Redis 6.2: "ERR Error running script (call to f_...): @user_script:1: @user_script: 1: -READONLY You can't ...". */
+/**
+ * Finds the code of a command that failed inside a script. Redis 6.2 wraps such errors like this:
+ * "ERR Error running script (call to f_...): @user_script:1: @user_script: 1: -READONLY You can't ...".
+ */
 const scriptError = /@user_script: \d+: -([A-Z]+) /;
 
-/** The command was not executed because of the server's state. It may succeed later. */
-const passingReplies: ReadonlySet<string> = new Set([
+/** These replies mean that the server's current state prevented the command from running. A retry may succeed. */
+const transientReplies: ReadonlySet<string> = new Set([
   'BUSY',
   'CLUSTERDOWN',
   'INPROG',
@@ -176,13 +260,13 @@ const passingReplies: ReadonlySet<string> = new Set([
   'UNBLOCKED',
 ]);
 
-/** The command was not executed, and repeating it does not help. */
-const refusingReplies: ReadonlySet<string> = new Set([
+/** These replies mean that the command did not run, and that sending it again unchanged will not help. */
+const rejectingReplies: ReadonlySet<string> = new Set([
   'ASK',
   'CROSSSLOT',
   'CUTOFF',
   'DENIED',
-  // All commands have to be sent again.
+  // The whole transaction would have to be sent again, not just EXEC.
   'EXECABORT',
   'MOVED',
   'NOAUTH',

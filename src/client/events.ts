@@ -1,6 +1,6 @@
 /**
- * Events of a cache, and the same on channels of `diagnostics_channel`, for tracing. A listener that throws cannot fail
- * a read: its error becomes an uncaught exception.
+ * The events of a cache. Each event is also published on the `diagnostics_channel` named `nuthatch:EVENT`, for tracing.
+ * A listener that throws never makes a read fail. Its error is rethrown as an uncaught exception instead.
  */
 
 import diagnostics from 'node:diagnostics_channel';
@@ -8,60 +8,107 @@ import { nearestName } from '../base/index.js';
 import { realQueueMicrotask } from './time.js';
 import { warnOnce } from './warnings.js';
 
+/**
+ * The events that a cache emits, with the object that each listener receives.
+ *
+ * @example
+ * cache.on('reachable', ({ node, problem }) => {
+ *   if (problem) console.warn(`Cannot reach ${node ?? 'the cache'}: ${problem.message}`);
+ * });
+ */
 export interface CacheEvents {
-  /** An operation failed. Reads go on without the cache. */
-  cacheError: { readonly operation: string; readonly key: string | undefined; readonly error: Error };
-  /** A loader has returned a value, after `loadMs`. */
+  /** Emitted when a cache operation fails. If it was a read, the call continues without the cache. */
+  cacheError: {
+    /** The name of the operation, such as `'read'`. */
+    readonly operation: string;
+    /** The key, or `undefined` if the operation does not concern a single key. */
+    readonly key: string | undefined;
+    /** The reason for the failure. */
+    readonly error: Error;
+  };
+  /** Emitted when a loader has returned a value. `loadMs` is how long the loader took, in milliseconds. */
   load: { readonly key: string; readonly loadMs: number };
+  /** Emitted when a loader fails. `background` is true if it was refreshing a value in the background. */
   loadError: { readonly key: string; readonly error: unknown; readonly background: boolean };
-  /** A load was rejected with LOAD_SHED. */
+  /** Emitted when a loader group is overloaded and rejects a load with `LOAD_SHED`. */
   shed: { readonly key: string; readonly group: string };
   /**
-   * JSON or `structuredSerializer` changes a value when it is stored: what is at `path` has this `kind` ('Date', 'Map',
-   * 'NaN') and `becomes` that. Emitted once per kind; not every value is checked.
+   * Emitted when `jsonSerializer` or `structuredSerializer` changes a value by storing it, as when JSON turns a `Date`
+   * into a string. Only a sample of the values is checked, and each `kind` is reported once. If there is no listener,
+   * the process emits a warning instead.
    */
   lossyValue: {
+    /** The key under which the value was stored. */
     readonly key: string;
+    /** The location of the changed part, such as `'rows[0].createdAt'`. It is empty for the value itself. */
     readonly path: string;
+    /** The type of the changed part, such as `'Date'`, `'Map'` or `'NaN'`. */
     readonly kind: string;
+    /** A description of what readers get instead, such as `'a string'`. */
     readonly becomes: string;
   };
-  /** This process reads a key so often that it keeps its value near, if that fits. Not with `near: false`. */
+  /**
+   * Emitted when this process reads a key so often that it starts to keep the value in its near cache, if the value
+   * fits. It is never emitted with `near: false`.
+   */
   hot: { readonly key: string };
-  /** The process no longer reads the key that often. `hotMs`: how long the key was hot. */
+  /** Emitted when a hot key is no longer read that often. `hotMs` is how long the key was hot, in milliseconds. */
   cooled: { readonly key: string; readonly hotMs: number };
-  /** The reads or the writes of this key keep a Nuthatch node busy. Repeated once a minute. `node`: HOST:PORT. */
+  /**
+   * Emitted when the reads or the writes of a single key keep a Nuthatch server busy, and once a minute for as long as
+   * they do. `node` is the server's address, as `HOST:PORT`.
+   */
   busyKey: { readonly key: string; readonly by: 'reads' | 'writes'; readonly node: string };
-  /** A fill was refused because the key was invalidated during the load. */
+  /** Emitted when a loaded value is not stored because its key was invalidated while the loader was running. */
   refused: { readonly key: string };
-  /** A key of this cache was changed or deleted by any client. Undefined: any key may have changed. */
+  /**
+   * Emitted when any client changes or deletes a key of this cache. `key` is `undefined` if any key may have changed,
+   * for example after a reconnection.
+   */
   invalidate: { readonly key: string | undefined };
-  /** An invalidation was not acknowledged in time, and is repeated. */
+  /** Emitted when the server has not acknowledged an invalidation in time. The client keeps retrying it. */
   invalidationPending: { readonly key: string };
+  /** Emitted when the last pending invalidation has been acknowledged. */
   invalidationsDone: Record<string, never>;
   /**
-   * A node became unreachable (`problem`) or is back (undefined). Emitted when that changes, not for each attempt, and
-   * again if the problem becomes one that does not pass by itself. `node`: HOST:PORT; undefined: the cache as a whole.
+   * Emitted when a server becomes unreachable, and when it is reachable again. Failed attempts to reconnect do not emit
+   * it again, unless the problem turns into a permanent one, such as a wrong password.
    */
-  reachable: { readonly node: string | undefined; readonly problem: Error | undefined };
-  /** The same of a cache in `alsoInvalidate`, and when it refuses invalidations. `region`: its URL without password. */
-  regionReachable: {
-    readonly region: string;
+  reachable: {
+    /** The server's address as `HOST:PORT`, or `undefined` if the event concerns the cache as a whole. */
     readonly node: string | undefined;
+    /** The reason why the server is unreachable, or `undefined` if it is reachable again. */
     readonly problem: Error | undefined;
   };
   /**
-   * The cache was closed before another region had acknowledged these invalidations, so it may keep old values until
-   * they expire. `prefixes`: of all keys that begin like this.
+   * Like `reachable`, but for a cache in `alsoInvalidate`. It is also emitted when that cache rejects invalidations.
+   */
+  regionReachable: {
+    /** The URL of the other cache, without its password. */
+    readonly region: string;
+    /** The server's address as `HOST:PORT`, or `undefined` if the event concerns the region as a whole. */
+    readonly node: string | undefined;
+    /** The reason why invalidations fail, or `undefined` if they work again. */
+    readonly problem: Error | undefined;
+  };
+  /**
+   * Emitted when this cache is closed before a cache in `alsoInvalidate` has acknowledged all invalidations. The other
+   * cache may return stale values for these keys until they expire.
    */
   invalidationsLost: {
+    /** The URL of the other cache, without its password. */
     readonly region: string;
+    /** The keys that were not invalidated. */
     readonly keys: readonly string[];
+    /** The prefixes that were not invalidated. Any key that starts with one of them may be stale. */
     readonly prefixes: readonly string[];
   };
 }
 
+/** The name of an event that a cache emits. */
 export type CacheEventName = keyof CacheEvents;
+
+/** A listener for the event `N`. If it throws, its error becomes an uncaught exception and no cache call fails. */
 export type CacheListener<N extends CacheEventName> = (event: CacheEvents[N]) => void;
 
 const eventNames = Object.keys({
@@ -108,13 +155,13 @@ export class Events {
     return this.#listeners.has(name) || this.#channel(name).hasSubscribers;
   }
 
-  /** Returns whether there was a listener. */
+  /** Returns true if a listener or a subscriber of the diagnostics channel received the event. */
   emit<N extends CacheEventName>(name: N, event: CacheEvents[N]): boolean {
     const channel = this.#channel(name);
-    const isHeard = channel.hasSubscribers;
+    const hasSubscribers = channel.hasSubscribers;
     channel.publish(event);
     const listeners = this.#listeners.get(name);
-    if (listeners === undefined) return isHeard;
+    if (listeners === undefined) return hasSubscribers;
     for (const listener of [...listeners]) {
       try {
         (listener as CacheListener<N>)(event);

@@ -7,7 +7,7 @@ import { isTagName } from './tag-names.js';
 
 const pieces = fc.array(fc.constantFrom('\0', 'tag', '\0tag', ':', '~', 'a')).map((parts) => parts.join(''));
 
-test('no key has the name of a tag, and names keep keys and prefixes apart', () => {
+test("a key's name never looks like a tag's, converts back to the key, and preserves prefixes", () => {
   const property = fc.property(fc.constantFrom('', 'p:', 'p\0'), pieces, pieces, (prefix, key, other) => {
     const name = nameOf(prefix, key);
     assert.equal(isTagName(name), false);

@@ -1,9 +1,10 @@
 /**
- * The name of a key is what the server knows: the prefix of the cache, followed by the key.
+ * Converts between the application's keys and their names on the server. A name is the cache's prefix followed by the
+ * key.
  *
- * Names that contain `\0tag:` are reserved for tags (tag-names.ts). In a user's key, a `~` is therefore inserted
- * after each `\0tag` that is followed by `:` or `~`. Different keys keep different names, and a key that begins with a
- * prefix has a name that begins with the name of that prefix.
+ * Names that contain `\0tag:` are reserved for tags (see tag-names.ts). To keep a key from colliding with a tag, a `~`
+ * is inserted after each `\0tag` that is followed by `:` or `~`. This escaping has two properties: different keys get
+ * different names, and if one key is a prefix of another, then the same is true of their names.
  */
 import { shown } from './call-options.js';
 import { ClientError } from './errors.js';
@@ -12,12 +13,16 @@ export const RESERVED = '\0tag';
 const ESCAPED = `${RESERVED}~`;
 const TO_ESCAPE = /\0tag(?=[:~])/g;
 
-/** Throws a ClientError ARGUMENT if the key is not a well-formed string. */
+/**
+ * Returns the name of a key on the server.
+ *
+ * @throws {ClientError} With the code ARGUMENT, if the key is not a well-formed string.
+ */
 export function nameOf(prefix: string, key: string): string {
   return escapeName(unescapedNameOf(prefix, key));
 }
 
-/** Enough for a lookup in the near cache, which holds no key whose name is escaped. */
+/** Like `nameOf`, but skips the escaping. That is enough for near-cache lookups, because it stores no escaped names. */
 export function unescapedNameOf(prefix: string, key: string): string {
   checkKey(key);
   return prefix === '' ? key : prefix + key;
@@ -31,13 +36,13 @@ export function isEscaped(name: string): boolean {
   return name.includes(ESCAPED);
 }
 
-/** The key in events and messages. Keys of a part keep the prefix of that part. */
+/** Converts a name back to the key that events and messages show. It removes the cache's prefix, but not a part's. */
 export function keyOf({ prefix }: { readonly prefix: string }, name: string): string {
   const unescaped = isEscaped(name) ? name.replaceAll(ESCAPED, RESERVED) : name;
   return prefix === '' ? unescaped : unescaped.slice(prefix.length);
 }
 
-/** UTF-8 has no lone surrogates, so different keys with them would get the same name. */
+/** Rejects anything but a well-formed string. UTF-8 cannot encode lone surrogates, so such keys could share a name. */
 export function checkKey(key: string, noun = 'key'): void {
   if (typeof key === 'string' && key.isWellFormed()) return;
   throw new ClientError('ARGUMENT', invalidKeyMessage(key, noun));

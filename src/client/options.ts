@@ -1,3 +1,6 @@
+/**
+ * The options that decide how a cache behaves, and their validation. Options of single calls are in call-options.ts.
+ */
 import { BYTE_SIZE_FORMS, type ByteSize, byteCount, type Duration } from '../base/index.js';
 import type { BatchWindow } from './batch/batch-windows.js';
 import {
@@ -23,44 +26,79 @@ import { MIN_NEAR_BYTES } from './near/near-cache.pure.js';
 import type { NearOptions } from './near/near-values.js';
 import { jsonSerializer, type Serializer } from './values/serializer.js';
 
-/** A near cache: values in the memory of this process, dropped when the node reports a change. */
+/**
+ * The options of a near cache, which keeps values in the memory of this process. A value is removed from the near cache
+ * when the server reports that its key has changed.
+ *
+ * @example
+ * const cache = createCache({ url: 'redis://localhost', near: { maxBytes: '64mb', ttl: '30s' } });
+ */
 export interface NearCacheOptions {
-  /** Memory for values and structures: bytes, or text such as '64mb'. At least 64 KB. */
+  /**
+   * The memory limit for the values and their bookkeeping, as a number of bytes or a string such as `'64mb'`. It must
+   * be at least 64 KB.
+   */
   readonly maxBytes: ByteSize;
-  /** Longest life of a near value before it is read from the node again. Default '5s'. */
+  /** How long a value may stay in the near cache before it is read from the server again. Default: `'5s'`. */
   readonly ttl?: Duration;
-  /** Whether each reader gets a copy of its own. Default false: all share one frozen value. */
+  /**
+   * If true, each reader gets its own clone of a value and may modify it. If false, all readers share one deeply frozen
+   * value. Values that contain bytes cannot be frozen, so they are kept only if this is true. Default: `false`.
+   */
   readonly copy?: boolean;
 }
 
+/**
+ * The options that decide how a cache behaves, wherever its values are stored. The {@link LoadOptions} that you set
+ * here become the defaults for every call. A duration is a number of milliseconds or a string such as `'5m'`.
+ */
 export interface CacheBehavior extends LoadOptions {
-  /** Put before every key at the node. Default ''. */
+  /** A string that is prepended to every key on the server. It must not contain `'\0tag'`. Default: `''`. */
   readonly prefix?: string;
   /**
-   * Which values are also kept in this process. 'hot': those of keys that it reads often, in at most 8 MB; readers get
-   * copies. Default: 'hot' over Nuthatch nodes, where no read is outdated by it, and otherwise false.
+   * Selects which values are also kept in the memory of this process, in the near cache.
+   *
+   * - `false` turns the near cache off.
+   * - `'hot'` keeps only the values of keys that this process reads often, in at most 8 MB. Each reader gets a clone.
+   * - An object keeps all values that are read, up to its `maxBytes`.
+   *
+   * Default: `'hot'` on Nuthatch servers, where this never causes stale reads, and `false` everywhere else.
    */
   readonly near?: false | 'hot' | NearCacheOptions;
-  /** How long an operation of the cache may take before reads go on without it. Default '200ms'. */
+  /** How long a read waits for the server before it continues without the cache. Default: `'200ms'`. */
   readonly deadline?: Duration;
   /**
-   * How long `set`, `delete`, `expire` and `writeThrough` wait for the node's acknowledgement before they reject. While
-   * a node has acknowledged nothing for this long, they reject after one attempt. Default '5s'.
+   * How long `set`, `delete`, `expire` and `writeThrough` wait for the server's acknowledgement before they reject.
+   * Once a server has acknowledged nothing for this long, further calls reject after a single attempt. Default: `'5s'`.
    */
   readonly invalidationDeadline?: Duration;
   /**
-   * URLs of other caches that keep the same keys, such as those of other regions. What is deleted, expired or written
-   * here is invalidated there too, without waiting for it: docs/regions.md.
+   * The URLs of other caches that hold the same keys, such as the caches of other regions. A key that is deleted,
+   * expired or written here is also invalidated there, in the background. See docs/regions.md. Default: none.
    */
   readonly alsoInvalidate?: readonly (string | CacheRegion)[];
-  /** How long a load lease lasts if its process dies or freezes. Running loads renew it. Default '3s'. */
+  /**
+   * The duration of a load lease, from `'100ms'` to `'1m'`. The lease gives one process the right to load a key, and is
+   * renewed while the loader runs. If that process dies or freezes, another one can take over after this time.
+   * Default: `'3s'`.
+   */
   readonly lease?: Duration;
-  /** Loader groups by name. A group 'default' always exists. */
+  /**
+   * The loader groups, by name. Each group limits how many loaders run at once, and a call selects one with its `group`
+   * option. The group `'default'` always exists.
+   *
+   * @example
+   * createCache({ url: 'redis://localhost', groups: { reports: { cap: 5 } } });
+   */
   readonly groups?: Readonly<Record<string, LoaderGroupOptions>>;
-  /** How values are stored. Default: JSON. `structuredSerializer` also keeps dates, Maps, Sets, bigints and bytes. */
+  /**
+   * Converts values to and from their stored form. Use `structuredSerializer` to preserve dates, Maps, Sets, bigints
+   * and bytes. Default: `jsonSerializer`.
+   */
   readonly serializer?: Serializer;
 }
 
+/** The behavior of a cache after validation, with all defaults applied and all durations in milliseconds. */
 export interface ResolvedBehavior {
   readonly load: ResolvedLoadOptions;
   readonly prefix: string;
@@ -80,14 +118,14 @@ export const behaviorDefaults = Object.freeze({
   leaseMs: 3_000,
 });
 
-/** A value can take an eighth of it. */
+/** The size of a near cache that holds only hot keys. A single value may use up to an eighth of it. */
 const HOT_BYTES = 8 * 1024 * 1024;
 
-/** Shorter leases might not be renewed in time by a busy process. */
+/** A busy process might not renew a shorter load lease in time. */
 const MIN_LEASE_MS = 100;
 const MAX_LEASE_MS = 60_000;
 
-/** A server answers a window of this size well within the default deadline. */
+/** The most that a batch has in flight at once. A server answers this much well within the default deadline. */
 const MAX_WINDOW_KEYS = 1_000;
 const MAX_WINDOW_BYTES = 2 * 1024 * 1024;
 
@@ -104,36 +142,52 @@ const behaviorNames: readonly (keyof CacheBehavior)[] = [
 const nearNames: readonly (keyof NearCacheOptions)[] = ['maxBytes', 'ttl', 'copy'];
 const groupNames = ['cap', 'maxQueued', 'processes', 'maxQueuedMs'] as const;
 
-const ofUrl: ReadonlySet<string> = new Set(['host', 'port', 'username', 'password', 'db', 'database']);
-const IN_URL = "Put it in the URL, as in 'redis://USER:PASSWORD@HOST:PORT/DATABASE'.";
+/** Options of other Redis clients that this client expects in the URL. */
+const urlOptionNames: ReadonlySet<string> = new Set([
+  'host',
+  'port',
+  'username',
+  'password',
+  'db',
+  'database',
+]);
+const URL_HINT = "Put it in the URL, as in 'redis://USER:PASSWORD@HOST:PORT/DATABASE'.";
 
-/** Reports unknown names, but for `others`. */
+/** Adds a problem for each option that is neither a behavior option nor listed in `others`. */
 export function checkNames(options: object, others: readonly string[], problems: string[]): void {
   const known: readonly string[] = [...others, ...behaviorNames, ...loadOptionNames];
   for (const name of Object.keys(options)) {
     if (known.includes(name)) continue;
-    problems.push(`${name} is not a cache option. ${ofUrl.has(name) ? IN_URL : nearestOrAll(name, known)}`);
+    problems.push(
+      `${name} is not a cache option. ${urlOptionNames.has(name) ? URL_HINT : nearestOrAll(name, known)}`,
+    );
   }
 }
 
-/** Checks an option that is an object, and its names. Returns false if it is not an object. */
+/**
+ * Checks that the option at `path` is an object, and adds a problem for each of its properties that is not `known`.
+ * Returns false if it is not an object.
+ */
 export function checkObject(
-  of: string,
+  path: string,
   options: unknown,
   known: readonly string[],
   problems: string[],
 ): boolean {
   if (typeof options !== 'object' || options === null || Array.isArray(options)) {
-    problems.push(`${of} must be an object, but is ${shown(options)}. Its options are ${known.join(', ')}.`);
+    problems.push(
+      `${path} must be an object, but is ${shown(options)}. Its options are ${known.join(', ')}.`,
+    );
     return false;
   }
   for (const name of Object.keys(options)) {
     if (!known.includes(name))
-      problems.push(`${of}.${name} is not an option. The options are ${known.join(', ')}.`);
+      problems.push(`${path}.${name} is not an option. The options are ${known.join(', ')}.`);
   }
   return true;
 }
 
+/** Validates the behavior options and applies their defaults. Adds a description of each mistake to `problems`. */
 export function resolveBehavior(
   options: CacheBehavior & { readonly connection?: CacheConnection },
   problems: string[],
@@ -170,7 +224,7 @@ export function resolveBehavior(
   };
 }
 
-/** A batch takes at most a quarter of what its connection allows, which leaves room for other calls. */
+/** Limits a batch to a quarter of what the connection allows in flight, which leaves room for other calls. */
 function batchWindowOf(connection: CacheConnection | undefined): BatchWindow {
   const quarter = (limit: number | undefined, most: number): number =>
     limit === undefined ? most : Math.min(most, Math.ceil(limit / 4));
@@ -209,7 +263,7 @@ function resolveNear(
     near.ttl === undefined
       ? behaviorDefaults.nearTtlMs
       : checkDuration('near.ttl', near.ttl, 1, MAX_TTL_MS, problems);
-  // Bytes cannot be frozen.
+  // Bytes cannot be frozen, so each reader needs a clone if the serializer works with bytes.
   return { maxBytes, ttlMs, copy: near.copy === true || serializer?.reads === 'bytes', keys: 'all' };
 }
 

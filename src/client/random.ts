@@ -1,6 +1,6 @@
 import { Random } from '../base/index.js';
 
-/** Randomness for jitter and hashes of one's own keys, which needs no secret. */
+/** Creates a randomly seeded generator for jitter and hash seeds. It is not cryptographically secure. */
 export function createRandom(): Random {
   return new Random(Math.floor(Math.random() * 2 ** 32));
 }

@@ -8,13 +8,13 @@ import { responsiveTimer } from './responsive-time.js';
 import { StartupWait } from './routing/startup-wait.js';
 import { jsonSerializer } from './values/serializer.js';
 
-/** The thread is busy for a minute, and then runs the timers that are due. */
+/** Simulates an event loop that is blocked for a minute and then runs the timers that are due. */
 function block(time: ManualTime): void {
   time.holdUp(60_000);
   time.advance(0);
 }
 
-test('a responsive timer counts a blocked thread as one short step', () => {
+test('a responsive timer counts a long block of the event loop as only 50 ms', () => {
   const time = new ManualTime();
   let runs = 0;
   responsiveTimer(time, () => runs++, 1_000, true);

@@ -1,19 +1,19 @@
 /**
- * Deadlines that count only the time in which the event loop was turning.
+ * Timeouts that do not count the time during which the event loop is blocked.
  *
  * Opening a connection takes several round trips, and each of them needs a turn of the event loop. While an application
  * loads its modules or starts its framework, the thread can be blocked for seconds. If that time counted, a healthy
  * server would be reported as unreachable before the client had sent it anything.
  *
- * A timer runs every STEP_MS, and the time between two of its runs counts as MAX_STEP_MS at most.
+ * A timer fires every STEP_MS, and each interval between two firings counts as at most MAX_STEP_MS.
  */
 import type { Timer, TimeSource } from './time.js';
 
 const STEP_MS = 25;
-/** Timers are always a little late, and that delay must count. */
+/** This is longer than STEP_MS because timers always fire a little late, and that ordinary delay must still count. */
 const MAX_STEP_MS = 2 * STEP_MS;
 
-/** Like `time.later`, but the time in which the thread is blocked does not count. */
+/** Like `time.later`, but does not count the time during which the event loop is blocked. */
 export function responsiveTimer(time: TimeSource, run: () => void, ms: number, keepsAlive: boolean): Timer {
   const stopwatch = new ResponsiveStopwatch(time);
   const check = (): void => {
@@ -34,7 +34,7 @@ export function responsiveTimer(time: TimeSource, run: () => void, ms: number, k
   };
 }
 
-/** Starts when it is created. It does not keep the process alive. */
+/** Measures the time since its creation, except while the event loop is blocked. It does not keep the process alive. */
 export class ResponsiveStopwatch {
   readonly #time: TimeSource;
   #countedMs = 0;

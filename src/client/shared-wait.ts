@@ -1,15 +1,23 @@
 import { responsiveTimer } from './responsive-time.js';
 import type { Timer, TimeSource } from './time.js';
 
-/** Callers that wait for the same event. They share one promise, and the deadline of the first, if there is one. */
+interface WaitDeadline {
+  readonly time: TimeSource;
+  readonly ms: number;
+  /** Creates the error with which the wait is rejected when the deadline passes. */
+  readonly late: () => Error;
+}
+
+/**
+ * Lets many callers wait for the same event with one shared promise. The optional deadline starts when the first caller
+ * begins to wait. After `end`, the next caller starts a new wait.
+ */
 export class SharedWait {
-  readonly #deadline:
-    | { readonly time: TimeSource; readonly ms: number; readonly late: () => Error }
-    | undefined;
+  readonly #deadline: WaitDeadline | undefined;
   #promise: Promise<void> | undefined;
   #settle: (error: unknown) => void = () => {};
 
-  constructor(deadline?: { readonly time: TimeSource; readonly ms: number; readonly late: () => Error }) {
+  constructor(deadline?: WaitDeadline) {
     this.#deadline = deadline;
   }
 
@@ -23,12 +31,13 @@ export class SharedWait {
       };
       if (this.#deadline === undefined) return;
       const { time, ms, late } = this.#deadline;
-      // The process must not end while a caller waits.
+      // The timer keeps the process alive while a caller is waiting.
       timer = responsiveTimer(time, () => this.end(late()), ms, true);
     });
     return this.#promise;
   }
 
+  /** Resolves the current wait, or rejects it if an error is passed. */
   end(error?: unknown): void {
     this.#promise = undefined;
     this.#settle(error);

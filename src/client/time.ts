@@ -1,31 +1,46 @@
 /**
- * The clocks and the timers of the client. No other file of the client uses those of Node.js directly.
+ * The clocks and timers of the client. No other file in the client uses the clocks or timers of Node.js directly.
  *
- *   hostTime    always real, even under the fake timers of a test: servers and sockets do not wait for a fake clock
- *   localTime   for caches in the memory of this process: it follows fake timers, so that tests can expire values
+ * - `hostTime` is always real time, even under a test's fake timers, because servers and sockets ignore a fake clock.
+ * - `localTime` is for in-memory caches. It follows fake timers, so that tests can make values expire.
  *
- * Timers run after the sockets were read once more: setTimeout, then setImmediate. Otherwise, after the event loop was
- * blocked, deadlines would pass although the answers have arrived.
+ * A timer waits with setTimeout and then with setImmediate, so that the sockets are read once more before it fires.
+ * Otherwise, after the event loop was blocked, calls would time out although their replies had already arrived.
  */
 import { AsyncResource } from 'node:async_hooks';
 import { performance as realPerformance } from 'node:perf_hooks';
 import timers from 'node:timers';
 import { CoarseClock, FollowingClock, HolderClock, unfaked } from '../base/index.js';
 
+/** A timer that {@link TimeSource.later} has started. */
 export interface Timer {
+  /** Stops the timer. It does nothing if the timer has already fired. */
   cancel(): void;
 }
 
+/** A clock with timers. Tests can pass their own implementation to control time. */
 export interface TimeSource {
-  /** Monotonic, in ms. */
+  /** Returns the time of a monotonic clock, in milliseconds. */
   now(): number;
-  /** The time for read leases: a HolderClock. Default: `now`. */
+  /**
+   * Returns the time by which read leases expire, in milliseconds. Unlike `now`, this clock must also count the time
+   * during which the machine was suspended. If the method is missing, `now` is used.
+   */
   leaseNow?(): number;
-  /** Wall clock, in ms since the epoch. It shows that the process was suspended, if `now` does not. */
+  /** Returns the wall-clock time in milliseconds since 1970. It is used to detect a suspension that `now` missed. */
   wallMs?(): number;
-  /** Runs a function once after `ms`. The process may end before, unless `keepsAlive`. */
+  /**
+   * Calls a function once, after a delay.
+   *
+   * @param run The function to call.
+   * @param ms The delay in milliseconds.
+   * @param keepsAlive Whether the timer keeps the process from exiting.
+   */
   later(run: () => void, ms: number, keepsAlive: boolean): Timer;
-  /** Runs a function before the next event is handled. Without this method some operations take a few ms longer. */
+  /**
+   * Calls a function before the event loop handles its next event, like `process.nextTick`. If the method is missing,
+   * some operations take a few milliseconds longer.
+   */
   endOfEvent?(run: () => void): void;
 }
 
@@ -33,14 +48,14 @@ export function leaseClock(time: TimeSource): () => number {
   return () => time.leaseNow?.() ?? time.now();
 }
 
-/** Resolves after `ms`. The process may end before, unless `keepsAlive`. */
+/** Resolves after `ms` milliseconds. If `keepsAlive` is false, the wait does not keep the process from exiting. */
 export function pause(time: TimeSource, ms: number, keepsAlive = true): Promise<void> {
   return new Promise((resolve) => time.later(resolve, ms, keepsAlive));
 }
 
-/** Like `process.nextTick`, but fake timers do not hold the callback back. */
+/** Like `process.nextTick`, but unaffected by fake timers. */
 export const realNextTick: (run: () => void) => void = unfaked(process, 'nextTick');
-/** Like `queueMicrotask`, but fake timers do not hold the callback back. */
+/** Like `queueMicrotask`, but unaffected by fake timers. */
 export const realQueueMicrotask: (run: () => void) => void = unfaked(globalThis, 'queueMicrotask');
 
 const realSetTimeout = unfaked(timers, 'setTimeout');
@@ -48,13 +63,13 @@ const realClearTimeout = unfaked(timers, 'clearTimeout');
 const realSetImmediate = unfaked(timers, 'setImmediate');
 const realClearImmediate = unfaked(timers, 'clearImmediate');
 const realWallMs = unfaked(globalThis, 'Date').now;
-/** Some fakes put a `now` of their own on the real object, which hides that of its prototype. */
+/** Some fake timers define their own `now` on the real `performance` object, so the prototype's method is preferred. */
 const realNow: () => number = (Object.getPrototypeOf(realPerformance).now ?? realPerformance.now).bind(
   realPerformance,
 );
 const usualSetTimeout = unfaked(globalThis, 'setTimeout');
 
-/** The async context of timers. In that of the request which started them, they would keep it in memory. */
+/** Timers run in this async context. In the context of the request that started them, they would keep it in memory. */
 const noScope = new AsyncResource('nuthatch/client');
 
 class HostTimer implements Timer {
@@ -77,6 +92,7 @@ class HostTimer implements Timer {
 
 const holderClock = new HolderClock();
 
+/** The real clock and timers of Node.js. They keep running in real time when a test installs fake timers. */
 export const hostTime: TimeSource = Object.freeze({
   now: realNow,
   leaseNow: () => holderClock.now(realNow(), realWallMs()),
@@ -88,6 +104,7 @@ export const hostTime: TimeSource = Object.freeze({
 
 const followingClock = new FollowingClock(realPerformance);
 
+/** The clock and timers of in-memory caches. They follow fake timers while a test has installed them. */
 export const localTime: TimeSource = Object.freeze({
   now: () => followingClock.now(performance),
   later: (run: () => void, ms: number, keepsAlive: boolean): Timer =>
@@ -115,12 +132,13 @@ function fakeOrRealTimer(run: () => void, ms: number, keepsAlive: boolean): Time
   };
   const real = hostTime.later(fire, ms, keepsAlive);
   const fake = setTimeout(fire, ms);
-  // The replacement may only wrap the real function. In a simulated browser it returns a number.
+  // `setTimeout` may be a wrapper that starts a real timer. In a simulated browser it returns a number, without
+  // `unref`.
   fake.unref?.();
   return { cancel };
 }
 
-/** Returns a coarse version of the lease clock, which keeps a reading until the current event ends. */
+/** Returns a cheaper version of the lease clock, which reuses one reading until the current event has been handled. */
 export function eventClock(time: TimeSource): CoarseClock {
   const Clock = time === localTime ? LocalCoarseClock : CoarseClock;
   return new Clock(leaseClock(time), (run, ms) => {
@@ -129,7 +147,7 @@ export function eventClock(time: TimeSource): CoarseClock {
   });
 }
 
-/** A fake clock can jump within one event, so its readings are not kept. */
+/** A fake clock can jump in the middle of an event, so its readings are never reused. */
 class LocalCoarseClock extends CoarseClock {
   override now(): number {
     return areTimersFake() ? this.exact() : super.now();

@@ -1,6 +1,9 @@
-/** Sent with `CLIENT SETINFO`. */
+/** The name and version of the library, which the client sends with `CLIENT SETINFO` and the server reports. */
 
 export const LIBRARY_NAME = 'nuthatch';
 
-/** As in package.json, which bundled applications do not have. test/long/package.long.ts compares them. */
+/**
+ * This repeats the version in package.json, because a bundled application cannot read that file.
+ * test/long/package.long.ts checks that the two agree.
+ */
 export const LIBRARY_VERSION = '0.1.0';

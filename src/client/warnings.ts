@@ -1,14 +1,14 @@
-/** Process warnings about mistakes that would otherwise go unnoticed. Each kind is emitted once per process. */
+/** Emits process warnings about mistakes that would otherwise go unnoticed. Each kind is emitted once per process. */
 import { printable } from './errors.js';
 
-/** Bounds the memory of `warned`. */
+/** Limits the memory of `warned`. Once this many kinds have been emitted, further warnings are dropped. */
 const MAX_KINDS = 256;
 const warned = new Set<string>();
 
 export interface Warning {
-  /** Without the prefix NUTHATCH_. */
+  /** The warning's code, without the prefix `NUTHATCH_`. */
   readonly code: string;
-  /** Tells apart warnings with the same code that are each worth reading. */
+  /** Distinguishes warnings that share a code but should each be emitted once. */
   readonly kind?: string;
   readonly message: string;
   readonly detail?: string;

@@ -1,11 +1,14 @@
 /**
- * A promise that reports when somebody waits for it. `await`, `catch` and `Promise.all` all call the `then` method of a
- * promise whose class is not Promise itself.
+ * A promise that reports when somebody awaits it. This works because `await`, `catch` and `Promise.all` all call the
+ * `then` method of a promise if it is an instance of a subclass of Promise.
  */
 
 const ignore = (): void => {};
 
-/** Settles like `promise`, and calls `onAwaited` for each handler. Its rejection never counts as unhandled. */
+/**
+ * Returns a promise that settles like `promise`, and calls `onAwaited` whenever a handler is attached to it. If it is
+ * rejected, Node.js never reports an unhandled rejection.
+ */
 export function watchPromise<T>(promise: Promise<T>, onAwaited: () => void): Promise<T> {
   const watched = new WatchedPromise<T>((resolve, reject) => promise.then(resolve, reject));
   watched.catch(ignore);
@@ -24,7 +27,7 @@ class WatchedPromise<T> extends Promise<T> {
     return Promise;
   }
 
-  // biome-ignore lint/suspicious/noThenProperty: it is that of a promise
+  // biome-ignore lint/suspicious/noThenProperty: this class is a promise
   override then<A = T, B = never>(
     fulfilled?: ((value: T) => A | PromiseLike<A>) | null,
     rejected?: ((reason: unknown) => B | PromiseLike<B>) | null,

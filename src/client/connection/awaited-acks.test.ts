@@ -1,4 +1,4 @@
-/** Answers that are acknowledged later, by pushes. */
+/** Tests replies that the server acknowledges later with a push message. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { eventually } from './fake-server.testkit.js';
@@ -12,7 +12,7 @@ const acked = (number: number, error = ''): string =>
     ? `>2\r\n$3\r\nack\r\n:${number}\r\n`
     : `>3\r\n$3\r\nack\r\n:${number}\r\n$${error.length}\r\n${error}\r\n`;
 
-test('a call resolves when its answer is acknowledged, and delays none behind it', async () => {
+test('resolves a call when its reply is acknowledged, without delaying later calls', async () => {
   await withReady({}, async ({ connection, peer, happened }) => {
     const done: string[] = [];
     const call = (name: string) =>
@@ -32,7 +32,7 @@ test('a call resolves when its answer is acknowledged, and delays none behind it
   });
 });
 
-test('an error instead of the acknowledgement rejects the call', async () => {
+test('rejects the call if the acknowledgement contains an error', async () => {
   await withReady({}, async ({ connection, peer }) => {
     const uncertain = connection.call(['DEL']);
     const failed = connection.call(['DEL'], { failed: (error) => String(error) });
@@ -48,7 +48,7 @@ test('an error instead of the acknowledgement rejects the call', async () => {
   });
 });
 
-test('an acknowledgement may take a second; then the call fails, and what was granted is given back', async () => {
+test('times out after 1 s without an acknowledgement, and passes the reply to `late`', async () => {
   await withReady({ deadlineMs: 100 }, async ({ connection, peer, time }) => {
     const late: unknown[] = [];
     const give = { decode: utf8Text, take: (reply: unknown) => late.push(reply) };
@@ -66,7 +66,7 @@ test('an acknowledgement may take a second; then the call fails, and what was gr
       assert.match(call.reason.message, /was not acknowledged by .* within 1000 ms/);
     }
     assert.deepEqual(late, ['token']);
-    // What comes after the deadline means nothing.
+    // An acknowledgement that arrives after the deadline is ignored.
     peer.write(acked(1));
     const last = connection.call(['PING'], TEXT);
     peer.write('+PONG\r\n');
@@ -77,7 +77,7 @@ test('an acknowledgement may take a second; then the call fails, and what was gr
   });
 });
 
-test('a lost connection rejects the calls that wait for an acknowledgement: they may have been executed', async () => {
+test('rejects unacknowledged calls with mayHaveRun when the connection is lost', async () => {
   await withReady({}, async ({ connection, peer }) => {
     const call = connection.call(['DEL']);
     peer.write(awaited(1, ':1\r\n'));

@@ -1,10 +1,11 @@
 /**
- * Calls that were answered, and are acknowledged later by a push. So a delete that must wait for replicas and near caches
- * does not delay the answers behind it. See `LEASE.ACKS` in docs/protocol.md.
+ * Tracks calls whose reply has arrived, but which a Nuthatch server will acknowledge later with a push message. This
+ * lets a delete wait for replicas and near caches without delaying the replies behind it. See `LEASE.ACKS` in
+ * docs/protocol.md.
  *
- *   answer   |1 ack 7  :1        the call keeps its result; its deadline becomes ACK_MS, if that is longer
- *   push     >2 ack 7            its promise resolves
- *            >3 ack 7 UNCERTAIN ...        or rejects
+ *   reply    |1 ack 7  :1              The result is held back, and the deadline is raised to at least ACK_MS.
+ *   push     >2 ack 7                  The call resolves with that result.
+ *   or       >3 ack 7 UNCERTAIN ...    The call is rejected.
  */
 import type { TimerWheel } from '../../base/index.js';
 import { type Reply, ReplyWithAttributes } from '../../resp/index.js';
@@ -12,7 +13,10 @@ import { type ClientError, ReplyFailure } from '../errors.js';
 import { failCall, PendingCall } from './pending-calls.js';
 
 export const ACK = 'ack';
-/** Longest time from call to acknowledgement: a node waits up to 0.6 s for near caches, and up to 1 s for replicas. */
+/**
+ * The minimum deadline for an acknowledgement, counted from when the command was sent. A server waits up to 0.6 s for
+ * near caches, and up to 1 s for replicas.
+ */
 const ACK_MS = 1_000;
 
 class AwaitedAck extends PendingCall {
@@ -30,11 +34,11 @@ class AwaitedAck extends PendingCall {
     Object.assign(this, { command, sentMs, deadlineMs: longerMs, callOptions, resolve, reject });
   }
 
-  override get lacks(): string {
+  override get missingStep(): string {
     return 'acknowledged';
   }
 
-  /** Gives back what the answer has granted, such as a lease. */
+  /** Passes the reply to the `late` handler, which releases anything that the reply granted, such as a load lease. */
   override expire(): void {
     const { late } = this.callOptions;
     this.#all.remove(this);
@@ -44,7 +48,7 @@ class AwaitedAck extends PendingCall {
 }
 
 export class AwaitedAcks {
-  /** Has the deadlines of all calls. */
+  /** The link's timer wheel, which holds the deadlines of these calls too. */
   readonly #wheel: TimerWheel<PendingCall>;
   readonly #calls = new Map<number, AwaitedAck>();
 
@@ -56,7 +60,10 @@ export class AwaitedAcks {
     return this.#calls.size;
   }
 
-  /** Returns a call for `add` if a push will acknowledge this answer. Must run before the call is settled. */
+  /**
+   * If the reply announces an acknowledgement, returns a copy of the call to pass to `add`. It must be called before
+   * the original call is settled, which clears its callbacks.
+   */
   callOf(reply: Reply<unknown>, call: PendingCall): AwaitedAck | undefined {
     if (!(reply instanceof ReplyWithAttributes)) return undefined;
     const { attributes } = reply;
@@ -75,10 +82,10 @@ export class AwaitedAcks {
     this.#calls.delete(number);
   }
 
-  /** Settles the call that the push is about. Returns the error if it was rejected. */
+  /** Settles the call that a push message acknowledges. Returns the error if the message reports one. */
   acknowledge([, number, error]: readonly Reply<unknown>[]): ReplyFailure | undefined {
     const call = this.#calls.get(Number(number));
-    // Its deadline has passed.
+    // The call has already timed out.
     if (call === undefined) return undefined;
     this.remove(call);
     this.#wheel.remove(call);
@@ -93,7 +100,7 @@ export class AwaitedAcks {
     return failure;
   }
 
-  /** The connection has ended. */
+  /** Rejects all waiting calls when the connection has ended. */
   rejectAll(error: ClientError): void {
     const calls = [...this.#calls.values()];
     this.#calls.clear();

@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import { eventually } from './fake-server.testkit.js';
 import { code, withReady } from './staged-connection.testkit.js';
 
-test('wrong protocol, an answer without a call, and an end within an answer break the connection', async () => {
+test('breaks the connection on invalid RESP, an unexpected reply or a truncated reply', async () => {
   const ends: readonly [name: string, bytes: string, calls: number, code: string][] = [
     ['garbage', 'HTTP/1.1 400 Bad Request\r\n', 1, 'PROTOCOL'],
     ['an answer too many', '+OK\r\n+OK\r\n', 1, 'PROTOCOL'],
@@ -33,7 +33,7 @@ test('wrong protocol, an answer without a call, and an end within an answer brea
   }
 });
 
-test('calls that were not written when the connection broke did not run', async () => {
+test('sets mayHaveRun to false for calls that had not been written when the connection broke', async () => {
   await withReady({ deadlineMs: 60_000, maxSilenceMs: 60_000 }, async ({ connection, peer }) => {
     peer.socket.pause();
     const large = connection.call(['SET', 'k', new Uint8Array(30 * 2 ** 20)]);
@@ -49,7 +49,7 @@ test('calls that were not written when the connection broke did not run', async 
   });
 });
 
-test('data that a silent server has not received is never sent', async () => {
+test('discards unsent data when it gives up on an unresponsive server', async () => {
   await withReady({}, async ({ connection, peer, time }) => {
     peer.socket.pause();
     const lost = assert.rejects(connection.call(['SET', 'k', 'old'], { deadlineMs: 60_000 }));
@@ -63,12 +63,12 @@ test('data that a silent server has not received is never sent', async () => {
     await lost;
     peer.socket.resume();
     await peer.closed();
-    // The server's host had taken some 64 KiB; the client's own had some 4 MB more to deliver.
+    // The server's kernel had received about 64 KiB. The client's kernel held about 4 MB more, which must not arrive.
     assert.ok(peer.socket.bytesRead < 2 ** 20, `${peer.socket.bytesRead} bytes came`);
   });
 });
 
-test('a slow reader gets everything in order, in few writes', async () => {
+test('delivers all commands in order to a server that reads slowly', async () => {
   await withReady({ deadlineMs: 60_000, maxSilenceMs: 60_000 }, async ({ connection, peer }) => {
     peer.socket.pause();
     const calls: Promise<unknown>[] = [];
@@ -91,7 +91,7 @@ test('a slow reader gets everything in order, in few writes', async () => {
   });
 });
 
-test('the client reconnects if a handler of pushes throws, since it missed a push', async () => {
+test('reconnects if onPush throws, because the push message was not handled', async () => {
   const onPush = (): void => {
     throw new RangeError('mine');
   };
@@ -107,7 +107,7 @@ test('the client reconnects if a handler of pushes throws, since it missed a pus
   });
 });
 
-test('after close within a chunk the rest of it is ignored', async () => {
+test('ignores the rest of a received chunk once the connection has been closed', async () => {
   await withReady({}, async ({ connection, peer, happened }) => {
     const closing = connection.call(['GET', 'a'], { take: () => connection.close() });
     const behind = assert.rejects(connection.call(['GET', 'b']), code('CLOSED'));

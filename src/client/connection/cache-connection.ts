@@ -1,7 +1,7 @@
-/** The option `connection`. */
+/** The `connection` option of `createCache`. */
 import type { ConnectionOptions } from './connection-options.js';
 
-const ofServers = [
+const serverOptionNames = [
   'username',
   'password',
   'tls',
@@ -11,16 +11,22 @@ const ofServers = [
   'maxPendingCalls',
   'maxPendingBytes',
 ] as const;
-export const ofSentinels = ['username', 'password', 'tls'] as const;
-export const connectionNames = [...ofServers, 'sentinel'] as const;
+export const sentinelOptionNames = ['username', 'password', 'tls'] as const;
+export const connectionNames = [...serverOptionNames, 'sentinel'] as const;
 
-type ServerConnection = Pick<ConnectionOptions, (typeof ofServers)[number]>;
+type ServerConnection = Pick<ConnectionOptions, (typeof serverOptionNames)[number]>;
 
-/** Connection options that a URL cannot contain, or that override it. */
+/**
+ * The connection settings of a cache, in addition to those in its URL. If both contain a user name or a password, the
+ * URL takes precedence.
+ *
+ * @example
+ * createCache({ url: 'rediss://cache.example.com', connection: { clientName: 'web-1', connectDeadlineMs: 5000 } });
+ */
 export interface CacheConnection extends ServerConnection {
   /**
-   * How to connect to Sentinels, if the URL names them. Default: without a password, and with the same `tls` as to the
-   * servers.
+   * The credentials and TLS options for the Sentinels, if the cache uses Redis Sentinel. By default, the client
+   * connects to them without a password, and with the same `tls` setting as for the data servers.
    */
-  sentinel?: Pick<ConnectionOptions, (typeof ofSentinels)[number]>;
+  sentinel?: Pick<ConnectionOptions, (typeof sentinelOptionNames)[number]>;
 }

@@ -4,7 +4,7 @@ import { createCache } from '../index.js';
 import { type CacheSentinel, sentinelUrlOf } from './cache-sentinel.js';
 import { FakeServer } from './fake-server.testkit.js';
 
-test('the options of a group that Sentinels watch become its URL', () => {
+test('converts the sentinel option to a URL, and rejects invalid values', () => {
   const hosts = ['10.0.0.1', 'b.example:26380', '[::1]:1'];
   assert.equal(
     sentinelUrlOf({ hosts, group: 'shop', database: 2 }, []),
@@ -26,7 +26,7 @@ test('the options of a group that Sentinels watch become its URL', () => {
   }
 });
 
-test('a cache asks the Sentinels of its options', async () => {
+test('a cache connects to the Sentinels in its sentinel option', async () => {
   const sentinel = await FakeServer.start();
   const cache = createCache({ sentinel: { hosts: [`127.0.0.1:${sentinel.port}`], group: 'shop' } });
   assert.deepEqual((await (await sentinel.peer()).request())[0], 'HELLO');

@@ -1,20 +1,29 @@
-/** The option `sentinel`, which is turned into a URL: sentinel-url.ts. */
+/** The `sentinel` option of `createCache`. It is converted to a Sentinel URL, which sentinel-url.ts then parses. */
 import { shown } from '../call-options.js';
 import { checkObject } from '../options.js';
 
-/** A group of Redis or Valkey servers that Sentinels watch. */
+/**
+ * A Redis or Valkey primary and its replicas, monitored by Sentinels. The client asks the Sentinels which server is the
+ * primary, and follows it after a failover.
+ *
+ * @example
+ * createCache({ sentinel: { hosts: ['10.0.0.1', '10.0.0.2:26380'], group: 'mymaster' } });
+ */
 export interface CacheSentinel {
-  /** Some of the Sentinels: 'host' or 'host:port'. The default port is 26379. */
+  /**
+   * The addresses of one or more Sentinels, as `'host'` or `'host:port'`. The default port is 26379. The client
+   * discovers the remaining Sentinels by itself.
+   */
   readonly hosts: readonly string[];
-  /** The name of the group, such as 'mymaster'. */
+  /** The name under which the Sentinels monitor the primary, such as `'mymaster'`. */
   readonly group: string;
-  /** Default 0. */
+  /** The number of the database to select. Default: `0`. */
   readonly database?: number;
 }
 
 const names: readonly (keyof CacheSentinel)[] = ['hosts', 'group', 'database'];
 
-/** Undefined after adding to the problems. */
+/** Converts the option to a URL. If the option is invalid, adds to `problems` and returns `undefined`. */
 export function sentinelUrlOf(given: CacheSentinel, problems: string[]): string | undefined {
   const before = problems.length;
   if (!checkObject('sentinel', given, names, problems)) return undefined;

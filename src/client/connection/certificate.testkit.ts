@@ -1,6 +1,6 @@
 /**
- * Certificates for tests of TLS, signed by themselves and valid until 2125. The name in both is `cache.test`; the key
- * guards nothing.
+ * Self-signed certificates for TLS tests, valid until 2126. Both are for the name `cache.test`. The private key is not
+ * used anywhere else, so it is not a secret.
  */
 
 export const certificate = `-----BEGIN CERTIFICATE-----
@@ -23,7 +23,7 @@ MIGHAgEAMBMGByqGSM49AgEGCCqGSM49AwEHBG0wawIBAQQgFjHlJvGkZGxE3Mu6
 -----END PRIVATE KEY-----
 `;
 
-/** A certificate of another authority. */
+/** A certificate that was signed with a different key. */
 export const otherCertificate = `-----BEGIN CERTIFICATE-----
 MIIBpTCCAUqgAwIBAgIUFFBQvQbbYdnEjUOuUKiFdXDtLOcwCgYIKoZIzj0EAwIw
 GDEWMBQGA1UEAwwNbnV0aGF0Y2ggdGVzdDAgFw0yNjExMjUwMzE1MzVaGA8yMTI2

@@ -18,7 +18,7 @@ function plain(args: readonly Argument[]): Buffer {
 const text = fc.oneof(
   fc.string({ unit: 'binary-ascii', maxLength: 130 }),
   fc.string({ unit: 'grapheme', maxLength: 130 }),
-  // Halves of surrogate pairs, which UTF-8 does not have.
+  // These strings can contain lone surrogates, which UTF-8 cannot encode.
   fc
     .array(fc.constantFrom('a', 'ä', '€', '\ud83d', '\ude00'), { maxLength: 70 })
     .map((parts) => parts.join('')),
@@ -31,7 +31,7 @@ const argument: fc.Arbitrary<Argument> = fc.oneof(
 );
 const command = fc.array(argument, { minLength: 1, maxLength: 12 });
 
-test('the encoder writes the same as a naive one', () => {
+test('produces the same bytes as a naive encoder', () => {
   fc.assert(
     fc.property(fc.array(command, { maxLength: 20 }), (commands) => {
       const encoder = new CommandEncoder();
@@ -44,7 +44,7 @@ test('the encoder writes the same as a naive one', () => {
   );
 });
 
-test('a command that is one byte too long is not encoded', () => {
+test('rejects a command that exceeds the limit by one byte, and leaves the buffer intact', () => {
   fc.assert(
     fc.property(command, command, (first, second) => {
       const encoder = new CommandEncoder();
@@ -59,7 +59,7 @@ test('a command that is one byte too long is not encoded', () => {
   );
 });
 
-test('lengths with any number of digits are right, and large buffers are released', () => {
+test('encodes lengths with any number of digits, and releases a large buffer when it is cleared', () => {
   const encoder = new CommandEncoder();
   for (const length of [0, 1, 9, 10, 63, 64, 65, 99, 100, 999, 1000, 65_535, 99_999, 100_000, 3_000_000]) {
     for (const value of ['x'.repeat(length), 'é'.repeat(length), new Uint8Array(length)]) {
@@ -78,7 +78,7 @@ test('lengths with any number of digits are right, and large buffers are release
   assert.ok(plain(many).equals(encoder.view()));
 });
 
-test('commands with a wrong argument are refused and not encoded', () => {
+test('rejects a command with an invalid argument, and writes nothing', () => {
   const encoder = new CommandEncoder();
   for (const bad of [undefined, null, {}, [], true, Number.NaN, Number.POSITIVE_INFINITY, 1n, new Date(0)]) {
     assert.equal(encoder.encode(['SET', 'k', bad as unknown as Argument], NO_LIMIT), BAD_ARGUMENT);

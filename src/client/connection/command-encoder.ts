@@ -4,23 +4,23 @@
  *   encode(['GET', 'k'])     *2 CRLF $3 CRLF GET CRLF $1 CRLF k CRLF
  *                            |<--- earlier commands --->|<- this ->|     length
  *
- * No objects are made per command or argument. Short ASCII texts are written char by char, others by Node.js. A command
- * that cannot be encoded leaves the buffer unchanged.
+ * Encoding allocates no objects per command or argument. Short ASCII strings are copied in a loop, and all others with
+ * `Buffer.write`. A command that cannot be encoded leaves the earlier commands intact and adds nothing.
  */
 
-/** Text is sent as UTF-8, a number as decimal digits. */
+/** An argument of a command. A string is sent as UTF-8, a number as decimal digits, and bytes as they are. */
 export type Argument = string | number | Uint8Array;
 
-/** Results of `encode`: the command does not fit, or an argument has a wrong type. */
+/** `encode` returns these when a command exceeds the size limit, or when it is empty or has an invalid argument. */
 export const TOO_LARGE = -1;
 export const BAD_ARGUMENT = -2;
 
 const FIRST_BYTES = 16 * 1024;
-/** A larger buffer is released when it is empty. */
+/** `clear` releases a buffer that has grown beyond this size. */
 const KEPT_BYTES = 256 * 1024;
-/** Longest text that is written by a loop. Its length has at most two digits. */
+/** The longest string that is copied in a loop. That code assumes that the length has at most two digits. */
 const LOOP_CHARS = 64;
-/** Room for a type byte, digits and two line ends. */
+/** The space reserved for an argument's framing: a type byte, the digits of its length, and two CRLFs. */
 const FRAME_BYTES = 24;
 
 const ASTERISK = 42;
@@ -37,16 +37,16 @@ export class CommandEncoder {
     return this.#length;
   }
 
-  /** Appends a command. Returns its size, TOO_LARGE if that exceeds `maxBytes`, or BAD_ARGUMENT. */
+  /** Appends a command and returns its size in bytes. Returns TOO_LARGE if it exceeds `maxBytes`, or BAD_ARGUMENT. */
   encode(args: readonly Argument[], maxBytes: number): number {
     const start = this.#length;
     const limit = start + maxBytes;
-    this.#room(start, FRAME_BYTES);
+    this.#reserve(start, FRAME_BYTES);
     let at = this.#header(ASTERISK, args.length, start);
     for (let i = 0; i < args.length; i++) {
       const arg = args[i];
-      if (typeof arg === 'string') at = this.#text(arg, at, limit);
-      else if (typeof arg === 'number' && Number.isFinite(arg)) at = this.#text(String(arg), at, limit);
+      if (typeof arg === 'string') at = this.#string(arg, at, limit);
+      else if (typeof arg === 'number' && Number.isFinite(arg)) at = this.#string(String(arg), at, limit);
       else if (arg instanceof Uint8Array) at = this.#copy(arg, at, limit);
       else return BAD_ARGUMENT;
       if (at > limit) return TOO_LARGE;
@@ -65,22 +65,22 @@ export class CommandEncoder {
     if (this.#bytes.length > KEPT_BYTES) this.#bytes = Buffer.allocUnsafeSlow(FIRST_BYTES);
   }
 
-  #room(at: number, bytes: number): void {
+  #reserve(at: number, bytes: number): void {
     if (at + bytes <= this.#bytes.length) return;
     const larger = Buffer.allocUnsafeSlow(Math.max(this.#bytes.length * 2, at + bytes));
     larger.set(this.#bytes.subarray(0, at));
     this.#bytes = larger;
   }
 
-  #text(text: string, at: number, limit: number): number {
+  #string(text: string, at: number, limit: number): number {
     const chars = text.length;
-    if (chars > LOOP_CHARS) return this.#longText(text, at, limit);
-    this.#room(at, chars + FRAME_BYTES);
+    if (chars > LOOP_CHARS) return this.#longString(text, at, limit);
+    this.#reserve(at, chars + FRAME_BYTES);
     const bytes = this.#bytes;
     let to = at + (chars < 10 ? 4 : 5);
     for (let i = 0; i < chars; i++) {
       const char = text.charCodeAt(i);
-      if (char > 127) return this.#longText(text, at, limit);
+      if (char > 127) return this.#longString(text, at, limit);
       bytes[to++] = char;
     }
     this.#header(DOLLAR, chars, at);
@@ -89,11 +89,11 @@ export class CommandEncoder {
     return to + 2;
   }
 
-  #longText(text: string, at: number, limit: number): number {
-    // Not measured if it is too long in any encoding.
+  #longString(text: string, at: number, limit: number): number {
+    // A string has at least as many bytes as characters, so one with too many characters need not be measured.
     const length = text.length + at > limit ? text.length : Buffer.byteLength(text, 'utf8');
     if (at + length > limit) return limit + 1;
-    this.#room(at, length + FRAME_BYTES);
+    this.#reserve(at, length + FRAME_BYTES);
     const to = this.#header(DOLLAR, length, at);
     this.#bytes.write(text, to, length, 'utf8');
     return this.#lineEnd(to + length);
@@ -102,7 +102,7 @@ export class CommandEncoder {
   #copy(source: Uint8Array, at: number, limit: number): number {
     const { length } = source;
     if (at + length > limit) return limit + 1;
-    this.#room(at, length + FRAME_BYTES);
+    this.#reserve(at, length + FRAME_BYTES);
     const to = this.#header(DOLLAR, length, at);
     this.#bytes.set(source, to);
     return this.#lineEnd(to + length);
@@ -119,7 +119,7 @@ export class CommandEncoder {
     for (let rest = count; rest >= 100; rest = (rest / 10) | 0) digits++;
     let rest = count;
     for (let i = at + digits; i > at; i--) {
-      // Integer division: counts are below 2^31.
+      // `| 0` is a safe integer division here, because counts are below 2^31.
       const tens = (rest / 10) | 0;
       bytes[i] = ZERO + rest - tens * 10;
       rest = tens;
@@ -134,6 +134,7 @@ export class CommandEncoder {
   }
 }
 
+/** Returns the error message for a command that `encode` rejected with BAD_ARGUMENT. */
 export function argumentProblem(args: readonly unknown[]): string {
   const place = args.findIndex((arg) => !isArgument(arg));
   if (place === -1) return 'The command is empty. Pass its name and its arguments in one array.';

@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import { ClientOptionsError, Connection, type ConnectionOptions } from '../index.js';
 import { connectionDefaults, resolveConnectionOptions } from './connection-options.js';
 
-test('defaults are filled in, also for undefined values', () => {
+test('applies defaults to options that are missing or undefined', () => {
   const none = resolveConnectionOptions();
   assert.equal(none.host, '127.0.0.1');
   assert.equal(none.deadlineMs, 200);
@@ -13,7 +13,7 @@ test('defaults are filled in, also for undefined values', () => {
   assert.ok(Object.isFrozen(some) && Object.isFrozen(connectionDefaults));
 });
 
-test('one error lists all problems, each with its value and a remedy, without passwords', () => {
+test('lists all invalid options in one error, with their values but without the password', () => {
   const wrong = {
     host: 'redis://h',
     port: 0,

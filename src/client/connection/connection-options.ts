@@ -1,3 +1,4 @@
+/** The options of a `Connection`, with their defaults and their validation. */
 import { isIP } from 'node:net';
 import { createSecureContext, type ConnectionOptions as TlsConnectionOptions } from 'node:tls';
 import { addressText, type RandomSource } from '../../base/index.js';
@@ -11,6 +12,12 @@ import type { Connection } from './connection.js';
 import type { ConnectionEvent } from './connection-event.js';
 import type { Endpoint, ServerPlace } from './endpoint.js';
 
+/**
+ * The options of Node.js's `tls.connect` that a connection accepts.
+ *
+ * @example
+ * createCache({ url: 'rediss://cache.example.com', connection: { tls: { ca: readFileSync('ca.pem') } } });
+ */
 export type TlsOptions = Pick<
   TlsConnectionOptions,
   | 'ca'
@@ -23,85 +30,116 @@ export type TlsOptions = Pick<
   | 'checkServerIdentity'
 >;
 
-/** Returns the password for a new connection, such as a token that expires. */
+/**
+ * A function that returns the password for each new connection. Use it for credentials that expire, such as IAM tokens.
+ *
+ * @example
+ * createCache({ url: 'rediss://app@cache.example.com', connection: { password: () => fetchToken() } });
+ */
 export type PasswordSource = () => string | Promise<string>;
 
-/** What a URL can contain. */
+/** The address of a server and the credentials for it. These are the settings that a URL can contain. */
 export interface ServerAddress {
-  /** Name, IP address, or path of a Unix socket, which begins with a slash. Default '127.0.0.1'. */
+  /** A host name, an IP address, or the absolute path of a Unix socket. Default: `'127.0.0.1'`. */
   host?: string;
-  /** Default 6379. */
+  /** The TCP port. Default: `6379`. */
   port?: number;
-  /** Default: the user `default`, if there is a password. */
+  /** The user to log in as, which requires a password. Default: `'default'`. */
   username?: string;
-  /** Default: none. */
+  /** The password. By default, the client does not log in. */
   password?: string;
-  /** Default 0. */
+  /** The number of the database to select. Default: `0`. */
   database?: number;
-  /** Default false. The server's certificate is checked unless `rejectUnauthorized` is false. */
+  /**
+   * Enables TLS if it is `true` or an object with TLS options. The server's certificate is verified unless
+   * `rejectUnauthorized` is `false`. Default: `false`.
+   */
   tls?: boolean | TlsOptions;
 }
 
+/** The options of a {@link Connection}. */
 export interface ConnectionOptions extends Omit<ServerAddress, 'password'> {
   /**
-   * Password, or a function that returns it or a promise of it. The function is called for each attempt to connect, and
-   * its time counts towards `connectDeadlineMs`. Default: none.
+   * The password, or a function that returns the password or a promise of it. The function is called for every attempt
+   * to connect, and the time that it takes counts towards `connectDeadlineMs`. By default, the client does not log in.
    */
   password?: string | PasswordSource;
-  /** Shared by connections that follow one primary when it moves to another server. Default: none. */
+  /**
+   * Tracks which server is the primary, so that the connection follows it after a failover. An example is a
+   * `SentinelGroup`. All connections to the same primary should share one endpoint. Default: none.
+   */
   endpoint?: Endpoint;
-  /** Name in CLIENT LIST: printable ASCII without blanks. Default: none. */
+  /** The name of the connection in `CLIENT LIST`. It must be printable ASCII without spaces. Default: none. */
   clientName?: string;
-  /** Commands that each new connection sends before any call. If one is refused, the attempt fails. */
+  /**
+   * Commands that are sent after every connect and reconnect, before any call. If the server rejects one of them, the
+   * attempt to connect fails. Default: none.
+   */
   setup?: readonly (readonly Argument[])[];
-  /** Further commands that each new connection sends. The server may refuse them. */
+  /** Commands that are sent after those in `setup`, and whose error replies are ignored. Default: none. */
   optionalSetup?: readonly (readonly Argument[])[];
-  /** A command that is sent with the handshake. The greeting has its answer or error. Default: none. */
+  /**
+   * A command that is sent as part of the handshake, which saves a round trip. Its reply or error is available as
+   * `connection.server.answer`. Default: none.
+   */
   question?: readonly Argument[];
   /**
-   * A ready connection with the same options but for the setup and the functions. `connect` takes its socket over, so
-   * that no other is opened, and the given connection is closed. Default: none.
+   * A ready connection whose socket `connect()` takes over instead of opening a new one. That connection is then
+   * closed. It must have the same options, except for the setup commands and the callbacks. Default: none.
    */
   predecessor?: Connection;
-  /** Default deadline of calls. Default 200. */
+  /** How long a call waits for its reply unless it sets its own deadline, in milliseconds. Default: `200`. */
   deadlineMs?: number;
-  /** How long an attempt to connect may take, with TLS and handshake, and how long `ready()` waits. Default 2,000. */
+  /**
+   * How long an attempt to connect may take, in milliseconds, including TLS and login. It also limits how long a
+   * connection's `ready()` waits. Default: `2000`.
+   */
   connectDeadlineMs?: number;
   /**
-   * A server that sends nothing for this long while a call waits counts as gone, unless the oldest call has a longer
-   * deadline. Default 1,000.
+   * How long the server may stay silent while a command is in flight, in milliseconds, before the client reconnects. If
+   * the oldest command has a longer deadline, that deadline applies instead. Default: `1000`.
    */
   maxSilenceMs?: number;
-  /** Most calls without an answer, also after their deadline. Default 65,536. */
+  /**
+   * The maximum number of commands in flight. A command that has timed out counts until its reply arrives.
+   * Default: `65536`.
+   */
   maxPendingCalls?: number;
-  /** Most bytes of commands without an answer, and so the largest command. Default 64 MiB. */
+  /** The maximum total size of the commands in flight, in bytes. No single command can be larger. Default: 64 MiB. */
   maxPendingBytes?: number;
-  /** Longest first wait before connecting again; the wait is random. It doubles each time. Default 50. */
+  /**
+   * The longest delay before the first attempt to reconnect, in milliseconds. The actual delay is random, and this
+   * limit doubles after each failure. Default: `50`.
+   */
   firstRetryMs?: number;
-  /** Longest wait before connecting again. Default 2,000. */
+  /** The longest delay between any two attempts to reconnect, in milliseconds. Default: `2000`. */
   maxRetryMs?: number;
   /**
-   * Longest wait after errors that retries rarely solve, such as a wrong password. At least half of it is waited.
-   * Default 30,000.
+   * The longest delay after an error that a retry is unlikely to fix, such as a wrong password, in milliseconds. The
+   * actual delay is random, and at least half of this. Default: `30000`.
    */
   refusedRetryMs?: number;
-  /** Limits for replies. Default: those of the protocol reader. */
+  /** The limits that the server's replies must stay within. Default: the limits of the RESP parser. */
   replyLimits?: ReplyLimits;
   /**
-   * Called with each push: its kind and its content, as UTF-8 text. It runs in the order of the stream, between the
-   * answers before and after the push. If it throws, the connection is made again. Default: pushes are ignored.
+   * Called for each RESP3 push message, with the message's kind followed by its content, decoded as UTF-8. Pushes and
+   * replies are handled in the order in which the server sent them. If this function throws, the client reconnects. By
+   * default, push messages are ignored.
    */
   onPush?: (items: Reply<string>[]) => void;
   /**
-   * Called when the server has accepted a connection, before the handshake, and when a Sentinel has named the server.
-   * Must not throw. Default: nothing.
+   * Called when the socket has connected, before the handshake, and also when a Sentinel has reported the server's
+   * address. It must not throw.
    */
   onReached?: () => void;
-  /** Called when the connection is ready, broken or closed, before calls are affected. Must not throw. */
+  /**
+   * Called when the connection becomes ready, breaks or is closed. It runs before any affected caller resumes, and it
+   * must not throw.
+   */
   onEvent?: (event: ConnectionEvent) => void;
-  /** Clock and timers. Default: those of Node.js. */
+  /** The clock and timers to use. Default: the real ones. */
   time?: TimeSource;
-  /** Randomness for waits. Default: seeded at random. */
+  /** The source of randomness for the delays between attempts. Default: a randomly seeded generator. */
   random?: RandomSource;
 }
 
@@ -119,15 +157,15 @@ type CheckedOptions = Required<Omit<ConnectionOptions, Optional>> & {
 export type ResolvedConnectionOptions = Readonly<
   Omit<CheckedOptions, 'tls' | 'random'> & {
     random: RandomSource;
-    /** The server as messages name it. */
+    /** The server's address as it appears in error messages. */
     address: string;
-    /** Undefined: no TLS. */
+    /** The options for `tls.connect`, or `undefined` for a plain connection. */
     tls: TlsConnectionOptions | undefined;
   }
 >;
 
 const MIB = 1024 * 1024;
-/** The longest timer of Node.js. */
+/** The longest delay that a Node.js timer supports. */
 const MAX_TIME_MS = 2_147_483_647;
 const MIN_TIME_MS = 1;
 
@@ -173,14 +211,18 @@ const ranges = {
   refusedRetryMs: [MIN_TIME_MS, MAX_TIME_MS],
 } as const satisfies Partial<Record<keyof ConnectionOptions, readonly [number, number]>>;
 
-/** Throws a ClientOptionsError that lists all problems. */
+/**
+ * Validates the options and applies their defaults.
+ *
+ * @throws {ClientOptionsError} If any option is invalid.
+ */
 export function resolveConnectionOptions(options: ConnectionOptions = {}): ResolvedConnectionOptions {
   const given = Object.fromEntries(Object.entries(options).filter(([, value]) => value !== undefined));
   const all = { ...connectionDefaults, ...given } as CheckedOptions;
   const problems = [
     ...unknownNames(given),
     ...numberProblems(all),
-    ...textProblems(all),
+    ...stringProblems(all),
     ...setupProblems('setup', all.setup),
     ...setupProblems('optionalSetup', all.optionalSetup),
   ];
@@ -195,7 +237,7 @@ export function resolveConnectionOptions(options: ConnectionOptions = {}): Resol
   });
 }
 
-/** The same options for the server to which the endpoint has led. */
+/** Returns the same options with the host and port of the server that the endpoint has located. */
 export function optionsAt(
   options: ResolvedConnectionOptions,
   { host, port }: ServerPlace,
@@ -203,7 +245,7 @@ export function optionsAt(
   return { ...options, host, port, address: `${serverText(host, port)} (${options.address})` };
 }
 
-/** Such as "10.0.0.1:6379", "[::1]:6379" or "/run/redis.sock". */
+/** Formats an address for messages, such as "10.0.0.1:6379", "[::1]:6379" or "/run/redis.sock". */
 export function serverText(host: string, port: number): string {
   return isSocketPath(host) ? host : addressText(host, port);
 }
@@ -234,7 +276,7 @@ function numberProblems(options: CheckedOptions): string[] {
   return problems;
 }
 
-function textProblems(options: CheckedOptions): string[] {
+function stringProblems(options: CheckedOptions): string[] {
   const problems: string[] = [];
   const { host, username, password, clientName } = options;
   if (typeof host !== 'string' || !/^([^\s/@]+|\/[^\0]+)$/.test(host))
@@ -265,7 +307,7 @@ function resolveTls({ tls }: CheckedOptions, problems: string[]): TlsConnectionO
   }
   const given = tls === true ? {} : tls;
   try {
-    // Shared by all connections. Checks certificate and key.
+    // Creating the context here validates the certificate and the key, and lets every reconnection reuse it.
     return { ...given, secureContext: createSecureContext(given) };
   } catch (error) {
     problems.push(`tls is invalid (${(error as Error).message}). Check ca, cert, key and passphrase.`);

@@ -10,13 +10,13 @@ const round = fc.record({
     minLength: 1,
     maxLength: 150,
   }),
-  /** The answers that have a push before them. */
+  /** The indexes of the replies that are preceded by a push message. */
   pushes: fc.array(fc.nat(150), { maxLength: 5 }),
-  /** Where the stream is cut, and how long each part takes. */
+  /** The offsets at which the stream is split, and the delay after each part. */
   cuts: fc.array(fc.record({ at: fc.nat(10_000), ms: fc.nat(40) }), { maxLength: 8 }),
 });
 
-test('each call gets its own answer or its deadline, in the order of the stream, with any delays and splits', async () => {
+test('each call gets its own reply or times out, however the replies are delayed and split', async () => {
   await fc.assert(
     fc.asyncProperty(fc.array(round, { minLength: 1, maxLength: 6 }), async (rounds) => {
       await withReady({ maxSilenceMs: 1_000_000 }, async ({ connection, peer, time, happened }) => {

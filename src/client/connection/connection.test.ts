@@ -7,7 +7,7 @@ import { code, withReady } from './staged-connection.testkit.js';
 
 const TEXT = { decode: utf8Text };
 
-test('calls of a tick are sent in one write, and answered in order', async () => {
+test('sends the calls of one tick in a single write, and matches the replies in order', async () => {
   await withReady({}, async ({ connection, peer }) => {
     const before = peer.chunks.length;
     const calls = ['a', 'b', 'c'].map((key) => connection.call(['GET', key], TEXT));
@@ -21,7 +21,7 @@ test('calls of a tick are sent in one write, and answered in order', async () =>
   });
 });
 
-test('an answer may be split anywhere', async () => {
+test('reads a reply that is split at any byte', async () => {
   await withReady({}, async ({ connection, peer }) => {
     const answers = '$5\r\nfirst\r\n*2\r\n$1\r\nx\r\n:7\r\n';
     for (let at = 1; at < answers.length; at++) {
@@ -36,7 +36,7 @@ test('an answer may be split anywhere', async () => {
   });
 });
 
-test('bulks are copied by default; an error in `decode` or `take` fails only its call', async () => {
+test('copies bulk strings by default, and fails only the affected call if `decode` or `take` throws', async () => {
   await withReady({}, async ({ connection, peer }) => {
     const upper = { decode: () => 'X', take: (reply: unknown) => [reply] };
     const throwing = () => {
@@ -65,12 +65,12 @@ test('bulks are copied by default; an error in `decode` or `take` fails only its
   });
 });
 
-test('`failed` turns an error into a result, and runs later', async () => {
+test('`failed` converts an error to a result, and is always called asynchronously', async () => {
   await withReady({ maxPendingCalls: 3 }, async ({ connection, peer, time }) => {
     const codes: string[] = [];
     const failed = (error: unknown): unknown => {
       codes.push((error as ClientError).code);
-      // It may make new calls, after any error.
+      // The handler may make new calls, whatever the error was.
       connection.call(['AGAIN']).catch(() => {});
       return 'failed';
     };
@@ -96,7 +96,7 @@ test('`failed` turns an error into a result, and runs later', async () => {
   });
 });
 
-test('an error reply rejects the call, with `retryable`', async () => {
+test('rejects a call with a ReplyFailure that says whether it is retryable and may have run', async () => {
   await withReady({}, async ({ connection, peer }) => {
     const replies = {
       'WRONGTYPE Operation against a key': { retryable: false, mayHaveRun: true },
@@ -121,7 +121,7 @@ test('an error reply rejects the call, with `retryable`', async () => {
   });
 });
 
-test('pushes are handled in the order of the stream, without the decoder of a call', async () => {
+test("handles push messages in order with the replies, and not with a call's decoder", async () => {
   await withReady({}, async ({ connection, peer, happened }) => {
     const options = { decode: () => 'value', take: (reply: unknown) => happened.push(reply) };
     const calls = [connection.call(['GET', 'a'], options), connection.call(['GET', 'b'], options)];
@@ -143,7 +143,7 @@ test('pushes are handled in the order of the stream, without the decoder of a ca
   });
 });
 
-test('a deadline rejects only its call, and the late answer is dropped', async () => {
+test('rejects only the call that timed out, and discards its late reply', async () => {
   await withReady({ maxSilenceMs: 5_000 }, async ({ connection, peer, time }) => {
     let decoded = 0;
     const slow = connection.call(['GET', 'slow'], { decode: () => decoded++ });
@@ -168,7 +168,7 @@ test('a deadline rejects only its call, and the late answer is dropped', async (
   });
 });
 
-test('`late` reads an answer after the deadline, in the order of the stream, unless it is an error', async () => {
+test('passes replies that arrive after the deadline to `late` in order, except for error replies', async () => {
   await withReady({ maxSilenceMs: 5_000 }, async ({ connection, peer, time }) => {
     const heard: unknown[] = [];
     const late = {
@@ -203,7 +203,7 @@ test('`late` reads an answer after the deadline, in the order of the stream, unl
   });
 });
 
-test('the deadline of a call counts from the end of its tick', async () => {
+test("starts a call's deadline at the end of the tick in which it was made", async () => {
   await withReady({}, async ({ connection, peer, time }) => {
     const call = connection.call(['GET', 'k'], TEXT);
     time.holdUp(10_000);
@@ -214,7 +214,7 @@ test('the deadline of a call counts from the end of its tick', async () => {
   });
 });
 
-test('the client reconnects if the server does not answer for too long, and pending calls stay limited', async () => {
+test('reconnects if the server is silent for too long, and rejects all calls in flight', async () => {
   await withReady({ maxSilenceMs: 1_000 }, async ({ connection, peer, server, time, events }) => {
     const outcomes: Promise<unknown>[] = [];
     for (let at = 0; at < 1_000; at += 100) {
@@ -241,7 +241,7 @@ test('the client reconnects if the server does not answer for too long, and pend
   });
 });
 
-test('answers that arrived while this process was busy are in time', async () => {
+test('does not time out a call whose reply arrived while the process was busy', async () => {
   await withReady({}, async ({ connection, peer, time }) => {
     const call = connection.call(['PING'], { deadlineMs: 200 });
     await peer.request();
@@ -257,7 +257,7 @@ test('answers that arrived while this process was busy are in time', async () =>
   });
 });
 
-test('a call behind many others has a longer deadline', async () => {
+test('extends the deadline of a call that is queued behind many others', async () => {
   await withReady({ maxSilenceMs: 5_000 }, async ({ connection, time }) => {
     const late: number[] = [];
     const calls = Array.from({ length: 1_000 }, (_, i) =>
@@ -274,7 +274,7 @@ test('a call behind many others has a longer deadline', async () => {
   });
 });
 
-test('a call after a long pause does not count as waiting since then', async () => {
+test('does not count idle time as silence of the server', async () => {
   await withReady({}, async ({ connection, peer, time }) => {
     time.advance(60_000);
     const call = connection.call(['PING']);
@@ -286,7 +286,7 @@ test('a call after a long pause does not count as waiting since then', async () 
   });
 });
 
-test('bytes of an answer show that the server responds, pushes do not', async () => {
+test('counts the bytes of a reply as a sign of life, but not push messages', async () => {
   await withReady({ maxSilenceMs: 1_000 }, async ({ connection, peer, time, happened }) => {
     const large = assert.rejects(connection.call(['GET', 'large']), code('DEADLINE'));
     await peer.request();
@@ -313,7 +313,7 @@ test('bytes of an answer show that the server responds, pushes do not', async ()
   });
 });
 
-test('a deadline is extended while the answer arrives, and ends when it stalls', async () => {
+test('extends a deadline while the reply is arriving, and times out when it stalls', async () => {
   await withReady({ maxSilenceMs: 1_000 }, async ({ connection, peer, time }) => {
     const coming = connection.call(['GET', 'k'], TEXT);
     const stalled = assert.rejects(connection.call(['GET', 'l'], TEXT), code('DEADLINE'));
@@ -335,7 +335,7 @@ test('a deadline is extended while the answer arrives, and ends when it stalls',
   });
 });
 
-test('a server that does not answer is not a failure within the deadline of the oldest call', async () => {
+test('tolerates silence for as long as the deadline of the oldest call', async () => {
   await withReady({ maxSilenceMs: 1_000 }, async ({ connection, peer, time }) => {
     const patient = connection.call(['DEL', 'k'], { deadlineMs: 5_000 });
     const behind = assert.rejects(connection.call(['GET', 'k']), code('DEADLINE'));
@@ -348,10 +348,10 @@ test('a server that does not answer is not a failure within the deadline of the 
   });
 });
 
-test('pending calls are limited by number and by bytes', async () => {
+test('limits the number and the total size of the calls in flight', async () => {
   const bounds = { maxPendingCalls: 3, maxPendingBytes: 1_024 };
   await withReady(bounds, async ({ connection, peer }) => {
-    // *2 $3 SET $900 and line ends: 900 bytes and 21 more.
+    // The command has 900 bytes of data, and 21 bytes for its name and the RESP framing.
     const large = connection.call(['SET', 'x'.repeat(900)]);
     assert.equal(connection.pendingBytes, 921);
     await assert.rejects(connection.call(['SET', 'y'.repeat(90)]), code('OVERLOADED'));
@@ -374,7 +374,7 @@ test('pending calls are limited by number and by bytes', async () => {
   });
 });
 
-test('commands that cannot be sent are refused', async () => {
+test('rejects invalid and forbidden commands without sending them', async () => {
   await withReady({}, async ({ connection, peer }) => {
     const refused: readonly [unknown[], RegExp][] = [
       [[], /^The command is empty/],

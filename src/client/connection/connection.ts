@@ -1,19 +1,21 @@
 /**
- * A connection to one server that is made again whenever it is lost, until it is closed.
+ * A connection to one server that reconnects automatically until it is closed. Each socket is handled by a `Link`
+ * (link.ts), and the connection replaces its link whenever that fails.
  *
- *            connect()              greeted
+ *            connect()            handshake done
  *   idle ─────────────> connecting ──────────> ready
  *                        ^      │                │
- *            backoff over│      │failed          │socket lost, silence, protocol error, the primary has moved
+ *         backoff elapsed│      │failed          │socket lost, server silent, protocol error, or primary moved
  *                        │      v                v
- *                        └──── waiting <─────────┘            any ──close()──> closed
+ *                        └──── waiting <─────────┘            any state ──close()──> closed
  *
- * - There is no offline queue: calls are rejected at once unless the connection is ready. Only `ready()` waits.
- * - The backoff is random, up to a limit that doubles. The limit is reset only after the connection was ready for
- *   PROVEN_MS: a server may greet and then hang up.
- * - The process stays alive for calls and `ready()`, not for an idle connection or a wait. An attempt keeps it alive
- *   until its deadline, so after a slow failure the next attempt is coordinated with others: see retry-rounds.ts.
- * - The time in which the thread is blocked does not count against `connectDeadlineMs`.
+ * - There is no offline queue. Calls are rejected immediately unless the connection is ready, and only `ready()` waits.
+ * - The backoff is random, up to a limit that doubles with each failure. The limit is reset only after the connection
+ *   has been ready for STABLE_MS, because a server may complete the handshake and then hang up.
+ * - Calls in flight and `ready()` keep the process alive, but an idle connection and the backoff do not. An attempt to
+ *   connect keeps it alive until its deadline. After a slow failure, the next attempt is therefore scheduled together
+ *   with those of other connections (see retry-rounds.ts).
+ * - Time during which the event loop is blocked does not count against `connectDeadlineMs`.
  */
 import { Backoff } from '../../base/index.js';
 import type { BulkDecoder, Reply } from '../../resp/index.js';
@@ -28,39 +30,69 @@ import { optionsAt, resolveConnectionOptions } from './connection-options.js';
 import { greet, setUp } from './handshake.js';
 import { Link, type LinkOwner } from './link.js';
 import type { LateAnswer, LinkCallOptions, Settle } from './pending-calls.js';
-import { isRefused } from './refused-commands.js';
 import { retryRoundsOf } from './retry-rounds.js';
 
-/** Options of a call. Make them once for many calls. */
+/**
+ * The options of {@link Connection.call}. To avoid an allocation per call, create the object once and reuse it.
+ *
+ * @typeParam B The type to which bulk strings are decoded.
+ * @typeParam R The type to which the call resolves.
+ */
 export interface CallOptions<B = Uint8Array, R = Reply<B>> {
-  /** Default: the connection's `deadlineMs`. */
+  /** How long to wait for the reply, in milliseconds. Default: the connection's `deadlineMs`. */
   readonly deadlineMs?: number;
-  /** Decodes each bulk from the read buffer. Default: a copy of the bytes. */
+  /** Decodes each bulk string of the reply directly from the read buffer. By default, the bytes are copied. */
   readonly decode?: BulkDecoder<B>;
-  /** Converts the whole answer. Runs in the order of the stream, before later pushes are handled. */
+  /**
+   * Converts the complete reply to the result of the call. It runs as soon as the reply has been read, before any push
+   * message that follows the reply is handled. If it throws, the call is rejected with that error.
+   */
   readonly take?: (reply: Reply<B>) => R;
 }
 
+/** Additional call options that the drivers use. */
 export interface ConnectionCallOptions<B = Uint8Array, R = Reply<B>> extends CallOptions<B, R> {
-  /** Converts an error to a result, which saves a second promise. */
+  /** Converts an error to a result. It works like `.catch()`, but a successful call allocates no second promise. */
   readonly failed?: (error: unknown) => R | Promise<R>;
-  /** Reads an answer that comes after the deadline. Default: it is skipped. */
+  /** Handles a reply that arrives after the deadline. By default, such a reply is discarded. */
   readonly late?: LateAnswer;
 }
 
+/**
+ * The state of a {@link Connection}.
+ *
+ * - `'idle'`: Neither `connect()` nor `ready()` has been called yet.
+ * - `'connecting'`: The socket is being opened, or the handshake is in progress.
+ * - `'ready'`: Commands can be sent.
+ * - `'waiting'`: The connection has failed, and is waiting before it reconnects.
+ * - `'closed'`: `close()` has been called. This state is final.
+ */
 export type ConnectionState = 'idle' | 'connecting' | 'ready' | 'waiting' | 'closed';
 
 const noOptions: LinkCallOptions = Object.freeze({});
-const PROVEN_MS = 5_000;
-/** Attempts that fail sooner than this rarely overlap, so they need not wait for others. */
+/** A connection that stays ready for this long resets the backoff. */
+const STABLE_MS = 5_000;
+/** Attempts that fail faster than this rarely overlap, so their retries need not be coordinated. */
 const SLOW_ATTEMPT_MS = 100;
 
-/** See `Link.sendNow`. No method, since programs can use `Connection`, too. */
+/**
+ * Sends a command without expecting a reply (see `Link.sendNow`). It is not a method, because `Connection` is public.
+ */
 export let sendNow: (connection: Connection, args: readonly Argument[]) => void;
 
+/**
+ * A pipelined RESP3 connection to one server, which reconnects automatically until you close it. It has no offline
+ * queue, so a call is rejected immediately while the connection is down.
+ *
+ * @example
+ * const connection = new Connection(parseRedisUrl('redis://localhost:6379'));
+ * await connection.ready();
+ * const value = await connection.call(['GET', 'greeting'], { decode: utf8Text });
+ * connection.close();
+ */
 export class Connection {
   static {
-    sendNow = (connection, args) => connection.#live?.sendNow(args);
+    sendNow = (connection, args) => connection.#readyLink?.sendNow(args);
   }
 
   readonly #options: ResolvedConnectionOptions;
@@ -70,22 +102,27 @@ export class Connection {
   readonly #owner: LinkOwner;
   #state: ConnectionState = 'idle';
   #server: ServerGreeting | undefined;
-  /** Ready or being made. */
+  /** The current link, which may still be connecting. */
   #link: Link | undefined;
-  /** Undefined unless ready. */
-  #live: Link | undefined;
-  /** The error for calls while there is no link. */
-  #absence: ClientError;
+  /** The same link once its handshake is done. It is `undefined` in every state but 'ready'. */
+  #readyLink: Link | undefined;
+  /** The error with which calls are rejected while the connection is not ready. */
+  #unavailableError: ClientError;
   #timer: Timer | undefined;
   #readySinceMs = 0;
   #attemptStartMs = 0;
-  /** Set while the attempt is part of a round. */
+  /** Tells `RetryRounds` that the current attempt is over. It is set only if the attempt belongs to a round. */
   #leaveRound: (() => void) | undefined;
-  /** `endpoint.moves` when the newest link was made. */
+  /** The value of `endpoint.moves` when the current link was created. */
   #endpointMoves = 0;
   readonly #readiness: SharedWait;
 
-  /** Does not connect. Throws a ClientOptionsError. */
+  /**
+   * Creates the connection without connecting. Call `connect()` or `ready()` to connect.
+   *
+   * @param options The server's address, the credentials, and the limits of the connection.
+   * @throws {ClientOptionsError} If any option is invalid.
+   */
   constructor(options: ConnectionOptions = {}) {
     const all = resolveConnectionOptions(options);
     const { firstRetryMs, maxRetryMs, refusedRetryMs, random } = all;
@@ -97,42 +134,47 @@ export class Connection {
       random,
     );
     this.#owner = {
-      opened: (link) => {
+      onOpen: (link) => {
         all.onReached();
-        greet(link, link.options, (server) => this.#greeted(link, server));
+        greet(link, link.options, (server) => this.#onGreeted(link, server));
       },
-      push: all.onPush,
-      refused: (link, failure) => this.#refused(link, failure),
-      failed: (link, error) => this.#failed(link, error),
+      onPush: all.onPush,
+      onErrorReply: (link, failure) => this.#onErrorReply(link, failure),
+      onFailure: (link, error) => this.#onFailure(link, error),
     };
-    const late = (): Error => this.#tooLate();
+    const late = (): Error => this.#readyTimeoutError();
     this.#readiness = new SharedWait({ time: all.time, ms: all.connectDeadlineMs, late });
-    this.#absence = notConnected(`Not connected to ${this.#address}. Call connect() or ready() first.`);
+    this.#unavailableError = notConnected(
+      `Not connected to ${this.#address}. Call connect() or ready() first.`,
+    );
   }
 
+  /** The current state of the connection. */
   get state(): ConnectionState {
     return this.#state;
   }
 
+  /** What the server said about itself in the handshake, or `undefined` while the connection is not ready. */
   get server(): ServerGreeting | undefined {
     return this.#server;
   }
 
-  /** Calls without an answer, including those past their deadline. */
+  /** The number of calls in flight, including calls that have timed out but whose reply has not arrived yet. */
   get pendingCalls(): number {
-    return this.#live?.pendingCalls ?? 0;
+    return this.#readyLink?.pendingCalls ?? 0;
   }
 
+  /** The total size of the commands in flight, in bytes. */
   get pendingBytes(): number {
-    return this.#live?.pendingBytes ?? 0;
+    return this.#readyLink?.pendingBytes ?? 0;
   }
 
-  /** How long the oldest call has waited without any byte of an answer, in ms; 0 if none waits. */
+  /** How long the oldest call has been waiting since the last byte of a reply, in milliseconds. It is 0 when idle. */
   get silentMs(): number {
-    return this.#live?.silentMs() ?? 0;
+    return this.#readyLink?.silentMs() ?? 0;
   }
 
-  /** Does nothing after the first time. */
+  /** Starts to connect in the background. Calling it again has no effect. */
   connect(): void {
     if (this.#state !== 'idle') return;
     const { endpoint, predecessor } = this.#options;
@@ -141,69 +183,91 @@ export class Connection {
     else this.#attempt();
   }
 
-  /** Skips the wait before the next attempt. For a server that is known to be reachable. */
+  /**
+   * Reconnects now instead of waiting for the backoff. Use it when you know that the server is reachable again. It has
+   * no effect after an error that is not retryable, such as a wrong password.
+   */
   hurry(): void {
-    if (this.#state !== 'waiting' || !isRetryable(this.#absence.cause)) return;
+    if (this.#state !== 'waiting' || !isRetryable(this.#unavailableError.cause)) return;
     this.#timer?.cancel();
     this.#attempt();
   }
 
   /**
-   * Connects if necessary, and resolves when calls can be sent. Rejects after `connectDeadlineMs`; at once with
-   * AUTHENTICATION, UNSUPPORTED_SERVER, TLS_REFUSED, SETUP_REFUSED or CLOSED, which retries rarely solve.
+   * Connects if necessary, and resolves as soon as commands can be sent.
+   *
+   * @throws {ClientError} Rejects with `CONNECT_FAILED` after `connectDeadlineMs`. It rejects without waiting if a
+   * retry is unlikely to help, with the code `AUTHENTICATION`, `UNSUPPORTED_SERVER`, `TLS_REFUSED`, `SETUP_REFUSED` or
+   * `CLOSED`.
    */
   ready(): Promise<void> {
     if (this.#state === 'ready') return Promise.resolve();
-    if (this.#state === 'closed') return Promise.reject(this.#absence);
-    if (this.#state === 'waiting' && !isRetryable(this.#absence.cause)) {
-      return Promise.reject(this.#absence.cause);
+    if (this.#state === 'closed') return Promise.reject(this.#unavailableError);
+    if (this.#state === 'waiting' && !isRetryable(this.#unavailableError.cause)) {
+      return Promise.reject(this.#unavailableError.cause);
     }
     this.connect();
     return this.#readiness.promise;
   }
 
   /**
-   * Sends a command together with others of this tick, and resolves to its answer. Rejects with a ClientError: REPLY (a
-   * ReplyFailure) for an error reply, DEADLINE, NOT_CONNECTED, CONNECTION_LOST, OVERLOADED, ARGUMENT or CLOSED.
-   * Arguments are copied at once.
+   * Sends a command and resolves to its reply. Commands from the same tick of the event loop are written together.
+   *
+   * @param args The command's name and arguments. They are copied immediately, so you may reuse them.
+   * @param options The deadline, and how to decode the reply.
+   * @throws {ReplyFailure} Rejects with this error if the server answers with an error.
+   * @throws {ClientError} Rejects with the code `DEADLINE`, `NOT_CONNECTED`, `CONNECTION_LOST`, `OVERLOADED`,
+   * `TOO_LARGE`, `ARGUMENT` or `CLOSED` if the command cannot be sent or gets no reply.
    */
   call<B = Uint8Array, R = Reply<B>>(
     args: readonly Argument[],
     options?: ConnectionCallOptions<B, R>,
   ): Promise<R> {
-    const link = this.#live;
-    if (link === undefined) return failure(this.#absence, options);
-    if (isRefused(args)) return failure(refusal(args), options);
+    const link = this.#readyLink;
+    if (link === undefined) return failure(this.#unavailableError, options);
+    if (isForbidden(args)) return failure(forbiddenCommand(args), options);
     const promise = new Promise<unknown>(capture);
     link.send(args, (options ?? noOptions) as LinkCallOptions, newestResolve, newestReject);
     return promise as Promise<R>;
   }
 
-  /** Subscribes to a channel until the connection is lost. Messages arrive as pushes. Rejects as `call` does. */
+  /**
+   * Subscribes to a Pub/Sub channel, whose messages are then passed to `onPush`. The subscription is not restored after
+   * a reconnection.
+   *
+   * @param channel The name of the channel.
+   * @param deadlineMs How long to wait for the confirmation, in milliseconds. Default: the connection's `deadlineMs`.
+   * @throws {ClientError} Rejects with the same errors as `call`.
+   */
   subscribe(channel: string, deadlineMs?: number): Promise<unknown> {
-    const link = this.#live;
-    if (link === undefined) return Promise.reject(this.#absence);
+    const link = this.#readyLink;
+    if (link === undefined) return Promise.reject(this.#unavailableError);
     return new Promise((resolve, reject) => {
       link.send(['SUBSCRIBE', channel], { deadlineMs, pushKind: 'subscribe' }, resolve, reject);
     });
   }
 
-  /** `lastCommand` is still sent, but not answered. */
+  /**
+   * Closes the connection permanently. Calls in flight are rejected with `CLOSED`.
+   *
+   * @param lastCommand A command to send just before closing. The server does not reply to it.
+   */
   close(lastCommand?: readonly Argument[]): void {
-    if (lastCommand !== undefined) this.#live?.sendNow(lastCommand);
-    this.#close(true);
+    if (lastCommand !== undefined) this.#readyLink?.sendNow(lastCommand);
+    this.#close(this.#link);
   }
 
-  #close(isSocketClosed: boolean): void {
+  /** `linkToClose` is `undefined` if there is no link, or if another connection has taken it over. */
+  #close(linkToClose: Link | undefined): void {
     if (this.#state === 'closed') return;
     const error = new ClientError('CLOSED', `The connection to ${this.#address} has been closed.`);
     this.#state = 'closed';
-    this.#absence = error;
+    this.#unavailableError = error;
     this.#server = undefined;
-    this.#live = undefined;
+    this.#readyLink = undefined;
     this.#endAttempt();
     this.#options.endpoint?.remove(this.#renew);
-    if (isSocketClosed) this.#link?.fail(error);
+    linkToClose?.fail(error);
     this.#options.onEvent({ kind: 'closed' });
     this.#readiness.end(error);
   }
@@ -212,7 +276,10 @@ export class Connection {
     this.#state = 'connecting';
     this.#attemptStartMs = this.#options.time.now();
     this.#leaveRound = leaveRound;
-    this.#absence = notConnected(`Still connecting to ${this.#address}.`, this.#absence.cause);
+    this.#unavailableError = notConnected(
+      `Still connecting to ${this.#address}.`,
+      this.#unavailableError.cause,
+    );
     const { endpoint } = this.#options;
     if (endpoint?.locate === undefined) {
       this.#begin(new Link(this.#options, this.#owner));
@@ -224,7 +291,7 @@ export class Connection {
         this.#options.onReached();
         this.#begin(new Link(optionsAt(this.#options, place), this.#owner));
       },
-      (error: ClientError) => this.#failed(undefined, error),
+      (error: ClientError) => this.#onFailure(undefined, error),
     );
   }
 
@@ -235,21 +302,21 @@ export class Connection {
   }
 
   #takeOver(predecessor: Connection): void {
-    const link = predecessor.#live as Link;
+    const link = predecessor.#readyLink as Link;
     const server = predecessor.#server as ServerGreeting;
     link.passTo(this.#owner);
-    predecessor.#close(false);
+    predecessor.#close(undefined);
     this.#state = 'connecting';
     this.#attemptStartMs = this.#options.time.now();
     this.#begin(link);
-    setUp(link, this.#options, () => this.#greeted(link, server));
+    setUp(link, this.#options, () => this.#onGreeted(link, server));
   }
 
   #begin(link: Link): void {
     const { time, connectDeadlineMs, password, endpoint, address } = link.options;
     this.#endpointMoves = endpoint?.moves ?? 0;
     this.#link = link;
-    const late = (): void => {
+    const onTimeout = (): void => {
       const hint = link.isWithoutTls()
         ? ' The server does not answer the TLS handshake. Check that this is its TLS port, or use redis:// instead of rediss://.'
         : typeof password === 'function'
@@ -258,10 +325,10 @@ export class Connection {
       const message = `Could not connect to ${address} within ${connectDeadlineMs} ms.${hint}`;
       link.fail(new ClientError('CONNECT_FAILED', message));
     };
-    this.#timer = responsiveTimer(time, late, connectDeadlineMs, false);
+    this.#timer = responsiveTimer(time, onTimeout, connectDeadlineMs, false);
   }
 
-  #greeted(link: Link, server: ServerGreeting): void {
+  #onGreeted(link: Link, server: ServerGreeting): void {
     if (link !== this.#link || this.#state !== 'connecting') return;
     const { endpoint } = this.#options;
     if (server.mode !== 'cluster' && endpoint?.accepts(server, this.#endpointMoves) === false) {
@@ -271,38 +338,39 @@ export class Connection {
     this.#endAttempt();
     this.#state = 'ready';
     this.#server = server;
-    this.#live = link;
+    this.#readyLink = link;
     this.#readySinceMs = this.#options.time.now();
-    // Before `onEvent`, which may pass the link to a successor and so close this connection.
+    // This must come before `onEvent`, which may hand the link to a successor and thereby close this connection.
     this.#readiness.end();
     this.#options.onEvent({ kind: 'ready', server });
   }
 
-  #refused(link: Link, { replyCode }: ReplyFailure): void {
+  #onErrorReply(link: Link, { replyCode }: ReplyFailure): void {
     const { endpoint, time } = this.#options;
-    if (link !== this.#live || endpoint === undefined || this.#server?.mode === 'cluster') return;
+    if (link !== this.#readyLink || endpoint === undefined || this.#server?.mode === 'cluster') return;
     if (endpoint.isMoved(replyCode, time.now())) this.#renew();
   }
 
+  /** Reconnects because the primary has moved. */
   readonly #renew = (): void => {
     this.#backoff.reset();
-    if (this.#live === undefined) this.hurry();
-    else this.#live.fail(primaryMoved(this.#live));
+    if (this.#readyLink === undefined) this.hurry();
+    else this.#readyLink.fail(primaryMoved(this.#readyLink));
   };
 
-  #failed(link: Link | undefined, reason: ClientError): void {
+  #onFailure(link: Link | undefined, reason: ClientError): void {
     if (link !== this.#link || this.#state === 'closed') return;
     const { time, onEvent, connectDeadlineMs } = this.#options;
     const wasReady = this.#state === 'ready';
-    if (wasReady && time.now() - this.#readySinceMs >= PROVEN_MS) this.#backoff.reset();
+    if (wasReady && time.now() - this.#readySinceMs >= STABLE_MS) this.#backoff.reset();
     const error = wasReady ? reason : this.#connectFailure(reason);
     const retryInMs = (error.retryable ? this.#backoff : this.#refusedBackoff).nextMs();
     this.#endAttempt();
     this.#link = undefined;
-    this.#live = undefined;
+    this.#readyLink = undefined;
     this.#server = undefined;
     this.#state = 'waiting';
-    this.#absence = notConnected(`Not connected to ${this.#address}. ${error.message}`, error);
+    this.#unavailableError = notConnected(`Not connected to ${this.#address}. ${error.message}`, error);
     const wasSlow = !wasReady && time.now() - this.#attemptStartMs >= SLOW_ATTEMPT_MS;
     this.#timer = wasSlow
       ? retryRoundsOf(time).schedule((end) => this.#attempt(end), retryInMs, connectDeadlineMs)
@@ -316,15 +384,18 @@ export class Connection {
     return new ClientError('CONNECT_FAILED', reason.message, { cause: reason.cause ?? reason });
   }
 
-  #tooLate(): ClientError {
-    const { cause } = this.#absence;
+  #readyTimeoutError(): ClientError {
+    const { cause } = this.#unavailableError;
     const last = cause instanceof ClientError ? ` ${cause.message}` : '';
     const message = `The connection to ${this.#address} was not ready within ${this.#options.connectDeadlineMs} ms.${last}`;
     return new ClientError('CONNECT_FAILED', message, { cause });
   }
 }
 
-/** The functions of the newest promise. A closure in `call` would cost an object per call. */
+/**
+ * `capture` leaves the resolve and reject functions of the newest promise here. Using a closure in `call` instead would
+ * allocate an extra object for every call.
+ */
 let newestResolve: Settle = () => {};
 let newestReject: Settle = () => {};
 function capture(resolve: Settle, reject: Settle): void {
@@ -350,7 +421,43 @@ function isRetryable(error: unknown): boolean {
   return !(error instanceof ClientError) || error.retryable;
 }
 
-function refusal(args: readonly Argument[]): ClientError {
+/** Commands that would break a shared connection, because they get no ordinary reply or change it for all callers. */
+const forbiddenCommands: ReadonlySet<string> = new Set([
+  'HELLO',
+  'MONITOR',
+  'PSUBSCRIBE',
+  'PSYNC',
+  'PUNSUBSCRIBE',
+  'QUIT',
+  'RESET',
+  'SELECT',
+  'SSUBSCRIBE',
+  'SUBSCRIBE',
+  'SUNSUBSCRIBE',
+  'SYNC',
+  'UNSUBSCRIBE',
+]);
+
+const SHORTEST_FORBIDDEN_NAME = 4;
+
+/** The last command name that was allowed. The next call usually has the same name, and can then skip the lookup. */
+let lastAllowedName = '';
+
+function isForbidden(args: readonly unknown[]): boolean {
+  const name = args[0];
+  if (name === lastAllowedName) return false;
+  if (typeof name !== 'string' || name.length < SHORTEST_FORBIDDEN_NAME) return false;
+  const upper = name.toUpperCase();
+  if (forbiddenCommands.has(upper)) return true;
+  if (upper !== 'CLIENT') {
+    lastAllowedName = name;
+    return false;
+  }
+  const subcommand = args[1];
+  return typeof subcommand === 'string' && subcommand.toUpperCase() === 'REPLY';
+}
+
+function forbiddenCommand(args: readonly Argument[]): ClientError {
   const message = `${String(args[0])} is not allowed here, because it would affect every caller that shares the connection. Use a connection option such as setup, or a separate connection.`;
   return new ClientError('ARGUMENT', message);
 }

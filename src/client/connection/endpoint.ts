@@ -1,23 +1,42 @@
 import type { ServerGreeting } from './connection-event.js';
 
+/** The host and port of a server. */
 export interface ServerPlace {
   readonly host: string;
   readonly port: number;
 }
 
-/** Shared by the connections to one primary, which may move to another server. */
+/**
+ * Tracks which server is the primary, on behalf of all connections to it. `SentinelGroup` asks Sentinels for the
+ * primary, and `PrimaryEndpoint` detects a failover behind a DNS name.
+ */
 export interface Endpoint {
-  /** The name in messages. Default: host and port of the connection. */
+  /** The name that error messages use for the server. Default: the connection's host and port. */
   readonly name?: string;
-  /** How often the primary has moved. */
+  /** The number of times that the primary has moved to another server. */
   readonly moves: number;
-  /** Finds the primary before each attempt to connect. Default: it is at the host and port of the connection. */
+  /** Finds the primary before each attempt to connect. If it is missing, the connection uses its own host and port. */
   locate?(): Promise<ServerPlace>;
-  /** Adds a connection, until `remove`. `renew` makes it again. */
+  /**
+   * Registers a connection.
+   *
+   * @param renew A function that makes the connection reconnect. The endpoint calls it when the primary moves.
+   */
   add(renew: () => void): void;
+  /** Unregisters the connection that passed `renew` to `add`. */
   remove(renew: () => void): void;
-  /** Whether a connection may use this server. `moves`: its value before the server was connected to. */
+  /**
+   * Returns true if a connection may use the server with which it has just completed the handshake.
+   *
+   * @param server What the server said about itself.
+   * @param moves The value of `moves` when the connection opened its socket.
+   */
   accepts(server: ServerGreeting, moves: number): boolean;
-  /** Whether an error reply shows that the primary has moved, so that the connection is made again. */
+  /**
+   * Returns true if an error reply shows that the primary has moved. The connection then reconnects.
+   *
+   * @param replyCode The first word of the error reply, such as "READONLY".
+   * @param nowMs The current time of the monotonic clock, in milliseconds.
+   */
   isMoved(replyCode: string, nowMs: number): boolean;
 }

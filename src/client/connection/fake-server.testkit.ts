@@ -1,13 +1,13 @@
 /**
- * A server that sends only what a test writes, and a clock that a test advances.
+ * A fake server that sends only what the test tells it to, and a clock that only the test advances.
  *
  *   const server = await FakeServer.start();
- *   const peer = await server.peer();        the next connection
+ *   const peer = await server.peer();        waits for the next connection
  *   await peer.greet();                      answers the handshake
- *   await peer.request()                     the next command, as words
- *   peer.write('$1\r\nv\r\n')                any bytes
+ *   await peer.request()                     waits for the next command, and returns its arguments
+ *   peer.write('$1\r\nv\r\n')                sends arbitrary bytes
  *
- * Tests do not sleep: each wait ends with its condition, or fails after MAX_WAIT_MS.
+ * Tests never sleep. Each wait ends as soon as its condition is met, or fails after MAX_WAIT_MS.
  */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
@@ -57,7 +57,7 @@ export class FakePeer {
   readonly socket: Socket;
   readonly #requests = new Inbox<string[]>();
   readonly #ends = new Inbox<true>();
-  /** Commands per chunk that the socket has read. */
+  /** The number of commands in each chunk that the socket has read. */
   readonly chunks: number[] = [];
 
   constructor(socket: Socket) {
@@ -76,28 +76,28 @@ export class FakePeer {
     socket.on('close', () => this.#ends.put(true));
   }
 
-  /** The next command; its words as byte strings. */
+  /** Waits for the next command, and returns its arguments as Latin-1 strings. */
   async request(): Promise<string[]> {
     return this.#requests.take('command');
   }
 
-  /** The next command, to which the client wants no answer. */
+  /** Waits for the next command, which must be preceded by CLIENT REPLY SKIP. */
   async unansweredRequest(): Promise<string[]> {
     assert.deepEqual(await this.request(), ['CLIENT', 'REPLY', 'SKIP']);
     return this.request();
   }
 
-  /** Commands that have arrived and were not taken. */
+  /** The number of commands that have arrived but that the test has not read yet. */
   get unread(): number {
     return this.#requests.size;
   }
 
-  /** Bytes as a byte string. */
+  /** Sends one byte for each character of the string. */
   write(bytes: string): void {
     this.socket.write(Buffer.from(bytes, 'latin1'));
   }
 
-  /** Takes the handshake and answers it; returns its commands. `more` of them come behind the usual ones. */
+  /** Answers the handshake and returns its commands. `more` is the number of commands after the usual three. */
   async greet(more = 0): Promise<string[][]> {
     const commands: string[][] = [];
     for (let i = 0; i < 3 + more; i++) commands.push(await this.request());
@@ -105,7 +105,7 @@ export class FakePeer {
     return commands;
   }
 
-  /** The client has closed. */
+  /** Waits until the client has closed the connection. */
   async closed(): Promise<void> {
     await this.#ends.take('end of the connection');
   }
@@ -128,7 +128,7 @@ export class FakeServer {
     server.on('tlsClientError', () => {});
   }
 
-  /** With `tls` it speaks TLS. */
+  /** Starts a server on a free port. It uses TLS if `tls` is passed. */
   static async start(tls?: TlsOptions): Promise<FakeServer> {
     const server: Server = tls === undefined ? createServer() : createTlsServer(tls);
     server.listen(0, '127.0.0.1');
@@ -142,19 +142,19 @@ export class FakeServer {
     return fake;
   }
 
-  /** The next connection. */
+  /** Waits for the next connection. */
   async peer(): Promise<FakePeer> {
     return this.#peers.take('connection');
   }
 
-  /** All connections end as if this host had crashed. */
+  /** Resets all connections, as if the server had crashed. */
   reset(): void {
     for (const socket of this.#sockets) socket.resetAndDestroy();
   }
 
   async stop(): Promise<void> {
     for (const socket of this.#sockets) socket.destroy();
-    // Not awaited: a TLS server reports its end only when all handshakes are over, which may take two minutes.
+    // This is not awaited, because a TLS server finishes closing only after all handshakes, which may take two minutes.
     this.#server.close();
   }
 }
@@ -165,7 +165,7 @@ interface ManualTimer extends Timer {
   readonly keepsAlive: boolean;
 }
 
-/** A clock that only `advance` and `holdUp` move, and its timers. */
+/** A clock with timers that moves only when the test calls `advance` or `holdUp`. */
 export class ManualTime implements TimeSource {
   #nowMs = 1_000;
   readonly #timers = new Set<ManualTimer>();
@@ -187,17 +187,17 @@ export class ManualTime implements TimeSource {
     return timer;
   }
 
-  /** Timers that would keep the process from ending. */
+  /** The number of timers that would keep the process alive. */
   get alive(): number {
     return [...this.#timers].filter((timer) => timer.keepsAlive).length;
   }
 
-  /** Time passes while the event loop is held up: no timer runs. */
+  /** Advances the clock without running any timers, as if the event loop were blocked. */
   holdUp(ms: number): void {
     this.#nowMs += ms;
   }
 
-  /** Lets time pass, and runs the timers that are due. */
+  /** Advances the clock, and runs the timers that are due. */
   advance(ms: number): void {
     const untilMs = this.#nowMs + ms;
     for (;;) {
@@ -211,12 +211,12 @@ export class ManualTime implements TimeSource {
   }
 }
 
-/** Waits for a condition that no reply reports. `what` describes it, for the error after a timeout. */
+/** Polls until the condition is true. `what` describes the condition in the error message after a timeout. */
 export async function eventually(condition: () => boolean, what: string): Promise<void> {
   const untilMs = performance.now() + MAX_WAIT_MS;
   for (let turns = 0; !condition(); turns++) {
     assert.ok(performance.now() < untilMs, `it did not happen: ${what}`);
-    // After some checks without a pause, it leaves the CPU to others.
+    // The first checks follow each other immediately. Later ones wait 1 ms, to leave the CPU to other processes.
     await new Promise((resolve) => (turns < QUICK_TURNS ? setImmediate(resolve) : setTimeout(resolve, 1)));
   }
 }

@@ -7,7 +7,7 @@ import { code, withConnection, withReady } from './staged-connection.testkit.js'
 
 const SECRET = 'pass word%7';
 
-test('the handshake is sent in one write, and answered before a call is sent', async () => {
+test('sends the handshake in one write, and accepts calls only after it has been answered', async () => {
   const options = {
     username: 'app',
     password: SECRET,
@@ -32,7 +32,7 @@ test('the handshake is sent in one write, and answered before a call is sent', a
       'LEASE.ACKS PUSH',
     ]);
     assert.deepEqual(peer.chunks, [6], 'one write');
-    // An old server knows no SETINFO: never agent.
+    // An older server rejects SETINFO, which must not fail the handshake.
     peer.write(`${GREETING}-ERR unknown subcommand 'SETINFO'\r\n+OK\r\n+OK\r\n`);
     await assert.rejects(connection.call(['GET', 'early']), code('NOT_CONNECTED'));
     peer.write("+OK\r\n-ERR unknown command 'LEASE.ACKS'\r\n");
@@ -47,7 +47,7 @@ test('the handshake is sent in one write, and answered before a call is sent', a
   });
 });
 
-test('a password without a user name is that of the default user', async () => {
+test('logs in as the default user if there is a password but no user name', async () => {
   await withConnection({ password: SECRET }, async ({ connection, server }) => {
     connection.connect();
     const [hello] = await (await server.peer()).greet();
@@ -79,14 +79,14 @@ const refusals: readonly [
     /requires a password\. Use redis:\/\/:PASSWORD@HOST:PORT, or/,
   ],
   [
-    'a server that repeats unknown commands',
+    'a server that echoes unknown commands',
     { password: SECRET },
     `-ERR unknown command \`HELLO\`, with args beginning with: \`3\`, \`AUTH\`, \`default\`, \`${SECRET}\`, \r\n${NOAUTH}`,
     'UNSUPPORTED_SERVER',
     /does not support RESP3\. Use Nuthatch, Valkey, or Redis 6 or newer/,
   ],
   [
-    'an unheard-of refusal that repeats the password',
+    'an unknown error that echoes the password',
     { password: SECRET },
     `-OOPS ${SECRET}\r\n`,
     'SETUP_REFUSED',
@@ -111,7 +111,7 @@ const refusals: readonly [
 ];
 
 for (const [name, options, answers, expected, message] of refusals) {
-  test(`${name}: ready() rejects at once, and the next attempt is much later`, async () => {
+  test(`${name}: ready() rejects immediately, and the next attempt waits for a long backoff`, async () => {
     await withConnection(options, async ({ connection, server, time, events }) => {
       const ready = connection.ready();
       const peer = await server.peer();
@@ -138,7 +138,7 @@ for (const [name, options, answers, expected, message] of refusals) {
   });
 }
 
-test('a server that is loading or full is tried again soon', async () => {
+test('retries soon if the server is loading or has too many clients', async () => {
   for (const words of [
     'LOADING Redis is loading the dataset in memory',
     'ERR max number of clients reached',
@@ -160,7 +160,7 @@ test('a server that is loading or full is tried again soon', async () => {
   }
 });
 
-test('a connection that is lost within the handshake was never ready', async () => {
+test('reports a connection that is lost during the handshake as a failed attempt', async () => {
   await withConnection({}, async ({ connection, server, events }) => {
     connection.connect();
     const peer = await server.peer();
@@ -175,14 +175,14 @@ test('a connection that is lost within the handshake was never ready', async () 
   });
 });
 
-test('pushes that come with the handshake are handled', async () => {
+test('handles a push message that arrives right after the handshake', async () => {
   await withReady({}, async ({ peer, happened }) => {
     peer.write('>1\r\n+hello\r\n');
     await eventually(() => happened.length === 1, 'the push was read');
   });
 });
 
-test('the question is sent with the handshake, and the greeting has its answer or error', async () => {
+test('sends the `question` command with the handshake, and puts its reply or error in the greeting', async () => {
   for (const [reply, answer] of [
     ['$2\r\nhi\r\n', 'hi'],
     ['-LOADING not yet\r\n', 'LOADING'],

@@ -1,13 +1,16 @@
 /**
- * The handshake of a new connection, in one write. Calls can be sent when it is answered.
+ * The handshake of a new connection. All of its commands are sent in one write, and the connection is ready once they
+ * have all been answered.
  *
- *   HELLO 3 [AUTH user password] [SETNAME name]     if refused, the attempt fails
- *   CLIENT SETINFO LIB-NAME, LIB-VER                may be refused: old servers do not know it
- *   SELECT database, and the setup commands         if refused, the attempt fails
- *   optional setup commands                         may be refused
- *   the question                                    may be refused: the greeting has the answer or the error
+ *   command                                        if the server answers with an error
+ *   HELLO 3 [AUTH user password] [SETNAME name]    the attempt fails
+ *   CLIENT SETINFO LIB-NAME and LIB-VER            it is ignored, because older servers lack this command
+ *   SELECT, and the `setup` commands               the attempt fails
+ *   the `optionalSetup` commands                   it is ignored
+ *   the `question`                                 the error becomes the greeting's `answer`
  *
- * If there is a password, the server's error is not shown: old servers repeat the arguments of unknown commands.
+ * If HELLO contained a password, messages never quote the server's error reply, because older servers echo the
+ * arguments of an unknown command.
  */
 import { type Reply, ReplyMap, ReplyVerbatim } from '../../resp/index.js';
 import { ClientError, ReplyFailure } from '../errors.js';
@@ -22,23 +25,24 @@ import { utf8Text } from './string-decoders.js';
 
 const SHOWN_CHARS = 200;
 
+/** Performs the handshake. Calls `onGreeted` if it succeeds, and fails the link otherwise. */
 export function greet(
   link: Link,
   options: ResolvedConnectionOptions,
-  greeted: (server: ServerGreeting) => void,
+  onGreeted: (server: ServerGreeting) => void,
 ): void {
   const { password } = options;
   if (typeof password !== 'function') {
-    greetWith(password, link, options, greeted);
+    greetWith(password, link, options, onGreeted);
     return;
   }
   passwordFrom(password).then(
-    (given) => greetWith(given, link, options, greeted),
+    (given) => greetWith(given, link, options, onGreeted),
     (error: ClientError) => link.fail(error),
   );
 }
 
-/** Messages show neither result nor error, which may contain a secret. */
+/** Calls the password function. Messages quote neither its result nor its error, because they may contain a secret. */
 async function passwordFrom(source: PasswordSource): Promise<string> {
   let given: unknown;
   try {
@@ -56,12 +60,12 @@ function greetWith(
   password: string | undefined,
   link: Link,
   options: ResolvedConnectionOptions,
-  greeted: (server: ServerGreeting) => void,
+  onGreeted: (server: ServerGreeting) => void,
 ): void {
   let server: ServerGreeting | undefined;
   let answer: ServerGreeting['answer'];
   const send = sender(link, options, () => {
-    if (server !== undefined) greeted(answer === undefined ? server : { ...server, answer });
+    if (server !== undefined) onGreeted(answer === undefined ? server : { ...server, answer });
   });
   send(
     helloCommand(password, options),
@@ -79,19 +83,19 @@ function greetWith(
     );
   sendSetup(send, options);
   if (options.question === undefined) return;
-  const answered = (reply: ServerGreeting['answer']): void => {
+  const onReply = (reply: ServerGreeting['answer']): void => {
     answer = reply;
   };
-  send(options.question, answered, (failure) => {
-    answered(failure as ReplyFailure);
+  send(options.question, onReply, (failure) => {
+    onReply(failure as ReplyFailure);
     return tolerated(failure);
   });
 }
 
-/** Sends the setup commands over a link that another connection has opened. */
-export function setUp(link: Link, options: ResolvedConnectionOptions, done: () => void): void {
-  sendSetup(sender(link, options, done), options);
-  if (options.setup.length + options.optionalSetup.length === 0) realQueueMicrotask(done);
+/** Sends only the setup commands, for a link that was taken over from another connection. */
+export function setUp(link: Link, options: ResolvedConnectionOptions, onDone: () => void): void {
+  sendSetup(sender(link, options, onDone), options);
+  if (options.setup.length + options.optionalSetup.length === 0) realQueueMicrotask(onDone);
 }
 
 function sendSetup(send: SendCommand, options: ResolvedConnectionOptions): void {
@@ -105,29 +109,36 @@ const tolerated = (failure: ClientError): ClientError | undefined =>
 
 type SendCommand = (
   args: readonly Argument[],
-  answered: (reply: Reply<string>) => void,
-  refused: (failure: ClientError) => ClientError | undefined,
+  onReply: (reply: Reply<string>) => void,
+  onError: (failure: ClientError) => ClientError | undefined,
 ) => void;
 
-/** Returns a function that sends commands. `done` runs when all are answered; an error from `refused` ends the link. */
-function sender(link: Link, { connectDeadlineMs }: ResolvedConnectionOptions, done: () => void): SendCommand {
+/**
+ * Returns a function that sends one command of the handshake. `onDone` is called once all commands have been answered.
+ * If a command's `onError` returns an error, the link fails with it.
+ */
+function sender(
+  link: Link,
+  { connectDeadlineMs }: ResolvedConnectionOptions,
+  onDone: () => void,
+): SendCommand {
   const callOptions: LinkCallOptions = { deadlineMs: connectDeadlineMs, decode: utf8Text };
   let left = 0;
-  return (args, answered, refused) => {
+  return (args, onReply, onError) => {
     left++;
     const settled = (error: ClientError | undefined): void => {
       left--;
       if (error !== undefined) link.fail(error);
-      else if (left === 0) done();
+      else if (left === 0) onDone();
     };
     link.send(
       args,
       callOptions,
       (reply) => {
-        answered(reply as Reply<string>);
+        onReply(reply as Reply<string>);
         settled(undefined);
       },
-      (error) => settled(refused(error as ClientError)),
+      (error) => settled(onError(error as ClientError)),
     );
   };
 }
@@ -142,7 +153,7 @@ function helloCommand(
   return args;
 }
 
-/** Undefined without RESP3. */
+/** Parses the reply to HELLO. Returns `undefined` if it is not a map, which means that the server lacks RESP3. */
 function greetingOf(reply: Reply<string>): ServerGreeting | undefined {
   if (!(reply instanceof ReplyMap)) return undefined;
   const fields = new Map<string, Reply<string>>();
@@ -164,7 +175,8 @@ function helloRefused(failure: ClientError, options: ResolvedConnectionOptions):
   if (!(failure instanceof ReplyFailure)) return failure;
   const { address, username, password } = options;
   const { reply, replyCode, retryable } = failure;
-  const words = password === undefined ? `: ${reply.slice(0, SHOWN_CHARS)}` : ` with the error ${replyCode}.`;
+  const detail =
+    password === undefined ? `: ${reply.slice(0, SHOWN_CHARS)}` : ` with the error ${replyCode}.`;
   if (replyCode === 'NOPROTO' || /^ERR unknown command/i.test(reply)) return unsupported(options);
   if (replyCode === 'NOAUTH' || replyCode === 'WRONGPASS' || replyCode === 'NOPERM') {
     const message =
@@ -173,10 +185,10 @@ function helloRefused(failure: ClientError, options: ResolvedConnectionOptions):
         : `The server at ${address} rejected the login of user '${username}' (${replyCode}). Check the user name and the password.`;
     return new ClientError('AUTHENTICATION', message, { retryable: typeof password === 'function' });
   }
-  // Answers to any first command.
-  const isPassing = retryable || /max number of clients/i.test(reply);
-  const message = `The server at ${address} refused the connection${words}`;
-  return new ClientError(isPassing ? 'CONNECT_FAILED' : 'SETUP_REFUSED', message);
+  // A server that is loading or has too many clients rejects any first command, but only temporarily.
+  const isTransient = retryable || /max number of clients/i.test(reply);
+  const message = `The server at ${address} refused the connection${detail}`;
+  return new ClientError(isTransient ? 'CONNECT_FAILED' : 'SETUP_REFUSED', message);
 }
 
 function unsupported({ address }: ResolvedConnectionOptions): ClientError {

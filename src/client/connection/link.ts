@@ -1,23 +1,26 @@
 /**
- * One socket, from connecting to its end. After a failure the connection makes another link.
+ * A link is one socket together with the calls in flight on it. A link never reconnects. When it fails, its
+ * `Connection` creates a new one.
  *
- *   call ──> encoder ── end of the tick ──> socket              tick timer, only while calls wait
- *     └────> pending calls, deadline in the wheel                  │  deadline passed: reject that call
- *                 │                                               │  no answer for too long: the link fails
- *   socket ──> reader ──> answer of the oldest call ──> promise   v
- *                   └───> push ──> the owner, at once
+ *   call ──> encoder ── end of the tick ──> socket              a timer runs while calls are in flight:
+ *     └────> pending calls, deadline in the timer wheel           - a deadline has passed: reject that call
+ *                 │                                               - the server is silent for too long: fail the link
+ *   socket ──> reader ──> reply to the oldest call ──> promise
+ *                   └───> push message ──> the owner, immediately
  *
- * - The n-th answer belongs to the n-th call. So an expired call stays in the ring until its answer has come, and an
- *   answer without a call ends the link. SUBSCRIBE is answered by a push, which counts as an answer if that call is the
- *   oldest. Some answers are acknowledged later: awaited-acks.ts.
- * - Decoders, `take` and the handler of pushes run in the order of the stream; awaiting code runs later. So a value
- *   that `take` stores near cannot arrive after its invalidation.
- * - Deadlines are extended by 1 ms for each 20 KB sent and for each 5 earlier calls, and while the oldest answer is
- *   arriving. They are checked only after the socket was read, since answers may have come while the process was busy.
- * - If no byte of an answer comes for `maxSilenceMs`, or the deadline of the oldest call if that is longer, the link
- *   fails.
+ * - The n-th reply belongs to the n-th call. A call that has timed out therefore keeps its place in the queue until its
+ *   reply arrives, and a reply without a call fails the link. SUBSCRIBE is confirmed by a push message, which counts as
+ *   its reply when SUBSCRIBE is the oldest call. Some replies are acknowledged later (see awaited-acks.ts).
+ * - Decoders, `take` and the push handler run synchronously, in the order in which the server sent the data. Code that
+ *   awaits a call runs later. So if `take` puts a value in the near cache, it does so before any later invalidation of
+ *   that value is handled.
+ * - A call's deadline is extended by 1 ms for every 20 KB that it sends and for every 5 calls ahead of it. The oldest
+ *   call also does not time out while its reply is still arriving. Deadlines are checked only after the socket has been
+ *   read, because replies may have arrived while the process was busy.
+ * - The link fails if no byte of a reply arrives for `maxSilenceMs`, or for the oldest call's deadline if that is
+ *   longer.
  *
- * A call costs one promise; everything else is used again. The clock is read once per tick.
+ * A call allocates only its promise, and all other objects are reused. The clock is read once per write, not per call.
  */
 import type { Socket } from 'node:net';
 import { type Block, TimerWheel } from '../../base/index.js';
@@ -48,28 +51,32 @@ import {
 import { skipBulk, utf8Text } from './string-decoders.js';
 
 const TICK_MS = 10;
-/** 5 s, longer than usual deadlines. */
+/** One turn of the timer wheel takes about 5 s, which is longer than the usual deadlines. */
 const WHEEL_SLOTS = 512;
 /**
- * If more is encoded, it is written before the tick ends, so that the server can start. With 100 callers that read one
- * key after another, half of them are encoded while the others are answered. The limit doubles with each write of a
- * tick, since writes cost some microseconds.
+ * Once this many bytes have been encoded, they are written without waiting for the end of the tick, so that the server
+ * can start working. With 100 callers that each read one key after another, the client then encodes one half of the
+ * commands while the server answers the other half. Each write costs a few microseconds, so the threshold doubles with
+ * every write in the same tick, up to WRITE_BYTES.
  */
 const FIRST_WRITE_BYTES = 2 * 1024;
 const WRITE_BYTES = 64 * 1024;
 
-const LEAST_BYTES_PER_MS = 20_000;
-const LEAST_CALLS_PER_MS = 5;
-/** How long the rest of an answer may take, in ms. */
+/** The lowest throughput that deadlines allow for. Large commands and long queues get extra time at these rates. */
+const MIN_BYTES_PER_MS = 20_000;
+const MIN_CALLS_PER_MS = 5;
+/** How long a partly received reply may make no progress before its call can time out. */
 const STALLED_MS = 100;
 
+/** Receives the events of a link. */
 export interface LinkOwner {
-  /** The socket is open, TLS included. */
-  opened(link: Link): void;
-  push(items: Reply<string>[]): void;
-  refused(link: Link, failure: ReplyFailure): void;
-  /** The last event. */
-  failed(link: Link, error: ClientError): void;
+  /** Called when the socket has connected and the TLS handshake, if any, is done. */
+  onOpen(link: Link): void;
+  onPush(items: Reply<string>[]): void;
+  /** Called for every error reply, even if its call has already timed out. */
+  onErrorReply(link: Link, failure: ReplyFailure): void;
+  /** Called once, when the link has ended. No events follow. */
+  onFailure(link: Link, error: ClientError): void;
 }
 
 export class Link {
@@ -83,21 +90,21 @@ export class Link {
   readonly #wheel: TimerWheel<PendingCall>;
   readonly #unacknowledged: AwaitedAcks;
   #pendingBytes = 0;
-  /** How many of the newest calls are not written to the socket. */
+  /** The number of calls at the end of the queue that have not been written to the socket yet. */
   #unwritten = 0;
-  /** How many of the newest calls have no deadline yet. */
-  #fresh = 0;
+  /** The number of calls at the end of the queue whose deadline has not started yet. */
+  #untimed = 0;
   #isWritePlanned = false;
-  /** If more is encoded, it is written at once. */
+  /** The number of encoded bytes at which the link writes without waiting for the end of the tick. */
   #writeBytes = FIRST_WRITE_BYTES;
-  /** When an answer last made progress. */
+  /** The time at which part of a reply last arrived. */
   #progressMs: number;
   #timer: Timer | undefined;
   #tickMs: number;
-  #isOver = false;
-  /** Thrown by a decoder in the current answer. */
+  #isClosed = false;
+  /** The first error that a decoder threw while the current reply was being read. */
   #decodeError: { readonly error: unknown } | undefined;
-  #full: ClientError | undefined;
+  #tooManyCalls: ClientError | undefined;
 
   constructor(options: ResolvedConnectionOptions, owner: LinkOwner) {
     this.#options = options;
@@ -110,7 +117,7 @@ export class Link {
     this.#reader = ReplyReader.of((block, at, length, owned) => this.#bulk(block, at, length, owned));
     this.#socket = openSocket(options, {
       opened: () => {
-        if (!this.#isOver) this.#owner.opened(this);
+        if (!this.#isClosed) this.#owner.onOpen(this);
       },
       receive: (block, end) => this.#receive(block, end),
       failed: (error) => this.fail(error),
@@ -133,7 +140,7 @@ export class Link {
 
   readonly isWithoutTls = (): boolean => isWithoutTls(this.#socket);
 
-  /** The former owner gets no more events. */
+  /** Hands the link to a new owner. The previous owner receives no further events. */
   passTo(owner: LinkOwner): void {
     this.#owner = owner;
   }
@@ -141,11 +148,13 @@ export class Link {
   /** See `Connection.silentMs`. */
   silentMs(): number {
     const { first } = this.#pending;
-    if (first === undefined || this.#fresh === this.#pending.size) return 0;
+    if (first === undefined || this.#untimed === this.#pending.size) return 0;
     return this.#options.time.now() - Math.max(first.sentMs, this.#progressMs);
   }
 
-  /** Calls one of the functions once; at once if the command cannot be sent. */
+  /**
+   * Queues a command, and later calls either `resolve` or `reject`. A command that cannot be sent fails immediately.
+   */
   send(args: readonly Argument[], callOptions: LinkCallOptions, resolve: Settle, reject: Settle): void {
     const options = this.#options;
     if (this.#pending.size >= options.maxPendingCalls) {
@@ -158,7 +167,7 @@ export class Link {
       failCall(callOptions, resolve, reject, this.#unsendable(args, bytes));
       return;
     }
-    const moreMs = Math.floor(bytes / LEAST_BYTES_PER_MS + this.#pending.size / LEAST_CALLS_PER_MS);
+    const moreMs = Math.floor(bytes / MIN_BYTES_PER_MS + this.#pending.size / MIN_CALLS_PER_MS);
     const call = this.#pending.push();
     const command = args[0];
     call.command = typeof command === 'string' ? command : 'a command';
@@ -170,10 +179,10 @@ export class Link {
     call.reject = reject;
     this.#pendingBytes += bytes;
     this.#unwritten++;
-    this.#fresh++;
+    this.#untimed++;
     if (!this.#isWritePlanned) {
       this.#isWritePlanned = true;
-      // After the microtasks, so that calls which follow from an answer go into the same write.
+      // Write after the microtasks have run, so that all calls that one batch of replies triggers share a write.
       realNextTick(this.#plannedWrite);
     }
     if (encoder.length >= this.#writeBytes) {
@@ -182,19 +191,20 @@ export class Link {
     }
   }
 
-  /** Sends a command at once, which the server does not answer. It is dropped if too much waits to be sent. */
+  /** Writes a command immediately and tells the server not to reply. It is dropped if too much data is still unsent. */
   sendNow(args: readonly Argument[]): void {
     if (this.#outlet.encodeUnanswered(args, this.#options.maxPendingBytes)) this.#write();
   }
 
+  /** Closes the socket, rejects all calls in flight, and notifies the owner. */
   fail(error: ClientError): void {
-    if (this.#isOver) return;
-    this.#isOver = true;
+    if (this.#isClosed) return;
+    this.#isClosed = true;
     this.#timer?.cancel();
     if (error.code === 'UNRESPONSIVE') dropSocket(this.#socket);
     else this.#socket.destroy();
     this.#rejectAll(error);
-    this.#owner.failed(this, error);
+    this.#owner.onFailure(this, error);
   }
 
   readonly #plannedWrite = (): void => {
@@ -204,24 +214,24 @@ export class Link {
   };
 
   readonly #write = (): void => {
-    if (this.#isOver) return;
-    if (this.#fresh > 0) {
-      // Read now, since the caller may have worked between two calls of a tick.
+    if (this.#isClosed) return;
+    if (this.#untimed > 0) {
+      // Deadlines start now and not when the calls were made, because the application may have been busy in between.
       const nowMs = this.#options.time.now();
       const { size } = this.#pending;
-      for (let place = size - this.#fresh; place < size; place++) {
+      for (let place = size - this.#untimed; place < size; place++) {
         const call = this.#pending.at(place);
         call.sentMs = nowMs;
         this.#wheel.add(call, nowMs + call.deadlineMs);
       }
-      this.#fresh = 0;
+      this.#untimed = 0;
       if (this.#timer === undefined) this.#startTimer();
     }
     if (this.#outlet.flush()) this.#unwritten = 0;
   };
 
   #receive(block: Block, end: number): void {
-    if (this.#isOver) return;
+    if (this.#isClosed) return;
     const reader = this.#reader;
     reader.feed(block, 0, end);
     let answered = false;
@@ -232,11 +242,11 @@ export class Link {
         break;
       }
       const { reply } = reader;
-      if (isPlain(reply) || !this.#isPush(reply)) {
+      if (isPlain(reply) || !this.#handlePush(reply)) {
         answered = true;
         this.#answer(reply);
       }
-      if (this.#isOver) return;
+      if (this.#isClosed) return;
     }
     if (answered || this.#isAnswerComing) this.#progressMs = this.#options.time.now();
   }
@@ -245,8 +255,8 @@ export class Link {
     return this.#reader.isInside && !this.#reader.isInsidePush;
   }
 
-  /** False: the reply is no push. */
-  #isPush(reply: Reply<unknown>): boolean {
+  /** Handles the reply if it is a push message. Returns false if it is an ordinary reply. */
+  #handlePush(reply: Reply<unknown>): boolean {
     const inner = reply instanceof ReplyWithAttributes ? reply.reply : reply;
     if (!(inner instanceof ReplyPush)) return false;
     const pushKind = this.#pending.first?.pushKind;
@@ -256,11 +266,11 @@ export class Link {
     }
     if (inner.items[0] === ACK) {
       const failure = this.#unacknowledged.acknowledge(inner.items);
-      if (failure !== undefined) this.#owner.refused(this, failure);
+      if (failure !== undefined) this.#owner.onErrorReply(this, failure);
       return true;
     }
     try {
-      this.#owner.push(inner.items as Reply<string>[]);
+      this.#owner.onPush(inner.items as Reply<string>[]);
     } catch (error) {
       const message = `The onPush handler threw while handling a message from ${this.#address}, so the client is reconnecting.`;
       this.fail(new ClientError('CONNECTION_LOST', message, { cause: error }));
@@ -300,7 +310,7 @@ export class Link {
     if (!isPlain(answer) && answer instanceof ReplyError) {
       const failure = new ReplyFailure(command, answer.text, answer.code);
       if (reject !== undefined) failCall(callOptions, resolve, reject, failure);
-      this.#owner.refused(this, failure);
+      this.#owner.onErrorReply(this, failure);
     } else if (resolve === undefined || reject === undefined) {
       return;
     } else if (thrown !== undefined) {
@@ -326,13 +336,14 @@ export class Link {
   }
 
   #startTimer(): void {
-    // The process must not end while calls wait.
+    // The timer keeps the process alive while calls are in flight.
     this.#timer = this.#options.time.later(this.#tick, TICK_MS, true);
   }
 
   readonly #tick = (): void => {
     this.#timer = undefined;
-    // Everything that had arrived by then has been read.
+    // Deadlines are compared with the time of the previous tick, because all data that had arrived by then has been
+    // read.
     const readMs = this.#tickMs;
     this.#tickMs = this.#options.time.now();
     this.#wheel.advance(readMs, this.#expire);
@@ -357,19 +368,19 @@ export class Link {
       this.#wheel.add(call, nowMs + STALLED_MS);
       return;
     }
-    const { command, deadlineMs, callOptions, resolve, reject, lacks } = call;
+    const { command, deadlineMs, callOptions, resolve, reject, missingStep } = call;
     call.expire();
-    const message = `${command} was not ${lacks} by ${this.#address} within ${deadlineMs} ms.`;
+    const message = `${command} was not ${missingStep} by ${this.#address} within ${deadlineMs} ms.`;
     failCall(callOptions, resolve, reject, new ClientError('DEADLINE', message, { mayHaveRun: true }));
   };
 
   #rejectAll(cause: ClientError): void {
     const { code, message } = cause;
-    const told = code === 'CLOSED' ? code : 'CONNECTION_LOST';
+    const callCode = code === 'CLOSED' ? code : 'CONNECTION_LOST';
     const text = `The command got no reply. ${message}`;
-    // Thousands of calls may share these.
-    const unwritten = new ClientError(told, text, { cause });
-    const written = new ClientError(told, text, { cause, mayHaveRun: true });
+    // The calls share these two errors, because there may be thousands of calls.
+    const unwritten = new ClientError(callCode, text, { cause });
+    const written = new ClientError(callCode, text, { cause, mayHaveRun: true });
     this.#unacknowledged.rejectAll(written);
     const size = this.#pending.size;
     for (let place = 0; place < size; place++) {
@@ -383,7 +394,7 @@ export class Link {
   #fullError(): ClientError {
     const { maxPendingCalls } = this.#options;
     const message = `The connection to ${this.#address} already has ${maxPendingCalls} commands in flight, which is the limit. Send fewer commands at once, or raise the connection option maxPendingCalls.`;
-    return (this.#full ??= new ClientError('OVERLOADED', message));
+    return (this.#tooManyCalls ??= new ClientError('OVERLOADED', message));
   }
 
   #unsendable(args: readonly Argument[], reason: number): ClientError {
@@ -402,7 +413,7 @@ export class Link {
   }
 }
 
-/** `instanceof` for the other replies takes longer. */
+/** A fast check for the common replies, which lets them skip the slower `instanceof` checks. */
 function isPlain(reply: unknown): reply is unknown[] | string | number | bigint | boolean | null {
   return typeof reply !== 'object' || reply === null || Array.isArray(reply);
 }

@@ -1,4 +1,7 @@
-/** A socket, plain or TLS, that reads into one buffer (`onread`). Once connected, it does not keep the process alive. */
+/**
+ * Opens a plain or TLS socket that reads into one reused buffer, and translates its errors. Once the socket has
+ * connected, it does not keep the process alive.
+ */
 import dns from 'node:dns';
 import { connect as connectPlain, isIP, type LookupFunction, type Socket } from 'node:net';
 import { connect as connectSecure, TLSSocket } from 'node:tls';
@@ -12,11 +15,11 @@ const READ_BYTES = 64 * 1024;
 const KEEP_ALIVE_MS = 10_000;
 
 export interface SocketEvents {
-  /** After the TLS handshake, if any. */
+  /** Called when the socket has connected and the TLS handshake, if any, is done. */
   opened(): void;
-  /** `block` has `end` new bytes, valid during this call. */
+  /** Called with new data, which is in the first `end` bytes of `block`. The data is valid only during this call. */
   receive(block: Block, end: number): void;
-  /** May be called more than once. */
+  /** Called when the socket fails or closes. It may be called more than once. */
   failed(error: ClientError): void;
 }
 
@@ -41,12 +44,12 @@ export function openSocket(options: SocketOptions, events: SocketEvents): Socket
       },
     },
   };
-  // SNI allows host names only.
+  // Server Name Indication allows only host names, not IP addresses.
   const name = tls?.servername ?? (isIP(host) === 0 && !isSocketPath(host) ? host : undefined);
   const secure = { ...common, ...tls, ...(name !== undefined && { servername: name }) };
   const socket = tls === undefined ? connectPlain(common) : connectSecure(secure);
   socket.once(tls === undefined ? 'connect' : 'secureConnect', events.opened);
-  // Until then Node.js may replace the socket by one of another address family.
+  // Wait with `unref` until the socket has connected, because Node.js may replace its handle to try another address.
   socket.once('connect', () => socket.unref());
   socket.on('error', (cause) => events.failed(socketError(socket, address, cause)));
   socket.once('close', () => {
@@ -55,7 +58,10 @@ export function openSocket(options: SocketOptions, events: SocketEvents): Socket
   return socket;
 }
 
-/** A lookup cannot be cancelled, so it can keep the process alive for longer than its attempt to connect lasts. */
+/**
+ * Returns a DNS lookup that holds the current retry round open. A lookup cannot be cancelled, so it can keep the
+ * process alive after its attempt to connect has timed out.
+ */
 function lookupWithin(rounds: RetryRounds): LookupFunction {
   return (host, options, callback) => {
     const end = rounds.prolong();
@@ -77,33 +83,33 @@ function socketError(socket: Socket, address: string, cause: Error): ClientError
     return new ClientError('TLS_REFUSED', message, { cause });
   }
   if (alertOfCertificate.test((cause as NodeJS.ErrnoException).code ?? '')) {
-    const message = `The server at ${address} requires a client certificate, or rejected the one that was sent (${words(cause)}). Check tls.cert and tls.key.`;
+    const message = `The server at ${address} requires a client certificate, or rejected the one that was sent (${describe(cause)}). Check tls.cert and tls.key.`;
     return new ClientError('TLS_REFUSED', message, { cause });
   }
   if ((cause as NodeJS.ErrnoException).code === 'ERR_SSL_WRONG_VERSION_NUMBER') {
-    const message = `The server at ${address} does not use TLS on this port (${words(cause)}). Connect to its TLS port, or use redis:// instead of rediss://.`;
+    const message = `The server at ${address} does not use TLS on this port (${describe(cause)}). Connect to its TLS port, or use redis:// instead of rediss://.`;
     return new ClientError('CONNECTION_LOST', message, { cause });
   }
-  return new ClientError('CONNECTION_LOST', `The connection to ${address} failed (${words(cause)}).`, {
+  return new ClientError('CONNECTION_LOST', `The connection to ${address} failed (${describe(cause)}).`, {
     cause,
   });
 }
 
-/** TLS alerts of servers that check the certificates of clients. */
+/** Matches the TLS alerts with which a server rejects a missing or invalid client certificate. */
 const alertOfCertificate = /ALERT_(CERTIFICATE_|BAD_CERTIFICATE|UNKNOWN_CA)/;
 
-/** Internal to Node.js. */
+/** An undocumented property of Node.js sockets. */
 interface Resettable {
   resetAndClosing: boolean;
 }
 
 /**
- * Closes the socket to a silent server so that the kernel drops unsent data. Otherwise a value that is still being sent
- * could arrive after a delete that used the next connection.
+ * Resets the connection to an unresponsive server, so that the kernel discards unsent data. Otherwise, a value that is
+ * still being sent could reach the server after a delete that was sent on the next connection.
  *
- * `resetAndDestroy` would wait for these writes, so the flag that it sets is set here. Without support in Node.js the
- * socket is closed normally; so are sockets with TLS, Unix sockets (without a remote address), and sockets that are
- * connecting.
+ * `socket.resetAndDestroy()` would wait for the pending writes, so this function directly sets the flag which that
+ * method uses. If Node.js ignores the flag, the socket is closed normally. TLS sockets, Unix sockets (which have no
+ * remote address) and sockets that are still connecting are always closed normally.
  */
 export function dropSocket(socket: Socket): void {
   if (!(socket instanceof TLSSocket) && !socket.connecting && socket.remoteAddress !== undefined) {
@@ -112,20 +118,29 @@ export function dropSocket(socket: Socket): void {
   socket.destroy();
 }
 
-/** The server has taken the connection, and does not answer in TLS. Redis is silent at a port without TLS. */
+/**
+ * Returns true if the TCP connection is open but the server has not answered the TLS handshake. This is how Redis
+ * behaves on a port without TLS.
+ */
 export function isWithoutTls(socket: Socket): boolean {
-  // Before it is agreed, there is no cipher, whatever the type says.
+  // Despite its declared type, `getCipher` returns nothing until a cipher has been negotiated.
   return socket instanceof TLSSocket && !socket.connecting && !socket.getCipher();
 }
 
-/** With the check disabled, the socket has an authorizationError too, and may fail later for other reasons. */
+/**
+ * Returns true if `cause` is the failed verification of the server's certificate. `authorizationError` alone does not
+ * prove that, because it is also set when `rejectUnauthorized` is false and the socket later fails for another reason.
+ */
 function isRefusedCertificate(socket: Socket, cause: NodeJS.ErrnoException): boolean {
   if (!(socket instanceof TLSSocket) || !socket.authorizationError) return false;
   return String(socket.authorizationError) === (cause.code ?? cause.message);
 }
 
-/** An AggregateError has no message of its own. OpenSSL's `reason` is without numbers and file names. */
-function words(cause: Error & { readonly reason?: unknown }): string {
+/**
+ * Describes a socket error briefly. An AggregateError has no message of its own, so its parts are listed. For OpenSSL
+ * errors, `reason` is used because it leaves out error numbers and source file names.
+ */
+function describe(cause: Error & { readonly reason?: unknown }): string {
   if (cause instanceof AggregateError) return cause.errors.map((each: Error) => each.message).join(', ');
   return typeof cause.reason === 'string' ? cause.reason : cause.message;
 }

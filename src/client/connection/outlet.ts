@@ -1,7 +1,7 @@
 /**
- * Writes commands to the socket, one write at a time. If the kernel does not take everything, the socket keeps that
- * buffer, and calls are encoded into a second one, which is written when the first is free. So a slow server gets
- * larger writes, not more.
+ * Writes encoded commands to a socket, with at most one write in progress. If the kernel does not accept all the data,
+ * the socket holds on to that buffer. New commands are then encoded into a second buffer, which is written once the
+ * first one is free. A slow server therefore receives larger writes instead of more writes.
  */
 import type { Socket } from 'node:net';
 import { TLSSocket } from 'node:tls';
@@ -15,7 +15,7 @@ export class Outlet {
   #spare: CommandEncoder | undefined;
   #held: CommandEncoder | undefined;
   readonly #socket: Socket;
-  /** A TLS socket completes every write later, even if the kernel has room. */
+  /** True for a TLS socket, which completes every write asynchronously even if the kernel has room. */
   readonly #holdsAll: boolean;
 
   constructor(socket: Socket) {
@@ -23,7 +23,7 @@ export class Outlet {
     this.#holdsAll = socket instanceof TLSSocket;
   }
 
-  /** False: it was dropped, since more than `maxUnsentBytes` wait. */
+  /** Encodes a command that the server must not reply to. Drops it and returns false if too many bytes are unsent. */
   encodeUnanswered(args: readonly Argument[], maxUnsentBytes: number): boolean {
     const { encoder } = this;
     if (encoder.length > maxUnsentBytes) return false;
@@ -32,11 +32,11 @@ export class Outlet {
     return true;
   }
 
-  /** False: nothing was written, or the last write is still held. */
+  /** Writes the encoded commands. Returns false if there are none, or if the previous write is still in progress. */
   flush(): boolean {
     const { encoder } = this;
     if (encoder.length === 0 || this.#held !== undefined) return false;
-    // A callback costs a tick, so it is asked for only when the write is held.
+    // A write callback costs an extra tick, so one is requested only when the write does not complete synchronously.
     this.#socket.write(encoder.view(), this.#holdsAll ? this.#written : undefined);
     if (this.#socket.writableLength === 0) {
       encoder.clear();
@@ -49,7 +49,7 @@ export class Outlet {
     return true;
   }
 
-  /** Called when a held write has ended. */
+  /** Called when an asynchronous write has completed, so that `flush` can write again. */
   onFree: () => void = () => {};
 
   readonly #written = (error?: Error | null): void => {

@@ -6,7 +6,7 @@ import type { PasswordSource } from './connection-options.js';
 import { eventually, FakeServer } from './fake-server.testkit.js';
 import { withConnection } from './staged-connection.testkit.js';
 
-test('a function gives the password of each connection, at once or later', async () => {
+test('calls a synchronous or asynchronous password function for each new connection', async () => {
   let tokens = 0;
   const sources: PasswordSource[] = [() => `token ${++tokens}`, async () => `token ${++tokens}`];
   for (const password of sources) {
@@ -27,7 +27,7 @@ test('a function gives the password of each connection, at once or later', async
   }
 });
 
-test('the error for a function without a password does not show what it returned', async () => {
+test('reports a password function that fails or returns no string, without showing its result', async () => {
   const failing = [
     { password: () => Promise.reject(new Error('no identity')), code: 'CONNECT_FAILED', retryable: true },
     { password: () => Buffer.from('hunter2'), code: 'AUTHENTICATION', retryable: false },
@@ -47,7 +47,7 @@ test('the error for a function without a password does not show what it returned
   }
 });
 
-test('after a refusal the function is soon called again; a fixed password is not retried soon', async () => {
+test('retries a rejected login soon with a password function, but not with a fixed password', async () => {
   for (const [password, retryable] of [
     [() => 'token', true],
     ['password', false],
@@ -66,7 +66,7 @@ test('after a refusal the function is soon called again; a fixed password is not
   }
 });
 
-test('a function that takes too long fails the attempt, and its password is not sent', async () => {
+test('fails the attempt if the password function takes too long, and never sends the late password', async () => {
   let give = (_: string): void => {};
   const password = () => new Promise<string>((resolve) => (give = resolve));
   await withConnection({ password }, async ({ connection, server, time, events }) => {
@@ -87,7 +87,7 @@ test('a function that takes too long fails the attempt, and its password is not 
   });
 });
 
-test('the URL of a cache may contain the user, and an option the password', async () => {
+test('accepts the user name in the URL and the password in the connection option', async () => {
   const server = await FakeServer.start();
   const url = `redis://app@127.0.0.1:${server.port}`;
   const cache = createCache({ url, connection: { password: async () => 'token' } });

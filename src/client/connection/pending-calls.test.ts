@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import fc from 'fast-check';
 import { PendingCalls } from './pending-calls.js';
 
-test('calls are answered in order when the ring wraps around and grows', () => {
+test('keeps calls in order when the ring buffer wraps around and grows', () => {
   const steps = fc.array(fc.integer({ min: -150, max: 150 }), { maxLength: 40 });
   fc.assert(
     fc.property(steps, (changes) => {

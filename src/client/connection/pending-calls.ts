@@ -1,8 +1,8 @@
 /**
- * Calls without an answer, oldest first, in a ring of reused objects. Answers come in the order of the calls.
+ * The queue of calls that are waiting for a reply, oldest first. It is a ring buffer of reused objects.
  *
- * A call whose deadline has passed keeps its slot until its answer has come. After `shift` the object is valid until
- * the next `push`.
+ * Replies arrive in the order of the calls, so a call that has timed out keeps its slot until its reply arrives. After
+ * `shift`, the removed object stays valid until the next `push`.
  */
 import { NOT_IN_WHEEL, type WheelItem } from '../../base/index.js';
 import type { BulkDecoder } from '../../resp/index.js';
@@ -10,6 +10,7 @@ import { skipBulk } from './string-decoders.js';
 
 export type Settle = (value: unknown) => void;
 
+/** Decodes and handles a reply that arrives after its call has timed out, for example to release a load lease. */
 export interface LateAnswer {
   readonly decode: BulkDecoder<unknown>;
   readonly take: (reply: unknown) => void;
@@ -18,12 +19,12 @@ export interface LateAnswer {
 export interface LinkCallOptions {
   readonly deadlineMs?: number | undefined;
   readonly decode?: BulkDecoder<unknown> | undefined;
-  /** Converts the whole answer. What it throws becomes the call's error. */
+  /** Converts the complete reply to the call's result. If it throws, the call fails with that error. */
   readonly take?: ((reply: unknown) => unknown) | undefined;
-  /** Converts an error to a result. Called later, so it may make new calls. */
+  /** Converts an error to a result. It is called asynchronously, so it may safely make new calls. */
   readonly failed?: ((error: unknown) => unknown) | undefined;
   readonly late?: LateAnswer | undefined;
-  /** The kind of a push that answers the command. */
+  /** The kind of push message that serves as the reply, for commands such as SUBSCRIBE. */
   readonly pushKind?: string | undefined;
 }
 
@@ -40,14 +41,16 @@ export class PendingCall implements WheelItem<PendingCall> {
   deadlineMs = 0;
   bytes = 0;
   callOptions: LinkCallOptions = skipped;
-  /** Outlives the options, so that a late answer is recognized. */
+  /**
+   * This is kept after `callOptions` has been cleared, so that a late push message is still recognized as the reply.
+   */
   pushKind: string | undefined;
-  /** Undefined once settled. */
+  /** `resolve` and `reject` are cleared once the call has been settled. */
   resolve: Settle | undefined;
   reject: Settle | undefined;
 
-  /** For the error after its deadline. */
-  get lacks(): string {
+  /** The word that completes "GET was not ..." in the error message for a timeout. */
+  get missingStep(): string {
     return 'answered';
   }
 
@@ -69,7 +72,7 @@ export class PendingCall implements WheelItem<PendingCall> {
 
 const ignore: Settle = () => {};
 
-/** `failed` runs later, so that it never sees a half-closed link. */
+/** Rejects a call, or passes the error to its `failed` option. That runs in a microtask, so the link is consistent. */
 export function failCall(
   { failed }: LinkCallOptions,
   resolve?: Settle,
@@ -83,7 +86,7 @@ export function failCall(
 const FIRST_SLOTS = 64;
 
 export class PendingCalls {
-  #slots: PendingCall[] = makeCalls(FIRST_SLOTS);
+  #slots: PendingCall[] = createCalls(FIRST_SLOTS);
   #first = 0;
   #size = 0;
 
@@ -111,11 +114,11 @@ export class PendingCalls {
 
   #grow(): void {
     const inOrder = this.#slots.map((_, place) => this.at(place));
-    this.#slots = [...inOrder, ...makeCalls(inOrder.length)];
+    this.#slots = [...inOrder, ...createCalls(inOrder.length)];
     this.#first = 0;
   }
 }
 
-function makeCalls(count: number): PendingCall[] {
+function createCalls(count: number): PendingCall[] {
   return Array.from({ length: count }, () => new PendingCall());
 }

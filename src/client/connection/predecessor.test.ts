@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import { Connection, type ConnectionEvent, utf8Text } from '../index.js';
 import { code, withReady } from './staged-connection.testkit.js';
 
-test('a connection takes over the socket of another, with its own setup and its own functions', async () => {
+test("takes over its predecessor's socket, and uses its own setup commands and callbacks", async () => {
   await withReady({}, async ({ server, connection, peer, time, events, happened }) => {
     const own: unknown[] = [];
     const successor = new Connection({
@@ -34,7 +34,7 @@ test('a connection takes over the socket of another, with its own setup and its 
   });
 });
 
-test('without setup the successor is ready at once, and it reconnects by itself', async () => {
+test('a successor without setup commands is ready immediately, and later reconnects by itself', async () => {
   await withReady({}, async ({ server, connection, peer, time }) => {
     const successor = new Connection({ port: server.port, time, predecessor: connection });
     await successor.ready();
@@ -49,7 +49,7 @@ test('without setup the successor is ready at once, and it reconnects by itself'
   });
 });
 
-test('a predecessor that has broken is not used', async () => {
+test('opens a new socket if the predecessor is no longer ready', async () => {
   await withReady({}, async ({ server, connection, time }) => {
     connection.close();
     const successor = new Connection({ port: server.port, time, predecessor: connection });

@@ -5,11 +5,11 @@ import { PrimaryEndpoint } from './primary-endpoint.js';
 import { type Stage, withConnection } from './staged-connection.testkit.js';
 
 const READONLY = "READONLY You can't write against a read only replica.";
-/** Draws the longest waits. */
+/** A generator that always picks the longest delay. */
 const random = { uint32: () => 2 ** 32 - 1, below: () => 0 };
 
 /** Answers the next handshake with this role and mode. */
-async function letIn({ server }: Stage, role = 'master', mode = 'standalone'): Promise<FakePeer> {
+async function acceptHandshake({ server }: Stage, role = 'master', mode = 'standalone'): Promise<FakePeer> {
   const peer = await server.peer();
   for (let i = 0; i < 3; i++) await peer.request();
   const greeting = GREETING.replace('$6\r\nmaster', `$${role.length}\r\n${role}`);
@@ -17,7 +17,7 @@ async function letIn({ server }: Stage, role = 'master', mode = 'standalone'): P
   return peer;
 }
 
-/** A write that is answered with an error. */
+/** Sends a write, and makes the server answer it with an error. */
 async function refused({ connection }: Stage, peer: FakePeer, reply = READONLY): Promise<void> {
   const call = assert.rejects(connection.call(['DEL', 'k']), { reply, retryable: true, mayHaveRun: false });
   await peer.request();
@@ -26,12 +26,12 @@ async function refused({ connection }: Stage, peer: FakePeer, reply = READONLY):
 }
 
 /** Waits for the loss of the connection, and lets the client reconnect. */
-async function isLeft({ connection, time }: Stage): Promise<void> {
+async function waitForRetry({ connection, time }: Stage): Promise<void> {
   await eventually(() => connection.state === 'waiting', 'the connection was left');
   time.advance(50);
 }
 
-test('an error that only replicas send ends the connection to a primary', async () => {
+test('reconnects after an error reply that only replicas send', async () => {
   const wrapped =
     "ERR Error running script (call to f_50142d1548e23223a2ffd158022e90f843339e5f): @user_script:1: @user_script: 1: -READONLY You can't write against a read only replica.";
   const inScript = `${READONLY} script: 50142d1548e23223a2ffd158022e90f843339e5f, on @user_script:1.`;
@@ -40,11 +40,11 @@ test('an error that only replicas send ends the connection to a primary', async 
     await withConnection({ endpoint: new PrimaryEndpoint(random) }, async (stage) => {
       const { connection, events } = stage;
       connection.connect();
-      const old = await letIn(stage);
+      const old = await acceptHandshake(stage);
       await connection.ready();
       await refused(stage, old, reply);
-      await isLeft(stage);
-      await letIn(stage);
+      await waitForRetry(stage);
+      await acceptHandshake(stage);
       await connection.ready();
       const [, broken] = events;
       assert.ok(broken.kind === 'broken' && broken.error.code === 'CONNECTION_LOST' && broken.wasReady);
@@ -53,18 +53,18 @@ test('an error that only replicas send ends the connection to a primary', async 
   }
 });
 
-test('an error that comes after the deadline of its call counts too', async () => {
+test('reconnects even if that error arrives after its call has timed out', async () => {
   await withConnection({ endpoint: new PrimaryEndpoint(random), maxSilenceMs: 5_000 }, async (stage) => {
     const { connection, time } = stage;
     connection.connect();
-    const peer = await letIn(stage);
+    const peer = await acceptHandshake(stage);
     await connection.ready();
     const call = assert.rejects(connection.call(['DEL', 'k']), { code: 'DEADLINE' });
     await peer.request();
     time.advance(500);
     await call;
     peer.write(`-${READONLY}\r\n`);
-    await isLeft(stage);
+    await waitForRetry(stage);
   });
 });
 
@@ -72,17 +72,17 @@ for (const [first, longestMs] of [
   ['master', 4_000],
   ['replica', 25_000],
 ] as const) {
-  test(`a replica is left after pauses that double, if a ${first} was found first`, async () => {
+  test(`stays on a replica twice as long each time, if the address first led to a ${first}`, async () => {
     await withConnection({ endpoint: new PrimaryEndpoint(random) }, async (stage) => {
       const { connection, time } = stage;
       connection.connect();
-      let peer = await letIn(stage, first);
+      let peer = await acceptHandshake(stage, first);
       await connection.ready();
       await refused(stage, peer);
       for (const doubledMs of [250, 500, 1_000, 2_000, 4_000, 8_000, 16_000, 32_000]) {
         const stayMs = Math.min(doubledMs, longestMs);
-        await isLeft(stage);
-        peer = await letIn(stage, 'replica');
+        await waitForRetry(stage);
+        peer = await acceptHandshake(stage, 'replica');
         await connection.ready();
         time.advance(stayMs - 51);
         await refused(stage, peer);
@@ -90,65 +90,65 @@ for (const [first, longestMs] of [
         time.advance(1);
         await refused(stage, peer);
       }
-      await isLeft(stage);
+      await waitForRetry(stage);
     });
   });
 }
 
-test('when a primary is found, the other connections to its address reconnect once', async () => {
+test('makes the other connections reconnect once, when one of them has found the new primary', async () => {
   const endpoint = new PrimaryEndpoint(random);
   await withConnection({ endpoint }, async (writer) => {
     await withConnection({ endpoint }, async (listener) => {
       const all = [writer, listener];
       for (const stage of all) stage.connection.connect();
-      const [old] = await Promise.all(all.map((stage) => letIn(stage)));
+      const [old] = await Promise.all(all.map((stage) => acceptHandshake(stage)));
       await Promise.all(all.map(({ connection }) => connection.ready()));
       await refused(writer, old);
-      await isLeft(writer);
-      const replica = await letIn(writer, 'replica');
+      await waitForRetry(writer);
+      const replica = await acceptHandshake(writer, 'replica');
       await writer.connection.ready();
       assert.equal(listener.connection.state, 'ready', 'there is no better server yet');
       writer.time.advance(250);
       await refused(writer, replica);
-      await isLeft(writer);
-      await letIn(writer);
+      await waitForRetry(writer);
+      await acceptHandshake(writer);
       await writer.connection.ready();
-      await isLeft(listener);
-      await letIn(listener);
+      await waitForRetry(listener);
+      await acceptHandshake(listener);
       await listener.connection.ready();
       assert.equal(writer.connection.state, 'ready');
     });
   });
 });
 
-test('a connection whose name was looked up before the primary was found is not used', async () => {
+test('discards a connection that was opened before the new primary was found', async () => {
   const endpoint = new PrimaryEndpoint(random);
   await withConnection({ endpoint }, async (writer) => {
     await withConnection({ endpoint }, async (listener) => {
       writer.connection.connect();
-      const old = await letIn(writer);
+      const old = await acceptHandshake(writer);
       await writer.connection.ready();
       listener.connection.connect();
       const early = await listener.server.peer();
       await refused(writer, old);
-      await isLeft(writer);
-      await letIn(writer);
+      await waitForRetry(writer);
+      await acceptHandshake(writer);
       await writer.connection.ready();
       await early.greet();
-      await isLeft(listener);
+      await waitForRetry(listener);
       assert.deepEqual(
         listener.events.map(({ kind }) => kind),
         ['broken'],
         'it was never ready there',
       );
-      await letIn(listener);
+      await acceptHandshake(listener);
       await listener.connection.ready();
       assert.equal(writer.connection.state, 'ready');
     });
   });
 });
 
-test('refused writes end no connection to a cluster, and none without an endpoint', async () => {
+test('does not reconnect after rejected writes in a cluster, or without an endpoint', async () => {
   for (const [mode, options] of [
     ['cluster', { endpoint: new PrimaryEndpoint(random) }],
     ['standalone', {}],
@@ -156,7 +156,7 @@ test('refused writes end no connection to a cluster, and none without an endpoin
     await withConnection(options, async (stage) => {
       const { connection } = stage;
       connection.connect();
-      const peer = await letIn(stage, 'replica', mode);
+      const peer = await acceptHandshake(stage, 'replica', mode);
       await connection.ready();
       await refused(stage, peer);
       await refused(stage, peer);

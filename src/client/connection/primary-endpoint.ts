@@ -1,25 +1,26 @@
 /**
- * Notices that the address of a primary leads to another server.
+ * Detects a failover behind a DNS name.
  *
- * When a managed service fails over, its name leads to the new primary, but the old one may go on as a replica and keep
- * its connections. Only refused writes show it:
+ * When a managed service fails over, its host name starts to resolve to the new primary. The old primary may keep
+ * running as a replica, with its connections still open. The client can tell only because writes are rejected:
  *
- *   a replica refuses a command     its connection is made again, which looks up the name again
- *   this leads to a primary         all other connections are made again, since those that only read would stay
- *   this leads to a replica again   it is used for reads; the next refusal counts only after a pause, which doubles
+ * 1. When a replica rejects a command, that connection reconnects, which resolves the name again.
+ * 2. If it reaches a primary, all other connections reconnect too. Those that only read would never notice otherwise.
+ * 3. If it reaches a replica again, it stays there and serves reads. Further rejections are ignored for a period that
+ *    doubles each time.
  *
- * Connections to a cluster do not use this: there replicas refuse writes by design.
+ * Cluster connections do not use this mechanism, because it is normal for the replicas of a cluster to reject writes.
  */
 import { Backoff, type RandomSource } from '../../base/index.js';
 import type { ServerGreeting } from './connection-event.js';
 import type { Endpoint } from './endpoint.js';
 
-/** How long refusals are ignored at first: a random time from half of this. */
+/** The first period during which rejections are ignored. The actual period is random, and at least half of this. */
 const FIRST_STAY_MS = 250;
 const MAX_STAY_MS = 4_000;
-/** The longest such time at an address that has never led to a primary: it may be meant for reads. */
+/** The longest period for an address that has never led to a primary. Such an address may be intended for reads. */
 const MAX_STAY_FOR_READS_MS = 25_000;
-/** After this time without a refusal the pauses are short again. */
+/** The period is reset to FIRST_STAY_MS once no rejection has caused a reconnection for this long. */
 const CALM_MS = 30_000;
 
 const replicaReplies: ReadonlySet<string> = new Set(['MASTERDOWN', 'READONLY']);
@@ -29,7 +30,7 @@ export class PrimaryEndpoint implements Endpoint {
   readonly #random: RandomSource;
   #hasLedToPrimary = false;
   readonly #connections = new Set<() => void>();
-  #isSought = false;
+  #isSeekingPrimary = false;
   #moves = 0;
   #leftMs = Number.NEGATIVE_INFINITY;
   #staysUntilMs = Number.NEGATIVE_INFINITY;
@@ -51,12 +52,12 @@ export class PrimaryEndpoint implements Endpoint {
     this.#connections.delete(renew);
   }
 
-  /** If the primary has moved since the connection was begun, it may lead to the old server. */
+  /** Rejects a connection that was opened before the primary last moved, because it may lead to the old server. */
   accepts({ role }: ServerGreeting, moves: number): boolean {
     if (moves !== this.#moves) return false;
     if (role === 'replica') return true;
-    if (this.#isSought) {
-      this.#isSought = false;
+    if (this.#isSeekingPrimary) {
+      this.#isSeekingPrimary = false;
       this.#moves++;
       for (const renew of [...this.#connections]) renew();
     }
@@ -70,7 +71,7 @@ export class PrimaryEndpoint implements Endpoint {
   isMoved(replyCode: string, nowMs: number): boolean {
     if (!replicaReplies.has(replyCode) || nowMs < this.#staysUntilMs) return false;
     if (nowMs - this.#leftMs >= CALM_MS) this.#stay.reset();
-    this.#isSought = true;
+    this.#isSeekingPrimary = true;
     this.#leftMs = nowMs;
     this.#staysUntilMs = nowMs + this.#stay.nextMs();
     return true;

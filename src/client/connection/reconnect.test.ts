@@ -4,7 +4,7 @@ import { Connection } from '../index.js';
 import { eventually, FakeServer, ManualTime } from './fake-server.testkit.js';
 import { code, withConnection, withReady } from './staged-connection.testkit.js';
 
-test('without a connection calls are rejected at once, with the reason', async () => {
+test('rejects calls immediately while it is not connected, and says why', async () => {
   await withConnection({}, async ({ connection, server, time, events }) => {
     const rejected = (message: RegExp): Promise<void> =>
       assert.rejects(connection.call(['GET', 'k']), {
@@ -37,7 +37,7 @@ test('without a connection calls are rejected at once, with the reason', async (
   });
 });
 
-test('pauses between attempts double, and are short again after a connection that lasted', async () => {
+test('doubles the backoff after each failure, and resets it after a stable connection', async () => {
   await withConnection(
     { firstRetryMs: 100, maxRetryMs: 500 },
     async ({ connection, server, time, events }) => {
@@ -83,7 +83,7 @@ test('hurry() starts the next attempt at once', async () => {
   });
 });
 
-test('ready() waits for further attempts until its deadline', async () => {
+test('ready() waits through failed attempts until its deadline', async () => {
   const server = await FakeServer.start();
   const { port } = server;
   await server.stop();
@@ -120,7 +120,7 @@ test('an attempt that hangs is abandoned', async () => {
   });
 });
 
-test('close rejects waiting calls, and ends an attempt', async () => {
+test('close() rejects the calls in flight, and aborts an attempt to connect', async () => {
   await withReady({}, async ({ connection, peer }) => {
     const call = connection.call(['GET', 'k']);
     await peer.request();
@@ -141,7 +141,7 @@ test('close rejects waiting calls, and ends an attempt', async () => {
   });
 });
 
-test('the process is kept alive by calls that wait and by ready(), not by a connection', async () => {
+test('calls in flight and ready() keep the process alive, but an idle connection does not', async () => {
   await withConnection({}, async ({ connection, server, time }) => {
     connection.connect();
     assert.equal(time.alive, 0);

@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import { inspect } from 'node:util';
 import { ClientOptionsError, parseRedisUrl, type ServerAddress } from '../index.js';
 
-test('URLs contain address, user, database and TLS', () => {
+test('parses the address, credentials, database and TLS setting of a URL', () => {
   const expected: Record<string, ServerAddress> = {
     'redis://cache.example': { host: 'cache.example' },
     'redis://10.0.0.1:6380/': { host: '10.0.0.1', port: 6380 },
@@ -21,7 +21,7 @@ test('URLs contain address, user, database and TLS', () => {
   for (const [url, address] of Object.entries(expected)) assert.deepEqual(parseRedisUrl(url), address, url);
 });
 
-test('URLs in the forms of other clients are understood', () => {
+test('accepts the URL forms of other Redis clients', () => {
   const expected: Record<string, ServerAddress> = {
     'cache.example': { host: 'cache.example' },
     'redis:6380': { host: 'redis', port: 6380 },
@@ -66,7 +66,7 @@ test('URLs in the forms of other clients are understood', () => {
   for (const [url, address] of Object.entries(expected)) assert.deepEqual(parseRedisUrl(url), address, url);
 });
 
-test('parts that would be ignored are errors, and messages never show what may be a password', () => {
+test('rejects invalid URLs without quoting anything that could be a password', () => {
   const wrong: readonly [url: string, problem: RegExp][] = [
     [
       'http://h',

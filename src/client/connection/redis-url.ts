@@ -1,15 +1,17 @@
 /**
- * Parses the address of a server in the forms that Redis clients use:
+ * Parses the address of a server, in the forms that other Redis clients accept:
  *
- *   redis://[[user][:password]@]host[:port][/database][?parameters]    valkey://, tcp://
- *   rediss://... with TLS                                              valkeys://, tls://
+ *   redis://[[user][:password]@]host[:port][/database][?parameters]    also valkey:// and tcp://
+ *   rediss://..., the same with TLS                                    also valkeys:// and tls://
  *   host[:port][/database]
- *   redis+unix://[[user][:password]@]/path[?db=database]               unix://, unix:/path, redis-socket://, or /path
+ *   redis+unix://[[user][:password]@]/path[?db=database]               also unix://, unix:/path, redis-socket://, /path
  *
- * Surrounding blanks and quotes, which files of environment variables add, are ignored. Parameters: url-parameters.ts.
+ * Whitespace and quotes around the URL are ignored, because .env files often leave them in. The query parameters are
+ * handled in url-parameters.ts.
  *
- * Anything that would have to be ignored is an error. Messages never repeat what may be a password: one with characters
- * that are not percent-encoded can end up in any part.
+ * A part of the URL that has no meaning here is an error, so that no setting is lost silently. Error messages never
+ * quote anything that could be a password. This takes care, because a password whose special characters are not
+ * percent-encoded can end up in any part of the URL.
  */
 import { isIP } from 'node:net';
 import { ClientOptionsError } from '../errors.js';
@@ -47,12 +49,21 @@ interface Parts {
   readonly hash: string;
 }
 
-/** Only what the URL contains. Throws a ClientOptionsError. */
+/**
+ * Parses a Redis URL into connection options. The result has only the settings that appear in the URL, without
+ * defaults.
+ *
+ * @param text A `redis://`, `rediss://` or `redis+unix://` URL, or just `host:port`.
+ * @throws {ClientOptionsError} If the URL is invalid. The message never contains the password.
+ * @example
+ * parseRedisUrl('rediss://:secret@cache.example.com:6380/2');
+ * // { tls: true, host: 'cache.example.com', port: 6380, password: 'secret', database: 2 }
+ */
 export function parseRedisUrl(text: string): ServerAddress {
   return readServerUrl(text, false);
 }
 
-/** `hasPassword`: it is given elsewhere, so the URL may contain a user alone. */
+/** Like `parseRedisUrl`. If `hasPassword` is true, a password is set elsewhere, so the URL may contain just a user. */
 export function readServerUrl(text: string, hasPassword: boolean): ServerAddress {
   const [transport, rest] = splitScheme(unquoted(String(text)));
   const problems: string[] = [];
@@ -91,7 +102,7 @@ export function unquoted(text: string): string {
 }
 
 function splitScheme(text: string): [transport: Transport, rest: string] {
-  if (text === '') throw wrong(`The URL is empty. ${FORM}`);
+  if (text === '') throw invalidUrl(`The URL is empty. ${FORM}`);
   const [, scheme, rest = ''] = /^([a-z][a-z0-9+.-]*):(?:\/\/(.*))?$/is.exec(text) ?? [];
   if (scheme === undefined) {
     const path = /^(?:[a-z]+\+)?unix:(\/.*)$/is.exec(text)?.[1];
@@ -103,43 +114,47 @@ function splitScheme(text: string): [transport: Transport, rest: string] {
     ? transports[scheme.toLowerCase()]
     : undefined;
   if (transport === undefined && /sentinel$/i.test(scheme))
-    throw wrong(
+    throw invalidUrl(
       `A Sentinel URL (${scheme}://) cannot be used here. Pass it to createCache, or use the address of the server itself.`,
     );
-  if (transport === undefined) throw wrong(`The URL scheme ${scheme}:// is not supported. ${FORM}`);
+  if (transport === undefined) throw invalidUrl(`The URL scheme ${scheme}:// is not supported. ${FORM}`);
   return [transport, rest];
 }
 
 function hostParts(rest: string): Parts {
   const authority = /^[^/?#]*/.exec(rest)?.[0] ?? '';
-  const behindUser = authority.lastIndexOf('@') + 1;
-  const hosts = authority.slice(behindUser);
+  const hostStart = authority.lastIndexOf('@') + 1;
+  const hosts = authority.slice(hostStart);
   if (/,\s*\w+=/.test(hosts))
-    throw wrong(`The URL looks like a .NET connection string, which is not supported. ${FORM} ${ENCODE}`);
+    throw invalidUrl(
+      `The URL looks like a .NET connection string, which is not supported. ${FORM} ${ENCODE}`,
+    );
   if (hosts.includes(','))
-    throw wrong('The URL lists several servers. Pass a separate URL for each, as in { nodes: [URL, URL] }.');
-  if (hosts === '' || /^:\d*$/.test(hosts)) throw wrong(`The URL has no host. ${FORM} ${ENCODE}`);
+    throw invalidUrl(
+      'The URL lists several servers. Pass a separate URL for each, as in { nodes: [URL, URL] }.',
+    );
+  if (hosts === '' || /^:\d*$/.test(hosts)) throw invalidUrl(`The URL has no host. ${FORM} ${ENCODE}`);
   if (isIP(hosts) === 6)
-    return hostParts(`${rest.slice(0, behindUser)}[${hosts}]${rest.slice(authority.length)}`);
+    return hostParts(`${rest.slice(0, hostStart)}[${hosts}]${rest.slice(authority.length)}`);
   try {
     const { username, password, hostname, port, pathname, search, hash } = new URL(`redis://${rest}`);
     const host = hostname.replace(/^\[(.*)\]$/, '$1');
     return { username, password, host, port, path: pathname, search, hash };
   } catch {
-    // This error contains the URL, and so maybe a password.
-    throw wrong(`The URL cannot be parsed. ${FORM} ${ENCODE}`);
+    // The original error is dropped, because it quotes the URL and may therefore contain the password.
+    throw invalidUrl(`The URL cannot be parsed. ${FORM} ${ENCODE}`);
   }
 }
 
 function unixParts(rest: string): Parts {
   const found = /^(?:([^:@/?#]*)(?::([^@/?#]*))?@)?(\/[^?#]+)(\?[^#]*)?(#.*)?$/s.exec(rest);
   if (found === null)
-    throw wrong(`The URL of a Unix socket must contain an absolute path. ${UNIX_FORM} ${ENCODE}`);
+    throw invalidUrl(`The URL of a Unix socket must contain an absolute path. ${UNIX_FORM} ${ENCODE}`);
   const [, username = '', password = '', path, search = '', hash = ''] = found;
   return { username, password, host: '', port: '', path, search, hash };
 }
 
-function wrong(problem: string): ClientOptionsError {
+function invalidUrl(problem: string): ClientOptionsError {
   return new ClientOptionsError([problem]);
 }
 

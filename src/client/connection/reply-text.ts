@@ -1,6 +1,6 @@
 import { type Reply, ReplyVerbatim } from '../../resp/index.js';
 
-/** The text of a reply such as that of INFO, which RESP3 gives a format. */
+/** Converts a reply to a string. It unwraps RESP3 verbatim strings, which commands such as INFO return. */
 export function replyText(reply: Reply<unknown>): string {
   return String(reply instanceof ReplyVerbatim ? reply.body : reply);
 }

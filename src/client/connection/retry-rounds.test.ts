@@ -6,7 +6,7 @@ import { FakeServer, ManualTime } from './fake-server.testkit.js';
 import { RetryRounds } from './retry-rounds.js';
 import { SentinelGroup } from './sentinel-group.js';
 
-/** The attempts that have started, each with the function that ends it. */
+/** Sets up rounds with a manual clock. `started` maps each started attempt to the function that ends it. */
 function stage() {
   const time = new ManualTime();
   const rounds = new RetryRounds(time);
@@ -16,7 +16,7 @@ function stage() {
   return { time, rounds, started, schedule, names: () => [...started.keys()] };
 }
 
-test('attempts that would extend a round start together after it, following a gap', () => {
+test('attempts that would extend the current round start together in the next one, after a gap', () => {
   const { time, started, schedule, names } = stage();
   schedule('first', 0);
   schedule('second', 500);
@@ -33,7 +33,7 @@ test('attempts that would extend a round start together after it, following a ga
   assert.deepEqual(names(), ['first', 'short', 'second', 'due in the gap']);
 });
 
-test('a lookup keeps its round open after the attempt has ended, but opens no round', () => {
+test('a DNS lookup keeps its round open after the attempt has ended, but never starts a round', () => {
   const { time, rounds, started, schedule, names } = stage();
   rounds.prolong();
   schedule('first', 0);

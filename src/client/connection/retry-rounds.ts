@@ -3,18 +3,21 @@
  *
  * Node.js keeps a process alive while a socket is connecting or a name is being resolved, even after `unref()`. If each
  * connection retried on its own schedule, the attempts of a few unreachable servers would always overlap. So attempts
- * that are likely to hang run in rounds, and between two rounds there is a gap in which nothing keeps the process alive:
+ * that are likely to hang run in rounds, and between two rounds there is a gap in which nothing keeps the process
+ * alive:
  *
  *   connection A   [-- attempt --]     [-- attempt --]
  *   connection B        due ........   [-- attempt --]
  *                                 '-gap-'
  *
- * An attempt joins the current round if its deadline does not extend the round. Otherwise it waits for the next one, which
- * is about as long as its own deadline at most.
+ * An attempt joins the current round if its deadline would not make the round longer. Otherwise it waits for the next
+ * round, which delays it by about the length of its own deadline at most.
  */
 import type { Timer, TimeSource } from '../time.js';
 
-/** Long enough for closed sockets, and for the calls of healthy connections, to release the event loop. */
+/**
+ * The gap must be long enough for closed sockets, and for the calls of healthy connections, to release the event loop.
+ */
 const GAP_MS = 50;
 
 interface Retry {
@@ -35,7 +38,7 @@ export class RetryRounds {
   readonly #time: TimeSource;
   readonly #waiting = new Set<Retry>();
   #running = 0;
-  /** When the last deadline of the current round passes. */
+  /** The time of the latest deadline in the current round. */
   #endMs = Number.NEGATIVE_INFINITY;
   #gap: Timer | undefined;
 
@@ -44,8 +47,9 @@ export class RetryRounds {
   }
 
   /**
-   * Calls `start` after `afterMs`, or with the next round after that. The attempt must call `end` when it has succeeded
-   * or failed. Cancelling the timer does not end an attempt that has started.
+   * Calls `start` after `afterMs`, or at the beginning of the next round if the attempt does not fit into the current
+   * one. The attempt must call `end` when it has succeeded or failed. Cancelling the returned timer has no effect on an
+   * attempt that has already started.
    */
   schedule(start: (end: () => void) => void, afterMs: number, deadlineMs: number): Timer {
     const retry: Retry = { start, deadlineMs };
@@ -63,7 +67,7 @@ export class RetryRounds {
     };
   }
 
-  /** Keeps the current round, if there is one, open until the returned function is called. */
+  /** If a round is in progress, keeps it open until the returned function is called. */
   prolong(): () => void {
     return this.#running > 0 ? this.#hold() : () => {};
   }

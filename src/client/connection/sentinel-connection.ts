@@ -1,6 +1,6 @@
 /**
- * A connection to one Sentinel, which knows the primary of a group and reports when it changes. Unlike other
- * connections it is not made again.
+ * A connection to one Sentinel. It asks which server is the primary of a group, and listens for failovers. Unlike other
+ * connections it does not reconnect, because `SentinelGroup` decides which Sentinel to try next.
  */
 import { type Reply, ReplyMap } from '../../resp/index.js';
 import { ClientError, ReplyFailure } from '../errors.js';
@@ -14,44 +14,44 @@ import { utf8Text } from './string-decoders.js';
 const ANSWER_MS = 1_000;
 const SWITCHED = '+switch-master';
 /**
- * The Sentinel that leads a failover publishes this as soon as the new primary accepts writes. It publishes SWITCHED only
- * after it has reconfigured all other replicas, which takes a second or more.
+ * The Sentinel that leads a failover publishes this as soon as the new primary accepts writes. It publishes SWITCHED
+ * only after it has reconfigured all other replicas, which takes a second or more.
  */
 const PROMOTED = '+promoted-slave';
 
 export type SentinelServer = ConnectionOptions & ServerPlace;
 
-export class Sentinel {
+export class SentinelConnection {
   readonly server: SentinelServer;
   readonly #group: string;
   readonly #address: string;
   readonly #connection: Connection;
-  readonly #changed: () => void;
+  readonly #onPrimary: () => void;
   readonly #question: readonly string[];
   #primary: ServerPlace | undefined;
   #problem: ClientError | undefined;
 
-  /** `changed` is called when the Sentinel has named the primary, in the order of its messages. */
-  constructor(server: SentinelServer, group: string, changed: () => void) {
+  /** `onPrimary` is called each time the Sentinel reports a primary, in the order in which its messages arrive. */
+  constructor(server: SentinelServer, group: string, onPrimary: () => void) {
     this.server = server;
     this.#group = group;
     this.#address = serverText(server.host, server.port);
-    this.#changed = changed;
+    this.#onPrimary = onPrimary;
     this.#question = ['SENTINEL', 'GET-MASTER-ADDR-BY-NAME', group];
     this.#connection = new Connection({
       ...server,
       deadlineMs: ANSWER_MS,
       question: this.#question,
-      onEvent: (event) => this.#happened(event),
+      onEvent: (event) => this.#onEvent(event),
       onPush: ([kind, channel, message]) => {
         if (kind !== 'message') return;
-        if (channel === PROMOTED) this.#promoted(String(message));
-        else this.#switched(String(message));
+        if (channel === PROMOTED) this.#onPromoted(String(message));
+        else this.#onSwitched(String(message));
       },
     });
   }
 
-  /** The primary that the Sentinel has named last. */
+  /** The primary that the Sentinel reported most recently. */
   get primary(): ServerPlace | undefined {
     return this.#primary;
   }
@@ -60,7 +60,7 @@ export class Sentinel {
     return this.#connection.state === 'ready';
   }
 
-  /** Asks for the primary. Rejects with a ClientError, and closes, if the Sentinel does not name one. */
+  /** Asks the Sentinel for the primary. If it reports none, closes the connection and rejects with a ClientError. */
   async ask(): Promise<void> {
     try {
       if (this.#connection.state === 'ready') await this.#askAgain();
@@ -75,7 +75,7 @@ export class Sentinel {
     throw this.#problem;
   }
 
-  /** The other Sentinels of the group. */
+  /** Asks for the addresses of the other Sentinels that monitor the group. */
   async others(): Promise<ServerPlace[]> {
     const reply = await this.#connection.call(['SENTINEL', 'SENTINELS', this.#group], { decode: utf8Text });
     const maps = Array.isArray(reply) ? reply.filter((one) => one instanceof ReplyMap) : [];
@@ -87,16 +87,16 @@ export class Sentinel {
   }
 
   #askAgain(): Promise<void> {
-    const take = (reply: Reply<string>): void => this.#answered(reply);
+    const take = (reply: Reply<string>): void => this.#onReply(reply);
     return this.#connection.call(this.#question, { decode: utf8Text, take });
   }
 
-  #happened(event: ConnectionEvent): void {
+  #onEvent(event: ConnectionEvent): void {
     if (event.kind === 'ready') {
-      this.#answered(event.server.answer);
-      // The user may be allowed to subscribe to only one of the channels.
+      this.#onReply(event.server.answer);
+      // Subscribe separately and ignore errors, because an ACL may allow only one of the two channels.
       for (const channel of [SWITCHED, PROMOTED]) this.#connection.subscribe(channel).catch(() => {});
-      // The primary may have changed before the subscription.
+      // Ask again, because the primary may have changed before the subscriptions took effect.
       this.#askAgain().catch(() => {});
     } else if (event.kind === 'broken') {
       const isRefused = event.error.code === 'AUTHENTICATION';
@@ -105,8 +105,8 @@ export class Sentinel {
     }
   }
 
-  #answered(reply: ServerGreeting['answer']): void {
-    if (Array.isArray(reply)) this.#named(reply);
+  #onReply(reply: ServerGreeting['answer']): void {
+    if (Array.isArray(reply)) this.#setPrimary(reply);
     else if (reply instanceof ReplyFailure)
       this.#problem = unusable(
         `The Sentinel at ${this.#address} refused to name the primary (${reply.reply}).`,
@@ -114,21 +114,21 @@ export class Sentinel {
     else this.#primary = undefined;
   }
 
-  /** "GROUP OLD-HOST OLD-PORT NEW-HOST NEW-PORT" */
-  #switched(message: string): void {
+  /** Handles a SWITCHED message, which has the form "GROUP OLD-HOST OLD-PORT NEW-HOST NEW-PORT". */
+  #onSwitched(message: string): void {
     const [group, , , ...place] = message.split(' ');
-    if (group === this.#group) this.#named(place);
+    if (group === this.#group) this.#setPrimary(place);
   }
 
-  /** "slave NAME NEW-HOST NEW-PORT @ GROUP OLD-HOST OLD-PORT" */
-  #promoted(message: string): void {
+  /** Handles a PROMOTED message, which has the form "slave NAME NEW-HOST NEW-PORT @ GROUP OLD-HOST OLD-PORT". */
+  #onPromoted(message: string): void {
     const [, , host, port, , group] = message.split(' ');
-    if (group === this.#group) this.#named([host, port]);
+    if (group === this.#group) this.#setPrimary([host, port]);
   }
 
-  #named([host, port]: readonly Reply<string>[]): void {
+  #setPrimary([host, port]: readonly Reply<string>[]): void {
     this.#primary = placeOf(host, port);
-    this.#changed();
+    this.#onPrimary();
   }
 
   async #unknownGroup(): Promise<ClientError> {

@@ -9,7 +9,7 @@ const REPLICA_GREETING = GREETING.replace('$6\r\nmaster', '$7\r\nreplica');
 
 interface Stage {
   readonly sentinels: readonly FakeServer[];
-  /** The servers of the group. */
+  /** The data servers of the group. */
   readonly servers: readonly FakeServer[];
   readonly time: ManualTime;
   /** Connects to the primary. */
@@ -25,7 +25,7 @@ async function withGroup(count: number, body: (stage: Stage) => Promise<void>): 
   );
   const connections: Connection[] = [];
   const connect = (): Connection => {
-    // The longest waits, of 50 ms at first.
+    // This generator always picks the longest backoff, which is 50 ms at first.
     const random = { uint32: () => 2 ** 32 - 1, below: () => 0 };
     const connection = new Connection({ endpoint, time, random, connectDeadlineMs: 60_000 });
     connections.push(connection);
@@ -45,22 +45,22 @@ function bulks(...texts: readonly (string | number)[]): string {
 }
 
 /** Answers the next handshake with this greeting. */
-async function letIn(server: FakeServer, greeting = GREETING): Promise<FakePeer> {
+async function acceptHandshake(server: FakeServer, greeting = GREETING): Promise<FakePeer> {
   const peer = await server.peer();
   for (let i = 0; i < 3; i++) await peer.request();
   peer.write(`${greeting}+OK\r\n+OK\r\n`);
   return peer;
 }
 
-/** Answers the question for the primary with a reply. */
+/** Expects a request for the primary's address, and sends this reply. */
 async function answers(peer: FakePeer, reply: string): Promise<void> {
   assert.deepEqual(await peer.request(), ['SENTINEL', 'GET-MASTER-ADDR-BY-NAME', 'shop']);
   peer.write(reply);
 }
 
-/** Answers the question of the next connection to a Sentinel. */
+/** Plays a Sentinel for the next connection: answers its handshake, its subscriptions and its requests with `reply`. */
 async function letAsk(sentinel: FakeServer, reply: string): Promise<FakePeer> {
-  const peer = await letIn(sentinel, SENTINEL_GREETING);
+  const peer = await acceptHandshake(sentinel, SENTINEL_GREETING);
   await answers(peer, reply);
   for (const channel of ['+switch-master', '+promoted-slave']) {
     assert.deepEqual(await peer.request(), ['SUBSCRIBE', channel]);
@@ -70,7 +70,7 @@ async function letAsk(sentinel: FakeServer, reply: string): Promise<FakePeer> {
   return peer;
 }
 
-/** The Sentinel names this server as the primary. `others`: ports of Sentinels that it knows. */
+/** Makes the Sentinel report this server as the primary, and the ports in `others` as its fellow Sentinels. */
 async function names(sentinel: FakeServer, { port }: FakeServer, others: number[] = []): Promise<FakePeer> {
   const peer = await letAsk(sentinel, bulks('127.0.0.1', port));
   assert.deepEqual(await peer.request(), ['SENTINEL', 'SENTINELS', 'shop']);
@@ -85,22 +85,17 @@ function says(peer: FakePeer, message: string, channel = '+switch-master'): void
   peer.write(bulks('message', channel, message).replace('*', '>'));
 }
 
-async function isLeft(
-  { state }: { readonly state: string },
-  of: Connection,
-  time: ManualTime,
-): Promise<void> {
-  await eventually(() => of.state === state, `the connection is ${state}`);
+/** Waits until the connection has failed, and then lets its backoff elapse. */
+async function waitForRetry(connection: Connection, time: ManualTime): Promise<void> {
+  await eventually(() => connection.state === 'waiting', 'the connection is waiting');
   time.advance(50);
 }
 
-const waiting = { state: 'waiting' };
-
-test('the client connects to the server that a Sentinel names, and errors name it', async () => {
+test('connects to the primary that a Sentinel reports, and shows its address and group in errors', async () => {
   await withGroup(1, async ({ sentinels, servers: [primary], connect }) => {
     const connection = connect();
     await names(sentinels[0], primary);
-    const peer = await letIn(primary);
+    const peer = await acceptHandshake(primary);
     await connection.ready();
     const call = assert.rejects(connection.call(['GET', 'k']), (error: Error) => {
       assert.match(error.message, new RegExp(`127\\.0\\.0\\.1:${primary.port} \\(shop\\)`));
@@ -112,14 +107,14 @@ test('the client connects to the server that a Sentinel names, and errors name i
   });
 });
 
-test('Sentinels that refuse or are silent are skipped, and the one that answers is asked first from then on', async () => {
+test('skips Sentinels that fail or are silent, and asks the one that answered first next time', async () => {
   await withGroup(3, async ({ sentinels: [gone, silent, third], servers: [primary], time, connect }) => {
     const connection = connect();
     (await gone.peer()).close();
     const late = await silent.peer();
     time.advance(250);
     const sentinel = await names(third, primary);
-    const peer = await letIn(primary);
+    const peer = await acceptHandshake(primary);
     await connection.ready();
     for (let i = 0; i < 3; i++) await late.request();
     late.write(`${SENTINEL_GREETING}+OK\r\n+OK\r\n`);
@@ -128,51 +123,53 @@ test('Sentinels that refuse or are silent are skipped, and the one that answers 
     assert.equal(connection.state, 'ready', 'a late answer changes nothing');
     sentinel.close();
     peer.close();
-    await isLeft(waiting, connection, time);
+    await waitForRetry(connection, time);
     await names(third, primary);
-    await letIn(primary);
+    await acceptHandshake(primary);
     await connection.ready();
   });
 });
 
-test('a connection to a replica is closed, and the Sentinel asked again', async () => {
+test('disconnects from a replica and asks the Sentinel again', async () => {
   await withGroup(1, async ({ sentinels, servers: [old, primary], time, connect }) => {
     const connection = connect();
     const sentinel = await names(sentinels[0], old);
-    const peer = await letIn(old, REPLICA_GREETING);
+    const peer = await acceptHandshake(old, REPLICA_GREETING);
     await peer.closed();
-    await isLeft(waiting, connection, time);
+    await waitForRetry(connection, time);
     await answers(sentinel, bulks('127.0.0.1', primary.port));
-    const next = await letIn(primary);
+    const next = await acceptHandshake(primary);
     await connection.ready();
     const call = assert.rejects(connection.call(['DEL', 'k']), { replyCode: 'READONLY' });
     await next.request();
     next.write('-READONLY no writes here\r\n');
     await call;
-    await isLeft(waiting, connection, time);
+    await waitForRetry(connection, time);
     await answers(sentinel, bulks('127.0.0.1', old.port));
-    await letIn(old);
+    await acceptHandshake(old);
     await connection.ready();
   });
 });
 
-test('when the primary changes, all connections are made again', async () => {
+test('reconnects all connections when the primary changes', async () => {
   await withGroup(1, async ({ sentinels, servers: [old, primary], time, connect }) => {
     const all = [connect(), connect()];
     const sentinel = await names(sentinels[0], old);
-    for (const _ of all) await letIn(old);
+    for (const _ of all) await acceptHandshake(old);
     await Promise.all(all.map((connection) => connection.ready()));
     says(sentinel, `other 127.0.0.1 ${old.port} 127.0.0.1 ${primary.port}`);
     says(sentinel, `shop 127.0.0.1 ${old.port} 127.0.0.1 ${primary.port}`);
-    for (const connection of all) await eventually(() => connection.state === 'waiting', 'it is left');
+    for (const connection of all)
+      await eventually(() => connection.state === 'waiting', 'the client has disconnected');
     time.advance(50);
     await answers(sentinel, bulks('127.0.0.1', primary.port));
-    for (const _ of all) await letIn(primary);
+    for (const _ of all) await acceptHandshake(primary);
     await Promise.all(all.map((connection) => connection.ready()));
-    // The message was lost.
+    // The periodic check finds a failover whose message was lost.
     time.advance(5_000);
     await answers(sentinel, bulks('127.0.0.1', old.port));
-    for (const connection of all) await eventually(() => connection.state === 'waiting', 'it is left');
+    for (const connection of all)
+      await eventually(() => connection.state === 'waiting', 'the client has disconnected');
   });
 });
 
@@ -180,14 +177,14 @@ test('connections move as soon as the leading Sentinel has promoted a replica, a
   await withGroup(1, async ({ sentinels, servers: [old, primary], time, connect }) => {
     const connection = connect();
     const sentinel = await names(sentinels[0], old);
-    await letIn(old);
+    await acceptHandshake(old);
     await connection.ready();
     const promoted = (group: string, port: number): string =>
       `slave 127.0.0.1:${port} 127.0.0.1 ${port} @ ${group} 127.0.0.1 ${old.port}`;
     says(sentinel, promoted('shop', primary.port), '+promoted-slave');
-    await isLeft(waiting, connection, time);
+    await waitForRetry(connection, time);
     await answers(sentinel, bulks('127.0.0.1', primary.port));
-    const peer = await letIn(primary);
+    const peer = await acceptHandshake(primary);
     await connection.ready();
 
     says(sentinel, promoted('other', 1), '+promoted-slave');
@@ -200,7 +197,7 @@ test('connections move as soon as the leading Sentinel has promoted a replica, a
   });
 });
 
-test('a new primary ends the wait for the next attempt', async () => {
+test('skips the backoff when a Sentinel reports a new primary', async () => {
   await withGroup(1, async ({ sentinels, servers: [old, primary], time, connect }) => {
     const connection = connect();
     const sentinel = await names(sentinels[0], old);
@@ -213,20 +210,20 @@ test('a new primary ends the wait for the next attempt', async () => {
     }
     says(sentinel, `shop 127.0.0.1 ${old.port} 127.0.0.1 ${primary.port}`);
     await answers(sentinel, bulks('127.0.0.1', primary.port));
-    await letIn(primary);
+    await acceptHandshake(primary);
     await connection.ready();
   });
 });
 
-test('another Sentinel is asked when no connection can be made for 3 s, also one that was not configured', async () => {
+test('asks another Sentinel, even a discovered one, after 3 s of failed attempts', async () => {
   await withGroup(2, async ({ sentinels: [first, second], servers: [old, primary], time, connect }) => {
     const learnt = await FakeServer.start();
     const connection = connect();
     const sentinel = await names(first, old, [second.port, learnt.port]);
     await second.stop();
     (await old.peer()).close();
-    await isLeft(waiting, connection, time);
-    // When this is answered, the client has read the answer that names the other Sentinels.
+    await waitForRetry(connection, time);
+    // Once this request arrives, the client must have read the list of the other Sentinels.
     await answers(sentinel, bulks('127.0.0.1', old.port));
     (await old.peer()).close();
     await eventually(() => connection.state === 'waiting', 'the attempt has failed');
@@ -234,18 +231,18 @@ test('another Sentinel is asked when no connection can be made for 3 s, also one
     time.advance(100);
     await sentinel.closed();
     await names(learnt, primary);
-    await letIn(primary);
+    await acceptHandshake(primary);
     await connection.ready();
     connection.close();
     await learnt.stop();
   });
 });
 
-test('the connection to the Sentinel is closed with the last one to the server', async () => {
+test('disconnects from the Sentinel when the last connection to the primary is closed', async () => {
   await withGroup(1, async ({ sentinels, servers: [primary], time, connect }) => {
     const all = [connect(), connect()];
     const sentinel = await names(sentinels[0], primary);
-    for (const _ of all) await letIn(primary);
+    for (const _ of all) await acceptHandshake(primary);
     await Promise.all(all.map((connection) => connection.ready()));
     for (const connection of all) connection.close();
     await sentinel.closed();
@@ -264,7 +261,7 @@ test('closing the last connection abandons the attempt to reach a silent Sentine
   });
 });
 
-test('errors name the Sentinel, the group and the remedy', async () => {
+test('error messages name the Sentinel and the group, and say what is wrong', async () => {
   const unknown = async (sentinel: FakeServer): Promise<void> => {
     const peer = await letAsk(sentinel, '_\r\n');
     assert.deepEqual(await peer.request(), ['INFO', 'sentinel']);
@@ -277,10 +274,10 @@ test('errors name the Sentinel, the group and the remedy', async () => {
     peer.write('-NOAUTH HELLO must be called with the client already authenticated\r\n');
   };
   const plain = async (server: FakeServer): Promise<void> => {
-    await answers(await letIn(server), "-ERR unknown command 'SENTINEL'\r\n");
+    await answers(await acceptHandshake(server), "-ERR unknown command 'SENTINEL'\r\n");
   };
   const forbidden = async (sentinel: FakeServer): Promise<void> => {
-    await answers(await letIn(sentinel, SENTINEL_GREETING), '-NOPERM no permissions\r\n');
+    await answers(await acceptHandshake(sentinel, SENTINEL_GREETING), '-NOPERM no permissions\r\n');
   };
   const cases: readonly [(sentinel: FakeServer) => Promise<void>, ClientErrorCode, string][] = [
     [unknown, 'UNSUPPORTED_SERVER', "ADDRESS does not know the group 'shop'. It monitors 'orders'"],

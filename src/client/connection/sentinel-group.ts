@@ -1,14 +1,16 @@
 /**
- * Asks Sentinels for the primary of a group, for all connections to it.
+ * Finds the primary of a group through Redis Sentinel, on behalf of all connections to that primary.
  *
- *   attempt to connect ──> ask a Sentinel ──> connect ──> a replica answers: the attempt has failed
+ *   attempt to connect ──> ask a Sentinel ──> connect to the server ──> if it is a replica, the attempt fails
  *                             │
- *                             └─ stays connected ── names another primary ──> all connections are made again
+ *                             └─ stay subscribed ──> it reports a new primary ──> all connections reconnect
  *
- * - Sentinels are asked one after another: the next one when the last one has failed, or has not answered for
- *   HEAD_START_MS. The first that answers stays connected, and is the first from then on.
- * - If no connection could be made for DOUBT_MS, the next one is asked: the first may be cut off from the others.
- * - The other Sentinels that it knows are added, up to MAX_SENTINELS.
+ * - The Sentinels are asked in order. The next one is asked as soon as the previous ones have failed, or after
+ *   HEAD_START_MS without an answer. The first Sentinel that answers stays connected, and moves to the front of the
+ *   list.
+ * - If no attempt to connect has succeeded for SWITCH_SENTINEL_MS, the next Sentinel is asked, because the current one
+ *   may be cut off from the others and report an outdated primary.
+ * - The other Sentinels that the connected one knows are added to the list, up to MAX_SENTINELS.
  */
 import { ClientError } from '../errors.js';
 import { hostTime, pause, type Timer, type TimeSource } from '../time.js';
@@ -16,12 +18,12 @@ import type { ServerGreeting } from './connection-event.js';
 import { type ConnectionOptions, connectionDefaults, serverText } from './connection-options.js';
 import type { Endpoint, ServerPlace } from './endpoint.js';
 import { retryRoundsOf } from './retry-rounds.js';
-import { Sentinel, type SentinelServer } from './sentinel-connection.js';
+import { SentinelConnection, type SentinelServer } from './sentinel-connection.js';
 
 const PORT = 26_379;
 const HEAD_START_MS = 250;
-const DOUBT_MS = 3_000;
-/** How often the connected Sentinel is asked, in case its message was lost. */
+const SWITCH_SENTINEL_MS = 3_000;
+/** The interval at which the connected Sentinel is polled, in case a failover message was lost. */
 const CHECK_MS = 5_000;
 const MAX_SENTINELS = 32;
 
@@ -30,42 +32,60 @@ const ignore = (): undefined => undefined;
 /** Returns the addresses of a group's Sentinels. It is not a method, because `SentinelGroup` is public. */
 export let sentinelAddresses: (group: SentinelGroup) => string[];
 
+/**
+ * An endpoint that asks Redis Sentinel for the primary of a group, and makes its connections follow a failover. A cache
+ * creates one by itself when you pass a Sentinel URL or the `sentinel` option.
+ *
+ * @example
+ * const endpoint = new SentinelGroup('mymaster', [{ host: '10.0.0.1' }, { host: '10.0.0.2' }]);
+ * const connection = new Connection({ endpoint });
+ */
 export class SentinelGroup implements Endpoint {
   static {
     sentinelAddresses = (group) => group.#servers.map(({ host, port }) => serverText(host, port));
   }
 
+  /** The name of the group, such as `'mymaster'`. */
   readonly name: string;
   readonly #time: TimeSource;
   #servers: readonly SentinelServer[];
-  /** The Sentinel that has answered, and stays connected. */
-  #sentinel: Sentinel | undefined;
+  /** The Sentinel that answered first, and to which the group stays connected. */
+  #sentinel: SentinelConnection | undefined;
   /** The Sentinels that have been asked and have not answered yet. */
-  readonly #awaited = new Set<Sentinel>();
+  readonly #awaited = new Set<SentinelConnection>();
   #answer: Promise<void> | undefined;
   #primary: ServerPlace | undefined;
   #moves = 0;
-  /** Start of the attempts to connect that have all failed so far. */
-  #soughtSinceMs: number | undefined;
+  /** The time at which the current series of failed attempts to connect began. */
+  #failingSinceMs: number | undefined;
   readonly #connections = new Set<() => void>();
   #check: Timer | undefined;
 
-  /** `servers`: how to connect to each Sentinel. Their default port is 26379. */
+  /**
+   * @param name The name under which the Sentinels monitor the primary.
+   * @param servers The connection options for each Sentinel. The default port is 26379.
+   */
   constructor(name: string, servers: readonly ConnectionOptions[]) {
     this.name = name;
     this.#servers = servers.map((server) => ({ host: connectionDefaults.host, port: PORT, ...server }));
     this.#time = servers[0]?.time ?? hostTime;
   }
 
+  /** The number of times that the primary has moved to another server. */
   get moves(): number {
     return this.#moves;
   }
 
+  /**
+   * Asks a Sentinel for the address of the primary.
+   *
+   * @throws {ClientError} Rejects if no Sentinel reports a primary.
+   */
   async locate(): Promise<ServerPlace> {
     const nowMs = this.#time.now();
-    this.#soughtSinceMs ??= nowMs;
-    if (nowMs - this.#soughtSinceMs >= DOUBT_MS) {
-      this.#soughtSinceMs = nowMs;
+    this.#failingSinceMs ??= nowMs;
+    if (nowMs - this.#failingSinceMs >= SWITCH_SENTINEL_MS) {
+      this.#failingSinceMs = nowMs;
       this.#servers = [...this.#servers.slice(1), ...this.#servers.slice(0, 1)];
       this.#leaveSentinel();
     }
@@ -73,27 +93,31 @@ export class SentinelGroup implements Endpoint {
     return this.#primary as ServerPlace;
   }
 
+  /** Registers a connection. `renew` is called to make it reconnect when the primary moves. */
   add(renew: () => void): void {
     this.#connections.add(renew);
     this.#check ??= this.#time.later(this.#checkAgain, CHECK_MS, false);
   }
 
+  /** Unregisters a connection. After the last one, the connections to the Sentinels are closed. */
   remove(renew: () => void): void {
     this.#connections.delete(renew);
     if (this.#connections.size > 0) return;
     this.#check?.cancel();
     this.#check = undefined;
     this.#leaveSentinel();
-    // Their attempts to connect would keep the process alive.
+    // Close the Sentinels that have not answered yet, because their attempts to connect would keep the process alive.
     for (const sentinel of this.#awaited) sentinel.close();
   }
 
+  /** Returns false if the server is a replica, or if the primary has moved since `moves` was read. */
   accepts({ role }: ServerGreeting, moves: number): boolean {
     if (role === 'replica' || moves !== this.#moves) return false;
-    this.#soughtSinceMs = undefined;
+    this.#failingSinceMs = undefined;
     return true;
   }
 
+  /** Returns true if an error reply with this code shows that the server is no longer the primary. */
   isMoved(replyCode: string): boolean {
     return replyCode === 'READONLY' || replyCode === 'MASTERDOWN';
   }
@@ -103,7 +127,7 @@ export class SentinelGroup implements Endpoint {
       this.#checkNow(ignore);
       return;
     }
-    // Attempts to reach a Sentinel may hang, like those to reach a server.
+    // An attempt to reach a Sentinel can hang like any other, so it must run in a retry round (see retry-rounds.ts).
     const { connectDeadlineMs = connectionDefaults.connectDeadlineMs } = this.#servers[0] ?? {};
     this.#check = retryRoundsOf(this.#time).schedule((end) => this.#checkNow(end), 0, connectDeadlineMs);
   };
@@ -139,11 +163,11 @@ export class SentinelGroup implements Endpoint {
     sentinel.others().then((others) => this.#add(others), ignore);
   }
 
-  async #firstToAnswer(): Promise<Sentinel> {
-    const asked: Promise<Sentinel>[] = [];
-    let first: Sentinel | undefined;
+  async #firstToAnswer(): Promise<SentinelConnection> {
+    const asked: Promise<SentinelConnection>[] = [];
+    let first: SentinelConnection | undefined;
     for (const server of this.#servers) {
-      asked.push(this.#asked(server));
+      asked.push(this.#connectAndAsk(server));
       const headStart = pause(this.#time, HEAD_START_MS, false).then(ignore);
       first = await Promise.race([Promise.any(asked).catch(ignore), headStart]);
       if (first !== undefined || this.#connections.size === 0) break;
@@ -151,17 +175,17 @@ export class SentinelGroup implements Endpoint {
     try {
       first ??= await Promise.any(asked);
     } catch (error) {
-      throw this.#unnamed((error as AggregateError).errors);
+      throw this.#noPrimaryError((error as AggregateError).errors);
     }
-    const closeOther = (sentinel: Sentinel): void => {
+    const closeOther = (sentinel: SentinelConnection): void => {
       if (sentinel !== first) sentinel.close();
     };
     for (const each of asked) each.then(closeOther, ignore);
     return first;
   }
 
-  async #asked(server: SentinelServer): Promise<Sentinel> {
-    const sentinel: Sentinel = new Sentinel(server, this.name, () => {
+  async #connectAndAsk(server: SentinelServer): Promise<SentinelConnection> {
+    const sentinel: SentinelConnection = new SentinelConnection(server, this.name, () => {
       if (sentinel === this.#sentinel) this.#follow(sentinel);
     });
     this.#awaited.add(sentinel);
@@ -169,7 +193,7 @@ export class SentinelGroup implements Endpoint {
     return sentinel;
   }
 
-  #follow({ primary }: Sentinel): void {
+  #follow({ primary }: SentinelConnection): void {
     const before = this.#primary;
     this.#primary = primary;
     if (before === undefined || (before.host === primary?.host && before.port === primary.port)) return;
@@ -187,7 +211,7 @@ export class SentinelGroup implements Endpoint {
     );
   }
 
-  #unnamed(errors: readonly ClientError[]): ClientError {
+  #noPrimaryError(errors: readonly ClientError[]): ClientError {
     const message = `No Sentinel reported the primary of '${this.name}'. ${errors.map((error) => error.message).join(' ')}`;
     const isFinal = errors.every(({ retryable }) => !retryable);
     return new ClientError(isFinal ? errors[0].code : 'CONNECT_FAILED', message, { cause: errors[0] });

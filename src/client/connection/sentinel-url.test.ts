@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import { ClientOptionsError } from '../index.js';
 import { readSentinelUrl, type SentinelUrl } from './sentinel-url.js';
 
-test('a URL contains Sentinels, their group, and how to connect to its servers', () => {
+test('parses the Sentinels, the group name and the server settings of a Sentinel URL', () => {
   const [a, b] = [{ host: 'a' }, { host: 'b', port: 26_380 }];
   const expected: Record<string, SentinelUrl | undefined> = {
     'redis+sentinel://a/shop': { group: 'shop', server: {}, sentinels: [a] },
@@ -25,7 +25,7 @@ test('a URL contains Sentinels, their group, and how to connect to its servers',
     assert.deepEqual(readSentinelUrl(url, false), found, url);
 });
 
-test('errors name what is missing or wrong, and never show what may be a password', () => {
+test('rejects invalid Sentinel URLs without quoting anything that could be a password', () => {
   const wrong: readonly [url: string, problem: RegExp][] = [
     ['redis+sentinel://a', /must list the Sentinels and name their group\. Use the form redis\+sentinel:/],
     ['redis+sentinel://a,b/0', /name their group/],

@@ -1,10 +1,11 @@
 /**
- * Parses the address of a group that Sentinels watch:
+ * Parses the URL of a group of servers that Redis Sentinel monitors:
  *
  *   redis+sentinel://[[user][:password]@]host[:port][,host[:port]...]/group[/database][?parameters]
  *
- * rediss+sentinel:// is for TLS. User and password are those of the servers. Sentinels have the parameters
- * `sentinel_username` and `sentinel_password`; all others are as in redis-url.ts.
+ * The scheme rediss+sentinel:// enables TLS. The user and the password are for the data servers. The credentials for
+ * the Sentinels go in the parameters `sentinel_username` and `sentinel_password`. All other parameters are the same as
+ * in an ordinary URL (see url-parameters.ts).
  */
 import { ClientOptionsError } from '../errors.js';
 import type { ServerAddress } from './connection-options.js';
@@ -12,7 +13,7 @@ import { readServerUrl, unquoted } from './redis-url.js';
 
 export interface SentinelUrl {
   readonly group: string;
-  /** How to connect to the servers of the group, without host and port. */
+  /** The settings for the group's data servers. They have no host or port, because the Sentinels supply those. */
   readonly server: ServerAddress;
   readonly sentinels: readonly ServerAddress[];
 }
@@ -20,7 +21,11 @@ export interface SentinelUrl {
 const FORM = 'redis+sentinel://user:password@host1:26379,host2:26379/mymaster/0';
 const scheme = /^(?:(redis|valkey)(s?)[+-])?sentinel:\/\//i;
 
-/** Undefined: the URL is of a server. Throws a ClientOptionsError. */
+/**
+ * Parses a Sentinel URL. Returns `undefined` if the URL does not have a Sentinel scheme.
+ *
+ * @throws {ClientOptionsError} If it is a Sentinel URL but is invalid.
+ */
 export function readSentinelUrl(text: string, hasPassword: boolean): SentinelUrl | undefined {
   const url = unquoted(text);
   const [begin, , secure = ''] = scheme.exec(url) ?? [];

@@ -4,7 +4,7 @@ import { type CacheConnection, Connection, createCache } from '../index.js';
 import { eventually, FakeServer } from './fake-server.testkit.js';
 import { serverAt } from './server-address.js';
 
-/** The first word of what a Sentinel is sent, and the user and password in it. */
+/** Returns the first command that the client sends to a Sentinel, including any credentials. */
 async function greetingTo(url: string, connection: CacheConnection): Promise<string[]> {
   const sentinel = await FakeServer.start();
   const problems: string[] = [];
@@ -20,7 +20,7 @@ async function greetingTo(url: string, connection: CacheConnection): Promise<str
   }
 }
 
-test('Sentinels get their own user and password, and never those of the servers', async () => {
+test('sends Sentinels their own credentials, and never those of the data servers', async () => {
   const url = 'redis+sentinel://app:secret@SENTINEL/shop';
   const given: readonly [string, CacheConnection, string[]][] = [
     [url, { clientName: 'web' }, ['HELLO', '3']],
@@ -36,7 +36,7 @@ test('Sentinels get their own user and password, and never those of the servers'
     assert.deepEqual(await greetingTo(at, connection), greeting);
 });
 
-test('Sentinels are connected to with the same TLS, unless they have their own', async () => {
+test("uses the data servers' TLS setting for Sentinels, unless they have their own", async () => {
   for (const [sentinel, isSecure] of [
     [undefined, true],
     [{ tls: false }, false],
@@ -58,7 +58,7 @@ test('Sentinels are connected to with the same TLS, unless they have their own',
   }
 });
 
-test('wrong options for Sentinels are problems', () => {
+test('reports invalid Sentinel options', () => {
   const url = 'redis+sentinel://a/shop';
   const wrong: readonly [string, object, RegExp][] = [
     ['redis://a', { password: 'p' }, /^connection\.sentinel is set, but the URL is not a Sentinel URL\. Use/],
@@ -79,7 +79,7 @@ test('wrong options for Sentinels are problems', () => {
   }
 });
 
-test('several groups of Sentinels share the keys by their names', async () => {
+test('accepts several Sentinel groups as nodes, but not the same group twice', async () => {
   const sentinel = await FakeServer.start();
   const nodes = ['shop-1', 'shop-2'].map((group) => `redis+sentinel://127.0.0.1:${sentinel.port}/${group}`);
   await createCache({ nodes }).close();

@@ -1,8 +1,8 @@
-/** From what the application writes, a URL and the option `connection`, to the options of a connection. */
+/** Combines a URL and the `connection` option of `createCache` into the options for a `Connection`. */
 import { checkObject } from '../options.js';
 import { createRandom } from '../random.js';
 import { problemsOf } from '../storage/storage.js';
-import { type CacheConnection, ofSentinels } from './cache-connection.js';
+import { type CacheConnection, sentinelOptionNames } from './cache-connection.js';
 import type { ConnectionOptions, TlsOptions } from './connection-options.js';
 import { resolveConnectionOptions } from './connection-options.js';
 import { PrimaryEndpoint } from './primary-endpoint.js';
@@ -10,13 +10,16 @@ import { readServerUrl } from './redis-url.js';
 import { SentinelGroup } from './sentinel-group.js';
 import { readSentinelUrl, type SentinelUrl } from './sentinel-url.js';
 
+/**
+ * Returns the connection options for a server or a Sentinel group. Adds a description of each mistake to `problems`.
+ */
 export function serverAt(
   url: string,
   problems: string[],
   connection: CacheConnection = {},
 ): ConnectionOptions {
   const { sentinel, ...ofServer } = connection;
-  if (sentinel !== undefined && !checkObject('connection.sentinel', sentinel, ofSentinels, problems))
+  if (sentinel !== undefined && !checkObject('connection.sentinel', sentinel, sentinelOptionNames, problems))
     return {};
   try {
     const hasPassword = connection.password !== undefined;
@@ -47,7 +50,7 @@ function sentinelsOf(
   return new SentinelGroup(group, servers);
 }
 
-/** The URL decides whether there is TLS, the options how. */
+/** If the URL enables TLS, the `tls` option can configure it but cannot turn it off. */
 function tlsOf(
   inUrl: ConnectionOptions['tls'],
   given: ConnectionOptions['tls'],

@@ -1,4 +1,4 @@
-/** A connection to a fake server, with time that a test moves. */
+/** Sets up a connection to a fake server, with a clock that the test controls. */
 import assert from 'node:assert/strict';
 import { ClientError, Connection, type ConnectionEvent, type ConnectionOptions } from '../index.js';
 import { type FakePeer, FakeServer, ManualTime } from './fake-server.testkit.js';
@@ -12,7 +12,7 @@ export interface Stage {
   readonly happened: unknown[];
 }
 
-/** A connection to a fake server, closed and stopped at the end. */
+/** Calls `body` with a new connection to a fake server. Afterwards, closes the connection and stops the server. */
 export async function withConnection(
   options: ConnectionOptions,
   body: (stage: Stage) => Promise<void>,
@@ -37,7 +37,7 @@ export async function withConnection(
   }
 }
 
-/** Calls `body` when the handshake is done. */
+/** Like `withConnection`, but completes the handshake before it calls `body`. */
 export async function withReady(
   options: ConnectionOptions,
   body: (stage: Stage & { peer: FakePeer }) => Promise<void>,
@@ -51,7 +51,7 @@ export async function withReady(
   });
 }
 
-/** Checks the code of a ClientError. */
+/** Returns a validator for `assert.rejects` that expects a ClientError with this code. */
 export const code = (expected: string) => (error: unknown) => {
   assert.ok(error instanceof ClientError, String(error));
   assert.equal(error.code, expected, error.message);

@@ -7,7 +7,7 @@ const TEXT = { decode: utf8Text };
 const confirmed = (channel: string) => `>3\r\n$9\r\nsubscribe\r\n$${channel.length}\r\n${channel}\r\n:1\r\n`;
 const message = '>3\r\n$7\r\nmessage\r\n$1\r\na\r\n$2\r\nhi\r\n';
 
-test('a subscription is answered by its push, in order with calls and other pushes', async () => {
+test('treats the push message that confirms a subscription as its reply, in order with other calls', async () => {
   await withReady({}, async ({ connection, peer, happened }) => {
     const calls = [
       connection.call(['GET', 'k'], TEXT),
@@ -26,7 +26,7 @@ test('a subscription is answered by its push, in order with calls and other push
   });
 });
 
-test('a refused subscription fails alone, and a late one keeps its place', async () => {
+test('a rejected or timed-out subscription does not affect other calls', async () => {
   await withReady({}, async ({ connection, peer, time }) => {
     const refused = assert.rejects(connection.subscribe('a'), code('REPLY'));
     await peer.request();

@@ -26,7 +26,7 @@ async function withTls(
   }
 }
 
-test('calls, large answers and large commands go through TLS', async () => {
+test('sends and receives small and large messages over TLS', async () => {
   await withTls({ ca: certificate, servername: NAME }, async (connection, server) => {
     const ready = connection.ready();
     const peer = await server.peer();
@@ -53,7 +53,7 @@ test('calls, large answers and large commands go through TLS', async () => {
   });
 });
 
-test('a certificate of another authority, or for another name, is refused', async () => {
+test('rejects a certificate from an unknown authority or for another host name', async () => {
   for (const tls of [{ servername: NAME }, { ca: otherCertificate, servername: NAME }, { ca: certificate }]) {
     await withTls(tls, async (connection, _server, events) => {
       await assert.rejects(connection.ready(), code('TLS_REFUSED'));
@@ -67,7 +67,7 @@ test('a certificate of another authority, or for another name, is refused', asyn
   }
 });
 
-test('a server that wants a client certificate refuses a client without one', async () => {
+test('fails with TLS_REFUSED if the server requires a client certificate and there is none', async () => {
   const wanting = FakeServer.start({
     cert: certificate,
     key: privateKey,
@@ -87,7 +87,7 @@ test('a server that wants a client certificate refuses a client without one', as
   );
 });
 
-test('the check of the certificate can be switched off', async () => {
+test('rejectUnauthorized: false turns off certificate verification', async () => {
   await withTls({ rejectUnauthorized: false }, async (connection, server) => {
     const ready = connection.ready();
     await (await server.peer()).greet();
@@ -95,7 +95,7 @@ test('the check of the certificate can be switched off', async () => {
   });
 });
 
-test('without the check, the client reconnects soon after a loss', async () => {
+test('reconnects soon after losing a connection whose certificate was not verified', async () => {
   await withTls({ rejectUnauthorized: false }, async (connection, server, events) => {
     const ready = connection.ready();
     await (await server.peer()).greet();
@@ -110,7 +110,7 @@ test('without the check, the client reconnects soon after a loss', async () => {
   });
 });
 
-test('the error of a late connection says so if the server does not answer in TLS', async () => {
+test('the timeout error mentions TLS only if the server did not answer the TLS handshake', async () => {
   const cases = [
     [
       undefined,
@@ -137,7 +137,7 @@ test('the error of a late connection says so if the server does not answer in TL
   }
 });
 
-test('a connection fails if only one side speaks TLS', async () => {
+test('fails to connect if only one side uses TLS', async () => {
   await withTls(
     { servername: NAME },
     async (connection, server) => {

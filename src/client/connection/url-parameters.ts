@@ -1,11 +1,12 @@
 /**
- * URL parameters of other clients:
+ * Reads the query parameters that other Redis clients put in their URLs. There are three kinds:
  *
- *   db, username, password                  as in the URL itself
- *   ssl_cert_reqs=none, skip_verify=true    as `tls.rejectUnauthorized`
- *   socket_timeout, pool_size               ignored: they tune other clients
+ * - Parameters such as `db`, `username` and `password` mean the same as the corresponding part of the URL.
+ * - Parameters such as `ssl_cert_reqs=none` and `skip_verify=true` are converted to TLS options.
+ * - Parameters such as `socket_timeout` and `pool_size` only tune other clients, and are ignored.
  *
- * Any other parameter is an error, which names it. The caller has checked that none is part of a password.
+ * Any other parameter is an error. The message can safely quote it, because the caller has already checked that the
+ * query string is not part of a password.
  */
 import type { ServerAddress, TlsOptions } from './connection-options.js';
 
@@ -43,7 +44,8 @@ const tls: Read = (value, address, problems) => {
     );
 };
 
-function checks(values: RegExp, how: TlsOptions): Read {
+/** Returns a reader that applies the TLS options `how` if TLS is enabled and the parameter matches `values`. */
+function tlsOptionsIf(values: RegExp, how: TlsOptions): Read {
   return (value, address) => {
     if (address.tls === undefined || address.tls === false || !values.test(value)) return;
     address.tls = { ...(address.tls === true ? {} : address.tls), ...how };
@@ -64,14 +66,14 @@ const parameters = new Map<string, Read>([
   ['protocol', protocol],
   ['ssl', tls],
   ['tls', tls],
-  ['ssl_cert_reqs', checks(/^(cert_)?none$/i, unchecked)],
-  ['skip_verify', checks(/^(true|1)$/i, unchecked)],
-  ['verifyPeer', checks(/^none$/i, unchecked)],
-  ['ssl_check_hostname', checks(/^(false|0|no)$/i, anyName)],
+  ['ssl_cert_reqs', tlsOptionsIf(/^(cert_)?none$/i, unchecked)],
+  ['skip_verify', tlsOptionsIf(/^(true|1)$/i, unchecked)],
+  ['verifyPeer', tlsOptionsIf(/^none$/i, unchecked)],
+  ['ssl_check_hostname', tlsOptionsIf(/^(false|0|no)$/i, anyName)],
 ]);
 
-/** Timeouts, pools and retries of other clients. */
-const ofOthers: ReadonlySet<string> = new Set(
+/** These parameters configure the timeouts, pools and retries of other clients, and are ignored. */
+const ignoredParameters: ReadonlySet<string> = new Set(
   `allowUsernameInURI commandTimeout connectTimeout connection_limit conn_max_idle_time conn_max_lifetime decode_responses dial_timeout
   enableOfflineQueue enableReadyCheck encoding family health_check_interval idle_timeout keepAlive lazyConnect max_active_conns
   max_connections max_idle_conns max_retries max_retry_backoff maxRetriesPerRequest min_idle_conns min_retry_backoff noDelay persistent
@@ -79,7 +81,7 @@ const ofOthers: ReadonlySet<string> = new Set(
   socket_timeout timeout write_timeout`.split(/\s+/),
 );
 
-const instead: Readonly<Record<string, string>> = {
+const alternatives: Readonly<Record<string, string>> = {
   keyPrefix: 'Use the option `prefix` instead.',
   clientName: 'Use the option `connection.clientName` instead.',
   client_name: 'Use the option `connection.clientName` instead.',
@@ -95,18 +97,18 @@ export function readParameters(
   problems: string[],
 ): void {
   const given = [...new URLSearchParams(search)];
-  // Others depend on whether there is TLS.
+  // Read `ssl` and `tls` first, because other parameters depend on whether TLS is enabled.
   const isFirst = ([name]: [string, string]): boolean => name === 'ssl' || name === 'tls';
   for (const [name, value] of [...given.filter(isFirst), ...given.filter((one) => !isFirst(one))]) {
     const read = parameters.get(name);
     if (read !== undefined) read(value, address, problems);
-    else if (!ofOthers.has(name)) {
-      const remedy = Object.hasOwn(instead, name)
-        ? instead[name]
+    else if (!ignoredParameters.has(name)) {
+      const remedy = Object.hasOwn(alternatives, name)
+        ? alternatives[name]
         : 'Remove it, or use the corresponding option instead.';
       problems.push(`The URL parameter '${name}' is not supported. ${remedy}`);
     }
   }
-  if (hash === '#insecure') checks(/^$/, unchecked)('', address, problems);
+  if (hash === '#insecure') tlsOptionsIf(/^$/, unchecked)('', address, problems);
   else if (hash !== '') problems.push(`The URL fragment '${hash}' is not supported. Remove it.`);
 }

@@ -1,18 +1,51 @@
-/** How values are encoded. Every value is decoded again before it is returned, so a miss returns the same as a hit. */
+/** The `Serializer` interface, the default JSON serializer, and helpers for encoded data. */
 
+/**
+ * Converts values to the strings or bytes that the server stores, and back. A freshly loaded value is also encoded and
+ * decoded before it is returned, so a miss returns exactly what a later hit will return.
+ *
+ * @example
+ * import { deserialize, serialize } from 'node:v8';
+ *
+ * const v8Serializer: Serializer = {
+ *   name: 'v8',
+ *   reads: 'bytes',
+ *   encode: (value) => serialize(value),
+ *   decode: (data) => deserialize(data as Uint8Array),
+ * };
+ * const cache = createCache({ url: 'redis://localhost', prefix: 'v8:', serializer: v8Serializer });
+ */
 export interface Serializer {
-  /** A short name for messages, such as 'json'. */
+  /** A short name that appears in error messages, such as `'json'`. */
   readonly name: string;
-  /** Whether `decode` gets text (UTF-8) or bytes. */
+  /** Whether `decode` receives a string, decoded from UTF-8 (`'text'`), or a `Uint8Array` (`'bytes'`). */
   readonly reads: 'text' | 'bytes';
-  /** Throws if the value cannot be encoded. */
+  /**
+   * Converts a value to its stored form.
+   *
+   * @param value The value to store.
+   * @throws If the value cannot be encoded. The cache call then rejects with the code `VALUE`.
+   */
   encode(value: unknown): string | Uint8Array;
-  /** Throws if `data` was not written by `encode`. */
+  /**
+   * Converts stored data back to a value.
+   *
+   * @param data The stored data, in the form that `reads` selects.
+   * @throws If `data` was not written by `encode`. The cache then treats the key as missing. If another program stored
+   * the data with a plain SET, the cache returns it as a string instead.
+   */
   decode(data: string | Uint8Array): unknown;
 }
 
 const QUOTE = 34;
 
+/**
+ * The default serializer, which stores values as JSON. It has the limitations of `JSON.stringify`: a `Date` becomes a
+ * string, a `Map` becomes `{}`, and a bigint cannot be stored. Use `structuredSerializer` for such values.
+ *
+ * @example
+ * jsonSerializer.encode({ id: 7 }); // '{"id":7}'
+ */
 export const jsonSerializer: Serializer = Object.freeze({
   name: 'json',
   reads: 'text',
@@ -23,20 +56,21 @@ export const jsonSerializer: Serializer = Object.freeze({
   },
   decode(data: string | Uint8Array): unknown {
     const text = data as string;
-    return isPlainText(text) ? text.slice(1, -1) : JSON.parse(text);
+    return isUnescapedString(text) ? text.slice(1, -1) : JSON.parse(text);
   },
 });
 
-/** A JSON string without escapes. Slicing it takes a third of the time of JSON.parse. */
-function isPlainText(json: string): boolean {
+/** Returns true for a JSON string without escapes. Slicing off its quotes takes a third of the time of JSON.parse. */
+function isUnescapedString(json: string): boolean {
   return json.charCodeAt(0) === QUOTE && json.indexOf('"', 1) === json.length - 1 && !json.includes('\\');
 }
 
-/** Passes values through, as they are stored. */
+/** Returns a serializer that neither encodes nor decodes, so that its user works with the stored data. */
 export function asStored({ name, reads }: Serializer): Serializer {
   return { name, reads, encode: (value) => value as string, decode: (data) => data };
 }
 
+/** Stands in for a stored value that the serializer could not decode. It holds the data as a string, and the error. */
 export class Unreadable {
   readonly text: string;
   readonly cause: unknown;
@@ -47,7 +81,10 @@ export class Unreadable {
   }
 }
 
-/** The serializer that a cache gives to its engine. For data that it cannot decode, the engine returns `Unreadable`. */
+/**
+ * Wraps the serializer that a cache passes to its engine. Drivers recognize this class, and return an `Unreadable` for
+ * data that it cannot decode.
+ */
 export class CacheSerializer implements Serializer {
   readonly name: string;
   readonly reads: Serializer['reads'];
@@ -68,18 +105,18 @@ export class CacheSerializer implements Serializer {
   }
 }
 
-/** Converts the result of `encode` to what `decode` expects after a hit. */
+/** Converts the result of `encode` to the form, string or bytes, in which `decode` would receive it on a hit. */
 export function asRead({ reads }: Serializer, data: string | Uint8Array): string | Uint8Array {
   if (reads === 'bytes') return typeof data === 'string' ? Buffer.from(data, 'utf8') : data;
   return typeof data === 'string' ? data : Buffer.from(data).toString('utf8');
 }
 
-/** A copy for one of several readers: decoded values may refer to the bytes, as those of `v8.deserialize` do. */
+/** Clones bytes for one reader. A decoded value may share memory with its input, as with `v8.deserialize`. */
 export function ownData(data: string | Uint8Array): string | Uint8Array {
   return typeof data === 'string' ? data : Uint8Array.prototype.slice.call(data);
 }
 
-/** Returns data that the serializer cannot decode as text: another program has stored it with a plain SET. */
+/** Decodes the data. If that fails, another program probably stored it with SET, so it is returned as a string. */
 export function decodeOrText(serializer: Serializer, data: string | Uint8Array): unknown {
   try {
     return serializer.decode(data);

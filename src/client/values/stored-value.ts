@@ -1,9 +1,13 @@
 /**
- * Encodes values for the node, and decodes them. Both are also done on a miss, so that it returns the same as a hit.
+ * Encodes values for the server, and decodes the values that it returns. A freshly loaded value goes through both
+ * steps, so that a miss returns the same as a hit.
  *
- * A stored value that the serializer cannot read counts as missing if a cache has stored it; otherwise another program
- * has stored it with SET, and its text is returned. Caches store a load time of at least 1 ms; SET removes it. Counters
- * have no load time either, and consist of decimal digits with any serializer.
+ * What happens to data that the serializer cannot decode depends on who stored it. A cache always stores a load time
+ * (`loadMs`) of at least 1 ms with a value, while a plain SET leaves it at 0:
+ *
+ * - If a cache stored the data, presumably with another serializer, the key is treated as missing.
+ * - If another program stored it with SET, the data is returned as a string.
+ * - Counters have no load time either. They consist of decimal digits, whichever serializer the cache uses.
  */
 import type { CacheContext } from '../cache-context.js';
 import type { ResolvedLoadOptions } from '../call-options.js';
@@ -20,16 +24,19 @@ import { asRead, jsonSerializer, ownData, type Serializer, textOf, Unreadable } 
 import { structuredSerializer } from './structured-serializer.js';
 
 const INTEGER = /^(0|-?[1-9]\d*)$/;
-/** The length of the smallest safe integer. */
+/** The number of characters in Number.MIN_SAFE_INTEGER. */
 const MAX_INTEGER_CHARS = 17;
 
-/** A decoded value with several readers, none of which may see what another one changes. */
+/** A decoded value that several callers read. No reader may see the changes that another one makes to its result. */
 export interface Stored extends NearValue {
-  /** The value for one more reader: a clone, unless it is frozen. After `isLast`, the value is not used again. */
+  /**
+   * Returns the value for one more reader, cloning it unless it is frozen. Pass `isLast` for the final reader, which
+   * can then take the original.
+   */
   forReader(isLast?: boolean): unknown;
 }
 
-/** A primitive value, or one that the engine has parsed from JSON. */
+/** A primitive value, or a value that the engine has already parsed from JSON. */
 class Parsed implements Stored {
   readonly value: unknown;
   readonly data = undefined;
@@ -46,7 +53,9 @@ class Parsed implements Stored {
   }
 }
 
-/** A value with its stored form. The first reader gets the value, and the others decode their own. */
+/**
+ * A value together with its encoded data. The first reader gets the value, and each later one decodes the data again.
+ */
 class Decoded implements Stored {
   readonly value: unknown;
   readonly data: string | Uint8Array;
@@ -68,12 +77,12 @@ class Decoded implements Stored {
   }
 }
 
-/** Our own serializers store an integer as its decimal digits, and are checked for what they lose. */
+/** The built-in serializers are known to store integers as decimal digits, and their values are checked for losses. */
 export function isBuiltIn(serializer: Serializer): boolean {
   return serializer === jsonSerializer || serializer === structuredSerializer;
 }
 
-/** Undefined: the value was stored by a cache, and cannot be read by this one. */
+/** Decodes the value in an answer. Returns `undefined` if a cache stored it but this cache cannot decode it. */
 export function readAnswer(context: CacheContext, answer: Answer): Stored | undefined {
   const { value, loadMs } = answer;
   if (context.decodes && value !== undefined) {
@@ -90,7 +99,7 @@ export function readAnswer(context: CacheContext, answer: Answer): Stored | unde
   return loadMs > 0 ? undefined : new Parsed(value.text);
 }
 
-/** The integer that an answer contains, with its stored form. Undefined for any other value. */
+/** Returns the integer in an answer together with its encoded data, or `undefined` if the value is not an integer. */
 export function decodeInteger(context: CacheContext, answer: Answer): CounterOptions['decoded'] {
   const value = readAnswer(context, answer)?.value;
   const data = answer.value as string | Uint8Array;
@@ -99,7 +108,10 @@ export function decodeInteger(context: CacheContext, answer: Answer): CounterOpt
   return Number.isSafeInteger(integer) ? { data, value: integer as number } : undefined;
 }
 
-/** True if the serializer returns the digits of an integer unchanged. It has no numbers, and its users expect none. */
+/**
+ * Returns true if the serializer decoded an integer's digits to those same digits. Such a serializer handles only
+ * strings or bytes, so the application does not expect a number from it.
+ */
 function isPassedThrough(value: unknown, integer: number): boolean {
   return (typeof value === 'string' || value instanceof Uint8Array) && textOf(value) === String(integer);
 }
@@ -142,7 +154,11 @@ export interface Encoded {
   readonly payload: Payload;
 }
 
-/** Encodes a loaded value, and decodes it as a hit would. Throws a ClientError VALUE if that fails. */
+/**
+ * Encodes a loaded value, and decodes it again as a hit would.
+ *
+ * @throws {ClientError} With the code VALUE, if either step fails.
+ */
 export function encodeLoaded(
   context: CacheContext,
   key: string,
@@ -158,11 +174,11 @@ export function encodeLoaded(
   let data: string | Uint8Array;
   try {
     if (isThenable(value)) throw new TypeError('The value is a promise. Is an await missing?');
-    // Other programs read `null` where nothing was found.
+    // "Not found" is stored as null, which is what other programs see when they read the key.
     data = serializer.encode(isAbsent ? null : value);
     if (typeof data !== 'string' && !(data instanceof Uint8Array))
       throw new TypeError('Its encode method must return a string or a Uint8Array.');
-    // The value may wait before it is sent, and the serializer or the application may reuse the bytes.
+    // Clone the bytes, because the serializer or the application may reuse them before they have been sent.
     data = ownData(data);
     stored = isAbsent ? new Parsed(undefined) : new Decoded(asRead(serializer, data), serializer);
   } catch (cause) {
@@ -174,7 +190,7 @@ export function encodeLoaded(
     const message = `The ${serializer.name} serializer cannot encode the value of '${key}': ${why}${remedy}`;
     throw new ClientError('VALUE', message, { cause });
   }
-  // 0 would say that no cache has stored the value.
+  // The load time must be at least 1 ms, because 0 marks values that were not stored by a cache.
   const leadMs = Math.max(1, Math.ceil(refreshLeadMs(loadMs, freshMs)));
   if (isBuiltIn(serializer) && !isAbsent) context.losses.stored(key, value);
   const names = tagNames(context.prefix, tags);

@@ -4,11 +4,11 @@ import fc from 'fast-check';
 import { jsonSerializer } from './serializer.js';
 import { structuredSerializer } from './structured-serializer.js';
 
-function passed(value: unknown): unknown {
+function roundTrip(value: unknown): unknown {
   return structuredSerializer.decode(structuredSerializer.encode(value));
 }
 
-test('values that JSON changes are kept, at any depth', () => {
+test('preserves values that JSON would change, at any depth', () => {
   const date = new Date('1815-12-10T10:00:00.001Z');
   const parts: unknown[] = [
     ...[date, Number.NaN, Infinity, -Infinity, -0, undefined, 12n, -(2n ** 70n)],
@@ -38,16 +38,16 @@ test('values that JSON changes are kept, at any depth', () => {
       { deep: [{ part, beside: 'text' }] },
       new Map([[part, part]]),
     ]) {
-      assert.deepEqual(passed(value), value);
+      assert.deepEqual(roundTrip(value), value);
     }
   }
-  assert.equal(String(passed(new Date(Number.NaN))), 'Invalid Date');
-  assert.deepEqual(passed(new Array(2)), [undefined, undefined]);
-  assert.deepEqual(Object.keys(passed({ a: undefined, b: 1 }) as object), ['a', 'b']);
-  assert.ok(Buffer.isBuffer(passed(Buffer.from('b'))));
+  assert.equal(String(roundTrip(new Date(Number.NaN))), 'Invalid Date');
+  assert.deepEqual(roundTrip(new Array(2)), [undefined, undefined]);
+  assert.deepEqual(Object.keys(roundTrip({ a: undefined, b: 1 }) as object), ['a', 'b']);
+  assert.ok(Buffer.isBuffer(roundTrip(Buffer.from('b'))));
 });
 
-test('any value is restored, and values that JSON keeps are stored as plain JSON', () => {
+test('restores arbitrary values, and stays compatible with plain JSON', () => {
   const key = fc.oneof(fc.string(), fc.constantFrom('__proto__', 'toString', '~', 'constructor'));
   const value = fc.anything({
     key,
@@ -80,7 +80,7 @@ test('any value is restored, and values that JSON keeps are stored as plain JSON
   );
 });
 
-test('errors keep built-in types, their cause and added properties', () => {
+test('preserves the built-in type, the cause and the extra properties of an error', () => {
   const cause = Object.assign(new RangeError('too far'), { code: 'E_FAR', at: new Date(3) });
   class OwnError extends Error {
     override readonly name = 'OwnError';
@@ -91,7 +91,7 @@ test('errors keep built-in types, their cause and added properties', () => {
     new OwnError('own', { cause: 'why' }),
     Object.assign(new Error(), { name: 'ByHand' }),
   ]) {
-    const read = passed({ error }) as { error: Error };
+    const read = roundTrip({ error }) as { error: Error };
     assert.ok(read.error instanceof Error);
     assert.equal(String(read.error), String(error));
     assert.equal(read.error.stack, error.stack);
@@ -102,7 +102,7 @@ test('errors keep built-in types, their cause and added properties', () => {
   }
 });
 
-test('an instance is stored as its properties, or as what its toJSON returns', () => {
+test('stores a class instance as its properties, or as the result of its toJSON', () => {
   class Point {
     readonly at = new Date(5);
     get far(): boolean {
@@ -122,12 +122,12 @@ test('an instance is stored as its properties, or as what its toJSON returns', (
     }
   }
   assert.deepEqual(
-    passed([new Point(), new Money(), new Itself(), new URL('http://a.b/'), Object('boxed')]),
+    roundTrip([new Point(), new Money(), new Itself(), new URL('http://a.b/'), Object('boxed')]),
     [{ at: new Date(5) }, { cents: 5n, since: new Date(1) }, { id: 1 }, 'http://a.b/', 'boxed'],
   );
 });
 
-test('values that cannot be copied are refused, and the error says where they are', () => {
+test('rejects values that cannot be stored, and gives their path in the error', () => {
   const circle: Record<string, unknown> = {};
   circle.again = [circle];
   const refused: [unknown, RegExp][] = [
@@ -155,12 +155,12 @@ test('values that cannot be copied are refused, and the error says where they ar
   }
 });
 
-test('text of other programs and of later versions is refused', () => {
+test('rejects data from other programs or newer versions, and never pollutes prototypes', () => {
   for (const text of ['~', '~[', '~["~Later",1]', 'no json', '~["~toString"]', '~["~BigInt","x"]']) {
     assert.throws(() => structuredSerializer.decode(text), text);
   }
   assert.deepEqual(
-    passed(JSON.parse('{"__proto__":{"polluted":1}}')),
+    roundTrip(JSON.parse('{"__proto__":{"polluted":1}}')),
     JSON.parse('{"__proto__":{"polluted":1}}'),
   );
   structuredSerializer.decode(
@@ -169,9 +169,9 @@ test('text of other programs and of later versions is refused', () => {
   assert.equal(Reflect.get({}, 'polluted'), undefined);
 });
 
-test('a collection may have more items than a function can have arguments', () => {
+test('handles collections with more elements than a function call can have arguments', () => {
   const items = Array.from({ length: 200_000 }, (_, i) => i);
-  assert.equal((passed(new Set(items)) as Set<number>).size, items.length);
-  assert.equal((passed(new Map(items.map((item) => [item, 1]))) as Map<number, 1>).size, items.length);
-  assert.deepEqual(passed(['~', ...items]), ['~', ...items]);
+  assert.equal((roundTrip(new Set(items)) as Set<number>).size, items.length);
+  assert.equal((roundTrip(new Map(items.map((item) => [item, 1]))) as Map<number, 1>).size, items.length);
+  assert.deepEqual(roundTrip(['~', ...items]), ['~', ...items]);
 });

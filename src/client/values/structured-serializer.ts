@@ -1,17 +1,15 @@
 /**
- * A serializer for values that JSON changes: dates, Maps, Sets, bigints, bytes, errors, NaN, undefined.
+ * A serializer for values that JSON would change. It writes plain JSON where that is enough. Otherwise it writes `~`
+ * followed by JSON in which each special value is a marked array, whose first element is `~` and the name of a type:
  *
- *   { name: 'Ada' }              {"name":"Ada"}                            plain JSON where that is enough
- *   { at: new Date(7) }          ~{"at":["~Date",7]}                       else `~` and JSON; lists that begin with
- *   [new Map([['a', 1n]])]       ~[["~Map",["a",["~BigInt","1"]]]]         `~` and a name stand for other values
- *   ['~Date']                    ~["~","~Date"]                            a real list that begins with `~`
+ *   { name: 'Ada' }              {"name":"Ada"}
+ *   { at: new Date(7) }          ~{"at":["~Date",7]}
+ *   [new Map([['a', 1n]])]       ~[["~Map",["a",["~BigInt","1"]]]]
+ *   ['~Date']                    ~["~","~Date"]                       (an ordinary array that looks marked is escaped)
  *
- * Unlike the format of node:v8, this text can be read by other versions of Node.js, and near values can be frozen and
- * shared. It reads what JSON has stored, so a cache can switch to it at any time.
- *
- * Instances of a class keep their own enumerable properties, or what their `toJSON` returns, but not the class.
- * Functions, promises and circular values are refused. Cost: a walk through the value when it is stored, and when text
- * with `~` is read.
+ * Unlike the format of node:v8, this one can be read by any version of Node.js, and the decoded values can be frozen
+ * and shared in the near cache. The extra cost is one traversal of the value when encoding, and one when decoding a
+ * string that starts with `~`.
  */
 import { types } from 'node:util';
 import { jsonSerializer, type Serializer } from './serializer.js';
@@ -20,6 +18,20 @@ import { pathText } from './value-path.js';
 const MARK = '~';
 const MARK_CODE = 126;
 
+/**
+ * A serializer that preserves the types that JSON loses: dates, Maps, Sets, bigints, buffers and typed arrays, regular
+ * expressions, errors, `NaN` and `undefined`. It can read values that were stored as JSON, so an existing cache can
+ * switch to it at any time.
+ *
+ * An instance of your own class becomes a plain object with the instance's own enumerable properties, or with the
+ * result of its `toJSON` method. `encode` throws a `TypeError` for functions, symbols, promises, weak collections and
+ * circular values.
+ *
+ * @example
+ * const cache = createCache({ url: 'redis://localhost', serializer: structuredSerializer });
+ * await cache.set('stock', new Map([['nuts', 12n]]));
+ * await cache.get('stock'); // Map(1) { 'nuts' => 12n }
+ */
 export const structuredSerializer: Serializer = Object.freeze({
   name: 'structured',
   reads: 'text',
@@ -41,23 +53,27 @@ function isMarked(list: readonly unknown[]): boolean {
   return typeof first === 'string' && first.charCodeAt(0) === MARK_CODE;
 }
 
-// -- writing
+// -- Encoding
 
-/** A part that cannot be stored. Callers add their step of the path while it is thrown. */
-class Refusal extends Error {
+/** Thrown for a part of a value that cannot be stored. Each enclosing array or object adds its step to `path`. */
+class UnsupportedValue extends Error {
   readonly path: (string | number)[] = [];
 }
 
 class Writer {
   isJson = true;
 
-  /** The value in a form that JSON keeps. Throws a TypeError that names the part that cannot be stored. */
+  /**
+   * Converts a value to a form that JSON preserves.
+   *
+   * @throws {TypeError} If a part of the value cannot be stored. The message gives its path.
+   */
   write(value: unknown): unknown {
     try {
       return this.#part(value);
     } catch (error) {
       if (error instanceof RangeError) throw new TypeError('The value is circular or nested too deeply.');
-      if (!(error instanceof Refusal)) throw error;
+      if (!(error instanceof UnsupportedValue)) throw error;
       const part = error.path.length === 0 ? 'The value' : `The value at ${pathText(error.path)}`;
       throw new TypeError(`${part} is ${error.message}, which cannot be stored.`);
     }
@@ -79,7 +95,7 @@ class Writer {
       case 'object':
         return value === null ? null : this.#object(value);
       default:
-        throw new Refusal(`a ${typeof value}`);
+        throw new UnsupportedValue(`a ${typeof value}`);
     }
   }
 
@@ -96,11 +112,12 @@ class Writer {
     const { toJSON } = value as { toJSON?: unknown };
     if (typeof toJSON !== 'function') return this.#members(value);
     const form: unknown = toJSON.call(value, '');
-    // A copy has no `toJSON`, which JSON would call again.
+    // `toJSON` returned the instance itself. Spreading drops the inherited method, so JSON.stringify cannot call it
+    // again.
     return form === value ? this.#members({ ...value }) : this.#part(form);
   }
 
-  /** Undefined for instances of other classes. */
+  /** Encodes an instance of a built-in class. Returns `undefined` for any other class. */
   #builtIn(value: object): unknown {
     if (types.isDate(value)) {
       const ms = value.getTime();
@@ -118,8 +135,8 @@ class Writer {
     if (types.isRegExp(value)) return this.#marked('RegExp', [value.source, value.flags]);
     if (types.isNativeError(value)) return this.#error(value);
     if (types.isBoxedPrimitive(value)) return this.#part(value.valueOf());
-    if (types.isPromise(value)) throw new Refusal('a promise (is an await missing?)');
-    if (types.isWeakMap(value) || types.isWeakSet(value)) throw new Refusal('a weak collection');
+    if (types.isPromise(value)) throw new UnsupportedValue('a promise (is an await missing?)');
+    if (types.isWeakMap(value) || types.isWeakSet(value)) throw new UnsupportedValue('a weak collection');
     return undefined;
   }
 
@@ -145,7 +162,7 @@ class Writer {
         written[i] = part;
       }
     } catch (error) {
-      if (error instanceof Refusal) error.path.unshift(i);
+      if (error instanceof UnsupportedValue) error.path.unshift(i);
       throw error;
     }
     return written ?? list;
@@ -164,7 +181,7 @@ class Writer {
         written[name] = part;
       }
     } catch (error) {
-      if (error instanceof Refusal) error.path.unshift(name);
+      if (error instanceof UnsupportedValue) error.path.unshift(name);
       throw error;
     }
     return written ?? object;
@@ -176,9 +193,12 @@ class Writer {
   }
 }
 
-// -- reading
+// -- Decoding
 
-/** Replaces marked lists, in place. Throws if a name is unknown: a later version may have written it. */
+/**
+ * Replaces marked arrays with the values that they stand for, in place. Throws for an unknown type, which a newer
+ * version of the serializer may have written.
+ */
 function read(part: unknown): unknown {
   if (typeof part !== 'object' || part === null) return part;
   if (!Array.isArray(part)) {
@@ -193,10 +213,10 @@ function read(part: unknown): unknown {
   const name = part[0].slice(1);
   const items = readItems(part.slice(1));
   if (name === '') return items;
-  const make = makers.get(name);
-  if (make === undefined)
+  const decode = decoders.get(name);
+  if (decode === undefined)
     throw new TypeError(`This version of the serializer does not support the type ${name}.`);
-  return make(items);
+  return decode(items);
 }
 
 function readItems(items: unknown[]): unknown[] {
@@ -207,14 +227,14 @@ function readItems(items: unknown[]): unknown[] {
   return items;
 }
 
-type Maker = (items: unknown[]) => unknown;
+type Decoder = (items: unknown[]) => unknown;
 
 const views: readonly (new (bytes: ArrayBuffer) => ArrayBufferView)[] = [
   ...[Int8Array, Uint8Array, Uint8ClampedArray, Int16Array, Uint16Array, Int32Array, Uint32Array],
   ...[Float32Array, Float64Array, BigInt64Array, BigUint64Array, DataView],
 ];
 
-const makers: ReadonlyMap<string, Maker> = new Map<string, Maker>([
+const decoders: ReadonlyMap<string, Decoder> = new Map<string, Decoder>([
   ['undefined', () => undefined],
   ['Number', ([text]) => Number(text)],
   ['BigInt', ([text]) => BigInt(text as string)],
@@ -222,13 +242,13 @@ const makers: ReadonlyMap<string, Maker> = new Map<string, Maker>([
   ['Map', (entries) => new Map(entries as [unknown, unknown][])],
   ['Set', (items) => new Set(items)],
   ['RegExp', ([source, flags]) => new RegExp(source as string, flags as string)],
-  ['Error', makeError],
+  ['Error', decodeError],
   ['Buffer', ([text]) => Buffer.from(text as string, 'base64')],
   ['ArrayBuffer', ([text]) => bytesOf(text)],
-  ...views.map((View): [string, Maker] => [View.name, ([text]) => new View(bytesOf(text))]),
+  ...views.map((View): [string, Decoder] => [View.name, ([text]) => new View(bytesOf(text))]),
 ]);
 
-/** Copied, so that elements of several bytes are aligned. */
+/** Copies the bytes into a new ArrayBuffer, so that multi-byte elements are aligned. */
 function bytesOf(text: unknown): ArrayBuffer {
   return new Uint8Array(Buffer.from(text as string, 'base64')).buffer;
 }
@@ -237,17 +257,17 @@ const errorTypes: ReadonlyMap<unknown, ErrorConstructor> = new Map(
   [EvalError, RangeError, ReferenceError, SyntaxError, TypeError, URIError].map((type) => [type.name, type]),
 );
 
-function makeError([name, hidden, shown]: unknown[]): Error {
+function decodeError([name, hidden, shown]: unknown[]): Error {
   const type = errorTypes.get(name);
   const error = name === 'AggregateError' ? new AggregateError([]) : new (type ?? Error)();
-  if (error.name !== name) define(error, { name }, false);
-  define(error, hidden as object, false);
-  define(error, shown as object, true);
+  if (error.name !== name) define(error, { name }, { enumerable: false });
+  define(error, hidden as object, { enumerable: false });
+  define(error, shown as object, { enumerable: true });
   return error;
 }
 
-/** Assignment would call setters, such as that of `__proto__`. */
-function define(error: Error, members: object, enumerable: boolean): void {
+/** Defines properties instead of assigning them, because an assignment would call setters such as `__proto__`. */
+function define(error: Error, members: object, { enumerable }: { readonly enumerable: boolean }): void {
   for (const [name, value] of Object.entries(members))
     Object.defineProperty(error, name, { value, writable: true, configurable: true, enumerable });
 }

@@ -7,12 +7,12 @@ import type { CacheEvents } from '../events.js';
 import { jsonSerializer } from './serializer.js';
 import { structuredSerializer } from './structured-serializer.js';
 
-type Told = CacheEvents['lossyValue'];
+type LossEvent = CacheEvents['lossyValue'];
 
-function toldBy(cache: Cache): Told[] {
-  const told: Told[] = [];
-  cache.on('lossyValue', (event) => told.push(event));
-  return told;
+function lossesOf(cache: Cache): LossEvent[] {
+  const reported: LossEvent[] = [];
+  cache.on('lossyValue', (event) => reported.push(event));
+  return reported;
 }
 
 class Money {
@@ -50,7 +50,7 @@ test('each kind of value that JSON changes is reported with key and path, and st
   ];
   for (const [value, path, kind, becomes] of losses) {
     const cache = world.cache({ prefix: 'p:' });
-    const told = toldBy(cache);
+    const reported = lossesOf(cache);
     const stored = JSON.parse(JSON.stringify(value));
     assert.deepEqual(
       await read(
@@ -60,14 +60,14 @@ test('each kind of value that JSON changes is reported with key and path, and st
       ),
       stored,
     );
-    assert.deepEqual(told, [{ key: kind + path, path, kind, becomes }]);
+    assert.deepEqual(reported, [{ key: kind + path, path, kind, becomes }]);
   }
 });
 
-test('values that JSON keeps are not reported, nor those with a toJSON of their own', async () => {
+test('does not report values that JSON preserves, or objects with their own toJSON', async () => {
   const world = new CacheWorld();
   const cache = world.cache();
-  const told = toldBy(cache);
+  const reported = lossesOf(cache);
   const kept = [
     { a: 1, b: 'text', c: [true, null, { d: 1.5 }], e: undefined },
     Object.assign(Object.create(null), { a: 1 }),
@@ -81,24 +81,24 @@ test('values that JSON keeps are not reported, nor those with a toJSON of their 
     cache.getOrLoad('absent', (context) => context.notFound()),
     0,
   );
-  assert.deepEqual(told, []);
+  assert.deepEqual(reported, []);
 });
 
-test('the error for a value that JSON refuses names the serializer that takes it', async () => {
+test('the error for a bigint in JSON recommends structuredSerializer', async () => {
   const world = new CacheWorld();
   const message =
     /^The json serializer cannot encode the value of 'k': .*BigInt\. Use `structuredSerializer` to store bigints\.$/;
   await assert.rejects(read(world, world.cache().set('k', { id: 1n }), 0), { code: 'VALUE', message });
 });
 
-test('a cache reports each kind once, even behind other losses', async () => {
+test('reports each kind of loss once, even if it comes after an already reported loss in the same value', async () => {
   const world = new CacheWorld();
   const cache = world.cache();
-  const told = toldBy(cache);
+  const reported = lossesOf(cache);
   const row = { at: new Date(7), ratio: Number.NaN, price: new Money() };
   for (let i = 0; i < 6; i++) await read(world, cache.set(`k${i}`, [row, row]), 0);
   assert.deepEqual(
-    told.map(({ key, kind, path }) => [key, kind, path]),
+    reported.map(({ key, kind, path }) => [key, kind, path]),
     [
       ['k0', 'Date', '[0].at'],
       ['k1', 'NaN', '[0].ratio'],
@@ -107,22 +107,22 @@ test('a cache reports each kind once, even behind other losses', async () => {
   );
 });
 
-test('values of other serializers are not searched', async () => {
+test('reports nothing for a date with structuredSerializer or with a custom serializer', async () => {
   const world = new CacheWorld();
   for (const serializer of [structuredSerializer, { ...jsonSerializer }]) {
     const cache = world.cache({ serializer });
-    const told = toldBy(cache);
+    const reported = lossesOf(cache);
     await read(world, cache.set('k', { at: new Date(7) }), 0);
-    assert.deepEqual(told, []);
+    assert.deepEqual(reported, []);
   }
 });
 
-/** A class that no other test stores: a process warns once for each kind. */
+/** No other test may store this class, because a process warns only once about each kind of loss. */
 class Unheard {
   of(): void {}
 }
 
-test('without a listener the process warns once for each kind', async () => {
+test('emits one process warning for each kind of loss if there is no listener', async () => {
   const world = new CacheWorld();
   const warnings: (Error & { code?: string })[] = [];
   const note = (warning: Error): number => warnings.push(warning);
@@ -150,7 +150,7 @@ test('without a listener the process warns once for each kind', async () => {
   }
 });
 
-test('the structured serializer keeps dates and Maps, in near values too', async () => {
+test('structuredSerializer preserves dates and Maps, also in the near cache', async () => {
   const world = new CacheWorld();
   const value = { at: new Date(7), tags: new Set(['a']), by: new Map([[1, 2n]]), none: undefined };
   for (const copy of [false, true]) {
@@ -177,7 +177,7 @@ test('the structured serializer keeps dates and Maps, in near values too', async
   }
 });
 
-test('values that contain bytes are near only in `copy` mode', async () => {
+test('the near cache keeps values that contain bytes only if `copy` is true', async () => {
   const world = new CacheWorld();
   for (const copy of [false, true]) {
     const cache = world.cache({ serializer: structuredSerializer, near: { maxBytes: '1mb', copy } });

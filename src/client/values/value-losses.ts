@@ -1,10 +1,10 @@
 /**
- * Warns when a serializer changes a stored value, which TypeScript does not notice: the event `lossyValue`, or without a
- * listener a warning of the process. Each kind of loss is reported once. JSON changes many kinds of values, and
- * `structuredSerializer` only instances of classes.
+ * Detects values that a built-in serializer changes, a mistake that TypeScript cannot catch. JSON changes many types,
+ * while `structuredSerializer` changes only class instances. Each kind of loss is reported once, with the `lossyValue`
+ * event, or with a process warning if the event has no listener.
  *
- * Cost: the first FIRST_VALUES stored values are searched, and then one of SAMPLE_EVERY; at most MAX_PARTS parts each.
- * `npm run bench -- values` measures it.
+ * To keep the cost low, only the first FIRST_VALUES stored values are inspected, and after that one in SAMPLE_EVERY. An
+ * inspection stops after MAX_PARTS properties and array elements. `npm run bench -- values` measures the cost.
  */
 
 import { types } from 'node:util';
@@ -57,14 +57,15 @@ export class ValueLosses {
 
   #search(value: unknown): Loss | undefined {
     try {
-      return new Search(this.#reported, this.#isJson).find(value, false);
+      return new Search(this.#reported, this.#isJson).find(value, 'property');
     } catch {
-      // A getter or proxy threw now, but not when the value was stored.
+      // A getter or a proxy threw during the inspection, although it did not throw when the value was encoded.
       return undefined;
     }
   }
 }
 
+/** One inspection of a value. It finds the first loss of a kind that has not been reported yet. */
 class Search {
   readonly #known: ReadonlySet<string>;
   readonly #isJson: boolean;
@@ -75,9 +76,10 @@ class Search {
     this.#known = known;
   }
 
-  /** `isItem`: an item of a list, of which JSON omits none. */
-  find(value: unknown, isItem: boolean): Loss | undefined {
+  /** The position matters because JSON omits a property that it cannot represent, but writes null in an array. */
+  find(value: unknown, position: 'element' | 'property'): Loss | undefined {
     if (!this.#isJson && typeof value !== 'object') return undefined;
+    const isItem = position === 'element';
     switch (typeof value) {
       case 'number':
         return value - value === 0 ? undefined : this.#loss(String(value), 'null');
@@ -98,7 +100,7 @@ class Search {
       const end = Math.min(object.length, this.#left);
       this.#left -= end;
       for (let i = 0; i < end; i++) {
-        const loss = this.find(object[i], true);
+        const loss = this.find(object[i], 'element');
         if (loss !== undefined) return within(loss, i);
       }
       return undefined;
@@ -117,7 +119,7 @@ class Search {
       const member = (object as Record<string, unknown>)[name];
       if (typeof member === 'string') continue;
       if (name === 'toJSON' && typeof member === 'function') return undefined;
-      const loss = this.find(member, false);
+      const loss = this.find(member, 'property');
       if (loss !== undefined) return within(loss, name);
     }
     return undefined;
@@ -133,7 +135,9 @@ function within(loss: Loss, step: string | number): Loss {
   return loss;
 }
 
-/** Test runners use objects of other realms, whose prototype is not this Object.prototype. */
+/**
+ * Also accepts plain objects from another realm, such as a test runner's sandbox, which has its own Object.prototype.
+ */
 function isPlain(object: object): boolean {
   const prototype = Object.getPrototypeOf(object);
   return prototype === Object.prototype || prototype === null || Object.getPrototypeOf(prototype) === null;
@@ -157,10 +161,10 @@ interface Change {
   readonly keepsMembers: boolean;
 }
 
-/** What JSON stores for an object that is not plain. Undefined: all its properties. */
+/** Describes how JSON changes an object that is not plain. Returns `undefined` if nothing is lost. */
 function changeOf(object: object): Change | undefined {
   const { name } = (object.constructor ?? Object) as { name: string };
-  const change = (becomes: string, keepsMembers = false): Change => ({ kind: name, becomes, keepsMembers });
+  const change = (becomes: string): Change => ({ kind: name, becomes, keepsMembers: false });
   if (types.isDate(object)) return change('a string');
   if (types.isNativeError(object)) return change('an object without its message');
   if (ArrayBuffer.isView(object)) return change('an object of numbers');
@@ -175,7 +179,7 @@ function changeOf(object: object): Change | undefined {
     types.isWeakMap(object) ||
     types.isWeakSet(object);
   if (isEmptied) return change('{}');
-  return hasMethods(object) ? change('an object without its methods', true) : undefined;
+  return hasMethods(object) ? { ...change('an object without its methods'), keepsMembers: true } : undefined;
 }
 
 function hasMethods(object: object): boolean {

@@ -1,4 +1,4 @@
-/** The path to a part of a value as code: `rows[0].createdAt`. */
+/** Formats the path to a part of a value as JavaScript, such as `rows[0].createdAt`. */
 export function pathText(path: readonly (string | number)[]): string {
   let text = '';
   for (const step of path) {
