@@ -175,9 +175,13 @@ export function checkObject(
   problems: string[],
 ): boolean {
   if (typeof options !== 'object' || options === null || Array.isArray(options)) {
-    problems.push(
-      `${path} must be an object, but is ${shown(options)}. Its options are ${known.join(', ')}.`,
-    );
+    // A string or an array is not quoted, because it may contain a password.
+    const actual = Array.isArray(options)
+      ? 'an array'
+      : typeof options === 'string'
+        ? 'a string'
+        : shown(options);
+    problems.push(`${path} must be an object, but is ${actual}. Its options are ${known.join(', ')}.`);
     return false;
   }
   for (const name of Object.keys(options)) {

@@ -21,8 +21,7 @@ test('parses the Sentinels, the group name and the server settings of a Sentinel
     'sentinel://a/shop': { group: 'shop', server: {}, sentinels: [a] },
     'redis://a/1': undefined,
   };
-  for (const [url, found] of Object.entries(expected))
-    assert.deepEqual(readSentinelUrl(url, false), found, url);
+  for (const [url, found] of Object.entries(expected)) assert.deepEqual(readSentinelUrl(url), found, url);
 });
 
 test('rejects invalid Sentinel URLs without quoting anything that could be a password', () => {
@@ -40,7 +39,7 @@ test('rejects invalid Sentinel URLs without quoting anything that could be a pas
   ];
   for (const [url, problem] of wrong) {
     assert.throws(
-      () => readSentinelUrl(url, false),
+      () => readSentinelUrl(url),
       (error: unknown) => {
         assert.ok(error instanceof ClientOptionsError, url);
         assert.match(error.message, problem, url);

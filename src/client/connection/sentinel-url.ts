@@ -22,11 +22,12 @@ const FORM = 'redis+sentinel://user:password@host1:26379,host2:26379/mymaster/0'
 const scheme = /^(?:(redis|valkey)(s?)[+-])?sentinel:\/\//i;
 
 /**
- * Parses a Sentinel URL. Returns `undefined` if the URL does not have a Sentinel scheme.
+ * Parses a Sentinel URL. Returns `undefined` if the URL does not have a Sentinel scheme. Set `hasPassword` if the
+ * password is passed separately, so that the URL may contain just a user.
  *
  * @throws {ClientOptionsError} If it is a Sentinel URL but is invalid.
  */
-export function readSentinelUrl(text: string, hasPassword: boolean): SentinelUrl | undefined {
+export function readSentinelUrl(text: string, { hasPassword = false } = {}): SentinelUrl | undefined {
   const url = unquoted(text);
   const [begin, , secure = ''] = scheme.exec(url) ?? [];
   if (begin === undefined) return undefined;

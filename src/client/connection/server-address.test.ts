@@ -67,6 +67,8 @@ test('reports invalid Sentinel options', () => {
       { host: 'b' },
       /^connection\.sentinel\.host is not an option\. The options are username, password, tls/,
     ],
+    [url, [{ password: 'hunter2' }], /^connection\.sentinel must be an object, but is an array\. /],
+    [url, 'redis://:hunter2@a' as never, /^connection\.sentinel must be an object, but is a string\. /],
     [url, { username: 'w' }, /username is 'w', but there is no password/],
     [url, { tls: { cert: 'none' } }, /tls is invalid/],
     [`${url}?x=1`, {}, /parameter 'x'/],

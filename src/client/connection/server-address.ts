@@ -23,7 +23,7 @@ export function serverAt(
     return {};
   try {
     const hasPassword = connection.password !== undefined;
-    const group = readSentinelUrl(String(url), hasPassword);
+    const group = readSentinelUrl(String(url), { hasPassword });
     const address = group?.server ?? readServerUrl(url, hasPassword);
     const server = { ...ofServer, ...address, ...tlsOf(address.tls, connection.tls) };
     if (group === undefined && sentinel !== undefined)

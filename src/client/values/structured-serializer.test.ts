@@ -133,16 +133,19 @@ test('rejects values that cannot be stored, and gives their path in the error', 
   const refused: [unknown, RegExp][] = [
     [
       { user: [{ save: () => 1 }] },
-      /^TypeError: The value at user\[0\]\.save is a function, which cannot be stored\.$/,
+      /^TypeError: The value at the path user\[0\]\.save is a function, which cannot be stored\.$/,
     ],
-    [{ 'a b': Symbol('s') }, /^TypeError: The value at \["a b"\] is a symbol, which cannot be stored\.$/],
+    [
+      { 'a b': Symbol('s') },
+      /^TypeError: The value at the path \["a b"\] is a symbol, which cannot be stored\.$/,
+    ],
     [
       { row: Promise.resolve(1) },
-      /^TypeError: The value at row is a promise \(is an await missing\?\), which cannot be stored\.$/,
+      /^TypeError: The value at the path row is a promise \(is an await missing\?\), which cannot be stored\.$/,
     ],
     [
       new Map([['k', new WeakMap()]]),
-      /^TypeError: The value at \[0\]\[1\] is a weak collection, which cannot be stored\.$/,
+      /^TypeError: The value at the path \[0\]\[1\] is a weak collection, which cannot be stored\.$/,
     ],
     [() => 1, /^TypeError: The value is a function, which cannot be stored\.$/],
     [circle, /^TypeError: The value is circular or nested too deeply\.$/],
