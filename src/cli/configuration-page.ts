@@ -1,4 +1,4 @@
-/** The text of docs/configuration.md. `scripts/configuration-page.mjs` writes the file. */
+/** Generates the text of docs/configuration.md. `scripts/configuration-page.mjs` writes it to the file. */
 import { configParameters, type Parameter } from '../server/index.js';
 import { exitCodeMeanings } from './exit-codes.js';
 import { defaultText, optionGroups } from './option-spec.js';
@@ -18,30 +18,34 @@ function optionSection(name: OptionName): string {
   const { kind, help } = spec;
   const fallback = defaultText(spec);
   const shown = spec.defaultNote === fallback ? fallback : `\`${fallback}\``;
-  const byDefault = kind.secret || fallback === '' || fallback === 'none' ? '' : ` Default: ${shown}.`;
+  const hasDefault = !kind.secret && fallback !== '' && fallback !== 'none';
   return [
     `### ${name}\n`,
     `${help}.\n`,
-    `\`${variableOf(name)}\`: ${kind.form.replace(examples, '')}.${byDefault}\n`,
+    `- Value: ${kind.form.replace(examples, '')}`,
+    ...(hasDefault ? [`- Default: ${shown}`] : []),
+    `- Environment variable: \`${variableOf(name)}\`\n`,
   ].join('\n');
 }
 
-/** Examples of values, such as "30s". They are left out, since the introduction of the page has them. */
+/** Matches example values, such as "30s". The page omits them, because its introduction already has examples. */
 const examples = / such as (?:[\d:]\S* (?:or )?)*[\d:][^ ,]*/;
 
-const introduction = `<!-- Written by scripts/configuration-page.mjs from src/cli/options-table.ts. Change that, then run the script. -->
+const introduction = `<!-- This page is generated from src/cli/options-table.ts and src/cli/configuration-page.ts. To change it, edit those files, build, and run scripts/configuration-page.mjs. -->
 
 # Configuration
 
-\`nuthatch start\` reads each option from the first of these places that sets it:
+This page lists the options of \`nuthatch start\`, which starts one node. You can set each option in three ways. A flag
+overrides an environment variable, and an environment variable overrides the configuration file.
 
-| place | example |
+| source | example |
 |---|---|
-| 1. flag | \`nuthatch start --max-memory 2gb\` |
-| 2. environment variable | \`NUTHATCH_MAX_MEMORY=2gb nuthatch start\` |
-| 3. [TOML](https://toml.io) file | \`nuthatch start --config nuthatch.toml\`, with the line \`max-memory = "2gb"\` |
+| flag | \`nuthatch start --max-memory 2gb\` |
+| environment variable | \`NUTHATCH_MAX_MEMORY=2gb nuthatch start\` |
+| configuration file | \`nuthatch start --config nuthatch.toml\`, with the line \`max-memory = "2gb"\` in the file |
 
-The file has one option a line and no sections; texts stand in quotes:
+The configuration file is written in [TOML](https://toml.io). It has one option per line and no sections. Strings must
+be in quotes:
 
 \`\`\`toml
 port = 7000
@@ -50,40 +54,54 @@ idle-timeout = "5m"
 output-limit-pubsub = "32mb 8mb 60s"
 \`\`\`
 
-- **Sizes** are bytes, or have a unit: \`kb\`, \`mb\`, \`gb\`, \`tb\` (powers of 1024) or \`k\`, \`m\`, \`g\`, \`t\`
-  (powers of 1000). \`Ki\`, \`Mi\`, \`Gi\` and \`Ti\` are powers of 1024, as in Kubernetes.
-- **Times** need a unit: \`250ms\`, \`10s\`, \`5m\`, \`1h\`, \`1d\`. Only \`0\` needs none. Units can be combined from large to
-  small: \`1m30s\`.
-- **Switches** are \`true\` or \`false\`; as flags \`--NAME\` and \`--no-NAME\`, or \`--NAME=true\` and \`--NAME=false\`.
-- **Paths** may begin with \`~/\` for the home directory, and an **IPv6 address** may stand in brackets: \`[::1]\`.
-- **A password** that ends in white space or a line break is accepted with and without it. A **cluster secret** is used
-  exactly as it is, apart from one line break at the end of its file, and the node warns if it ends in white space.
-- **Options of Redis**, such as \`--requirepass\`, and a \`redis.conf\` prevent the start. The message names the options to
-  use instead.
-- **Invalid values** and unknown names in the file prevent the start. An unknown variable that begins with \`NUTHATCH_\`
-  is only a warning. An empty variable counts as not set.
-- **Kubernetes** sets variables such as \`NUTHATCH_PORT=tcp://...\` if a service is named \`nuthatch\`. They are
-  ignored.
+Values are written as follows:
+
+- **Sizes** are a number of bytes, or a number with a unit. \`kb\`, \`mb\`, \`gb\` and \`tb\` are powers of 1024, and \`k\`, \`m\`,
+  \`g\` and \`t\` are powers of 1000. \`Ki\`, \`Mi\`, \`Gi\` and \`Ti\` are powers of 1024, as in Kubernetes.
+- **Durations** need a unit, unless they are \`0\`. Examples are \`250ms\`, \`10s\`, \`5m\`, \`1h\` and \`1d\`. You can combine
+  units from the largest to the smallest, as in \`1m30s\`.
+- **Booleans** are \`true\` or \`false\`. On the command line, write \`--NAME\` or \`--NAME=true\` to turn an option on, and
+  \`--no-NAME\` or \`--NAME=false\` to turn it off.
+- **Paths** may begin with \`~/\`, which means the home directory.
+- **IPv6 addresses** may be written with or without brackets, as \`[::1]\` or \`::1\`.
+- **Passwords** may end in whitespace or a line break. The node then accepts the password both with and without it.
+- **The cluster secret** is used exactly as it is written, except that one line break at the end of its file is ignored.
+  The node logs a warning if the secret ends in whitespace.
+
+The node checks the configuration before it starts:
+
+- It refuses to start if a value is invalid, or if a flag or a name in the file is unknown.
+- It also refuses to start if you pass a Redis option, such as \`--requirepass\`, or a \`redis.conf\` file. The error message
+  names the options to use instead.
+- An unknown environment variable that begins with \`NUTHATCH_\` only causes a warning. An empty variable is treated as if
+  it were not set.
+- If you have a Kubernetes service named \`nuthatch\`, Kubernetes sets variables such as \`NUTHATCH_PORT=tcp://...\`. The
+  node ignores them.
 `;
 
 const running = `## CONFIG GET and CONFIG SET
 
-\`CONFIG\` uses the parameter names of Redis. Changes by \`CONFIG SET\` are lost when the node ends.
+The \`CONFIG\` command reads and changes the configuration of a running node, and uses the same parameter names as Redis.
+Changes made with \`CONFIG SET\` are lost when the node stops.
 
-It also accepts the names and values of the options above, if the parameter can be changed: \`CONFIG SET max-memory 512Mi\`
-and \`CONFIG SET idle-timeout 1m30s\` work, and so do \`75%\`, \`off\` and \`auto\`. A number without a unit has the unit of
-the parameter in Redis, and \`CONFIG GET\` always replies in that unit. A password from \`CONFIG SET\` must match exactly.
+For parameters that can be changed, \`CONFIG SET\` also accepts the option names and values from this page. For example,
+\`CONFIG SET max-memory 512Mi\` and \`CONFIG SET idle-timeout 1m30s\` work, and so do the values \`75%\`, \`off\` and \`auto\`. A
+number without a unit is read in the unit that Redis uses for the parameter, and \`CONFIG GET\` always replies in that unit.
+If you set a password with \`CONFIG SET\`, clients must send it exactly, including any whitespace at its end.
 
-- These take effect at once: ${namesOf('effective')}.
+- Changes to these parameters take effect immediately: ${namesOf('effective')}.
 ${parametersOf('effective')
   .filter(({ reason }) => reason !== undefined)
   .map(({ name, reason }) => `  - \`${name}\`: ${reason}.`)
   .join('\n')}
-- These can only be read: ${namesOf('immutable')}.
-- These accept one value, and refuse others with the reason: ${parametersOf('fixed')
+- These parameters are read-only: ${namesOf('immutable')}.
+- These parameters accept only the value shown here. For any other value, the node replies with an error that explains why: ${parametersOf(
+  'fixed',
+)
   .map(({ name, only }) => `\`${name} ${only === '' ? '""' : only}\``)
   .join(', ')}.
-- All others in the output of \`CONFIG GET *\` are accepted and have no effect, so that scripts written for Redis work.
+- The other parameters that \`CONFIG GET *\` lists can be set, but have no effect. They exist so that scripts written for
+  Redis keep working.
 `;
 
 function parametersOf(sort: Parameter['sort']): Parameter[] {
@@ -98,7 +116,7 @@ function namesOf(sort: Parameter['sort']): string {
 
 const ending = `## Exit codes
 
-The command \`nuthatch\` ends with these codes:
+The \`nuthatch\` command exits with one of these codes:
 
 | code | meaning |
 |---|---|

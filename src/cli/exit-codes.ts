@@ -1,16 +1,19 @@
-/** Exit codes, after sysexits(3). */
+/** The exit codes of the command. Those from 64 on follow sysexits(3). */
 export const ExitCode = { OK: 0, ERROR_REPLY: 1, USAGE: 64, UNAVAILABLE: 69, DEFECT: 70 } as const;
 export type ExitCode = (typeof ExitCode)[keyof typeof ExitCode];
 
-/** For the documentation and the help. */
+/** The meaning of each exit code, as the help and docs/configuration.md show it. */
 export const exitCodeMeanings: readonly (readonly [code: string, meaning: string])[] = [
-  [String(ExitCode.OK), 'done, or stopped by SIGTERM, SIGINT or SHUTDOWN'],
+  [String(ExitCode.OK), 'The command succeeded, or the node was stopped by SIGTERM, SIGINT or SHUTDOWN.'],
   [
     String(ExitCode.ERROR_REPLY),
-    'nuthatch call: the node answered with an error. nuthatch cluster: refused, or the doctor found a problem',
+    'The node replied with an error, a cluster operation was refused or timed out, or `nuthatch cluster doctor` found a problem.',
   ],
-  [String(ExitCode.USAGE), 'invalid command line, variable or configuration file'],
-  [String(ExitCode.UNAVAILABLE), 'cannot listen or connect, or the connection broke'],
-  [String(ExitCode.DEFECT), 'a bug in Nuthatch; the log has the details'],
-  ['128 + n', 'ended at once by a second signal n; 143 also if the disk hangs during the shutdown'],
+  [String(ExitCode.USAGE), 'The command line, an environment variable or the configuration file is invalid.'],
+  [String(ExitCode.UNAVAILABLE), 'The command could not listen or connect, or it lost its connection.'],
+  [String(ExitCode.DEFECT), 'Nuthatch has a bug. The log has the details.'],
+  [
+    '128 + n',
+    'A second signal, with the number n, cut the shutdown short. The code is also 143 if the shutdown times out because the disk hangs.',
+  ],
 ];

@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import { readFlagSpellings } from './flag-spellings.js';
 import { createProgram } from './program.js';
 
-/** Returns the words that are left for Commander, and the switches that were set. */
+/** Returns the arguments that are left for Commander, and the boolean flags that were set. */
 async function read(line: string): Promise<[string, object]> {
   const program = await createProgram();
   const words = readFlagSpellings(program, line.split(' '));
@@ -11,7 +11,7 @@ async function read(line: string): Promise<[string, object]> {
   return [words.join(' '), Object.assign({}, ...commands.map((command) => command.opts()))];
 }
 
-test('every command accepts a value for its switches, and the last one counts', async () => {
+test('boolean flags accept a value in every command, and the last value wins', async () => {
   assert.deepEqual(await read('start --status=true --cluster=No'), [
     'start',
     { status: true, cluster: false },
@@ -26,14 +26,14 @@ test('every command accepts a value for its switches, and the last one counts', 
   assert.deepEqual(await read('call --raw=false PING'), ['call PING', { raw: false }]);
 });
 
-test('-h names the host unless it is the last word', async () => {
+test('-h sets the host, unless it is the last argument', async () => {
   for (const command of ['call', 'hotkeys', 'cluster doctor', 'start']) {
     assert.deepEqual(await read(`${command} -h cache -p 1`), [`${command} --host cache -p 1`, {}]);
     assert.deepEqual(await read(`${command} -p 1 -h`), [`${command} -p 1 -h`, {}]);
   }
 });
 
-test('values of flags, Redis commands and the words after -- stay as they are', async () => {
+test('flag values, Redis commands and the arguments after -- are left unchanged', async () => {
   for (const line of [
     'call -a -h PING',
     'call --password --json=no PING',

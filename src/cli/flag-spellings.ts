@@ -1,23 +1,27 @@
 /**
- * Accepts spellings of flags that Commander does not know, before it parses the command line:
+ * Handles the spellings of flags that Commander does not support. This runs before Commander parses the command line.
  *
- *   --status=true, --json=no    a value for a switch
+ *   --status=true, --json=no    a boolean flag with a value
  *   --cluster yes               the same without `=`, in commands that take no arguments
- *   -h HOST                     the host, as in redis-cli; `-h` as the last word prints the help
+ *   -h HOST                     the host, as in redis-cli; `-h` as the last argument still prints the help
  *
- * `-h HOST` must never print the help, since its exit code of 0 would make a health probe pass.
+ * `-h HOST` must never print the help, because the help exits with code 0, which would make a health probe pass.
  */
 import type { Command, Option } from 'commander';
 import { toggle } from './option-kinds.js';
 import { shownValue } from './terminal/safe-text.js';
 
-/** Sets the switches on their command, and returns the other words. Throws a CommanderError for a wrong flag. */
+/**
+ * Sets the boolean flags directly on their command, and returns the remaining arguments for Commander to parse.
+ *
+ * @throws {CommanderError} If a flag is invalid.
+ */
 export function readFlagSpellings(program: Command, args: readonly string[]): string[] {
   const rest = [...args];
   const kept: string[] = [];
   let command = program;
   for (let word = rest.shift(); word !== undefined; word = rest.shift()) {
-    // Everything from the name of a Redis command on is sent to the node as it is.
+    // The name of a Redis command and everything after it are sent to the node unchanged.
     if (word === '--' || (command.name() === 'call' && !/^-./.test(word))) return [...kept, word, ...rest];
     const spelled = word === '-h' && rest.length > 0 ? hostOrHelp(command, rest[0]) : word;
     const [, flag = spelled, value] = /^(--[^=]+)=(.*)$/s.exec(spelled) ?? [];
@@ -40,8 +44,8 @@ function hostOrHelp(command: Command, next: string): string {
   if (command.options.some(({ long }) => long === '--host')) return '--host';
   if (next.startsWith('-') || subcommand(command, next) !== undefined) return '-h';
   return command.error(
-    'error: -h HOST must follow a command that takes a host, as in `nuthatch call -h HOST PING`.\n' +
-      'Use -h alone to print the help.',
+    'error: -h HOST must come after a command that accepts a host, as in `nuthatch call -h HOST PING`.\n' +
+      'To print the help, use -h without a value.',
   );
 }
 

@@ -3,11 +3,11 @@ import { CommanderError } from 'commander';
 import { ExitCode } from './exit-codes.js';
 import { runProgram } from './program.js';
 
-// A closed output ends no command: a node keeps serving.
+// A node must keep serving clients even if its standard output is closed, so write errors are ignored.
 process.stdout.on('error', () => {});
 
 runProgram(process.argv.slice(2)).catch((error: unknown) => {
-  // Commander has printed its message. Help and version end here too, with code 0.
+  // Commander has already printed its message. It also throws after printing the help or the version, with code 0.
   if (!(error instanceof CommanderError)) throw error;
   process.exitCode = error.exitCode === 0 ? ExitCode.OK : ExitCode.USAGE;
 });

@@ -22,18 +22,18 @@ function reads<T>(kind: Kind<T>, pairs: readonly (readonly [text: string, value:
   for (const [text, value] of pairs) assert.deepEqual(kind.parse(text), { value }, text);
 }
 
-/** All problems have a remedy. */
+/** Asserts that each string is rejected with the expected message, and that the message says what to use instead. */
 function refuses(kind: Kind<unknown>, pairs: readonly (readonly [text: string, problem: RegExp])[]): void {
   for (const [text, expected] of pairs) {
     const parsed = kind.parse(text);
     assert.ok('problem' in parsed, text);
     assert.match(parsed.problem, expected, text);
-    assert.match(parsed.problem, /: give ./, text);
+    assert.match(parsed.problem, /\. Use .+\.$/, text);
   }
 }
 
 describe('kinds of options', () => {
-  it('addresses of nodes', () => {
+  it('parses lists of node addresses', () => {
     const two = ['10.0.0.1', '10.0.0.2'].map((host) => ({ host, port: 6379, busPort: 16_379 }));
     const texts = [
       '10.0.0.1,10.0.0.2',
@@ -45,10 +45,10 @@ describe('kinds of options', () => {
       nodeAddresses(),
       texts.map((text) => [text, two]),
     );
-    refuses(nodeAddresses(), [['10.0.0.1,,10.0.0.2', /not the address of a node/]]);
+    refuses(nodeAddresses(), [['10.0.0.1,,10.0.0.2', /not a valid node address/]]);
   });
 
-  it('size', () => {
+  it('parses sizes', () => {
     const kind = size({ min: 1024, max: 1024 * MB }, { auto: 0, off: -1 });
     reads(kind, [
       ['1024', 1024],
@@ -67,7 +67,7 @@ describe('kinds of options', () => {
     ]);
     refuses(kind, [
       ['', /is not a size/],
-      ['12zz', /is not a size: give a size from 1kb to 1gb, or auto, or off/],
+      ['12zz', /is not a size\. Use a size from 1kb to 1gb, or auto, or off/],
       ['mb', /is not a size/],
       ['-5mb', /is not a size/],
       ['1e3', /is not a size/],
@@ -80,7 +80,7 @@ describe('kinds of options', () => {
     ]);
   });
 
-  it('memory', () => {
+  it('parses memory limits as a size or a percentage', () => {
     const kind = memory({ min: 2 * MB, max: 1024 * MB });
     reads(kind, [
       ['50%', { percent: 50 }],
@@ -99,7 +99,7 @@ describe('kinds of options', () => {
     ]);
   });
 
-  it('duration', () => {
+  it('parses durations', () => {
     const kind = duration('ms', { min: 0, max: 86_400_000 }, { off: 0 });
     reads(kind, [
       ['0', 0],
@@ -118,12 +118,12 @@ describe('kinds of options', () => {
       ['Disabled', 0],
     ]);
     refuses(kind, [
-      ['10', /is not a time with a unit: give a time such as 250ms, 10s or 5m, up to 1d, or off/],
-      ['-1s', /is not a time/],
-      ['1w', /is not a time/],
+      ['10', /is not a duration with a unit\. Use a duration such as 250ms, 10s or 5m, up to 1d, or off/],
+      ['-1s', /is not a duration/],
+      ['1w', /is not a duration/],
       ['2d', /is too large/],
-      ['1us', /is too fine/],
-      ['0.0001ms', /is too fine/],
+      ['1us', /is more precise than this option allows/],
+      ['0.0001ms', /is more precise than this option allows/],
     ]);
     reads(duration('us', { min: 0, max: 1e9 }, { off: -1 }), [
       ['10ms', 10_000],
@@ -132,13 +132,13 @@ describe('kinds of options', () => {
     ]);
   });
 
-  it('integer and port', () => {
+  it('parses integers and ports', () => {
     reads(integer({ min: 1, max: 100 }), [
       ['1', 1],
       ['+100', 100],
     ]);
     refuses(integer({ min: 1, max: 100 }), [
-      ['0', /is too small: give a whole number from 1 to 100/],
+      ['0', /is too small\. Use a whole number from 1 to 100/],
       ['101', /is too large/],
       ['1.5', /is not a whole number/],
       ['ten', /is not a whole number/],
@@ -150,56 +150,56 @@ describe('kinds of options', () => {
     ]);
     refuses(port({ auto: -1 }), [['none', /is not a whole number/]]);
     refuses(port(), [
-      ['65536', /is too large: give a port from 1 to 65535, or 0 for any free port/],
+      ['65536', /is too large\. Use a port from 1 to 65535, or 0 for any free port/],
       ['http', /is not a whole number/],
     ]);
   });
 
-  it('host', () => {
+  it('parses hosts', () => {
     const names = ['127.0.0.1', '::1', '0.0.0.0', '::', 'localhost', 'cache-1.example.com', 'fe80::1%eth0'];
     reads(
       host(),
       names.map((name) => [name, name]),
     );
     refuses(host(), [
-      ['', /is not an address/],
-      ['256.1.1.1', /is not an address/],
-      ['1.2.3', /is not an address/],
-      ['[localhost]', /is not an address/],
-      ['[::1]:6379', /is not an address/],
-      ['a_b', /is not an address/],
-      ['127.0.0.1:6379', /is not an address/],
-      ['-x', /is not an address/],
+      ['', /is not a valid address/],
+      ['256.1.1.1', /is not a valid address/],
+      ['1.2.3', /is not a valid address/],
+      ['[localhost]', /is not a valid address/],
+      ['[::1]:6379', /is not a valid address/],
+      ['a_b', /is not a valid address/],
+      ['127.0.0.1:6379', /is not a valid address/],
+      ['-x', /is not a valid address/],
     ]);
   });
 
-  it('choice', () => {
+  it('parses choices', () => {
     reads(choice(['warn', 'json'], { warning: 'warn' }), [
       ['json', 'json'],
       ['JSON ', 'json'],
       ['Warning', 'warn'],
     ]);
     refuses(choice(['auto', 'human', 'json']), [
-      ['xml', /is not one of its values: give auto, human or json/],
-      ['constructor', /is not one of its values/],
+      ['xml', /is not a valid choice\. Use auto, human or json/],
+      ['constructor', /is not a valid choice/],
     ]);
   });
 
-  it('toggle', () => {
+  it('parses booleans', () => {
     for (const text of ['true', 'YES', 'on', '1']) reads(toggle(), [[text, true]]);
     for (const text of ['false', 'no', 'off', '0']) reads(toggle(), [[text, false]]);
-    refuses(toggle(), [['maybe', /give true or false/]]);
+    refuses(toggle(), [['maybe', /Use true or false/]]);
   });
 
-  it('file and secret', () => {
+  it('parses paths and secrets', () => {
     reads(file(), [['/etc/x.toml', '/etc/x.toml']]);
-    refuses(file(), [[' ', /is not a path/]]);
+    refuses(file(), [[' ', /is not a valid path/]]);
     reads(secret(), [[' s e cret ', ' s e cret ']]);
     refuses(secret(), [['', /is empty/]]);
     assert.equal(secret().format('s3cret'), '(hidden)');
   });
 
-  it('output limit', () => {
+  it('parses output buffer limits', () => {
     reads(outputLimit(), [
       ['32mb 8mb 60s', { hardBytes: 32 * MB, softBytes: 8 * MB, softSeconds: 60 }],
       ['0 1kb 1m', { hardBytes: 0, softBytes: 1024, softSeconds: 60 }],
@@ -209,13 +209,13 @@ describe('kinds of options', () => {
       ['none', { hardBytes: 0, softBytes: 0, softSeconds: 0 }],
     ]);
     refuses(outputLimit(), [
-      ['32mb', /is not three limits/],
-      ['32mb 8mb 60', /is not three limits/],
-      ['32mb lots 60s', /is not three limits/],
-      ['1mb 1mb 500ms', /has a time that is not in whole seconds/],
-      ['1mb 1mb 0.0000001s', /has a time that is not in whole seconds/],
-      ['1mb 8mb 60s', /has a hard limit below the soft one/],
-      ['32mb 8mb 60s 1', /is not three limits/],
+      ['32mb', /is not a valid output limit/],
+      ['32mb 8mb 60', /is not a valid output limit/],
+      ['32mb lots 60s', /is not a valid output limit/],
+      ['1mb 1mb 500ms', /has a duration that is not a whole number of seconds/],
+      ['1mb 1mb 0.0000001s', /has a duration that is not a whole number of seconds/],
+      ['1mb 8mb 60s', /has a hard limit that is lower than its soft limit/],
+      ['32mb 8mb 60s 1', /is not a valid output limit/],
     ]);
   });
 });

@@ -1,8 +1,8 @@
 /**
- * The kinds of values that options have: how each is parsed, checked and shown.
+ * The kinds of values that options can have. Each kind knows how to parse, validate and format its values.
  *
- * A text is accepted as a whole or refused with a problem that says what to write. Common spellings are accepted:
- * 512MB, 512Mi, 5 min, 1m30s, [::1], ~/file, warning, none for off.
+ * A string is either accepted as a whole, or rejected with a message that says what to write instead. Common spellings
+ * are accepted, such as 512MB, 512Mi, 5 min, 1m30s, [::1], ~/file, and "none" for "off".
  */
 import { existsSync } from 'node:fs';
 import { isIP, isIPv6 } from 'node:net';
@@ -26,17 +26,21 @@ import {
 import { shownValue } from './terminal/safe-text.js';
 
 export interface Kind<T> {
-  /** For the help: "<size>". Empty for a switch. */
+  /** The placeholder for the value in the help, such as "<size>". It is empty for a boolean flag. */
   readonly placeholder: string;
-  /** What may be written: "a size from 2mb to 1tb". */
+  /** A description of the valid values, such as "a size from 2mb to 1tb". */
   readonly form: string;
-  /** Its value appears neither in the help nor in problems. */
+  /** True if the value must never appear in the help or in error messages. */
   readonly secret: boolean;
   parse(text: string): Parsed<T>;
-  /** The reverse of `parse`. */
+  /** Formats a value so that `parse` can read it back. */
   format(value: T): string;
 }
 
+/**
+ * The result of parsing a value. `problem` is an error message without its subject, such as "is too large. Use ...".
+ * The caller prepends the option and its value.
+ */
 export type Parsed<T> = { readonly value: T } | { readonly problem: string };
 
 export interface Range {
@@ -44,10 +48,10 @@ export interface Range {
   readonly max: number;
 }
 
-/** Words that stand for values: { off: 0, auto: -1 }. */
+/** Keywords that an option accepts in place of a number, such as `{ off: 0, auto: -1 }`. */
 export type Words = Readonly<Record<string, number>>;
 
-/** Accepted instead of `off`. */
+/** Synonyms of the keyword `off`. */
 const offWords = ['no', 'none', 'never', 'false', 'disabled'];
 
 export function size(range: Range, words: Words = {}): Kind<number> {
@@ -58,14 +62,14 @@ export function size(range: Range, words: Words = {}): Kind<number> {
 export type MemoryAmount = { readonly bytes: number } | { readonly percent: number };
 
 export function memory(range: Range): Kind<MemoryAmount> {
-  const form = `${size(range).form}, or 1% to 100% of the memory there is`;
+  const form = `${size(range).form}, or a percentage from 1% to 100%`;
   const sizes = bytes(form, range, {});
   return {
     ...sizes,
     parse(text) {
       const percent = Number(/^(\d+) ?%$/.exec(text.trim())?.[1]);
       if (percent >= 1 && percent <= 100) return { value: { percent } };
-      if (!Number.isNaN(percent)) return { problem: `is out of range: give ${form}` };
+      if (!Number.isNaN(percent)) return { problem: `is out of range. Use ${form}.` };
       const parsed = sizes.parse(text);
       return 'value' in parsed ? { value: { bytes: parsed.value } } : parsed;
     },
@@ -73,16 +77,16 @@ export function memory(range: Range): Kind<MemoryAmount> {
   };
 }
 
-/** Milliseconds or microseconds: "250ms", "10s", "5m". A number without a unit is refused, except 0. */
+/** A duration such as "250ms", "10s" or "5m", converted to `unit`. A number without a unit is rejected, except 0. */
 export function duration(unit: 'ms' | 'us', range: Range, words: Words = {}): Kind<number> {
   const perUnit = unit === 'ms' ? 1000 : 1;
   const format = (value: number) => formatDurationUs(value * perUnit);
   const examples =
     range.min * perUnit > 250_000 ? `10s or 5m, at least ${format(range.min)}` : '250ms, 10s or 5m';
   const max = formatDurationUs(wholeDurationUs(range.max * perUnit));
-  const form = `a time such as ${examples}, up to ${max}${orWords(words)}`;
+  const form = `a duration such as ${examples}, up to ${max}${orWords(words)}`;
   const read = (text: string) => parseDurationUs(text) / perUnit;
-  return numeric({ placeholder: '<time>', noun: 'a time with a unit', form, range, words, read, format });
+  return numeric({ placeholder: '<time>', noun: 'a duration with a unit', form, range, words, read, format });
 }
 
 export function integer(range: Range): Kind<number> {
@@ -94,13 +98,13 @@ export function port(words: Words = {}): Kind<number> {
   return whole('<port>', form, { min: 0, max: 65_535 }, words);
 }
 
-/** A port that others connect to, so it cannot be chosen by the system. */
+/** A port that others must know in advance, so 0 (any free port) is not allowed. */
 export function knownPort(): Kind<number> {
   return whole('<port>', 'a port from 1 to 65535', { min: 1, max: 65_535 });
 }
 
 export function nodeAddresses(): Kind<readonly NodeAddress[]> {
-  const form = `addresses of nodes, separated by commas, each ${NODE_ADDRESS_FORM}`;
+  const form = `a comma-separated list of node addresses in the form ${NODE_ADDRESS_FORM}`;
   return {
     placeholder: '<nodes>',
     form,
@@ -111,9 +115,9 @@ export function nodeAddresses(): Kind<readonly NodeAddress[]> {
       for (const text of texts.split(/\s*,\s*|\s+/)) {
         const node = parseNodeAddress(text);
         if ('problem' in node) {
-          // A password may contain a comma, so this part alone cannot be checked for one.
+          // A password may contain a comma, so the whole value is checked for one, and not only this part.
           const part = shownValue(value).includes('***') ? 'a URL' : `"${shownValue(text)}"`;
-          return { problem: `names ${part}, which ${node.problem}: give ${form}` };
+          return { problem: `contains ${part}, which ${node.problem}` };
         }
         nodes.push(node);
       }
@@ -126,44 +130,45 @@ export function nodeAddresses(): Kind<readonly NodeAddress[]> {
 export function host(): Kind<string> {
   const form = 'an IP address such as 127.0.0.1, ::1 or 0.0.0.0, or a host name';
   const isHost = (value: string): boolean => isIP(value) !== 0 || isHostName(value);
-  return text('<host>', 'an address', form, isHost, withoutBrackets);
+  return text('<host>', 'a valid address', form, isHost, withoutBrackets);
 }
 
-/** URLs have an IPv6 address in brackets, so people also write it that way on its own. */
+/** URLs put an IPv6 address in brackets, so people often write it that way elsewhere too. */
 function withoutBrackets(host: string): string {
   const inside = /^\[(.*)\]$/.exec(host)?.[1];
   return inside !== undefined && isIPv6(inside) ? inside : host;
 }
 
 export function file(): Kind<string> {
-  return text('<file>', 'a path', 'the path of a file', isPath, withHome);
+  return text('<file>', 'a valid path', 'the path of a file', isPath, withHome);
 }
 
-export function folder(): Kind<string> {
-  return text('<folder>', 'a path', 'the path of a folder', isPath, withHome);
+export function directory(): Kind<string> {
+  return text('<directory>', 'a valid path', 'the path of a directory', isPath, withHome);
 }
 
 /**
- * Expands `~`, which no shell does in a configuration file, in a variable of a service, or in `--data=~/cache`.
+ * Expands a leading `~` to the home directory. No shell does that for a value in a configuration file, for an
+ * environment variable of a service, or in `--data=~/cache`.
  *
- * A path that exists as it is written stays as it is. A node of an earlier version may keep its identity and its votes
- * in a directory that is really named `~`, and must find them after an upgrade.
+ * A path that exists exactly as written is not expanded. Earlier versions did not expand `~`, so a node may have its
+ * identity and its votes in a directory that is literally named `~`, and it must still find them after an upgrade.
  */
 function withHome(path: string): string {
   return /^~([/\\]|$)/.test(path) && !existsSync(path) ? join(homedir(), path.slice(1)) : path;
 }
 
-/** Refuses control characters: in double quotes TOML reads the \t of C:\temp as a tab. */
+/** Rejects control characters. They appear by accident when TOML reads the `\t` in "C:\temp" as a tab. */
 function isPath(value: string): boolean {
   return value !== '' && !/\p{Cc}/u.test(value);
 }
 
 export function word(maxLength: number): Kind<string> {
   const form = `a name of at most ${maxLength} characters without spaces`;
-  return text('<name>', 'a name', form, (value) => /^\S+$/.test(value) && value.length <= maxLength);
+  return text('<name>', 'a valid name', form, (value) => /^\S+$/.test(value) && value.length <= maxLength);
 }
 
-/** `others` are further spellings of the choices. */
+/** One of a fixed set of strings. `others` maps alternative spellings to the choices. */
 export function choice<const T extends string>(
   choices: readonly T[],
   others: Readonly<Record<string, T>> = {},
@@ -176,29 +181,31 @@ export function choice<const T extends string>(
     parse(given) {
       const word = given.trim().toLowerCase();
       const value = Object.hasOwn(others, word) ? others[word] : choices.find((one) => one === word);
-      return value === undefined ? { problem: `is not one of its values: give ${form}` } : { value };
+      return value === undefined ? { problem: `is not a valid choice. Use ${form}.` } : { value };
     },
     format: (value) => value,
   };
 }
 
 export function secret(minLength = 1): Kind<string> {
-  const form = minLength === 1 ? 'any text that is not empty' : `a text of at least ${minLength} characters`;
+  const form = minLength === 1 ? 'any non-empty string' : `a string of at least ${minLength} characters`;
   return {
     placeholder: '<secret>',
     form,
     secret: true,
-    // Spaces around a secret belong to it.
+    // A secret is not trimmed, because spaces around it are part of it.
     parse(value) {
-      if (value === '') return { problem: 'is empty: give any text, or leave it out' };
+      if (value === '') return { problem: `is empty. Use ${form}, or omit the option.` };
       if (value.length >= minLength) return { value };
-      return { problem: `has ${value.length} characters: give ${form} (openssl rand -hex 32 makes one)` };
+      return {
+        problem: `is too short: its length is ${value.length}. Use ${form}, such as the output of \`openssl rand -hex 32\`.`,
+      };
     },
     format: (value) => (value === '' ? 'none' : '(hidden)'),
   };
 }
 
-/** True or false; the flag needs no value. */
+/** A boolean. As a flag, it needs no value. */
 export function toggle(): Kind<boolean> {
   const form = 'true or false';
   return {
@@ -209,15 +216,19 @@ export function toggle(): Kind<boolean> {
       const word = value.trim().toLowerCase();
       if (['true', 'yes', 'on', '1', 'y', 'enabled'].includes(word)) return { value: true };
       if (['false', 'no', 'off', '0', 'n', 'disabled'].includes(word)) return { value: false };
-      return { problem: `is neither on nor off: give ${form}` };
+      return { problem: `is not a boolean. Use ${form}.` };
     },
     format: String,
   };
 }
 
-/** "32mb 8mb 60s": the hard limit, the soft limit, and how long the soft one may be exceeded. 0 is no limit. */
+/**
+ * An output buffer limit such as "32mb 8mb 60s": the hard limit, the soft limit, and how long the soft limit may be
+ * exceeded. A size of 0 means no limit.
+ */
 export function outputLimit(): Kind<OutputLimit> {
-  const form = 'HARD SOFT TIME, such as "32mb 8mb 60s", where 0 is no limit, or off';
+  const form =
+    'a hard limit, a soft limit and a duration, as in "32mb 8mb 60s" (a size of 0 means no limit), or off';
   return {
     placeholder: '<limits>',
     form,
@@ -231,11 +242,11 @@ export function outputLimit(): Kind<OutputLimit> {
       const softBytes = parseBytes(soft);
       const softSeconds = parseDurationUs(time) / 1e6;
       const areRead = [hardBytes, softBytes].every(Number.isSafeInteger) && !Number.isNaN(softSeconds);
-      if (words.length !== 3 || !areRead) return { problem: `is not three limits: give ${form}` };
+      if (words.length !== 3 || !areRead) return { problem: `is not a valid output limit. Use ${form}.` };
       if (!Number.isSafeInteger(softSeconds))
-        return { problem: `has a time that is not in whole seconds: give ${form}` };
+        return { problem: `has a duration that is not a whole number of seconds. Use ${form}.` };
       if (hardBytes !== 0 && hardBytes < softBytes)
-        return { problem: `has a hard limit below the soft one: give ${form}` };
+        return { problem: `has a hard limit that is lower than its soft limit. Use ${form}.` };
       return { value: { hardBytes, softBytes, softSeconds } };
     },
     format({ hardBytes, softBytes, softSeconds }) {
@@ -265,10 +276,11 @@ function numeric({ placeholder, noun, form, range, words, read, format }: Numeri
       const word = offWords.includes(given) && !Object.hasOwn(words, given) ? 'off' : given;
       if (Object.hasOwn(words, word)) return { value: words[word] };
       const value = read(text);
-      if (Number.isNaN(value)) return { problem: `is not ${noun}: give ${form}` };
-      if (value < range.min) return { problem: `is too small: give ${form}` };
-      if (value > range.max) return { problem: `is too large: give ${form}` };
-      if (!Number.isSafeInteger(value)) return { problem: `is too fine: give ${form}` };
+      if (Number.isNaN(value)) return { problem: `is not ${noun}. Use ${form}.` };
+      if (value < range.min) return { problem: `is too small. Use ${form}.` };
+      if (value > range.max) return { problem: `is too large. Use ${form}.` };
+      if (!Number.isSafeInteger(value))
+        return { problem: `is more precise than this option allows. Use ${form}.` };
       return { value };
     },
     format: (value) => Object.keys(words).find((word) => words[word] === value) ?? format(value),
@@ -298,7 +310,7 @@ function text(
     secret: false,
     parse(given) {
       const value = normalize(given.trim());
-      return accepts(value) ? { value } : { problem: `is not ${noun}: give ${form}` };
+      return accepts(value) ? { value } : { problem: `is not ${noun}. Use ${form}.` };
     },
     format: (value) => value,
   };

@@ -6,14 +6,14 @@ import { optionNames, optionSpec, optionsTable } from './options-table.js';
 import { variableOf } from './settings/variables.js';
 
 describe('the options table', () => {
-  it('names options so that flag, variable and key follow', () => {
+  it('has names from which the flag, the environment variable and the file key can be derived', () => {
     for (const name of optionNames) assert.match(name, /^[a-z]+(-[a-z]+)*$/);
     assert.equal(variableOf('tracking-table-max-bytes'), 'NUTHATCH_TRACKING_TABLE_MAX_BYTES');
-    // Commander takes --no-x for the opposite of --x.
+    // Commander treats --no-x as the negation of --x.
     assert.ok(!optionNames.some((name) => name.startsWith('no-')));
   });
 
-  it('says of each what it does, and where it belongs', () => {
+  it('has a description and a group for each option, and no empty groups', () => {
     for (const name of optionNames) {
       const { help, group } = optionSpec(name);
       assert.match(help, /^[A-Z].*[^.]$/, name);
@@ -27,18 +27,18 @@ describe('the options table', () => {
     }
   });
 
-  it('has defaults that could be written', () => {
+  it('has defaults that can be formatted and parsed back', () => {
     for (const name of optionNames) {
       const { kind, default: value } = optionSpec(name);
       if (kind.secret || kind.format(value) === '') continue;
       assert.deepEqual(kind.parse(kind.format(value)), { value }, name);
     }
-    assert.equal(defaultText(optionsTable['max-memory']), '50% of the machine, or of its cgroup');
-    assert.equal(defaultText(optionsTable['tracking-table-max-bytes']), '1/32 of max-memory');
+    assert.equal(defaultText(optionsTable['max-memory']), '50% of the memory of the machine or container');
+    assert.equal(defaultText(optionsTable['tracking-table-max-bytes']), '1/32 of `max-memory`');
     assert.equal(defaultText(optionsTable['idle-timeout']), 'off');
   });
 
-  it('accepts nothing that the node then refuses', () => {
+  it('accepts only values that the node accepts too', () => {
     const atLimits: readonly [
       kind: { parse(text: string): unknown },
       option: keyof typeof optionRanges,

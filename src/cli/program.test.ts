@@ -9,11 +9,11 @@ import { variableOf } from './settings/variables.js';
 const read = (path: string) => readFileSync(new URL(`../../${path}`, import.meta.url), 'utf8');
 
 describe('the command line', () => {
-  it('has the help in test/golden/help.txt, which `node scripts/configuration-page.mjs` writes', async () => {
+  it('prints the help in test/golden/help.txt (regenerate it with `node scripts/configuration-page.mjs`)', async () => {
     assert.equal(await allHelp(100), read('test/golden/help.txt'));
   });
 
-  it('fits a terminal of 80 columns', async () => {
+  it('prints help that fits into 80 columns', async () => {
     const lines = (await allHelp(80)).split('\n');
     assert.deepEqual(
       lines.filter((line) => line.length > 80),
@@ -21,20 +21,20 @@ describe('the command line', () => {
     );
   });
 
-  it('has a flag for each option of the table, and --no- for switches', async () => {
+  it('has a flag for each option in the table, and a --no- flag for boolean options', async () => {
     const start = (await createProgram()).commands.find((command) => command.name() === 'start');
     const flags = start?.options.map((option) => option.long) ?? [];
     for (const name of optionNames) assert.ok(flags.includes(flagOf(name)), name);
     assert.ok(flags.includes('--no-status'));
   });
 
-  it('knows its version', () => {
+  it('reports the version from package.json', () => {
     assert.equal(version, (JSON.parse(read('package.json')) as { version: string }).version);
   });
 });
 
 describe('docs/configuration.md', () => {
-  it('is what `node scripts/configuration-page.mjs` writes', () => {
+  it('is up to date (regenerate it with `node scripts/configuration-page.mjs`)', () => {
     assert.equal(read('docs/configuration.md'), configurationPage());
   });
 

@@ -1,7 +1,7 @@
 /**
- * The command line and its commands.
+ * Builds the `nuthatch` command with its subcommands, and runs it.
  *
- * Code is loaded only where it is needed: `nuthatch call` must not wait for that of a node.
+ * Modules are imported only when they are needed, so that `nuthatch call` does not wait for the server code to load.
  */
 import { readFileSync } from 'node:fs';
 import { Command } from 'commander';
@@ -12,10 +12,10 @@ import { addHotKeys } from './hotkeys/hotkeys-command.js';
 import { addUp } from './up/up-command.js';
 import { usageError } from './usage-error.js';
 
-/** Commands that need no code of a node. */
+/** The commands that only connect to running nodes, and therefore do not need the server code. */
 const askingCommands = ['call', 'cluster', 'hotkeys'];
 
-/** Rejects with a CommanderError if the command line is wrong, after the message was printed. */
+/** Runs a command line. If it is invalid, this prints an error message and rejects with a CommanderError. */
 export async function runProgram(given: readonly string[]): Promise<void> {
   const args = given.length === 0 ? ['--help'] : withHelpFlag(given);
   const program = askingCommands.includes(args[0])
@@ -31,7 +31,7 @@ function withHelpFlag(args: readonly string[]): readonly string[] {
   return isHelp ? [...args.filter((word) => word !== 'help' && !word.startsWith('-')), '--help'] : args;
 }
 
-/** Commander would print the help, or suggest `start` for `status`. */
+/** Reports an unknown command itself, because Commander would print the help, or suggest `start` for `status`. */
 async function refuseWrongCommand(program: Command, words: readonly string[]): Promise<void> {
   const [first, second = '-'] = words;
   const command = program.commands.find((one) => one.name() === first);
@@ -42,7 +42,7 @@ async function refuseWrongCommand(program: Command, words: readonly string[]): P
   if (message !== undefined) program.error(message);
 }
 
-/** The program with all its commands. */
+/** Creates the program with all of its commands. */
 export async function createProgram(): Promise<Command> {
   const { addStart } = await import('./start/start-command.js');
   return createWith(
@@ -58,7 +58,7 @@ export const version: string = (
   JSON.parse(readFileSync(new URL('../../package.json', import.meta.url), 'utf8')) as { version: string }
 ).version;
 
-/** The help of all commands, for the test that compares it with the last version. */
+/** Returns the help of all commands. A test compares it with test/golden/help.txt. */
 export async function allHelp(columns: number): Promise<string> {
   let text = '';
   for (const command of withSubcommands(await createProgram())) {
@@ -79,7 +79,9 @@ function withSubcommands(command: Command): Command[] {
 
 function createWith(...commands: readonly ((program: Command) => void)[]): Command {
   const program = new Command('nuthatch')
-    .description('A distributed cache that speaks the Redis protocol, so all Redis clients work with it.')
+    .description(
+      'Nuthatch is a distributed cache. It speaks the Redis protocol, so it works with Redis clients.',
+    )
     .version(version, '-v, --version', 'Print the version')
     .helpOption('-h, --help', 'Print this help')
     .helpCommand('help [command]', 'print the help of a command')
@@ -93,10 +95,10 @@ function createWith(...commands: readonly ((program: Command) => void)[]): Comma
 
 const programExamples = `
 Examples:
-  nuthatch start                    a node on 127.0.0.1:6379, half of the memory
-  nuthatch start --help             all options of a node
-  nuthatch call SET greeting hello  a command to that node
-  nuthatch up                       a cluster on all cores of this machine
-  nuthatch cluster --help           a cluster on several machines
-  nuthatch hotkeys                  the keys that cause most of the load
+  nuthatch start                    Start a node on 127.0.0.1:6379
+  nuthatch start --help             List all options of a node
+  nuthatch call SET greeting hello  Send a command to that node
+  nuthatch up                       Start a cluster on this machine
+  nuthatch cluster --help           Learn to set up a cluster on several hosts
+  nuthatch hotkeys                  Show the keys that get the most traffic
 `;

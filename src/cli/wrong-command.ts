@@ -1,4 +1,4 @@
-/** The message for an unknown or missing command, with the command that was probably meant. */
+/** Builds the error message for an unknown or missing command, and suggests the command that was probably meant. */
 import type { Command } from 'commander';
 import { nearestName } from '../base/index.js';
 import { commandTable } from '../resp/index.js';
@@ -6,26 +6,31 @@ import { shownValue } from './terminal/safe-text.js';
 
 const COLUMNS = 80;
 
-/** Words that users try, and what they can do instead. */
+/** Commands that do not exist but that users are likely to try, each with advice on what to run instead. */
 const hints: Readonly<Record<string, string>> = {
   status:
-    '`nuthatch cluster status` shows the state of a cluster, `nuthatch call INFO`\n' +
-    'that of a node, and `nuthatch start --status` its traffic.',
-  stop: '`nuthatch call SHUTDOWN` stops a node, as Ctrl-C does in its terminal.',
+    'Use `nuthatch cluster status` to see the state of a cluster,\n' +
+    '`nuthatch call INFO` to see the state of one node, or\n' +
+    '`nuthatch start --status` to start a node that shows its traffic.',
+  stop: 'To stop a node, run `nuthatch call SHUTDOWN` or press Ctrl-C in its terminal.',
   restart: 'Stop the node with `nuthatch call SHUTDOWN`, then run `nuthatch start`.',
-  version: '`nuthatch --version` prints the version.',
-  run: '`nuthatch start` starts a node.',
-  serve: '`nuthatch start` starts a node.',
-  server: '`nuthatch start` starts a node.',
-  'cluster create': '`nuthatch cluster init` creates a cluster.',
+  version: 'Use `nuthatch --version` to print the version.',
+  run: 'Use `nuthatch start` to start a node.',
+  serve: 'Use `nuthatch start` to start a node.',
+  server: 'Use `nuthatch start` to start a node.',
+  'cluster create': 'Use `nuthatch cluster init` to create a cluster.',
   'cluster start':
-    '`nuthatch up` starts a cluster on this machine.\n`nuthatch cluster init` creates one from nodes that run.',
-  'cluster info': '`nuthatch cluster status` shows the state of a cluster.',
-  'cluster nodes': '`nuthatch cluster status` shows the nodes of a cluster.',
-  'cluster check': '`nuthatch cluster doctor` looks for problems.',
+    'Use `nuthatch up` to start a cluster on this machine, or\n' +
+    '`nuthatch cluster init` to create one from nodes that are already running.',
+  'cluster info': 'Use `nuthatch cluster status` to see the state of a cluster.',
+  'cluster nodes': 'Use `nuthatch cluster status` to see the nodes of a cluster.',
+  'cluster check': 'Use `nuthatch cluster doctor` to check a cluster for problems.',
 };
 
-/** `words` is the command line. Undefined if it begins with an option of the program itself. */
+/**
+ * Returns the error message for the command line `words`. Returns undefined if the line begins with a flag that belongs
+ * to no subcommand, such as `--version`, which is left to Commander.
+ */
 export function wrongCommand(words: readonly string[], program: Command): string | undefined {
   const [first = '', second = ''] = words;
   const cluster = program.commands.find((command) => command.name() === 'cluster');
@@ -39,7 +44,7 @@ export function wrongCommand(words: readonly string[], program: Command): string
   }
   if (first === 'cluster') {
     const hint = hints[`cluster ${second}`] ?? nearest(second, cluster, 'cluster ');
-    return `error: unknown command 'cluster ${shownValue(second)}'\n${hint ?? '`nuthatch help cluster` lists the commands of a cluster.'}`;
+    return `error: unknown command 'cluster ${shownValue(second)}'\n${hint ?? 'Run `nuthatch help cluster` to list the cluster commands.'}`;
   }
   const hint = Object.hasOwn(hints, first)
     ? hints[first]
@@ -47,10 +52,10 @@ export function wrongCommand(words: readonly string[], program: Command): string
       redisCommand(first, words.length > 1) ??
       nearest(first, program) ??
       nearest(first, cluster, 'cluster '));
-  return `error: unknown command '${shownValue(first)}'\n${hint ?? '`nuthatch help` lists the commands.'}`;
+  return `error: unknown command '${shownValue(first)}'\n${hint ?? 'Run `nuthatch help` to list the commands.'}`;
 }
 
-/** The command with its options, or with ... for those that may be secret or do not fit into a line. */
+/** Appends the options to the command. They are abbreviated with "..." if they may contain a secret or are too long. */
 function shortened(command: string, words: readonly string[]): string {
   const text = [command, ...words].join(' ');
   const mayBeSecret =
@@ -65,13 +70,13 @@ function sameName(word: string, cluster: Command | undefined): string | undefine
   return isCommand ? `Did you mean \`nuthatch cluster ${word}\`?` : undefined;
 }
 
-/** The arguments are not shown, since they may contain a secret. */
+/** Suggests `nuthatch call` for a Redis command. The arguments are not shown, because they may contain a secret. */
 function redisCommand(word: string, hasArguments: boolean): string | undefined {
   if (!commandTable.some(({ name }) => name === word.toLowerCase())) return undefined;
-  return `Send it to a node: nuthatch call ${word}${hasArguments ? ' ...' : ''}`;
+  return `To send a Redis command to a node, run: nuthatch call ${word}${hasArguments ? ' ...' : ''}`;
 }
 
-/** A command that begins with the word, or differs from it by a few typos. */
+/** Suggests a command whose name begins with `word`, or differs from it by a few typos. */
 function nearest(word: string, parent: Command | undefined, prefix = ''): string | undefined {
   const names = parent?.commands.map((command) => command.name()) ?? [];
   const longer = word.length > 1 ? names.find((name) => name.startsWith(word.toLowerCase())) : undefined;

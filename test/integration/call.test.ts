@@ -1,4 +1,4 @@
-/** `nuthatch call` from outside: its output, its connections and its exit codes. */
+/** Runs `nuthatch call` as a process, and checks its output, its connections and its exit codes. */
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -17,7 +17,7 @@ describe('nuthatch call', () => {
     assert.equal(code, 69);
     assert.equal(
       stderr,
-      `Nothing listens on 127.0.0.1:${port}. Start a node with \`nuthatch start --port ${port}\`, or name another one with --host and --port.\n`,
+      `Nothing is listening on 127.0.0.1:${port}. Start a node with \`nuthatch start --port ${port}\`, or use --host and --port to connect to a different one.\n`,
     );
   });
 
@@ -55,7 +55,7 @@ describe('nuthatch call', () => {
     });
   });
 
-  it('reads NUTHATCH_PASSWORD_FILE like the node and the other commands, also with white space at its end', async (t) => {
+  it('reads NUTHATCH_PASSWORD_FILE like the node and the other commands, even if the password ends in whitespace', async (t) => {
     const directory = mkdtempSync(join(tmpdir(), 'nuthatch-call-'));
     t.after(() => rmSync(directory, { recursive: true }));
     const variables = { NUTHATCH_PASSWORD_FILE: join(directory, 'password') };
@@ -74,7 +74,7 @@ describe('nuthatch call', () => {
     );
   });
 
-  it('prints replies raw, shown, or as JSON', async () => {
+  it('prints replies in the raw, the human-readable or the JSON format', async () => {
     await withNode([], async (_node, port) => {
       const call = (...args: string[]) => nuthatch(['call', '-p', String(port), ...args]);
       assert.equal((await call('SET', 'k', 'two words \u00e9')).stdout, 'OK\n');
@@ -116,7 +116,10 @@ describe('nuthatch call', () => {
         stdout,
         'OK\n"x\\x00y"\nOK\nQUEUED\nQUEUED\n1) (integer) 1\n2) (error) ERR value is not an integer or out of range\nOK\n(integer) 1\n',
       );
-      assert.equal(stderr, 'Line 4: a quote is not closed, or no space follows it.\n');
+      assert.equal(
+        stderr,
+        'Line 4 was skipped, because a closing quote is missing or is not followed by a space.\n',
+      );
       assert.equal(code, 64);
       const keys = await nuthatch(['call', '-p', String(port), '--no-raw'], { input: 'EXISTS n\n' });
       assert.deepEqual([keys.code, keys.stdout], [0, '(integer) 1\n']);
@@ -134,9 +137,9 @@ describe('nuthatch call', () => {
     });
   });
 
-  it('follows MOVED with the same password, a few times, but not within a transaction', async () => {
+  it('follows a limited number of MOVED redirections with the same password, but not inside a transaction', async () => {
     const heard: string[] = [];
-    /** Redirects each command to the next server, by the port alone. */
+    /** Creates a server that redirects every command to the other server, with an address that has no host. */
     const server = (next: () => number) =>
       createServer((socket) => {
         socket.setEncoding('latin1').on('data', (text: string) => {
@@ -155,7 +158,10 @@ describe('nuthatch call', () => {
       assert.deepEqual(heard, Array.from({ length: 4 }, () => ['AUTH', 'GET']).flat());
       heard.length = 0;
       const transaction = await nuthatch(args, { input: 'MULTI\nGET k\n' });
-      assert.match(transaction.stderr, /^MOVED .*\nA transaction stays on one node: begin it on :\d+, with/);
+      assert.match(
+        transaction.stderr,
+        /^MOVED .*\nA transaction cannot move to another node\. Use --host and --port to run it on :\d+\./,
+      );
       assert.deepEqual(heard, ['AUTH', 'MULTI', 'GET']);
     } finally {
       for (const one of servers) one.close();

@@ -1,4 +1,4 @@
-/** The command line from outside: exit codes, outputs, signals, and the life of a node. */
+/** Runs the `nuthatch` command as a process, and checks its output, its exit codes and how it handles signals. */
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { once } from 'node:events';
@@ -36,21 +36,21 @@ describe('nuthatch', () => {
     assert.equal(command.stderr, "error: unknown command 'strat'\nDid you mean `nuthatch start`?\n");
     const flag = await nuthatch(['start', '--max-memry', '1gb']);
     assert.equal(flag.code, 64);
-    assert.match(flag.stderr, /--max-memry is not an option; did you mean --max-memory\?/);
+    assert.match(flag.stderr, /--max-memry is not a known option\. Did you mean --max-memory\?/);
   });
 });
 
 describe('nuthatch start', () => {
-  it('reports all wrong settings together, without secrets', async () => {
+  it('reports all invalid settings together, without showing secrets', async () => {
     const config = fileWith('wrong.toml', 'port = 70000\nmax-memry = 1\n');
     const variables = { NUTHATCH_IDLE_TIMEOUT: '5', NUTHATCH_PASSWORD: 'hunter2' };
     const args = ['start', '--bogus', '--max-memory', 'lots', '--config', config];
     const { code, stdout, stderr } = await nuthatch(args, { variables });
     assert.equal(code, 64);
     assert.equal(stdout, '');
-    assert.match(stderr, /^Cannot start, 5 settings are wrong:\n/);
+    assert.match(stderr, /^The node cannot start, because its configuration has 5 problems:\n/);
     for (const problem of [
-      '--bogus is not an option',
+      '--bogus is not a known option',
       '--max-memory lots is',
       'NUTHATCH_IDLE_TIMEOUT=5 is',
       'wrong.toml:1: port',
@@ -67,26 +67,26 @@ describe('nuthatch start', () => {
     assert.match(stderr, /--host 0\.0\.0\.0 can be reached from other machines.*NUTHATCH_PASSWORD/);
   });
 
-  it('reports a taken port, or takes another one with --free-port', async () => {
+  it('reports that its port is in use, or picks another one with --free-port', async () => {
     await withNode([], async (_node, port) => {
       const refused = await nuthatch(['start', '--port', String(port)]);
       assert.equal(refused.code, 69);
       assert.match(
         refused.stderr,
-        new RegExp(`Port ${port} of 127\\.0\\.0\\.1 is taken.*ss -tanp.*\n.*--port.*--free-port`),
+        new RegExp(`Port ${port} on 127\\.0\\.0\\.1 is already in use.*ss -tanp.*\n.*--port.*--free-port`),
       );
       await withNode(
         ['--port', String(port), '--free-port', '--log-format', 'human'],
         async (other, otherPort) => {
           assert.notEqual(otherPort, port);
-          assert.ok(other.stdout.includes(`(port ${port} is taken)`));
+          assert.ok(other.stdout.includes(`(port ${port} is in use)`));
         },
       );
     });
   });
 
   it('refuses an address of another machine', async () => {
-    // TEST-NET-1 belongs to no machine.
+    // This address is in TEST-NET-1, which is never assigned to a machine.
     const { code, stderr } = await nuthatch([
       'start',
       '--host',
@@ -105,8 +105,8 @@ describe('nuthatch start', () => {
       await node.printed(/stop {8}Ctrl-C/);
       assert.ok(node.stdout.includes(`redis-cli -p ${port}\n`));
       assert.ok(node.stdout.includes(`redis://127.0.0.1:${port}`));
-      assert.match(node.stdout, /memory {6}16\.0 MB, as max-memory says/);
-      // No terminal: no colors.
+      assert.match(node.stdout, /memory {6}up to 16\.0 MB, as configured/);
+      // The output is not a terminal, so it must have no colors.
       assert.ok(!node.stdout.includes('\u001b'));
     });
     await withNode([], async (node, port) => {
@@ -131,17 +131,17 @@ describe('nuthatch start', () => {
       assert.equal(config.stdout, 'maxclients\n7\n');
       const wrong = await nuthatch(['call', '-p', String(port), '--password', 'x', 'PING']);
       assert.equal(wrong.code, 1);
-      assert.match(wrong.stderr, /^AUTH was refused: WRONGPASS/);
+      assert.match(wrong.stderr, /^The node rejected AUTH: WRONGPASS/);
     });
     await withNode([], async (_node, port) => {
       const variables = { NUTHATCH_PASSWORD: 'x', NUTHATCH_PORT: String(port) };
       const ping = await nuthatch(['call', '--json', 'PING'], { variables });
       assert.deepEqual([ping.code, ping.stdout], [0, '"PONG"\n']);
-      assert.equal(ping.stderr, 'The node has no password, so the one given is not used.\n');
+      assert.equal(ping.stderr, 'The node does not require a password, so the password was ignored.\n');
     });
   });
 
-  it('drains on SIGTERM: what was sent is answered, and the code is 0', async () => {
+  it('answers the commands that it has received before it exits with code 0 on SIGTERM', async () => {
     await withNode([], async (node, port) => {
       const requests = 2000;
       const socket = connect(port, '127.0.0.1');
@@ -163,7 +163,7 @@ describe('nuthatch start', () => {
     });
   });
 
-  it('does not wait for clients that never read, and ends at once on a second signal', async () => {
+  it('does not wait forever for clients that never read, and exits immediately on a second signal', async () => {
     for (const [timeout, signals, expected] of [
       ['100ms', 1, 0],
       ['1h', 2, 143],
@@ -176,7 +176,7 @@ describe('nuthatch start', () => {
         await once(socket, 'data');
         socket.pause();
         socket.write('GET k\r\n'.repeat(20));
-        // Another client is answered after the first has filled its output.
+        // Once a second client has been answered, the output buffer of the first one is full.
         await nuthatch(['call', '-p', String(port), 'PING']);
         for (let i = 0; i < signals; i++) {
           node.signal('SIGTERM');
@@ -188,7 +188,7 @@ describe('nuthatch start', () => {
     }
   });
 
-  it('ends in time if its disk hangs, or at once on a second signal', async () => {
+  it('exits after the stop timeout if its disk hangs, or immediately on a second signal', async () => {
     for (const [timeout, signals] of [
       ['1s', 1],
       ['1h', 2],
@@ -214,10 +214,10 @@ describe('nuthatch start', () => {
     }
   });
 
-  it('ends although its log is not read', async () => {
+  it('exits even if nobody reads its log', async () => {
     await withNode(['--log-level', 'debug'], async (node, port) => {
       node.child.stdout?.pause();
-      // Each logs a line, and together they fill the pipe.
+      // Each invalid request logs a line, and together those lines fill the pipe.
       for (let i = 0; i < 1_500; i++) {
         const wrong = connect(port, '127.0.0.1');
         wrong.on('error', () => {});
@@ -241,7 +241,7 @@ describe('nuthatch start', () => {
     });
   });
 
-  it('logs a defect and ends with code 70', async () => {
+  it('logs an uncaught error and exits with code 70', async () => {
     const trap = "data:text/javascript,process.on('SIGUSR2',()=>{throw new Error('boom')})";
     const options = { nodeArgs: ['--import', trap] };
     for (const format of ['json', 'human']) {
@@ -251,7 +251,7 @@ describe('nuthatch start', () => {
           node.signal('SIGUSR2');
           const { code, stdout } = await node.ended;
           assert.equal(code, 70, format);
-          assert.match(stdout, /a defect: please report it/);
+          assert.match(stdout, /because of a bug in Nuthatch\. Please report it/);
           assert.match(stdout, /boom/);
         },
         options,
@@ -259,7 +259,7 @@ describe('nuthatch start', () => {
     }
   });
 
-  it('logs by its level, which CONFIG reads and sets in the words of Redis', async () => {
+  it('has a log level that CONFIG reads and sets with the level names of Redis', async () => {
     await withNode(['--log-level', 'WARNING', '--log-format', 'human'], async (node, port) => {
       const config = async (...words: string[]) =>
         (await nuthatch(['call', '-p', String(port), 'CONFIG', ...words])).stdout;
@@ -293,7 +293,7 @@ describe('nuthatch start', () => {
 });
 
 describe('npm start', () => {
-  it('ends the node when npm is stopped', async () => {
+  it('stops the node when npm is stopped', async () => {
     const npm = new NpmStart([
       '--lone',
       '--no-shop',

@@ -8,7 +8,7 @@ import { Command, nuthatch } from '../harness/run-nuthatch.js';
 import { freePort } from '../harness/servers.js';
 
 const SECRET = 'a secret that only these nodes know';
-/** The same ports on each of the addresses. */
+/** All nodes use the same ports, each on its own address. */
 const PORT = await freePort();
 const BUS_PORT = await freePort();
 const hosts = ['127.0.0.1', '127.0.0.2', '127.0.0.3'];
@@ -37,12 +37,12 @@ describe('nuthatch cluster init', { skip: process.platform !== 'linux', timeout:
   it('creates a healthy cluster from the named nodes, but only once', async () => {
     await Promise.all([start('127.0.0.1'), start('127.0.0.2'), start('127.0.0.3', ['--voter'])]);
     const waiting = await cluster('status', '--host', '127.0.0.2', '--port', String(PORT));
-    assert.match(waiting.stdout, /^No cluster was created\./);
+    assert.match(waiting.stdout, /^No cluster has been created yet\./);
     const tooMany = await cluster('init', '--shards', '2', ...addresses);
     assert.equal(tooMany.code, 1);
     assert.match(
       tooMany.stderr,
-      /^2 shards with 1 replica each need 4 nodes that hold data, but only 2 were named/,
+      /^A cluster of 2 shards with 1 replica each needs 4 data nodes, but you listed only 2\./,
     );
 
     const created = await cluster('init', ...addresses);
@@ -52,28 +52,25 @@ describe('nuthatch cluster init', { skip: process.platform !== 'linux', timeout:
       /^The cluster was created\.\n\nok {2}1 shard with 1 replica each on 3 nodes\n/,
     );
     const doctor = await cluster('doctor', '--host', '127.0.0.3', '--port', String(PORT));
-    assert.deepEqual(
-      [doctor.stdout, doctor.code],
-      ['well   3 nodes asked, nothing wrong or risky found.\n', 0],
-    );
+    assert.deepEqual([doctor.stdout, doctor.code], ['ok  No problems or risks were found on 3 nodes.\n', 0]);
     const again = await cluster('init', ...addresses);
     assert.equal(again.code, 1);
-    assert.match(again.stderr, /^127\.0\.0\.1:\d+@\d+ belongs to a cluster already/);
+    assert.match(again.stderr, /^127\.0\.0\.1:\d+@\d+ already belongs to the cluster/);
   });
 
-  it('is followed by a doctor that finds full disks before any node has to write', async () => {
+  it('creates a cluster in which doctor finds full disks before any node has to write', async () => {
     // Each write to this device fails as on a full disk.
     for (const host of hosts) symlinkSync('/dev/full', join(folder, host, 'meta', 'probe.new'));
     const { code, stdout } = await cluster('doctor', '--json', '-p', String(PORT));
     assert.match(
       stdout,
-      /3 of 3 voters cannot write to disk: .* the next failure of a node will stop all writes/,
+      /3 of 3 voters cannot write to disk\. .* the next failure of a node will stop all writes/,
     );
-    assert.match(stdout, /127\.0\.0\.2:\d+ cannot write to its data folder[^"]*ENOSPC/);
+    assert.match(stdout, /127\.0\.0\.2:\d+ cannot write to its data directory[^"]*ENOSPC/);
     assert.equal(code, 1);
   });
 
-  it('is followed by a doctor that finds a replica with less memory than its primary', async () => {
+  it('creates a cluster in which doctor finds a replica with less memory than its primary', async () => {
     const status = JSON.parse((await cluster('status', '--json', '-p', String(PORT))).stdout);
     const [host] = status.shards[0].primary.address.split(':');
     await nuthatch(['call', '--host', host, '-p', String(PORT), 'CONFIG', 'SET', 'maxmemory', '64mb']);

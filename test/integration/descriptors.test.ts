@@ -1,4 +1,4 @@
-/** A node under a low limit on open files. */
+/** Tests a node that runs with a low limit on open files. */
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
 import { readdirSync } from 'node:fs';
@@ -60,7 +60,7 @@ test('every command is answered when the process cannot open any file', needed, 
     assert.match(info, new RegExp(`^${field}:[1-9]`, 'm'));
   const specs = (commandTable as readonly CommandSpec[]).flatMap((spec) => spec.subcommands ?? [spec]);
   for (const { name, arity } of specs) {
-    // These end the node or the connection, or leave it without replies.
+    // These commands stop the node, close the connection, or change how the connection receives replies.
     if (/^(shutdown|quit|wait|monitor|multi|.?subscribe)$/.test(name)) continue;
     const words = name.split('|');
     await client.call(...words, ...Array.from({ length: Math.abs(arity) - words.length }, () => '1'));

@@ -1,4 +1,4 @@
-/** `nuthatch up` from outside: its start, a failover, a hand-over, and its end, which leaves nothing behind. */
+/** Runs `nuthatch up` as a process, and checks its startup, a failover, a handover, and that it cleans up on exit. */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { mkdtempSync, rmSync } from 'node:fs';
@@ -8,10 +8,10 @@ import { join } from 'node:path';
 import { after, describe, it } from 'node:test';
 import { Command, nuthatch } from '../harness/run-nuthatch.js';
 
-/** No other test uses it, and the bus ports 10,000 above are below those that the system assigns. */
+/** No other test uses this range, and its bus ports (10,000 higher) are below the system's ephemeral ports. */
 const FIRST_PORT = 22_300;
 const commands: Command[] = [];
-/** For temporary folders, which killed commands leave behind. */
+/** The commands create their temporary directories in here, because a killed command cannot delete its own. */
 const folder = mkdtempSync(join(tmpdir(), 'nuthatch-up-'));
 after(async () => {
   for (const command of commands) command.signal('SIGKILL');
@@ -51,7 +51,7 @@ async function statusOf(port: number): Promise<Status> {
   return JSON.parse(stdout) as Status;
 }
 
-/** Ends at the deadline of the test. */
+/** Polls the status until `isSo` returns true. Only the timeout of the test limits the wait. */
 async function until(port: number, isSo: (status: Status) => boolean): Promise<Status> {
   for (;;) {
     const status = await statusOf(port);
@@ -83,7 +83,7 @@ describe('nuthatch up', { timeout: 120_000 }, () => {
     assert.equal(await ask(witness, 'SET', 'k', 'v'), 'OK\n');
 
     const killed = await pidOf(primary);
-    // The same as the key k on a terminal.
+    // This signal has the same effect as pressing k on a terminal.
     up.signal('SIGUSR2');
     const healed = await until(
       witness,
@@ -92,8 +92,8 @@ describe('nuthatch up', { timeout: 120_000 }, () => {
     const newPrimary = portOf(healed.shards[0].primary?.address);
     assert.notEqual(newPrimary, primary);
     assert.equal(await ask(newPrimary, 'GET', 'k'), 'v\n');
-    await up.printed(/node \d \(\d+\) {2}has ended \(SIGKILL\), and is restarted in/);
-    await up.printed(new RegExp(`killed ${primary} \\(pid ${killed}\\), the primary of shard 1\n`));
+    await up.printed(/node \d \(\d+\) {2}has exited \(SIGKILL\) and will be restarted in/);
+    await up.printed(new RegExp(`Killed ${primary} \\(pid ${killed}\\), the primary of shard 1\\.\n`));
     await up.printed(new RegExp(`shard 1: ${newPrimary} took over [\\d,]+ ms after ${primary} was killed\n`));
     const ring = await nuthatch(['cluster', 'ring', '-p', String(witness)]);
     assert.match(
@@ -118,20 +118,20 @@ describe('nuthatch up', { timeout: 120_000 }, () => {
     assert.deepEqual(pids.filter(runs), []);
   });
 
-  it('ends its nodes even if it is killed', async () => {
+  it('stops its nodes even if it is killed', async () => {
     const { up, ports } = await started(['--shards', '1', '--replicas', '0']);
     const [pid] = await Promise.all(ports.map(pidOf));
     const client = connect(ports[0], '127.0.0.1');
     await once(client, 'connect');
     up.signal('SIGKILL');
     await up.ended;
-    // The node closes its clients when it ends.
+    // The node closes the connection when it stops.
     client.resume();
     await once(client, 'close');
     while (runs(pid)) await new Promise((resolve) => setTimeout(resolve, 20));
   });
 
-  it('ends its nodes and removes its folder when its terminal is closed', async () => {
+  it('stops its nodes when its terminal is closed', async () => {
     const { up, ports } = await started(['--shards', '1', '--replicas', '0']);
     const [pid] = await Promise.all(ports.map(pidOf));
     up.signal('SIGHUP');
@@ -143,18 +143,18 @@ describe('nuthatch up', { timeout: 120_000 }, () => {
     const { up, ports } = await started(['--shards', '1', '--replicas', '0']);
     const taken = await nuthatch(['up', '--shards', '1', '--port', String(ports[0])]);
     assert.equal(taken.code, 69);
-    assert.match(taken.stderr, /^Port \d+ is taken by another program.*ss -tanp.*--port.*--free-ports/s);
+    assert.match(taken.stderr, /^Port \d+ is already in use.*ss -tanp.*--port.*--free-ports/s);
     const wrong = await nuthatch(['up', '--free-ports', '--shards', '1', '--', '--bogus']);
     assert.equal(wrong.code, 64);
     assert.match(
       wrong.stderr,
-      /ended before the cluster was created \(code 64\)\.\n.*\n +--bogus is not an option/,
+      /could not start, because node \d \(\d+\) exited \(code 64\)\.\n.*\n +--bogus is not a known option/,
     );
     const nowhere = await nuthatch(['up', '--free-ports', '--shards', '1'], {
       variables: { TMPDIR: join(folder, 'none') },
     });
     assert.equal(nowhere.code, 69);
-    assert.match(nowhere.stderr, /^No temporary folder can be made: .*--data/);
+    assert.match(nowhere.stderr, /^Could not create a temporary directory .*--data/);
     up.signal('SIGINT');
     assert.equal((await up.ended).code, 0);
   });

@@ -1,4 +1,4 @@
-/** No message of the command line shows a password, or lets a user's or a server's text control the terminal. */
+/** Checks that no message of the command shows a password, or lets text from a user or a server control the terminal. */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';

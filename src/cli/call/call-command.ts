@@ -1,4 +1,4 @@
-/** The flags and the help of `nuthatch call`, and the flags of all commands that connect to a node. */
+/** Defines the flags and the help of `nuthatch call`, and the flags shared by all commands that connect to a node. */
 import type { Command } from 'commander';
 import type { TextFlags } from '../connection/flag-reader.js';
 import { ExitCode } from '../exit-codes.js';
@@ -10,25 +10,25 @@ export function addCall(program: Command): void {
     .summary('send commands to a node and print the replies')
     .description(
       'Sends one command to a node and prints its reply, like redis-cli. ' +
-        'Without a command, or with -, it reads commands from standard input, one a line.',
+        'If you pass no command, or "-", it reads commands from standard input, one per line.',
     )
-    .argument('[command...]', 'the command and its arguments')
+    .argument('[command...]', 'Redis command and its arguments')
     .passThroughOptions();
   addNodeFlags(command)
-    .option('-n, --db <number>', 'Database, from 0 to 15 (default: 0)')
-    .option('--resp <2|3>', 'Protocol version (default: 2, and 3 with --json)')
-    .option('--json', 'Print replies as JSON, one a line')
-    .option('--raw', 'Print replies without types and quotes (default unless on a terminal)')
-    .option('--no-raw', 'Print replies with types and quotes (default on a terminal)')
+    .option('-n, --db <number>', 'Database number, from 0 to 15 (default: 0)')
+    .option('--resp <2|3>', 'Protocol version (default: 2, or 3 for JSON output)')
+    .option('--json', 'Print each reply as one line of JSON')
+    .option('--raw', 'Print replies without types and quotes (the default if the output is not a terminal)')
+    .option('--no-raw', 'Print replies with types and quotes (the default on a terminal)')
     .addHelpText('after', callExamples)
     .action(async (words: string[], flags: TextFlags, command: Command) => {
       const { call } = await import('./call.js');
       const { callOptions } = await import('./call-options.js');
       if (words.length === 0 && process.stdin.isTTY === true)
-        command.error('give a command, such as: nuthatch call PING');
+        command.error('There is no command to send. Pass one, as in `nuthatch call PING`.');
       if (/^[\w+]+:\/\//.test(words[0] ?? ''))
         command.error(
-          'The first argument is a URL, not a command. Pass it with -u: nuthatch call -u URL PING',
+          'The first argument is a URL, not a command. Pass the URL with -u, as in `nuthatch call -u URL PING`.',
         );
       const options = callOptions(flags, process.env, process.stdout.isTTY === true);
       if ('problems' in options) command.error(options.problems.join('\n'));
@@ -40,12 +40,12 @@ export function addNodeFlags(command: Command): Command {
   command
     .option(
       '--host <host>',
-      'Address of the node; -h <host> works too (default: 127.0.0.1, or NUTHATCH_HOST)',
+      'Address of the node. You can also write -h <host> (default: NUTHATCH_HOST, or else 127.0.0.1)',
     )
-    .option('-p, --port <port>', 'Port of the node (default: 6379, or NUTHATCH_PORT)')
+    .option('-p, --port <port>', 'Port of the node (default: NUTHATCH_PORT, or else 6379)')
     .option(
       '-u, --url <url>',
-      'URL of the node, redis://[[user]:password@]host[:port][/db], or rediss:// for TLS; other flags override its parts',
+      'URL of the node, in the form redis://[[user]:password@]host[:port][/db]. Use rediss:// for TLS. Other flags override the matching parts of the URL',
     );
   return addAccessFlags(command);
 }
@@ -53,14 +53,14 @@ export function addNodeFlags(command: Command): Command {
 export function addAccessFlags(command: Command): Command {
   return command
     .option('-a, --password <secret>', 'Password of the node (default: NUTHATCH_PASSWORD)')
-    .option('--password-file <file>', 'File with the password (default: NUTHATCH_PASSWORD_FILE)')
-    .option('--tls', 'Connect with TLS, which --tls-ca and --tls-cert imply')
+    .option('--password-file <file>', 'File that contains the password (default: NUTHATCH_PASSWORD_FILE)')
+    .option('--tls', 'Connect with TLS. This is implied if you set a CA file or a client certificate')
     .option(
       '--tls-ca <file>',
-      "Authorities that may sign the node's certificate (default: NUTHATCH_TLS_CA, or those of the system)",
+      "Certificate authorities against which the node's certificate is verified (default: NUTHATCH_TLS_CA, or else those that Node.js trusts)",
     )
-    .option('--tls-cert <file>', 'Client certificate, if the node asks for one (default: NUTHATCH_TLS_CERT)')
-    .option('--tls-key <file>', 'Private key of that certificate (default: NUTHATCH_TLS_KEY)');
+    .option('--tls-cert <file>', 'Client certificate, if the node requires one (default: NUTHATCH_TLS_CERT)')
+    .option('--tls-key <file>', 'Private key of the client certificate (default: NUTHATCH_TLS_KEY)');
 }
 
 const callExamples = `
@@ -69,12 +69,12 @@ Examples:
   nuthatch call GET greeting
   nuthatch call -h 10.0.0.1 -p 7000 PING
   nuthatch call --json MGET greeting nothing
-  nuthatch call SUBSCRIBE news          prints what is published until Ctrl-C
-  nuthatch call - < commands.txt        a command a line: SET key "two words"
+  nuthatch call SUBSCRIBE news      Print messages until you press Ctrl-C
+  nuthatch call - < commands.txt    Send each line of a file as a command
 
 Exit codes:
-  ${ExitCode.OK}        no command was answered with an error
-  ${ExitCode.ERROR_REPLY}        a command, or the password, was answered with an error
-  ${ExitCode.USAGE}       the command line is wrong
-  ${ExitCode.UNAVAILABLE}       no connection, or it broke
+  ${ExitCode.OK}        All commands succeeded.
+  ${ExitCode.ERROR_REPLY}        The node replied with an error, or rejected the password.
+  ${ExitCode.USAGE}       The command line or a line of the input is invalid.
+  ${ExitCode.UNAVAILABLE}       The connection could not be opened, or it was lost.
 `;

@@ -5,7 +5,11 @@ import type { CallOptions } from './call.js';
 
 const LAST_DATABASE = 15;
 
-/** `isTerminal`: the output goes to a terminal. */
+/**
+ * Reads the options of `nuthatch call`, or returns all problems with them.
+ *
+ * @param isTerminal True if standard output is a terminal.
+ */
 export function callOptions(
   flags: TextFlags,
   variables: Variables,

@@ -54,7 +54,7 @@ describe('nuthatch call', () => {
     assert.deepEqual([other.host, other.port, other.format], ['::1', 6379, 'raw']);
   });
 
-  it('uses TLS with --tls, or with a file for it', () => {
+  it('uses TLS if --tls or a TLS file is set', () => {
     const [authority] = rootCertificates;
     const folder = mkdtempSync(join(tmpdir(), 'nuthatch-call-'));
     const ca = join(folder, 'ca.pem');
@@ -74,22 +74,22 @@ describe('nuthatch call', () => {
       assert.equal(tls?.ca, authority);
     assert.deepEqual(callOptions({ tlsCa: join(folder, 'none'), tlsKey: ca }, {}, true), {
       problems: [
-        `--tls-ca ${join(folder, 'none')} cannot be read (there is no such file)`,
-        '--tls-cert and --tls-key go together: give both, or neither',
+        `--tls-ca ${join(folder, 'none')} cannot be read (no such file or directory).`,
+        '--tls-cert and --tls-key must be used together. Set both, or neither.',
       ],
     });
     const wrong = callOptions({ tlsCert: ca, tlsKey: ca }, {}, true);
-    assert.match(JSON.stringify(wrong), /the files for TLS cannot be used: /);
+    assert.match(JSON.stringify(wrong), /The TLS files cannot be used: /);
     rmSync(folder, { recursive: true });
   });
 
-  it('reports all problems of its options together', () => {
+  it('reports all invalid options together', () => {
     assert.deepEqual(callOptions({ db: '16', resp: '4', password: '' }, { NUTHATCH_PORT: 'x' }, true), {
       problems: [
-        'NUTHATCH_PORT=x is not a whole number: give a port from 1 to 65535, or 0 for any free port',
-        '--password is empty: give any text, or leave it out',
-        '--db 16 is too large: give a whole number from 0 to 15',
-        '--resp 4 is not one of its values: give 2 or 3',
+        'NUTHATCH_PORT=x is not a whole number. Use a port from 1 to 65535, or 0 for any free port.',
+        '--password is empty. Use any non-empty string, or omit the option.',
+        '--db 16 is too large. Use a whole number from 0 to 15.',
+        '--resp 4 is not a valid choice. Use 2 or 3.',
       ],
     });
   });

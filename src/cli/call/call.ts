@@ -9,16 +9,16 @@ import { escapedJson } from '../terminal/safe-text.js';
 import { errorText, jsonReply, rawReply, shownReply, shownText } from './reply-text.js';
 
 export interface CallOptions extends NodeTarget {
-  /** Empty: none. */
+  /** The password, or an empty string if there is none. */
   readonly password: string;
   readonly db: number;
   readonly resp: 2 | 3;
   readonly format: 'shown' | 'raw' | 'json';
 }
 
-/** `words` is the command. If it is empty or "-", commands are read from standard input. */
+/** Sends the command in `words`. If `words` is empty or "-", the commands are read from standard input instead. */
 export async function call(words: readonly string[], options: CallOptions): Promise<ExitCode> {
-  // Readers of the output may close it early: `nuthatch call KEYS '*' | head`.
+  // The reader of the output may close it early, as in `nuthatch call KEYS '*' | head`.
   process.stdout.on('error', () => process.exit(ExitCode.OK));
   let caller: Caller | undefined;
   try {
@@ -37,12 +37,14 @@ export async function call(words: readonly string[], options: CallOptions): Prom
 async function callLines(caller: Caller): Promise<ExitCode> {
   let worst: ExitCode = ExitCode.OK;
   let number = 0;
-  // Latin-1 keeps bytes that are not UTF-8.
+  // Decoding as Latin-1 preserves bytes that are not valid UTF-8.
   for await (const line of createInterface({ input: process.stdin.setEncoding('latin1') })) {
     number++;
     const words = splitLine(line);
     if (words === undefined) {
-      process.stderr.write(`Line ${number}: a quote is not closed, or no space follows it.\n`);
+      process.stderr.write(
+        `Line ${number} was skipped, because a closing quote is missing or is not followed by a space.\n`,
+      );
       worst = ExitCode.USAGE;
     } else if (words.length > 0) {
       worst = Math.max(worst, await caller.call(words)) as ExitCode;
@@ -51,7 +53,10 @@ async function callLines(caller: Caller): Promise<ExitCode> {
   return worst;
 }
 
-/** Splits a line like an inline command: "double \x00 quotes", 'single'. Undefined if a quote is not closed. */
+/**
+ * Splits a line into arguments by the rules for inline commands, which allow single quotes, and double quotes with
+ * escapes such as \x00. Returns undefined if the quotes are unbalanced.
+ */
 export function splitLine(line: string): Uint8Array[] | undefined {
   const request = new Request();
   if (!splitInline(request, Block.of(line), 0, line.length)) return undefined;
@@ -59,22 +64,22 @@ export function splitLine(line: string): Uint8Array[] | undefined {
   return Array.from({ length: count }, (_, i) => block.bytes.slice(starts[i], starts[i] + lengths[i]));
 }
 
-/** Commands whose reply is a text for people, which is printed without quotes. */
+/** Matches the commands that reply with human-readable text, which is printed without quotes. */
 const TEXTS =
   /^(INFO|CLIENT (INFO|LIST)|CLUSTER (INFO|NODES)|LATENCY (DOCTOR|GRAPH)|MEMORY (DOCTOR|MALLOC-STATS))( |$)/;
 
-/** Commands that are answered until the connection ends. */
+/** The commands that keep producing replies until the connection is closed. */
 const ENDLESS = ['SUBSCRIBE', 'PSUBSCRIBE', 'SSUBSCRIBE', 'MONITOR'];
 
 const MOVED = /^MOVED \d+ (.+)$/;
-/** While a cluster changes, two nodes may redirect to each other. */
+/** Redirections are limited because two nodes may redirect to each other while the cluster is changing. */
 const MAX_REDIRECTS = 3;
 
 class Caller {
   #connection: NodeConnection;
   #host: string;
   readonly #options: CallOptions;
-  /** Whether replies come, as set by CLIENT REPLY. */
+  /** The reply mode that was set with CLIENT REPLY. */
   #replies: 'on' | 'off' | 'skip next' = 'on';
   #isInTransaction = false;
 
@@ -104,13 +109,13 @@ class Caller {
       else if (['EXEC', 'DISCARD', 'RESET'].includes(command)) this.#isInTransaction = false;
       return this.#print(reply, TEXTS.test(names.join(' ')));
     } catch (error) {
-      // SHUTDOWN is answered by the end of the connection.
+      // A node does not reply to SHUTDOWN. It closes the connection instead.
       if (command === 'SHUTDOWN' && error instanceof ConnectionError) return ExitCode.OK;
       throw error;
     }
   }
 
-  /** Skips pushes, except where a push is the reply. */
+  /** Returns the next reply. Push messages are skipped, except for unsubscribe commands, which reply with a push. */
   async #reply(command: string): Promise<Reply> {
     for (;;) {
       const reply = await this.#connection.next();
@@ -118,11 +123,11 @@ class Caller {
     }
   }
 
-  /** Connects to the node that a MOVED error names. False for any other reply, and within a transaction. */
+  /** Follows a MOVED error by connecting to the new node. Returns false for other replies and inside a transaction. */
   async #redirected(reply: Reply): Promise<boolean> {
     const address = reply instanceof ReplyError && MOVED.exec(reply.text)?.[1];
     if (!address || this.#isInTransaction) return false;
-    // Without a host it is the one that answered.
+    // An address without a host refers to the host that sent the redirection.
     const named = splitAddress(address.startsWith(':') ? `-${address}` : address);
     if (named === undefined) return false;
     const host = named.host === '-' ? this.#host : named.host;
@@ -156,7 +161,7 @@ class Caller {
       const text = errorText(reply);
       const owner = this.#isInTransaction && MOVED.exec(text)?.[1];
       const hint = owner
-        ? `A transaction stays on one node: begin it on ${owner}, with --host and --port.\n`
+        ? `A transaction cannot move to another node. Use --host and --port to run it on ${owner}.\n`
         : hintFor(reply);
       process.stderr.write(`${format === 'raw' ? '' : '(error) '}${text}\n${hint}`);
       return ExitCode.ERROR_REPLY;

@@ -15,7 +15,7 @@ import { jsonReply, rawReply, shownReply } from './reply-text.js';
 
 const bulk = (text: string) => new Uint8Array(Buffer.from(text, 'latin1'));
 
-/** The first two texts are those of redis-cli 7.0.15 with --no-raw and --raw. */
+/** `shown` and `raw` are what redis-cli 7.0.15 prints with --no-raw and with --raw. */
 const golden: readonly [name: string, reply: Reply, shown: string, raw: string, json: string][] = [
   ['nil', null, '(nil)', '', 'null'],
   ['status', 'OK', 'OK', 'OK', '"OK"'],

@@ -1,11 +1,11 @@
 /**
- * Replies as text, in the formats of redis-cli:
+ * Formats replies in the three formats of redis-cli:
  *
- *   shown   for people: (integer) 1, "quoted bulk", numbered and indented arrays
- *   raw     for scripts: the bytes, with elements on lines of their own
- *   json    one line; bytes that are not UTF-8 become \u0080 to \u00ff
+ *   shown   for people: (integer) 1, "quoted strings", and numbered, indented arrays
+ *   raw     for scripts: the plain bytes, with each element on its own line
+ *   json    one line, in which bytes that are not valid UTF-8 become \u0080 to \u00ff
  *
- * Shown and raw texts have one char for each byte. None ends with a line end.
+ * The shown and raw formats return byte strings, which have one character per byte. No format appends a line break.
  */
 import {
   type Reply,
@@ -20,7 +20,7 @@ import {
 } from '../../resp/index.js';
 import { escaped, escapedLines, shownMessage } from '../terminal/safe-text.js';
 
-/** `indent` comes before all lines but the first. */
+/** Formats a reply for people. `indent` is prepended to every line except the first. */
 export function shownReply(reply: Reply, indent = ''): string {
   if (reply === null) return '(nil)';
   if (typeof reply === 'string') return asUtf8(reply, escaped);
@@ -67,7 +67,7 @@ export function rawReply(reply: Reply): string {
   return 'text' in reply ? reply.text : itemsOf(reply).map(rawReply).join('\n');
 }
 
-/** Integers keep all their digits, which few JSON parsers do. */
+/** Formats a reply as JSON. Integers keep all of their digits, although many JSON parsers will round large ones. */
 export function jsonReply(reply: Reply): string {
   if (reply === null || ['boolean', 'number', 'bigint'].includes(typeof reply)) return String(reply);
   if (typeof reply === 'string') return JSON.stringify(unicode(Buffer.from(reply, 'latin1')));
@@ -87,7 +87,7 @@ export function jsonReply(reply: Reply): string {
   return `{${members.join(',')}}`;
 }
 
-/** Numbered rows of one element, or of a key and its value. */
+/** Formats numbered rows. Each row has either one element, or a key and its value. */
 function shownRows(rows: readonly (readonly Reply[])[], mark: string, empty: string, indent: string): string {
   if (rows.length === 0) return empty;
   const width = String(rows.length).length;
@@ -109,7 +109,7 @@ function hasSeveralLines(reply: Reply): boolean {
   return items.length > 1 || (items.length > 0 && hasSeveralLines(items[0]));
 }
 
-/** The items of an array, a set or a push; none for any other reply. */
+/** Returns the items of an array, a set or a push message, and an empty array for any other reply. */
 function itemsOf(reply: Reply): readonly Reply[] {
   if (reply instanceof ReplySet || reply instanceof ReplyPush) return reply.items;
   return Array.isArray(reply) ? reply : [];
@@ -134,7 +134,7 @@ function bytesText(bytes: Uint8Array): string {
 
 const strictUtf8 = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
 
-/** UTF-8, or else one char for each byte. */
+/** Decodes bytes as UTF-8. If they are not valid UTF-8, each byte becomes one character. */
 export function unicode(bytes: Uint8Array): string {
   try {
     return strictUtf8.decode(bytes);

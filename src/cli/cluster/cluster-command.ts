@@ -1,4 +1,4 @@
-/** The commands of `nuthatch cluster`, their flags and their help. */
+/** Defines the subcommands of `nuthatch cluster`, with their flags and their help. */
 import type { Command } from 'commander';
 import { addAccessFlags, addNodeFlags } from '../call/call-command.js';
 import type { TextFlags } from '../connection/flag-reader.js';
@@ -9,43 +9,48 @@ export function addCluster(program: Command): void {
     .command('cluster')
     .helpOption('-h, --help', 'Print this help')
     .helpCommand(false)
-    .summary('create a cluster, show its state, hand shards over')
+    .summary('create, inspect and manage a cluster')
     .description(
-      'Creates a cluster from nodes that were started with --cluster or --join, shows its state, and hands shards over. ' +
-        'All commands but init ask any one node of the cluster, by default 127.0.0.1:6379.',
+      'Creates a cluster from nodes that were started with --cluster or --join, shows its state, and triggers failovers. ' +
+        'Every command except init can connect to any node of the cluster. The default is 127.0.0.1:6379.',
     )
     .addHelpText('after', clusterExamples);
   addInit(cluster);
   addView(
     cluster,
     'status',
-    'show the shards, and what is missing',
-    'Prints the primary and the replicas of each shard, whether it takes writes, and which nodes do not answer.',
+    'show the state of each shard and node',
+    'Shows the primary and the replicas of each shard, whether the shard accepts writes, and which nodes do not answer.',
   );
   addView(
     cluster,
     'ring',
-    'show the slots of each shard, and the history',
-    'Prints how the 16,384 slots are divided, and which failovers, joins and departures the nodes recorded.',
+    'show the hash slots and recent events',
+    'Shows how the 16,384 hash slots are divided among the shards. It also shows the recent history of the cluster, ' +
+      'such as failovers and nodes that joined or left.',
   );
   addFailover(cluster);
   addView(
     cluster,
     'doctor',
-    'find problems and risks, each with a remedy',
-    `Prints what is wrong (exit code ${ExitCode.ERROR_REPLY}) and what would break at the next failure, each with a remedy.`,
+    'check for problems and suggest fixes',
+    'Checks the cluster, and explains how to fix each problem that it finds. A finding marked "wrong" needs attention now, ' +
+      `and makes the command exit with code ${ExitCode.ERROR_REPLY}. A finding marked "risky" means that the cluster works, ` +
+      'but that the next failure would do more harm than necessary.',
   );
 }
 
 function addInit(cluster: Command): void {
-  const command = subcommand(cluster, 'init', 'create a cluster')
+  const command = subcommand(cluster, 'init', 'create a cluster from running nodes')
     .description(
-      'Creates a cluster, once. Name all its nodes, witnesses too; they must run, and know each other by --join. ' +
-        'The order, the hosts and the zones of the nodes decide which shard each of them holds. Later nodes need only --join.',
+      'Creates a cluster. Run this command once, and list all nodes, including witnesses. The nodes must already be running, ' +
+        'and must have been started with --join so that they can find each other.\n\n' +
+        'Nodes are assigned to shards based on their order in the list, their hosts and their zones. ' +
+        'To add a node later, just start it with --join.',
     )
-    .argument('<node...>', 'HOST:PORT of each node, or HOST:PORT@BUSPORT')
-    .option('--shards <number>', 'Number of shards (default: as many as the nodes allow)')
-    .option('--replicas <number>', 'Replicas of each shard (default: 1)');
+    .argument('<node...>', 'Address of each node, as HOST:PORT or HOST:PORT@BUSPORT')
+    .option('--shards <number>', 'Number of shards (default: as many as there are enough nodes for)')
+    .option('--replicas <number>', 'Number of replicas per shard (default: 1)');
   finish(command, addAccessFlags, initExamples).action(async (names: string[], flags: TextFlags) => {
     const { runInit } = await import('./run-cluster.js');
     process.exitCode = await runInit(names, flags);
@@ -53,13 +58,14 @@ function addInit(cluster: Command): void {
 }
 
 function addFailover(cluster: Command): void {
-  const command = subcommand(cluster, 'failover', 'hand a shard over to one of its replicas')
+  const command = subcommand(cluster, 'failover', 'promote a replica of a shard to primary')
     .description(
-      'Tells the primary of a shard to hand it over to a replica in sync, waits until that takes writes, and prints how long it took. ' +
-        'No acknowledged write is lost. Use it before you stop a node; SIGTERM does the same by itself.',
+      'Asks the primary of a shard to hand the shard over to an in-sync replica. The command waits until the new primary accepts writes, ' +
+        'and prints how long that took. No acknowledged write is lost.\n\n' +
+        'You can use it before you stop a primary. A primary that receives SIGTERM hands its shard over automatically.',
     )
-    .argument('<shard>', 'number of the shard, from `nuthatch cluster status`')
-    .option('--to <node>', 'HOST:PORT or id of the replica (default: the primary chooses)');
+    .argument('<shard>', 'Number of the shard, as shown by `nuthatch cluster status`')
+    .option('--to <node>', 'Replica to promote, as HOST:PORT or node id (default: the primary chooses one)');
   finish(command, addNodeFlags, failoverExamples).action(async (shard: string, flags: TextFlags) => {
     const { runFailover } = await import('./run-cluster.js');
     process.exitCode = await runFailover(shard, flags);
@@ -79,15 +85,17 @@ function subcommand(cluster: Command, name: string, summary: string): Command {
 }
 
 function finish(command: Command, addFlags: typeof addNodeFlags, examples: string): Command {
-  return addFlags(command).option('--json', 'Print one JSON object').addHelpText('after', examples);
+  return addFlags(command)
+    .option('--json', 'Print the result as one JSON object')
+    .addHelpText('after', examples);
 }
 
 const initExamples = `
 Examples:
-  nuthatch cluster init --shards 3 --replicas 1 10.0.0.{1,2,3,4,5,6}:6379
-  nuthatch cluster init 10.0.0.1:6379 10.0.0.2:6379 10.0.0.3:6379
-
-In the second example the third node is a witness.
+  Create three shards with one replica each:
+    nuthatch cluster init --shards 3 --replicas 1 10.0.0.{1,2,3,4,5,6}:6379
+  Create one shard from two data nodes and a witness (started with --voter):
+    nuthatch cluster init 10.0.0.1:6379 10.0.0.2:6379 10.0.0.3:6379
 `;
 
 const failoverExamples = `
@@ -97,15 +105,17 @@ Examples:
 `;
 
 const clusterExamples = `
-Three machines, here the first. NUTHATCH_PASSWORD and NUTHATCH_CLUSTER_SECRET
-are the same on all:
-  nuthatch start --host 10.0.0.1 --join 10.0.0.2,10.0.0.3
-  nuthatch cluster init 10.0.0.{1,2,3}:6379 --shards 1 --replicas 2
-  nuthatch cluster status --host 10.0.0.1
+Example with three machines:
+  Set the same NUTHATCH_PASSWORD and NUTHATCH_CLUSTER_SECRET on all machines.
+  Then start a node on each of them. This is the command for the first one:
+    nuthatch start --host 10.0.0.1 --join 10.0.0.2,10.0.0.3
+  Create the cluster from any of the machines, and check it:
+    nuthatch cluster init 10.0.0.{1,2,3}:6379 --shards 1 --replicas 2
+    nuthatch cluster status --host 10.0.0.1
 
 Exit codes:
-  ${ExitCode.OK}        done; doctor: nothing is wrong
-  ${ExitCode.ERROR_REPLY}        refused, or not done in time; doctor: something is wrong
-  ${ExitCode.USAGE}       the command line is wrong
-  ${ExitCode.UNAVAILABLE}       the node cannot be reached
+  ${ExitCode.OK}        The command succeeded. For doctor, no finding is marked "wrong".
+  ${ExitCode.ERROR_REPLY}        The operation was refused or timed out, or doctor found a problem.
+  ${ExitCode.USAGE}       The command line is invalid.
+  ${ExitCode.UNAVAILABLE}       The node cannot be reached.
 `;

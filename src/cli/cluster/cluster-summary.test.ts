@@ -13,7 +13,7 @@ const of = (changes: ViewChanges) => summarize(viewOf(topology, nodes, changes))
 const linesOf = (text: string) => text.split('\n');
 
 describe('the state of a cluster', () => {
-  it('is ok when every shard takes writes and has its replicas in sync', () => {
+  it('is ok when every shard accepts writes and has its replicas in sync', () => {
     const summary = of({});
     assert.deepEqual([summary.state, summary.reasons], ['ok', []]);
     assert.equal(summary.leader, topology.voters[0]);
@@ -27,7 +27,7 @@ describe('the state of a cluster', () => {
     );
   });
 
-  it('is degraded while a copy is away or not in sync', () => {
+  it('is degraded while a replica is missing or not in sync', () => {
     const away = of({ away: [4] });
     assert.deepEqual([away.state, away.reasons], ['degraded', ['10.0.0.4:6379 does not answer']]);
     const late = { ...topology, shards: topology.shards.map((shard) => ({ ...shard, replicas: [] })) };
@@ -36,7 +36,7 @@ describe('the state of a cluster', () => {
     assert.equal(reasons[0], 'shard 1 has 0 of 1 replica in sync');
   });
 
-  it('is degraded if a primary does not answer, and down when other nodes count it as dead', () => {
+  it('is degraded if a primary does not answer, and down once other nodes consider it dead', () => {
     const unseen = of({ away: [1] });
     assert.deepEqual([unseen.state, unseen.shards[0].writes], ['degraded', 'unknown']);
     const members = [{ ...nodes[0], address: '', state: 'dead' as const }];
@@ -44,37 +44,40 @@ describe('the state of a cluster', () => {
     assert.deepEqual([dead.state, dead.shards[0].writes], ['down', 'no']);
   });
 
-  it('is down when a shard has no primary, or one without a lease, or of another epoch', () => {
+  it('is down when a shard has no primary, or its primary does not hold the write lease of the current epoch', () => {
     const [first, ...others] = topology.shards;
     const { copy } = viewOf(topology, nodes).nodes[0].status as { copy: object };
     for (const says of [{ leaseLeftMs: 0 }, { epoch: 2 }, { role: 'replica' }, { shard: 2 }]) {
       const summary = of({ says: { 1: { copy: { ...copy, ...says } as never } } });
-      assert.deepEqual([summary.state, summary.reasons], ['down', ['shard 1 takes no writes']]);
+      assert.deepEqual([summary.state, summary.reasons], ['down', ['shard 1 does not accept writes']]);
     }
     const orphan = { ...topology, shards: [{ ...first, primary: undefined }, ...others] };
     const summary = summarize(viewOf(orphan, nodes));
     assert.deepEqual([summary.state, summary.reasons[0]], ['down', 'shard 1 has no primary']);
   });
 
-  it('is degraded when no other node reaches one that answers', () => {
+  it('is degraded when a node answers but no other node can reach it', () => {
     const members = nodes.slice(1).map((node) => ({ ...node, address: '', state: 'alive' as const }));
     const says = Object.fromEntries(nodes.map((_, i) => [i + 1, { members }]));
     const { state, reasons } = of({ says });
-    assert.deepEqual([state, reasons], ['degraded', ['no other node reaches 10.0.0.1:6379']]);
+    assert.deepEqual([state, reasons], ['degraded', ['no other node can reach 10.0.0.1:6379']]);
   });
 
-  it('is down if restarted nodes know no topology yet', () => {
+  it('is down if the nodes have restarted and have not received the topology yet', () => {
     const summary = summarize(viewOf(undefined, nodes.slice(0, 1), { says: { 1: { clusterId: 'c-1' } } }));
     assert.equal(summary.state, 'down');
     assert.deepEqual(linesOf(statusText(summary, 80, plain)), [
-      'down  1 node: no node that answers here has reached a majority of the voters',
-      '  since it was started',
+      'down  1 node: the nodes that answer have not reached a majority of the voters',
+      '  since they started',
       '',
-      'others    10.0.0.1:6379: waits for the other nodes',
-      'topology  not known here, of cluster c-1',
+      'others    10.0.0.1:6379: waiting for the other nodes',
+      'topology  not known yet, cluster id c-1',
       '',
     ]);
-    assert.match(ringText({ summary, history: [], nowMs: 0 }, 200, plain), /^Not known: no node/m);
+    assert.match(
+      ringText({ summary, history: [], nowMs: 0 }, 200, plain),
+      /^The slots are not known, because the nodes that answer/m,
+    );
   });
 
   it('is "not begun" without a topology', () => {
@@ -101,26 +104,26 @@ describe('cluster status', () => {
       '  10.0.0.6:6379 does not answer',
       '',
       `shard 1   33.3% of the slots, epoch 1`,
-      '  primary  10.0.0.1:6379  takes writes',
+      '  primary  10.0.0.1:6379  accepts writes',
       '  replica  10.0.0.4:6379  in sync, 12 ms behind',
       '',
       'shard 2   33.3% of the slots, epoch 1',
-      '  primary  10.0.0.2:6379  takes writes',
+      '  primary  10.0.0.2:6379  accepts writes',
       '  replica  10.0.0.5:6379  in sync, 12 ms behind',
       '',
       'shard 3   33.3% of the slots, epoch 1',
-      '  primary  10.0.0.3:6379  takes writes',
+      '  primary  10.0.0.3:6379  accepts writes',
       '  replica  10.0.0.6:6379  does not answer, was in sync',
       '',
       'voters    10.0.0.1:6379 (leader), 10.0.0.2:6379,',
       '          10.0.0.3:6379, 10.0.0.4:6379, 10.0.0.5:6379',
-      'away      10.0.0.6:6379: nothing listens there',
-      'topology  version 1, term 3, of cluster c-1',
+      'missing   10.0.0.6:6379: nothing listens there',
+      'topology  version 1, election term 3, cluster id c-1',
       '',
     ]);
   });
 
-  it('fits the columns, and uses color only if asked to', () => {
+  it('fits into the terminal, and uses color only if asked to', () => {
     for (const columns of [40, 60, 100]) {
       const text = statusText(of({ away: [1, 2] }), columns, plain);
       for (const line of linesOf(text).filter((line) => !/^ {2}(primary|replica)/.test(line)))
@@ -141,7 +144,7 @@ describe('cluster ring', () => {
     },
   ];
 
-  it('shows shares as bars with their ranges, and history with addresses', () => {
+  it('shows a bar and the slot ranges for each shard, and the history with node addresses', () => {
     const nowMs = new Date(2026, 0, 2, 15).getTime();
     const lines = linesOf(ringText({ summary: of({}), history, nowMs }, 70, plain));
     assert.match(lines[2], /^shard 1 {3}█+░* +33\.3% {2}10\.0\.0\.1:6379$/);
@@ -155,7 +158,7 @@ describe('cluster ring', () => {
     );
   });
 
-  it('shows how many entries it leaves out', () => {
+  it('shows how many events it omits', () => {
     const many = Array.from({ length: 40 }, (_, i) => ({
       atMs: i,
       text: `event ${i}`,
@@ -163,7 +166,7 @@ describe('cluster ring', () => {
       nodes: [nodes[0].node],
     }));
     const text = ringText({ summary: of({}), history: many, nowMs: 0 }, 70, plain);
-    assert.match(text, /\(10 earlier entries: --json prints them\)/);
+    assert.match(text, /\(Use --json to see 10 earlier events\.\)/);
     assert.ok(!text.includes('event 9\n') && text.includes('  10.0.0.1:6379: event 10\n'));
   });
 });

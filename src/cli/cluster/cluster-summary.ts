@@ -1,10 +1,10 @@
 /**
- * The state of a cluster, its shards and its nodes, from what the nodes answered.
+ * Derives the state of a cluster, of its shards and of its nodes from the replies of the nodes. The states are:
  *
- *   ok         every shard takes writes and has all its replicas in sync
- *   degraded   every shard takes writes, as far as is known, but copies are missing
- *   down       some slots take no writes, or the nodes know no topology since they were started
- *   not begun  no cluster was created
+ *   ok         Every shard accepts writes and has all of its replicas in sync.
+ *   degraded   No shard is known to reject writes, but a copy or a node is missing, or a disk cannot be written.
+ *   down       A shard does not accept writes, or no node has received the topology since it started.
+ *   not begun  No cluster has been created yet.
  */
 import { addressText, SLOT_COUNT } from '../../base/index.js';
 import {
@@ -20,7 +20,7 @@ import type { ClusterView, NodeReport } from './cluster-view.js';
 
 export interface ClusterSummary {
   readonly state: 'ok' | 'degraded' | 'down' | 'not begun';
-  /** Why it is not ok, a clause each. */
+  /** The reasons why the state is not "ok". Each is a clause without a capital letter or a full stop. */
   readonly reasons: readonly string[];
   readonly clusterId: string | undefined;
   readonly version: number;
@@ -34,10 +34,10 @@ export interface ShardSummary {
   readonly id: number;
   readonly epoch: number;
   readonly slotCount: number;
-  /** Share of all slots, 0 to 1. */
+  /** The shard's fraction of all slots, from 0 to 1. */
   readonly share: number;
   readonly slots: readonly SlotRange[];
-  /** 'unknown' if its primary does not answer. */
+  /** Whether the shard accepts writes. This is 'unknown' if its primary does not answer but is not known to be dead. */
   readonly writes: 'yes' | 'no' | 'unknown';
   readonly primary: CopySummary | undefined;
   readonly replicas: readonly CopySummary[];
@@ -46,7 +46,7 @@ export interface ShardSummary {
 export interface CopySummary {
   readonly node: NodeId;
   readonly address: string;
-  /** The node answers, and was not restarted since it got the copy. */
+  /** True if the node answers and has not restarted since it became a copy of this shard. */
   readonly isHere: boolean;
   readonly isInSync: boolean;
   /** How far a replica is behind its primary. */
@@ -79,14 +79,14 @@ export function summarize(view: ClusterView): ClusterSummary {
     const { address, status, node } = report;
     const isMember = topology?.nodes.some((known) => known.node === node);
     if (topology !== undefined && status === undefined && isNeeded(node, topology))
-      reasons.push(`${address} does not answer${isAliveToOthers(report, nodes) ? ' here' : ''}`);
+      reasons.push(`${address} does not answer${isAliveToOthers(report, nodes) ? ' this command' : ''}`);
     else if (status !== undefined && isMember && !isReached(report, nodes))
-      reasons.push(`no other node reaches ${address}`);
-    if (status?.diskProblem !== undefined) reasons.push(`${address} cannot write to its data folder`);
+      reasons.push(`no other node can reach ${address}`);
+    if (status?.diskProblem !== undefined) reasons.push(`${address} cannot write to its data directory`);
   }
   const clusterId = topology?.clusterId ?? nodes.find(({ status }) => status?.clusterId)?.status?.clusterId;
   if (topology === undefined && clusterId !== undefined)
-    reasons.push('no node that answers here has reached a majority of the voters since it was started');
+    reasons.push('the nodes that answer have not reached a majority of the voters since they started');
   return {
     state: stateOf(clusterId, shards, reasons),
     reasons,
@@ -104,15 +104,19 @@ interface Asked {
   readonly problem?: string | undefined;
 }
 
-/** A node that answers here may be cut off from the others: by another cluster secret, or a closed bus port. */
+/**
+ * Returns false if a node is cut off from the other nodes. That can happen even though it answers this command, for
+ * example if it has a different cluster secret or its bus port is blocked.
+ */
 export function isReached(asked: Asked, nodes: readonly NodeReport[]): boolean {
   const isAlone = !nodes.some(({ node, status }) => node !== asked.node && status !== undefined);
   return isAlone || isAliveToOthers(asked, nodes);
 }
 
 /**
- * Whether other nodes count a node as alive. They notice a closed port late, so that overrides them. A single node is
- * not believed about a silent host, since it may be cut off itself.
+ * Returns true if another node considers this node alive, with two exceptions. If our connection was refused, the node
+ * is down, and the others have just not noticed yet. If our connection timed out and only one other node answers, that
+ * node is not believed, because it may be cut off itself.
  */
 export function isAliveToOthers({ node, problem }: Asked, nodes: readonly NodeReport[]): boolean {
   const others = nodes.filter((other) => other.node !== node && other.status !== undefined);
@@ -157,7 +161,7 @@ function shardSummary(
       address: known === undefined ? life.node : addressText(known.host, known.port),
       isHere: report?.status !== undefined && isSameLife(report.status, life),
       isInSync,
-      // The offset is negative while the replica is being filled.
+      // The offset is negative during the replica's full sync.
       lagMs: follower !== undefined && follower.offset >= 0 ? follower.lagMs : undefined,
       offset: follower?.offset ?? report?.status?.copy?.offset,
     };
@@ -192,8 +196,8 @@ function shardReasons(shard: ShardSummary, { replicasPerShard }: Topology): stri
   const { id, primary, writes, replicas } = shard;
   const reasons: string[] = [];
   if (primary === undefined) reasons.push(`shard ${id} has no primary`);
-  else if (writes === 'no') reasons.push(`shard ${id} takes no writes`);
-  else if (writes === 'unknown') reasons.push(`it is not known whether shard ${id} takes writes`);
+  else if (writes === 'no') reasons.push(`shard ${id} does not accept writes`);
+  else if (writes === 'unknown') reasons.push(`it is not known whether shard ${id} accepts writes`);
   const inSync = replicas.filter(({ isInSync }) => isInSync).length;
   if (inSync < replicasPerShard)
     reasons.push(`shard ${id} has ${inSync} of ${counted(replicasPerShard, 'replica')} in sync`);

@@ -1,7 +1,8 @@
 /**
  * Asks the nodes of a cluster for their status, and for the newest topology that any of them knows.
  *
- *   asked node ─> its status and topology ─> all nodes that these name, AT_ONCE at a time ─> their statuses, newer topologies
+ * The node that the user named is asked first. Then all nodes that appear in its status or its topology are asked, at
+ * most AT_ONCE at a time. A node's topology is fetched only if it is newer than the newest one found so far.
  */
 import { addressText, splitAddress } from '../../base/index.js';
 import type { ClusterStatus } from '../../server/index.js';
@@ -15,11 +16,11 @@ import { escaped } from '../terminal/safe-text.js';
 import { readStatus } from './read-status.js';
 
 const AT_ONCE = 64;
-/** If clocks are further apart, a failover visibly removes keys too early or too late. */
+/** If two clocks differ by more than this, keys expire noticeably too early or too late after a failover. */
 export const HARMFUL_SKEW_MS = 10_000;
 
 export interface ClusterView {
-  /** Undefined: no cluster was created, or no node that answers knows it. */
+  /** The newest topology. It is undefined if no cluster has been created, or if no node that answers knows it. */
   readonly topology: Topology | undefined;
   readonly nodes: readonly NodeReport[];
 }
@@ -29,13 +30,13 @@ export interface NodeReport {
   readonly address: string;
   readonly status: ClusterStatus | undefined;
   readonly problem?: string;
-  /** How far its clock is ahead of ours. */
+  /** How far the node's clock is ahead of the clock of this machine. */
   readonly skewMs: number;
   readonly skewErrorMs: number;
   readonly info?: string;
-  /** Missing unless `ViewOptions.maxMemory` is set and the node reports it. */
+  /** The node's memory limit. It is present only if `ViewOptions.maxMemory` is set and the node reports it. */
   readonly maxMemoryBytes?: number;
-  /** The number of commands that the node was sent for this report. */
+  /** The number of commands that were sent to the node to produce this report. */
   readonly asked: number;
 }
 
@@ -44,10 +45,10 @@ export interface ViewOptions {
   readonly maxMemory?: boolean;
 }
 
-/** The answer is of an unknown version, or of a server that is not a cluster node. */
+/** The reply comes from a server that is not a Nuthatch cluster node, or from a version that this one cannot read. */
 export class ForeignError extends Error {}
 
-/** Rejects with an error that `isExpected` knows if the asked node does not answer. */
+/** If the node `asked` does not answer, this rejects with an error for which `isExpected` returns true. */
 export async function viewCluster(asked: AskedNode, options: ViewOptions = {}): Promise<ClusterView> {
   const first = await askNode(asked, 0, options);
   const nodes = new Map<NodeId, NodeReport>([[first.report.node, first.report]]);
@@ -72,7 +73,7 @@ export async function viewCluster(asked: AskedNode, options: ViewOptions = {}): 
   return { topology, nodes: [...nodes.values()].sort((a, b) => byAddress.compare(a.address, b.address)) };
 }
 
-/** A known address may lead to a node of another cluster by now. */
+/** The cluster ids are compared too, because a known address may by now belong to a node of another cluster. */
 function isNewer(found: Topology | undefined, known: Topology | undefined): boolean {
   if (found === undefined || known === undefined) return found !== undefined;
   return found.clusterId === known.clusterId && found.version > known.version;
@@ -99,7 +100,7 @@ async function askNode(
     const tookMs = Date.now() - sentMs;
     const status = text === undefined ? undefined : readStatus(text);
     if (status === undefined)
-      throw new ForeignError(`${client.address} answered CLUSTER STATUS with something else than a status.`);
+      throw new ForeignError(`${client.address} did not reply to CLUSTER STATUS with a valid status.`);
     const topology = status.version > version ? await topologyOf(client) : undefined;
     const info = options.info === true ? await askText(client, ['INFO']) : undefined;
     const maxMemoryBytes = options.maxMemory === true ? await maxMemoryOf(client) : undefined;
@@ -118,7 +119,7 @@ async function askNode(
   } catch (error) {
     if (error instanceof RefusedError && /unknown subcommand/i.test(error.message))
       throw new ForeignError(
-        `${error.message}\nIs it a node of a cluster? \`nuthatch start --cluster\` starts one.`,
+        `${error.message}\nThe server does not seem to be a Nuthatch cluster node. To start one, run \`nuthatch start --cluster\`.`,
       );
     throw error;
   } finally {
@@ -142,11 +143,13 @@ async function topologyOf(client: NodeConnection): Promise<Topology | undefined>
   if (text === undefined) return undefined;
   const topology = decodeTopology(text);
   if (isRefusal(topology))
-    throw new ForeignError(`The topology of ${client.address}: ${escaped(topology.refused)}.`);
+    throw new ForeignError(
+      `The topology that ${client.address} sent cannot be read: ${escaped(topology.refused)}.`,
+    );
   return topology;
 }
 
-/** Resolves also if the node does not answer. */
+/** Like `askNode`, but if the node does not answer, this resolves with a report that says why. */
 async function askOther(
   node: NodeId,
   address: string,
@@ -159,12 +162,12 @@ async function askOther(
     topology: undefined,
   });
   const place = splitAddress(address);
-  if (place === undefined) return silent(`"${address}" is not an address`);
+  if (place === undefined) return silent(`"${address}" is not a valid address`);
   try {
     const { host, port } = place;
     const answer = await askNode({ ...asked, host: reachableHost(host), port }, version, options);
     if (answer.report.node === node) return { ...answer, report: { ...answer.report, address } };
-    return silent(`another node answers there, ${answer.report.node}`);
+    return silent(`a different node, ${answer.report.node}, now has this address`);
   } catch (error) {
     if (error instanceof ConnectionError) return silent(error.brief);
     if (isExpected(error)) return silent((error as Error).message.split('\n')[0]);
@@ -172,7 +175,7 @@ async function askOther(
   }
 }
 
-/** Whether an error comes from the state of a cluster. Any other is a defect. */
+/** Returns true for errors that the state of a node or of the network can cause. Any other error is a bug. */
 export function isExpected(error: unknown): boolean {
   return [ConnectionError, GreetingError, RefusedError, ForeignError].some((kind) => error instanceof kind);
 }

@@ -49,20 +49,20 @@ describe('a view of a cluster', () => {
     const cluster = await started(1, false);
     const one = asked(cluster);
     cluster.nodes[0] = nodeNamed(1, { node: '' });
-    await assert.rejects(viewCluster(one), /something else than a status/);
+    await assert.rejects(viewCluster(one), /did not reply to CLUSTER STATUS with a valid status/);
     cluster.close();
-    await assert.rejects(viewCluster(one), /Nothing listens/);
+    await assert.rejects(viewCluster(one), /Nothing is listening/);
   });
 });
 
 describe('CLUSTER STATUS', () => {
-  it('is read as it was written', () => {
+  it('is parsed back into the status that was serialized', () => {
     const nodes = nodesNamed(2);
     const status = wellStatus(nodes[0], topologyOf({ shards: 1, replicas: 1, nodes }));
     assert.deepEqual(readStatus(JSON.stringify(status)), status);
   });
 
-  it('is read from other versions too, without control characters', () => {
+  it('is parsed even if fields are missing or unknown, and control characters are removed', () => {
     const status = readStatus(
       '{"node":"n","more":1,"members":[{"state":"new"},7],"timeline":[{"text":"a\\u001b[2Jb"}]}',
     );
@@ -91,20 +91,20 @@ describe('cluster init', () => {
     assert.ok(isRefusal(done));
     assert.deepEqual(
       done.refused.split('\n').map((line) => line.replace(/127\.0\.0\.1:\d+(@\d+)?/, 'X').slice(0, 30)),
-      ['X belongs to a cluster already', 'X belongs to a cluster already', 'X: nothing listens there. Star'],
+      ['X already belongs to the clust', 'X already belongs to the clust', 'Nothing is listening on X. Sta'],
     );
     assert.deepEqual(cluster.commands, []);
   });
 
-  it('suggests to start a node only if nothing listens', async () => {
+  it('suggests starting a node only if nothing is listening on its address', async () => {
     const cluster = await started(1, false);
     const secure = { isChecked: false, ca: undefined, cert: undefined, key: undefined };
     const done = await init({ ...plan(cluster), access: { ...plan(cluster).access, tls: secure } });
     assert.ok(isRefusal(done));
-    assert.doesNotMatch(done.refused, /Start the node/);
+    assert.doesNotMatch(done.refused, /Start a node/);
   });
 
-  it('counts the nodes that hold data', () => {
+  it('rejects too few data nodes, a node that is listed twice, and a copied data directory', () => {
     const of = (node: ReturnType<typeof nodeNamed>) => ({
       address: node.host,
       status: wellStatus(node, undefined),
@@ -113,25 +113,25 @@ describe('cluster init', () => {
     assert.equal(planInit(three, undefined, 1), 1);
     assert.deepEqual(planInit(three, 2, 1), {
       refused:
-        '2 shards with 1 replica each need 4 nodes that hold data, but only 2 were named: name more nodes, or lower --shards or --replicas',
+        'A cluster of 2 shards with 1 replica each needs 4 data nodes, but you listed only 2. Witnesses do not count. List more nodes, or lower --shards or --replicas.',
     });
     assert.match(
       (planInit(three, undefined, 2) as { refused: string }).refused,
-      /1 shard with 2 replicas each need 3/,
+      /1 shard with 2 replicas each needs 3/,
     );
     assert.match(
       (planInit([three[0], three[0]], 1, 0) as { refused: string }).refused,
-      /are the same node: name it once/,
+      /are the same node\. List it only once/,
     );
     const [first] = three;
     const copied = { ...first, status: { ...first.status, incarnation: '2-b' } };
     assert.match(
       (planInit([first, copied], 1, 0) as { refused: string }).refused,
-      /have copies of one data folder/,
+      /one data directory is a copy of the other/,
     );
   });
 
-  it('is sent to the same future voter in any order of the nodes', () => {
+  it('is sent to the same future voter regardless of the order of the nodes', () => {
     const of = (node: ReturnType<typeof nodeNamed>) => ({
       address: node.host,
       status: wellStatus(node, undefined),
@@ -142,15 +142,15 @@ describe('cluster init', () => {
     assert.equal(initiatorAmong([...nodesNamed(3), ...witnesses].map(of)), 3);
   });
 
-  it('reports an error of the node', async () => {
+  it('reports an error reply from the node', async () => {
     const cluster = await started(2, false);
     cluster.onCommand = () => '-ERR no';
-    await assert.rejects(init(plan(cluster, 1)), /refused CLUSTER INIT: ERR no/);
+    await assert.rejects(init(plan(cluster, 1)), /rejected CLUSTER INIT: ERR no/);
   });
 });
 
 describe('cluster failover', () => {
-  it('refuses a replica whose clock is wrong', () => {
+  it('refuses to promote a replica whose clock is wrong', () => {
     const nodes = nodesNamed(4);
     const topology = topologyOf({ shards: 2, replicas: 1, nodes });
     const plan = planHandOver(topology, 1, undefined);
@@ -160,13 +160,13 @@ describe('cluster failover', () => {
       clockProblem(viewOf(topology, nodes, { skewMs: { [replica]: ms } }), topology, plan);
     assert.match(
       why(3_600_000) ?? '',
-      /is 3600 s ahead of that of the primary, so keys would expire too early/,
+      /is 3600 s ahead of the primary's clock, so keys would expire too early/,
     );
-    assert.match(why(-60_000) ?? '', /is 60 s behind that of the primary, so keys would expire too late/);
+    assert.match(why(-60_000) ?? '', /is 60 s behind the primary's clock, so keys would expire too late/);
     assert.equal(why(5_000), undefined);
   });
 
-  it('asks the primary, and waits until another one takes writes', async () => {
+  it('asks the primary to hand over, and waits until the new primary accepts writes', async () => {
     const cluster = await started(3, true);
     const before = cluster.topology as NonNullable<typeof cluster.topology>;
     const [shard] = before.shards;
@@ -194,24 +194,24 @@ describe('cluster failover', () => {
     assert.deepEqual(cluster.commands, [`1: CLUSTER HANDOVER ${second.node}`]);
   });
 
-  it('is refused with a reason', async () => {
+  it('explains why a failover is not possible', async () => {
     const nodes = nodesNamed(4);
     const topology = topologyOf({ shards: 2, replicas: 1, nodes });
     const why = (of: typeof topology, id: number, to?: string) =>
       (planHandOver(of, id, to) as { refused: string }).refused;
-    assert.match(why(topology, 3), /no shard 3: the shards are 1, 2/);
-    assert.match(why(topology, 1, 'x'), /x names no node/);
-    assert.match(why(topology, 1, 'n-'), /n- names several nodes/);
+    assert.match(why(topology, 3), /no shard 3\. The shards are 1, 2/);
+    assert.match(why(topology, 1, 'x'), /x matches no node/);
+    assert.match(why(topology, 1, 'n-'), /n- matches several nodes/);
     assert.match(
       why(topology, 1, nodes[3].node),
-      /is not a replica in sync of shard 1: give 10\.0\.0\.3:6379/,
+      /is not an in-sync replica of shard 1\. Use 10\.0\.0\.3:6379/,
     );
     const [first, ...others] = topology.shards;
     const bare = { ...topology, shards: [{ ...first, replicas: [] }, ...others] };
-    assert.match(why(bare, 1), /no replica in sync/);
+    assert.match(why(bare, 1), /no in-sync replica/);
     const cluster = await started(2, true);
     cluster.stop(1);
     const refused = await handOver(asked(cluster, 1), 1, undefined);
-    assert.match((refused as { refused: string }).refused, /does not answer: nothing listens/);
+    assert.match((refused as { refused: string }).refused, /does not answer \(nothing listens/);
   });
 });

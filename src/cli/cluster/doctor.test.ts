@@ -22,37 +22,40 @@ const primaries = (more: Partial<Topology['shards'][number]>): Topology => ({
 describe('the doctor', () => {
   it('finds nothing in a healthy cluster', () => {
     assert.deepEqual(found(topology, nodes), []);
-    assert.equal(
-      doctorText([], 6, 80, painter(false)),
-      'well   6 nodes asked, nothing wrong or risky found.\n',
-    );
+    assert.equal(doctorText([], 6, 80, painter(false)), 'ok  No problems or risks were found on 6 nodes.\n');
   });
 
-  it('finds what is wrong', () => {
-    assert.match(found(undefined, nodes)[0], /^wrong No cluster was created/);
+  it('reports missing primaries, replicas, voters and leaders as wrong', () => {
+    assert.match(found(undefined, nodes)[0], /^wrong No cluster has been created yet/);
     assert.match(found(primaries({ primary: undefined }), nodes)[0], /^wrong Shard 1 has no primary/);
     const [replica] = topology.shards[0].replicas;
     const late = primaries({ replicas: [{ ...replica, isInSync: false }] });
     assert.deepEqual(found(late, nodes), [
-      'wrong Shard 1 has no replica in sync: if 10.0.0.1:6379 fails, its keys are lost',
+      'wrong Shard 1 has no in-sync replica. If its primary 10.0.0.1:6379 fails, its keys will be lost',
     ]);
     assert.deepEqual(found(topology, nodes, { away: [6] }), [
-      'wrong 10.0.0.6:6379 does not answer: nothing listens there',
+      'wrong 10.0.0.6:6379 does not answer (nothing listens there)',
     ]);
-    assert.match(found(topology, nodes, { away: [1] })[0], /, and it is a voter: nothing/);
+    assert.match(
+      found(topology, nodes, { away: [1] })[0],
+      /The voter 10\.0\.0\.1:6379 does not answer \(nothing/,
+    );
     assert.match(
       found(topology, nodes, { away: [1, 2, 3] }).join('\n'),
-      /^wrong 3 of 5 voters do not answer: without a majority/m,
+      /^wrong 3 of 5 voters do not answer\. Without a majority/m,
     );
     const copy = { ...(viewOf(topology, nodes).nodes[0].status?.copy as object), leaseLeftMs: 0 } as never;
-    assert.match(found(topology, nodes, { says: { 1: { copy } } })[0], /^wrong Shard 1 takes no writes/);
+    assert.match(
+      found(topology, nodes, { says: { 1: { copy } } })[0],
+      /^wrong Shard 1 does not accept writes/,
+    );
     assert.match(
       found(topology, nodes, { says: { 1: { role: 'follower' } } })[0],
-      /^wrong No voter is the leader/,
+      /^wrong The voters have not elected a leader/,
     );
   });
 
-  it('finds a node that no other reaches, and a cluster whose other nodes are missing', () => {
+  it('reports an isolated node, a full disk, and restarted nodes without a majority', () => {
     const others = Object.fromEntries(
       nodes.map((_, i) => {
         const { members = [] } = viewOf(topology, nodes).nodes[i].status ?? {};
@@ -61,15 +64,15 @@ describe('the doctor', () => {
     );
     const says = { ...others, 6: { version: 0, members: [] } };
     assert.deepEqual(found(topology, nodes, { says }), [
-      'wrong 10.0.0.6:6379 answers here, but no other node reaches it',
+      'wrong 10.0.0.6:6379 answers this command, but no other node can reach it',
     ]);
     assert.match(
       found(topology, nodes, { says: { 2: { diskProblem: 'ENOSPC: no space left' } } })[0],
-      /^wrong 10\.0\.0\.2:6379 cannot write to its data folder.*ENOSPC/,
+      /^wrong 10\.0\.0\.2:6379 cannot write to its data directory.*ENOSPC/,
     );
     const restarted = found(undefined, nodes.slice(0, 1), { says: { 1: { clusterId: 'c-1' } } });
     assert.equal(restarted.length, 1);
-    assert.match(restarted[0], /^wrong The nodes that answer here belong to the cluster c-1, but/);
+    assert.match(restarted[0], /^wrong The nodes that answer belong to the cluster c-1, but/);
   });
 
   it('ignores a replica with more memory, with nearly as much, or with an unknown amount', () => {
@@ -85,46 +88,46 @@ describe('the doctor', () => {
     assert.deepEqual([2 ** 31, 2 ** 30 - 4096, undefined, 2 ** 29].map(findingsWith), [0, 0, 0, 3]);
   });
 
-  it('knows that a node that refuses this command may be alive', () => {
+  it('distinguishes a node that rejects this command from a node that is down', () => {
     assert.deepEqual(found(topology, nodes, { refusing: [1, 2, 3] }), [
-      'wrong 10.0.0.1:6379 answers the other nodes, but not this command: WRONGPASS',
-      'wrong 10.0.0.2:6379 answers the other nodes, but not this command: WRONGPASS',
-      'wrong 10.0.0.3:6379 answers the other nodes, but not this command: WRONGPASS',
+      'wrong 10.0.0.1:6379 answers the other nodes, but not this command (WRONGPASS)',
+      'wrong 10.0.0.2:6379 answers the other nodes, but not this command (WRONGPASS)',
+      'wrong 10.0.0.3:6379 answers the other nodes, but not this command (WRONGPASS)',
     ]);
   });
 
-  it('does not trust a single node, which may be cut off itself', () => {
+  it('does not believe that a node is alive on the word of a single node, which may be cut off itself', () => {
     const lines = found(topology, nodes, { outOfReach: [2, 3, 4, 5, 6] });
     assert.ok(!lines.some((line) => line.includes('answers the other nodes')), lines.join('\n'));
     assert.match(found(topology, nodes, { outOfReach: [6] })[0] ?? '', /6:6379 answers the other nodes/);
   });
 
-  it('does not ask for a missing node that is not needed', () => {
+  it('reports a missing spare only as a risk', () => {
     const seven = nodesNamed(7);
     const spare = topologyOf({ shards: 3, replicas: 1, nodes: seven });
     assert.ok(!spare.voters.includes(seven[6].node));
     assert.deepEqual(found(spare, seven, { away: [7] }), [
-      'risky 10.0.0.7:6379 does not answer, but is not needed: nothing listens there',
+      'risky 10.0.0.7:6379 does not answer (nothing listens there), but the cluster does not currently need it',
     ]);
     assert.equal(summarize(viewOf(spare, seven, { away: [7] })).state, 'ok');
   });
 
-  it('finds what would break at the next failure', () => {
+  it('reports risks that would make the next failure worse', () => {
     const risky = (of: Topology, all = nodes, changes: ViewChanges = {}) => {
       const [first, ...others] = found(of, all, changes);
       assert.deepEqual(others, []);
       return first;
     };
     const alone = topologyOf({ shards: 3, replicas: 0, nodes });
-    assert.match(found(alone, nodes).join('\n'), /^risky Shard 1 has one copy/);
+    assert.match(found(alone, nodes).join('\n'), /^risky Shard 1 has no replicas/);
     const zones = nodes.map((node, i) => ({ ...node, zone: i % 2 === 0 ? 'a' : 'b' }));
     const spread = topologyOf({ shards: 3, replicas: 1, nodes: zones });
-    assert.match(risky(spread, zones), /^risky 3 of 5 voters are in one zone, a/);
+    assert.match(risky(spread, zones), /^risky 3 of 5 voters share the zone a\./);
     const together = {
       ...topology,
       nodes: topology.nodes.map((node) => ({ ...node, host: node.host.replace(/[14]$/, '1') })),
     };
-    assert.match(risky(together), /^risky 2 copies of shard 1 are in one host, 10\.0\.0\.1/);
+    assert.match(risky(together), /^risky 2 nodes of shard 1 share the host 10\.0\.0\.1/);
     const local = nodes.map((node, i) => ({ ...node, host: '127.0.0.1', port: 7000 + i }));
     assert.match(
       risky(topologyOf({ shards: 3, replicas: 1, nodes: local }), local),
@@ -140,9 +143,9 @@ describe('the doctor', () => {
       voters: topology.voters.slice(0, 4),
       previousVoters: topology.voters.slice(0, 4),
     };
-    assert.match(risky(four), /^risky 4 voters survive no more failures than 3/);
+    assert.match(risky(four), /^risky The cluster has 4 voters\. They tolerate no more failures than 3/);
     const changing = { ...topology, previousVoters: topology.voters.slice(0, 3) };
-    assert.match(risky(changing), /^risky The voters are being changed/);
+    assert.match(risky(changing), /^risky The set of voters is changing/);
     assert.match(
       risky(topology, nodes, { skewMs: { 2: 3000 } }),
       /clocks of 10\.0\.0\.2:6379 and .* are 3 s apart/,
@@ -150,17 +153,17 @@ describe('the doctor', () => {
     assert.match(found(topology, nodes, { skewMs: { 2: 3_600_000 } })[0], /^wrong The clocks .* 3600 s/);
     assert.match(
       risky(topology, nodes, { says: { 2: { nuthatch: '0.2.0' } } }),
-      /run several versions: 0\.1\.0/,
+      /run different versions of Nuthatch: 0\.1\.0/,
     );
     assert.match(
       risky({ ...topology, version: 9 }, nodes, {
         says: Object.fromEntries(nodes.map((_, i) => [i + 1, { version: i === 1 ? 8 : 9 }])),
       }),
-      /10\.0\.0\.2:6379 \(8\) has an older/,
+      /is at version 9, but 10\.0\.0\.2:6379 still has version 8$/,
     );
     assert.match(
       risky(topology, nodes, { says: { 1: { acceptedVersion: 2 } } }),
-      /Version 2 .* not committed/,
+      /version 2 .* not committed/,
     );
     const lagging = viewOf(topology, nodes).nodes[0].status?.copy as never as { followers: object[] };
     const copy = { ...lagging, followers: [{ ...lagging.followers[0], lagMs: 2500 }] } as never;
@@ -171,12 +174,12 @@ describe('the doctor', () => {
     );
   });
 
-  it('counts a witness as a separate place', () => {
+  it('counts the host of a witness when it checks how the voters are spread', () => {
     const three = [nodeNamed(1), nodeNamed(2), nodeNamed(3, { holdsData: false })];
     assert.deepEqual(found(topologyOf({ shards: 1, replicas: 1, nodes: three }), three), []);
   });
 
-  it('prints a remedy for each problem, the worst first', () => {
+  it('prints the findings marked wrong first, and fits into the terminal', () => {
     const view = viewOf(topology, nodes, { away: [6], skewMs: { 2: 3000 } });
     const text = doctorText(examine(view, summarize(view)), 6, 50, painter(false));
     assert.ok(text.startsWith('wrong  10.0.0.6:6379 does not answer'));

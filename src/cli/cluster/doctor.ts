@@ -1,8 +1,8 @@
 /**
- * `nuthatch cluster doctor`: finds the problems of a cluster, each with a remedy.
+ * `nuthatch cluster doctor`: finds the problems of a cluster and suggests a remedy for each. There are two levels:
  *
- *   wrong   keys cannot be reached, or one more failure loses some: the exit code is 1
- *   risky   all works, but the next failure does more harm than it needs to
+ *   wrong   Some keys are unavailable, or one more failure would lose them. The command exits with code 1.
+ *   risky   Everything works, but the next failure would do more harm than necessary.
  */
 import { formatBytes, readableBytes, readableSeconds } from '../../base/index.js';
 import type { NodeId, Topology, TopologyNode } from '../../topology/index.js';
@@ -17,6 +17,7 @@ import {
 } from './cluster-summary.js';
 import { type ClusterView, HARMFUL_SKEW_MS, type NodeReport } from './cluster-view.js';
 
+/** A problem and its remedy. Both strings omit their final full stop, which `doctorText` adds. */
 export interface Finding {
   readonly level: 'wrong' | 'risky';
   readonly what: string;
@@ -25,9 +26,9 @@ export interface Finding {
 
 const INDENT = ' '.repeat(7);
 const MAX_SKEW_MS = 1000;
-/** A replica that is further behind soon leaves the in-sync set. */
+/** A replica that lags by more than this is about to be removed from the in-sync set. */
 const MAX_LAG_MS = 1000;
-/** Machines of one type report slightly different amounts of memory, and so get slightly different defaults. */
+/** Identical machines report slightly different amounts of memory, so their default limits may differ a little. */
 const MIN_REPLICA_MEMORY_SHARE = 0.99;
 
 class Findings {
@@ -47,13 +48,13 @@ export function examine(view: ClusterView, summary: ClusterSummary): Finding[] {
   const findings = new Findings();
   if (topology === undefined && summary.clusterId !== undefined)
     findings.wrong(
-      `The nodes that answer here belong to the cluster ${summary.clusterId}, but have not reached a majority of its voters since they were started`,
-      'Start the other nodes again, each with its --data. If they run, read their logs: all need the same cluster secret, and must reach the bus ports of each other',
+      `The nodes that answer belong to the cluster ${summary.clusterId}, but have not reached a majority of its voters since they started`,
+      "Restart the other nodes, each with its original --data directory. If they are already running, check their logs. All nodes need the same cluster secret, and must be able to reach each other's bus ports",
     );
   else if (topology === undefined)
     findings.wrong(
-      'No cluster was created: the nodes hold no slots and refuse keys',
-      'Create it once: nuthatch cluster init, with HOST:PORT of each node',
+      'No cluster has been created yet, so the nodes own no slots and reject all commands on keys',
+      'Run `nuthatch cluster init` once, with the HOST:PORT of every node',
     );
   else {
     for (const shard of summary.shards) examineShard(findings, shard, topology);
@@ -81,38 +82,38 @@ function examineShard(
   const inSync = replicas.filter(({ isInSync }) => isInSync);
   if (primary === undefined)
     findings.wrong(
-      `Shard ${id} has no primary: no complete copy of it is known`,
-      'Start its nodes again. Otherwise it restarts empty, on a node without a shard',
+      `Shard ${id} has no primary, because no node is known to have a complete copy of its data`,
+      'Restart the nodes of this shard. Otherwise, the shard will start again without its keys on a spare node',
     );
   else if (writes === 'no')
     findings.wrong(
-      `Shard ${id} takes no writes: its primary ${primary.address} has no lease`,
+      `Shard ${id} does not accept writes, because its primary ${primary.address} does not hold the write lease, which a majority of the voters must grant`,
       primary.isHere || inSync.some(({ isHere }) => isHere)
-        ? `Wait some seconds for a replica to take over. If none does, check that ${primary.address} reaches a majority of the voters`
-        : `Start ${primary.address} again. Otherwise the shard restarts empty after half a minute, since no complete copy is left`,
+        ? `Wait a few seconds for a replica to take over. If none does, check that ${primary.address} can reach a majority of the voters`
+        : `Restart ${primary.address}. No other node has a complete copy of the data, so otherwise the shard will start again without its keys after about 30 seconds`,
     );
   if (topology.replicasPerShard === 0)
     findings.risky(
-      `Shard ${id} has one copy: if its node fails, its keys are lost`,
-      'Create the cluster with --replicas 1 to keep them',
+      `Shard ${id} has no replicas. If its primary fails, its keys will be lost`,
+      'To keep the keys when a node fails, create a new cluster with --replicas 1',
     );
   else if (inSync.length === 0 && primary !== undefined)
     findings.wrong(
-      `Shard ${id} has no replica in sync: if ${primary.address} fails, its keys are lost`,
+      `Shard ${id} has no in-sync replica. If its primary ${primary.address} fails, its keys will be lost`,
       replicas.some(({ isHere }) => isHere)
-        ? `Wait until ${replicas.map(({ address }) => address).join(', ')} has caught up. If it does not, read its log`
-        : 'Start the missing node again, or another one with --join, which gets a copy by itself',
+        ? `Wait for ${replicas.map(({ address }) => address).join(' or ')} to catch up. If that does not happen, check the replica's log`
+        : 'Restart the missing node, or start a new one with --join. It will become a replica automatically',
     );
   else if (inSync.length < topology.replicasPerShard)
     findings.risky(
-      `Shard ${id} has ${inSync.length} of ${counted(topology.replicasPerShard, 'replica')} in sync`,
-      'Start the missing node again, or another one with --join',
+      `Shard ${id} has only ${inSync.length} of ${counted(topology.replicasPerShard, 'replica')} in sync`,
+      'Restart the missing node, or start a new one with --join',
     );
   for (const { address, lagMs, isHere } of inSync)
     if (isHere && lagMs !== undefined && lagMs > MAX_LAG_MS)
       findings.risky(
-        `The replica ${address} of shard ${id} is ${readableSeconds(lagMs)} behind: deletes wait for it`,
-        'Check its CPU, and the network between it and the primary',
+        `The replica ${address} of shard ${id} is ${readableSeconds(lagMs)} behind its primary. This slows down deletes, which wait for all in-sync replicas`,
+        'Check the CPU usage of the replica, and the network between it and the primary',
       );
 }
 
@@ -129,21 +130,21 @@ function examineMemory(
     const bytes = memoryOf(node);
     if (bytes !== undefined && bytes < primaryBytes * MIN_REPLICA_MEMORY_SHARE)
       findings.risky(
-        `The replica ${address} of shard ${id} has less memory (${readableBytes(bytes)}) than its primary ${primary.address} (${readableBytes(primaryBytes)}): it evicts keys that the primary still has, and they are missing after a failover`,
-        `Restart ${address} with --max-memory ${formatBytes(primaryBytes)}, or lower the limit of the primary`,
+        `The replica ${address} of shard ${id} has less memory (${readableBytes(bytes)}) than its primary ${primary.address} (${readableBytes(primaryBytes)}). It will evict keys that the primary still has, and those keys will be missing after a failover`,
+        `Restart ${address} with --max-memory ${formatBytes(primaryBytes)}, or lower the memory limit of the primary`,
       );
   }
 }
 
-/** A failover is complete only when a majority of the voters has saved it. */
+/** Checks the disks of the voters, because a failover completes only when a majority of them has saved it to disk. */
 function examineDisks(findings: Findings, { voters }: Topology, reports: readonly NodeReport[]): void {
   const failing = reports.filter(
     ({ node, status }) => voters.includes(node) && status?.diskProblem !== undefined,
   );
   if (2 * failing.length >= voters.length)
     findings.wrong(
-      `${failing.length} of ${counted(voters.length, 'voter')} cannot write to disk: no shard can fail over, and the next failure of a node will stop all writes`,
-      `Free some space or repair the disk on ${failing.map(({ address }) => address).join(', ')}, and do not stop any node until then`,
+      `${failing.length} of ${counted(voters.length, 'voter')} cannot write to disk. No shard can fail over, and the next failure of a node will stop all writes`,
+      `Free some space or repair the disk on ${failing.map(({ address }) => address).join(', ')}. Do not stop any node until you have done so`,
     );
 }
 
@@ -158,40 +159,40 @@ function examineNode(
   const isVoter = topology.voters.includes(node);
   if (status === undefined) {
     const vote =
-      '. Stop no other voter until another node votes in its place: 30 s after a shutdown, 5 minutes after a crash';
+      '. Do not stop another voter until this one is back or has been replaced. The cluster replaces a voter 30 seconds after a clean shutdown, or 5 minutes after a crash';
     if (isAliveToOthers(report, nodes))
       findings.wrong(
-        `${address} answers the other nodes, but not this command: ${problem}`,
-        'Clients may fail too. All nodes need the same password, and certificates for the addresses by which they are known',
+        `${address} answers the other nodes, but not this command (${problem})`,
+        'Clients may be unable to connect too. Check that all nodes have the same password and, if you use TLS, that the certificate of each node matches the address that it announces',
       );
     else if (isNeeded(node, topology))
       findings.wrong(
-        `${address} does not answer${isVoter ? ', and it is a voter' : ''}: ${problem}`,
-        `Start it again with the same --data, or if that is lost, start another one with --join. If it runs, check the network between it and this machine${isVoter ? vote : ''}`,
+        `${isVoter ? 'The voter ' : ''}${address} does not answer (${problem})`,
+        `Restart the node with the same --data directory. If that directory is lost, start a new node with --join. If the node is running, check the network between it and this machine${isVoter ? vote : ''}`,
       );
     else
       findings.risky(
-        `${address} does not answer, but is not needed: ${problem}`,
-        'Start it again as a spare, or leave it: the cluster forgets it within a day',
+        `${address} does not answer (${problem}), but the cluster does not currently need it`,
+        'Restart it if you want to keep it as a spare. Otherwise, the cluster will forget it within a day',
       );
     return;
   }
   if (status.diskProblem !== undefined)
     findings.wrong(
-      `${address} cannot write to its data folder, so from the next change in the cluster it neither votes nor grants leases: ${status.diskProblem}`,
-      'Free some space, or check the disk. The node retries by itself',
+      `${address} cannot write to its data directory (${status.diskProblem}). After the next change in the cluster, it will be unable to vote or to grant write leases`,
+      'Free some space, or check the disk. The node retries automatically',
     );
   if (!isMember && status.clusterId !== topology.clusterId)
     findings.risky(
       status.clusterId === undefined
-        ? `${address} waits to join the cluster`
+        ? `${address} is waiting to join the cluster`
         : `${address} belongs to another cluster, ${status.clusterId}`,
-      'Wait some seconds. If nothing changes, read its log: its --join or its --data is wrong',
+      "Wait a few seconds. If nothing changes, check the node's log. Its --join or --data option is probably wrong",
     );
   if (isMember && !isReached(report, nodes))
     findings.wrong(
-      `${address} answers here, but no other node reaches it${isVoter ? ': its vote is missing' : ''}`,
-      'Read what its log says of connections: its cluster secret differs, or its bus port is closed to the other nodes',
+      `${address} answers this command, but no other node can reach it${isVoter ? ', so it cannot vote' : ''}`,
+      "Look for connection errors in the node's log. Either it has a different cluster secret, or the other nodes cannot reach its bus port",
     );
 }
 
@@ -205,14 +206,15 @@ function examineLeader(
   const away = silent.filter((voter) => !isAliveToOthers(voter, reports));
   if (2 * away.length >= voters.length)
     findings.wrong(
-      `${away.length} of ${counted(voters.length, 'voter')} ${away.length === 1 ? 'does' : 'do'} not answer: without a majority no shard takes writes or fails over`,
-      'Ask one of them from another machine: if it answers, only this machine is cut off. Otherwise start one of them again with its --data: ' +
-        `${away.map(({ address }) => address).join(', ')}. If the folders of a majority are lost, remove meta/ on all nodes and create the cluster again`,
+      `${away.length} of ${counted(voters.length, 'voter')} ${away.length === 1 ? 'does' : 'do'} not answer. Without a majority of the voters, no shard can accept writes or fail over`,
+      `Try to reach these voters from another machine: ${away.map(({ address }) => address).join(', ')}. ` +
+        'If they answer, only this machine is cut off. Otherwise, restart them with their original --data directories. ' +
+        'If a majority of the voters have lost their data directories, delete meta/ from the data directory of every node and create the cluster again',
     );
   else if (leader === undefined && silent.length === 0)
     findings.wrong(
-      'No voter is the leader: no shard can fail over',
-      'Wait some seconds for an election. If there is none, check that the voters reach the bus ports of each other',
+      'The voters have not elected a leader, so no shard can fail over',
+      "Wait a few seconds for an election. If there is still no leader, check that the voters can reach each other's bus ports",
     );
 }
 
@@ -221,44 +223,44 @@ function examineVoters(findings: Findings, topology: Topology, reports: readonly
   const voting = nodesOf(topology, voters);
   if (voters.length % 2 === 0)
     findings.risky(
-      `${voters.length} voters survive no more failures than ${voters.length - 1}, and agree more slowly`,
-      'Have an odd number: 1, 3 or 5',
+      `The cluster has ${voters.length} voters. They tolerate no more failures than ${counted(voters.length - 1, 'voter')} would, and take longer to agree`,
+      'Use an odd number of voters: 1, 3 or 5',
     );
   if (voters.length === 1 && nodes.length > 1)
     findings.risky(
-      `${voting[0]?.host}:${voting[0]?.port} is the only voter: without it no shard fails over`,
+      `${voting[0]?.host}:${voting[0]?.port} is the only voter. If it fails, no shard can fail over`,
       nodes.length === 2
-        ? 'Add a third node: a witness, which holds no data, is enough (nuthatch start --voter --join ...)'
-        : 'Keep the nodes running: some minutes after the third one joined there are 3 voters',
+        ? 'Add a third node. A witness, which votes but stores no keys, is enough: run `nuthatch start --voter --join ...`'
+        : 'Keep the nodes running. The cluster will have 3 voters a few minutes after the third node has joined',
     );
   const hosts = new Set(nodes.map(({ host }) => host));
   for (const [place, keyOf] of placesOf(nodes)) {
     const most = largestGroup(voting, keyOf);
     if (voters.length > 1 && hosts.size > 1 && most !== undefined && 2 * most.count > voters.length)
       findings.risky(
-        `${most.count} of ${voters.length} voters are in one ${place}, ${most.key}: without it no shard fails over`,
-        `Spread the nodes over 3 ${place}s: in the third a witness is enough (nuthatch start --voter)`,
+        `${most.count} of ${voters.length} voters share the ${place} ${most.key}. If that ${place} fails, no shard can fail over`,
+        `Spread the nodes over 3 ${place}s. The third ${place} only needs a witness, which you start with \`nuthatch start --voter\``,
       );
   }
   if (voters.join() !== previousVoters.join())
     findings.risky(
-      'The voters are being changed: until then decisions need a majority of the old and of the new ones',
-      'Wait. If it does not end, check which voters do not answer',
+      'The set of voters is changing. Until the change is complete, every decision needs a majority of both the old and the new voters',
+      'Wait for the change to complete. If it does not, check which voters do not answer',
     );
   for (const { address, status } of reports)
     if (status !== undefined && status.role === 'leader' && status.acceptedVersion > status.version)
       findings.risky(
-        `Version ${status.acceptedVersion} of the topology is not committed yet (${address})`,
-        'Look again in some seconds. If nothing changes, a majority of the voters cannot be reached',
+        `The leader ${address} has proposed version ${status.acceptedVersion} of the cluster topology, but that version is not committed yet`,
+        'Run this command again in a few seconds. If nothing has changed, the leader cannot reach a majority of the voters',
       );
 }
 
 function examinePlacement(findings: Findings, { nodes, shards }: Topology): void {
-  // The same is true of each shard then.
+  // If all nodes are on one host, that is reported once instead of once per shard.
   const isOneHost = nodes.length > 1 && new Set(nodes.map(({ host }) => host)).size === 1;
   if (isOneHost)
     findings.risky(
-      `All nodes are on one host, ${nodes[0]?.host}: the cluster survives the end of a process, but not of the host`,
+      `All nodes are on one host, ${nodes[0]?.host}. The cluster can survive the failure of a process, but not the failure of that host`,
       'Start nodes on several machines with --join',
     );
   for (const { id, primary, replicas } of isOneHost ? [] : shards) {
@@ -267,8 +269,8 @@ function examinePlacement(findings: Findings, { nodes, shards }: Topology): void
     const most = groups.find(({ count = 0 }) => count > 1);
     if (most !== undefined)
       findings.risky(
-        `${most.count} copies of shard ${id} are in one ${most.place}, ${most.key}: they fail together`,
-        `Start nodes in more ${most.place}s with --join`,
+        `${most.count} nodes of shard ${id} share the ${most.place} ${most.key}. If that ${most.place} fails, they will fail together`,
+        `Add nodes with --join, so that the cluster spans more ${most.place}s`,
       );
   }
 }
@@ -281,8 +283,8 @@ function examineClocks(findings: Findings, reports: readonly NodeReport[]): void
   const apartMs = fast.skewMs - slow.skewMs - fast.skewErrorMs - slow.skewErrorMs;
   if (apartMs <= MAX_SKEW_MS) return;
   findings[apartMs > HARMFUL_SKEW_MS ? 'wrong' : 'risky'](
-    `The clocks of ${fast.address} and ${slow.address} are ${readableSeconds(apartMs)} apart: after a failover keys expire that much too early or too late`,
-    'Synchronize the clocks of all machines (chrony, systemd-timesyncd)',
+    `The clocks of ${fast.address} and ${slow.address} are ${readableSeconds(apartMs)} apart. After a failover, keys may expire that much too early or too late`,
+    'Synchronize the clocks of all machines, for example with chrony or systemd-timesyncd',
   );
 }
 
@@ -293,22 +295,22 @@ function examineVersions(findings: Findings, topology: Topology, reports: readon
     versions.set(status.nuthatch, [...(versions.get(status.nuthatch) ?? []), address]);
   if (versions.size > 1)
     findings.risky(
-      `The nodes run several versions: ${[...versions].map(([version, of]) => `${version || 'unknown'} (${of.join(', ')})`).join('; ')}`,
-      'Upgrade all to the newest one, node by node. Run nuthatch cluster failover before you stop a primary',
+      `The nodes run different versions of Nuthatch: ${[...versions].map(([version, of]) => `${version || 'unknown'} (${of.join(', ')})`).join('; ')}`,
+      'Upgrade the nodes to the newest version, one at a time. Run `nuthatch cluster failover` before you stop a primary',
     );
   const behind = here.filter(
     ({ status }) => status.clusterId === topology.clusterId && status.version < topology.version,
   );
   if (behind.length > 0)
     findings.risky(
-      `${behind.map(({ address, status }) => `${address} (${status.version})`).join(', ')} has an older topology than version ${topology.version}`,
-      'Look again in some seconds. If nothing changes, check that it reaches the bus ports of the voters',
+      `The cluster topology is at version ${topology.version}, but ${behind.map(({ address, status }) => `${address} still has version ${status.version}`).join(', and ')}`,
+      'Run this command again in a few seconds. If nothing has changed, check that each node listed here can reach the bus ports of the voters',
     );
 }
 
 type KeyOf = (node: TopologyNode) => string;
 
-/** Hosts, and zones if any node names one. */
+/** Returns the failure domains to check: hosts, and also zones if any node has a zone. */
 function placesOf(nodes: readonly TopologyNode[]): readonly (readonly [place: string, keyOf: KeyOf])[] {
   const host = ['host', ({ host }: TopologyNode) => host] as const;
   const zone = ['zone', ({ zone }: TopologyNode) => zone] as const;
@@ -334,7 +336,7 @@ export function doctorText(
   paint: Paint,
 ): string {
   if (findings.length === 0)
-    return `${paint.good('well')}   ${counted(nodeCount, 'node')} asked, nothing wrong or risky found.\n`;
+    return `${paint.good('ok')}  No problems or risks were found on ${counted(nodeCount, 'node')}.\n`;
   const parts = findings.map(({ level, what, remedy }) => {
     const text = wrapped(`${what}.`, columns, INDENT, `${level}  `);
     const color = level === 'wrong' ? paint.bad : paint.warn;

@@ -1,7 +1,8 @@
 /**
- * `nuthatch cluster failover SHARD`: hands a shard over to a replica, so that a node can be stopped without a gap.
+ * `nuthatch cluster failover SHARD`: hands a shard over to a replica, so that its primary can be stopped safely.
  *
- *   CLUSTER HANDOVER ─> the primary stops writing, waits for the replica, releases its lease ─> the replica is primary
+ * The command sends CLUSTER HANDOVER to the primary. The primary stops accepting writes, waits for the replica to catch
+ * up, and releases its write lease. The replica then becomes the primary.
  */
 import { addressText, readableSeconds } from '../../base/index.js';
 import { isRefusal, type NodeLife, type Refusal, type Topology } from '../../topology/index.js';
@@ -19,7 +20,7 @@ export interface HandOverPlan {
   readonly shard: number;
   readonly epoch: number;
   readonly from: NodeLife;
-  /** Undefined: the primary chooses. */
+  /** The replica to promote, or undefined to let the primary choose. */
   readonly to: NodeLife | undefined;
 }
 
@@ -31,18 +32,22 @@ export interface HandOverDone {
   readonly tookMs: number;
 }
 
-/** `to` is HOST:PORT, an id, or the beginning of one. */
+/**
+ * Checks that the shard `id` can be handed over, and finds the nodes involved.
+ *
+ * @param to The replica to promote, as HOST:PORT, a node id, or a prefix of a node id.
+ */
 export function planHandOver(topology: Topology, id: number, to: string | undefined): HandOverPlan | Refusal {
   const shard = topology.shards.find((one) => one.id === id);
   if (shard === undefined)
     return {
-      refused: `there is no shard ${id}: the shards are ${topology.shards.map((one) => one.id).join(', ')}`,
+      refused: `There is no shard ${id}. The shards are ${topology.shards.map((one) => one.id).join(', ')}.`,
     };
-  if (shard.primary === undefined) return { refused: `shard ${id} has no primary that could hand it over` };
+  if (shard.primary === undefined) return { refused: `Shard ${id} has no primary that could hand it over.` };
   const inSync = shard.replicas.filter(({ isInSync }) => isInSync);
   if (inSync.length === 0)
     return {
-      refused: `shard ${id} has no replica in sync, so keys would be lost: \`nuthatch cluster doctor\` shows what is missing`,
+      refused: `Shard ${id} has no in-sync replica, so a failover would lose keys. Run \`nuthatch cluster doctor\` to see what is missing.`,
     };
   const plan = { shard: id, epoch: shard.epoch, from: shard.primary };
   if (to === undefined) return { ...plan, to: undefined };
@@ -51,17 +56,20 @@ export function planHandOver(topology: Topology, id: number, to: string | undefi
   );
   if (named.length !== 1)
     return {
-      refused: `${shownValue(to)} names ${named.length === 0 ? 'no node' : 'several nodes'} of the cluster`,
+      refused: `--to ${shownValue(to)} matches ${named.length === 0 ? 'no node' : 'several nodes'} in the cluster. Use the HOST:PORT of a replica, as shown by \`nuthatch cluster status\`.`,
     };
   const replica = inSync.find(({ node }) => node === named[0]?.node);
   if (replica !== undefined) return { ...plan, to: replica };
   const addresses = topology.nodes
     .filter(({ node }) => inSync.some((one) => one.node === node))
     .map(({ host, port }) => addressText(host, port));
-  return { refused: `${to} is not a replica in sync of shard ${id}: give ${addresses.join(' or ')}` };
+  return { refused: `${to} is not an in-sync replica of shard ${id}. Use ${addresses.join(' or ')}.` };
 }
 
-/** Resolves when the new primary takes writes, or with the reason why it does not. Rejects as `viewCluster` does. */
+/**
+ * Hands the shard over, and resolves when the new primary accepts writes. If the handover is not possible or times out,
+ * this resolves with the reason. It rejects with the same errors as `viewCluster`.
+ */
 export async function handOver(
   asked: AskedNode,
   id: number,
@@ -69,15 +77,19 @@ export async function handOver(
 ): Promise<HandOverDone | Refusal> {
   const view = await viewCluster(asked);
   const { topology } = view;
-  if (topology === undefined) return { refused: 'no node that answers here knows the topology' };
+  if (topology === undefined)
+    return {
+      refused:
+        'None of the nodes that answer knows the cluster topology. Run `nuthatch cluster doctor` to see why.',
+    };
   const plan = planHandOver(topology, id, to);
   if (isRefusal(plan)) return plan;
   const primary = topology.nodes.find(({ node }) => node === plan.from.node);
-  if (primary === undefined) return { refused: `the primary of shard ${id} is not a node of the cluster` };
+  if (primary === undefined) return { refused: `The primary of shard ${id} is not a member of the cluster.` };
   const problem = view.nodes.find(({ node }) => node === plan.from.node)?.problem;
   if (problem !== undefined)
     return {
-      refused: `the primary of shard ${id} does not answer: ${problem}. If it has failed, a replica takes over by itself`,
+      refused: `The primary of shard ${id} does not answer (${problem}). If it has failed, a replica will take over automatically.`,
     };
   const clocks = clockProblem(view, topology, plan);
   if (clocks !== undefined) return { refused: clocks };
@@ -111,11 +123,14 @@ export async function handOver(
     await new Promise((resolve) => setTimeout(resolve, POLL_MS));
   }
   return {
-    refused: `shard ${id} was not handed over within ${readableSeconds(TIMEOUT_MS)}: \`nuthatch cluster ring\` shows what happened`,
+    refused: `Shard ${id} was not handed over within ${readableSeconds(TIMEOUT_MS)}. Run \`nuthatch cluster ring\` to see what happened.`,
   };
 }
 
-/** Keys expire by the clock of the primary, so a wrong clock would remove them too early, or keep them. */
+/**
+ * Returns an error message if the clock of a replica that might be promoted differs too much from that of the primary.
+ * Keys expire by the primary's clock, so promoting that replica would make them expire too early or too late.
+ */
 export function clockProblem(
   { nodes }: ClusterView,
   { shards }: Topology,
@@ -130,7 +145,7 @@ export function clockProblem(
     const aheadMs = report.skewMs - primary.skewMs;
     if (Math.abs(aheadMs) - report.skewErrorMs - primary.skewErrorMs <= HARMFUL_SKEW_MS) continue;
     const [place, when] = aheadMs > 0 ? ['ahead of', 'early'] : ['behind', 'late'];
-    return `the clock of ${report.address} is ${readableSeconds(Math.abs(aheadMs))} ${place} that of the primary, so keys would expire too ${when}: correct it first`;
+    return `The clock of ${report.address} is ${readableSeconds(Math.abs(aheadMs))} ${place} the primary's clock, so keys would expire too ${when} after a failover. Synchronize the clocks first.`;
   }
   return undefined;
 }

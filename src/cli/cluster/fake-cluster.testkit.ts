@@ -49,7 +49,7 @@ export function topologyOf({ shards, replicas, nodes }: FakeShape): Topology {
   return topology;
 }
 
-/** The status of a healthy node. The first voter is the leader. */
+/** Returns the status that a healthy node would report. The first voter is the leader. */
 export function wellStatus(node: TopologyNode, topology: Topology | undefined): ClusterStatus {
   const shard = topology?.shards.find(
     ({ primary, replicas }) =>
@@ -96,16 +96,16 @@ export function wellStatus(node: TopologyNode, topology: Topology | undefined): 
 
 export interface ViewChanges {
   readonly away?: readonly number[];
-  /** These answer only the other nodes. */
+  /** The nodes that answer other nodes, but reject the password of the command. */
   readonly refusing?: readonly number[];
   readonly outOfReach?: readonly number[];
-  /** By the number of the node. */
+  /** Overrides for the status of a node, keyed by its number. */
   readonly says?: Readonly<Record<number, Partial<ClusterStatus>>>;
   readonly skewMs?: Readonly<Record<number, number>>;
   readonly timelines?: Readonly<Record<number, readonly TimelineEntry[]>>;
 }
 
-/** Nodes are numbered from 1, in the order of the topology. */
+/** Builds a view of a healthy cluster and applies `changes`. Nodes are numbered from 1, in the order of `nodes`. */
 export function viewOf(
   topology: Topology | undefined,
   nodes: readonly TopologyNode[],
@@ -132,13 +132,13 @@ export function viewOf(
   };
 }
 
-/** Servers on free ports of this machine, one for each node. */
+/** Runs one fake server per node, each on a free port of this machine. */
 export class FakeCluster {
   topology: Topology | undefined;
   readonly nodes: TopologyNode[] = [];
-  /** The commands received, except those for the status, with the number of the node. */
+  /** The commands that the servers have received, except status queries. Each is prefixed with the node's number. */
   readonly commands: string[] = [];
-  /** Returns the reply to such a command: '+OK', '-ERR ...'. */
+  /** Returns the RESP reply to one of those commands, such as '+OK' or '-ERR ...'. */
   onCommand: (node: number, words: readonly string[]) => string = () => '+OK';
   readonly #servers: Server[] = [];
   readonly #sockets = new Set<Socket>();
@@ -149,7 +149,7 @@ export class FakeCluster {
     return cluster;
   }
 
-  /** The node refuses connections from now on. */
+  /** Makes node `i` refuse connections from now on. */
   stop(i: number): void {
     this.#servers[i - 1].close();
   }

@@ -1,4 +1,4 @@
-/** `nuthatch cluster init`: creates a cluster from nodes that were started for it. */
+/** `nuthatch cluster init`: creates a cluster from running nodes. */
 import { readableSeconds, splitAddress } from '../../base/index.js';
 import type { ClusterStatus } from '../../server/index.js';
 import { initiatorOf, type Refusal, type TopologyNode } from '../../topology/index.js';
@@ -9,7 +9,7 @@ import { ConnectionError, NOTHING_LISTENS, type NodeConnection } from '../connec
 import { counted, summarize } from './cluster-summary.js';
 import { isExpected, statusOf, viewCluster } from './cluster-view.js';
 
-/** The nodes have to find each other and to elect a leader first. */
+/** How long to wait for a new cluster, whose nodes first have to find each other and elect a leader. */
 const TIMEOUT_MS = 30_000;
 const POLL_MS = 100;
 
@@ -25,12 +25,12 @@ export interface InitDone {
   readonly replicas: number;
 }
 
-/** The status of a node that was named, or why it cannot be had. */
+/** A node that the user listed, with either its status or the reason why the status could not be fetched. */
 export type Candidate =
   | { readonly address: string; readonly status: ClusterStatus }
   | { readonly address: string; readonly problem: string };
 
-/** The number of shards, or all reasons against creating the cluster. */
+/** Returns the number of shards to create, or all the reasons why the cluster cannot be created. */
 export function planInit(
   candidates: readonly Candidate[],
   shards: number | undefined,
@@ -48,15 +48,15 @@ export function planInit(
     const { node, incarnation, clusterId, holdsData } = candidate.status;
     const same = known.get(node);
     if (same?.incarnation === incarnation)
-      problems.push(`${address} and ${same.address} are the same node: name it once`);
+      problems.push(`${address} and ${same.address} are the same node. List it only once.`);
     else if (same !== undefined)
       problems.push(
-        `${address} and ${same.address} have copies of one data folder: stop one of them, remove its folder, and start it again`,
+        `${address} and ${same.address} have the same node id, because one data directory is a copy of the other. Stop one of the nodes, delete its data directory, and start it again.`,
       );
     known.set(node, { address, incarnation });
     if (clusterId !== undefined)
       problems.push(
-        `${address} belongs to a cluster already, ${clusterId}: start it with another --data to use it in a new one`,
+        `${address} already belongs to the cluster ${clusterId}. To use it in a new cluster, restart it with a different --data directory.`,
       );
     if (holdsData) holding++;
   }
@@ -67,8 +67,8 @@ export function planInit(
   const least = Math.max(1, wanted);
   return {
     refused:
-      `${counted(least, 'shard')} with ${counted(replicas, 'replica')} each need ${least * (1 + replicas)} nodes that hold data, ` +
-      `but only ${holding} were named: name more nodes, or lower --shards or --replicas`,
+      `A cluster of ${counted(least, 'shard')} with ${counted(replicas, 'replica')} each needs ${counted(least * (1 + replicas), 'data node')}, ` +
+      `but you listed only ${holding}. Witnesses do not count. List more nodes, or lower --shards or --replicas.`,
   };
 }
 
@@ -83,12 +83,12 @@ export function initiatorAmong(candidates: readonly Candidate[]): number {
   return nodes.findIndex(({ node }) => node === initiator);
 }
 
-/** The cluster was created, but is not complete yet. */
+/** The result of `init` if the cluster was created but did not become ready in time. */
 export interface InitLate extends Refusal {
   readonly isCreated: true;
 }
 
-/** Creates the cluster and waits until it is complete. Rejects as a NodeConnection does. */
+/** Creates the cluster and waits until it is ready. Rejects if a connection fails or the node rejects CLUSTER INIT. */
 export async function init(plan: InitPlan): Promise<InitDone | InitLate | Refusal> {
   const candidates = await Promise.all(plan.nodes.map((address) => candidateAt(address, plan.access)));
   const shards = planInit(candidates, plan.shards, plan.replicas);
@@ -104,11 +104,14 @@ export async function init(plan: InitPlan): Promise<InitDone | InitLate | Refusa
   if (missing === undefined) return { shards, replicas: plan.replicas };
   return {
     isCreated: true,
-    refused: `The cluster was created, but is not ready after ${readableSeconds(TIMEOUT_MS)}: ${missing}. \`nuthatch cluster doctor\` shows what to do`,
+    refused: `The cluster was created, but is still not ready after ${readableSeconds(TIMEOUT_MS)}: ${missing}. Run \`nuthatch cluster doctor\` to see what to do.`,
   };
 }
 
-/** Resolves when all slots are served and all replicas are in sync, or after TIMEOUT_MS with what is missing. */
+/**
+ * Waits until all slots are served and all replicas are in sync, and then resolves with undefined. After TIMEOUT_MS, it
+ * resolves with a description of what is still missing.
+ */
 export async function waitUntilServed(
   nodes: readonly NodeAddress[],
   access: Access,
@@ -155,7 +158,7 @@ async function candidateAt(node: NodeAddress, access: Access): Promise<Candidate
     if (!isExpected(error)) throw error;
     const problem =
       error instanceof ConnectionError && error.brief === NOTHING_LISTENS
-        ? `${address}: ${error.brief}. Start the node there with --join, or name another one`
+        ? `Nothing is listening on ${address}. Start a node there with --join, or list a different address.`
         : (error as Error).message;
     return { address, problem };
   }

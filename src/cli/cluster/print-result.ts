@@ -1,4 +1,4 @@
-/** Runs the work of a command that asks nodes, and prints its result or why it failed. */
+/** Prints the result of a command that queries nodes, or the reason why it failed. */
 import type { TextFlags } from '../connection/flag-reader.js';
 import { ConnectionError } from '../connection/node-connection.js';
 import { ExitCode } from '../exit-codes.js';
@@ -12,12 +12,17 @@ const COLUMNS_WITHOUT_TERMINAL = 80;
 
 export interface Output {
   readonly text: string;
-  /** Printed instead with --json. */
+  /** The value that is printed as JSON, in place of `text`, if `--json` is set. */
   readonly data: unknown;
   readonly code?: ExitCode;
 }
 
-/** `problems`: of the flags. `work` returns what to print, or why the command was refused. Its unexpected errors are defects. */
+/**
+ * Runs `work`, prints its result, and returns the exit code. Unexpected errors are bugs, and are rethrown.
+ *
+ * @param problems The problems with the flags. If there are any, they are printed and `work` is not run.
+ * @param work Returns the output, or a message that says why the operation was refused.
+ */
 export async function printResult(
   flags: TextFlags,
   problems: readonly string[],

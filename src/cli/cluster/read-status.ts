@@ -1,6 +1,6 @@
 /**
- * Reads CLUSTER STATUS, which may come from a node of another version: missing fields get defaults, and unknown ones
- * are ignored.
+ * Parses the reply to CLUSTER STATUS. The node may run a different version of Nuthatch, so missing fields get default
+ * values and unknown fields are ignored.
  */
 import type {
   ClusterStatus,
@@ -10,7 +10,7 @@ import type {
   TimelineEntry,
 } from '../../server/index.js';
 
-/** Most members, and most entries of the timeline; no node sends more. */
+/** The maximum length of a list in the reply, such as the members or the timeline. No real node sends more. */
 const MAX_ITEMS = 10_000;
 
 export function readStatus(text: string): ClusterStatus | undefined {
@@ -106,7 +106,7 @@ function numberOf(value: unknown, fallback = 0): number {
   return typeof value === 'number' && Number.isFinite(value) ? value : fallback;
 }
 
-/** The first value replaces unknown ones. */
+/** Returns `value` if it is one of `values`, and otherwise the first of them. */
 function oneOf<const T extends string>(value: unknown, values: readonly [T, ...T[]]): T {
   return values.find((one) => one === value) ?? values[0];
 }

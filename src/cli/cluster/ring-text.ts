@@ -1,16 +1,16 @@
 /**
- * Prints `nuthatch cluster ring`:
+ * Formats the output of `nuthatch cluster ring`:
  *
  *   shard 1  ██████████████████████  34.1%  127.0.0.1:7000
  *            0-340 1024-1365 2048-2389
  *
- *   14:03:07.248  127.0.0.1:7001: wants promote: no quorum hears 127.0.0.1:7000, the primary of shard 1
+ *   14:03:07.248  127.0.0.1:7001: wants promote: ...
  *   14:03:07.250  shard 1: primary 127.0.0.1:7000 -> 127.0.0.1:7003 (epoch 2)
  */
 import { readableShare } from '../../base/index.js';
 import { type SlotRange, withAddresses } from '../../topology/index.js';
 import { type Paint, wrapped } from '../terminal/text-style.js';
-import type { ClusterSummary, ShardSummary } from './cluster-summary.js';
+import { type ClusterSummary, counted, type ShardSummary } from './cluster-summary.js';
 import { clockText, type HistoryEntry } from './timeline.js';
 
 const MAX_BAR = 30;
@@ -25,15 +25,16 @@ export interface RingFacts {
 
 export function ringText({ summary, history, nowMs }: RingFacts, columns: number, paint: Paint): string {
   const lines = [paint.bold('Slots'), ''];
-  if (summary.state === 'not begun') lines.push('No cluster was created.');
-  else if (summary.shards.length === 0) lines.push(`Not known: ${summary.reasons.join('; ')}.`);
+  if (summary.state === 'not begun') lines.push('No cluster has been created yet.');
+  else if (summary.shards.length === 0)
+    lines.push(`The slots are not known, because ${summary.reasons.join('; ')}.`);
   const largest = Math.max(0, ...summary.shards.map(({ share }) => share));
   for (const shard of summary.shards) lines.push(...shareLines(shard, largest, columns, paint));
   lines.push('', paint.bold('History'), '');
-  if (history.length === 0) lines.push('The nodes recorded nothing.');
+  if (history.length === 0) lines.push('The nodes have not recorded any events.');
   const addresses = new Map(summary.nodes.map(({ node, address }) => [node, address]));
   if (history.length > MAX_HISTORY)
-    lines.push(paint.dim(`(${history.length - MAX_HISTORY} earlier entries: --json prints them)`));
+    lines.push(paint.dim(`(Use --json to see ${counted(history.length - MAX_HISTORY, 'earlier event')}.)`));
   for (const entry of history.slice(-MAX_HISTORY)) {
     const time = clockText(entry.atMs, nowMs);
     const line = wrapped(entryText(entry, addresses), columns, ' '.repeat(14), `${time}  `);
@@ -59,7 +60,7 @@ function shareLines(shard: ShardSummary, largest: number, columns: number, paint
   ];
 }
 
-/** With addresses in place of node ids. What a node recorded about itself begins with its address. */
+/** Formats an entry, with node ids replaced by addresses. A node's own note is prefixed with that node's address. */
 export function entryText(entry: HistoryEntry, addresses: ReadonlyMap<string, string>): string {
   const [first] = entry.nodes;
   const who = entry.isAgreed || first === undefined ? '' : `${addresses.get(first) ?? first}: `;

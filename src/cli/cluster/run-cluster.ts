@@ -1,4 +1,4 @@
-/** Runs the commands of `nuthatch cluster`: reads the flags, prints the result, returns the exit code. */
+/** Runs the subcommands of `nuthatch cluster`. Each reads its flags, prints its result, and returns the exit code. */
 import { isRefusal, MAX_REPLICAS, MAX_SHARDS } from '../../topology/index.js';
 import { FlagReader, type TextFlags } from '../connection/flag-reader.js';
 import {
@@ -38,7 +38,7 @@ export async function runInit(names: readonly string[], flags: TextFlags): Promi
     const node = parseNodeAddress(name);
     if ('problem' in node) reader.problems.push(`${shownValue(name)} ${node.problem}`);
     else if (nodes.some((one) => nodeAddressText(one) === nodeAddressText(node)))
-      reader.problems.push(`${shownValue(name)} is named twice`);
+      reader.problems.push(`${shownValue(name)} is listed twice. List each node only once.`);
     else nodes.push(node);
   }
   return printResult(flags, reader.problems, async () => {
@@ -55,11 +55,11 @@ export async function runFailover(shardText: string, flags: TextFlags): Promise<
   const asked = reader.askedNode();
   const shard = integer({ min: 1, max: 1_000_000 }).parse(shardText);
   const to = typeof flags['to'] === 'string' ? flags['to'] : undefined;
-  if ('problem' in shard) reader.problems.push(`${shownValue(shardText)} ${shard.problem}`);
+  if ('problem' in shard) reader.problems.push(`The shard number ${shownValue(shardText)} ${shard.problem}`);
   return printResult(flags, reader.problems, async () => {
     const done = await handOver(asked, 'value' in shard ? shard.value : 0, to);
     if (isRefusal(done)) return done.refused;
-    const text = `shard ${done.shard}: ${done.from} -> ${done.to} in ${done.tookMs} ms, epoch ${done.epoch}\n`;
+    const text = `Shard ${done.shard} was handed over from ${done.from} to ${done.to} in ${done.tookMs} ms (epoch ${done.epoch}).\n`;
     return { text, data: done };
   });
 }

@@ -1,10 +1,10 @@
 /**
- * Prints `nuthatch cluster status`:
+ * Formats the output of `nuthatch cluster status`:
  *
  *   ok  3 shards with 1 replica each on 6 nodes
  *
  *   shard 1   33.3% of the slots, epoch 1
- *     primary  127.0.0.1:7000  takes writes
+ *     primary  127.0.0.1:7000  accepts writes
  *     replica  127.0.0.1:7003  in sync, 12 ms behind
  */
 import { readableShare } from '../../base/index.js';
@@ -20,13 +20,13 @@ import {
 export function statusText(summary: ClusterSummary, columns: number, paint: Paint): string {
   const { state, shards, version, term, clusterId } = summary;
   if (state === 'not begun') return notCreated(summary, columns);
-  const known = version === 0 ? 'not known here' : `version ${version}, term ${term}`;
+  const known = version === 0 ? 'not known yet' : `version ${version}, election term ${term}`;
   const lines = [
     verdict(summary, columns, paint),
     ...shards.flatMap((shard) => ['', ...shardLines(shard, paint)]),
     '',
     ...nodeLines(summary, columns),
-    row('topology', `${known}, of cluster ${clusterId}`, columns),
+    row('topology', `${known}, cluster id ${clusterId}`, columns),
   ];
   return `${lines.join('\n')}\n`;
 }
@@ -44,14 +44,14 @@ export function verdict(summary: ClusterSummary, columns: number, paint: Paint):
 
 function notCreated({ nodes }: ClusterSummary, columns: number): string {
   const addresses = nodes.map(({ address }) => address);
-  const waiting = nodes.length === 1 ? '1 node waits' : `${nodes.length} nodes wait`;
+  const waiting = nodes.length === 1 ? '1 node is waiting' : `${nodes.length} nodes are waiting`;
   const lines = [
-    wrapped(`No cluster was created. ${waiting} for it: ${addresses.join(', ')}.`, columns, ''),
-    'Create it once, from all its nodes:',
+    wrapped(`No cluster has been created yet. ${waiting}: ${addresses.join(', ')}.`, columns, ''),
+    'To create it, run this command once, and list all nodes:',
     `  nuthatch cluster init ${addresses.join(' ')}`,
   ];
   const hint =
-    'If the node was started to join a cluster, it cannot reach it, or has another cluster secret: its log says why.';
+    'If this node was started to join an existing cluster, then it cannot reach that cluster or has a different cluster secret. Check its log.';
   if (nodes.length === 1) lines.push(wrapped(hint, columns, ''));
   return `${lines.join('\n')}\n`;
 }
@@ -63,20 +63,21 @@ function shardLines({ id, share, epoch, writes, primary, replicas }: ShardSummar
   return [
     `${paint.bold(`shard ${id}`)}   ${readableShare(share, 1)} of the slots, epoch ${epoch}`,
     primary === undefined
-      ? `  ${paint.bad('no primary: its keys are lost or cannot be reached')}`
+      ? `  ${paint.bad('no primary: the keys of this shard are lost or unreachable')}`
       : lineOf('primary', primary, writesWords(writes, paint)),
     ...replicas.map((replica) => lineOf('replica', replica, replicaWords(replica, paint))),
   ];
 }
 
 function writesWords(writes: ShardSummary['writes'], paint: Paint): string {
-  if (writes === 'yes') return paint.good('takes writes');
-  return writes === 'no' ? paint.bad('takes no writes') : paint.warn('does not answer');
+  if (writes === 'yes') return paint.good('accepts writes');
+  return writes === 'no' ? paint.bad('does not accept writes') : paint.warn('does not answer');
 }
 
 function replicaWords({ isHere, isInSync, lagMs }: CopySummary, paint: Paint): string {
-  if (!isHere) return paint.warn(isInSync ? 'does not answer, was in sync' : 'away');
-  const lag = lagMs === undefined ? (isInSync ? '' : ', being filled') : `, ${Math.round(lagMs)} ms behind`;
+  if (!isHere) return paint.warn(isInSync ? 'does not answer, was in sync' : 'missing');
+  const lag =
+    lagMs === undefined ? (isInSync ? '' : ', copying the data') : `, ${Math.round(lagMs)} ms behind`;
   return `${isInSync ? paint.good('in sync') : paint.warn('not in sync')}${lag}`;
 }
 
@@ -92,15 +93,15 @@ function nodeLines({ nodes, version }: ClusterSummary, columns: number): string[
   const rows: [label: string, addresses: string, note: string][] = [
     ['voters', voters.join(', '), ''],
     ['witness', addresses('witness'), ''],
-    ['spare', addresses('spare'), ': without a copy'],
+    ['spare', addresses('spare'), ': not assigned to a shard'],
     [
       'others',
       addresses('stranger'),
-      version === 0 ? ': waits for the other nodes' : ': not in the cluster yet',
+      version === 0 ? ': waiting for the other nodes' : ': not in the cluster yet',
     ],
     ...nodes
       .filter(({ isHere }) => !isHere)
-      .map(({ address, problem }): [string, string, string] => ['away', address, `: ${problem}`]),
+      .map(({ address, problem }): [string, string, string] => ['missing', address, `: ${problem}`]),
   ];
   return rows
     .filter(([, addresses]) => addresses !== '')

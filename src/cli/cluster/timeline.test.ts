@@ -8,7 +8,7 @@ const merged = (...args: Parameters<typeof viewOf>) =>
   mergeTimelines(viewOf(...args).nodes).map(({ atMs, text, nodes }) => `${atMs} ${text} (${nodes.length})`);
 
 describe('the history of a cluster', () => {
-  it('shows an event of several nodes once, with the earliest time', () => {
+  it('shows an event that several nodes recorded only once, with the earliest time', () => {
     const timelines = {
       1: [
         { atMs: 100, text: 'a', version: 2 },

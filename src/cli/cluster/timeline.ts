@@ -1,20 +1,20 @@
 /**
- * The history of a cluster, merged from the timelines of its nodes, in the order of time.
+ * Merges the timelines of the nodes into one chronological history of the cluster.
  *
- * Several nodes record the same event some ms apart: it is shown once, with the earliest time. Times are converted to
- * our clock.
+ * Several nodes may record the same event a few milliseconds apart. It is shown once, with the earliest time. All times
+ * are converted to the clock of this machine.
  */
 import type { NodeId } from '../../topology/index.js';
 import type { NodeReport } from './cluster-view.js';
 
-/** Equal texts of two nodes within this time are one event. */
+/** If two nodes record the same text within this time, it counts as one event. */
 const SAME_MS = 10_000;
 
 export interface HistoryEntry {
-  /** By our clock, in ms since 1970. */
+  /** The time of the event by the clock of this machine, in milliseconds since 1970. */
   readonly atMs: number;
   readonly text: string;
-  /** A change of the topology. False for what a node records about itself. */
+  /** True for a change of the topology, which the voters agreed on. False for a node's own note. */
   readonly isAgreed: boolean;
   readonly nodes: readonly NodeId[];
 }
@@ -45,12 +45,12 @@ export function mergeTimelines(reports: readonly NodeReport[]): HistoryEntry[] {
   return merged;
 }
 
-/** Changes of the topology, and what nodes asked for before them. */
+/** Returns only the changes of the topology and the proposals that led to them. */
 export function mainEntries(history: readonly HistoryEntry[]): HistoryEntry[] {
   return history.filter(({ isAgreed, text }) => isAgreed || text.startsWith('wants '));
 }
 
-/** 14:03:07.250, with the date if that is not today. */
+/** Formats a time as 14:03:07.250. The date is prepended if it is not today. */
 export function clockText(atMs: number, nowMs: number): string {
   const at = new Date(atMs);
   const two = (value: number, width = 2) => String(value).padStart(width, '0');

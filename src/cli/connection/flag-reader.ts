@@ -1,6 +1,6 @@
 /**
- * Reads the options of commands that connect to nodes, and collects all problems. Each option comes from its own flag,
- * else from the URL in `--url`, else from its variable.
+ * Reads the options of the commands that connect to nodes, and collects all problems with them. An option is taken from
+ * its own flag if that is set, otherwise from the URL in `--url`, and otherwise from its environment variable.
  */
 import { readFileSync } from 'node:fs';
 import { createSecureContext } from 'node:tls';
@@ -13,17 +13,17 @@ import { escaped, shownValue } from '../terminal/safe-text.js';
 import { DEFAULT_PORT, reachableHost } from './node-address.js';
 import type { NodeTarget, NodeTls } from './node-connection.js';
 
-/** By the camel-case names of commander. */
+/** The flags as Commander returns them, with camel-case names. */
 export type TextFlags = Readonly<Record<string, string | boolean | undefined>>;
 
 export interface AskedNode extends NodeTarget {
-  /** Empty: none. */
+  /** The password, or an empty string if there is none. */
   readonly password: string;
-  /** Only a URL can name a user. */
+  /** The user name, which can only be set through `--url`. */
   readonly username?: string | undefined;
 }
 
-/** The same for all nodes of a cluster. */
+/** The credentials and the TLS settings, which are the same for all nodes of a cluster. */
 export type Access = Pick<AskedNode, 'username' | 'password' | 'tls'>;
 
 type ServerUrl = ReturnType<typeof readServerUrl>;
@@ -42,7 +42,10 @@ export class FlagReader {
     this.#flags = { ...ofUrl, ...flags };
   }
 
-  /** The value of a flag, else of the variable of the option `variable`, else `fallback`. */
+  /**
+   * Returns the value of the flag `name`, or else that of the environment variable for the option `variable`. Returns
+   * `fallback` if neither is set. An invalid value is added to `problems`, and `fallback` is returned for it too.
+   */
   read<T>(kind: Kind<T>, name: string, fallback: T, variable?: string): T {
     const flag = this.#flags[name.replace(/-(.)/g, (_, letter: string) => letter.toUpperCase())];
     const given = variable === undefined ? undefined : variableText(this.#variables, variable);
@@ -72,7 +75,10 @@ export class FlagReader {
     return { ...(username !== undefined && { username }), password: this.password(), tls: this.#tls() };
   }
 
-  /** Flags override variables, and in each place the password itself overrides its file. Empty: there is none. */
+  /**
+   * Returns the password, or an empty string if there is none. The order of precedence is `--password`,
+   * `--password-file`, the URL, NUTHATCH_PASSWORD and NUTHATCH_PASSWORD_FILE.
+   */
   password(): string {
     if (this.#flags['password'] !== undefined) return this.read(secret(), 'password', '');
     if (this.#flags['passwordFile'] !== undefined) return this.#passwordFromFile();
@@ -84,18 +90,18 @@ export class FlagReader {
   #passwordFromFile(): string {
     const path = this.read(file(), 'password-file', '', 'password-file');
     if (path === '') return '';
-    const what = `the password file ${shownValue(path)}`;
+    const what = `The password file ${shownValue(path)}`;
     try {
       const text = readPasswordFile(path);
-      if (text === '') this.problems.push(`${what} is empty: write the password into it`);
+      if (text === '') this.problems.push(`${what} is empty. Write the password into it.`);
       return text;
     } catch (error) {
-      this.problems.push(`${what} cannot be read (${reasonOf(error)})`);
+      this.problems.push(`${what} cannot be read (${reasonOf(error)}).`);
       return '';
     }
   }
 
-  /** Returns no fields if there is no valid URL. The messages of the parser never contain a password. */
+  /** Returns an empty object if there is no valid URL. The parser's error messages never contain the password. */
   #readUrl(flags: TextFlags): ServerUrl {
     if (typeof flags['url'] !== 'string') return {};
     try {
@@ -107,12 +113,15 @@ export class FlagReader {
     } catch (error) {
       const { problems } = error as { readonly problems?: readonly string[] };
       if (problems === undefined) throw error;
-      this.problems.push(...problems.map((problem) => `--url cannot be used: ${escaped(problem)}`));
+      this.problems.push(...problems.map((problem) => `--url is invalid. ${escaped(problem)}`));
       return {};
     }
   }
 
-  /** For nodes that this command starts itself: TLS if they have a certificate, which is not checked. */
+  /**
+   * Returns the TLS settings for connecting to nodes that this command has started itself. TLS is used if the nodes
+   * have a certificate, and that certificate is not verified.
+   */
   ownTls(): NodeTls | undefined {
     const { cert, key } = this.#tlsFiles();
     return cert === undefined ? undefined : { isChecked: false, cert, key };
@@ -129,15 +138,15 @@ export class FlagReader {
   #tlsFiles(): Pick<NodeTls, 'ca' | 'cert' | 'key'> {
     const [ca, cert, key] = (['tls-ca', 'tls-cert', 'tls-key'] as const).map((name) => this.#fileText(name));
     if ((cert === undefined) !== (key === undefined))
-      this.problems.push('--tls-cert and --tls-key go together: give both, or neither');
+      this.problems.push('--tls-cert and --tls-key must be used together. Set both, or neither.');
     else
       try {
         createSecureContext({ ca, cert, key });
       } catch (error) {
         const { code, message } = error as NodeJS.ErrnoException;
         const why =
-          code === 'ERR_OSSL_X509_KEY_VALUES_MISMATCH' ? '--tls-key does not belong to --tls-cert' : message;
-        this.problems.push(`the files for TLS cannot be used: ${why}`);
+          code === 'ERR_OSSL_X509_KEY_VALUES_MISMATCH' ? '--tls-key does not match --tls-cert' : message;
+        this.problems.push(`The TLS files cannot be used: ${why}.`);
       }
     return { ca, cert, key };
   }
@@ -148,7 +157,7 @@ export class FlagReader {
     try {
       return readFileSync(path, 'utf8');
     } catch (error) {
-      this.problems.push(`--${name} ${shownValue(path)} cannot be read (${reasonOf(error)})`);
+      this.problems.push(`--${name} ${shownValue(path)} cannot be read (${reasonOf(error)}).`);
       return undefined;
     }
   }

@@ -1,22 +1,26 @@
-/** The first commands on a connection: password, protocol version and database. */
+/** Opens a connection and sends the handshake commands, which set the password, the protocol and the database. */
 import { ReplyError } from '../../resp/index.js';
 import { errorText } from '../call/reply-text.js';
 import { NodeConnection, type NodeTarget } from './node-connection.js';
 
 export interface Greeting {
-  /** Empty: none. */
+  /** The password, or an empty string if there is none. */
   readonly password: string;
   readonly username?: string | undefined;
   readonly db: number;
   readonly resp: 2 | 3;
 }
 
-/** The node refuses one of these commands. The message has the remedy. */
+/** The node rejected one of the handshake commands. */
 export class GreetingError extends Error {
   override readonly name = 'GreetingError';
 }
 
-/** Connects and sends them. Rejects with a ConnectionError or a GreetingError. `timeoutMs` is for each answer. */
+/**
+ * Connects to a node and performs the handshake. Rejects with a ConnectionError or a GreetingError.
+ *
+ * @param timeoutMs How long to wait for the connection, and then for each reply.
+ */
 export async function connectTo(node: NodeTarget & Greeting, timeoutMs?: number): Promise<NodeConnection> {
   const connection = await NodeConnection.connect(node, timeoutMs);
   try {
@@ -43,13 +47,15 @@ async function greet(
     const reply = await connection.next(timeoutMs);
     if (!(reply instanceof ReplyError)) continue;
     if (!reply.text.startsWith('ERR AUTH <password> called without any password configured'))
-      throw new GreetingError(`${words[0]} was refused: ${errorText(reply)}\n${hintFor(reply)}`.trimEnd());
-    // NUTHATCH_PASSWORD may be set for another node.
-    process.stderr.write('The node has no password, so the one given is not used.\n');
+      throw new GreetingError(
+        `The node rejected ${words[0]}: ${errorText(reply)}\n${hintFor(reply)}`.trimEnd(),
+      );
+    // This is not an error, because NUTHATCH_PASSWORD may have been set for a different node.
+    process.stderr.write('The node does not require a password, so the password was ignored.\n');
   }
 }
 
-/** A line with the remedy, or nothing. */
+/** Returns a line of advice for a NOAUTH error, and an empty string for any other error. */
 export function hintFor(reply: ReplyError): string {
   if (reply.code !== 'NOAUTH') return '';
   return 'Pass the password with --password or --password-file, or set NUTHATCH_PASSWORD or NUTHATCH_PASSWORD_FILE.\n';

@@ -18,7 +18,7 @@ describe('the address of a node', () => {
       assert.equal(nodeAddressText(parseNodeAddress(text) as never), text);
   });
 
-  it('is refused with a reason if any part is invalid', () => {
+  it('is rejected with a reason if any part is invalid', () => {
     for (const text of [
       '',
       'a b',
@@ -32,13 +32,13 @@ describe('the address of a node', () => {
       '-a:1',
       'a:1:2',
     ])
-      assert.match(String(parsed(text)), /^is not the address of a node$/, text);
+      assert.match(String(parsed(text)), /^is not a valid node address\. Use HOST:PORT, or /, text);
     assert.match(String(parsed('fd00::1')), /in brackets/);
-    assert.match(String(parsed('a:0')), /has the port 0/);
-    assert.match(String(parsed('a:65536')), /has the port 65536/);
-    assert.match(String(parsed('a:1@0')), /has the bus port 0/);
-    assert.match(String(parsed('a:1@65536')), /has the bus port 65536/);
-    assert.match(String(parsed('a:55536')), /write a:55536@BUSPORT/);
+    assert.match(String(parsed('a:0')), /has the invalid port 0/);
+    assert.match(String(parsed('a:65536')), /has the invalid port 65536/);
+    assert.match(String(parsed('a:1@0')), /has the invalid bus port 0/);
+    assert.match(String(parsed('a:1@65536')), /has the invalid bus port 65536/);
+    assert.match(String(parsed('a:55536')), /Write it as a:55536@BUSPORT/);
     assert.deepEqual(parsed('a:55535'), ['a', 55_535, 65_535]);
   });
 });

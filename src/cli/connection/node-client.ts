@@ -5,7 +5,7 @@ import type { AskedNode } from './flag-reader.js';
 import { connectTo, hintFor } from './greeting.js';
 import type { NodeConnection } from './node-connection.js';
 
-/** A node without a connection or a reply for this time does not answer. */
+/** A node counts as not answering if connecting to it, or one of its replies, takes longer than this. */
 const TIMEOUT_MS = 2000;
 
 /** The node answered with an error. */
@@ -29,11 +29,11 @@ export async function ask(
   if (!(reply instanceof ReplyError)) return reply;
   const command = words.slice(0, 2).join(' ');
   throw new RefusedError(
-    `${node.address} refused ${command}: ${errorText(reply)}\n${hintFor(reply)}`.trimEnd(),
+    `${node.address} rejected ${command}: ${errorText(reply)}\n${hintFor(reply)}`.trimEnd(),
   );
 }
 
-/** Undefined unless the reply is a text. */
+/** Like `ask`, but returns the reply as a string, or undefined if the reply has another type. */
 export async function askText(node: NodeConnection, words: readonly string[]): Promise<string | undefined> {
   const reply = await ask(node, words);
   if (reply instanceof Uint8Array) return Buffer.from(reply).toString('utf8');

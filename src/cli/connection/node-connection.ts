@@ -1,8 +1,9 @@
 /**
- * One connection to a node: commands go out, replies and pushes come in, in order.
+ * A connection to one node. It sends commands, and returns replies and push messages in the order in which they arrive.
  *
- * The socket and the encoding are the client library's. Its `Connection` speaks RESP3 only, reconnects, and expects one
- * reply to each command, so it cannot serve RESP2 subscriptions, MONITOR and CLIENT REPLY.
+ * It shares the socket and encoding code of the client library, but not the library's `Connection` class. That class
+ * speaks only RESP3, reconnects automatically and expects exactly one reply per command, so it cannot support RESP2
+ * subscriptions, MONITOR or CLIENT REPLY.
  */
 import type { Socket } from 'node:net';
 import { addressText, type Block, readableSeconds } from '../../base/index.js';
@@ -13,11 +14,11 @@ import { escaped } from '../terminal/safe-text.js';
 
 const CONNECT_TIMEOUT_MS = 5000;
 
-/** The certificates and the key are PEM texts. */
+/** The TLS settings of a connection. The certificates and the key are strings in PEM format. */
 export interface NodeTls {
-  /** False for the nodes of `nuthatch up`, which are our own. */
+  /** True if the node's certificate is verified. `nuthatch up` turns this off for the nodes that it has started. */
   readonly isChecked: boolean;
-  /** Default: the authorities of the system. */
+  /** The trusted certificate authorities. The default is those that Node.js trusts. */
   readonly ca?: string | undefined;
   readonly cert?: string | undefined;
   readonly key?: string | undefined;
@@ -29,17 +30,18 @@ export interface NodeTarget {
   readonly tls?: NodeTls | undefined;
 }
 
-/** `brief` of a ConnectionError if the port is closed, and its beginning if the host is silent. */
+/** The `brief` of a ConnectionError if the connection was refused. */
 export const NOTHING_LISTENS = 'nothing listens there';
+/** The beginning of the `brief` of a ConnectionError if the attempt to connect timed out. */
 export const OUT_OF_REACH = 'cannot be reached';
 
-/** There is no connection, or it broke. The message has the reason and the remedy. */
+/** The connection could not be opened, or it was lost. The message says why, and what to do. */
 export class ConnectionError extends Error {
   override readonly name = 'ConnectionError';
-  /** The reason alone, for lists of nodes. */
+  /** The reason in a few words, for use in lists of nodes. */
   readonly brief: string;
 
-  /** Both texts may quote a server: its reply, the names in its certificate, or an address that it redirects to. */
+  /** Both strings are escaped, because they may quote a server's reply, its certificate, or a redirection address. */
   constructor(message: string, brief = 'the connection broke') {
     super(escaped(message));
     this.brief = escaped(brief);
@@ -70,7 +72,7 @@ export class NodeConnection {
       {
         opened: () => {
           this.#isOpen = true;
-          // Ends the wait of `connect`.
+          // `connect` is waiting in `next`, so this placeholder reply lets it continue.
           this.#received(null);
         },
         receive: (block, end) => this.#read(block, end),
@@ -89,19 +91,23 @@ export class NodeConnection {
     return connection;
   }
 
-  /** Sends a command; each word is the bytes of an argument. */
+  /** Sends a command. Each element of `words` contains the bytes of one argument. */
   send(words: readonly Uint8Array[]): void {
     this.sent++;
     this.#outlet.encoder.encode(words, Number.MAX_SAFE_INTEGER);
     this.#outlet.flush();
   }
 
-  /** The next reply or push. Rejects with a ConnectionError. A timeout ends the connection; the default is none. */
+  /**
+   * Waits for the next reply or push message. Rejects with a ConnectionError.
+   *
+   * @param timeoutMs The time after which the connection is closed. By default, there is no timeout.
+   */
   async next(timeoutMs?: number): Promise<Reply> {
     if (this.#replies.length > 0) return this.#replies.shift() as Reply;
     if (this.#failure !== undefined) throw this.#failure;
     const timer = timeoutMs && setTimeout(() => this.#fail(this.#timeout(timeoutMs)), timeoutMs);
-    // The client's sockets do not keep the process alive.
+    // `openSocket` returns an unreferenced socket, which would not keep the process alive while it waits.
     this.#socket.ref();
     try {
       return await new Promise<Reply>((resolve, reject) => {
@@ -133,7 +139,7 @@ export class NodeConnection {
     else waiter.resolve(reply);
   }
 
-  /** The first error is the cause of the others. */
+  /** Closes the connection. Only the first error is kept, because any later ones are its consequences. */
   #fail(error: ConnectionError): void {
     this.#socket.destroy();
     this.#failure ??= error;
@@ -145,15 +151,15 @@ export class NodeConnection {
     const within = `within ${readableSeconds(timeoutMs)}`;
     const address = this.address;
     if (this.#isOpen)
-      return new ConnectionError(`${address} gave no answer ${within}.`, `no answer ${within}`);
-    const message = `${address} did not answer ${within}. Is it the right address, and does a firewall let you through?`;
+      return new ConnectionError(`${address} did not reply ${within}.`, `no answer ${within}`);
+    const message = `Could not connect to ${address} ${within}. Check that the address is correct and that no firewall blocks it.`;
     return new ConnectionError(message, `${OUT_OF_REACH} ${within}`);
   }
 
   #closed(): ConnectionError {
-    // A node that expects TLS answers a plain client with an error, which does not always arrive.
-    const hint = this.#hasRead || this.#target.tls ? '' : ' If it speaks TLS, add --tls or --tls-ca.';
-    return new ConnectionError(`${this.address} closed the connection before it answered.${hint}`);
+    // A node that expects TLS sends an error to a client without TLS, but that error does not always arrive.
+    const hint = this.#hasRead || this.#target.tls ? '' : ' If the node uses TLS, add --tls or --tls-ca.';
+    return new ConnectionError(`${this.address} closed the connection before it replied.${hint}`);
   }
 
   #problem(error: NodeJS.ErrnoException & { readonly reason?: string }): ConnectionError {
@@ -161,30 +167,33 @@ export class NodeConnection {
     const address = this.address;
     const { code = '', message, reason = message } = error;
     const problem = (text: string, brief?: string) => new ConnectionError(text, brief);
-    // With TLS 1.3 this alert comes when the connection is open already.
+    // With TLS 1.3, this alert arrives after the connection is already open, so it is checked first.
     if (/ALERT_(CERTIFICATE_|BAD_CERTIFICATE|UNKNOWN_CA)/.test(code))
       return problem(
-        `${address} does not accept the certificate of this client (${reason}): give the right --tls-cert and --tls-key.`,
+        `${address} rejected the client certificate (${reason}). Check --tls-cert and --tls-key.`,
         'does not accept our certificate',
       );
-    if (this.#isOpen) return problem(`The connection to ${address} broke: ${reason}.`);
+    if (this.#isOpen) return problem(`The connection to ${address} was lost: ${reason}.`);
     if (code === 'ECONNREFUSED')
       return problem(
-        `Nothing listens on ${address}. Start a node with \`nuthatch start${port === 6379 ? '' : ` --port ${port}`}\`, or name another one with --host and --port.`,
+        `Nothing is listening on ${address}. Start a node with \`nuthatch start${port === 6379 ? '' : ` --port ${port}`}\`, or use --host and --port to connect to a different one.`,
         NOTHING_LISTENS,
       );
     if (code === 'ENOTFOUND' || code === 'EAI_AGAIN')
-      return problem(`There is no host named ${host}. Name another one.`, 'there is no such host');
+      return problem(
+        `The host name ${host} could not be resolved. Check its spelling.`,
+        'there is no such host',
+      );
     if (code === 'ERR_SSL_WRONG_VERSION_NUMBER')
-      return problem(`${address} does not speak TLS. Leave --tls out.`, 'does not speak TLS');
+      return problem(`${address} does not use TLS. Connect without --tls.`, 'does not speak TLS');
     if (/SELF_SIGNED|^UNABLE_TO_(GET_ISSUER|VERIFY)|^CERT_HAS_EXPIRED$/.test(code))
       return problem(
-        `The certificate of ${address} is not accepted: ${message}. Name the authority that signed it with --tls-ca.`,
+        `The certificate of ${address} is not accepted: ${message}. Use --tls-ca to pass the certificate authority that signed it.`,
         'its certificate is not accepted',
       );
     if (code === 'ERR_TLS_CERT_ALTNAME_INVALID')
       return problem(
-        `The certificate of ${address} is for other names: ${message}. Give one of them as --host, or use a certificate for ${host}.`,
+        `The certificate of ${address} was issued for other host names: ${message}. Pass one of those names with --host, or give the node a certificate for ${host}.`,
         `its certificate does not name ${host}`,
       );
     return problem(`Cannot connect to ${address}: ${message}.`, message);

@@ -1,5 +1,5 @@
 /**
- * Prints `nuthatch hotkeys`:
+ * Formats the output of `nuthatch hotkeys`:
  *
  *   reads/s  writes/s   bytes/s  share  key
  *     12.3k         0    1.2 MB  23.5%  "product:7"  hot
@@ -12,23 +12,23 @@ import type { HotKeyRates, HotKeysView } from './read-hot-keys.js';
 const MIN_KEY_COLUMNS = 20;
 
 const remedies: Readonly<Record<string, string>> = {
-  reads: 'add replicas, or let clients keep it near',
-  writes: 'divide it into several keys, or write it less often',
+  reads: 'Add replicas, or turn on the near cache in your clients',
+  writes: 'Split it into several keys, or write it less often',
 };
 
-/** `shortens`: each key has one line, narrower than `columns`. */
+/** @param shortens If true, long keys are abbreviated so that each row is narrower than `columns`. */
 export function hotKeysText(view: HotKeysView, columns: number, paint: Paint, shortens = false): string {
   const { keys, operations, busy, silent } = view;
   const lines = [
     keys.length === 0
-      ? `No key stands out among ${readableCount(operations)} operations a second.`
+      ? `No key stands out among ${readableCount(operations)} operations per second.`
       : paint.dim(row('reads/s', 'writes/s', 'bytes/s', 'share', 'key')),
     ...keys.map((key) => keyRow(key, operations, shortens ? columns - 1 : Number.POSITIVE_INFINITY, paint)),
     ...busy.map(({ node, key, by }) =>
-      paint.bad(wrapped(`${node} is busy with the ${by} of ${key}: ${remedies[by]}.`, columns, '  ')),
+      paint.bad(wrapped(`${node} is busy with ${by} of the key ${key}. ${remedies[by]}.`, columns, '  ')),
     ),
     ...silent.map(({ node, problem }) =>
-      paint.warn(wrapped(`${node} is missing: ${problem}`, columns, '  ')),
+      paint.warn(wrapped(`The keys of ${node} are not included. ${problem}`, columns, '  ')),
     ),
   ];
   return `${lines.join('\n')}\n`;
@@ -45,7 +45,7 @@ function keyRow(rates: HotKeyRates, operations: number, columns: number, paint: 
     readableCount(reads),
     readableCount(writes),
     readableBytes(bytes),
-    // The rates and their sum are from two moments.
+    // The key's rates and the total are measured at different moments, so the share could otherwise exceed 100%.
     readableShare(Math.min(reads + writes, operations), operations),
     '',
   );
@@ -54,7 +54,7 @@ function keyRow(rates: HotKeyRates, operations: number, columns: number, paint: 
   return `${numbers}${shortened(keyText(rates.key), room)}${paint.warn(suffix)}`;
 }
 
-/** Leaves the middle out: keys often begin alike. */
+/** Abbreviates a key by removing its middle. The end is kept because many keys have the same prefix. */
 function shortened(name: string, columns: number): string {
   if (name.length <= columns) return name;
   const start = Math.floor((columns - 3) / 2);
@@ -65,7 +65,7 @@ function row(reads: string, writes: string, bytes: string, share: string, key: s
   return `${reads.padStart(8)}${writes.padStart(10)}${bytes.padStart(10)}${share.padStart(7)}  ${key}`;
 }
 
-/** In quotes. Bytes that are not text are shown as in redis-cli. */
+/** Returns the key in quotes. Unprintable bytes are escaped as in redis-cli. */
 export function keyText(key: Uint8Array): string {
   const text = Buffer.from(key).toString('utf8');
   return /[\p{C}\p{Zl}\p{Zp}\ufffd"\\]/u.test(text) ? shownReply(key) : `"${text}"`;

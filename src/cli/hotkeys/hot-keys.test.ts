@@ -54,7 +54,7 @@ describe('nuthatch hotkeys', () => {
       'hotkeys_ops_per_sec:500\r\nhotkeys_busy_key:\r\n',
     );
     assert.equal(view.silent.length, 1);
-    assert.match(view.silent[0].problem, /^Nothing listens on /);
+    assert.match(view.silent[0].problem, /^Nothing is listening on /);
     const lines = hotKeysText({ ...view, silent: [] }, 80, paint).split('\n');
     assert.deepEqual(lines, [
       ' reads/s  writes/s   bytes/s  share  key',
@@ -64,7 +64,7 @@ describe('nuthatch hotkeys', () => {
     ]);
   });
 
-  it('shows long and binary names on one line each, in whole or without their middle', async () => {
+  it('shows each long or binary key on one line, and abbreviates long keys only if asked to', async () => {
     const row = (key: string): Row => [key, 1, 0, 1, 0, 1];
     const name = `shop:${'k'.repeat(100)}:product:7`;
     const view = await viewOf([[row(name), row('a\n"\u001b[2J')]], 'hotkeys_ops_per_sec:2\r\n');
@@ -84,7 +84,7 @@ describe('nuthatch hotkeys', () => {
     const text = hotKeysText({ ...view, silent: [] }, 100, paint);
     assert.match(
       text,
-      /^No key stands out among 90\.0k operations a second\.\n127\.0\.0\.1:\d+ is busy with the writes of "counter": divide/,
+      /^No key stands out among 90\.0k operations per second\.\n127\.0\.0\.1:\d+ is busy with writes of the key "counter"\. Split/,
     );
   });
 });

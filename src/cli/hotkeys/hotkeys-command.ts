@@ -7,16 +7,16 @@ export function addHotKeys(program: Command): void {
   const command = program
     .command('hotkeys')
     .helpOption('-h, --help', 'Print this help')
-    .summary('show the keys that cause most of the load')
+    .summary('show the keys that get the most traffic')
     .description(
-      'Shows the keys with the most operations a second, of a node or of its whole cluster. ' +
-        'On a terminal it is renewed every second until Ctrl-C.',
+      'Shows the keys with the most operations per second. If the node is part of a cluster, the list covers the whole cluster. ' +
+        'On a terminal, the list is refreshed every second until you press Ctrl-C.',
     );
   addNodeFlags(command)
-    .option('--bytes', 'Sort by bytes a second instead of operations')
-    .option('--count <number>', 'Number of keys (default: 20)')
-    .option('--once', 'Print once and end (default unless on a terminal)')
-    .option('--json', 'Print one JSON object and end')
+    .option('--bytes', 'Sort by bytes per second instead of operations per second')
+    .option('--count <number>', 'Number of keys to show (default: 20)')
+    .option('--once', 'Print the list once and exit (the default if the output is not a terminal)')
+    .option('--json', 'Print the list as one JSON object and exit')
     .addHelpText('after', examples)
     .action(async (flags: TextFlags) => {
       const { runHotKeys } = await import('./run-hot-keys.js');

@@ -1,4 +1,4 @@
-/** Asks the nodes of a cluster, or a lone node, for their hot keys, and adds up the rates of each key. */
+/** Asks a standalone node, or all data nodes of a cluster, for their hot keys, and adds up the rates of each key. */
 import { splitAddress } from '../../base/index.js';
 import type { Reply } from '../../resp/index.js';
 import { ForeignError, isExpected, viewCluster } from '../cluster/cluster-view.js';
@@ -9,7 +9,7 @@ import { ask, askText, connectToNode, RefusedError } from '../connection/node-cl
 export interface HotKeyRates {
   readonly key: Uint8Array;
   readonly db: number;
-  /** Per second, as the next three. */
+  /** This field and the next three are rates per second. */
   reads: number;
   writes: number;
   bytes: number;
@@ -38,7 +38,7 @@ interface NodeAnswer {
   readonly info: ReadonlyMap<string, string>;
 }
 
-/** Rejects with an error that `isExpected` knows if the asked node does not answer. */
+/** If the node `asked` does not answer, this rejects with an error for which `isExpected` returns true. */
 export async function readHotKeys(asked: AskedNode, query: HotKeysQuery): Promise<HotKeysView> {
   const addresses = await nodesOf(asked);
   if (addresses === undefined) return viewOf([await askNode(asked, query)], [], query);
@@ -62,7 +62,7 @@ export async function readHotKeys(asked: AskedNode, query: HotKeysQuery): Promis
   );
 }
 
-/** Undefined if the node is in no cluster. */
+/** Returns the addresses of the cluster's nodes except witnesses, or undefined if `asked` is a standalone node. */
 async function nodesOf(asked: AskedNode): Promise<readonly string[] | undefined> {
   try {
     const { nodes } = await viewCluster(asked);

@@ -1,4 +1,4 @@
-/** Settings as people really type and save them, and as they know them from Redis. */
+/** Tests settings in the forms in which people really type and save them, including habits from Redis. */
 import assert from 'node:assert/strict';
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { homedir, tmpdir } from 'node:os';
@@ -22,7 +22,7 @@ async function problemsOf(flags: Flags, others: readonly string[] = []): Promise
   return error.problems.map((problem) => problem.replace(`${directory}/`, ''));
 }
 
-test('sizes, times and addresses may be written as in Kubernetes, Go and URLs', async () => {
+test('sizes, durations and addresses may be written as in Kubernetes, Go and URLs', async () => {
   const variables = { NUTHATCH_MAX_MEMORY: '"512Mi"\r', NUTHATCH_HOST: '[::1]' };
   const { settings } = await loadSettings({ 'idle-timeout': '1m30s' }, variables);
   assert.deepEqual(
@@ -40,7 +40,7 @@ test('~ is the home directory in every path', async () => {
   assert.equal((await loadSettings({ data: '~other' }, {})).settings.data, '~other');
 });
 
-test('a data directory that is really named ~ is still found', async () => {
+test('a data directory that is literally named ~ is still found', async () => {
   mkdirSync(join(directory, '~', 'cache'), { recursive: true });
   const before = process.cwd();
   process.chdir(directory);
@@ -49,7 +49,7 @@ test('a data directory that is really named ~ is still found', async () => {
   assert.equal((await loading).settings.data, '~/cache');
 });
 
-test('white space after the cluster secret is kept, with a warning', async () => {
+test('whitespace at the end of the cluster secret is kept, with a warning', async () => {
   const secret = 'a-secret-of-a-cluster';
   const fromVariable = await loadSettings({ cluster: true }, { NUTHATCH_CLUSTER_SECRET: `${secret}\n` });
   const fromFile = await loadSettings(
@@ -59,7 +59,7 @@ test('white space after the cluster secret is kept, with a warning', async () =>
   assert.equal(fromVariable.settings['cluster-secret'], `${secret}\n`);
   assert.equal(fromFile.settings['cluster-secret'], `${secret} `);
   for (const { warnings } of [fromVariable, fromFile])
-    assert.match(warnings.join(), /^the cluster secret ends in white space/);
+    assert.match(warnings.join(), /^The cluster secret ends in whitespace/);
   const clean = await loadSettings(
     { cluster: true, 'cluster-secret-file': fileWith('secret', `${secret}\r\n`) },
     {},
@@ -67,29 +67,32 @@ test('white space after the cluster secret is kept, with a warning', async () =>
   assert.deepEqual(clean.warnings, []);
 });
 
-test('other characters of a password that are hard to see get a warning', async () => {
+test('invisible characters in a password cause a warning, except for whitespace at its end', async () => {
   const warningsOf = async (password: string): Promise<string> =>
     (await loadSettings({ password }, {})).warnings.join();
-  assert.match(await warningsOf(' horse'), /^the password begins with white space/);
-  assert.match(await warningsOf('# the password\nhorse'), /^the password contains a line break/);
-  assert.match(await warningsOf('horse\u200b'), /^the password contains an invisible character/);
+  assert.match(await warningsOf(' horse'), /^The password begins with whitespace/);
+  assert.match(await warningsOf('# the password\nhorse'), /^The password contains a line break/);
+  assert.match(await warningsOf('horse\u200b'), /^The password contains an invisible character/);
   assert.equal(await warningsOf('correct horse \n'), '');
   assert.doesNotMatch(await warningsOf('\ufffd\x01'), /invisible/);
 });
 
-test('flags, variables and keys of Redis get a message that names the equivalent', async () => {
+test('a Redis option in a flag, a variable or the file gets a message that names its equivalent', async () => {
   assert.deepEqual(await problemsOf({}, ['--requirepass', 'hunter2', '--bind=::', '--save', '']), [
-    '--requirepass is an option of Redis: use --password or --password-file instead',
-    '--bind is an option of Redis: use --host instead',
-    '--save is an option of Redis: leave it out, since keys are kept only in memory',
+    '--requirepass is a Redis option. Use --password or --password-file instead.',
+    '--bind is a Redis option. Use --host instead.',
+    '--save is a Redis option that Nuthatch does not have, because keys are kept only in memory. Remove it.',
   ]);
-  assert.match((await problemsOf({}, ['/etc/redis.conf'])).join(), /pass a configuration file with --config/);
+  assert.match(
+    (await problemsOf({}, ['/etc/redis.conf'])).join(),
+    /configuration file, pass it with --config/,
+  );
   assert.deepEqual((await loadSettings({}, { NUTHATCH_BIND: '::' })).warnings, [
-    'NUTHATCH_BIND is an option of Redis: use NUTHATCH_HOST instead',
+    'NUTHATCH_BIND is a Redis option. Use NUTHATCH_HOST instead.',
   ]);
   for (const text of ['port = 1\nbind = "::"\n', 'port = 1\nbind 127.0.0.1 ::1\n'])
     assert.deepEqual(await problemsOf({ config: fileWith('b.toml', text) }), [
-      'b.toml:2: bind is an option of Redis: use host instead',
+      'b.toml:2: bind is a Redis option. Use host instead.',
     ]);
 });
 
@@ -99,14 +102,14 @@ test('a redis.conf is recognized, and its values are not shown', async () => {
   const [first, ...lines] = await problemsOf({ config: fileWith('redis.conf', text) });
   assert.match(first, /^redis\.conf looks like a redis\.conf, but Nuthatch reads TOML/);
   assert.deepEqual(lines, [
-    'redis.conf:2: bind is an option of Redis: use host instead',
-    'redis.conf:3: port has the same name in Nuthatch: write port = VALUE',
-    'redis.conf:4: requirepass is an option of Redis: use password or password-file instead',
-    'redis.conf:5: save is an option of Redis: leave it out, since keys are kept only in memory',
+    'redis.conf:2: bind is a Redis option. Use host instead.',
+    'redis.conf:3: port has the same name in Nuthatch. Write it as port = VALUE.',
+    'redis.conf:4: requirepass is a Redis option. Use password or password-file instead.',
+    'redis.conf:5: save is a Redis option that Nuthatch does not have, because keys are kept only in memory. Remove it.',
   ]);
 });
 
-test('the password of a command comes from a flag, else from the URL, else from a variable', () => {
+test('a flag overrides the password in the URL, which overrides the environment variables', () => {
   const passwordFile = fileWith('password', 'file\n');
   const passwordOf = (flags: TextFlags, variables: Variables): string =>
     new FlagReader(flags, variables).password();

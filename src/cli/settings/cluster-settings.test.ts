@@ -22,25 +22,25 @@ async function optionsOf(flags: Flags) {
 }
 
 describe('settings of a cluster node', () => {
-  it('have no effect without a cluster, which is a warning', async () => {
+  it('cause a warning and have no effect on a standalone node', async () => {
     assert.equal(await optionsOf({}), undefined);
     const { settings, warnings } = await loadSettings({ zone: 'a' }, { NUTHATCH_CLUSTER_SECRET: SECRET });
     assert.equal(clusterOptions(settings), undefined);
     assert.deepEqual(warnings, [
-      'NUTHATCH_CLUSTER_SECRET has no effect without --cluster or --join',
-      '--zone a has no effect without --cluster or --join',
+      'NUTHATCH_CLUSTER_SECRET has no effect without --cluster or --join.',
+      '--zone a has no effect without --cluster or --join.',
     ]);
   });
 
-  it('cause no such warning if --join is invalid', async () => {
+  it('are not reported as having no effect if --join is set but invalid', async () => {
     await assert.rejects(loadSettings({ join: 'a_b', zone: 'a' }, {}), ({ message }: Error) => {
-      assert.match(message, /"a_b", which is not the address of a node/);
+      assert.match(message, /"a_b", which is not a valid node address/);
       assert.doesNotMatch(message, /has no effect/);
       return true;
     });
   });
 
-  it('take effect with cluster, join or voter', async () => {
+  it('take effect if cluster, join or voter is set', async () => {
     const plain = { join: [], secret: '', zone: '', isWitness: false };
     assert.deepEqual(await optionsOf({ cluster: true }), plain);
     assert.deepEqual(await optionsOf({ voter: true }), { ...plain, isWitness: true });
@@ -73,28 +73,43 @@ describe('settings of a cluster node', () => {
   it('cause a warning if other machines cannot connect to this node', async () => {
     const joins = async (join: string) => (await loadSettings({ join }, {})).warnings;
     const [warning] = await joins('127.0.0.1:7001,10.0.0.2');
-    assert.match(warning ?? '', /^--join .*names 10\.0\.0\.2, .* at 127\.0\.0\.1: .* with --host$/);
+    assert.match(
+      warning ?? '',
+      /^--join .*refers to 10\.0\.0\.2, .* at 127\.0\.0\.1\. Set --host to an address that they can reach\.$/,
+    );
     assert.deepEqual(await joins('127.0.0.1:7001,localhost:7002'), []);
   });
 
   it('are checked together, and problems name the flag or variable', async () => {
     const flags = { cluster: true, host: '0.0.0.0', port: '60000', 'free-port': true, password: 'x' };
     const problems = await problemsOf(flags, { NUTHATCH_ZONE: 'two words' });
-    assert.match(problems, /^NUTHATCH_ZONE="two words" is not a name/m);
-    assert.match(problems, /^--port 60000 leaves no port 10000 above it.*--bus-port$/m);
-    assert.match(problems, /^--host 0\.0\.0\.0 means all addresses.*--announce-host$/m);
+    assert.match(problems, /^NUTHATCH_ZONE="two words" is not a valid name/m);
+    assert.match(
+      problems,
+      /^--port 60000 is too high for the default bus port.*Set --bus-port, or use a lower port\.$/m,
+    );
+    assert.match(problems, /^--host 0\.0\.0\.0 listens on all addresses.*--announce-host\.$/m);
     assert.match(problems, /^--host 0\.0\.0\.0 can be reached.*NUTHATCH_CLUSTER_SECRET/m);
-    assert.match(problems, /^--free-port true has no place in a cluster/m);
-    assert.match(await problemsOf({ join: 'a,b_c' }), /^--join a,b_c names "b_c", which is not the address/);
-    assert.match(await problemsOf({ cluster: true, port: '7', 'bus-port': '7' }), /^--bus-port 7 is also/);
-    assert.match(await problemsOf({ cluster: true, 'announce-host': '::' }), /^--announce-host :: means/);
+    assert.match(problems, /^--free-port true cannot be used in a cluster/m);
+    assert.match(
+      await problemsOf({ join: 'a,b_c' }),
+      /^--join a,b_c contains "b_c", which is not a valid node address/,
+    );
+    assert.match(
+      await problemsOf({ cluster: true, port: '7', 'bus-port': '7' }),
+      /^--bus-port 7 is the same as the client port/,
+    );
+    assert.match(
+      await problemsOf({ cluster: true, 'announce-host': '::' }),
+      /^--announce-host :: is a wildcard address/,
+    );
   });
 
   it('require a long secret, and never show it', async () => {
     const short = await problemsOf({ cluster: true, 'cluster-secret': 'hunter2' });
     assert.equal(
       short,
-      '--cluster-secret has 7 characters: give a text of at least 16 characters (openssl rand -hex 32 makes one)',
+      '--cluster-secret is too short: its length is 7. Use a string of at least 16 characters, such as the output of `openssl rand -hex 32`.',
     );
   });
 });

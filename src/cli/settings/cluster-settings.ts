@@ -1,4 +1,4 @@
-/** Checks the settings of a cluster node. Without `cluster`, `join` or `voter` the others have no effect. */
+/** Validates the cluster settings of a node. They take effect only if `cluster`, `join` or `voter` is set. */
 import { addressText, BUS_PORT_OFFSET, MAX_PORT } from '../../base/index.js';
 import { type ClusterOptions, isAnyAddress, isLoopback } from '../../server/index.js';
 import { type OptionName, optionNames, optionSpec, type Settings } from '../options-table.js';
@@ -7,7 +7,11 @@ export function isOfCluster(settings: Settings): boolean {
   return settings.cluster || settings.voter || settings.join.length > 0;
 }
 
-/** `placeOf` says where an option was set, and to what: "--port 60000"; undefined if it was not. */
+/**
+ * Returns the problems that prevent the node from starting, and the warnings that do not.
+ *
+ * @param placeOf Returns where and to what an option was set, such as "--port 60000", or undefined if it was not set.
+ */
 export function checkCluster(
   settings: Settings,
   placeOf: (name: OptionName) => string | undefined,
@@ -15,49 +19,53 @@ export function checkCluster(
   const problems: string[] = [];
   const warnings: string[] = [];
   if (!isOfCluster(settings)) {
-    // If join is set here, it is invalid, which is reported already.
+    // If `join` is set at this point, its value is invalid, and that has already been reported.
     if (placeOf('join') !== undefined) return { problems, warnings };
-    // No problem: variables and files may be shared with nodes of a cluster.
+    // These are only warnings, because a standalone node may share its environment or its file with cluster nodes.
     for (const name of optionNames)
       if (optionSpec(name).group === 'Cluster' && name !== 'cluster' && placeOf(name) !== undefined)
-        warnings.push(`${placeOf(name)} has no effect without --cluster or --join`);
+        warnings.push(`${placeOf(name)} has no effect without --cluster or --join.`);
     return { problems, warnings };
   }
   const { host, port } = settings;
   const announceHost = settings['announce-host'];
   if (settings['bus-port'] < 0 && port > MAX_PORT - BUS_PORT_OFFSET)
-    problems.push(`${placeOf('port')} leaves no port 10000 above it for the bus: give one with --bus-port`);
+    problems.push(
+      `${placeOf('port')} is too high for the default bus port, which is the client port + 10000. Set --bus-port, or use a lower port.`,
+    );
   if (settings['bus-port'] === port && port !== 0)
-    problems.push(`${placeOf('bus-port')} is also the port for clients: give another one`);
+    problems.push(
+      `${placeOf('bus-port')} is the same as the client port. Use a different port for the cluster bus.`,
+    );
   if (announceHost === '' && isAnyAddress(host))
     problems.push(
-      `${placeOf('host')} means all addresses: give the one that other nodes can connect to with --announce-host`,
+      `${placeOf('host')} listens on all addresses, so other nodes cannot tell which one to connect to. Set that address with --announce-host.`,
     );
   if (isAnyAddress(announceHost))
     problems.push(
-      `${placeOf('announce-host')} means all addresses: give the one that other nodes can connect to`,
+      `${placeOf('announce-host')} is a wildcard address. Use an address that other nodes can connect to.`,
     );
-  // A secret that is given but wrong is reported already.
+  // If a secret was set but is invalid, that has already been reported.
   if (!isLoopback(host) && !placeOf('cluster-secret') && !placeOf('cluster-secret-file'))
     problems.push(
-      `${placeOf('host')} can be reached from other machines, so a cluster secret is required: set the same one on all nodes, ` +
-        'with NUTHATCH_CLUSTER_SECRET or --cluster-secret-file (openssl rand -hex 32 makes one)',
+      `${placeOf('host')} can be reached from other machines, so a cluster secret is required. Generate one with \`openssl rand -hex 32\`, ` +
+        'and set it on all nodes with NUTHATCH_CLUSTER_SECRET or --cluster-secret-file.',
     );
   if (settings['free-port'])
     problems.push(
-      `${placeOf('free-port')} has no place in a cluster, whose nodes need fixed ports: give each its --port`,
+      `${placeOf('free-port')} cannot be used in a cluster, because cluster nodes need fixed ports. Set --port for each node instead.`,
     );
   const announced = announceHost || host;
   const far = settings.join.find((other) => !isLoopback(other.host));
   if (isLoopback(announced) && far !== undefined)
     warnings.push(
-      `${placeOf('join')} names ${far.host}, but other machines cannot connect to this node at ${announced}: ` +
-        'give an address that they can reach with --host',
+      `${placeOf('join')} refers to ${far.host}, but other machines cannot connect to this node at ${announced}. ` +
+        'Set --host to an address that they can reach.',
     );
   return { problems, warnings };
 }
 
-/** Undefined for a node without a cluster. */
+/** Returns the cluster options for `startNode`, or undefined for a standalone node. */
 export function clusterOptions(settings: Settings): ClusterOptions | undefined {
   if (!isOfCluster(settings)) return undefined;
   const { data } = settings;

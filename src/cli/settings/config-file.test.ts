@@ -6,7 +6,7 @@ import { describe, it } from 'node:test';
 import { parseConfig, readConfigFile } from './config-file.js';
 
 describe('the configuration file', () => {
-  it('returns each value as text, with its line', () => {
+  it('returns each value as a string, with its line number', () => {
     const source = '# a cache\nport = 7000\n\n"max-memory" = "2gb"\n  status = true # live\nx.y = 1\n';
     const { entries, problems } = parseConfig('a.toml', source);
     assert.deepEqual(entries, [
@@ -15,20 +15,20 @@ describe('the configuration file', () => {
       { key: 'status', text: 'true', written: 'true', place: 'a.toml:5' },
     ]);
     assert.deepEqual(problems, [
-      'a.toml:6: x is a table: write one option a line, as key = "value", without sections',
+      'a.toml:6: x is a table, which is not supported. Write one option per line, as key = "value", without sections.',
     ]);
   });
 
-  it('refuses lists, dates and tables', () => {
+  it('rejects arrays, dates and tables', () => {
     const source = 'host = ["a"]\nport = 2020-01-01\n\n[clients]\nmax = 1\n[[x]]\n';
     const { problems } = parseConfig('a.toml', source);
     assert.deepEqual(
-      problems.map((line) => line.slice(0, line.indexOf(': write'))),
+      problems.map((line) => line.slice(0, line.indexOf(', which is not supported'))),
       [
-        'a.toml:1: host is a list',
+        'a.toml:1: host is an array',
         'a.toml:2: port is a date',
         'a.toml:4: clients is a table',
-        'a.toml:6: x is a list',
+        'a.toml:6: x is an array',
       ],
     );
   });
@@ -54,13 +54,13 @@ describe('the configuration file', () => {
 
   it('reports the line and the column of invalid TOML', () => {
     const problemOf = (text: string) => parseConfig('a.toml', text).problems[0];
-    assert.equal(problemOf('port = 1\nport = 2\n'), 'a.toml:2: port is given twice: leave one of them out');
+    assert.equal(problemOf('port = 1\nport = 2\n'), 'a.toml:2: port is set twice. Remove one of the lines.');
     assert.match(
       problemOf('bond 127.0.0.1'),
-      /^a\.toml:1: .*, at column 6: write one option a line, as key = "value"$/,
+      /^a\.toml:1: The TOML at column 6 is invalid \(.+\)\. Write one option per line, as key = "value"\.$/,
     );
     assert.deepEqual(parseConfig('a.toml', 'port = \n').problems, [
-      'a.toml:1: port has no value: give one, or leave the line out',
+      'a.toml:1: port has no value. Add a value, or remove the line.',
     ]);
   });
 
@@ -84,16 +84,16 @@ describe('the configuration file', () => {
       'has typographic quotes around its value',
     ];
     assert.deepEqual(problems, [
-      `a.toml:1: max-memory ${quotes}: write max-memory = "512mb"`,
-      `a.toml:2: host ${quotes}: write host = "10.0.0.1"`,
-      `a.toml:3: log-level ${typographic}: write log-level = "warn"`,
-      `a.toml:4: zone ${typographic}: write zone = "rack 1"`,
-      `a.toml:5: status ${quotes}: write status = "yes"`,
-      `a.toml:6: password ${quotes}: write password = "..."`,
-      `a.toml:7: pasword ${quotes}: write pasword = "..."`,
-      'a.toml:8: idle-timeout has no = before its value: write idle-timeout = "5m"',
-      'a.toml:9: max-clients has no = before its value: write max-clients = 100',
-      "a.toml:10: data has backslashes in double quotes: write data = 'C:\\cache'",
+      `a.toml:1: max-memory ${quotes}. Write it as: max-memory = "512mb"`,
+      `a.toml:2: host ${quotes}. Write it as: host = "10.0.0.1"`,
+      `a.toml:3: log-level ${typographic}. Write it as: log-level = "warn"`,
+      `a.toml:4: zone ${typographic}. Write it as: zone = "rack 1"`,
+      `a.toml:5: status ${quotes}. Write it as: status = "yes"`,
+      `a.toml:6: password ${quotes}. Write it as: password = "..."`,
+      `a.toml:7: pasword ${quotes}. Write it as: pasword = "..."`,
+      'a.toml:8: idle-timeout has no = before its value. Write it as: idle-timeout = "5m"',
+      'a.toml:9: max-clients has no = before its value. Write it as: max-clients = 100',
+      "a.toml:10: data has backslashes in double quotes. Write it as: data = 'C:\\cache'",
     ]);
     assert.deepEqual(entries.map(({ key, text, place }) => [key, text, place]).at(-1), [
       'port',
@@ -103,7 +103,7 @@ describe('the configuration file', () => {
     assert.equal(entries.length, lines.length);
   });
 
-  it('accepts the line ends, spaces and fences of editors and web pages', () => {
+  it('accepts the line endings, non-breaking spaces and code fences that come from editors and web pages', () => {
     const source = 'port = 7000\nzone = "ä"\n';
     const same: readonly [what: string, text: string][] = [
       ['old line ends', source.replaceAll('\n', '\r')],
@@ -117,7 +117,7 @@ describe('the configuration file', () => {
     assert.equal(parseConfig('a.toml', 'join = ["a", "b:7000"]').entries[0].text, 'a,b:7000');
   });
 
-  it('is UTF-8, or the encoding of its byte-order mark', () => {
+  it('is read as UTF-8, unless a byte-order mark indicates UTF-16', () => {
     const folder = mkdtempSync(join(tmpdir(), 'nuthatch-config-'));
     const path = join(folder, 'a.toml');
     const source = '\ufeffzone = "ä"\r\n';
@@ -131,7 +131,7 @@ describe('the configuration file', () => {
       }
       writeFileSync(path, Buffer.from(source.slice(1), 'latin1'));
       assert.deepEqual(readConfigFile(path).problems, [
-        `${path}:1: zone is not UTF-8: save the file as UTF-8`,
+        `${path}:1: The value of zone is not valid UTF-8. Save the file as UTF-8.`,
       ]);
       writeFileSync(path, Buffer.from('# Größe\nport = 7000\n', 'latin1'));
       assert.deepEqual([readConfigFile(path).problems, readConfigFile(path).entries.length], [[], 1]);
@@ -142,8 +142,8 @@ describe('the configuration file', () => {
 
   it('reports a file that cannot be read', () => {
     assert.deepEqual(readConfigFile('/no/such/file.toml').problems, [
-      '/no/such/file.toml cannot be read (there is no such file): give the path of a TOML file',
+      'The configuration file /no/such/file.toml cannot be read (no such file or directory). Use the path of a readable TOML file.',
     ]);
-    assert.match(readConfigFile('/').problems[0], /it is a folder/);
+    assert.match(readConfigFile('/').problems[0], /it is a directory/);
   });
 });

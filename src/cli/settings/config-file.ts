@@ -1,12 +1,13 @@
 /**
- * The configuration file: TOML, one option a line, no sections.
+ * Reads the configuration file, which is TOML with one option per line and no sections.
  *
  *   # /etc/nuthatch.toml
  *   host = "10.0.0.5"
  *   max-memory = "2gb"
  *
- * Values are returned as texts, as for a flag. Invalid lines are repaired where their meaning is clear
- * (config-repairs.ts), so that all problems of a file are reported together.
+ * Values are returned as strings, so that they can be parsed like the values of flags. An invalid line is reported and
+ * then repaired if its meaning is clear (see config-repairs.ts). Parsing can therefore continue, and all problems in
+ * the file are reported together.
  */
 import { parse, TomlError } from 'smol-toml';
 import { optionNames } from '../options-table.js';
@@ -19,11 +20,11 @@ import { readTextFile, WRONG_BYTE } from './text-file.js';
 export interface ConfigEntry {
   readonly key: string;
   readonly text: string;
-  /** As in the file: 70000, "2gb". */
+  /** The value in TOML syntax, for error messages. Examples are 70000 and "2gb". */
   readonly written: string;
-  /** A number as in the file, such as 1_000. */
+  /** If the value is a number, its exact spelling in the file, such as 1_000. */
   readonly digits?: string;
-  /** "nuthatch.toml:3" */
+  /** The file and the line, such as "nuthatch.toml:3". */
   readonly place: string;
 }
 
@@ -32,7 +33,7 @@ export interface ConfigFile {
   readonly problems: readonly string[];
 }
 
-/** The only option that may be a TOML list. */
+/** The only option whose value may be a TOML array. */
 const LIST = 'join';
 
 export function readConfigFile(path: string): ConfigFile {
@@ -40,7 +41,7 @@ export function readConfigFile(path: string): ConfigFile {
   try {
     source = readTextFile(path);
   } catch (error) {
-    const problem = `${shownValue(path)} cannot be read (${reasonOf(error)}): give the path of a TOML file`;
+    const problem = `The configuration file ${shownValue(path)} cannot be read (${reasonOf(error)}). Use the path of a readable TOML file.`;
     return { entries: [], problems: [problem] };
   }
   return parseConfig(path, source);
@@ -63,16 +64,16 @@ export function parseConfig(path: string, source: string): ConfigFile {
     const line = lineOf(lines, key);
     const place = `${path}:${line + 1}`;
     if (typeof value === 'string' && value.includes(WRONG_BYTE)) {
-      problems.push(`${place}: ${key} is not UTF-8: save the file as UTF-8`);
+      problems.push(`${place}: The value of ${key} is not valid UTF-8. Save the file as UTF-8.`);
     } else if (typeof value === 'string' || typeof value === 'number' || typeof value === 'boolean') {
       const digits = typeof value === 'number' ? { digits: bareValue(lines[line]) } : {};
       entries.push({ key, text: String(value), written: writtenAs(value), ...digits, place });
     } else if (key === LIST && Array.isArray(value) && value.every((one) => typeof one === 'string')) {
       entries.push({ key, text: value.join(','), written: `[${value.map(writtenAs).join(',')}]`, place });
     } else {
-      const what = Array.isArray(value) ? 'a list' : value instanceof Date ? 'a date' : 'a table';
+      const what = Array.isArray(value) ? 'an array' : value instanceof Date ? 'a date' : 'a table';
       problems.push(
-        `${place}: ${shownValue(key)} is ${what}: write one option a line, as key = "value", without sections`,
+        `${place}: ${shownValue(key)} is ${what}, which is not supported. Write one option per line, as key = "value", without sections.`,
       );
     }
   }
@@ -80,8 +81,10 @@ export function parseConfig(path: string, source: string): ConfigFile {
 }
 
 /**
- * Explains how to translate a redis.conf, and returns nothing for any other file. A redis.conf has no line of the form
- * `name = value`, and sets at least one option that only Redis has. The values are not shown, since some are passwords.
+ * If the file is a redis.conf, returns messages that explain how to translate it. Otherwise returns an empty array.
+ *
+ * A file counts as a redis.conf if it has no line of the form `name = value` and sets at least one option that only
+ * Redis has. The messages do not show values, because some of them are passwords.
  */
 function redisConfProblems(path: string, lines: readonly string[]): string[] {
   const names = lines.map((line) => /^\s*([\w-]+)\s+\S/.exec(line)?.[1].toLowerCase() ?? '');
@@ -90,12 +93,12 @@ function redisConfProblems(path: string, lines: readonly string[]): string[] {
   const explained = names.flatMap((name, i) => {
     const isShared = optionNames.some((one) => one === name);
     const advice = isShared
-      ? `has the same name in Nuthatch: write ${name} = VALUE`
+      ? `has the same name in Nuthatch. Write it as ${name} = VALUE.`
       : redisOptionAdvice(name);
     return advice === undefined || names.indexOf(name) < i ? [] : [`${path}:${i + 1}: ${name} ${advice}`];
   });
   return [
-    `${path} looks like a redis.conf, but Nuthatch reads TOML, such as max-memory = "2gb". Translate the lines below, and leave out all others`,
+    `${path} looks like a redis.conf, but Nuthatch reads TOML, such as max-memory = "2gb". Change the lines listed below, and remove all others.`,
     ...explained,
   ];
 }
@@ -103,12 +106,12 @@ function redisConfProblems(path: string, lines: readonly string[]): string[] {
 function whyInvalid({ message, column }: TomlError, line: string): string {
   const key = /^\s*([\w-]+)\s*=/.exec(line)?.[1];
   if (key !== undefined && message.includes('redefine'))
-    return `${key} is given twice: leave one of them out`;
+    return `${key} is set twice. Remove one of the lines.`;
   const [reason] = message.replace('Invalid TOML document: ', '').split('\n');
-  return `${reason.replace(/\.$/, '')}, at column ${column}: write one option a line, as key = "value"`;
+  return `The TOML at column ${column} is invalid (${reason.replace(/\.$/, '')}). Write one option per line, as key = "value".`;
 }
 
-/** Undefined if the lines are not valid TOML. */
+/** Parses the lines. Returns undefined if they are not valid TOML. */
 function tableOf(lines: readonly string[]): Readonly<Record<string, unknown>> | undefined {
   try {
     return parse(lines.join('\n'));
@@ -118,7 +121,7 @@ function tableOf(lines: readonly string[]): Readonly<Record<string, unknown>> | 
   }
 }
 
-/** The parser does not return the lines of keys. */
+/** Finds the index of the line that sets `key`, because the TOML parser does not report it. */
 function lineOf(lines: readonly string[], key: string): number {
   const starts = [key, `"${key}"`, `'${key}'`, `[${key}]`, `[[${key}]]`];
   const found = lines.findIndex((line) => {
@@ -128,7 +131,7 @@ function lineOf(lines: readonly string[], key: string): number {
   return Math.max(0, found);
 }
 
-/** JSON has no inf and nan. */
+/** Formats a value as TOML. `inf` and `nan` are special cases, because `JSON.stringify` cannot write them. */
 function writtenAs(value: string | number | boolean): string {
   if (typeof value === 'string') return `"${shownValue(value.replace(/["\\]/g, '\\$&'))}"`;
   if (typeof value !== 'number' || Number.isFinite(value)) return JSON.stringify(value);

@@ -7,7 +7,8 @@
  *   max-memory 512mb         redis.conf
  *   data = "C:\cache"        backslashes in double quotes
  *
- * Each is reported with the correct line. Non-breaking spaces and Markdown code fences are accepted.
+ * Each of these mistakes is still reported as a problem, together with the corrected line. Non-breaking spaces and
+ * Markdown code fences are accepted silently.
  */
 import { parse } from 'smol-toml';
 import { type OptionName, optionNames, optionSpec } from '../options-table.js';
@@ -17,13 +18,13 @@ import { redisOptionAdvice } from './redis-options.js';
 const OPENING = '“”„‟«‘’‚‛‹`´';
 const CLOSING = '“”»‘’›`´';
 
-/** The lines as valid TOML. Adds a problem for each line that was repaired. */
+/** Returns the lines with these mistakes corrected, and adds a message to `problems` for each corrected line. */
 export function repaired(path: string, lines: readonly string[], problems: string[]): string[] {
   return lines.map((line, i) => {
     if (/^\s*(```|~~~)/.test(line)) return '';
     const empty = /^\s*([\w-]+)\s*=\s*(#.*)?$/.exec(line)?.[1];
     if (empty !== undefined) {
-      problems.push(`${path}:${i + 1}: ${empty} has no value: give one, or leave the line out`);
+      problems.push(`${path}:${i + 1}: ${empty} has no value. Add a value, or remove the line.`);
       return '';
     }
     const [, key, sign, value] =
@@ -40,12 +41,13 @@ export function repaired(path: string, lines: readonly string[], problems: strin
     const what = hasEquals ? problem : 'has no = before its value';
     if (what === undefined) return `${key} = ${value}`;
     const shown = isShown(key) && shownValue(text) === text ? text : '"..."';
-    problems.push(`${path}:${i + 1}: ${key} ${what}: write ${key} = ${shown}`);
+    // The corrected line has no full stop after it, so that it can be copied.
+    problems.push(`${path}:${i + 1}: ${key} ${what}. Write it as: ${key} = ${shown}`);
     return `${key} = ${text}`;
   });
 }
 
-/** The value of a line without quotes, as it is written. */
+/** Returns the unquoted value of a line exactly as it is written, without any comment after it. */
 export function bareValue(line: string): string {
   return /=\s*([^#]*)/.exec(line)?.[1].trim() ?? '';
 }
@@ -70,7 +72,7 @@ function isToml(value: string): boolean {
   }
 }
 
-/** False for secrets, and for unknown names, which may be misspelled ones of secrets. */
+/** Returns true if the value of `key` may be printed. An unknown key may be a misspelled secret, so it is hidden too. */
 function isShown(key: string): boolean {
   const name = key.replace(/^["']|["']$/g, '');
   return optionNames.some((one) => one === name) && !optionSpec(name as OptionName).kind.secret;

@@ -4,10 +4,10 @@ import { shownMessage } from '../terminal/safe-text.js';
 export function reasonOf(error: unknown): string {
   const { code = '', path, message = String(error) } = error as Partial<NodeJS.ErrnoException>;
   const reasons: Readonly<Record<string, string>> = {
-    ENOENT: 'there is no such file',
+    ENOENT: 'no such file or directory',
     EACCES: 'permission denied',
-    EISDIR: 'it is a folder',
+    EISDIR: 'it is a directory',
   };
-  // The caller shows the path itself, without any password in it.
+  // The path is removed because it may contain a password. The caller prints it with the password hidden.
   return reasons[code] ?? shownMessage(message.replace(` '${path}'`, ''));
 }

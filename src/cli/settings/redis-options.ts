@@ -1,4 +1,4 @@
-/** Explains what to use in place of the options of redis-server and redis-cli, and in place of a redis.conf. */
+/** Advice for users who pass options of redis-server or redis-cli. It tells them what to use instead. */
 
 /** The options of redis-server that have an equivalent in `nuthatch start`. */
 const equivalents: Readonly<Record<string, readonly string[]>> = {
@@ -36,7 +36,7 @@ const equivalents: Readonly<Record<string, readonly string[]>> = {
 const IN_MEMORY = 'keys are kept only in memory';
 const FOREGROUND = 'a node always runs in the foreground';
 
-/** The options of redis-server that are often set and have no equivalent, each with the reason. */
+/** Common options of redis-server that have no equivalent, each with the reason why. */
 const reasons: Readonly<Record<string, string>> = {
   save: IN_MEMORY,
   appendonly: IN_MEMORY,
@@ -46,40 +46,43 @@ const reasons: Readonly<Record<string, string>> = {
   supervised: FOREGROUND,
   pidfile: FOREGROUND,
   logfile: 'the log is written to standard output',
-  'maxmemory-policy': 'the policy is always allkeys-lru',
+  'maxmemory-policy': 'the eviction policy is always allkeys-lru',
   'protected-mode': 'clients on other machines always need a password',
   databases: 'a standalone node always has 16 databases',
   unixsocket: 'a node listens only on TCP',
-  'io-threads': 'a node uses one core, and `nuthatch up` starts a node for each',
+  'io-threads': 'a node uses one core (`nuthatch up` starts a shard for each core)',
   'cluster-node-timeout': 'a failover always takes about two seconds',
-  'notify-keyspace-events': 'it is set with CONFIG SET while the node runs',
+  'notify-keyspace-events': 'it can only be set with CONFIG SET while the node is running',
 };
 
-/** The flags of redis-cli, and what to do in their place. */
+/** The flags of redis-cli that `nuthatch call` does not have, each with advice on what to do instead. */
 const cliAdvice: Readonly<Record<string, string>> = {
   '--pass': 'Use -a or --password instead',
-  '--user': 'Put the user into the URL instead: -u redis://USER:PASSWORD@HOST',
+  '--user': 'Put the user name in the URL instead, as in -u redis://USER:PASSWORD@HOST',
   '--cacert': 'Use --tls-ca instead',
   '--cert': 'Use --tls-cert instead',
   '--key': 'Use --tls-key instead',
-  '--no-auth-warning': 'Leave it out, since there is no such warning',
+  '--no-auth-warning': 'Remove it, because Nuthatch does not print that warning',
   '-2': 'Use --resp 2 instead',
   '-3': 'Use --resp 3 instead',
-  '-c': 'Leave it out, since redirections are always followed',
-  '-e': 'Leave it out, since an error reply always sets the exit code',
+  '-c': 'Remove it, because Nuthatch always follows cluster redirections',
+  '-e': 'Remove it, because an error reply always sets the exit code',
 };
 
 /**
- * Returns the rest of a sentence that begins with the name of an option of redis-server, or undefined for any other
- * name. `spell` turns one of our option names into a flag or a variable.
+ * Returns advice about an option of redis-server, or undefined if `name` is not one. The caller prepends the name of
+ * the option to complete the sentence.
+ *
+ * @param spell Turns the name of a Nuthatch option into a flag or an environment variable.
  */
 export function redisOptionAdvice(
   name: string,
   spell: (option: string) => string = String,
 ): string | undefined {
   if (Object.hasOwn(equivalents, name))
-    return `is an option of Redis: use ${equivalents[name].map(spell).join(' or ')} instead`;
-  if (Object.hasOwn(reasons, name)) return `is an option of Redis: leave it out, since ${reasons[name]}`;
+    return `is a Redis option. Use ${equivalents[name].map(spell).join(' or ')} instead.`;
+  if (Object.hasOwn(reasons, name))
+    return `is a Redis option that Nuthatch does not have, because ${reasons[name]}. Remove it.`;
   return undefined;
 }
 
@@ -91,5 +94,7 @@ export function redisServerFlagAdvice(flag: string): string | undefined {
 
 /** Returns a message if the flag belongs to redis-cli. */
 export function redisCliFlagAdvice(flag: string): string | undefined {
-  return Object.hasOwn(cliAdvice, flag) ? `${flag} is an option of redis-cli. ${cliAdvice[flag]}` : undefined;
+  return Object.hasOwn(cliAdvice, flag)
+    ? `${flag} is an option of redis-cli. ${cliAdvice[flag]}.`
+    : undefined;
 }

@@ -1,35 +1,37 @@
-/** Warns about characters in a password or a cluster secret that are hard to see and are probably not meant. */
+/** Warns about characters in a password or a cluster secret that are hard to see and are probably unintended. */
 import type { Settings } from '../options-table.js';
 import { WRONG_BYTE } from './text-file.js';
 
 /**
- * The cluster secret is never trimmed. Nodes of earlier versions use it as it is, so a node that trimmed it could not
- * talk to them during a rolling upgrade. White space at the end of a password needs no warning, since a node accepts
- * the password with and without it.
+ * The cluster secret is never trimmed. Earlier versions use it unchanged, so a node that trimmed it could not talk to
+ * them during a rolling upgrade. Whitespace at the end of a password needs no warning, because a node accepts the
+ * password both with and without it.
  */
 export function secretWarnings({ password, 'cluster-secret': secret }: Settings): string[] {
   const warnings: string[] = [];
   if (password.includes(WRONG_BYTE))
     warnings.push(
-      'the password is not UTF-8, so clients must send U+FFFD for each invalid byte: save its file as UTF-8',
+      'The password is not valid UTF-8, so clients must send U+FFFD in place of each invalid byte. Save the password file as UTF-8.',
     );
   const inPassword = invisiblePart(password.trimEnd() || password);
   if (inPassword !== undefined)
-    warnings.push(`the password ${inPassword}, which clients must send too: remove it if it is not meant`);
-  const inSecret = /\s$/.test(secret) ? 'ends in white space or a line break' : invisiblePart(secret);
+    warnings.push(
+      `The password ${inPassword}, which clients must send too. Remove it if that is not intended.`,
+    );
+  const inSecret = /\s$/.test(secret) ? 'ends in whitespace or a line break' : invisiblePart(secret);
   if (inSecret !== undefined)
     warnings.push(
-      `the cluster secret ${inSecret}, which counts as part of it. This node cannot talk to nodes whose secret lacks it, ` +
-        'so keep it on all nodes, or remove it from all of them at once',
+      `The cluster secret ${inSecret}, which counts as part of the secret. Nodes can only talk to each other if their secrets ` +
+        'are identical, so either keep it on all nodes or remove it from all of them at the same time.',
     );
   return warnings;
 }
 
 function invisiblePart(text: string): string | undefined {
-  // A secret of random bytes has all kinds of characters on purpose.
+  // A secret that consists of random bytes is expected to contain unusual characters.
   if (text.includes(WRONG_BYTE)) return undefined;
   if (text.startsWith('\ufeff')) return 'begins with a byte-order mark';
-  if (/^\s/.test(text)) return 'begins with white space';
+  if (/^\s/.test(text)) return 'begins with whitespace';
   if (/[\r\n]/.test(text)) return 'contains a line break';
   return /[\p{Cc}\p{Cf}]/u.test(text) ? 'contains an invisible character' : undefined;
 }

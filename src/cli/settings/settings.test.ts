@@ -38,7 +38,7 @@ describe('settings', () => {
     assert.deepEqual(warnings, []);
   });
 
-  it('come from the flag, else the variable, else the file, else the default', async () => {
+  it('come from a flag, an environment variable, the file or the default, in that order', async () => {
     const config = fileWith('port = 3\nmax-clients = 3\nbacklog = 3\nstatus = true\n');
     const flags = { config, port: '1' };
     const variables = { NUTHATCH_PORT: '2', NUTHATCH_MAX_CLIENTS: '2', NUTHATCH_STATUS: 'no' };
@@ -57,17 +57,18 @@ describe('settings', () => {
     assert.equal((await loadSettings({ 'free-port': true, status: false }, {})).settings['free-port'], true);
   });
 
-  it('remove the quotes around variables, except around secrets, for which they warn', async () => {
+  it('remove the quotes around the value of a variable, but keep them around a secret and warn', async () => {
     const variables = { NUTHATCH_MAX_MEMORY: '"512MB"', NUTHATCH_PASSWORD: "'x y'" };
     const { settings, warnings } = await loadSettings({}, variables);
     assert.deepEqual([settings['max-memory'], settings.password], [{ bytes: 512 * 2 ** 20 }, "'x y'"]);
     assert.deepEqual(warnings, [
-      'NUTHATCH_PASSWORD is in quotes, which count as part of the password: remove them if they are not meant',
+      'The value of NUTHATCH_PASSWORD is in quotes, which count as part of the password. Remove them if that is not intended.',
     ]);
   });
 
-  it('refuse a password that looks like another number, and ignore a byte-order mark', async () => {
-    const problem = /password looks like another number: put it in quotes/;
+  it('reject a password that TOML would change by reading it as a number, and ignore a byte-order mark', async () => {
+    const problem =
+      /TOML reads the value of password as a number, which changes it\. Put the value in quotes/;
     for (const value of ['1_000', '1e3', '0x10'])
       assert.match((await problemsOf({ config: fileWith(`password = ${value}`) })).join(), problem);
     const read = async (text: string) => (await loadSettings({ config: fileWith(text) }, {})).settings;
@@ -77,73 +78,76 @@ describe('settings', () => {
     assert.equal((await loadSettings({ 'password-file': file }, {})).settings.password, 'pässword');
   });
 
-  it('report all problems together, each with its place, its value and a remedy', async () => {
+  it('report all problems together, each with its source, its value and a remedy', async () => {
     const config = fileWith('max-clients = 0\nmax-memry = "1gb"\n\ntcp-keepalive = "soon"\n[more]\n');
     const flags = { port: '70000', host: '0.0.0.0', config, 'log-level': 'very loud' };
     assert.deepEqual(await problemsOf(flags, { NUTHATCH_IDLE_TIMEOUT: '300', NUTHATCH_STATUS: 'perhaps' }), [
-      `${config}:5: more is a table: write one option a line, as key = "value", without sections`,
-      `${config}:2: max-memry is not an option; did you mean max-memory?`,
-      '--port 70000 is too large: give a port from 1 to 65535, or 0 for any free port',
-      '--log-level "very loud" is not one of its values: give debug, info, warn or error',
-      'NUTHATCH_IDLE_TIMEOUT=300 is not a time with a unit: give a time such as 250ms, 10s or 5m, up to 24d, or off',
-      'NUTHATCH_STATUS=perhaps is neither on nor off: give true or false',
-      `${config}:1: max-clients = 0 is too small: give a whole number from 1 to 1000000`,
-      `${config}:4: tcp-keepalive = "soon" is not a time with a unit: give a time such as 250ms, 10s or 5m, up to 24d, or off`,
-      '--host 0.0.0.0 can be reached from other machines, so a password is required: ' +
-        'set it with NUTHATCH_PASSWORD or --password-file, or listen on 127.0.0.1',
+      `${config}:5: more is a table, which is not supported. Write one option per line, as key = "value", without sections.`,
+      `${config}:2: max-memry is not a known option. Did you mean max-memory?`,
+      '--port 70000 is too large. Use a port from 1 to 65535, or 0 for any free port.',
+      '--log-level "very loud" is not a valid choice. Use debug, info, warn or error.',
+      'NUTHATCH_IDLE_TIMEOUT=300 is not a duration with a unit. Use a duration such as 250ms, 10s or 5m, up to 24d, or off.',
+      'NUTHATCH_STATUS=perhaps is not a boolean. Use true or false.',
+      `${config}:1: max-clients = 0 is too small. Use a whole number from 1 to 1000000.`,
+      `${config}:4: tcp-keepalive = "soon" is not a duration with a unit. Use a duration such as 250ms, 10s or 5m, up to 24d, or off.`,
+      '--host 0.0.0.0 can be reached from other machines, so a password is required. ' +
+        'Set one with NUTHATCH_PASSWORD or --password-file, or listen on 127.0.0.1.',
     ]);
   });
 
-  it('are checked also if they are overridden, except those of an overridden file', async () => {
+  it('validate overridden values too, but do not read a configuration file whose path is overridden', async () => {
     assert.deepEqual((await problemsOf({ port: '1' }, { NUTHATCH_PORT: 'x' })).length, 1);
     const config = fileWith('port = 3\n');
     assert.equal((await loadSettings({ config }, { NUTHATCH_CONFIG: '/no/such' })).settings.port, 3);
   });
 
-  it('report unknown words together with all other problems', async () => {
+  it('report unknown arguments together with all other problems', async () => {
     const problems = async (...others: string[]) => {
       try {
         await loadSettings({ port: '99999' }, { NUTHATCH_STATUS: 'perhaps' }, others);
       } catch (error) {
         assert.ok(error instanceof SettingsError);
-        return error.problems.map((line) => line.replace(/: give .*/, ''));
+        return error.problems.map((line) => line.replace(/\. Use .*/, ''));
       }
       assert.fail('there is no problem');
     };
-    const rest = ['--port 99999 is too large', 'NUTHATCH_STATUS=perhaps is neither on nor off'];
+    const rest = ['--port 99999 is too large', 'NUTHATCH_STATUS=perhaps is not a boolean'];
     assert.deepEqual(await problems('--bogus', '--max-memry=1gb', '--pasword', 'hunter2', '-x'), [
-      '--bogus is not an option; `nuthatch start --help` lists them',
-      '--max-memry is not an option; did you mean --max-memory?',
-      '--pasword is not an option; did you mean --password?',
-      '-x is not an option; `nuthatch start --help` lists them',
+      '--bogus is not a known option. Run `nuthatch start --help` to list the options.',
+      '--max-memry is not a known option. Did you mean --max-memory?',
+      '--pasword is not a known option. Did you mean --password?',
+      '-x is not a known option. Run `nuthatch start --help` to list the options.',
       ...rest,
     ]);
     assert.deepEqual(await problems('a'), [
-      'a word belongs to no option: put values with spaces in quotes',
+      'The command line contains an unexpected argument. If a value contains spaces, put it in quotes.',
       ...rest,
     ]);
-    assert.deepEqual(await problems('7000'), ['a number belongs to no option', ...rest]);
+    assert.deepEqual(await problems('7000'), [
+      'The command line contains a number without a flag. To set the port, use --port.',
+      ...rest,
+    ]);
     assert.deepEqual(await problems('a', 'b'), [
-      '2 words belong to no option: put values with spaces in quotes',
+      'The command line contains 2 unexpected arguments. If a value contains spaces, put it in quotes.',
       ...rest,
     ]);
   });
 
-  it('name a misspelled variable as a possible reason', async () => {
+  it('mention a misspelled variable as a possible cause of a problem', async () => {
     await assert.rejects(loadSettings({ host: '0.0.0.0' }, { NUTHATCH_PASWORD: 'hunter2' }), {
       message:
-        'Cannot start, a setting is wrong:\n' +
-        '  --host 0.0.0.0 can be reached from other machines, so a password is required: ' +
-        'set it with NUTHATCH_PASSWORD or --password-file, or listen on 127.0.0.1\n' +
-        'Possible reasons:\n' +
-        '  NUTHATCH_PASWORD is set, but is not a variable of Nuthatch; did you mean NUTHATCH_PASSWORD?',
+        'The node cannot start, because its configuration has a problem:\n' +
+        '  --host 0.0.0.0 can be reached from other machines, so a password is required. ' +
+        'Set one with NUTHATCH_PASSWORD or --password-file, or listen on 127.0.0.1.\n' +
+        'These warnings may be related:\n' +
+        '  NUTHATCH_PASWORD is set, but Nuthatch does not use that variable. Did you mean NUTHATCH_PASSWORD?',
     });
   });
 
   it('report an empty file name once', async () => {
     assert.deepEqual(await problemsOf({ config: ' ', 'password-file': '' }), [
-      '--password-file "" is not a path: give the path of a file',
-      '--config " " is not a path: give the path of a file',
+      '--password-file "" is not a valid path. Use the path of a file.',
+      '--config " " is not a valid path. Use the path of a file.',
     ]);
   });
 
@@ -156,7 +160,7 @@ describe('settings', () => {
     for (const host of ['127.0.0.1', '127.1.2.3', '::1', 'localhost']) await loadSettings({ host }, {});
   });
 
-  it('read secrets of random bytes as all releases do', async () => {
+  it('read a secret of random bytes in the same way as earlier versions', async () => {
     const bytes = Buffer.from('fffe80c3a1b2c3d4e5f60718293a4b5c6d7e8f90a1b2c3d4e5f60112', 'hex');
     const text = bytes.toString('utf8');
     const flags = { cluster: true, 'cluster-secret-file': fileWith(bytes) };
@@ -166,7 +170,7 @@ describe('settings', () => {
     const password = bytes.subarray(2);
     const { settings, warnings } = await loadSettings({ 'password-file': fileWith(password) }, {});
     assert.equal(settings.password, password.toString('utf8'));
-    assert.match(warnings.join(), /password is not UTF-8/);
+    assert.match(warnings.join(), /password is not valid UTF-8/);
   });
 
   it('read the password from a file', async () => {
@@ -184,15 +188,15 @@ describe('settings', () => {
       ' pass word',
     );
     assert.deepEqual(await problemsOf({ 'password-file': path, password: 'x' }), [
-      '--password and --password-file are both given: leave one of them out',
+      '--password and --password-file are both set. Use only one of them.',
     ]);
     assert.match(
       (await problemsOf({ 'password-file': fileWith('\n') }))[0],
-      /is empty: write the password into it/,
+      /is an empty file\. Write the password into it/,
     );
     assert.match(
       (await problemsOf({ 'password-file': '/no/such' }))[0],
-      /cannot be read \(there is no such file\)/,
+      /cannot be read \(no such file or directory\)/,
     );
   });
 
@@ -203,7 +207,7 @@ describe('settings', () => {
     );
     assert.ok(!both.join().includes('hunter'));
     assert.deepEqual(await problemsOf({ password: '' }), [
-      '--password is empty: give any text, or leave it out',
+      '--password is empty. Use any non-empty string, or omit the option.',
     ]);
   });
 
@@ -211,7 +215,7 @@ describe('settings', () => {
     assert.equal((await loadSettings({}, { NUTHATCH_PORT: '', NUTHATCH_PASSWORD: '' })).settings.port, 6379);
   });
 
-  it('warn of unknown variables, but not of those of Kubernetes', async () => {
+  it('warn about unknown variables, except those that Kubernetes sets', async () => {
     const variables = {
       NUTHATCH_MAX_MEMROY: '1gb',
       NUTHATCH_PORT: 'tcp://10.0.0.1:6379',
@@ -221,11 +225,14 @@ describe('settings', () => {
     const { settings, warnings } = await loadSettings({}, variables);
     assert.equal(settings.port, 6379);
     assert.deepEqual(warnings, [
-      'NUTHATCH_MAX_MEMROY is set, but is not a variable of Nuthatch; did you mean NUTHATCH_MAX_MEMORY?',
+      'NUTHATCH_MAX_MEMROY is set, but Nuthatch does not use that variable. Did you mean NUTHATCH_MAX_MEMORY?',
     ]);
   });
 
-  it('do not accept config in the file itself', async () => {
-    assert.match((await problemsOf({ config: fileWith('config = "x"\n') }))[0], /config is not an option/);
+  it('do not accept the config option inside the configuration file', async () => {
+    assert.match(
+      (await problemsOf({ config: fileWith('config = "x"\n') }))[0],
+      /config is not a known option/,
+    );
   });
 });

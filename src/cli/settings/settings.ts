@@ -1,9 +1,9 @@
 /**
- * The settings of `nuthatch start`. Each option comes from the first of these places that sets it:
+ * Loads the settings of `nuthatch start`. Each option comes from the first of these sources that sets it:
  *
- *   flag  >  NUTHATCH_* variable  >  configuration file  >  default
+ *   flag  >  NUTHATCH_* environment variable  >  configuration file  >  default
  *
- * Overridden values are checked too, and all problems are reported together.
+ * Values that are overridden are validated too, and all problems are reported together.
  */
 import { isDeepStrictEqual } from 'node:util';
 import { nearestName } from '../../base/index.js';
@@ -21,7 +21,7 @@ import { readClusterSecretFile, readPasswordFile } from './text-file.js';
 import { readTlsFiles } from './tls-files.js';
 import { isOfKubernetes, type Variables, variableOf, variableText, withoutQuotes } from './variables.js';
 
-/** The text of each option on the command line; true or false for switches. */
+/** The options on the command line. Boolean flags are true or false, and all other values are still strings. */
 export type Flags = Readonly<Partial<Record<OptionName, string | boolean>>>;
 
 export interface LoadedSettings {
@@ -35,27 +35,32 @@ export class SettingsError extends Error {
   readonly problems: readonly string[];
 
   constructor(problems: readonly string[], warnings: readonly string[]) {
-    const count = problems.length === 1 ? 'a setting is wrong' : `${problems.length} settings are wrong`;
+    const count = problems.length === 1 ? 'a problem' : `${problems.length} problems`;
     const indented = (lines: readonly string[]) => lines.map((line) => `  ${escaped(line)}`);
-    const causes = warnings.length === 0 ? [] : ['Possible reasons:', ...indented(warnings)];
-    super([`Cannot start, ${count}:`, ...indented(problems), ...causes].join('\n'));
+    const causes = warnings.length === 0 ? [] : ['These warnings may be related:', ...indented(warnings)];
+    const title = `The node cannot start, because its configuration has ${count}:`;
+    super([title, ...indented(problems), ...causes].join('\n'));
     this.problems = problems;
   }
 }
 
-/** A value that one of the places gives to an option. */
+/** A value for an option, together with the source that it came from. */
 interface Given {
   readonly name: OptionName;
   readonly text: string;
-  /** "--port", "NUTHATCH_PORT", "nuthatch.toml:3: port" */
+  /** The source as error messages name it: "--port", "NUTHATCH_PORT" or "nuthatch.toml:3: port". */
   readonly place: string;
-  /** The value as it follows the place in messages: " 70000", "=70000", ' = "70000"'; empty for secrets. */
+  /** What error messages append to `place`: " 70000", "=70000" or ' = "70000"'. It is empty for secrets. */
   readonly shown: string;
-  /** 0 for flags, 1 for variables, 2 for the file. */
+  /** The precedence of the source: 0 for flags, 1 for environment variables, 2 for the file. The lowest wins. */
   readonly rank: number;
 }
 
-/** `others` are words of the command line that belong to no option. Rejects with a SettingsError. */
+/**
+ * Merges and validates the settings. Rejects with a SettingsError that lists all problems.
+ *
+ * @param others The command-line arguments that Commander did not recognize.
+ */
 export async function loadSettings(
   flags: Flags,
   variables: Variables,
@@ -65,7 +70,7 @@ export async function loadSettings(
   const given = [...fromFlags(flags), ...fromVariables(variables)];
   const config = fileKind().parse(given.find((one) => one.name === 'config')?.text ?? '');
   if ('value' in config) {
-    // Loaded here, since most starts need no TOML parser.
+    // This import is deferred because most nodes start without a file and do not need the TOML parser.
     const { readConfigFile } = await import('./config-file.js');
     given.push(...fromFile(readConfigFile(config.value), problems));
   }
@@ -87,11 +92,11 @@ export async function loadSettings(
     const place = places.get(name);
     return place && `${place.place}${place.shown}`;
   };
-  // A password that is given but wrong is reported already.
+  // If a password was set but is invalid, that has already been reported.
   if (!isLoopback(settings.host) && !places.has('password') && !places.has('password-file'))
     problems.push(
-      `${placeOf('host')} can be reached from other machines, so a password is required: ` +
-        'set it with NUTHATCH_PASSWORD or --password-file, or listen on 127.0.0.1',
+      `${placeOf('host')} can be reached from other machines, so a password is required. ` +
+        'Set one with NUTHATCH_PASSWORD or --password-file, or listen on 127.0.0.1.',
     );
   const cluster = checkCluster(settings, placeOf);
   const { tls, problems: tlsProblems } = readTlsFiles(settings, (name) => placeOf(name) ?? flagOf(name));
@@ -129,10 +134,12 @@ function fromFile(file: ConfigFile, problems: string[]): Given[] {
     const name = names.find((one) => one === key);
     if (name === undefined)
       problems.push(
-        `${place}: ${shownValue(key)} ${redisOptionAdvice(key) ?? `is not an option${suggestion(key, names)}`}`,
+        `${place}: ${shownValue(key)} ${redisOptionAdvice(key) ?? `is not a known option. ${suggestion(key, names)}`}`,
       );
     else if (digits !== undefined && isAnother(name, digits, text))
-      problems.push(`${place}: ${key} looks like another number: put it in quotes`);
+      problems.push(
+        `${place}: TOML reads the value of ${key} as a number, which changes it. Put the value in quotes.`,
+      );
     else return [newGiven(name, text, `${place}: ${key}`, ` = ${written}`, 2)];
     return [];
   });
@@ -142,14 +149,14 @@ function newGiven(name: OptionName, text: string, place: string, shown: string, 
   return { name, text, place, shown: optionSpec(name).kind.secret ? '' : shown, rank };
 }
 
-/** Whether the value depends on how the number is written: the password 1_000 is not 1000. */
+/** Returns true if reading the value as a TOML number changes it. For example, the password 1_000 would become 1000. */
 function isAnother(name: OptionName, digits: string, number: string): boolean {
   const { kind } = optionSpec(name);
   const [asText, asNumber] = [kind.parse(digits), kind.parse(number)];
   return 'value' in asText && 'value' in asNumber && !isDeepStrictEqual(asText.value, asNumber.value);
 }
 
-/** Reads the file of a secret, unless a place of higher rank gives the secret itself. */
+/** Reads a secret from its file, unless a source with higher precedence sets the secret directly. */
 function readSecretFile(
   name: 'password' | 'cluster-secret',
   values: Map<OptionName, unknown>,
@@ -162,7 +169,7 @@ function readSecretFile(
   if (file === undefined || !values.has(fileName)) return;
   if (direct !== undefined && direct.rank < file.rank) return;
   if (direct?.rank === file.rank) {
-    problems.push(`${direct.place} and ${file.place} are both given: leave one of them out`);
+    problems.push(`${direct.place} and ${file.place} are both set. Use only one of them.`);
     return;
   }
   const what = name.replace('cluster-', '');
@@ -171,29 +178,33 @@ function readSecretFile(
     const path = String(values.get(fileName));
     const text = name === 'password' ? readPasswordFile(path) : readClusterSecretFile(path);
     const parsed = optionSpec(name).kind.parse(text);
-    if (text === '') problems.push(`${place} is empty: write the ${what} into it`);
-    else if ('problem' in parsed) problems.push(`${place} ${parsed.problem}`);
+    if (text === '') problems.push(`${place} is an empty file. Write the ${what} into it.`);
+    else if ('problem' in parsed) problems.push(`The ${what} in ${place} ${parsed.problem}`);
     values.set(name, text);
   } catch (error) {
-    problems.push(`${place} cannot be read (${reasonOf(error)}): give the path of a file with the ${what}`);
+    problems.push(
+      `${place} cannot be read (${reasonOf(error)}). Use the path of a file that contains the ${what}.`,
+    );
   }
 }
 
-/** Shows only the names of unknown flags, since their values may be secrets. */
+/** Returns messages about unrecognized arguments. They show only the names of flags, because values may be secrets. */
 function unknownWords(words: readonly string[]): string[] {
   const known = optionNames.map(flagOf);
   const flags = words.filter((word) => /^-./.test(word)).map(flagName);
-  // The other words may be the values of these flags.
+  // If there are unknown flags, the other arguments may be their values, so those are not reported separately.
   if (words.length === 0 || flags.length > 0)
     return flags.map(
-      (flag) => redisServerFlagAdvice(flag) ?? `${flag} is not an option${suggestion(flag, known)}`,
+      (flag) => redisServerFlagAdvice(flag) ?? `${flag} is not a known option. ${suggestion(flag, known)}`,
     );
   if (words.length === 1 && /^\d+$/.test(words[0]))
-    return ['a number belongs to no option: give a port as --port'];
+    return ['The command line contains a number without a flag. To set the port, use --port.'];
   if (words.length === 1 && /\.(conf|toml)$/.test(words[0]))
-    return ['a file name belongs to no option: pass a configuration file with --config'];
-  const what = words.length === 1 ? 'a word belongs' : `${words.length} words belong`;
-  return [`${what} to no option: put values with spaces in quotes`];
+    return [
+      'The command line contains a file name without a flag. To use a configuration file, pass it with --config.',
+    ];
+  const what = words.length === 1 ? 'an unexpected argument' : `${words.length} unexpected arguments`;
+  return [`The command line contains ${what}. If a value contains spaces, put it in quotes.`];
 }
 
 function unknownVariables(variables: Variables): string[] {
@@ -206,7 +217,7 @@ function unknownVariables(variables: Variables): string[] {
         name.slice('NUTHATCH_'.length).toLowerCase().replaceAll('_', '-'),
         variableOf,
       );
-      return `${name} ${advice ?? `is set, but is not a variable of Nuthatch${suggestion(name, known)}`}`;
+      return `${name} ${advice ?? `is set, but Nuthatch does not use that variable. ${suggestion(name, known)}`}`;
     });
 }
 
@@ -216,13 +227,15 @@ function quotedSecrets(variables: Variables): string[] {
     .filter((name) => /^(["']).*\1$/s.test(variableText(variables, name) ?? ''))
     .map(
       (name) =>
-        `${variableOf(name)} is in quotes, which count as part of the ${name}: remove them if they are not meant`,
+        `The value of ${variableOf(name)} is in quotes, which count as part of the ${name.replace('-', ' ')}. Remove them if that is not intended.`,
     );
 }
 
 function suggestion(given: string, names: readonly string[]): string {
   const nearest = nearestName(given, names);
-  return nearest === undefined ? '; `nuthatch start --help` lists them' : `; did you mean ${nearest}?`;
+  return nearest === undefined
+    ? 'Run `nuthatch start --help` to list the options.'
+    : `Did you mean ${nearest}?`;
 }
 
 function quoted(text: string): string {

@@ -1,7 +1,7 @@
-/** Reads text files as editors save them: UTF-8, or UTF-16 with a byte-order mark, which is not part of the text. */
+/** Reads text files in the encodings that editors use: UTF-8, or UTF-16 with a byte-order mark. The mark is removed. */
 import { readFileSync } from 'node:fs';
 
-/** Replaces bytes that are not UTF-8. It does no harm in a comment, but changes a password. */
+/** The character that replaces invalid UTF-8 bytes. It is harmless in a comment, but it changes a password. */
 export const WRONG_BYTE = '\ufffd';
 
 export function readTextFile(path: string): string {
@@ -16,7 +16,10 @@ export function readPasswordFile(path: string): string {
   return readTextFile(path).replace(/\r?\n$/, '');
 }
 
-/** Keeps a byte-order mark: secrets may be random bytes, and all releases must read the same text. */
+/**
+ * Unlike `readPasswordFile`, this keeps a byte-order mark. A secret may consist of random bytes, and all versions of
+ * Nuthatch must read the same string from the file.
+ */
 export function readClusterSecretFile(path: string): string {
   return readFileSync(path, 'utf8').replace(/\r?\n$/, '');
 }

@@ -1,4 +1,4 @@
-/** Reads the certificate, the key and the authorities of a node: at the start, and again on SIGHUP. */
+/** Reads the certificate, the private key and the CA certificates of a node, at startup and again on SIGHUP. */
 import { readFileSync } from 'node:fs';
 import { type TlsOptions, type TlsProblem, tlsProblems } from '../../server/index.js';
 import type { OptionName, Settings } from '../options-table.js';
@@ -13,7 +13,11 @@ const optionOf: Readonly<Record<TlsProblem['field'], TlsOption>> = {
   clientCertificates: 'tls-clients',
 };
 
-/** `tls` is undefined without a certificate, and if there are problems. `placeOf` names an option in messages. */
+/**
+ * Reads and validates the files. `tls` is undefined if TLS is not configured or if there are problems.
+ *
+ * @param placeOf Returns the name by which error messages refer to an option.
+ */
 export function readTlsFiles(
   settings: Settings,
   placeOf: (name: TlsOption) => string,
@@ -21,13 +25,15 @@ export function readTlsFiles(
   const problems: string[] = [];
   const [hasCert, hasKey] = [settings['tls-cert'] !== '', settings['tls-key'] !== ''];
   if (!hasCert && !hasKey) return { tls: undefined, problems };
-  if (!hasCert) problems.push(`${placeOf('tls-key')} needs the certificate: give it with --tls-cert`);
-  if (!hasKey) problems.push(`${placeOf('tls-cert')} needs the key: give it with --tls-key`);
+  if (!hasCert) problems.push(`${placeOf('tls-key')} requires a certificate. Set it with --tls-cert.`);
+  if (!hasKey) problems.push(`${placeOf('tls-cert')} requires a private key. Set it with --tls-key.`);
   const read = (name: 'tls-cert' | 'tls-key' | 'tls-ca') => {
     try {
       return settings[name] === '' ? '' : readFileSync(settings[name], 'utf8');
     } catch (error) {
-      problems.push(`${placeOf(name)} cannot be read (${reasonOf(error)}): give the path of a PEM file`);
+      problems.push(
+        `${placeOf(name)} cannot be read (${reasonOf(error)}). Use the path of a readable PEM file.`,
+      );
       return '';
     }
   };

@@ -1,20 +1,23 @@
-/** The NUTHATCH_* variables. */
+/** Reads the NUTHATCH_* environment variables. */
 
 export type Variables = Readonly<Record<string, string | undefined>>;
 
-/** NUTHATCH_MAX_MEMORY for max-memory. */
+/** Returns the environment variable for an option, such as NUTHATCH_MAX_MEMORY for max-memory. */
 export function variableOf(option: string): string {
   return `NUTHATCH_${option.toUpperCase().replaceAll('-', '_')}`;
 }
 
-/** Undefined if the variable is not set, or empty. */
+/** Returns the value of an option's variable, or undefined if it is unset, is empty, or was set by Kubernetes. */
 export function variableText(variables: Variables, option: string): string | undefined {
   const variable = variableOf(option);
   const text = variables[variable] ?? '';
   return text === '' || isOfKubernetes(variable, text) ? undefined : text;
 }
 
-/** `docker run --env-file` keeps the quotes around values. In a secret they may belong to it. */
+/**
+ * Removes the quotes around a value, which `docker run --env-file` leaves in place. Secrets are not changed, because
+ * the quotes may be part of the secret.
+ */
 export function withoutQuotes(text: string, isSecret: boolean): string {
   return isSecret ? text : text.trim().replace(/^(["'])(.*)\1$/s, '$2');
 }

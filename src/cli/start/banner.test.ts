@@ -23,7 +23,7 @@ describe('the memory budget', () => {
     });
     assert.deepEqual(memoryBudget({ bytes: GB }, range, machine), {
       bytes: GB,
-      reason: 'as max-memory says',
+      reason: 'as configured',
       warning: undefined,
     });
   });
@@ -31,20 +31,20 @@ describe('the memory budget', () => {
   it('warns if it exceeds the memory of the machine', () => {
     assert.equal(
       memoryBudget({ bytes: 5 * GB }, range, container).warning,
-      'max-memory is 5.0 GB, more than the 4.0 GB that /sys/fs/cgroup/memory.max allows: lower it',
+      'max-memory is 5.0 GB, which is more than the 4.0 GB that /sys/fs/cgroup/memory.max allows. Lower it, or the process may run out of memory.',
     );
   });
 
   it('stays within the limits of a node', () => {
     assert.deepEqual(memoryBudget({ percent: 50 }, range, { bytes: 1024 ** 2, file: '/limit' }), {
       bytes: range.min,
-      reason: 'the least a node can use; half of the 1.0 MB that /limit allows would be 512 KB',
+      reason: 'the minimum for a node; half of the 1.0 MB that /limit allows would be 512 KB',
       warning: undefined,
     });
     const narrow = { ...range, max: 32 * GB };
     assert.deepEqual(memoryBudget({ percent: 50 }, narrow, { bytes: 128 * GB, file: undefined }), {
       bytes: 32 * GB,
-      reason: 'the most a node can use; half of the 128 GB of this machine would be 64.0 GB',
+      reason: 'the maximum for a node; half of the 128 GB of this machine would be 64.0 GB',
       warning: undefined,
     });
   });
@@ -82,20 +82,20 @@ describe('the banner', () => {
 Nuthatch 1.2.3 is ready on 127.0.0.1:6379
 
   redis-cli   redis-cli -p 6379
-  without it  nuthatch call -p 6379 SET key value
+  shell       nuthatch call -p 6379 SET key value
   nuthatch    createCache('redis://127.0.0.1:6379')
   ioredis     new Redis('redis://127.0.0.1:6379')
   node-redis  createClient({ url: 'redis://127.0.0.1:6379' })
-  memory      8.0 GB, half of the 16.0 GB of this machine (--max-memory)
+  memory      up to 8.0 GB, half of the 16.0 GB of this machine (--max-memory)
   stop        Ctrl-C, or kill 42
 
 `,
     );
   });
 
-  it('shows a changed port and a reachable address, but not the password', () => {
+  it('shows the port that was chosen instead and a reachable address, but not the password', () => {
     const text = banner({ ...facts, host: '::', port: 7000, takenPort: 6379, hasPassword: true }, true);
-    assert.match(text, /ready on \u001b\[1m\[::\]:7000\u001b\[22m \(port 6379 is taken\)/);
+    assert.match(text, /ready on \u001b\[1m\[::\]:7000\u001b\[22m \(port 6379 is in use\)/);
     assert.match(text, /redis-cli -h ::1 -p 7000 --askpass\n/);
     assert.match(text, /nuthatch call --host ::1 -p 7000 SET/);
     assert.match(text, /redis:\/\/:PASSWORD@\[::1\]:7000/);
@@ -117,11 +117,11 @@ describe('listenProblem', () => {
       listenProblem(Object.assign(new Error(code), { code }), '10.0.0.1', 80) ?? '';
     assert.match(
       problem('EADDRINUSE'),
-      /Port 80 of 10\.0\.0\.1 is taken.*ss -tanp 'sport = :80'.*\n.*--port.*--free-port/,
+      /Port 80 on 10\.0\.0\.1 is already in use.*ss -tanp 'sport = :80'.*\n.*--port.*--free-port/,
     );
-    assert.match(problem('EACCES'), /may not listen on port 80.*--port/);
+    assert.match(problem('EACCES'), /is not allowed to listen on port 80.*--port/);
     assert.match(problem('EADDRNOTAVAIL'), /10\.0\.0\.1 is not an address of this machine.*--host/);
-    assert.match(problem('ENOTFOUND'), /name 10\.0\.0\.1 has no address.*--host/);
+    assert.match(problem('ENOTFOUND'), /name 10\.0\.0\.1 could not be resolved.*--host/);
     assert.equal(problem('EMFILE'), '');
     const taken = Object.assign(new Error(), { code: 'EADDRINUSE' });
     assert.doesNotMatch(listenProblem(taken, '10.0.0.1', 80, true) ?? '', /free-port/);

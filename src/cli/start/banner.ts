@@ -1,4 +1,4 @@
-/** What `nuthatch start` prints on a terminal: how to connect, and how much memory is used. */
+/** The banner that `nuthatch start` prints on a terminal. It shows how to connect, and the memory limit. */
 import { basename, join, relative } from 'node:path';
 import { addressText, readableBytes } from '../../base/index.js';
 import { reachableHost } from '../connection/node-address.js';
@@ -10,7 +10,7 @@ export interface BannerFacts {
   readonly version: string;
   readonly host: string;
   readonly port: number;
-  /** The port that was asked for, if another one is used. */
+  /** The configured port, if it was in use and the node listens on another one. */
   readonly takenPort: number | undefined;
   readonly hasPassword: boolean;
   readonly budget: MemoryBudget;
@@ -32,7 +32,7 @@ export function banner(facts: BannerFacts, color: boolean): string {
   );
   const rows: readonly BannerRow[] = [
     ['redis-cli', `redis-cli ${isOfCluster ? '-c ' : ''}${redisCli}${hasPassword ? ' --askpass' : ''}`],
-    ['without it', `${command} call ${nuthatch} SET key value`],
+    ['shell', `${command} call ${nuthatch} SET key value`],
     ...(isOfCluster
       ? [
           ...clusterClientRows({ url, hasPassword, speaksTls }),
@@ -43,15 +43,15 @@ export function banner(facts: BannerFacts, color: boolean): string {
           ['ioredis', `new Redis('${url}')`] as const,
           ['node-redis', `createClient({ url: '${url}' })`] as const,
         ]),
-    ['memory', `${readableBytes(budget.bytes)}, ${budget.reason} (--max-memory)`],
+    ['memory', `up to ${readableBytes(budget.bytes)}, ${budget.reason} (--max-memory)`],
     ['stop', `Ctrl-C, or kill ${facts.pid}`],
   ];
-  const taken = takenPort === undefined ? '' : ` (port ${takenPort} is taken)`;
+  const taken = takenPort === undefined ? '' : ` (port ${takenPort} is in use)`;
   const title = `${bold(`Nuthatch ${version}`)} is ready on ${bold(addressText(host, port))}${taken}`;
   return `\n${title}\n\n${bannerRows(rows, dim)}\n`;
 }
 
-/** The command by which `program` was called from `folder`: "npx nuthatch". */
+/** Returns the command that runs `program` from the directory `folder`, such as "npx nuthatch". */
 export function commandName(program: string, folder: string): string {
   if (basename(program) !== 'nuthatch') return `node ${relative(folder, program)}`;
   return program.includes(join('node_modules', '.bin')) ? 'npx nuthatch' : 'nuthatch';

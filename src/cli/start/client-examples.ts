@@ -1,4 +1,4 @@
-/** Rows of the banners that show how clients connect. */
+/** The rows in the banners of `nuthatch start` and `nuthatch up` that show how to connect with each client. */
 import { wrapped } from '../terminal/text-style.js';
 
 export interface ClusterFacts {
@@ -14,7 +14,7 @@ const COLUMNS = 80;
 const LABEL_COLUMNS = 12;
 const INDENT = ' '.repeat(2 + LABEL_COLUMNS);
 
-/** Shell commands are not wrapped, so that they can be copied. */
+/** Formats the rows. Shell commands are not wrapped, so that they can be copied. */
 export function bannerRows(rows: readonly BannerRow[], dim: (text: string) => string): string {
   return rows
     .map(([label, text]) => {
@@ -33,7 +33,10 @@ export function cacheRow({ url, hasPassword, speaksTls }: ClusterFacts): BannerR
   ];
 }
 
-/** ioredis and node-redis use the password and TLS of a URL only for the first node, so both are options too. */
+/**
+ * Returns the rows for cluster clients. ioredis and node-redis apply the password and the TLS setting of a URL only to
+ * the first node, so the examples pass both as options.
+ */
 export function clusterClientRows(facts: ClusterFacts): readonly BannerRow[] {
   const { url, hasPassword, speaksTls } = facts;
   const password = hasPassword ? ["password: 'PASSWORD'"] : [];

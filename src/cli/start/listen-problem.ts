@@ -1,4 +1,8 @@
-/** Why a node cannot listen, and the remedy. Undefined for other errors. A cluster node needs a fixed port. */
+/**
+ * Explains why a node cannot listen and what to do about it. Returns undefined if `error` is not about listening.
+ *
+ * @param isOfCluster If true, `--free-port` is not suggested, because a cluster node needs a fixed port.
+ */
 export function listenProblem(
   error: unknown,
   host: string,
@@ -8,16 +12,16 @@ export function listenProblem(
   switch ((error as NodeJS.ErrnoException).code) {
     case 'EADDRINUSE':
       return (
-        `Port ${port} of ${host} is taken by another program: \`ss -tanp 'sport = :${port}'\` shows which.\n` +
-        `Choose another port with --port${isOfCluster ? '' : ', or let --free-port find one'}.`
+        `Port ${port} on ${host} is already in use. Run \`ss -tanp 'sport = :${port}'\` to see which program uses it.\n` +
+        `Choose another port with --port${isOfCluster ? '' : ', or add --free-port to use any free one'}.`
       );
     case 'EACCES':
-      return `This user may not listen on port ${port} of ${host}. Choose a port from 1024 with --port.`;
+      return `This user is not allowed to listen on port ${port} on ${host}. Use --port to choose a port of 1024 or higher.`;
     case 'EADDRNOTAVAIL':
-      return `${host} is not an address of this machine. \`ip -brief address\` lists them; choose one with --host.`;
+      return `${host} is not an address of this machine. Run \`ip -brief address\` to list the addresses, and pass one of them with --host.`;
     case 'ENOTFOUND':
     case 'EAI_AGAIN':
-      return `The name ${host} has no address. Give an address, such as 127.0.0.1, with --host.`;
+      return `The host name ${host} could not be resolved. Pass an IP address, such as 127.0.0.1, with --host.`;
     default:
       return undefined;
   }

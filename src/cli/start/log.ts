@@ -1,10 +1,11 @@
 /**
- * The log of a node: one JSON object a line, or readable lines on a terminal.
+ * The log of a node. It writes either one JSON object per line, or human-readable lines.
  *
- * Pino is loaded after the node listens, since that takes a quarter of the start. Earlier messages wait in `#early`.
+ * Importing pino takes a quarter of the startup time, so it is imported only after the node has begun to listen. Until
+ * then, messages are queued in `#early`.
  *
- * JSON is written without blocking, so a log reader that hangs does not stop the node. Up to MAX_PENDING_BYTES wait for
- * it, and further lines are dropped.
+ * JSON is written without blocking, so that a log reader that hangs cannot stall the node. Up to MAX_PENDING_BYTES are
+ * buffered for the reader, and further lines are dropped.
  */
 import { writeSync } from 'node:fs';
 import { setTimeout as delay } from 'node:timers/promises';
@@ -23,11 +24,11 @@ export interface LogOptions {
   readonly screen: Screen;
 }
 
-/** The first clients are served before pino is loaded. */
+/** The import of pino is delayed by this long, so that the first clients are served before it. */
 const LOAD_DELAY_MS = 50;
 const MAX_EARLY = 1000;
 const MAX_PENDING_BYTES = 4 * 1024 * 1024;
-/** Time for the reader to take the last lines when the process ends. */
+/** How long the process waits at exit for the log reader to accept the remaining lines. */
 const FLUSH_MS = 500;
 
 interface Sink {
@@ -71,7 +72,7 @@ export class NodeLog implements Log {
     this.#early = [];
   }
 
-  /** Writes everything before the process ends, also if pino is not loaded yet. */
+  /** Writes all pending messages before the process exits, even if pino has not been imported yet. */
   flush(): void {
     this.#sink?.flush();
     const early = this.#early;
@@ -133,7 +134,7 @@ async function humanSink({ level, color, screen }: LogOptions): Promise<Sink> {
   });
   const write = (line: string) => screen.print(pretty(line));
   const writer = await pinoWriter(level, { write });
-  // A message may quote what a client or another node has sent.
+  // Messages are escaped because they may quote what a client or another node has sent.
   return {
     ...writer,
     write: (at, message, facts) => writer.write(at, escaped(message), facts),
@@ -165,7 +166,7 @@ async function pinoWriter(
   };
 }
 
-/** JSON shows nothing of an Error. */
+/** Replaces errors by their stack traces, because `JSON.stringify` turns an Error into `{}`. */
 function plain(facts: Facts): Facts {
   const textOf = (value: unknown) => (value instanceof Error ? (value.stack ?? value.message) : value);
   return Object.fromEntries(Object.entries(facts).map(([name, value]) => [name, textOf(value)]));

@@ -4,12 +4,12 @@ import type { MemoryAmount, Range } from '../option-kinds.js';
 
 export interface MemoryBudget {
   readonly bytes: number;
-  /** For the banner: "half of the 16.0 GB of this machine". */
+  /** How the amount was determined, such as "half of the 16.0 GB of this machine". */
   readonly reason: string;
   readonly warning: string | undefined;
 }
 
-/** `range` is what a node accepts. */
+/** Converts the `max-memory` option to bytes. A percentage is clamped to `range`, the sizes that a node supports. */
 export function memoryBudget(
   amount: MemoryAmount,
   range: Range,
@@ -20,14 +20,14 @@ export function memoryBudget(
     const asked = Math.floor((limit.bytes * amount.percent) / 100);
     const bytes = Math.min(range.max, Math.max(range.min, asked));
     const share = `${amount.percent === 50 ? 'half' : `${amount.percent}%`} of ${whole}`;
-    const bound = bytes < asked ? 'most' : 'least';
+    const bound = bytes < asked ? 'maximum' : 'minimum';
     const reason =
-      bytes === asked ? share : `the ${bound} a node can use; ${share} would be ${readableBytes(asked)}`;
+      bytes === asked ? share : `the ${bound} for a node; ${share} would be ${readableBytes(asked)}`;
     return { bytes, reason, warning: undefined };
   }
   const warning =
     amount.bytes > limit.bytes
-      ? `max-memory is ${readableBytes(amount.bytes)}, more than ${whole}: lower it`
+      ? `max-memory is ${readableBytes(amount.bytes)}, which is more than ${whole}. Lower it, or the process may run out of memory.`
       : undefined;
-  return { bytes: amount.bytes, reason: 'as max-memory says', warning };
+  return { bytes: amount.bytes, reason: 'as configured', warning };
 }

@@ -1,10 +1,10 @@
 /**
- * Ends the process of a node.
+ * Shuts down the process of a node.
  *
  *   SIGTERM, SIGINT, SHUTDOWN ─> a primary hands its shard over ─> clients are drained ─> the node leaves ─> code 0
- *          └─ a second signal: ends at once, code 128 + n           after stop-timeout: ends at once
  *
- * An uncaught error is logged and ends the process with ExitCode.DEFECT.
+ * A second signal makes the process exit immediately with code 128 + n. The process also exits immediately when
+ * `stop-timeout` has passed. An uncaught error is logged, and the process then exits with ExitCode.DEFECT.
  */
 import { constants } from 'node:os';
 import { readableSeconds } from '../../base/index.js';
@@ -13,17 +13,18 @@ import { ExitCode } from '../exit-codes.js';
 import type { Variables } from '../settings/variables.js';
 import type { NodeLog } from './log.js';
 
-/** `docker stop` kills after 10 s, and on a busy machine the last steps take a second. */
+/** `docker stop` kills the process after 10 s, and the last steps can take a second on a busy machine. */
 const STOP_MS = 8_000;
-/** Kubernetes kills after 30 s, systemd after 90 s, so a primary can wait longer for a replica that is being filled. */
+/** Kubernetes kills after 30 s and systemd after 90 s, so there a primary can wait longer for a replica to sync. */
 const LONG_STOP_MS = 25_000;
-/** Added to drain-timeout if that is raised. */
+/** The default stop timeout is at least this much longer than `drain-timeout`. */
 const BESIDES_DRAIN_MS = 3_000;
-/** Time for a log line that another thread is writing. */
+/** How long to wait for another thread to finish writing a log line. */
 const LAST_WRITE_MS = 100;
 
-/** `nuthatch up` tells its nodes to stop when it is gone, or to stop now, without a hand-over. */
+/** The message with which `nuthatch up` tells a node to stop as soon as the `up` process has exited. */
 export const STOP_WITH_ME = 'nuthatch: stop with me';
+/** The message with which `nuthatch up` tells a node to stop now, without handing its shard over. */
 export const ALL_END = 'nuthatch: all end';
 
 export interface Ending {
@@ -32,10 +33,10 @@ export interface Ending {
   stop(): void;
 }
 
-/** `givenMs` is -1 if the option is not set. */
+/** Returns the stop timeout in milliseconds. `givenMs` is the `stop-timeout` option, which is -1 if it is not set. */
 export function stopTimeout(givenMs: number, drainTimeoutMs: number, variables: Variables): number {
   if (givenMs !== -1) return givenMs;
-  // Child processes inherit the variables of systemd, so the process id counts too, where there is one.
+  // Child processes inherit the variables that systemd sets, so the process id is compared too, if systemd provides it.
   const { KUBERNETES_SERVICE_HOST, INVOCATION_ID, SYSTEMD_EXEC_PID = String(process.pid) } = variables;
   const isSystemd = INVOCATION_ID !== undefined && SYSTEMD_EXEC_PID === String(process.pid);
   const stopMs = KUBERNETES_SERVICE_HOST !== undefined || isSystemd ? LONG_STOP_MS : STOP_MS;
@@ -61,7 +62,7 @@ export function stopOnSignals(log: NodeLog, stopTimeoutMs: number): Ending {
     log.info(`stopping: ${why}`);
     setTimeout(() => {
       log.warn(
-        `stopped after --stop-timeout (${readableSeconds(stopTimeoutMs)}), before all clients and replicas were done`,
+        `The shutdown was cut short by --stop-timeout (${readableSeconds(stopTimeoutMs)}) while the node was still waiting for clients or replicas.`,
       );
       endAtOnce('SIGTERM', ExitCode.OK);
     }, stopTimeoutMs).unref();
@@ -70,8 +71,8 @@ export function stopOnSignals(log: NodeLog, stopTimeoutMs: number): Ending {
       failed,
     );
   };
-  // A hung disk would block `process.exit`, so cluster nodes are ended by a signal, unless the kernel ignores it
-  // (process 1).
+  // A hung disk would block `process.exit`, so a cluster node kills itself with a signal instead. The kernel ignores
+  // that signal for process 1, which is why `exit` is still called afterwards.
   const endAtOnce = (signal: 'SIGTERM' | 'SIGINT', code: number) => {
     if (node?.cluster === undefined) exit(code);
     cleanUp();
@@ -84,7 +85,11 @@ export function stopOnSignals(log: NodeLog, stopTimeoutMs: number): Ending {
   const failed = (error: unknown) => {
     const isExpected = error instanceof JoinError;
     if (isExpected) log.error(error.message);
-    else log.error('a defect: please report it with this message', { error });
+    else
+      log.error(
+        'The node is exiting because of a bug in Nuthatch. Please report it, and include this message.',
+        { error },
+      );
     exit(isExpected ? ExitCode.UNAVAILABLE : ExitCode.DEFECT);
   };
 
@@ -109,9 +114,9 @@ export function stopOnSignals(log: NodeLog, stopTimeoutMs: number): Ending {
 
 function stopWithParent(stop: (why: string) => void): void {
   if (process.channel === undefined) return;
-  const parentGone = (): void => stop('the process that started it is gone');
+  const parentGone = (): void => stop('the parent process has exited');
   process.on('message', (message) => {
-    if (message === ALL_END) stop('all nodes of its cluster stop');
+    if (message === ALL_END) stop('the whole cluster is shutting down');
     if (message !== STOP_WITH_ME) return;
     if (!process.connected) parentGone();
     process.once('disconnect', parentGone);

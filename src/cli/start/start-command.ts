@@ -1,4 +1,4 @@
-/** The flags of `nuthatch start`, made from the options table, and its help. */
+/** Defines the flags and the help of `nuthatch start`. Both are generated from the options table. */
 import { type Command, Option } from 'commander';
 import { ExitCode, exitCodeMeanings } from '../exit-codes.js';
 import { defaultText, optionGroups } from '../option-spec.js';
@@ -9,15 +9,15 @@ import { wrapped } from '../terminal/text-style.js';
 export function addStart(program: Command, version: string): void {
   const command = program
     .command('start')
-    .addHelpOption(new Option('-h, --help', 'Print this help').helpGroup('Running:'))
+    .addHelpOption(new Option('-h, --help', 'Print this help').helpGroup('Startup and shutdown:'))
     .summary('start one cache node')
     .description(
-      'Starts one cache node, which runs until it is stopped. By default it accepts connections from this machine only.\n\n' +
-        'Each option is a flag (--max-memory), a variable (NUTHATCH_MAX_MEMORY) and a line of the file that --config ' +
-        'names (max-memory = "2gb"). Flags override variables, and variables override the file.',
+      'Starts one cache node, which runs until you stop it. By default, it accepts connections only from this machine.\n\n' +
+        'You can set each option as a flag (--max-memory), as an environment variable (NUTHATCH_MAX_MEMORY), or in the ' +
+        'file that you pass with --config (max-memory = "2gb"). Flags override environment variables, which override the file.',
     )
     .addHelpText('after', startExamples)
-    // `loadSettings` reports unknown words together with all other problems.
+    // Unknown arguments are allowed here so that `loadSettings` can report them together with all other problems.
     .allowUnknownOption()
     .allowExcessArguments()
     .action(async (flags: Record<string, string | boolean>, { args }: Command) => {
@@ -40,7 +40,7 @@ function addOption(command: Command, name: OptionName): void {
   if (isSwitch) command.addOption(new Option(`--no-${name}`).hideHelp());
 }
 
-/** Commander uses camel case. */
+/** Converts Commander's camel-case keys back to the names in the options table. */
 function byName(flags: Readonly<Record<string, string | boolean>>): Flags {
   const entries = optionNames.map((name) => [
     name,
@@ -51,11 +51,16 @@ function byName(flags: Readonly<Record<string, string | boolean>>): Flags {
 
 const startExamples = `
 Examples:
-  nuthatch start                                        half of the memory
-  nuthatch start -p 7000 --max-memory 2gb --status      shows its traffic
-  nuthatch start --host 0.0.0.0 --password-file secret  for other machines too
-  NUTHATCH_MAX_MEMORY=75% nuthatch start                75% of a container
-  nuthatch start --config /etc/nuthatch.toml            options from a file
+  Start a node that uses up to half of the memory:
+    nuthatch start
+  Listen on port 7000, use up to 2 GB, and show traffic statistics:
+    nuthatch start -p 7000 --max-memory 2gb --status
+  Accept connections from other machines:
+    nuthatch start --host 0.0.0.0 --password-file secret
+  Use up to 75% of the memory of a container:
+    NUTHATCH_MAX_MEMORY=75% nuthatch start
+  Read the options from a file:
+    nuthatch start --config /etc/nuthatch.toml
 
 Exit codes:
 ${exitCodeMeanings

@@ -1,4 +1,4 @@
-/** `nuthatch start`: reads the settings, starts a node, and shows how to connect. shutdown.ts ends it. */
+/** `nuthatch start`: loads the settings, starts a node, and shows how to connect. See shutdown.ts for how it stops. */
 
 import diagnostics from 'node:diagnostics_channel';
 import { addressText } from '../../base/index.js';
@@ -28,7 +28,7 @@ import { showTraffic } from './traffic.js';
 /** Tells `npm start`, which runs this command in its own process, how to connect. */
 const listening = diagnostics.channel('nuthatch:listening');
 
-/** `others` are words of the command line that belong to no option. */
+/** @param others The command-line arguments that Commander did not recognize. */
 export async function start(flags: Flags, others: readonly string[], version: string): Promise<void> {
   try {
     await startWith(flags, others, version);
@@ -87,23 +87,23 @@ async function startWith(flags: Flags, others: readonly string[], version: strin
   await log.open();
 }
 
-/** Keeps the old certificate if the new one is wrong. */
+/** Reloads the TLS files. If the new files are invalid, the node keeps its current certificate. */
 function renewTls(node: RunningNode, settings: Settings, log: NodeLog): void {
   const { tls, problems } = readTlsFiles(settings, (name) => `${flagOf(name)} ${settings[name]}`);
   if (tls === undefined) {
-    log.error(`the certificate was not replaced: ${problems.join('; ')}`);
+    log.error(`The certificate was not reloaded, so the node keeps using the old one. ${problems.join(' ')}`);
     return;
   }
   node.renewTls(tls);
-  log.info('the certificate was read again: new connections use it');
+  log.info('The certificate was reloaded. New connections will use it.');
 }
 
-/** The message has the reason and the remedy. */
+/** The node cannot listen on its address. The message says why, and what to do. */
 class ListenError extends Error {}
 
 type ListenOptions = NodeOptions & { readonly host: string; readonly port: number };
 
-/** With --free-port, this many following ports are tried before any free one. */
+/** With `--free-port`, the node tries this many ports above the configured one before it lets the system choose. */
 const NEIGHBOR_PORTS = 9;
 
 async function listen(options: ListenOptions, mayMove: boolean): Promise<RunningNode> {
@@ -161,7 +161,7 @@ function nodeOptions(
   } satisfies Required<Omit<NodeOptions, 'clock'>>;
 }
 
-/** Undefined for a defect. */
+/** Returns the exit code for an expected error, or undefined if the error is a bug. */
 function exitCodeFor(error: unknown): ExitCode | undefined {
   if (error instanceof SettingsError || error instanceof OptionsError) return ExitCode.USAGE;
   return error instanceof ListenError || error instanceof JoinError ? ExitCode.UNAVAILABLE : undefined;

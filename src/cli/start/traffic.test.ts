@@ -28,7 +28,7 @@ const now: Traffic = {
 };
 
 describe('traffic', () => {
-  it('is the difference of two readings, per second', () => {
+  it('is computed as rates per second from two readings', () => {
     assert.deepEqual(trafficFacts(before, now), {
       opsPerSecond: 12_345,
       hitRatio: 0.9836,

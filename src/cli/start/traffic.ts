@@ -1,4 +1,4 @@
-/** `nuthatch start --status`: the traffic of a node, as a line at the bottom of the terminal or in the log. */
+/** `nuthatch start --status`: shows the traffic of a node in a line at the bottom of the terminal, or in the log. */
 import { readableBytes, readableCount, readableShare } from '../../base/index.js';
 import type { RunningNode } from '../../server/index.js';
 import type { Screen } from '../terminal/screen.js';
@@ -40,7 +40,7 @@ export function trafficFacts(before: Traffic, now: Traffic) {
   const reads = hits + now.misses - before.misses;
   return {
     opsPerSecond: rate(now.commands - before.commands),
-    // Null without reads.
+    // The ratio is null if there were no reads.
     hitRatio: reads === 0 ? null : Math.floor((hits / reads) * 10_000) / 10_000,
     keys: now.keys,
     usedBytes: now.usedBytes,
@@ -52,7 +52,7 @@ export function trafficFacts(before: Traffic, now: Traffic) {
 }
 
 /**
- * A line narrower than `columns`, with as many fields as fit:
+ * Returns a line that is narrower than `columns` and has as many fields as fit:
  *
  *   12.3k ops/s   98.2% hits   1.2M keys   312 MB of 11.8 GB   50 clients   3/s evicted   12/s expired
  */

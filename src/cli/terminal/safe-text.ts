@@ -28,13 +28,14 @@ export function escapedJson(json: string): string {
  * Prepares an argument, a variable or a value from the configuration file for a message. It hides the user and password
  * of a URL, a password parameter, and the contents of a PEM file that was passed in place of its path.
  *
- * A password that is not percent-encoded may contain any character, so everything up to the last `@` is hidden. Without
- * a scheme, an `@` that only digits follow is the bus port of a node, as in `10.0.0.1:7000@17000`.
+ * A password that is not percent-encoded may contain any character, so everything up to the last `@` is hidden. The
+ * exception is a value without a scheme in which only digits follow the `@`. Those digits are the bus port of a node,
+ * as in `10.0.0.1:7000@17000`.
  */
 export function shownValue(value: string): string {
   const hidden = value
     .replace(/([?&,;]\s*\w*(?:password|pass|pwd)=|-----BEGIN [A-Z ]+-----).*/is, (all, start: string) =>
-      // The `@` may end the password of a URL that happens to contain such a parameter.
+      // The match may begin inside the password of a URL. Its `@` is kept, so that the next step hides the rest.
       all.includes('@') ? `${start}***@***` : `${start}***`,
     )
     .replace(/:\/\/.*@/s, '://***@')

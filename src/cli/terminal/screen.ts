@@ -1,4 +1,7 @@
-/** Standard output with live lines at the bottom of a terminal, which are rewritten. Elsewhere they are not shown. */
+/**
+ * Writes to standard output, and maintains "live" lines at the bottom of a terminal, which are redrawn in place. If the
+ * output is not a terminal, the live lines are not shown.
+ */
 export interface Terminal {
   readonly isTTY?: boolean;
   readonly columns?: number;
@@ -20,7 +23,7 @@ export class Screen {
     return this.#terminal.isTTY === true;
   }
 
-  /** A terminal of unknown size has 0 columns and rows. */
+  /** The width of the terminal. A terminal of unknown size reports 0, so a default is used for it. */
   get columns(): number {
     return this.#terminal.columns || 80;
   }
@@ -34,21 +37,21 @@ export class Screen {
     this.#terminal.write(this.#live === '' ? text : `${this.#erase()}${text}${this.#live}`);
   }
 
-  /** Replaces the live lines. Each must be narrower than the screen, and all together lower. */
+  /** Replaces the live lines. Each line must be narrower than the screen, and there must be fewer lines than rows. */
   live(lines: string): void {
     if (!this.isTerminal) return;
     if (lines !== '' || this.#live !== '') this.#terminal.write(`${this.#erase()}${lines}`);
     this.#live = lines;
   }
 
-  /** The cursor is in the last live line. */
+  /** Returns the escape sequence that erases the live lines, given that the cursor is in the last of them. */
   #erase(): string {
     const above = this.#live.split('\n').length - 1;
     return above === 0 ? ERASE_LINE : `\r\u001b[${above}A\u001b[J`;
   }
 }
 
-/** On a terminal, unless NO_COLOR is set (https://no-color.org). */
+/** Returns true for a terminal, unless it is a dumb terminal or NO_COLOR is set (https://no-color.org). */
 export function wantsColor(
   terminal: Terminal,
   variables: Readonly<Record<string, string | undefined>>,

@@ -8,7 +8,7 @@ export interface Paint {
   bad(text: string): string;
 }
 
-/** Without color, texts are returned as they are. */
+/** Returns functions that style a string. If `hasColor` is false, they return the string unchanged. */
 export function painter(hasColor: boolean): Paint {
   const style = (on: number, off: number) => (text: string) =>
     hasColor && text !== '' ? `\u001b[${on}m${text}\u001b[${off}m` : text;
@@ -22,8 +22,8 @@ export function painter(hasColor: boolean): Paint {
 }
 
 /**
- * Wraps text at `columns`. The first line begins with `first`, the others with `indent`. The text often quotes a node,
- * so its control characters are escaped: add colors to the result, not to the text.
+ * Wraps text at `columns`. The first line begins with `first`, and the others begin with `indent`. Control characters
+ * are escaped, because the text often quotes a node. Colors must therefore be added after wrapping.
  */
 export function wrapped(text: string, columns: number, indent: string, first = ''): string {
   const [begin, ...words] = escaped(text).split(' ');

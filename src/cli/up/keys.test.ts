@@ -36,13 +36,17 @@ it('Ctrl-C and Ctrl-Z send their usual signals', async () => {
   assert.deepEqual(
     [signals[1], modes],
     ['SIGTSTP group', [true, false]],
-    'the shell has a terminal as usual',
+    'raw mode is turned off before the shell gets the terminal back',
   );
   process.emit('SIGCONT');
   assert.equal(modes[2], true);
   input.write('\u001a');
   while (modes.length < 5) await turn();
-  assert.deepEqual(modes.slice(3), [false, true], 'no shell has stopped it, and it goes on');
+  assert.deepEqual(
+    modes.slice(3),
+    [false, true],
+    'raw mode is turned on again if the process was not suspended',
+  );
   end?.();
   assert.deepEqual([keys, process.listenerCount('SIGCONT')], [[], 0]);
 });

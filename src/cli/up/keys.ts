@@ -1,8 +1,8 @@
 /**
- * Single keys of the terminal, without Enter.
+ * Reads single key presses from the terminal, without waiting for Enter.
  *
- * That needs raw mode, in which the terminal does not handle Ctrl-C and Ctrl-Z, so it is done here. A process in the
- * background must not change the terminal, or the system stops it.
+ * This requires raw mode, in which the terminal no longer turns Ctrl-C and Ctrl-Z into signals, so this module sends
+ * the signals itself. A background process must not change the mode of the terminal, or the system would suspend it.
  */
 import { spawnSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
@@ -10,7 +10,7 @@ import { readFileSync } from 'node:fs';
 const CTRL_C = '\u0003';
 const CTRL_Z = '\u001a';
 
-/** If Ctrl-Z did not stop the process within this time, no shell controls it. */
+/** If Ctrl-Z has not suspended the process after this time, there is no shell with job control, and reading resumes. */
 const SUSPEND_MS = 100;
 
 export type KeyInput = NodeJS.ReadableStream & {
@@ -18,7 +18,7 @@ export type KeyInput = NodeJS.ReadableStream & {
   setRawMode?(isRaw: boolean): unknown;
 };
 
-/** Replaced by tests. */
+/** The operating system functions that `listenToKeys` uses. Tests replace them. */
 export interface KeyHost {
   readonly isInForeground: () => boolean;
   readonly signal: (to: 'process' | 'group', name: NodeJS.Signals) => void;
@@ -29,7 +29,10 @@ const thisHost: KeyHost = {
   signal: (to, name) => process.kill(to === 'group' ? 0 : process.pid, name),
 };
 
-/** Returns a function that restores the terminal. Undefined without one, and in the background. */
+/**
+ * Calls `pressed` for each key, and returns a function that stops listening and restores the terminal. Does nothing and
+ * returns undefined if the input is not a terminal, or if the process is in the background.
+ */
 export function listenToKeys(
   input: KeyInput,
   pressed: (key: string) => void,

@@ -9,7 +9,7 @@ const nodes = nodesNamed(4).map((node, i) => ({ ...node, host: '127.0.0.1', port
 const summary = summarize(viewOf(topologyOf({ shards: 2, replicas: 1, nodes }), nodes, {}));
 const pidOf = new Map(nodes.map(({ node, port }) => [node, port - 6000]));
 
-it('kills one primary of each shard until a replica has taken over, and reports that', () => {
+it('kills at most one primary per shard until a replica has taken over, and reports the failover time', () => {
   const printed: string[] = [];
   const killed: number[] = [];
   const kills = new Kills({
@@ -34,14 +34,19 @@ it('kills one primary of each shard until a replica has taken over, and reports 
       hint: '',
     });
   kills.killPrimary();
-  assert.deepEqual(printed.splice(0), ['no primary to kill: no shard takes writes just now']);
+  assert.deepEqual(printed.splice(0), [
+    'There is no primary to kill, because no shard is accepting writes right now.',
+  ]);
 
   const old = { text: 'has the write lease of shard 1 at epoch 1', atMs: 1000, by: 0 };
   update([old]);
   for (let i = 0; i < 3; i++) kills.killPrimary();
   assert.deepEqual(killed.toSorted(), [1000, 1001]);
-  assert.ok(printed.includes('killed 7000 (pid 1000), the primary of shard 1'));
-  assert.equal(printed.at(-1), 'no primary to kill: no shard takes writes just now');
+  assert.ok(printed.includes('Killed 7000 (pid 1000), the primary of shard 1.'));
+  assert.equal(
+    printed.at(-1),
+    'There is no primary to kill, because no shard is accepting writes right now.',
+  );
 
   printed.length = 0;
   update([old]);

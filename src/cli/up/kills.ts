@@ -1,10 +1,11 @@
 /**
- * Kills primaries on request, and reports the failovers:
+ * Kills a primary when the user asks for it, and reports how long the failover took:
  *
- *   killed 6380 (pid 4712), the primary of shard 2
+ *   Killed 6380 (pid 4712), the primary of shard 2.
  *   shard 2: 6383 took over 1,912 ms after 6380 was killed
  *
- * That is when the new primary recorded its write lease. All nodes share the clock of this machine.
+ * The failover counts as complete at the time when the new primary recorded that it holds the write lease. That time
+ * can be compared with the time of the kill, because all nodes use the clock of this machine.
  */
 import type { RandomSource } from '../../base/index.js';
 import { portOf, type UpFacts } from './up-text.js';
@@ -25,7 +26,7 @@ interface Kill {
 
 export class Kills {
   readonly #options: KillsOptions;
-  /** By shard, until a replica has taken over. */
+  /** The kills after which no replica has taken over yet, keyed by shard. */
   readonly #open = new Map<number, Kill>();
   #facts: UpFacts | undefined;
 
@@ -43,16 +44,16 @@ export class Kills {
     });
     const victim = victims[random.below(Math.max(1, victims.length))];
     if (victim === undefined) {
-      print('no primary to kill: no shard takes writes just now');
+      print('There is no primary to kill, because no shard is accepting writes right now.');
       return;
     }
     const { id, epoch, pid, port } = victim;
     this.#open.set(id, { port, epoch, atMs: nowMs() });
     kill(pid);
-    print(`killed ${port} (pid ${pid}), the primary of shard ${id}`);
+    print(`Killed ${port} (pid ${pid}), the primary of shard ${id}.`);
   }
 
-  /** Takes the newest state of the cluster, and reports failovers in it. */
+  /** Receives the latest state of the cluster, and reports the failovers that have completed. */
   update(facts: UpFacts): void {
     this.#facts = facts;
     for (const [shard, { port, epoch, atMs }] of this.#open) {
@@ -65,7 +66,7 @@ export class Kills {
   }
 }
 
-/** The node that got the write lease of a shard after `epoch`. */
+/** Finds the node that acquired the write lease of `shard` in an epoch later than `epoch`. */
 function newPrimary(
   shard: number,
   epoch: number,

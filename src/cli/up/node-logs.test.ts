@@ -39,13 +39,13 @@ describe('logs of nodes', () => {
     again.write('more');
     again.close();
     assert.equal(readFileSync(join(folder, 'log'), 'utf8'), `${now}more\n`);
-    // A missing folder is ignored.
+    // Writing to a directory that does not exist must not throw.
     new LogFile(join(folder, 'none')).write('x');
   });
 });
 
 describe('ports of nuthatch up', () => {
-  it('finds free ports in a row, with free bus ports', async () => {
+  it('finds consecutive free ports whose bus ports are free too', async () => {
     const host = '127.0.0.1';
     const start = (await freeRow(host, 21_000, 4)) ?? assert.fail();
     assert.equal(await takenPort(host, start, 4), undefined);
@@ -62,7 +62,7 @@ describe('ports of nuthatch up', () => {
   });
 });
 
-describe('data folder of nuthatch up', () => {
+describe('data directory of nuthatch up', () => {
   it('keeps the size and the port of the cluster', () => {
     const data = join(folder, 'data');
     assert.equal(readShape(data), undefined);
@@ -72,6 +72,6 @@ describe('data folder of nuthatch up', () => {
     assert.throws(() => {
       writeShape(data, { shards: 'x' as never, replicas: 1, port: 7000 });
       readShape(data);
-    }, /is damaged: remove/);
+    }, /is damaged\. Delete/);
   });
 });

@@ -1,10 +1,13 @@
-/** The logs of the nodes of `nuthatch up`: on disk, and their warnings on the terminal. */
+/** Handles the logs of the nodes of `nuthatch up`. They are written to disk, and warnings are also printed. */
 import { closeSync, fstatSync, openSync, renameSync, writeSync } from 'node:fs';
 import { join } from 'node:path';
 
 const MAX_BYTES = 4 * 1024 * 1024;
 
-/** Writes `log`, and renames it to `log.old` when it is full. Lines are written at once. A full disk is ignored. */
+/**
+ * Appends lines to the file `log`, and renames it to `log.old` when it reaches its maximum size. Lines are written
+ * synchronously. Write errors, such as a full disk, are ignored.
+ */
 export class LogFile {
   readonly #path: string;
   readonly #maxBytes: number;
@@ -35,7 +38,7 @@ export class LogFile {
   }
 }
 
-/** A line of a log for the terminal. Undefined unless it is a warning or an error. */
+/** Formats a log line for the terminal. Returns undefined for JSON lines that are neither warnings nor errors. */
 export function shownLogLine(name: string, line: string): string | undefined {
   let entry: Record<string, unknown>;
   try {
@@ -51,7 +54,7 @@ export function shownLogLine(name: string, line: string): string | undefined {
   return `${name}  ${level}: ${plain(`${String(message).replaceAll('\n', ' ')}${why}${more}`)}`;
 }
 
-/** Removes control characters but line ends. */
+/** Replaces all control characters except line breaks with spaces. */
 function plain(text: string): string {
   return text.replace(/[\u0000-\u0009\u000b-\u001f\u007f-\u009f]+/g, ' ');
 }

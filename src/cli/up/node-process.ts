@@ -1,8 +1,8 @@
 /**
- * One node as a child process.
+ * Runs one node as a child process.
  *
- * It stops when this process is gone, since the channel between them closes (see `stopWithParent`). It has its own
- * process group, so that Ctrl-C reaches only this process, which then stops all nodes.
+ * The node stops when this process exits, because the IPC channel between them closes (see `stopWithParent`). The node
+ * has its own process group, so that Ctrl-C reaches only this process, which then stops all nodes.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { ALL_END, STOP_WITH_ME } from '../start/shutdown.js';
@@ -15,9 +15,9 @@ export interface NodeEnd {
 }
 
 export interface NodeProcessEvents {
-  /** A line of the log: one JSON object. */
+  /** Receives a line of the node's log, which is one JSON object. */
   logged(line: string): void;
-  /** A line of standard error: why the node did not start, or a crash of Node.js. */
+  /** Receives a line of standard error, which explains why the node did not start or why Node.js crashed. */
   complained(line: string): void;
   ended(end: NodeEnd): void;
 }
@@ -38,7 +38,7 @@ export class NodeProcess {
       detached: process.platform !== 'win32',
     });
     this.#child = child;
-    // The callback takes the error of a process that has ended already.
+    // The empty callback swallows the error that occurs if the process has already exited.
     child.send(STOP_WITH_ME, () => {});
     lines(child.stdout, (line) => events.logged(line));
     lines(child.stderr, (line) => events.complained(line));
@@ -51,7 +51,7 @@ export class NodeProcess {
       events.complained(error.message);
       if (child.pid === undefined) ended({ code: 1, signal: null });
     });
-    // 'close' comes after the last output, unlike 'exit'.
+    // Unlike 'exit', 'close' is emitted only after the last output has been read.
     child.on('close', (code, signal) => ended({ code, signal }));
   }
 
@@ -59,7 +59,7 @@ export class NodeProcess {
     return this.#hasEnded ? undefined : this.#child.pid;
   }
 
-  /** Stops the node without a hand-over. */
+  /** Stops the node without handing its shard over. */
   end(): void {
     if (this.#hasEnded) return;
     this.#child.send(ALL_END, (error) => {

@@ -1,18 +1,18 @@
-/** Finds free ports for nodes, with their buses 10,000 above. */
+/** Finds free ports for the nodes. Each node needs a client port, and a bus port that is 10,000 higher. */
 import { createServer } from 'node:net';
 import { BUS_PORT_OFFSET, MAX_PORT } from '../../base/index.js';
 
 const MAX_TRIES = 1000;
-/** The last port with a bus port above it. */
+/** The highest client port whose bus port is still a valid port. */
 export const LAST_PORT = MAX_PORT - BUS_PORT_OFFSET;
 
 export interface TakenPort {
   readonly port: number;
-  /** The port that is taken: that of the node, or of its bus. */
+  /** The port that is in use, which is either `port` or its bus port. */
   readonly taken: number;
 }
 
-/** The last of `count` ports in a row that is taken; undefined if all are free. */
+/** Checks `count` consecutive ports and their bus ports. Returns the last one in use, or undefined if all are free. */
 export async function takenPort(host: string, first: number, count: number): Promise<TakenPort | undefined> {
   for (let port = first + count - 1; port >= first; port--) {
     for (const one of [port, port + BUS_PORT_OFFSET])
@@ -21,7 +21,7 @@ export async function takenPort(host: string, first: number, count: number): Pro
   return undefined;
 }
 
-/** The first of `count` free ports in a row, from `first` on; undefined if there are none. */
+/** Searches upward from `first` for `count` consecutive free ports. Returns the lowest of them, or undefined. */
 export async function freeRow(host: string, first: number, count: number): Promise<number | undefined> {
   let start = first;
   for (let tries = 0; tries < MAX_TRIES && start + count - 1 <= LAST_PORT; tries++) {
@@ -32,7 +32,7 @@ export async function freeRow(host: string, first: number, count: number): Promi
   return undefined;
 }
 
-/** Other errors are left to the node, which reports them. */
+/** Only EADDRINUSE counts as not free. The node will run into any other error too, and will report it. */
 function isFree(host: string, port: number): Promise<boolean> {
   return new Promise((resolve) => {
     const server = createServer();

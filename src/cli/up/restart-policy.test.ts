@@ -3,7 +3,7 @@ import { it } from 'node:test';
 import { Random } from '../../base/index.js';
 import { RestartPolicy } from './restart-policy.js';
 
-it('the wait before a restart doubles, until the node has run for a while', () => {
+it('the delay before a restart doubles each time, and is reset after the node has run for 30 s', () => {
   const policy = new RestartPolicy(new Random(7));
   let nowMs = 0;
   const waits: number[] = [];

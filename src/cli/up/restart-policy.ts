@@ -1,9 +1,10 @@
 /**
- * How long to wait before a node that ended is restarted. The wait doubles until a node has run for STEADY_MS:
+ * Decides how long to wait before restarting a node that has exited. The delay doubles with each restart, and is reset
+ * once the node has run for STEADY_MS:
  *
  *   0.5 to 1 s   1 to 2 s   2 to 4 s   ...   15 to 30 s
  *
- * It is never 0: a killed primary comes back empty, so its replica must take over first.
+ * The delay is never 0, because a killed primary comes back without its keys, and its replica should take over first.
  */
 import { Backoff, type RandomSource } from '../../base/index.js';
 
@@ -22,7 +23,7 @@ export class RestartPolicy {
     this.#startedMs = nowMs;
   }
 
-  /** Returns the wait in ms. */
+  /** Records that the node has exited, and returns the delay before its restart in milliseconds. */
   ended(nowMs: number): number {
     if (nowMs - this.#startedMs >= STEADY_MS) this.#backoff.reset();
     return this.#backoff.nextMs();

@@ -1,23 +1,21 @@
 /**
- * Runs the nodes of `nuthatch up`, and restarts those that end.
- *
- *   start ──> runs ──ends──> waits (restart-policy.ts) ──> runs ...
- *   stop  ──> all nodes stop; after GRACE_MS the rest is killed
+ * Runs the nodes of `nuthatch up`. A node that exits is restarted after a delay (see restart-policy.ts). `stop` asks
+ * all nodes to shut down, and kills those that are still running after GRACE_MS.
  */
 import { Random, readableSeconds } from '../../base/index.js';
 import { LogFile, shownLogLine } from './node-logs.js';
 import { type NodeEnd, NodeProcess } from './node-process.js';
 import { RestartPolicy } from './restart-policy.js';
 
-/** By default a node drains for up to 5 s. */
+/** How long the nodes get to shut down. By default, a node drains its clients for up to 5 s. */
 const GRACE_MS = 8000;
 const MAX_COMPLAINTS = 20;
 
 export interface NodePlan {
-  /** "node 3 (6381)" */
+  /** The name of the node in messages, such as "node 3 (6381)". */
   readonly name: string;
   readonly args: readonly string[];
-  /** Undefined: the log is not kept. */
+  /** The directory for the log file, or undefined if the log is not kept. */
   readonly logFolder: string | undefined;
 }
 
@@ -42,7 +40,7 @@ export class Supervisor {
   #isStopping = false;
   #isSettled = false;
   #onEnded: () => void = () => {};
-  /** Called if a node ends before `settled`. */
+  /** Called if a node exits before `settled` has been called. */
   onFailedStart: (name: string, end: NodeEnd, complaints: readonly string[]) => void = () => {};
 
   constructor(plans: readonly NodePlan[], options: SupervisorOptions) {
@@ -61,12 +59,12 @@ export class Supervisor {
     for (const node of this.#nodes) this.#start(node);
   }
 
-  /** All nodes run: from now on those that end are restarted. */
+  /** Marks the startup as complete. From now on, nodes that exit are restarted. */
   settled(): void {
     this.#isSettled = true;
   }
 
-  /** In the order of the plans; undefined for a node that does not run. */
+  /** The process ids in the order of the plans. An element is undefined while its node is not running. */
   get pids(): readonly (number | undefined)[] {
     return this.#nodes.map((node) => node.process?.pid);
   }
@@ -125,7 +123,7 @@ export class Supervisor {
     }
     const waitMs = node.policy.ended(performance.now());
     const how = end.signal ?? `code ${end.code}`;
-    this.#options.print(`${name}  has ended (${how}), and is restarted in ${readableSeconds(waitMs)}`);
+    this.#options.print(`${name}  has exited (${how}) and will be restarted in ${readableSeconds(waitMs)}`);
     node.timer = setTimeout(() => this.#start(node), waitMs);
   }
 }

@@ -10,67 +10,81 @@ export function addUp(program: Command, version: string): void {
     .helpOption('-h, --help', 'Print this help')
     .summary('start a whole cluster on this machine')
     .description(
-      'Starts a cluster on this machine, with a process for each node, and shows its state until Ctrl-C. Nodes that end are ' +
-        'restarted. They listen on 127.0.0.1 only.\n\n' +
-        'With one shard for each core it uses the whole machine. Press k to kill a primary and watch the failover.',
+      'Starts a cluster on this machine, with one process per node, and shows its state until you press Ctrl-C. ' +
+        'The nodes listen only on 127.0.0.1. A node that exits is restarted.\n\n' +
+        'By default, the cluster has one shard per CPU core, so that it can use the whole machine.',
     )
-    .argument('[options...]', 'after --: options of `nuthatch start`, for each node')
-    .option('--shards <number>', 'Number of shards (default: one for each core)')
-    .option('--replicas <number>', 'Replicas of each shard (default: 1)')
-    .option('-p, --port <port>', 'Port of the first node; the others use the next ports (default: 6379)')
-    .option('--free-ports', 'If some of these ports are taken, use the next free ones')
+    .argument('[options...]', 'Options of `nuthatch start` to pass to every node. Write them after "--"')
+    .option('--shards <number>', 'Number of shards (default: one per CPU core)')
+    .option('--replicas <number>', 'Number of replicas per shard (default: 1)')
     .option(
-      '--data <folder>',
-      'Keep the cluster and its logs, but no keys, for the next `up` with this folder ' +
-        '(default: a temporary folder, and the cluster ends with the command)',
+      '-p, --port <port>',
+      'Port of the first node. The other nodes use the ports that follow it (default: 6379)',
+    )
+    .option('--free-ports', 'If any of these ports is in use, move to the next range of free ports')
+    .option(
+      '--data <directory>',
+      'Directory in which to keep the cluster configuration and the logs, so that the next run starts the same cluster. ' +
+        'Cached keys are not kept (default: a temporary directory that is deleted on exit)',
     )
     .option(
       '--max-memory <size>',
-      'Memory of each node (default: half of that of the machine, or of its cgroup, divided by the nodes)',
+      'Memory limit of each node (default: half of the memory of the machine or container, divided among the nodes)',
     )
-    .option('--password <secret>', 'Password that clients must give (default: NUTHATCH_PASSWORD, or none)')
-    .option('--password-file <file>', 'File with the password (default: NUTHATCH_PASSWORD_FILE)')
+    .option(
+      '--password <secret>',
+      'Password that clients must send (default: NUTHATCH_PASSWORD, or else none)',
+    )
+    .option('--password-file <file>', 'File that contains the password (default: NUTHATCH_PASSWORD_FILE)')
     .option(
       '--tls-cert <file>',
-      'Certificate of the nodes, which then require TLS (default: NUTHATCH_TLS_CERT, or none)',
+      'Certificate of the nodes. If you set it, the nodes accept only TLS connections (default: NUTHATCH_TLS_CERT)',
     )
     .option('--tls-key <file>', 'Private key of the certificate (default: NUTHATCH_TLS_KEY)')
-    .option('--tls-ca <file>', 'Authorities that may sign client certificates (default: NUTHATCH_TLS_CA)')
+    .option(
+      '--tls-ca <file>',
+      'Certificate authorities against which client certificates are verified (default: NUTHATCH_TLS_CA)',
+    )
     .option(
       '--tls-clients <no|optional|required>',
-      'Whether clients need a certificate (default: NUTHATCH_TLS_CLIENTS, or no)',
+      'Whether clients must present a certificate (default: NUTHATCH_TLS_CLIENTS, or else no)',
     )
     .addHelpText('after', upExamples)
     .configureOutput({
       outputError: (text, write) =>
-        write(usageError(text, (flag) => `Options of the nodes go after --: nuthatch up -- ${flag} ...\n`)),
+        write(
+          usageError(
+            text,
+            (flag) => `To pass an option to the nodes, write it after "--": nuthatch up -- ${flag} ...\n`,
+          ),
+        ),
     })
     .action(async (rest: string[], flags: TextFlags, command: Command) => {
       const { up } = await import('./up.js');
       const { upOptions } = await import('./up-options.js');
       const options = upOptions(flags, process.env, rest);
       if ('problems' in options) command.error(options.problems.join('\n'));
-      // Requests to nodes may still wait for an answer.
+      // The process exits explicitly, because requests to the nodes may still be in flight and would keep it alive.
       else process.exit(await up(options, version));
     });
 }
 
 const upExamples = `
 Examples:
-  nuthatch up                                  a shard for each core
-  nuthatch up --shards 3 --replicas 1 -p 7000  6 nodes on ports 7000 to 7005
-  nuthatch up --data ./cluster                 the same cluster each time
-  nuthatch up --shards 2 -- --max-stale 5s     with an option for each node
+  nuthatch up                                  Start one shard per CPU core
+  nuthatch up --shards 3 --replicas 1 -p 7000  Start 6 nodes on ports 7000-7005
+  nuthatch up --data ./cluster                 Start the same cluster each time
+  nuthatch up --shards 2 -- --max-stale 5s     Pass an option to every node
 
-What to try:
-  press k                      a primary is killed, and its replica takes over;
-                               without a terminal use kill -USR2
-  nuthatch cluster ring        what happened, when, and why
-  nuthatch cluster failover 1  a hand-over without a gap
+Things to try while the cluster is running:
+  Press k to kill a primary, and watch its replica take over. If there is no
+  terminal, send SIGUSR2 to the command instead.
+  Run \`nuthatch cluster ring\` to see what happened, when and why.
+  Run \`nuthatch cluster failover 1\` to promote a replica without losing writes.
 
 Exit codes:
-  ${ExitCode.OK}        stopped by a signal
-  ${ExitCode.ERROR_REPLY}        the cluster could not be created
-  ${ExitCode.USAGE}       the command line is wrong
-  ${ExitCode.UNAVAILABLE}       a port is taken, or a node cannot start
+  ${ExitCode.OK}        The cluster was stopped by a signal, such as Ctrl-C.
+  ${ExitCode.ERROR_REPLY}        The cluster could not be created.
+  ${ExitCode.USAGE}       The command line is invalid.
+  ${ExitCode.UNAVAILABLE}       A port is in use, or a node could not start.
 `;

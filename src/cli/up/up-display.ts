@@ -1,6 +1,9 @@
 /**
- * Shows the state of the cluster each second, at the bottom of a terminal. Without one, it prints events and a line now
- * and then. Subscribers of the channel nuthatch:status get the block for the terminal and show it themselves.
+ * Shows the state of the cluster at the bottom of the terminal, and refreshes it every second. If the output is not a
+ * terminal, it prints each event and a periodic summary line instead.
+ *
+ * If the diagnostics channel nuthatch:status has subscribers, the status block is published there instead of being
+ * drawn, and the subscribers draw it themselves.
  */
 import diagnostics from 'node:diagnostics_channel';
 import { summarize } from '../cluster/cluster-summary.js';
@@ -20,7 +23,7 @@ const POLL_MS = 1000;
 /** Interval between printed lines if there is no terminal. */
 const LINE_INTERVAL_MS = 10_000;
 
-/** Published on the channel. Its lines are narrower than `columns`, and fewer than `rows`. */
+/** Renders the status block. It returns fewer than `rows` lines, each narrower than `columns`. */
 export type UpBlock = (columns: number, rows: number) => string;
 
 export interface UpDisplayOptions {
@@ -39,7 +42,7 @@ export class UpDisplay {
   #timer: NodeJS.Timeout | undefined;
   #isEnded = false;
   #nextLineMs = 0;
-  /** Events up to this time were printed. */
+  /** The time up to which events have already been printed. */
   #printedMs = Date.now();
 
   constructor(options: UpDisplayOptions) {
@@ -63,7 +66,7 @@ export class UpDisplay {
     this.#timer = setTimeout(() => void this.#update(), POLL_MS);
   }
 
-  /** From the first node that answers. */
+  /** Fetches a view of the cluster through the first node that answers. */
   async #view(): Promise<ClusterView | undefined> {
     const { ports, access } = this.#options;
     for (const port of ports) {

@@ -26,7 +26,7 @@ function flagsOf(args: readonly string[]): Flags {
 }
 
 describe('options of nuthatch up', () => {
-  it('default to a shard for each core with one replica, from port 6379', () => {
+  it('default to one shard per core with one replica each, starting at port 6379', () => {
     const { data, password } = options();
     assert.deepEqual([data, password], [undefined, '']);
     assert.deepEqual(shapeOf(options(), undefined, 4), { shards: 4, replicas: 1, port: 6379 });
@@ -47,14 +47,14 @@ describe('options of nuthatch up', () => {
     assert.equal(options({ password: 'x', passwordFile: path }).password, 'x');
     rmSync(dirname(path), { recursive: true });
     const gone = upOptions({ passwordFile: path }, {}, []);
-    assert.match(String('problems' in gone && gone.problems), /cannot be read \(there is no such file\)/);
+    assert.match(String('problems' in gone && gone.problems), /cannot be read \(no such file or directory\)/);
   });
 
   it('are checked together', () => {
     const wrong = upOptions({ shards: '0', replicas: 'x', port: '0', maxMemory: '1' }, {}, []);
     assert.ok('problems' in wrong);
     assert.deepEqual(
-      wrong.problems.map((line) => line.replace(/[:,].*/, '')),
+      wrong.problems.map((line) => line.replace(/\. Use .*/, '')),
       [
         '--shards 0 is too small',
         '--replicas x is not a whole number',
@@ -64,7 +64,7 @@ describe('options of nuthatch up', () => {
     );
   });
 
-  it('are given before --, and those of the nodes after it', () => {
+  it('must come before --, and the options of the nodes after it', () => {
     const problemsOf = (...rest: string[]) => {
       const wrong = upOptions({}, {}, rest);
       return 'problems' in wrong ? wrong.problems.join('\n') : '';
@@ -72,22 +72,22 @@ describe('options of nuthatch up', () => {
     assert.equal(problemsOf('--max-stale', '5s'), '');
     assert.match(
       problemsOf('--max-memory=64mb'),
-      /^--max-memory is an option of nuthatch up: give it before --/,
+      /^--max-memory is an option of `nuthatch up` itself\. Write it before "--"/,
     );
-    assert.match(problemsOf('3'), /^"3" belongs to no option/);
-    assert.match(problemsOf('--port', '1'), /^--port is set by nuthatch up/);
+    assert.match(problemsOf('3'), /^The argument "3" is unexpected/);
+    assert.match(problemsOf('--port', '1'), /^--port cannot be passed after "--"/);
   });
 
-  it('refuse node options that nuthatch up sets itself', () => {
+  it('reject node options that nuthatch up sets itself', () => {
     const rest = ['--host', '0.0.0.0', '--port=3', '--max-stale', '5s', '--no-voter'];
     assert.deepEqual(upOptions({}, {}, rest), {
       problems: ['--host', '--port', '--no-voter'].map(
-        (flag) => `${flag} is set by nuthatch up for each node: leave it out after --`,
+        (flag) => `${flag} cannot be passed after "--", because \`nuthatch up\` sets it for each node.`,
       ),
     });
   });
 
-  it('must match the cluster in the data folder', () => {
+  it('must match the cluster in the data directory', () => {
     const before = { shards: 3, replicas: 2, port: 7000 };
     assert.deepEqual(shapeOf(options({ data: './d' }), before, 4), before);
     assert.deepEqual(shapeOf(options({ data: './d', shards: '3', port: '8000' }), before, 4), {
@@ -96,23 +96,23 @@ describe('options of nuthatch up', () => {
     });
     assert.deepEqual(shapeOf(options({ data: './d', shards: '1' }), before, 4), {
       refused:
-        './d holds a cluster of 3 shards with 2 replicas each, not of 1 shard with 2 replicas each: give --shards 3 --replicas 2, or another --data',
+        './d contains a cluster of 3 shards with 2 replicas each, but you asked for 1 shard with 2 replicas each. Use --shards 3 --replicas 2, or a different --data directory.',
     });
     assert.deepEqual(shapeOf(options({ shards: '17' }), undefined, 2), {
       refused:
-        '17 shards with 1 replica each need 34 nodes, but 2 cores can run 32: lower --shards or --replicas. One shard for each core is fastest',
+        'A cluster of 17 shards with 1 replica each needs 34 nodes, but a machine with 2 cores can run at most 32. Lower --shards or --replicas. One shard per core is fastest.',
     });
     const far = shapeOf(options({ port: '55530' }), undefined, 4);
-    assert.match((far as { refused: string }).refused, /8 nodes need ports up to 55537, .* is 55535/);
+    assert.match((far as { refused: string }).refused, /8 nodes would need ports up to 55537, .* is 55535/);
   });
 
-  it('add a witness to two nodes, which could not fail over alone', () => {
+  it('add a witness to a single primary with one replica, which could not fail over otherwise', () => {
     assert.equal(nodeCount({ shards: 1, replicas: 1 }), 3);
     assert.equal(nodeCount({ shards: 2, replicas: 0 }), 2);
     assert.equal(nodeCount({ shards: 3, replicas: 1 }), 6);
   });
 
-  it('override the variables of this process for each node', async () => {
+  it('override the inherited environment variables for each node', async () => {
     const variables = {
       NUTHATCH_PORT: '1',
       NUTHATCH_BUS_PORT: '2',

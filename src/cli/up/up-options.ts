@@ -1,4 +1,4 @@
-/** The options of `nuthatch up`, and the nodes that it starts. */
+/** Reads the options of `nuthatch up`, and derives the command line of each node from them. */
 import { availableParallelism } from 'node:os';
 import { BUS_PORT_OFFSET } from '../../base/index.js';
 import { optionRanges } from '../../server/index.js';
@@ -7,7 +7,7 @@ import { counted } from '../cluster/cluster-summary.js';
 import { FlagReader, type TextFlags } from '../connection/flag-reader.js';
 import { DEFAULT_PORT } from '../connection/node-address.js';
 import type { NodeTls } from '../connection/node-connection.js';
-import { folder, integer, knownPort, type MemoryAmount, memory } from '../option-kinds.js';
+import { directory, integer, knownPort, type MemoryAmount, memory } from '../option-kinds.js';
 import { optionSpec } from '../options-table.js';
 import type { Variables } from '../settings/variables.js';
 import { shownValue } from '../terminal/safe-text.js';
@@ -15,36 +15,36 @@ import { LAST_PORT } from './ports.js';
 import type { NodePlan } from './supervisor.js';
 import type { UpShape } from './up-shape.js';
 
-/** A start takes 1.5 s of a core, so more nodes would not be ready in time. */
+/** Starting a node takes 1.5 s of CPU time, so a larger number of nodes would not be ready in time. */
 const MAX_NODES_PER_CORE = 16;
 const WITNESS_MEMORY = '2mb';
 
 export const UP_HOST = '127.0.0.1';
 
 export interface UpOptions {
-  /** Undefined for these three: as in the data folder, or else the default. */
+  /** If `shards`, `replicas` or `port` is undefined, the value saved in the data directory or the default is used. */
   readonly shards: number | undefined;
   readonly replicas: number | undefined;
   readonly port: number | undefined;
   readonly takesFreePorts: boolean;
-  /** Undefined: a temporary folder. */
+  /** The data directory, or undefined to use a temporary one. */
   readonly data: string | undefined;
-  /** Memory of each node. Undefined: half of the machine's, divided by the nodes. */
+  /** The memory limit of each node. If it is undefined, half of the machine's memory is divided among the nodes. */
   readonly maxMemory: MemoryAmount | undefined;
   readonly password: string;
   readonly tls: NodeTls | undefined;
-  /** Arguments of each node. */
+  /** The TLS flags that are passed to every node. */
   readonly tlsArgs: readonly string[];
-  /** Arguments of each node that were given after --. */
+  /** The arguments after `--`, which are passed to every node. */
   readonly rest: readonly string[];
 }
 
 type Size = Pick<UpShape, 'shards' | 'replicas'>;
 
-/** Flags of `up` that it passes on to the nodes. */
+/** Matches the node options that `up` has as flags of its own, and that must therefore come before `--`. */
 const upFlags = /^--(max-memory|password|password-file|tls-cert|tls-key|tls-ca|tls-clients)(=|$)/;
 
-/** Flags that `nodePlans` sets. */
+/** Matches the flags that `nodePlans` sets for each node, which the user must not override. */
 const ownFlags =
   /^(-p|--(cluster|join|host|announce-host|port|bus-port|data|(no-)?voter|(no-)?free-port|(no-)?status|log-format))(=|$)/;
 
@@ -60,7 +60,7 @@ export function upOptions(
     replicas: reader.read<number | undefined>(integer({ min: 0, max: MAX_REPLICAS }), 'replicas', undefined),
     port: reader.read<number | undefined>(knownPort(), 'port', undefined, 'port'),
     takesFreePorts: flags['freePorts'] === true,
-    data: reader.read<string | undefined>(folder(), 'data', undefined, 'data'),
+    data: reader.read<string | undefined>(directory(), 'data', undefined, 'data'),
     maxMemory: reader.read<MemoryAmount | undefined>(
       memory(optionRanges.maxMemoryBytes),
       'max-memory',
@@ -79,13 +79,14 @@ export function upOptions(
   const [first] = rest;
   if (first !== undefined && !first.startsWith('-'))
     problems.push(
-      `"${shownValue(first)}" belongs to no option: leave it out, or put values with spaces in quotes`,
+      `The argument "${shownValue(first)}" is unexpected. Remove it, or use quotes if it is part of a value that contains spaces.`,
     );
   for (const word of rest) {
     const flag = word.replace(/=.*$/s, '');
-    if (upFlags.test(word)) problems.push(`${flag} is an option of nuthatch up: give it before --`);
+    if (upFlags.test(word))
+      problems.push(`${flag} is an option of \`nuthatch up\` itself. Write it before "--".`);
     if (ownFlags.test(word))
-      problems.push(`${flag} is set by nuthatch up for each node: leave it out after --`);
+      problems.push(`${flag} cannot be passed after "--", because \`nuthatch up\` sets it for each node.`);
   }
   return problems.length > 0 ? { problems } : options;
 }
@@ -104,23 +105,23 @@ export function shapeOf(
   const lastPort = shape.port + count - 1;
   if (lastPort > LAST_PORT)
     return {
-      refused: `${count} nodes need ports up to ${lastPort}, but the last one with a bus port 10000 above it is ${LAST_PORT}: give a lower --port`,
+      refused: `${count} nodes would need ports up to ${lastPort}, but the highest usable port is ${LAST_PORT}, because each node also needs a bus port that is 10000 higher. Use a lower --port.`,
     };
   const most = cores * MAX_NODES_PER_CORE;
   if (count > most)
     return {
-      refused: `${sizeText(shape)} need ${count} nodes, but ${counted(cores, 'core')} can run ${most}: lower --shards or --replicas. One shard for each core is fastest`,
+      refused: `A cluster of ${sizeText(shape)} needs ${count} nodes, but a machine with ${counted(cores, 'core')} can run at most ${most}. Lower --shards or --replicas. One shard per core is fastest.`,
     };
   if (before !== undefined && (before.shards !== shape.shards || before.replicas !== shape.replicas))
     return {
       refused:
-        `${options.data} holds a cluster of ${sizeText(before)}, not of ${sizeText(shape)}: ` +
-        `give --shards ${before.shards} --replicas ${before.replicas}, or another --data`,
+        `${options.data} contains a cluster of ${sizeText(before)}, but you asked for ${sizeText(shape)}. ` +
+        `Use --shards ${before.shards} --replicas ${before.replicas}, or a different --data directory.`,
     };
   return shape;
 }
 
-/** "3 shards with 1 replica each" */
+/** Describes the size of a cluster, such as "3 shards with 1 replica each". */
 export function sizeText({ shards, replicas }: Size): string {
   return `${counted(shards, 'shard')} with ${counted(replicas, 'replica')} each`;
 }
@@ -129,13 +130,13 @@ export function holdingCount({ shards, replicas }: Size): number {
   return shards * (1 + replicas);
 }
 
-/** Two nodes need a witness to fail over. */
+/** Returns the number of nodes to start. A single primary with one replica also gets a witness, so it can fail over. */
 export function nodeCount(size: Size): number {
   const holding = holdingCount(size);
   return holding === 2 && size.replicas === 1 ? 3 : holding;
 }
 
-/** `folderOf` returns the data folder of a node, counted from 1. */
+/** @param folderOf Returns the data directory of a node, given its number. The first node has the number 1. */
 export function nodePlans(
   shape: UpShape,
   rest: readonly string[],
@@ -148,7 +149,7 @@ export function nodePlans(
     const others = ports.filter((other) => other !== port).map((other) => `${UP_HOST}:${other}`);
     const data = folderOf(i + 1);
     const isWitness = i >= holdingCount(shape);
-    // All are set, since the variables of this process may be for another node.
+    // Every option is passed explicitly, because the inherited environment variables may be meant for another node.
     const args = [
       ['start', '--max-memory', isWitness ? WITNESS_MEMORY : maxMemory],
       rest,

@@ -1,11 +1,11 @@
-/** The keys, the memory and the operation rate of a node, from its INFO. */
+/** Derives the number of keys, the memory usage and the operation rate of a node from its INFO reply. */
 
 export interface NodeReading {
   readonly commands: number;
   readonly keys: number;
   readonly usedBytes: number;
   readonly maxBytes: number;
-  /** By a monotonic clock. */
+  /** The time of the reading, by a monotonic clock. */
   readonly atMs: number;
 }
 
@@ -13,7 +13,7 @@ export type NodeRate = Pick<NodeReading, 'keys' | 'usedBytes' | 'maxBytes'> & {
   readonly opsPerSecond: number;
 };
 
-/** Missing fields are 0. */
+/** Parses an INFO reply. Missing fields are read as 0. */
 export function readingOf(info: string, atMs: number): NodeReading {
   const number = (name: string) => Number(new RegExp(`^${name}:(\\d+)`, 'm').exec(info)?.[1] ?? 0);
   let keys = 0;
@@ -27,7 +27,11 @@ export function readingOf(info: string, atMs: number): NodeReading {
   };
 }
 
-/** Without the commands that this process sent, `ours`. After a restart a node counts from 0 again. */
+/**
+ * Computes the rate between two readings. It is never negative, although a node's counter restarts at 0 with the node.
+ *
+ * @param ours The number of commands that this process sent to the node. They are not counted.
+ */
 export function rateOf(before: NodeReading | undefined, now: NodeReading, ours: number): NodeRate {
   const { keys, usedBytes, maxBytes } = now;
   const seconds = before === undefined ? 0 : Math.max(now.atMs - before.atMs, 1) / 1000;

@@ -1,6 +1,6 @@
 /**
- * The file up.json in the folder of `nuthatch up --data`: the size and the port of the cluster in it. The next `up`
- * must start the same nodes, since they keep their cluster.
+ * Reads and writes up.json, the file in the directory of `nuthatch up --data` that records the size and the first port
+ * of the cluster. The next run must start the same nodes, because each node remembers the cluster that it belongs to.
  */
 import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -13,7 +13,7 @@ export interface UpShape {
 
 const FILE = 'up.json';
 
-/** Undefined if there is no file. Throws if it cannot be read, or is damaged. */
+/** Returns undefined if the file does not exist. Throws if it cannot be read or is damaged. */
 export function readShape(folder: string): UpShape | undefined {
   const path = join(folder, FILE);
   let text: string;
@@ -29,7 +29,7 @@ export function readShape(folder: string): UpShape | undefined {
   } catch {}
   const { shards = Number.NaN, replicas = Number.NaN, port = Number.NaN } = shape;
   if (![shards, replicas, port].every(Number.isInteger))
-    throw new Error(`${path} is damaged: remove ${folder} to create a new cluster`);
+    throw new Error(`${path} is damaged. Delete ${folder} to create a new cluster`);
   return { shards, replicas, port };
 }
 
@@ -37,7 +37,7 @@ export function writeShape(folder: string, { shards, replicas, port }: UpShape):
   writeFileSync(join(folder, FILE), `${JSON.stringify({ shards, replicas, port })}\n`);
 }
 
-/** For when no cluster was created after all. */
+/** Deletes the file. This is needed if the cluster could not be created after the file was written. */
 export function forgetShape(folder: string): void {
   rmSync(join(folder, FILE), { force: true });
 }

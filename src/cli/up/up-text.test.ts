@@ -27,7 +27,7 @@ function factsOf(changes: ViewChanges = {}): UpFacts {
     rates: new Map(here.map(({ node }) => [node, rate])),
     pids: new Map(nodes.map(({ node, port }) => [node, port - 6000])),
     nowMs: new Date(2026, 0, 2, 15).getTime(),
-    hint: 'k kills a primary, Ctrl-C ends',
+    hint: 'Press k to kill a primary, or Ctrl-C to stop.',
   };
 }
 
@@ -39,12 +39,12 @@ describe('output of nuthatch up', () => {
       '  answer',
       '',
       'shard  primary        replicas      keys  ops/s  memory',
-      '1      7000 pid 1000  7002 away     1.2M  12.3k  312 MB',
+      '1      7000 pid 1000  7002 missing  1.2M  12.3k  312 MB',
       '2      7001 pid 1001  7003 in sync  1.2M  24.7k  312 MB',
       '',
       '14:03:07.250  shard 2: primary 7001 -> 7003',
       '',
-      'k kills a primary, Ctrl-C ends',
+      'Press k to kill a primary, or Ctrl-C to stop.',
     ]);
   });
 
@@ -55,7 +55,7 @@ describe('output of nuthatch up', () => {
         assert.ok(lines.length < rows);
         for (const line of lines) assert.ok(line.length < columns || columns < 40, `${columns}: ${line}`);
       }
-    const [event, hint] = ['14:03:07.250', 'k kills'];
+    const [event, hint] = ['14:03:07.250', 'Press k'];
     const fitting = (rows: number) => upBlock(factsOf(), 80, rows, plain);
     assert.ok(fitting(11).includes(event) && fitting(11).includes(hint));
     assert.ok(!fitting(9).includes(event) && fitting(9).includes(hint));
@@ -68,7 +68,7 @@ describe('output of nuthatch up', () => {
     assert.match(upLine(factsOf({ away: [3] })), /^degraded \(127\.0\.0\.1:7002 does not answer\): 2 shards/);
   });
 
-  it('begins with how to connect', () => {
+  it('begins with a banner that shows how to connect', () => {
     const facts = {
       version: '0.1.0',
       size: '2 shards with 1 replica each',
@@ -81,12 +81,15 @@ describe('output of nuthatch up', () => {
       killing: 'press k',
     };
     const text = upBanner(facts, plain);
-    assert.match(text, /^\nNuthatch is a cluster of 2 shards with 1 replica each on ports 7000 to 7003\n/);
+    assert.match(
+      text,
+      /^\nNuthatch 0\.1\.0 is running\.\nThis is a cluster of 2 shards with 1 replica each on ports 7000 to 7003\n/,
+    );
     assert.match(
       text,
       /redis-cli -c -p 7000\n {2}nuthatch {4}createCache\('redis:\/\/127\.0\.0\.1:7000'\)\n/,
     );
-    const killing = 'press k, or kill -USR2 123456: a primary dies, and its replica takes over';
+    const killing = 'To kill a primary and watch its replica take over, press k or run kill -USR2 123456';
     const wide = upBanner(
       { ...facts, size: '3 shards with 1 replica each', ports: [27302, 27307], killing },
       plain,
@@ -103,10 +106,10 @@ describe('output of nuthatch up', () => {
       upBanner({ ...facts, tls: { ca: 'ca.crt', own: { cert: 'n.crt', key: 'n.key' } } }, plain),
       /--cacert ca\.crt --cert n\.crt --key n\.key -p.*--tls-ca ca\.crt --tls-cert n\.crt --tls-key n\.key -p/s,
     );
-    assert.match(text, /temporary folder: the cluster ends with this command/);
+    assert.match(text, /This cluster is temporary\. Use --data to keep it/);
     assert.match(
       upBanner({ ...facts, hasPassword: true, data: './d' }, plain),
-      /--askpass.*redisOptions: \{\s+password: 'PASSWORD' \}.*defaults: \{ password.*\.\/d: the cluster/s,
+      /--askpass.*redisOptions: \{\s+password: 'PASSWORD' \}.*defaults: \{ password.*logs are kept in \.\/d\./s,
     );
   });
 });
@@ -115,7 +118,7 @@ describe('readings of a node', () => {
   const info = (commands: number) =>
     `# Stats\r\ntotal_commands_processed:${commands}\r\nused_memory:1000\r\nused_memory_human:x\r\nmaxmemory:2000\r\n# Keyspace\r\ndb0:keys=7,expires=0\r\n`;
 
-  it('come from INFO, without the commands of this process', () => {
+  it('come from INFO, and do not count the commands that this process sent', () => {
     const first = readingOf(info(100), 0);
     assert.deepEqual(first, { commands: 100, keys: 7, usedBytes: 1000, maxBytes: 2000, atMs: 0 });
     assert.equal(rateOf(undefined, first, 2).opsPerSecond, 0);

@@ -1,15 +1,15 @@
 /**
- * Prints how to connect to the cluster of `nuthatch up`, and its state:
+ * Formats the output of `nuthatch up`: a banner that shows how to connect, and this status block:
  *
  *   ok  2 shards with 1 replica each on 4 nodes
  *
  *   shard  primary        replicas                keys  ops/s  memory
  *   1      6379 pid 4711  6381 in sync            1.2M  12.3k  312 MB
- *   2      6380 pid 4712  6382 away               1.1M  11.9k  298 MB
+ *   2      6380 pid 4712  6382 missing            1.1M  11.9k  298 MB
  *
- *   14:03:07.250  shard 2: primary 6380 -> 6382 (epoch 2): its lease lapsed
+ *   14:03:07.250  shard 2: primary 6380 -> 6382 (epoch 2)
  *
- *   k kills a primary, Ctrl-C ends
+ *   Press k to kill a primary, or Ctrl-C to stop.
  */
 import { readableBytes, readableCount } from '../../base/index.js';
 import {
@@ -31,14 +31,14 @@ export interface UpFacts {
   readonly summary: ClusterSummary;
   readonly history: readonly HistoryEntry[];
   readonly rates: ReadonlyMap<string, NodeRate>;
-  /** By node; undefined if it does not run. */
+  /** The process id of each node, keyed by node id. It is undefined while the node is not running. */
   readonly pids: ReadonlyMap<string, number | undefined>;
   readonly nowMs: number;
-  /** The keys that can be pressed; may be empty. */
+  /** A line that lists the keys that the user can press. It may be empty. */
   readonly hint: string;
 }
 
-/** Lines narrower than `columns`, and fewer than `rows`. Events and columns that do not fit are left out. */
+/** Returns fewer than `rows` lines, each narrower than `columns`. Events and columns that do not fit are omitted. */
 export function upBlock(facts: UpFacts, columns: number, rows: number, paint: Paint): string {
   const { summary, history, nowMs, hint } = facts;
   const width = columns - 1;
@@ -66,15 +66,15 @@ export function upLine({ summary, rates }: UpFacts): string {
 }
 
 export interface UpTls {
-  /** The authority, or a self-signed certificate. Undefined if the system knows the authority. */
+  /** The path of the CA file or of a self-signed certificate. It is undefined if clients already trust the issuer. */
   readonly ca: string | undefined;
-  /** Undefined if clients need no certificate. */
+  /** The paths of the client certificate and its key, or undefined if clients need no certificate. */
   readonly own: { readonly cert: string; readonly key: string } | undefined;
 }
 
 export interface UpBannerFacts {
   readonly version: string;
-  /** "3 shards with 1 replica each" */
+  /** The size of the cluster, such as "3 shards with 1 replica each". */
   readonly size: string;
   readonly ports: readonly number[];
   readonly hasPassword: boolean;
@@ -93,21 +93,20 @@ export function upBanner(facts: UpBannerFacts, paint: Paint): string {
   const rows: readonly BannerRow[] = [
     ['redis-cli', `redis-cli -c ${forRedisCli}-p ${first}${hasPassword ? ' --askpass' : ''}`],
     ...clusterClientRows({ url, hasPassword, speaksTls: tls !== undefined }),
-    ['inspect', `${command} cluster status ${forNuthatch}-p ${first}   or ring, doctor`],
-    ['hand over', `${command} cluster failover 1 ${forNuthatch}-p ${first}`],
+    ['inspect', `${command} cluster status ${forNuthatch}-p ${first}   # or: ring, doctor`],
+    ['failover', `${command} cluster failover 1 ${forNuthatch}-p ${first}`],
     ['kill', facts.killing],
     ['memory', facts.memory],
     [
       'data',
       facts.data === undefined
-        ? 'in a temporary folder: the cluster ends with this command (--data keeps it)'
-        : `${facts.data}: the cluster and its logs, but no keys`,
+        ? 'This cluster is temporary. Use --data to keep it for the next run.'
+        : `The cluster configuration and the logs are kept in ${facts.data}. Cached keys are not saved.`,
     ],
-    ['version', facts.version],
     ['stop', 'Ctrl-C'],
   ];
   const range = ports.length === 1 ? `port ${first}` : `ports ${first} to ${ports.at(-1)}`;
-  const title = `${paint.bold('Nuthatch')} is a cluster of ${facts.size} on ${paint.bold(range)}`;
+  const title = `${paint.bold(`Nuthatch ${facts.version}`)} is running.\nThis is a cluster of ${facts.size} on ${paint.bold(range)}`;
   return `\n${title}\n\n${bannerRows(rows, paint.dim)}\n`;
 }
 
@@ -120,7 +119,7 @@ function tlsFlags(tls: UpTls | undefined): [redisCli: string, nuthatch: string] 
   ];
 }
 
-/** The columns in their order. Those of the highest rank are left out first. */
+/** The columns of the table, in order. If the terminal is too narrow, those with the highest rank are dropped first. */
 const ranks = { shard: 0, primary: 0, replicas: 0, keys: 1, 'ops/s': 2, memory: 3 } as const;
 type Column = keyof typeof ranks;
 const GAP = 2;
@@ -171,12 +170,12 @@ function primaryText(
   writes: ShardSummary['writes'],
   pid: number | undefined,
 ): string {
-  if (!isHere) return `${portOf(address)} away`;
+  if (!isHere) return `${portOf(address)} missing`;
   return `${portOf(address)} ${writes === 'yes' ? `pid ${pid ?? '?'}` : 'no writes'}`;
 }
 
 function replicaText({ address, isHere, isInSync }: CopySummary): string {
-  if (!isHere) return `${portOf(address)} away`;
+  if (!isHere) return `${portOf(address)} missing`;
   return `${portOf(address)} ${isInSync ? 'in sync' : 'catching up'}`;
 }
 
@@ -188,7 +187,7 @@ function primaryKeys({ shards }: ClusterSummary, rates: UpFacts['rates']): numbe
   return shards.reduce((keys, { primary }) => keys + (rates.get(primary?.node ?? '')?.keys ?? 0), 0);
 }
 
-/** By node, to name it: all nodes are on this machine. */
+/** Maps each node id to its port. The port is enough to identify a node, because all nodes are on this machine. */
 export function portsOf({ nodes }: ClusterSummary): ReadonlyMap<string, string> {
   return new Map(nodes.map(({ node, address }) => [node, portOf(address)]));
 }

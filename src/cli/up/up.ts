@@ -1,9 +1,10 @@
 /**
  * `nuthatch up`: starts a cluster on this machine, shows its state, and stops it.
  *
- *   free ports ─> a process for each node ─> all answer ─> CLUSTER INIT, unless they have a cluster ─> all slots served ─> display
+ * It checks the ports, starts one process per node, and waits until all nodes answer. Unless they already form a
+ * cluster, it then sends CLUSTER INIT. Once all slots are served, it shows the banner and the live status.
  *
- * SIGINT, SIGTERM and SIGHUP (the terminal was closed) stop the nodes; a second signal kills them.
+ * SIGINT, SIGTERM and SIGHUP (sent when the terminal is closed) stop the nodes. A second signal kills them.
  */
 import { X509Certificate } from 'node:crypto';
 import diagnostics from 'node:diagnostics_channel';
@@ -43,13 +44,13 @@ import {
 import { forgetShape, readShape, type UpShape, writeShape } from './up-shape.js';
 import { type UpTls, upBanner } from './up-text.js';
 
-/** A node takes a second or two to start; many on few cores take longer. */
+/** A node normally starts in a second or two, but many nodes on few cores take much longer. */
 const START_TIMEOUT_MS = 60_000;
 const POLL_MS = 100;
 const SHARE_PERCENT = 50;
 
 const KILL_KEY = 'k';
-/** The same without a terminal. Windows has no such signal. */
+/** This signal has the same effect as KILL_KEY, and works without a terminal. It does not exist on Windows. */
 const KILL_SIGNAL = 'SIGUSR2';
 
 const END_SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const;
@@ -87,7 +88,7 @@ export async function up(options: UpOptions, version: string): Promise<ExitCode>
     end(ExitCode.OK);
   };
   for (const signal of END_SIGNALS) process.on(signal, onSignal);
-  // After a defect of this process the nodes would stop by themselves, but later.
+  // If this process crashes, the nodes would eventually stop by themselves. Killing them here is faster.
   process.on('exit', () => supervisor?.kill());
   let endDisplay: () => void = () => {};
   try {
@@ -106,12 +107,12 @@ export async function up(options: UpOptions, version: string): Promise<ExitCode>
     supervisor = nodes;
     const failed = new Promise<never>((_, reject) => {
       nodes.onFailedStart = (name, { code, signal }, complaints) => {
-        const reason = `${name} ended before the cluster was created (${signal ?? `code ${code}`}).`;
+        const reason = `The cluster could not start, because ${name} exited (${signal ?? `code ${code}`}).`;
         const exitCode = code === ExitCode.USAGE ? ExitCode.USAGE : ExitCode.UNAVAILABLE;
         reject(new UpError([reason, ...complaints].join('\n'), exitCode));
       };
     });
-    screen.print(`starting ${counted(plans.length, 'node')}, which takes a few seconds\n`);
+    screen.print(`Starting ${counted(plans.length, 'node')}. This takes a few seconds.\n`);
     nodes.start();
     const ports = plans.map((_, i) => shape.port + i);
     const code = await Promise.race([create(shape, options, ports), failed, ended]);
@@ -127,7 +128,7 @@ export async function up(options: UpOptions, version: string): Promise<ExitCode>
   } finally {
     isEnding = true;
     endDisplay();
-    if (supervisor !== undefined) screen.print('stopping the nodes; Ctrl-C again kills them\n');
+    if (supervisor !== undefined) screen.print('Now stopping the nodes. Press Ctrl-C again to kill them.\n');
     await supervisor?.stop();
     if (temporary !== undefined) rmSync(temporary, { recursive: true, force: true });
     for (const signal of END_SIGNALS) process.off(signal, onSignal);
@@ -135,7 +136,7 @@ export async function up(options: UpOptions, version: string): Promise<ExitCode>
   }
 }
 
-/** Node.js aborts in `process.exit` if its terminal is closed, so then it is ended by the signal. */
+/** Exits the process. After SIGHUP it re-sends the signal, because `process.exit` aborts if the terminal is closed. */
 function endAs(signal: (typeof END_SIGNALS)[number], code: number): never {
   process.removeAllListeners(signal);
   if (signal === 'SIGHUP') process.kill(process.pid, signal);
@@ -170,7 +171,7 @@ function display(shape: UpShape, options: UpOptions, running: Running): () => vo
   const ways = endKeys === undefined ? [] : [`press ${KILL_KEY}`];
   if (process.platform !== 'win32') {
     process.on(KILL_SIGNAL, killPrimary);
-    ways.push(`kill -USR2 ${process.pid}`);
+    ways.push(`run kill -USR2 ${process.pid}`);
   }
   const facts = {
     version,
@@ -181,7 +182,7 @@ function display(shape: UpShape, options: UpOptions, running: Running): () => vo
     memory,
     data,
     command: commandName(process.argv[1] ?? '', process.cwd()),
-    killing: `${ways.join(', or ')}: a primary dies, and its replica takes over`,
+    killing: `To kill a primary and watch its replica take over, ${ways.join(' or ')}`,
   };
   screen.print(upBanner(facts, paint));
   listening.publish({ host: UP_HOST, port: shape.port, ports, password });
@@ -191,7 +192,7 @@ function display(shape: UpShape, options: UpOptions, running: Running): () => vo
     screen,
     paint,
     pids,
-    hint: endKeys === undefined ? '' : `${KILL_KEY} kills a primary, Ctrl-C ends`,
+    hint: endKeys === undefined ? '' : `Press ${KILL_KEY} to kill a primary, or Ctrl-C to stop.`,
     onUpdate: (facts) => kills.update(facts),
   });
   live.start();
@@ -215,20 +216,20 @@ function clientTls(args: readonly string[]): UpTls {
 async function plannedShape(options: UpOptions): Promise<UpShape> {
   const { data, takesFreePorts } = options;
   const shape = shapeOf(options, data === undefined ? undefined : shapeIn(data));
-  if (isRefusal(shape)) throw new UpError(`Cannot start: ${shape.refused}.`, ExitCode.USAGE);
+  if (isRefusal(shape)) throw new UpError(shape.refused, ExitCode.USAGE);
   const count = nodeCount(shape);
   if (takesFreePorts) {
     const port = await freeRow(UP_HOST, shape.port, count);
     if (port !== undefined) return { ...shape, port };
-    const message = `There are no ${count} free ports in a row from ${shape.port} on. Give a lower --port.`;
+    const message = `Could not find ${count} consecutive free ports at or above ${shape.port}. Use a lower --port.`;
     throw new UpError(message, ExitCode.UNAVAILABLE);
   }
   const found = await takenPort(UP_HOST, shape.port, count);
   if (found === undefined) return shape;
   const bus = found.taken === found.port ? '' : `, the bus port of the node on ${found.port},`;
   throw new UpError(
-    `Port ${found.taken}${bus} is taken by another program: \`ss -tanp 'sport = :${found.taken}'\` shows which.\n` +
-      `The cluster needs the ports ${shape.port} to ${shape.port + count - 1}, and those 10000 above. Give other ones with --port, or let --free-ports find them.`,
+    `Port ${found.taken}${bus} is already in use. Run \`ss -tanp 'sport = :${found.taken}'\` to see which program uses it.\n` +
+      `The cluster needs the ports ${shape.port} to ${shape.port + count - 1}, and the bus ports that are 10000 higher. Choose another range with --port, or add --free-ports to find a free one.`,
     ExitCode.UNAVAILABLE,
   );
 }
@@ -238,7 +239,7 @@ function makeTemporaryFolder(): string {
     return mkdtempSync(join(tmpdir(), 'nuthatch-up-'));
   } catch (error) {
     throw new UpError(
-      `No temporary folder can be made: ${reasonOf(error)}. Give a folder with --data, or a place for temporary ones in TMPDIR.`,
+      `Could not create a temporary directory (${reasonOf(error)}). Pass a directory with --data, or set TMPDIR to a writable directory.`,
       ExitCode.UNAVAILABLE,
     );
   }
@@ -248,7 +249,7 @@ function makeNodeFolder(path: string, data: string): void {
   try {
     makeFolder(path);
   } catch (error) {
-    const remedy = 'Give a folder that this user may write to, with free space';
+    const remedy = 'Choose a directory that this user can write to and that has free space';
     throw new UpError(
       `--data ${shownValue(data)} cannot be used: ${reasonOf(error)}. ${remedy}.`,
       ExitCode.UNAVAILABLE,
@@ -264,7 +265,7 @@ function shapeIn(folder: string): UpShape | undefined {
   }
 }
 
-/** The memory of each node, as `--max-memory` takes it, and in words. */
+/** Returns the memory limit of each node, both as a value for `--max-memory` and as a description for the banner. */
 function memoryOf(
   { maxMemory }: UpOptions,
   count: number,
@@ -272,13 +273,16 @@ function memoryOf(
   const range = optionRanges.maxMemoryBytes;
   const all = memoryBudget(maxMemory ?? { percent: SHARE_PERCENT }, range);
   if (maxMemory !== undefined)
-    return { text: String(all.bytes), words: `${readableBytes(all.bytes)} a node, as --max-memory says` };
+    return {
+      text: String(all.bytes),
+      words: `up to ${readableBytes(all.bytes)} per node, as configured (--max-memory)`,
+    };
   const bytes = Math.min(range.max, Math.max(range.min, Math.floor(all.bytes / count)));
-  const words = `${readableBytes(bytes)} a node: ${all.reason}, divided by ${count} (--max-memory)`;
+  const words = `up to ${readableBytes(bytes)} per node: ${all.reason}, divided by ${count} (--max-memory)`;
   return { text: String(bytes), words };
 }
 
-/** Waits for the nodes, and creates the cluster unless they have one. */
+/** Waits for the nodes to start, and creates the cluster unless they already belong to one. */
 async function create(
   shape: UpShape,
   { data, password, tls }: UpOptions,
@@ -292,7 +296,7 @@ async function create(
     busPort: port + BUS_PORT_OFFSET,
   }));
   const haveCluster = await Promise.all(ports.map((port) => hasCluster(port, access)));
-  // From here on the nodes may keep a cluster in that folder.
+  // The shape is saved first, because from here on the nodes may save a cluster in this directory.
   if (data !== undefined) writeShape(data, shape);
   if (haveCluster.includes(true)) {
     const missing = await waitUntilServed(nodes, access);
@@ -304,13 +308,13 @@ async function create(
     if (!isRefusal(done)) return undefined;
     if ('isCreated' in done) throw new UpError(done.refused, ExitCode.ERROR_REPLY);
     if (data !== undefined) forgetShape(data);
-    throw new UpError(`The cluster was not created: ${done.refused}`, ExitCode.ERROR_REPLY);
+    throw new UpError(`The cluster could not be created. ${done.refused}`, ExitCode.ERROR_REPLY);
   } catch (error) {
     throw isExpected(error) ? new UpError((error as Error).message, ExitCode.ERROR_REPLY) : error;
   }
 }
 
-/** Waits until the node answers. */
+/** Waits until the node answers, and returns true if it already belongs to a cluster. */
 async function hasCluster(port: number, access: Access): Promise<boolean> {
   const endMs = performance.now() + START_TIMEOUT_MS;
   for (;;) {
@@ -318,7 +322,7 @@ async function hasCluster(port: number, access: Access): Promise<boolean> {
       return (await statusOf({ host: UP_HOST, port, ...access })).clusterId !== undefined;
     } catch (error) {
       if (!isExpected(error)) throw error;
-      // Only a missing connection can change: a refusal is final.
+      // Only connection errors are retried. If the node rejects the command, waiting would not help.
       if (performance.now() > endMs || !(error instanceof ConnectionError))
         throw new UpError((error as Error).message, ExitCode.UNAVAILABLE);
       await new Promise((resolve) => setTimeout(resolve, POLL_MS));
