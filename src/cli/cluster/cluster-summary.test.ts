@@ -71,7 +71,8 @@ describe('the state of a cluster', () => {
       '  since they started',
       '',
       'others    10.0.0.1:6379: waiting for the other nodes',
-      'topology  not known yet, cluster id c-1',
+      'topology  not known yet',
+      'cluster   id c-1',
       '',
     ]);
     assert.match(
@@ -118,7 +119,8 @@ describe('cluster status', () => {
       'voters    10.0.0.1:6379 (leader), 10.0.0.2:6379,',
       '          10.0.0.3:6379, 10.0.0.4:6379, 10.0.0.5:6379',
       'missing   10.0.0.6:6379: nothing listens there',
-      'topology  version 1, election term 3, cluster id c-1',
+      'topology  version 1, election term 3',
+      'cluster   id c-1',
       '',
     ]);
   });

@@ -199,7 +199,7 @@ describe('cluster failover', () => {
     const topology = topologyOf({ shards: 2, replicas: 1, nodes });
     const why = (of: typeof topology, id: number, to?: string) =>
       (planHandOver(of, id, to) as { refused: string }).refused;
-    assert.match(why(topology, 3), /no shard 3\. The shards are 1, 2/);
+    assert.match(why(topology, 3), /no shard 3\. Use one of these shard numbers: 1, 2/);
     assert.match(why(topology, 1, 'x'), /x matches no node/);
     assert.match(why(topology, 1, 'n-'), /n- matches several nodes/);
     assert.match(

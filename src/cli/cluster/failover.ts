@@ -41,7 +41,7 @@ export function planHandOver(topology: Topology, id: number, to: string | undefi
   const shard = topology.shards.find((one) => one.id === id);
   if (shard === undefined)
     return {
-      refused: `There is no shard ${id}. The shards are ${topology.shards.map((one) => one.id).join(', ')}.`,
+      refused: `There is no shard ${id}. Use one of these shard numbers: ${topology.shards.map((one) => one.id).join(', ')}.`,
     };
   if (shard.primary === undefined) return { refused: `Shard ${id} has no primary that could hand it over.` };
   const inSync = shard.replicas.filter(({ isInSync }) => isInSync);

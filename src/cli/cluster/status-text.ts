@@ -26,7 +26,8 @@ export function statusText(summary: ClusterSummary, columns: number, paint: Pain
     ...shards.flatMap((shard) => ['', ...shardLines(shard, paint)]),
     '',
     ...nodeLines(summary, columns),
-    row('topology', `${known}, cluster id ${clusterId}`, columns),
+    row('topology', known, columns),
+    row('cluster', `id ${clusterId}`, columns),
   ];
   return `${lines.join('\n')}\n`;
 }

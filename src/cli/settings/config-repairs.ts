@@ -72,7 +72,7 @@ function isToml(value: string): boolean {
   }
 }
 
-/** Returns true if the value of `key` may be printed. An unknown key may be a misspelled secret, so it is hidden too. */
+/** Returns true if the value of `key` may be printed. Unknown keys are hidden, as they may be misspelled secrets. */
 function isShown(key: string): boolean {
   const name = key.replace(/^["']|["']$/g, '');
   return optionNames.some((one) => one === name) && !optionSpec(name as OptionName).kind.secret;

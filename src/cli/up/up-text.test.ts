@@ -89,7 +89,7 @@ describe('output of nuthatch up', () => {
       text,
       /redis-cli -c -p 7000\n {2}nuthatch {4}createCache\('redis:\/\/127\.0\.0\.1:7000'\)\n/,
     );
-    const killing = 'To kill a primary and watch its replica take over, press k or run kill -USR2 123456';
+    const killing = 'press k or run `kill -USR2 123456` to kill a primary and see a failover';
     const wide = upBanner(
       { ...facts, size: '3 shards with 1 replica each', ports: [27302, 27307], killing },
       plain,

@@ -171,7 +171,7 @@ function display(shape: UpShape, options: UpOptions, running: Running): () => vo
   const ways = endKeys === undefined ? [] : [`press ${KILL_KEY}`];
   if (process.platform !== 'win32') {
     process.on(KILL_SIGNAL, killPrimary);
-    ways.push(`run kill -USR2 ${process.pid}`);
+    ways.push(`run \`kill -USR2 ${process.pid}\``);
   }
   const facts = {
     version,
@@ -182,7 +182,7 @@ function display(shape: UpShape, options: UpOptions, running: Running): () => vo
     memory,
     data,
     command: commandName(process.argv[1] ?? '', process.cwd()),
-    killing: `To kill a primary and watch its replica take over, ${ways.join(' or ')}`,
+    killing: `${ways.join(' or ')} to kill a primary and see a failover`,
   };
   screen.print(upBanner(facts, paint));
   listening.publish({ host: UP_HOST, port: shape.port, ports, password });
