@@ -65,7 +65,7 @@ test('the error names a serializer that returns neither text nor bytes', async (
       world,
       cache.getOrLoad('k', () => 1),
     );
-    await assert.rejects(loaded, { code: 'VALUE', message: /neither a string nor bytes/ });
+    await assert.rejects(loaded, { code: 'VALUE', message: /must return a string or a Uint8Array/ });
   }
 });
 

@@ -10,14 +10,20 @@ test('a value that cannot be encoded, such as a promise, rejects, and the old va
     await assert.rejects(cache.set('k', value), { code: 'VALUE' });
     assert.equal(await cache.get('k'), undefined);
   }
-  await assert.rejects(cache.setMany(Promise.resolve(new Map()) as never), /entries is a promise/);
+  await assert.rejects(
+    cache.setMany(Promise.resolve(new Map()) as never),
+    /received a promise instead of entries/,
+  );
 });
 
 test('wrap checks its arguments at once', () => {
   const cache = new CacheWorld().cache();
   const wrap = cache.wrap.bind(cache) as (...args: unknown[]) => unknown;
-  assert.throws(() => wrap('user', () => 1), { code: 'ARGUMENT', message: /expects a function first/ });
-  assert.throws(() => wrap(() => 1), { code: 'ARGUMENT', message: /key of wrap must be a function/ });
+  assert.throws(() => wrap('user', () => 1), {
+    code: 'ARGUMENT',
+    message: /expects a function as its first argument/,
+  });
+  assert.throws(() => wrap(() => 1), { code: 'ARGUMENT', message: /key option of wrap must be a function/ });
   assert.throws(() => wrap(() => 1, { key: 'user' }), { code: 'ARGUMENT' });
   assert.throws(() => wrap(() => 1, { key: String, tll: '1m' }), { code: 'OPTIONS' });
 });

@@ -43,7 +43,7 @@ test('a part has its own defaults, and takes the others from its parent', async 
   );
   assert.throws(
     () => cache.part('report:', { group: 'other' }),
-    /name it in the cache's option `groups` first/,
+    /no such loader group\. Define it in the groups option/,
   );
 });
 
@@ -129,7 +129,7 @@ test('an empty prefix, which would delete everything, is refused', async () => {
     assert.throws(() => cache.part(prefix), { code: 'ARGUMENT' });
     await assert.rejects(cache.deleteByPrefix(prefix), { code: 'ARGUMENT' });
   }
-  await assert.rejects(cache.deleteByPrefix(''), /the prefix is "": .*`clear` deletes them/);
+  await assert.rejects(cache.deleteByPrefix(''), /The prefix must be .* is ""\. .*`clear` deletes them/);
 });
 
 test('closing a part waits for its work, but closes neither the parent nor the part', async () => {

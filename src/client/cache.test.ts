@@ -155,7 +155,7 @@ test('wrap, getMany, peek and explain', async () => {
   assert.equal(await read(world, square(7)), 49);
   assert.equal(calls, 1);
   assert.deepEqual(await read(world, cache.getMany(['square:7', 'square:8'])), [49, undefined]);
-  await assert.rejects(cache.getMany('square:7' as never), /keys is "square:7": give a list of keys/);
+  await assert.rejects(cache.getMany('square:7' as never), /The keys must be an array, but are "square:7"/);
   const peeked = (await read(world, cache.peek('square:7'), 1)) as {
     value: number;
     state: string;
@@ -172,7 +172,7 @@ test('a value in place of a loader is refused, also when the key is cached', asy
   const cache = world.cache();
   await read(world, cache.set('k', 1));
   const given = Promise.resolve(2) as never;
-  const expected = { code: 'ARGUMENT', message: /^the loader is .*: give a function/ };
+  const expected = { code: 'ARGUMENT', message: /^The loader must be a function, .* but is/ };
   await assert.rejects(cache.getOrLoad('k', given), expected);
   await assert.rejects(cache.getOrLoadMany(['k'], given), expected);
 });

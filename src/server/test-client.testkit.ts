@@ -19,8 +19,9 @@ import type { Log, NodeOptions } from './config/options.js';
 import { type RunningNode, startCacheNode } from './node.js';
 import type { NodeRuntime } from './node-runtime.js';
 
+export { eventually } from '#test/harness/eventually.js';
+
 const PATIENCE_MS = 10_000;
-const QUICK_TURNS = 200;
 const SMALL_MEMORY_BYTES = 16 * 2 ** 20;
 
 export interface TestNode {
@@ -224,14 +225,4 @@ export function encode(words: readonly string[]): string {
 /** Switches to RESP3, and drops the long reply to HELLO. */
 export async function resp3(client: TestClient): Promise<void> {
   await client.ask('HELLO', '3');
-}
-
-/** Waits for something that no reply shows. Checks the condition again and again. */
-export async function eventually(condition: () => boolean, what: string): Promise<void> {
-  const deadline = performance.now() + PATIENCE_MS;
-  for (let turns = 0; !condition(); turns++) {
-    assert.ok(performance.now() < deadline, `timed out after ${PATIENCE_MS} ms. Expected: ${what}`);
-    // What takes longer leaves the CPU to others.
-    await new Promise((resolve) => (turns < QUICK_TURNS ? setImmediate(resolve) : setTimeout(resolve, 1)));
-  }
 }

@@ -182,7 +182,7 @@ async function keepsNothingNear(a: Cache, b: Cache, problems: string[]): Promise
   a.on('invalidate', () => {});
   await eventually(() => problems.length === 2, 'it says what it does without');
   assert.match(problems[0], /^near: .* does not report changes by other clients: NOPERM.*CLIENT TRACKING/);
-  assert.match(problems[1], /^feed: .* refuses what this connection begins with/);
+  assert.match(problems[1], /^feed: .* refused a setup command/);
 }
 
 test('a server that closes idle connections is connected to again', { skip: missingRedis() }, async () => {

@@ -291,7 +291,7 @@ describe('main.mjs', { skip }, () => {
     server.close();
     assert.match(stranger.stderr, /^PostgreSQL cannot be reached .*\n$/);
     const cache = await run({ CACHE_URL: 'redis://' });
-    assert.match(cache.stderr, /^CACHE_URL: the URL names no host; .*\n$/);
+    assert.match(cache.stderr, /^CACHE_URL: The URL has no host\. .*\n$/);
   });
 });
 

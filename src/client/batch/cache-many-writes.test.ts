@@ -26,7 +26,7 @@ test('setMany and deleteMany handle all keys at once, and report which failed', 
   assert.deepEqual(await cache.getMany(['a', 'b', 'c']), [undefined, undefined, 'C']);
   const unwritable = await failure(world, cache.setMany({ d: 1n, e: 'E' }));
   assert.deepEqual([...unwritable.errors.keys()], ['d']);
-  assert.match(unwritable.message, /^'d' failed: the value of 'd' cannot be written as json/);
+  assert.match(unwritable.message, /^'d' failed: The json serializer cannot encode the value of 'd'/);
   assert.equal(await cache.get('e'), 'E');
   world.failure = noAnswer;
   const pending = await failure(world, cache.deleteMany(['c', 'e']), 3_000);
@@ -42,9 +42,15 @@ test('a wrong argument of setMany or deleteMany is rejected at once, and reporte
   const cache = new CacheWorld().cache();
   const told: string[] = [];
   cache.on('cacheError', ({ operation }) => told.push(operation));
-  await assert.rejects(cache.setMany([['a', 1]] as never), /entries is .*: give a Map, or an object/);
-  await assert.rejects(cache.setMany({ a: 1 }, { ttl: 'soon' } as never), /ttl is "soon"/);
-  await assert.rejects(cache.deleteMany('a' as never), /keys is "a": give a list of keys/);
+  await assert.rejects(
+    cache.setMany([['a', 1]] as never),
+    /The entries must be a Map or an object .* but are/,
+  );
+  await assert.rejects(
+    cache.setMany({ a: 1 }, { ttl: 'soon' } as never),
+    /ttl must be a duration, but is "soon"/,
+  );
+  await assert.rejects(cache.deleteMany('a' as never), /The keys must be an array, but are "a"/);
   cache.setMany(undefined as never);
   assert.deepEqual(told, ['put', 'put', 'delete', 'put']);
 });

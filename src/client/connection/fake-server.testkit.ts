@@ -17,8 +17,9 @@ import { Block } from '../../base/index.js';
 import { bulkText, READY, type Reply, ReplyReader } from '../../resp/index.js';
 import type { Timer, TimeSource } from '../time.js';
 
+export { eventually } from '#test/harness/eventually.js';
+
 const MAX_WAIT_MS = 10_000;
-const QUICK_TURNS = 200;
 
 export const GREETING =
   '%7\r\n$6\r\nserver\r\n$5\r\nredis\r\n$7\r\nversion\r\n$5\r\n7.4.0\r\n$5\r\nproto\r\n:3\r\n$2\r\nid\r\n:17\r\n$4\r\nmode\r\n$10\r\nstandalone\r\n$4\r\nrole\r\n$6\r\nmaster\r\n$7\r\nmodules\r\n*0\r\n';
@@ -208,15 +209,5 @@ export class ManualTime implements TimeSource {
       next.run();
     }
     this.#nowMs = untilMs;
-  }
-}
-
-/** Polls until the condition is true. `what` describes the condition in the error message after a timeout. */
-export async function eventually(condition: () => boolean, what: string): Promise<void> {
-  const untilMs = performance.now() + MAX_WAIT_MS;
-  for (let turns = 0; !condition(); turns++) {
-    assert.ok(performance.now() < untilMs, `it did not happen: ${what}`);
-    // The first checks follow each other immediately. Later ones wait 1 ms, to leave the CPU to other processes.
-    await new Promise((resolve) => (turns < QUICK_TURNS ? setImmediate(resolve) : setTimeout(resolve, 1)));
   }
 }

@@ -89,9 +89,9 @@ test('wrong options of `alsoInvalidate` are named with their index', () => {
   for (const [alsoInvalidate, problem] of [
     [url, /^alsoInvalidate is not a list/],
     [[undefined], /^alsoInvalidate\[0\]: url is undefined: is the environment variable set/],
-    [[null], /^alsoInvalidate\[0\] is null/],
-    [['http://h'], /^alsoInvalidate\[0\]: the scheme of the URL is http/],
-    [[{ url, databaseLag: '1h' }], /^alsoInvalidate\[0\]\.databaseLag is "1h": give/],
+    [[null], /^alsoInvalidate\[0\] must be an object, but is null/],
+    [['http://h'], /^alsoInvalidate\[0\]: The URL scheme http/],
+    [[{ url, databaseLag: '1h' }], /^alsoInvalidate\[0\]\.databaseLag must be a duration .* is "1h"/],
     [[{ url, lag: 5 }], /^alsoInvalidate\[0\]\.lag is not an option/],
     [[{ url, connection: { user: 'a' } }], /^alsoInvalidate\[0\]\.connection\.user is not an option/],
     [[url, 'redis://:other@127.0.0.1:1'], /^alsoInvalidate\[1\] is redis:\/\/127\.0\.0\.1:1 again/],

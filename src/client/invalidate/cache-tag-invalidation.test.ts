@@ -74,6 +74,6 @@ test('calls with tags are refused at once by a server without tags, and all othe
   assert.equal(cache.stats().pendingInvalidations, 0);
   await assert.rejects(cache.deleteByTag(5 as never), {
     code: 'ARGUMENT',
-    message: /^a tag is of type number/,
+    message: /^The tag must be a string, but is the number/,
   });
 });

@@ -62,7 +62,7 @@ test('wrong tags are refused with the value and the limit', async () => {
     const options = { tags: tags as string[] };
     await assert.rejects(
       cache.getOrLoad('k', () => 1, options),
-      /tags is .*at most 32 texts of 1 to 256 bytes/,
+      /tags must be an array of at most 32 strings, each 1 to 256 bytes long, but is/,
     );
   }
   const errors: string[] = [];
@@ -72,7 +72,7 @@ test('wrong tags are refused with the value and the limit', async () => {
     return 1;
   });
   assert.equal(await read(world, load, 0), 1);
-  assert.match(errors[0] ?? '', /ctx\.tags is "red"/);
+  assert.match(errors[0] ?? '', /ctx\.tags must be .* is "red"/);
   assert.equal(await read(world, cache.get('k'), 0), undefined, 'it was not stored');
 });
 

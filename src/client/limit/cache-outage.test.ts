@@ -233,9 +233,9 @@ test('allowPending of a call overrides that of the cache, and must be a boolean'
   const cache = world.cache({ allowPending: true });
   await assert.rejects(
     cache.delete('k', { allowPending: 'no' as never }),
-    /allowPending is "no": give true or false/,
+    /allowPending must be a boolean, but is "no"/,
   );
-  assert.throws(() => world.cache({ allowPending: 1 as never }), /allowPending is 1/);
+  assert.throws(() => world.cache({ allowPending: 1 as never }), /allowPending must be a boolean, but is 1/);
   world.failure = noAnswer;
   const strict = watch(cache.delete('k', { allowPending: false }));
   await settle();

@@ -83,7 +83,10 @@ test('an invalid lifetime is reported, and the callers get their value', async (
     });
   assert.equal(await read(world, load()), 'value');
   assert.equal(await read(world, cache.get('k')), undefined);
-  assert.match(errors.map(({ message }) => message).join(), /ctx\.ttl is NaN: give milliseconds/);
+  assert.match(
+    errors.map(({ message }) => message).join(),
+    /ctx\.ttl must be a duration, but is NaN\. Pass milliseconds/,
+  );
   assert.equal((errors[0] as ClientError).code, 'OPTIONS');
 });
 
@@ -106,7 +109,10 @@ test('whatever a loader sets as lifetime, its callers get the value', async () =
     };
     assert.equal(await read(world, cache.getOrLoad('k', load)), 1);
     assert.equal(problems.length, 1);
-    assert.ok(problems[0]?.includes(`ctx.ttl is ${shown}: give milliseconds`), problems[0]);
+    assert.ok(
+      problems[0]?.includes(`ctx.ttl must be a duration, but is ${shown}. Pass milliseconds`),
+      problems[0],
+    );
     await assert.rejects(cache.getOrLoad('k', load, { ttl: ttl as never }), { code: 'OPTIONS' });
   }
 });

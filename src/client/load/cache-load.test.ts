@@ -243,7 +243,7 @@ test('a caller whose signal aborts stops waiting, and the load continues', async
   await assert.rejects(cache.getOrLoad('other', database.load, { signal }), reason);
   assert.equal(database.queries, 1);
   const wrong = cache.getOrLoad('k', database.load, { signal: 5 } as object);
-  await assert.rejects(wrong, /signal is 5: give an AbortSignal/);
+  await assert.rejects(wrong, /signal must be an AbortSignal, but is 5/);
   const elsewhere = cache.set('k', 1, { signal } as object);
   await assert.rejects(elsewhere, /signal is not an option/);
 });

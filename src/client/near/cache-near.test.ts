@@ -74,7 +74,10 @@ test('`explain` changes nothing', async () => {
 test('a key that would change when it is sent is refused', async () => {
   const cache = new CacheWorld().cache({ near: { maxBytes: '1mb' } });
   for (const key of [undefined, 5, ['a', 'b'], 'half \ud83d'] as string[]) {
-    const error = { code: 'ARGUMENT', message: /^a key is .*; give a string/ };
+    const error = {
+      code: 'ARGUMENT',
+      message: /^The key (must be a string, but is|.* contains a lone surrogate)/,
+    };
     await assert.rejects(
       cache.getOrLoad(key, () => 1),
       error,
@@ -89,7 +92,7 @@ test('options that are not an object are refused, too', async () => {
   const cache = new CacheWorld().cache();
   for (const wrong of [null, 5_000, '5m', ['5m']]) {
     const ask = cache.getOrLoad('k', () => 1, wrong as unknown as { ttl: '5m' });
-    await assert.rejects(ask, { code: 'OPTIONS', message: /give an object, such as \{ ttl: '5m' \}/ });
+    await assert.rejects(ask, { code: 'OPTIONS', message: /must be an object such as \{ ttl: '5m' \}/ });
   }
 });
 

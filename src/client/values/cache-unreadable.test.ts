@@ -60,7 +60,7 @@ function errorsOf(cache: Cache): [string | undefined, string][] {
     assert.equal(operation, 'read');
     assert.match(
       error.message,
-      /^the stored value of '.*' cannot be read as marked, .*: the mark is missing$/,
+      /^The stored value of '.*' is treated as missing, because the marked serializer cannot decode it: the mark is missing\.$/,
     );
     errors.push([key, (error as ClientError).code]);
   });

@@ -121,12 +121,12 @@ test('a near value is dropped when its counter changes', async () => {
 test('wrong arguments are rejected, and the error says which are possible', async () => {
   const cache = new CacheWorld().cache();
   for (const by of [1.5, Number.NaN, 2 ** 53, '1'] as number[])
-    await assert.rejects(cache.increment('k', by), { code: 'ARGUMENT', message: /give a whole number/ });
+    await assert.rejects(cache.increment('k', by), { code: 'ARGUMENT', message: /must be a safe integer/ });
   for (const [options, problem] of [
-    [{ ttl: 0 }, /ttl is 0/],
-    [{ combineWithin: '2s' }, /combineWithin is "2s": .* to 1000 ms/],
-    [{ combine: 5 }, /combine is not an option of a counter: the options are ttl, combineWithin/],
-    ['1m', /give an object, such as/],
+    [{ ttl: 0 }, /ttl must be .* but is 0/],
+    [{ combineWithin: '2s' }, /combineWithin must be .* to 1000 ms, but is "2s"/],
+    [{ combine: 5 }, /combine is not a counter option\. The options are ttl, combineWithin/],
+    ['1m', /must be an object such as/],
   ] as const) {
     const given = options as IncrementOptions;
     await assert.rejects(cache.increment('k', 1, given), { code: 'OPTIONS', message: problem });

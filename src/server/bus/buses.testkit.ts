@@ -1,6 +1,7 @@
 /** Buses on loopback whose time a test controls, and a proxy between them that a test can hold, cut and falsify. */
 import { connect, createServer, type Socket } from 'node:net';
 import type { TestContext } from 'node:test';
+import { eventually } from '#test/harness/eventually.js';
 import { Random } from '../../base/index.js';
 import { recordingLog } from '../data-directory/states.testkit.js';
 import { Bus } from './bus.js';
@@ -9,17 +10,15 @@ import { ClusterSecret } from './cluster-secret.js';
 
 /** Distinguishes a hang from slowness, in ms. */
 const HANG_MS = 20_000;
-/** What takes longer leaves the CPU to others. */
-const QUICK_TURNS = 100;
 
 /** Lets the network work until the condition holds. */
 export async function until(condition: () => boolean, meanwhile = () => {}): Promise<void> {
-  const start = performance.now();
-  for (let turns = 0; !condition(); turns++) {
-    if (performance.now() - start > HANG_MS) throw new Error(`never: ${condition}`);
+  const check = (): boolean => {
+    if (condition()) return true;
     meanwhile();
-    await new Promise((resolve) => (turns < QUICK_TURNS ? setImmediate(resolve) : setTimeout(resolve, 1)));
-  }
+    return false;
+  };
+  await eventually(check, String(condition), { timeoutMs: HANG_MS });
 }
 
 export interface TestBus {

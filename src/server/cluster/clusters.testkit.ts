@@ -4,6 +4,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { TestContext } from 'node:test';
+import { eventually as poll } from '#test/harness/eventually.js';
 import {
   firstTopology,
   isRefusal,
@@ -20,11 +21,7 @@ const LOOK_MS = 10;
 
 /** Waits until the condition holds. */
 export async function eventually(condition: () => boolean): Promise<void> {
-  const start = performance.now();
-  while (!condition()) {
-    if (performance.now() - start > HANG_MS) throw new Error(`never: ${condition}`);
-    await new Promise((resolve) => setTimeout(resolve, LOOK_MS));
-  }
+  await poll(condition, String(condition), { timeoutMs: HANG_MS, intervalMs: LOOK_MS });
 }
 
 export const SECRET = 'a secret of these tests';

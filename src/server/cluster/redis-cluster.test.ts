@@ -4,40 +4,39 @@
  * are the same on both sides, so replies can be compared unchanged.
  */
 import assert from 'node:assert/strict';
-import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
-import { once } from 'node:events';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
+import { eventually } from '#test/harness/eventually.js';
+import {
+  freeClusterPort,
+  missingRedis70,
+  start as startServer,
+  type TestServer,
+} from '#test/harness/servers.js';
 import { ReplyVerbatim } from '../../resp/index.js';
 import type { TopologyNode } from '../../topology/index.js';
 import { TestClient } from '../test-client.testkit.js';
 import { clusterNode, twoShards, withMember } from './cluster-member.testkit.js';
 import { nodeIdOf } from './serving/topology-view.js';
 
-const redisVersion = spawnSync('redis-server', ['--version'], { encoding: 'utf8' }).stdout ?? '';
-const needed = {
-  skip:
-    !redisVersion.includes(' v=7.0.') &&
-    'redis-server 7.0, which replies are compared with, is missing: apt-get install redis-server (Debian 12, Ubuntu 24.04)',
-};
+const needed = { skip: missingRedis70() };
 /** No node counts as dead during a test. */
 const NODE_TIMEOUT_MS = 3_600_000;
 const PATIENCE_MS = 20_000;
 
 let folder: string;
-const servers: ChildProcess[] = [];
+const servers: TestServer[] = [];
 let nodes: [p: TopologyNode, q: TopologyNode, r: TopologyNode];
 
 before(async () => {
   if (needed.skip) return;
   folder = mkdtempSync(join(tmpdir(), 'nuthatch-redis-cluster-'));
   nodes = [
-    clusterNode('n-p', await freePort()),
-    clusterNode('n-q', await freePort()),
-    clusterNode('n-r', await freePort()),
+    clusterNode('n-p', await freeClusterPort()),
+    clusterNode('n-q', await freeClusterPort()),
+    clusterNode('n-r', await freeClusterPort()),
   ];
   const [p, , r] = nodes;
   await Promise.all([start(p), start(r)]);
@@ -54,8 +53,8 @@ before(async () => {
 
 after(async () => {
   for (const server of servers) {
-    const exit = once(server, 'exit');
-    if (server.kill('SIGKILL')) await exit;
+    server.signal('SIGKILL');
+    await server.stop();
   }
   if (folder !== undefined) rmSync(folder, { recursive: true, force: true });
 });
@@ -185,18 +184,15 @@ async function start(self: TopologyNode): Promise<void> {
     String(NODE_TIMEOUT_MS),
   ];
   const kept = ['--save', '', '--appendonly', 'no', '--dir', folder];
-  const server = spawn('redis-server', ['--port', String(self.port), ...flags, ...kept], { stdio: 'ignore' });
+  const command = (port: number) => ['redis-server', '--port', String(port), ...flags, ...kept];
+  const server = await startServer('redis-server', command, { port: self.port });
   servers.push(server);
   await until(() => isReady(self), `${self.node} is ready`);
-  assert.equal(server.exitCode, null);
+  assert.equal(server.ended, undefined);
 }
 
 async function until(condition: () => Promise<boolean>, what: string): Promise<void> {
-  const deadline = performance.now() + PATIENCE_MS;
-  while (!(await condition())) {
-    assert.ok(performance.now() < deadline, `within ${PATIENCE_MS} ms of the start of Redis Cluster ${what}`);
-    await new Promise((resolve) => setTimeout(resolve, 50));
-  }
+  await eventually(condition, what, { timeoutMs: PATIENCE_MS, intervalMs: 50 });
 }
 
 /** The file that Redis Cluster keeps. */
@@ -218,25 +214,4 @@ async function isReady({ port }: TopologyNode): Promise<boolean> {
   const info = String(await client.ask('CLUSTER', 'INFO'));
   client.close();
   return info.startsWith('cluster_state:ok');
-}
-
-/** A port whose bus port, 10,000 above, is free too; both below the ephemeral ports of the system. */
-async function freePort(): Promise<number> {
-  for (;;) {
-    const port = 20_000 + Math.floor(Math.random() * 2_700);
-    if ((await isFree(port)) && (await isFree(port + 10_000))) return port;
-  }
-}
-
-async function isFree(port: number): Promise<boolean> {
-  const server = createServer();
-  server.listen(port, '127.0.0.1');
-  const isListening = await once(server, 'listening').then(
-    () => true,
-    () => false,
-  );
-  if (!isListening) return false;
-  server.close();
-  await once(server, 'close');
-  return true;
 }

@@ -2,10 +2,8 @@
  * Starts real servers for testing the Lua scripts: redis-server and valkey-server, if they are installed. The servers
  * write nothing to disk, listen on a free port, and are killed when the test process exits at the latest.
  */
-import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
-import { once } from 'node:events';
-import { createServer } from 'node:net';
 import { after, before, describe } from 'node:test';
+import { redisVersion, start, type TestServer } from '#test/harness/servers.js';
 import { Connection, type ConnectionOptions } from '../../index.js';
 
 /** A deadline that is long enough even on a busy machine. */
@@ -18,7 +16,7 @@ interface ServerProgram {
 }
 
 const serverPrograms: readonly ServerProgram[] = ['redis-server', 'valkey-server']
-  .map((name) => ({ name, isInstalled: isOfUse(name) }))
+  .map((name) => ({ name, isInstalled: redisVersion(name) >= 7 }))
   // A missing redis-server is reported as skipped tests, whereas valkey-server is optional.
   .filter(({ name, isInstalled }) => isInstalled || name === 'redis-server')
   .map(({ name, isInstalled }) => ({
@@ -26,28 +24,28 @@ const serverPrograms: readonly ServerProgram[] = ['redis-server', 'valkey-server
     skip: isInstalled ? false : `${name} 7.0 or newer is missing: apt-get install ${name}`,
   }));
 
-/** Returns true if version 7.0 or newer is installed. */
-function isOfUse(program: string): boolean {
-  const { stdout } = spawnSync(program, ['--version'], { encoding: 'utf8' });
-  return / v=([7-9]|\d\d)\./.test(stdout ?? '');
-}
-
 class RedisProcess {
   readonly port: number;
-  readonly #child: ChildProcess;
+  readonly #server: TestServer;
   readonly #connections: Connection[] = [];
 
-  private constructor(port: number, child: ChildProcess) {
-    this.port = port;
-    this.#child = child;
+  private constructor(server: TestServer) {
+    this.port = server.port;
+    this.#server = server;
   }
 
   static async start(program: string, args: readonly string[] = []): Promise<RedisProcess> {
-    const port = await freePort();
-    const all = ['--port', String(port), '--save', '', '--appendonly', 'no', ...args];
-    const child = spawn(program, all, { stdio: 'ignore' });
-    process.once('exit', () => child.kill('SIGKILL'));
-    const server = new RedisProcess(port, child);
+    const command = (port: number) => [
+      program,
+      '--port',
+      String(port),
+      '--save',
+      '',
+      '--appendonly',
+      'no',
+      ...args,
+    ];
+    const server = new RedisProcess(await start(program, command));
     await server.connect();
     return server;
   }
@@ -67,9 +65,8 @@ class RedisProcess {
 
   async stop(): Promise<void> {
     for (const connection of this.#connections) connection.close();
-    const exit = once(this.#child, 'exit');
-    this.#child.kill('SIGKILL');
-    await exit;
+    this.#server.signal('SIGKILL');
+    await this.#server.stop();
   }
 }
 
@@ -85,14 +82,4 @@ export function onEachServer(title: string, body: (connect: () => Promise<Connec
       body(() => server.connect());
     });
   }
-}
-
-async function freePort(): Promise<number> {
-  const server = createServer().listen(0, '127.0.0.1');
-  await once(server, 'listening');
-  const address = server.address();
-  server.close();
-  await once(server, 'close');
-  if (address === null || typeof address === 'string') throw new Error('a TCP server has a port');
-  return address.port;
 }

@@ -7,7 +7,7 @@
  * HolderClock.
  */
 
-/** From when the answered request was sent. Less than LINGER_MS in cluster/shard/shared-keys.ts, also with drift. */
+/** From when the answered request was sent. Less than LINGER_MS in cluster/shard/replicated-hot-keys.ts, also with drift. */
 const KNOWN_MS = 4_000;
 
 export class KnownHotKeys {
