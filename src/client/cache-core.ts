@@ -1,160 +1,239 @@
-/** What a cache and its parts share: the engine, the near cache, loads, invalidations, events and counters. */
+/**
+ * Creates the components of a cache, connects them to each other and to the engine, and shuts them down. A cache and
+ * all caches that `cache.part()` derives from it share one CacheCore.
+ *
+ *   Cache ─┬─> GetOrLoad ─> LoadAndFill ─┬─> Dispatcher ─> engine
+ *          ├─> Get, Inspector ───────────┤
+ *          └─> Writer ────> Invalidator ─┘
+ *
+ * Most components also use LocalState, which holds the near cache and the loads in flight, and Reporter, which holds
+ * the events and counters.
+ *
+ * Throughout the client, a `key` is what the application passes, and a `name` is what the server stores: the key with
+ * the prefix of the cache (see key-names.ts).
+ */
 import { Random } from '../base/index.js';
 import { Backpressure } from './batch/backpressure.js';
 import { BatchWindows } from './batch/batch-windows.js';
-import { type CacheContext, forget, forgetWhere } from './cache-context.js';
+import type { ValueCodec } from './cache-context.js';
 import type { ResolvedLoadOptions } from './call-options.js';
+import { Dispatcher } from './dispatcher.js';
 import type { Engine, EngineListener, EngineOptions } from './drivers/engine.js';
-import { Events } from './events.js';
 import { InvalidateEvent } from './invalidate/invalidate-event.js';
 import { Invalidator } from './invalidate/invalidator.js';
 import { PendingTags } from './invalidate/pending-tags.pure.js';
 import type { RegionStorage } from './invalidate/region.js';
-import { startRegions } from './invalidate/region-set.js';
-import { keyOf } from './key-names.js';
+import { type RegionSet, startRegions } from './invalidate/region-set.js';
 import { LimitSharing } from './limit/limit-sharing.js';
 import { LoaderGroup } from './limit/loader-group.js';
+import { Get } from './load/get.js';
 import { GetOrLoad } from './load/get-or-load.js';
+import { LoadAndFill } from './load/load-and-fill.js';
+import { LoadCycles } from './load/load-cycles.js';
+import { LoadLeases } from './load/load-lease.js';
 import { LoadWaiters } from './load/load-waiters.js';
-import { OngoingWork } from './load/ongoing-work.js';
-import { leasesGivenBack } from './load/settle.js';
-import { SharedErrors } from './load/shared-errors.js';
-import { SingleFlight } from './load/single-flight.pure.js';
-import { UnstoredValues } from './load/unstored-values.pure.js';
+import { Inspector } from './load/peek-and-explain.js';
+import { LocalState } from './local-state.js';
 import { HotKeyTracker } from './near/hot-key-tracker.js';
 import { NearValues } from './near/near-values.js';
 import type { ResolvedBehavior } from './options.js';
-import { noteCacheError } from './report-errors.js';
+import { Reporter } from './reporter.js';
 import type { FeedSources } from './routing/feed-sources.js';
 import { UnreachableNodes, warnUnreachable } from './routing/unreachable-nodes.js';
-import { CacheCounts } from './stats.js';
-import type { TimeSource } from './time.js';
+import type { CacheStats, HotKeyStats } from './stats.js';
+import { pause, type TimeSource } from './time.js';
 import { asStored, CacheSerializer, jsonSerializer } from './values/serializer.js';
 import { ValueLosses } from './values/value-losses.js';
-import { WriteOrder } from './write/write-order.js';
 import { Writer } from './write/writer.js';
 
+/** How often `settled` and `close` check whether the reads in flight have been answered. */
+const POLL_MS = 5;
+
 export class CacheCore {
-  readonly context: CacheContext;
-  /** The defaults of calls, except for those of a part. */
+  /** The `prefix` option of the cache. */
+  readonly prefix: string;
+  /** The default options of calls. A part has its own defaults. */
   readonly defaults: ResolvedLoadOptions;
-  readonly reader: GetOrLoad;
-  readonly invalidator: Invalidator;
+  readonly groups: ReadonlyMap<string, LoaderGroup>;
+  readonly engine: Engine;
+  readonly near: NearValues | undefined;
+  readonly reporter: Reporter;
+  readonly getOrLoad: GetOrLoad;
+  readonly get: Get;
+  readonly inspector: Inspector;
   readonly writer: Writer;
-  readonly #groupShares: LimitSharing;
-  readonly #invalidateFeed: InvalidateEvent;
+  readonly #time: TimeSource;
+  readonly #waiters = new LoadWaiters();
+  readonly #unreachable = new UnreachableNodes();
+  readonly #batches: BatchWindows;
+  readonly #dispatcher: Dispatcher;
+  readonly #local: LocalState;
+  readonly #leases: LoadLeases;
+  readonly #invalidator: Invalidator;
+  /** The caches of the `alsoInvalidate` option, or undefined if there are none. */
+  readonly #regions: RegionSet | undefined;
+  readonly #limitSharing: LimitSharing;
+  readonly #invalidateEvent: InvalidateEvent;
   #closing: Promise<void> | undefined;
 
+  /** @param keyPrefix The prefix that an existing Redis client prepends to every key by itself. */
   constructor(
     behavior: ResolvedBehavior,
-    startEngine: (host: EngineListener, options: EngineOptions) => Engine,
+    startEngine: (listener: EngineListener, options: EngineOptions) => Engine,
     time: TimeSource,
     seed: number,
     sources: FeedSources = {},
-    regions: readonly RegionStorage[] = [],
+    regionStorages: readonly RegionStorage[] = [],
     keyPrefix = '',
   ) {
-    const { near: nearOptions, prefix, serializer, leaseMs } = behavior;
-    const { ttlMs, staleWhileRevalidateMs, staleIfErrorMs } = behavior.load;
-    this.defaults = behavior.load;
+    const { near: nearOptions, prefix, serializer, leaseMs, deadlineMs, batchWindow } = behavior;
+    const waitMs = behavior.invalidationDeadlineMs;
     const random = new Random(seed);
-    const events = new Events();
+    const reporter = new Reporter(prefix, time);
+    const { events } = reporter;
+    this.prefix = prefix;
+    this.defaults = behavior.load;
+    this.reporter = reporter;
+    this.#time = time;
+
+    // Values, and the near cache.
+    const codec = createCodec(behavior, reporter);
+    const longestMs = (): number => codec.longestMs;
     const hot =
       nearOptions === undefined || nearOptions.keys === 'all'
         ? undefined
         : new HotKeyTracker(behavior, events, time, random);
     const near =
       nearOptions === undefined ? undefined : new NearValues(nearOptions, serializer, time, random, hot);
-    // Clones of a value are made from its stored form, unless that is JSON.
-    const decodes = nearOptions?.copy === true || serializer !== jsonSerializer;
+    this.near = near;
+
+    // The way to the server.
     const pendingTags = new PendingTags();
-    const backpressure = new Backpressure(time, behavior.invalidationDeadlineMs, behavior.batchWindow.keys);
-    const waiters = new LoadWaiters();
-    const away = new UnreachableNodes();
-    const table: CacheContext['table'] = new SingleFlight();
-    const host: EngineListener = {
-      onLoadFinished: (key) => waiters.wake(key),
-      onInvalidated: (name) => {
-        if (name === undefined) forgetWhere(this.context, () => true);
-        else forget(this.context, name);
-      },
-      onUntrusted: (node) => near?.unsound(node),
-      onTrusted: (sinceMs, node, leasedUntilMs) => near?.sound(node, sinceMs, leasedUntilMs),
-      onReadLeasesOffered: (isOffered, node) => near?.offersLeases(isOffered, node),
-      onTrackingRefused: (error) => noteCacheError(this.context, 'near', undefined, error),
-      onBusyKey: (name, by, node) => {
-        if (name.startsWith(prefix)) events.emit('busyKey', { key: keyOf(behavior, name), by, node });
-      },
-      drawTicket: () => near?.drawTicket() ?? 0,
-      takeNearReads: (node, most) => near?.takeReads(most, (name) => engine.nodeOf(name) === node) ?? [],
-      onReachability: (problem, home, node) => {
-        // The node no longer knows which reads wait for a load.
-        waiters.wakeAll();
-        if (problem === undefined) this.invalidator.hasten(home);
-        const emit = () => events.emit('reachable', { node, problem }) || events.isListened('cacheError');
-        away.note(node, problem, emit, warnUnreachable);
-      },
-    };
-    const engine = startEngine(host, {
-      serializer: decodes ? asStored(serializer) : new CacheSerializer(serializer),
+    const engine = startEngine(this.#createEngineListener(), {
+      serializer: codec.decodes ? asStored(serializer) : new CacheSerializer(serializer),
       leaseMs,
       pendingTags,
       isKeptNear: hot === undefined ? undefined : (name) => hot.keys.isKept(name),
       tracks: near !== undefined && nearOptions?.keys !== 'hot if exact',
     });
+    const backpressure = new Backpressure(time, waitMs, batchWindow.keys);
+    const batches = new BatchWindows(batchWindow);
+    const isBypassed = (name: string): boolean => this.isClosed || this.#invalidator.isPending(name);
+    const dispatcher = new Dispatcher({
+      engine,
+      batches,
+      backpressure,
+      time,
+      prefix,
+      deadlineMs,
+      isBypassed,
+    });
+    const local = new LocalState(near, dispatcher, pendingTags);
+    const leases = new LoadLeases({ dispatcher, batches, reporter, time, leaseMs });
+    this.engine = engine;
+    this.#batches = batches;
+    this.#dispatcher = dispatcher;
+    this.#local = local;
+    this.#leases = leases;
+
+    // Writes and invalidations.
+    const regions = startRegions(regionStorages, keyPrefix, {
+      prefix,
+      waitMs,
+      longestMs,
+      events,
+      time,
+      random,
+      backpressure,
+    });
+    const invalidator = new Invalidator({
+      dispatcher,
+      local,
+      pendingTags,
+      regions,
+      reporter,
+      time,
+      random,
+      prefix,
+      waitMs,
+      longestMs,
+    });
+    this.#regions = regions;
+    this.#invalidator = invalidator;
+    this.#invalidateEvent = new InvalidateEvent(prefix, sources, reporter);
+    this.writer = new Writer({
+      dispatcher,
+      batches,
+      local,
+      invalidator,
+      leases,
+      regions,
+      codec,
+      reporter,
+      time,
+      random,
+    });
+
+    // Reads and loads.
     const groups = new Map(
       [...behavior.groups].map(([name, options]) => [name, new LoaderGroup(name, options, time)]),
     );
-    this.context = {
-      engine,
-      away,
-      prefix,
-      serializer,
-      decodes,
-      near,
-      table,
-      kept: new UnstoredValues(),
-      waiters,
-      leases: new Set(),
-      order: new WriteOrder(backpressure),
-      batches: new BatchWindows(behavior.batchWindow),
-      backpressure,
-      pendingTags,
-      sharedErrors: new SharedErrors(),
-      writes: new OngoingWork(),
-      loading: new OngoingWork(),
-      groups,
-      loaders: new Map(),
-      nestedReads: new Map(),
-      events,
-      counts: new CacheCounts(),
-      regions: startRegions(regions, keyPrefix, {
-        prefix,
-        waitMs: behavior.invalidationDeadlineMs,
-        longestMs: () => this.context.longestMs,
-        events,
-        time,
-        random,
-        backpressure,
-      }),
-      losses: new ValueLosses(events, serializer === jsonSerializer),
+    const cycles = new LoadCycles(local.flights, reporter, time);
+    const loads = new LoadAndFill({ engine, groups, leases, cycles, local, codec, reporter, time, random });
+    this.groups = groups;
+    this.#limitSharing = new LimitSharing(prefix, groups, sources, reporter, time);
+    this.getOrLoad = new GetOrLoad({
+      dispatcher,
+      local,
+      loads,
+      leases,
+      cycles,
+      waiters: this.#waiters,
+      codec,
+      reporter,
       time,
       random,
-      isPending: (name) => this.isClosed || this.invalidator.isPending(name),
-      deadlineMs: behavior.deadlineMs,
-      leaseMs,
-      longestMs: ttlMs + Math.max(staleWhileRevalidateMs, staleIfErrorMs),
-      unansweredReads: 0,
-    };
-    this.#groupShares = new LimitSharing(this.context, sources);
-    this.#invalidateFeed = new InvalidateEvent(this.context, sources);
-    this.reader = new GetOrLoad(this.context);
-    this.invalidator = new Invalidator(this.context, prefix, behavior.invalidationDeadlineMs);
-    this.writer = new Writer(this.context, this.invalidator);
+    });
+    this.get = new Get({ dispatcher, batches, local, codec, reporter });
+    this.inspector = new Inspector({ dispatcher, near, invalidator, codec, reporter });
+  }
+
+  /** @deprecated Use `engine`. */
+  get context(): { readonly engine: Engine } {
+    return this;
   }
 
   get isClosed(): boolean {
     return this.#closing !== undefined;
+  }
+
+  /** See `Cache.stats`. */
+  stats(): CacheStats {
+    const { engine, groups } = this;
+    const near = this.near?.stats();
+    const cluster = engine.cluster?.stats();
+    return {
+      ...this.reporter.counts,
+      nearHits: near?.hits ?? 0,
+      near: this.near?.isUsed ? near : undefined,
+      hot: this.#hotKeys(),
+      groups: Object.fromEntries([...groups].map(([name, group]) => [name, group.stats()])),
+      cluster,
+      unreachable: cluster?.away ?? this.#unreachable.nodes.map((node) => node ?? engine.description),
+      loading: this.#local.flights.size,
+      pendingInvalidations: this.#invalidator.count,
+      regions: this.#regions?.stats() ?? {},
+    };
+  }
+
+  /** See `Cache.settled`. */
+  async settled(): Promise<void> {
+    await Promise.allSettled(this.#batches.unfinished());
+    const regionsSettled = this.#regions?.settled();
+    await this.#waitForReads(() => this.#local.flights.size === 0);
+    await Promise.all([this.getOrLoad.settled(), this.#invalidator.settled()]);
+    await this.#dispatcher.writes.settled();
+    await regionsSettled;
   }
 
   /** See `Cache.close`. */
@@ -163,15 +242,83 @@ export class CacheCore {
   }
 
   async #close(): Promise<void> {
-    const batches = this.context.batches.unfinished();
+    const batches = this.#batches.unfinished();
     if (batches.length > 0) await Promise.allSettled(batches);
-    this.invalidator.close();
-    this.#groupShares.close();
-    this.#invalidateFeed.close();
-    this.context.near?.close();
-    forgetWhere(this.context, () => true);
-    await leasesGivenBack(this.context);
-    this.context.engine.close();
-    await this.context.regions?.close();
+    this.#invalidator.close();
+    this.#limitSharing.close();
+    this.#invalidateEvent.close();
+    this.near?.close();
+    this.#local.forgetAll();
+    this.#leases.releaseAll();
+    // Reads that are waiting for another process wake up, find the cache closed, and run their own loaders.
+    this.#waiters.wakeAll();
+    // A read in flight may still be granted a load lease, which has to be released before the connection is closed.
+    await this.#waitForReads(() => this.getOrLoad.leaseRequestsInFlight === 0);
+    this.#leases.releaseAll();
+    await this.#dispatcher.writes.settled();
+    this.engine.close();
+    await this.#regions?.close();
   }
+
+  /** Polls `isDone` for at most the `deadline` of the cache. By then, every read has been answered or has failed. */
+  async #waitForReads(isDone: () => boolean): Promise<void> {
+    const endMs = this.#time.now() + this.#dispatcher.deadlineMs;
+    while (!isDone() && this.#time.now() < endMs) await pause(this.#time, POLL_MS);
+  }
+
+  /** Routes each notification of the engine to the component that it concerns. */
+  #createEngineListener(): EngineListener {
+    const { near, prefix, reporter } = this;
+    const { events } = reporter;
+    return {
+      onLoadFinished: (name) => this.#waiters.wake(name),
+      onInvalidated: (name) => {
+        if (name === undefined) this.#local.forgetAll();
+        else this.#local.forget(name);
+      },
+      onUntrusted: (node) => near?.distrust(node),
+      onTrusted: (sinceMs, node, leasedUntilMs) => near?.trust(node, sinceMs, leasedUntilMs),
+      onReadLeasesOffered: (isOffered, node) => {
+        if (isOffered) near?.addReadLeaseNode(node);
+        else near?.removeReadLeaseNode(node);
+      },
+      onTrackingRefused: (error) => reporter.cacheError('near', undefined, error),
+      onBusyKey: (name, by, node) => {
+        if (name.startsWith(prefix)) events.emit('busyKey', { key: reporter.keyOf(name), by, node });
+      },
+      drawTicket: () => near?.drawTicket() ?? 0,
+      takeNearReads: (node, limit) =>
+        near?.takeReads(limit, (name) => this.engine.nodeOf(name) === node) ?? [],
+      onReachability: (problem, home, node) => {
+        // The connection has changed, so the node no longer knows which reads are waiting for a load.
+        this.#waiters.wakeAll();
+        if (problem === undefined) this.#invalidator.retryNow(home);
+        const emit = () => events.emit('reachable', { node, problem }) || events.isListened('cacheError');
+        this.#unreachable.note(node, problem, emit, warnUnreachable);
+      },
+    };
+  }
+
+  #hotKeys(): HotKeyStats[] {
+    const nowMs = this.#time.now();
+    const keys = this.near?.hotKeys() ?? [];
+    return keys.map(({ key, sinceMs, nearPerSecond, remotePerSecond }) => ({
+      key: this.reporter.keyOf(key),
+      hotMs: nowMs - sinceMs,
+      nearPerSecond,
+      remotePerSecond,
+    }));
+  }
+}
+
+function createCodec({ prefix, serializer, near, load }: ResolvedBehavior, reporter: Reporter): ValueCodec {
+  return {
+    prefix,
+    serializer,
+    // Clones are decoded from the serialized form, so the cache needs that form. Only JSON values can be cloned directly.
+    decodes: near?.copy === true || serializer !== jsonSerializer,
+    losses: new ValueLosses(reporter.events, serializer === jsonSerializer),
+    reporter,
+    longestMs: load.ttlMs + Math.max(load.staleWhileRevalidateMs, load.staleIfErrorMs),
+  };
 }

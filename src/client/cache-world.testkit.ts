@@ -1,9 +1,9 @@
 /**
- * Caches on virtual time over one memory, as if each were a process of a fleet:
+ * Creates caches that run on virtual time and share one in-memory server, as if each were in its own process:
  *
  *   const world = new CacheWorld();
  *   const [a, b] = [world.cache(), world.cache({ near: { maxBytes: '1mb' } })];
- *   await world.pass(5_000)      fires the timers of the next 5 s, in order
+ *   await world.pass(5_000);     // Fires the timers of the next 5 s, in order.
  */
 import assert from 'node:assert/strict';
 import { Random } from '../base/index.js';
@@ -23,9 +23,9 @@ import { MemoryDriver } from './drivers/memory/memory-driver.js';
 import { type CacheBehavior, resolveBehavior, throwProblems } from './options.js';
 import type { Timer, TimeSource } from './time.js';
 
-/** Methods of an engine that send nothing to a server. */
+/** The methods of an engine that send nothing to a server. */
 const notCalls: ReadonlySet<string> = new Set(['nodeOf', 'homeOf', 'close', 'ready']);
-/** Turns of the microtask queue: more than any test needs. */
+/** The number of microtask turns for which `settle` waits. It is more than any test needs. */
 const TURNS = 60;
 
 class VirtualTime implements TimeSource {
@@ -59,7 +59,7 @@ class VirtualTime implements TimeSource {
   }
 }
 
-/** Lets everything run that can run without time passing. */
+/** Lets all pending promise callbacks run, without advancing the time. */
 export async function settle(): Promise<void> {
   for (let i = 0; i < TURNS; i++) await undefined;
 }
@@ -67,17 +67,17 @@ export async function settle(): Promise<void> {
 export class CacheWorld {
   readonly time = new VirtualTime();
   readonly memory = new CacheMemory({ maxBytes: 16 * 2 ** 20, time: this.time, random: new Random(5) });
-  /** If set, all calls of engines for keys that are `isDown` fail with it. */
+  /** While this is set, every engine call for a key that matches `isDown` fails with it. */
   failure: Error | undefined;
   isDown: (key: string) => boolean = () => true;
-  /** How long an answer of an engine takes. */
+  /** How long an engine takes to answer. */
   answerMs = 0;
-  /** If set, answers say that they may be this old, as those of a node without its write lease. */
+  /** While this is set, answers carry it as their `staleMs`, like those of a node that has lost its write lease. */
   staleMs: number | undefined;
-  /** The hosts and options of the engines, in the order of the caches. */
+  /** The listener and the options of each engine, in the order in which the caches were created. */
   readonly hosts: EngineListener[] = [];
   readonly options: EngineOptions[] = [];
-  /** The calls of engines. */
+  /** The names of the engine methods that were called, in order. */
   readonly calls: string[] = [];
   #seed = 1;
 
@@ -86,7 +86,12 @@ export class CacheWorld {
     const resolved = resolveBehavior(behavior, problems);
     throwProblems(problems);
     return new Cache(
-      new CacheCore(resolved, (host, options) => this.#engine(host, options), this.time, this.#seed++),
+      new CacheCore(
+        resolved,
+        (listener, options) => this.#engine(listener, options),
+        this.time,
+        this.#seed++,
+      ),
     );
   }
 
@@ -94,7 +99,7 @@ export class CacheWorld {
     return this.time.pass(ms);
   }
 
-  /** Resolves after this time, like the answer of a database. */
+  /** Calls `value` after `ms` of virtual time and resolves to its result, like a database query. */
   after<T>(ms: number, value: () => T): Promise<T> {
     return new Promise((resolve, reject) => {
       const end = (): void => {
@@ -108,17 +113,17 @@ export class CacheWorld {
     });
   }
 
-  #engine(host: EngineListener, options: EngineOptions): Engine {
-    this.hosts.push(host);
+  #engine(listener: EngineListener, options: EngineOptions): Engine {
+    this.hosts.push(listener);
     this.options.push(options);
-    const engine = new MemoryDriver(this.memory, options, host);
+    const engine = new MemoryDriver(this.memory, options, listener);
     return new Proxy(engine, {
       get: (target, name) => {
         const value = Reflect.get(target, name, target) as unknown;
         if (typeof value !== 'function') return value;
         return (...args: unknown[]) => {
           this.calls.push(String(name));
-          // As a node does, which cannot tell the tags of a value.
+          // This imitates a Nuthatch node, which does not tell the client which tags a value has.
           if (name === 'read' && options.pendingTags?.isEmpty === false)
             return handleRead(Promise.reject(tagIsPending()), args[3] as ReadHandler<unknown>);
           if (name === 'read') return this.#read(target, ...(args as Parameters<Engine['read']>));
@@ -138,20 +143,20 @@ export class CacheWorld {
     throw error;
   }
 
-  #read(engine: Engine, ...[key, mode, deadlineMs, reading]: Parameters<Engine['read']>): Promise<unknown> {
+  #read(engine: Engine, ...[key, mode, deadlineMs, handler]: Parameters<Engine['read']>): Promise<unknown> {
     if (this.failure !== undefined && this.isDown(key))
-      return handleRead(Promise.reject(this.failure), reading);
+      return handleRead(Promise.reject(this.failure), handler);
     const { staleMs } = this;
     if (staleMs !== undefined)
       return handleRead(
         engine.read(key, mode, deadlineMs, returnAnswer).then((answer) => ({ ...answer, staleMs })),
-        reading,
+        handler,
       );
-    if (this.answerMs === 0) return engine.read(key, mode, deadlineMs, reading);
+    if (this.answerMs === 0) return engine.read(key, mode, deadlineMs, handler);
     const asked = engine.read(key, mode, deadlineMs, returnAnswer);
     return handleRead(
       asked.then((answer) => this.after(this.answerMs, () => answer)),
-      reading,
+      handler,
     );
   }
 }
@@ -171,7 +176,7 @@ export class Database {
     this.#loadMs = loadMs;
   }
 
-  /** Reads the row at once, and answers later. */
+  /** Reads the row immediately, but only returns it after `loadMs`. */
   readonly load = (): Promise<number> => {
     this.queries++;
     this.running++;
@@ -185,7 +190,7 @@ export class Database {
   };
 }
 
-/** The outcome of a promise: its value or its error, once it is `done`. */
+/** Returns an object that receives the value or the error of a promise, and whose `done` is then set to true. */
 export function watch<T>(promise: Promise<T>): { value?: T; error?: unknown; done: boolean } {
   const watched: { value?: T; error?: unknown; done: boolean } = { done: false };
   promise.then(
@@ -195,10 +200,11 @@ export function watch<T>(promise: Promise<T>): { value?: T; error?: unknown; don
   return watched;
 }
 
+/** Advances the time by `ms`, asserts that the promise has settled, and returns its result. */
 export async function read(world: CacheWorld, promise: Promise<unknown>, ms = 1_000): Promise<unknown> {
   const watched = watch(promise);
   await world.pass(ms);
-  assert.ok(watched.done, 'it has ended');
+  assert.ok(watched.done, 'the promise has settled');
   if (watched.error !== undefined) throw watched.error;
   return watched.value;
 }

@@ -1,18 +1,14 @@
 /**
- * The cache that applications use: values by key, never older than the last acknowledged invalidation.
+ * The class that applications use. It validates arguments, answers near-cache hits, and delegates everything else to the
+ * components of its CacheCore:
  *
- *   getOrLoad, getOrLoadMany              near cache -> loads of this process -> node, with a load lease -> loader
- *   get, getMany, peek                    only what is stored
- *   set, setMany                          stores
- *   increment                             counts
- *   delete, expire, clear, writeThrough   invalidate, and resolve when the node has acknowledged; also by tag
- *
- * Reads load when the cache cannot be reached; only `peek` rejects. Invalidations reject, because the old value may
- * still be served elsewhere.
+ *   getOrLoad, getOrLoadMany                         load/get-or-load.ts
+ *   get, getMany                                     load/get.ts
+ *   peek, explain                                    load/peek-and-explain.ts
+ *   set, increment, delete, expire, writeThrough     write/writer.ts
  */
 import { AsyncResource } from 'node:async_hooks';
 import type { ByKey } from './batch/by-key.js';
-import type { CacheContext } from './cache-context.js';
 import type { CacheCore } from './cache-core.js';
 import type { IncrementOptions, LoadOptions, ReadOptions, ResolvedLoadOptions } from './call-options.js';
 import { resolveIncrement, resolveLoadOptions } from './call-options.js';
@@ -29,60 +25,93 @@ import type { CacheEventName, CacheListener } from './events.js';
 import type { InvalidationKind } from './invalidate/retry-queue.pure.js';
 import { escapeName, nameOf, unescapedNameOf } from './key-names.js';
 import { currentPermit } from './limit/load-permit.js';
-import { readInWindows, readWithoutLoading } from './load/get.js';
 import { getOrLoadMany } from './load/get-or-load-many.js';
 import { LoadBatch, type LoaderOfMany } from './load/load-batch.js';
+import { NestedWait, watchIfNested } from './load/load-cycles.js';
 import type { LoadContext, Loader, LoadRequest } from './load/load-request.js';
-import { NestedWait, waitFor } from './load/nested-wait.js';
-import { type Explanation, explain, type Peeked, peek } from './load/peek-and-explain.js';
-import { workSettled } from './load/settle.js';
+import type { Explanation, Peeked } from './load/peek-and-explain.js';
 import type { NearValues } from './near/near-values.js';
-import { mayGoUnawaited, noteRejection } from './report-errors.js';
-import { type CacheStats, statsOf } from './stats.js';
+import type { CacheStats } from './stats.js';
 import type { Writer } from './write/writer.js';
 
-/** Other arguments of a callback, such as the index in `keys.map(cache.delete, cache)`, are ignored. */
+/** A number is accepted and ignored, so that `keys.map(cache.delete, cache)` works although `map` passes an index. */
 type InvalidationOptions = Pick<LoadOptions, 'allowPending'> | number;
 
+/**
+ * A cache that is shared by all processes that use the same server. Create one with `createCache()`.
+ *
+ * Reads keep working when the server is unreachable: `getOrLoad` runs the loader, and `get` resolves to `undefined`.
+ * Invalidations reject in that case, because other processes may still be reading the stale value.
+ *
+ * All methods that return a promise report errors by rejecting it, and never throw synchronously. They reject with a
+ * `ClientError` whose code is `ARGUMENT` if an argument is invalid, and `OPTIONS` if an option is invalid.
+ *
+ * @example
+ * const cache = createCache('redis://localhost:6379');
+ * const user = await cache.getOrLoad('user:7', () => db.findUser(7), { ttl: '10m' });
+ * await db.renameUser(7, 'Ada');
+ * await cache.delete('user:7');
+ */
 export class Cache {
   readonly #core: CacheCore;
-  readonly #context: CacheContext;
   readonly #near: NearValues | undefined;
-  /** The prefix of all keys at the node, with that of the part. */
+  /** The full prefix of the keys on the server: the `prefix` option, followed by `#part`. */
   readonly #prefix: string;
+  /** The prefix that `part()` has added. It is empty for the cache that `createCache` returns. */
   readonly #part: string;
   readonly #defaults: ResolvedLoadOptions;
 
-  /** Use `createCache`. `part`: the prefix of the part within the cache; '' for the whole cache. */
+  /** This constructor is internal. Use `createCache()` or `cache.part()` instead. */
   constructor(core: CacheCore, defaults = core.defaults, part = '') {
     this.#core = core;
-    this.#context = core.context;
-    this.#near = core.context.near;
-    this.#prefix = core.context.prefix + part;
+    this.#near = core.near;
+    this.#prefix = core.prefix + part;
     this.#part = part;
     this.#defaults = defaults;
   }
 
   /**
-   * Resolves to the value of a key. If none is cached, the loader runs and its value is stored. In all processes
-   * together one loader runs per key at a time.
+   * Returns the cached value of a key. If there is none, it runs the loader and stores the result. Across all processes,
+   * only one loader runs for a key at a time, and the other callers wait for its result.
    *
-   * Resolves to undefined if the loader found nothing. Rejects with the loader's error, with LOAD_FAILED (another
-   * caller's loader has just failed), LOAD_TIMEOUT, LOAD_SHED, LOAD_CYCLE, VALUE, ARGUMENT or OPTIONS, or with the
-   * reason of an aborted `signal`. It never rejects because the cache cannot be reached, and never throws. For a near
-   * hit the options are not checked, unless a refresh is due.
+   * If the server is unreachable, the loader runs and its result is not stored. The call does not fail for that reason.
+   * On a near-cache hit, the options are not validated unless the value is due for a refresh.
+   *
+   * @param key The key to read.
+   * @param loader The function that loads the value from its source, such as a database.
+   * @param options Options that override the defaults of the cache for this call.
+   * @returns The value, or `undefined` if the loader found nothing.
+   * @throws The error of the loader, or the reason of `options.signal` if it aborts.
+   * @throws {ClientError} `LOAD_FAILED` if a load of this key has failed within the last `errorTtl`.
+   * @throws {ClientError} `LOAD_TIMEOUT` if the loader does not finish within `hardTimeout`.
+   * @throws {LoadShed} `LOAD_SHED` if the loader group is full.
+   * @throws {ClientError} `LOAD_CYCLE` if loaders are waiting for each other's keys.
+   * @throws {ClientError} `VALUE` if the serializer cannot encode the result.
+   * @example
+   * const user = await cache.getOrLoad(`user:${id}`, () => db.findUser(id), { ttl: '10m' });
    */
   getOrLoad<T, S = T>(
     key: string,
     loader: (context: LoadContext<S>) => T | Promise<T>,
     options?: ReadOptions,
   ): Promise<T>;
+  /**
+   * Returns the cached value of a key, or loads and stores it. This overload accepts a loader that may find nothing, and
+   * otherwise behaves like the first one.
+   *
+   * @param key The key to read.
+   * @param loader The function that loads the value. It returns `undefined` or `ctx.notFound()` if there is none.
+   * @param options Options that override the defaults of the cache for this call.
+   * @returns The value, or `undefined` if the loader found nothing.
+   * @example
+   * const user = await cache.getOrLoad<User>(`user:${id}`, async (ctx) => (await db.findUser(id)) ?? ctx.notFound());
+   */
   getOrLoad<T, S = T>(key: string, loader: Loader<T, S>, options?: ReadOptions): Promise<T | undefined>;
   getOrLoad(key: string, loader: Loader<unknown>, options?: ReadOptions): Promise<unknown> {
     try {
       const name = unescapedNameOf(this.#prefix, key);
       const near = this.#near;
-      const hit = options?.signal?.aborted === true ? undefined : near?.get(name, true);
+      const hit = options?.signal?.aborted === true ? undefined : near?.get(name, 'getOrLoad');
       if (near !== undefined && hit !== undefined && !near.isRefreshDue) return hit;
       return this.#readOrRefresh(escapeName(name), hit, loader, options);
     } catch (error) {
@@ -90,7 +119,11 @@ export class Cache {
     }
   }
 
-  /** Apart from `getOrLoad`, whose near hits would pay for the closure. `hit`: a near value that is due for a refresh. */
+  /**
+   * This is split out of `getOrLoad` so that near-cache hits allocate no closure.
+   *
+   * @param hit The value from the near cache, if there is one and it is due for a refresh.
+   */
   #readOrRefresh(
     name: string,
     hit: Promise<unknown> | undefined,
@@ -99,22 +132,31 @@ export class Cache {
   ): Promise<unknown> {
     checkLoader(loader);
     const request = this.#request(loader, options);
-    const { reader } = this.#core;
+    const { getOrLoad } = this.#core;
     if (hit !== undefined) {
-      reader.refreshNear(name, request);
+      getOrLoad.refreshNear(name, request);
       return hit;
     }
     if (request.signal?.aborted === true) throw request.signal.reason;
-    return waitFor(request, () => reader.read(name, request));
+    return watchIfNested(request, () => getOrLoad.read(name, request));
   }
 
   /**
-   * Resolves to the values of many keys, in the order of the keys. What is not cached is loaded by one call of `loader`
-   * with the missing keys; keys that others are loading are awaited instead. It returns the values by key, as a Map or
-   * an object. Keys that this lacks were not found, and resolve to undefined.
+   * Returns the values of several keys, and loads the missing ones together. The loader is called with up to 1,000 keys
+   * at a time. Keys that are already being loaded elsewhere are awaited instead of being passed to the loader.
    *
-   * If some keys fail, the others are stored, and then it rejects with KeysFailed, which has the errors by key and the
-   * values. A key fails if its value is an Error, and for the reasons that `getOrLoad` has.
+   * @param keys The keys to read.
+   * @param loader The function that loads the missing keys. It returns a `Map` or an object that maps keys to values.
+   * @param options Options that override the defaults of the cache for this call.
+   * @returns The values in the order of `keys`, with `undefined` for each key that the loader did not return.
+   * @throws {KeysFailed} If some keys fail. A key fails if the loader returns an `Error` as its value, or for any of the
+   *   reasons that apply to `getOrLoad`. The other keys are stored first, and their values are in `error.values`.
+   * @throws The reason of `options.signal` if it aborts.
+   * @example
+   * const users = await cache.part('user:').getOrLoadMany(['1', '2', '3'], async (ids) => {
+   *   const rows = await db.findUsers(ids);
+   *   return new Map(rows.map((row) => [String(row.id), row]));
+   * });
    */
   getOrLoadMany<T, S = T>(
     keys: readonly string[],
@@ -130,8 +172,8 @@ export class Cache {
       checkKeys(keys);
       checkLoader(loader);
       const request = this.#request(new LoadBatch(loader), options);
-      return waitFor(request, () =>
-        getOrLoadMany(this.#context, this.#core.reader, this.#prefix, keys, request),
+      return watchIfNested(request, () =>
+        getOrLoadMany(this.#near, this.#core.getOrLoad, this.#prefix, keys, request),
       );
     } catch (error) {
       return Promise.reject(error);
@@ -143,7 +185,7 @@ export class Cache {
     return {
       part: this.#part,
       loader,
-      options: resolveLoadOptions(options, this.#defaults, this.#context.groups, true),
+      options: resolveLoadOptions(options, this.#defaults, this.#core.groups, true),
       signal: options?.signal,
       scope: new AsyncResource('nuthatch.load'),
       within,
@@ -152,43 +194,72 @@ export class Cache {
   }
 
   /**
-   * Resolves to the cached value if it is fresh or within `staleWhileRevalidate`. Otherwise, and when the cache cannot
-   * be reached, to undefined.
+   * Returns the cached value of a key, without loading it. The value must be fresh, or within `staleWhileRevalidate`.
+   *
+   * @param key The key to read.
+   * @returns The value, or `undefined` if there is none or the server is unreachable.
+   * @example
+   * const session = await cache.get<Session>(`session:${id}`);
    */
   get<T = unknown>(key: string): Promise<T | undefined> {
     try {
       const name = unescapedNameOf(this.#prefix, key);
       const near = this.#near;
-      const hit = near?.get(name, false) as Promise<T | undefined> | undefined;
+      const hit = near?.get(name, 'get') as Promise<T | undefined> | undefined;
       if (near !== undefined && hit !== undefined && !near.isRefreshDue) return hit;
-      const read = readWithoutLoading(this.#context, escapeName(name), this.#defaults);
+      const read = this.#core.get.read(escapeName(name), this.#defaults);
       return hit ?? (read as Promise<T | undefined>);
     } catch (error) {
       return Promise.reject(error);
     }
   }
 
-  /** `get` for any number of keys. Resolves to the values in the order of the keys. */
+  /**
+   * Returns the cached values of any number of keys, as `get` does for one key.
+   *
+   * @param keys The keys to read.
+   * @returns The values in the order of `keys`, with `undefined` for each key that has no value.
+   * @example
+   * const [ada, grace] = await cache.getMany<User>(['user:1', 'user:2']);
+   */
   async getMany<T = unknown>(keys: readonly string[]): Promise<(T | undefined)[]> {
     checkKeys(keys);
-    return readInWindows(this.#context, this.#prefix, keys, (key) => this.get<T>(key));
+    return this.#core.get.readMany(this.#prefix, keys, (key) => this.get<T>(key));
   }
 
   /**
-   * Resolves to what is stored under a key, fresh or stale, and for how long; to undefined if there is nothing. Rejects
-   * with a ClientError when the cache cannot be reached.
+   * Returns the entry that the server has for a key, whether it is fresh or stale, together with its remaining lifetime.
+   * It does not use the near cache.
+   *
+   * @param key The key to look at.
+   * @returns The entry, or `undefined` if there is none.
+   * @throws {ClientError} If the server is unreachable.
+   * @example
+   * const entry = await cache.peek<User>('user:7');
+   * console.log(entry?.state, entry?.ms); // fresh 287140
    */
   async peek<T = unknown>(key: string): Promise<Peeked<T> | undefined> {
-    return peek(this.#context, nameOf(this.#prefix, key)) as Promise<Peeked<T> | undefined>;
+    return this.#core.inspector.peek(nameOf(this.#prefix, key)) as Promise<Peeked<T> | undefined>;
   }
 
   /**
-   * Stores a value; with a `ttl` of 0 or less it deletes the key. Loads under way are not stored afterwards. If the
-   * value cannot be stored, the key is deleted as by `delete`, and the event `cacheError` says why. A value that the
-   * serializer cannot encode also rejects the call, with VALUE.
+   * Stores a value. Loads of the key that are in progress will not overwrite it. If `ttl` is 0 or less, the key is
+   * deleted instead.
    *
-   * A `set` that was given up after its deadline may still take effect later. After a write to the database use
-   * `writeThrough` or `delete` instead.
+   * If the value cannot be stored, the key is deleted as by `delete`, so that the previous value is no longer served. The
+   * `cacheError` event reports the reason.
+   *
+   * A `set` that has timed out may still take effect later, and overwrite a newer value. After you change the database,
+   * use `delete` or `writeThrough` instead.
+   *
+   * @param key The key to write.
+   * @param value The value to store. It is serialized before this method returns.
+   * @param options Options that override the defaults of the cache for this call.
+   * @returns A promise that resolves when the server has stored the value or deleted the key.
+   * @throws {ClientError} `VALUE` if the serializer cannot encode the value.
+   * @throws {InvalidationPending} If the value could not be stored, and the delete was not acknowledged either.
+   * @example
+   * await cache.set(`session:${id}`, { userId: 7 }, { ttl: '30m' });
    */
   set(key: string, value: unknown, options?: LoadOptions): Promise<void> {
     return this.#change('put', key, (writer) =>
@@ -197,24 +268,38 @@ export class Cache {
   }
 
   /**
-   * Deletes a key. Reads that begin after this has resolved do not get the old value, and loads under way cannot store
-   * it again. Resolves to whether there was an entry.
+   * Deletes a key. A read that starts after the promise has resolved never returns the previous value, and loads that are
+   * in progress cannot store that value again.
    *
-   * Rejects with InvalidationPending if the node does not acknowledge within `invalidationDeadline`, and at once while
-   * the node is known to be unreachable. The delete is then repeated until it is acknowledged or the cache is closed.
-   * Until then this process reads the key without the cache, but other processes may get the old value. With
-   * `allowPending` it resolves instead of rejecting.
+   * If the server does not acknowledge the delete, the client keeps retrying until it does or the cache is closed. In the
+   * meantime, this process bypasses the cache for the key, but other processes may still read the previous value.
    *
-   * `set`, `delete`, `expire` and `clear` need no `await`: failures are also reported as events or warnings, and
-   * never count as unhandled rejections. Calls on one key take effect in the order in which they were made.
+   * You do not have to await `set`, `delete`, `expire` or `clear`. Their failures are also reported as events or
+   * warnings, and never become unhandled rejections. Calls for one key take effect in the order in which you make them.
+   *
+   * @param key The key to delete.
+   * @param options With `allowPending`, the call resolves instead of rejecting while the delete is being retried.
+   * @returns True if the key had an entry. The result is also true if the first attempt failed.
+   * @throws {InvalidationPending} If the server does not acknowledge the delete within `invalidationDeadline`. If the
+   *   server is already known to be down, the call rejects after one attempt.
+   * @throws {ClientError} `CLOSED` if the cache is closed before the server has acknowledged the delete.
+   * @example
+   * await db.renameUser(7, 'Ada');
+   * await cache.delete('user:7');
    */
   delete(key: string, options?: InvalidationOptions): Promise<boolean> {
     return this.#invalidate('delete', key, options);
   }
 
   /**
-   * `set` for any number of keys. `entries`: a Map, or an object with values by key. If some fail, it rejects
-   * with KeysFailed when all others are stored.
+   * Stores any number of values, as `set` does for one value.
+   *
+   * @param entries A `Map` or an object that maps keys to values.
+   * @param options Options that override the defaults of the cache for this call.
+   * @returns A promise that resolves when all keys have been written.
+   * @throws {KeysFailed} If some keys fail. All other keys are stored first.
+   * @example
+   * await cache.setMany({ 'user:1': ada, 'user:2': grace }, { ttl: '10m' });
    */
   setMany(entries: ByKey<unknown>, options?: LoadOptions): Promise<void> {
     return this.#change('put', undefined, (writer) =>
@@ -223,22 +308,36 @@ export class Cache {
   }
 
   /**
-   * `delete` for any number of keys. Resolves to how many there were. If some fail, it rejects with
-   * KeysFailed when all others are deleted.
+   * Deletes any number of keys, as `delete` does for one key.
+   *
+   * @param keys The keys to delete.
+   * @param options With `allowPending`, the call resolves instead of rejecting while deletes are being retried.
+   * @returns The number of keys that had an entry.
+   * @throws {KeysFailed} If some keys fail. All other keys are deleted first.
+   * @example
+   * await cache.deleteMany(['user:1', 'user:2']);
    */
   deleteMany(keys: readonly string[], options?: Pick<LoadOptions, 'allowPending'>): Promise<number> {
     return this.#change('delete', undefined, (writer) => {
       checkKeys(keys);
-      return writer.deleteMany(this.#prefix, keys, this.#resolve(options).allowPending);
+      return writer.deleteMany(this.#prefix, keys, this.#resolve(options));
     });
   }
 
   /**
-   * Adds to a counter, and resolves to its new value. A missing or stale one counts from 0, gets the tags of the cache
-   * and the call, and is gone after `ttl`, however often it is incremented. All other methods work on counters too.
+   * Atomically adds to a counter. If the key is missing or stale, a new counter starts from 0, and gets the tags of the
+   * cache and of the call. A counter expires `ttl` after it was created, however often it is incremented. You can read,
+   * set and delete a counter like any other key.
    *
-   * Rejects with a ClientError when the cache cannot be reached; with `mayHaveRun` it may have been counted. Nothing is
-   * repeated.
+   * @param key The key of the counter.
+   * @param by The integer to add, which may be negative. The default is 1.
+   * @param options The lifetime and the tags of a new counter, and whether to combine calls.
+   * @returns The new value of the counter.
+   * @throws {ClientError} If the server is unreachable, or the key holds a value that is not an integer. The increment is
+   *   not retried. If `error.mayHaveRun` is true, the server may have counted it anyway.
+   * @example
+   * const attempts = await cache.increment(`logins:${ip}`, 1, { ttl: '1m' });
+   * if (attempts > 10) throw new Error('Too many attempts.');
    */
   increment(key: string, by = 1, options?: IncrementOptions): Promise<number> {
     return this.#change('increment', key, (writer) => {
@@ -249,8 +348,16 @@ export class Cache {
   }
 
   /**
-   * Makes a key stale: the next read loads it, and may serve the old value within `staleWhileRevalidate` and
-   * `staleIfError`. Rejects as `delete` does. Unlike EXPIRE of Redis, it does not set a lifetime.
+   * Marks a key as stale, so that the next `getOrLoad` reloads it. Unlike after `delete`, the previous value may still be
+   * served within `staleWhileRevalidate` and `staleIfError`. Unlike the Redis command EXPIRE, this method takes effect
+   * immediately and does not set a lifetime.
+   *
+   * @param key The key to mark as stale.
+   * @param options With `allowPending`, the call resolves instead of rejecting while it is being retried.
+   * @returns True if the key had an entry. The result is also true if the first attempt failed.
+   * @throws {InvalidationPending} If the server does not acknowledge the call in time. See `delete`.
+   * @example
+   * await cache.expire('front-page');
    */
   expire(key: string, options?: InvalidationOptions): Promise<boolean>;
   expire(key: string, ...rest: [(InvalidationOptions | undefined)?]): Promise<boolean> {
@@ -259,14 +366,33 @@ export class Cache {
   }
 
   /**
-   * Deletes all values that were stored with a tag, in constant time. Rejects as `delete` does, and with
-   * UNSUPPORTED_SERVER if the server has no tags. The parts of a cache share its tags.
+   * Deletes all values that were stored with a tag. This takes constant time, however many values have the tag. A cache
+   * and its parts share the same tags.
+   *
+   * @param tag The tag whose values are deleted.
+   * @param options With `allowPending`, the call resolves instead of rejecting while it is being retried.
+   * @returns A promise that resolves when all nodes have acknowledged the invalidation.
+   * @throws {InvalidationPending} If a node does not acknowledge the call in time. See `delete`.
+   * @throws {ClientError} `UNSUPPORTED_SERVER` if the server does not support tags.
+   * @example
+   * await cache.getOrLoad('user:7', () => db.findUser(7), { tags: ['team:3'] });
+   * await cache.deleteByTag('team:3');
    */
   deleteByTag(tag: string, options?: InvalidationOptions): Promise<void> {
     return this.#invalidateTag('delete', tag, options);
   }
 
-  /** `expire` for all values that were stored with a tag. Rejects as `deleteByTag` does. */
+  /**
+   * Marks all values that were stored with a tag as stale, as `expire` does for one key.
+   *
+   * @param tag The tag whose values are marked as stale.
+   * @param options With `allowPending`, the call resolves instead of rejecting while it is being retried.
+   * @returns A promise that resolves when all nodes have acknowledged the invalidation.
+   * @throws {InvalidationPending} If a node does not acknowledge the call in time. See `delete`.
+   * @throws {ClientError} `UNSUPPORTED_SERVER` if the server does not support tags.
+   * @example
+   * await cache.expireByTag('prices');
+   */
   expireByTag(tag: string, options?: InvalidationOptions): Promise<void>;
   expireByTag(tag: string, ...rest: [(InvalidationOptions | undefined)?]): Promise<void> {
     warnOfLifetime('expireByTag', rest);
@@ -274,29 +400,51 @@ export class Cache {
   }
 
   /**
-   * Deletes every key that begins with the `prefix` of this cache. Resolves to how many there were.
+   * Deletes every key that starts with the `prefix` of this cache.
    *
-   * Warning: without a `prefix` it deletes every key of the database, also those of other programs.
+   * **Warning:** If the cache has no `prefix`, this deletes every key in the server's database, including the keys of
+   * other programs.
    *
-   * Rejects with a ClientError if a node makes no progress for `invalidationDeadline`. It is not retried then.
+   * @returns The number of deleted keys.
+   * @throws {ClientError} If a node makes no progress for `invalidationDeadline`. The client does not retry after that.
+   * @example
+   * const cache = createCache({ url, prefix: 'shop:' });
+   * await cache.clear(); // Deletes all keys that start with 'shop:'.
    */
   clear(): Promise<number> {
     return this.#change('clear', undefined, (writer) => writer.clear(escapeName(this.#prefix)));
   }
 
-  /** `clear` for those keys of this cache that begin with `prefix`. */
+  /**
+   * Deletes the keys of this cache that start with a prefix. The server has to scan its keys for this, so prefer tags
+   * for frequent invalidations.
+   *
+   * @param prefix A non-empty prefix. The prefix of the cache is prepended to it.
+   * @returns The number of deleted keys.
+   * @throws {ClientError} If a node makes no progress for `invalidationDeadline`. The client does not retry after that.
+   * @example
+   * await cache.deleteByPrefix('user:');
+   */
   deleteByPrefix(prefix: string): Promise<number> {
     return this.#change('clear', undefined, (writer) =>
-      writer.clear(nameOf(this.#prefix, checkPrefix(prefix, '`clear` deletes them'))),
+      writer.clear(nameOf(this.#prefix, checkPrefix(prefix, 'call `clear`'))),
     );
   }
 
   /**
-   * Returns a cache for the keys that begin with `prefix`: `cache.part('user:').get('7')` reads 'user:7'. `options` are
-   * the defaults of its calls; those left out are taken from this cache, and its tags are added.
+   * Returns a view of this cache that prepends a prefix to every key, and can have its own default options.
    *
-   * It shares everything else with this cache: connections, near cache, loader groups, counters and events. These name
-   * keys as this cache does. A part costs little, and need not be closed.
+   * The part shares everything else with this cache: connections, the near cache, loader groups, statistics and events.
+   * Keys in events and statistics include the prefix of the part. A part is cheap to create and need not be closed.
+   *
+   * @param prefix A non-empty prefix for the keys of the part.
+   * @param options The default options of the part. Options that you omit are inherited from this cache, and `tags` are
+   *   added to the tags of this cache.
+   * @returns The new part.
+   * @throws {ClientError} `ARGUMENT` if the prefix is empty or invalid, or `OPTIONS` if an option is invalid.
+   * @example
+   * const users = cache.part('user:', { ttl: '1h' });
+   * await users.get('7'); // Reads the key 'user:7'.
    */
   part(prefix: string, options?: LoadOptions): Cache {
     const part = this.#part + checkPrefix(prefix, 'use the cache itself');
@@ -304,108 +452,175 @@ export class Cache {
   }
 
   /**
-   * Writes to the database and the cache: deletes the key, runs `write`, and stores what `write` returns. If the key
-   * was changed elsewhere meanwhile, it is deleted again instead.
+   * Changes the database and the cache together. It deletes the key, runs `write`, and stores the value that `write`
+   * returns. If the key was changed elsewhere in the meantime, or `write` returns `undefined`, the key is deleted again
+   * instead.
    *
-   * Rejects with OPTIONS or ARGUMENT before `write` is called, and with the error of `write`. If the database was
-   * written but the node has not acknowledged the invalidation, it rejects with InvalidationPending, or CLOSED after
-   * `close`.
+   * @param key The key whose value changes.
+   * @param write The function that writes to the database and returns the new value. It is not called if the key or the
+   *   options are invalid.
+   * @param options Options that override the defaults of the cache for this call.
+   * @returns The result of `write`.
+   * @throws The error of `write`.
+   * @throws {InvalidationPending} If the database was written, but the server has not acknowledged the invalidation.
+   * @throws {ClientError} `CLOSED` if the database was written, but the cache was closed before the acknowledgement.
+   * @example
+   * const user = await cache.writeThrough('user:7', () => db.updateUser(7, { name: 'Ada' }));
    */
   async writeThrough<T>(key: string, write: () => Promise<T> | T, options?: LoadOptions): Promise<T> {
     return this.#core.writer.writeThrough(nameOf(this.#prefix, key), write, this.#resolve(options));
   }
 
-  /** Returns a function that caches the results of `load` by `options.key(...arguments)`. Throws ARGUMENT or OPTIONS. */
+  /**
+   * Creates a cached version of a function. Each call of the new function goes through `getOrLoad`.
+   *
+   * @param load The function whose results are cached.
+   * @param options The options for `getOrLoad`, and a `key` function that computes the key from the arguments.
+   * @returns A function that takes the same arguments as `load`, and returns a promise for its result.
+   * @throws {ClientError} `ARGUMENT` if `load` or `options.key` is not a function, or `OPTIONS` if an option is invalid.
+   * @example
+   * const findUser = cache.wrap((id: number) => db.findUser(id), { key: (id) => `user:${id}`, ttl: '10m' });
+   * const user = await findUser(7);
+   */
   wrap<A extends readonly unknown[], T>(
     load: (...args: A) => T | Promise<T>,
     options: LoadOptions & { readonly key: (...args: A) => string },
   ): (...args: A) => Promise<T> {
     checkWrapped(load, options);
     const { key, ...request } = options;
-    resolveLoadOptions(request, this.#defaults, this.#context.groups, true);
+    resolveLoadOptions(request, this.#defaults, this.#core.groups, true);
     return async (...args) => this.getOrLoad<T>(key(...args), () => load(...args), request);
   }
 
-  /** Resolves when the cache can be reached. Rejects if it cannot be reached in time. Calls need not wait for this. */
+  /**
+   * Waits until the server is reachable. You can use the cache without calling this, but it lets a program detect a
+   * wrong address or password at startup.
+   *
+   * @returns A promise that resolves when the cache can send commands.
+   * @throws {ClientError} If the server cannot be reached in time, or refuses the connection.
+   * @example
+   * await cache.ready();
+   */
   ready(): Promise<void> {
-    return this.#context.engine.ready();
+    return this.#core.engine.ready();
   }
 
-  /** Adds a listener. Returns a function that removes it. */
+  /**
+   * Adds a listener for an event. See `CacheEvents` for the events and their data.
+   *
+   * @param name The name of the event.
+   * @param listener The function that is called with the data of each event.
+   * @returns A function that removes the listener.
+   * @example
+   * const stop = cache.on('cacheError', ({ operation, error }) => console.warn(operation, error));
+   */
   on<N extends CacheEventName>(name: N, listener: CacheListener<N>): () => void {
-    return this.#context.events.on(name, listener);
+    return this.#core.reporter.events.on(name, listener);
   }
 
+  /**
+   * Removes a listener that was added with `on`. It does nothing if the listener is not registered.
+   *
+   * @param name The name of the event.
+   * @param listener The function that was passed to `on`.
+   * @example
+   * cache.off('cacheError', logError);
+   */
   off<N extends CacheEventName>(name: N, listener: CacheListener<N>): void {
-    this.#context.events.off(name, listener);
+    this.#core.reporter.events.off(name, listener);
   }
 
-  /** Stands before all keys of this cache. */
+  /** The prefix that is prepended to every key. For a part, it includes the prefix of its parent. */
   get prefix(): string {
     return this.#prefix;
   }
 
-  /** Whether `close` was called, for a part that of its parent. */
+  /** True once this cache has been closed. For a part, it is true once its parent has been closed. */
   get isClosed(): boolean {
     return this.#core.isClosed;
   }
 
+  /**
+   * Returns the statistics of this cache in this process. A cache and its parts share the same statistics.
+   *
+   * @returns A snapshot of the counters and the current state. Taking it does not contact the server.
+   * @example
+   * const { hits, misses, loads } = cache.stats();
+   */
   stats(): CacheStats {
-    return statsOf(this.#context, this.#core.invalidator.count);
-  }
-
-  /** Reports what this process knows of a key, and which node has it. For debugging. */
-  async explain(key: string): Promise<Explanation> {
-    const name = nameOf(this.#prefix, key);
-    return explain(this.#context, name, this.#core.invalidator.isPending(name));
+    return this.#core.stats();
   }
 
   /**
-   * Resolves when all work behind answered calls has ended: refreshes, fills, and loads whose callers have their value.
-   * Never rejects. Await it before the process is frozen, as serverless functions are after their response.
+   * Reports which node is responsible for a key, what is stored there, and what this process knows about the key. It is
+   * meant for debugging.
+   *
+   * @param key The key to explain.
+   * @returns The report. If the server is unreachable, the call still resolves, and `atNode` holds the error.
+   * @example
+   * console.log(await cache.explain('user:7'));
+   */
+  async explain(key: string): Promise<Explanation> {
+    return this.#core.inspector.explain(nameOf(this.#prefix, key));
+  }
+
+  /**
+   * Waits for the work that continues in the background after calls have resolved, such as refreshing values and storing
+   * loaded ones. In a serverless function, await this before you return, because the process may then be frozen.
+   *
+   * @returns A promise that resolves when that work has finished. It never rejects.
+   * @example
+   * const user = await cache.getOrLoad('user:7', () => db.findUser(7));
+   * await cache.settled();
    */
   settled(): Promise<void> {
-    return workSettled(this.#context);
+    return this.#core.settled();
   }
 
   /**
-   * Waits for fills and invalidations under way, returns the leases of running loads, and closes the connections. Later
-   * reads load without the cache. Never rejects. Await it before `process.exit()`.
+   * Closes the cache. It releases the load leases of running loads, waits for the writes and invalidations in flight,
+   * and closes the connections. After that, `getOrLoad` bypasses the cache and runs the loader. Await this method before
+   * you call `process.exit()`.
    *
-   * A part closes nothing: it only waits as `settled` does.
+   * On a part, this method closes nothing, and only waits as `settled` does.
+   *
+   * @returns A promise that resolves when the cache is closed. It never rejects.
+   * @example
+   * await cache.close();
    */
   close(): Promise<void> {
     return this.#part === '' ? this.#core.close() : this.settled();
   }
 
   #resolve(options: LoadOptions | undefined): ResolvedLoadOptions {
-    return resolveLoadOptions(options, this.#defaults, this.#context.groups);
+    return resolveLoadOptions(options, this.#defaults, this.#core.groups);
   }
 
   #invalidate(kind: InvalidationKind, key: string, options?: InvalidationOptions): Promise<boolean> {
     return this.#change(kind, key, (writer) =>
-      writer.invalidate(nameOf(this.#prefix, key), kind, this.#resolve(onlyPending(options)).allowPending),
+      writer.invalidate(nameOf(this.#prefix, key), kind, this.#resolve(onlyPending(options))),
     );
   }
 
   #invalidateTag(kind: InvalidationKind, tag: string, options?: InvalidationOptions): Promise<void> {
     return this.#change(kind, tag, (writer) =>
-      writer.invalidateTag(tag, kind, this.#resolve(onlyPending(options)).allowPending),
+      writer.invalidateTag(tag, kind, this.#resolve(onlyPending(options))),
     );
   }
 
-  /** Runs a change that callers need not await. `change` may throw for wrong arguments. */
+  /** Runs a change that the application does not have to await. If `change` throws, the error becomes a rejection. */
   #change<T>(operation: string, key: string | undefined, change: (writer: Writer) => Promise<T>): Promise<T> {
+    const { reporter, writer } = this.#core;
     try {
-      return mayGoUnawaited(this.#context, change(this.#core.writer));
+      return reporter.mayGoUnawaited(change(writer));
     } catch (error) {
-      noteRejection(this.#context, operation, typeof key === 'string' ? this.#part + key : undefined, error);
-      return mayGoUnawaited(this.#context, Promise.reject(error));
+      reporter.rejection(operation, typeof key === 'string' ? this.#part + key : undefined, error);
+      return reporter.mayGoUnawaited(Promise.reject(error));
     }
   }
 }
 
-/** Drops other arguments, such as the index that `keys.map(cache.delete, cache)` passes. */
+/** Extracts `allowPending`, and ignores anything else, such as the index that `keys.map(cache.delete, cache)` passes. */
 function onlyPending(options: InvalidationOptions | undefined): LoadOptions | undefined {
   const isGiven = typeof options === 'object' && options !== null && 'allowPending' in options;
   return isGiven ? { allowPending: options.allowPending } : undefined;

@@ -1,88 +1,91 @@
-/** The counters of a cache, and what `cache.stats()` returns. */
-import type { CacheContext } from './cache-context.js';
+/** The counters of a cache, and the types that `cache.stats()` returns. */
 import type { ClusterStats } from './drivers/engine.js';
 import type { RegionStats } from './invalidate/region.js';
-import { keyOf } from './key-names.js';
 import type { LoaderGroupStats } from './limit/concurrency-limit.pure.js';
 import type { NearStats } from './near/near-entry.pure.js';
 import type { StalenessStats } from './near/near-staleness.pure.js';
 
+/** The counters of a cache since it was created. Concurrent `getOrLoad` calls that share one read count once. */
 export class CacheCounts {
+  /** The number of reads that found a fresh value on the server. */
   hits = 0;
+  /** The number of reads that returned a stale value, as `staleWhileRevalidate` or `staleIfError` allows. */
   staleHits = 0;
+  /** The number of reads that found no usable value, and either ran the loader or returned `undefined`. */
   misses = 0;
+  /** The number of loads that this cache has started. With `getOrLoadMany`, each key counts as one load. */
   loads = 0;
+  /** The number of loads that failed, for example because the loader threw an error or timed out. */
   loadErrors = 0;
-  /** Reads rejected with LOAD_FAILED, the error of another process. */
+  /** The number of reads that were rejected with `LOAD_FAILED` because a load of the key had just failed. */
   sharedErrors = 0;
+  /** The number of attempts to reload a value shortly before it became stale. */
   earlyRefreshes = 0;
+  /** The number of times that a read waited for a load in another process. */
   waits = 0;
+  /** The number of results of loaders and of `writeThrough` that the server stored. */
   fills = 0;
+  /** The number of results that the server refused to store, usually because the key had changed in the meantime. */
   refusedFills = 0;
-  /** Reads answered with what this process loaded within the last second, because the node could store nothing. */
+  /**
+   * The number of reads that returned a value which this process had loaded within the last second. This only happens
+   * while a node is cut off from its cluster and cannot store values.
+   */
   keptHits = 0;
+  /** The number of loads that were rejected with `LOAD_SHED` because their loader group was full. */
   shed = 0;
-  /** Reads that loaded without the cache: it could not be reached, or an invalidation of the key was pending. */
+  /**
+   * The number of reads that bypassed the cache and ran the loader, for example because the server was unreachable or
+   * an invalidation of the key was pending.
+   */
   around = 0;
+  /** The number of cache operations that failed. Each of them also emits a `cacheError` event. */
   cacheErrors = 0;
-  /** Cache errors because the server did not answer within the deadline. */
+  /** The number of `cacheErrors` that occurred because the server did not answer within the deadline. */
   deadlineMisses = 0;
+  /** The number of invalidations of keys, tags and prefixes that this cache has started. */
   invalidations = 0;
 }
 
-/** A key that this process reads often. Rates are those of the last seconds. */
+/** Describes a hot key, which is a key that this process reads often. The rates cover the last few seconds. */
 export interface HotKeyStats {
+  /** The key, without the `prefix` of the cache. */
   readonly key: string;
-  /** How long it has been hot. */
+  /** How long the key has been hot, in milliseconds. */
   readonly hotMs: number;
-  /** Reads a second that were answered near. */
+  /** The number of reads per second that the near cache answered. */
   readonly nearPerSecond: number;
-  /** Reads a second that went to the server. */
+  /** The number of reads per second that went to the server. */
   readonly remotePerSecond: number;
 }
 
+/**
+ * A snapshot of the counters and the current state of a cache, as returned by `cache.stats()`.
+ *
+ * @example
+ * const { hits, nearHits, misses } = cache.stats();
+ * console.log('hit ratio:', (hits + nearHits) / (hits + nearHits + misses));
+ */
 export interface CacheStats extends Readonly<CacheCounts> {
+  /** The number of reads that the near cache answered. They are not included in `hits`. */
   readonly nearHits: number;
-  /** Undefined without a near cache, and by default unless a Nuthatch node is connected. */
+  /**
+   * The statistics of the near cache, or `undefined` if it is off. If you do not set the `near` option, the near cache
+   * is only on while the cache is connected to a Nuthatch node.
+   */
   readonly near: (NearStats & StalenessStats) | undefined;
-  /** The keys that this process reads often, so that their values are kept near. The hottest first. */
+  /** The keys that this process reads often enough to put them in the near cache, with the hottest key first. */
   readonly hot: readonly HotKeyStats[];
+  /** The statistics of each loader group, by the name of the group. */
   readonly groups: Readonly<Record<string, LoaderGroupStats>>;
-  /** Undefined unless the cache is over a cluster whose topology is known. */
+  /** The statistics of the cluster. This is `undefined` unless the cache uses a cluster and has read its topology. */
   readonly cluster: ClusterStats | undefined;
-  /** The servers that cannot be reached now. */
+  /** The servers that are currently unreachable. */
   readonly unreachable: readonly string[];
+  /** The number of keys that `getOrLoad` and `getOrLoadMany` are currently reading or loading. */
   readonly loading: number;
+  /** The number of invalidations that have failed and are still being retried. */
   readonly pendingInvalidations: number;
-  /** The caches of `alsoInvalidate`, by URL. */
+  /** The statistics of each cache in `alsoInvalidate`, by its URL without credentials. */
   readonly regions: Readonly<Record<string, RegionStats>>;
-}
-
-export function statsOf(context: CacheContext, pendingInvalidations: number): CacheStats {
-  const { away, counts, engine, groups, regions, table } = context;
-  const near = context.near?.stats();
-  const cluster = engine.cluster?.stats();
-  return {
-    ...counts,
-    nearHits: near?.hits ?? 0,
-    near: context.near?.isUsed ? near : undefined,
-    hot: hotKeysOf(context),
-    groups: Object.fromEntries([...groups].map(([name, group]) => [name, group.stats()])),
-    cluster,
-    unreachable: cluster?.away ?? away.nodes.map((node) => node ?? engine.description),
-    loading: table.size,
-    pendingInvalidations,
-    regions: regions?.stats() ?? {},
-  };
-}
-
-function hotKeysOf(context: CacheContext): HotKeyStats[] {
-  const nowMs = context.time.now();
-  const keys = context.near?.hotKeys() ?? [];
-  return keys.map(({ key, sinceMs, nearPerSecond, remotePerSecond }) => ({
-    key: keyOf(context, key),
-    hotMs: nowMs - sinceMs,
-    nearPerSecond,
-    remotePerSecond,
-  }));
 }

@@ -1,6 +1,6 @@
 /**
- * Lets calls wait while the connection has too many others in flight (OVERLOADED). That is a limit of this process and
- * not an outage of the server. Such a call was not sent, so it is safe to retry.
+ * Retries commands that fail with OVERLOADED because the connection has too many others in flight. That error comes from
+ * a limit in this process and does not indicate an outage. The command was not sent, so it is safe to retry.
  */
 import { ClientError } from '../errors.js';
 import type { TimeSource } from '../time.js';
@@ -11,18 +11,18 @@ export class Backpressure {
   readonly #time: TimeSource;
   readonly #patienceMs: number;
   readonly #callsPerPause: number;
-  /** The waiting calls, in groups that are retried one pause after another. */
+  /** The waiting calls, divided into groups. One group is retried after each pause. */
   readonly #groups: (() => void)[][] = [];
   #successes = 0;
 
-  /** A call gives up when no other call has succeeded for `patienceMs`. */
+  /** @param patienceMs A waiting call gives up when no other call has succeeded for this long. */
   constructor(time: TimeSource, patienceMs: number, callsPerPause: number) {
     this.#callsPerPause = callsPerPause;
     this.#time = time;
     this.#patienceMs = patienceMs;
   }
 
-  /** Calls `send` again until the connection has room for it. */
+  /** Calls `send`, and retries it until the connection has room. */
   async run<T>(send: () => Promise<T>): Promise<T> {
     let successes = -1;
     let endMs = 0;
@@ -42,8 +42,8 @@ export class Backpressure {
   }
 
   /**
-   * Resolves when the call may be retried. Only some calls are retried at a time: if all were, they could fill the
-   * connection with their first commands, and leave no room for the second command that a call may need.
+   * Resolves when the call may be retried. Only a limited number of calls are retried at a time. Otherwise they could
+   * fill the connection with their first commands, and leave no room for the second command that some calls need.
    */
   pause(): Promise<void> {
     return new Promise((resolve) => {

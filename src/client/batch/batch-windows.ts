@@ -1,21 +1,21 @@
 /**
- * Runs `getMany`, `setMany` and `deleteMany`. A large batch is sent in windows, each after the answers to the one before,
- * so that it neither fills the connection nor delays other calls.
+ * Runs `getMany`, `setMany` and `deleteMany`. A large batch is split into windows, and each window is sent when the
+ * previous one has been answered. This way, a batch neither overloads the connection nor delays other calls.
  *
- * A batch counts as made when it was called. So if a later call concerns a key that the batch has not reached yet, that
- * key is sent ahead of its window.
+ * A batch must still take effect before any call that is made after it. So if a later call uses a key that the batch has
+ * not sent yet, that key is sent immediately, ahead of its window.
  */
 import { keyOf } from '../key-names.js';
 import { KeysFailed } from './keys-failed.js';
 
-/** The most that a batch has in flight. A window ends after the key that reaches one of the limits. */
+/** The limits on what a batch may have in flight. A window ends with the key that reaches either limit. */
 export interface BatchWindow {
   readonly keys: number;
   readonly bytes: number;
 }
 
 export interface StartedCall {
-  /** Truthy results are counted. */
+  /** The result for the key. The batch counts how many of these results are truthy. */
   readonly done: Promise<unknown>;
   readonly bytes: number;
 }
@@ -23,25 +23,25 @@ export interface StartedCall {
 export interface BatchRequest<V> {
   /** The prefix of the keys, including that of the cache. */
   readonly prefix: string;
-  /** The tags that the values get. */
+  /** The tags that the batch gives to its values. */
   readonly tags: readonly string[];
-  /** By key. The batch removes each entry when it starts its call. */
+  /** The keys that have not been sent yet, with their data. The batch removes each key when it calls `start` for it. */
   readonly unsent: Map<string, V>;
   start(key: string, value: V): StartedCall;
 }
 
 export class BatchWindows {
   readonly window: BatchWindow;
-  /** The batches with unsent keys, oldest first. */
+  /** The batches that have unsent keys, with the oldest first. */
   readonly #open = new Map<Batch<unknown>, Promise<unknown>>();
-  /** True while a batch starts the call for a key. That call must not wait for later batches. */
+  /** True while a batch is sending a key. During that time, `sendAhead` must not let later batches overtake it. */
   #isStarting = false;
 
   constructor(window: BatchWindow) {
     this.window = window;
   }
 
-  /** Resolves to the number of truthy results. If some keys fail, it rejects with KeysFailed after all have ended. */
+  /** Resolves to the number of truthy results. If any key fails, it rejects with KeysFailed once all have finished. */
   run<V>(request: BatchRequest<V>): Promise<number> {
     const batch = new Batch(request);
     this.#sendWindow(batch);
@@ -51,23 +51,23 @@ export class BatchWindows {
     return done;
   }
 
-  /** Call it before any other call about the key. */
+  /** Sends this key now for every batch that has not sent it yet. Call it before any other command for the key. */
   sendAhead(name: string): void {
     if (this.#open.size > 0 && !this.#isStarting) this.#sendAhead(keyOf({ prefix: '' }, name));
   }
 
-  /** Whether a batch has yet to send the key. Only for names that are not escaped. */
+  /** Returns true if a batch has yet to send this key. It only works for names that are not escaped. */
   has(name: string): boolean {
     if (this.#open.size === 0) return false;
     return [...this.#open.keys()].some((batch) => batch.unsentKey(name) !== undefined);
   }
 
-  /** The batches that have not sent all of their keys, and that match. */
+  /** Returns the promises of the matching batches that have not sent all of their keys yet. */
   unfinished(matches: (request: BatchRequest<unknown>) => boolean = () => true): Promise<unknown>[] {
     return [...this.#open].flatMap(([{ request }, done]) => (matches(request) ? done : []));
   }
 
-  /** `before`: the first batch that is left out. */
+  /** Sends the key for all open batches, or only for those that are older than `before`. */
   #sendAhead(unescapedName: string, before?: Batch<unknown>): void {
     for (const batch of this.#open.keys()) {
       if (batch === before) return;
@@ -106,7 +106,7 @@ export class BatchWindows {
 
 class Batch<V> {
   readonly request: BatchRequest<V>;
-  /** One iterator for all windows: a new one would have to skip all deleted entries of the Map again. */
+  /** All windows share one iterator, because a new one would have to skip over all deleted entries of the Map again. */
   readonly keys: Iterator<string>;
   readonly #errors = new Map<string, unknown>();
   #inFlight: Promise<void>[] = [];
@@ -123,13 +123,13 @@ class Batch<V> {
     return unescapedName.startsWith(prefix) && unsent.has(key) ? key : undefined;
   }
 
-  /** Returns the size of the call in bytes. */
+  /** Starts the call for a key, and returns its size in bytes. */
   send(key: string): number {
     const { unsent, start } = this.request;
     const value = unsent.get(key) as V;
     unsent.delete(key);
     const { done, bytes } = start(key, value);
-    this.#inFlight.push(done.then(this.#succeeded, (error) => void this.#errors.set(key, error)));
+    this.#inFlight.push(done.then(this.#onSuccess, (error) => void this.#errors.set(key, error)));
     return bytes;
   }
 
@@ -145,7 +145,7 @@ class Batch<V> {
     return this.#count;
   }
 
-  readonly #succeeded = (result: unknown): void => {
+  readonly #onSuccess = (result: unknown): void => {
     if (result) this.#count++;
   };
 }

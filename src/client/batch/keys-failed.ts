@@ -1,22 +1,45 @@
 import { ClientError } from '../errors.js';
 
+/** The maximum number of keys that the message lists. */
 const MAX_NAMED = 3;
 
-/** Some keys of `getOrLoadMany`, `setMany` or `deleteMany` failed. All others were done. `cause` is the first error. */
+/**
+ * The error with which `getOrLoadMany`, `setMany` and `deleteMany` reject if some of their keys failed. All other keys
+ * were processed normally.
+ *
+ * Its `code` is `KEYS_FAILED`, and its `cause` is the first error. It is `retryable` if all errors are, and `mayHaveRun`
+ * is true if that is true for any of them.
+ *
+ * @example
+ * try {
+ *   users = await cache.getOrLoadMany(ids, loadUsers);
+ * } catch (error) {
+ *   if (!(error instanceof KeysFailed)) throw error;
+ *   for (const [id, cause] of error.errors) console.warn(id, cause);
+ *   users = error.values;
+ * }
+ */
 export class KeysFailed extends ClientError {
   override readonly name = 'KeysFailed';
-  /** By key. */
+  /** The error of each key that failed. */
   readonly errors: ReadonlyMap<string, unknown>;
-  /** Of `getOrLoadMany`: the values in the order of the keys, undefined where there is an error. */
+  /**
+   * For `getOrLoadMany`, the values in the order of the keys, with `undefined` for each key that failed. For the other
+   * methods, the array is empty.
+   */
   readonly values: readonly unknown[];
 
+  /**
+   * @param errors The error of each key that failed.
+   * @param values The values of a `getOrLoadMany` call, in the order of its keys.
+   */
   constructor(errors: ReadonlyMap<string, unknown>, values: readonly unknown[] = []) {
     const keys = [...errors.keys()].slice(0, MAX_NAMED).map((key) => `'${key}'`);
     const others = errors.size > MAX_NAMED ? ` and ${errors.size - MAX_NAMED} more` : '';
     const [cause] = errors.values();
-    const why = cause instanceof Error ? `: ${cause.message}` : '';
+    const why = cause instanceof Error ? `: ${cause.message}` : '.';
     const all = [...errors.values()];
-    super('KEYS_FAILED', `${keys.join(', ')}${others} failed${why}`, {
+    super('KEYS_FAILED', `The call failed for ${keys.join(', ')}${others}${why}`, {
       cause,
       retryable: all.every((error) => error instanceof ClientError && error.retryable),
       mayHaveRun: all.some((error) => error instanceof ClientError && error.mayHaveRun),

@@ -1,13 +1,14 @@
 /**
- * Reports every change of keys with a prefix, by any client.
+ * Reports every change that any client makes to the keys with a prefix. It is the source of the `invalidate` event.
  *
- *   CLIENT TRACKING ON BCAST PREFIX prefix ──> push `invalidate [keys]` ──> changed(key)
- *   connected, also again ──> changed(undefined): earlier changes are not known
+ *   CLIENT TRACKING ON BCAST PREFIX prefix ──> push message `invalidate [keys]` ──> onChange(key)
+ *   connected or reconnected ──> onChange(undefined), because earlier changes are unknown
  *
- * Each server has a connection of its own for this, since it sends every write. In a cluster these are the primaries. A
- * server that refuses CLIENT TRACKING is asked again from time to time.
+ * The feed opens a separate connection to each server, because it receives a message for every write. In a cluster, it
+ * connects to the primaries. If a server refuses CLIENT TRACKING, the feed tries again from time to time.
  *
- * On Redis and Valkey the key of a tag is also written when its first value is stored. That is not reported.
+ * On Redis and Valkey, the key of a tag is also written when the first value with that tag is stored. This is not an
+ * invalidation, so the feed does not report it.
  */
 
 import { Connection } from '../connection/connection.js';
@@ -22,9 +23,10 @@ import { type FeedServers, PerServer } from '../routing/feed-servers.js';
 import { isTagName } from '../tag-names.js';
 import { hostTime } from '../time.js';
 
+/** Called with the name of a key that has changed, or with undefined if any key may have changed. */
 export type Changed = (key: string | undefined) => void;
 
-/** Called once per server that does not report changes. */
+/** Called once for each server that refuses to report changes. */
 export type FeedRefused = (error: ClientError) => void;
 
 export interface ChangeFeed {
@@ -34,54 +36,59 @@ export interface ChangeFeed {
 export function changesOfServers(
   servers: FeedServers,
   prefix: string,
-  changed: Changed,
-  refused: FeedRefused = () => {},
+  onChange: Changed,
+  onRefused: FeedRefused = () => {},
 ): ChangeFeed {
-  const feeds = new PerServer((server) => changesOf(server, prefix, changed, refused));
+  const feeds = new PerServer((server) => changesOf(server, prefix, onChange, onRefused));
   const follow = (): void => void feeds.keep(servers.all);
-  const leave = servers.onChange(follow);
+  const unsubscribe = servers.onChange(follow);
   follow();
   return {
     close: () => {
-      leave();
+      unsubscribe();
       feeds.close();
     },
   };
 }
 
-export function changesOfMemory(memory: CacheMemory, prefix: string, changed: Changed): ChangeFeed {
-  const invalidated = (key: string | undefined): void => {
-    if (key === undefined || key.startsWith(prefix)) changed(key);
+export function changesOfMemory(memory: CacheMemory, prefix: string, onChange: Changed): ChangeFeed {
+  const onInvalidated = (key: string | undefined): void => {
+    if (key === undefined || key.startsWith(prefix)) onChange(key);
   };
-  const client = new MemoryClient({ ...silentListener, onInvalidated: invalidated }, true, 0);
+  const client = new MemoryClient({ ...silentListener, onInvalidated }, true, 0);
   memory.join(client);
   return { close: () => memory.leave(client) };
 }
 
-function changesOf(server: DriverServer, prefix: string, changed: Changed, refused: FeedRefused): ChangeFeed {
-  let isTold = false;
+function changesOf(
+  server: DriverServer,
+  prefix: string,
+  onChange: Changed,
+  onRefused: FeedRefused,
+): ChangeFeed {
+  let isRefusalReported = false;
   const connection = new Connection({
     ...server,
     setup: [['CLIENT', 'TRACKING', 'ON', 'BCAST', ...(prefix === '' ? [] : ['PREFIX', prefix])]],
     onEvent: (event) => {
       heartbeat.stop();
-      if (event.kind === 'broken' && event.error.code === 'SETUP_REFUSED' && !isTold) {
-        isTold = true;
-        refused(event.error);
+      if (event.kind === 'broken' && event.error.code === 'SETUP_REFUSED' && !isRefusalReported) {
+        isRefusalReported = true;
+        onRefused(event.error);
       }
       if (event.kind !== 'ready') return;
       heartbeat.start();
-      changed(undefined);
+      onChange(undefined);
     },
     onPush: ([kind, keys]) => {
-      if (kind === 'invalidate') tellInvalidated(keys, reported);
+      if (kind === 'invalidate') tellInvalidated(keys, onInvalidated);
     },
   });
-  const reported = (key: string | undefined): void => {
-    if (key === undefined || !isTagName(key)) changed(key);
-    else void isUnchanged(connection, key).then((isNew) => isNew || changed(key));
+  const onInvalidated = (key: string | undefined): void => {
+    if (key === undefined || !isTagName(key)) onChange(key);
+    else void isUnchanged(connection, key).then((isNew) => isNew || onChange(key));
   };
-  // When it lapses, the connection breaks by itself.
+  // The heartbeat needs no callbacks, because an unanswered PING makes the connection close and reconnect by itself.
   const heartbeat = new Heartbeat(connection, server.time ?? hostTime, {
     question: PING,
     answered: () => {},
@@ -91,7 +98,7 @@ function changesOf(server: DriverServer, prefix: string, changed: Changed, refus
   return connection;
 }
 
-/** Whether the tag is in use, and was never deleted or expired. */
+/** Resolves to true if the tag exists and has never been deleted or expired. */
 async function isUnchanged(connection: Connection, tag: string): Promise<boolean> {
   try {
     const text = await connection.call(['GET', tag], { decode: utf8Text });

@@ -1,30 +1,30 @@
 /**
- * Emits the event `invalidate` for keys that any client changes. It is connected, and keeps the process alive, only
- * while the event has a listener.
+ * Emits the `invalidate` event whenever any client changes a key of the cache. The change feed is only connected while
+ * the event has a listener, and during that time it keeps the process alive.
  */
 
-import type { CacheContext } from '../cache-context.js';
 import { ClientError } from '../errors.js';
-import { keyOf } from '../key-names.js';
-import { noteCacheError } from '../report-errors.js';
+import type { Reporter } from '../reporter.js';
 import type { FeedSources } from '../routing/feed-sources.js';
 import { isTagName } from '../tag-names.js';
 import { hostTime, type Timer } from '../time.js';
 import type { ChangeFeed } from './change-feed.js';
 
-/** A timer keeps the process alive; it only has to be set again before it ends. */
+/** The interval of the timer that keeps the process alive. Its exact length does not matter. */
 const KEEP_ALIVE_MS = 60_000;
 
 export class InvalidateEvent {
-  readonly #context: CacheContext;
+  readonly #prefix: string;
   readonly #sources: FeedSources;
+  readonly #reporter: Reporter;
   #feed: ChangeFeed | undefined;
   #keepAlive: Timer | undefined;
 
-  constructor(context: CacheContext, sources: FeedSources) {
-    this.#context = context;
+  constructor(prefix: string, sources: FeedSources, reporter: Reporter) {
+    this.#prefix = prefix;
     this.#sources = sources;
-    context.events.onListening = (name, isListened) => {
+    this.#reporter = reporter;
+    reporter.events.onListening = (name, isListened) => {
       if (name !== 'invalidate') return;
       if (isListened) this.#open();
       else this.#close();
@@ -33,30 +33,31 @@ export class InvalidateEvent {
 
   close(): void {
     this.#close();
-    this.#context.events.onListening = () => {};
+    this.#reporter.events.onListening = () => {};
   }
 
   #open(): void {
-    const { events, prefix } = this.#context;
+    const reporter = this.#reporter;
     if (this.#sources.startFeed === undefined) {
-      const message = 'changes are reported only to a cache with a URL: give it one';
-      noteCacheError(this.#context, 'feed', undefined, new ClientError('UNSUPPORTED_SERVER', message));
+      const message =
+        'The invalidate event is not available with an existing Redis client. Create the cache with a URL instead.';
+      reporter.cacheError('feed', undefined, new ClientError('UNSUPPORTED_SERVER', message));
       return;
     }
     this.#feed = this.#sources.startFeed(
-      prefix,
+      this.#prefix,
       (name) => {
-        // Any key may have a tag.
+        // The invalidation of a tag is reported without a key, because any key may have the tag.
         const isKey = name !== undefined && !isTagName(name);
-        events.emit('invalidate', { key: isKey ? keyOf(this.#context, name) : undefined });
+        reporter.events.emit('invalidate', { key: isKey ? reporter.keyOf(name) : undefined });
       },
-      (error) => noteCacheError(this.#context, 'feed', undefined, error),
+      (error) => reporter.cacheError('feed', undefined, error),
     );
     this.#stayAlive();
   }
 
   #stayAlive(): void {
-    // Only a real timer keeps the process alive, whichever clock the cache uses.
+    // The cache may be using fake timers, but only a real timer keeps the process alive.
     this.#keepAlive = hostTime.later(() => this.#stayAlive(), KEEP_ALIVE_MS, true);
   }
 

@@ -1,102 +1,155 @@
 /**
- * Deletes and soft expiries, which resolve when the node has acknowledged them.
+ * Deletes and expires keys and tags, and retries until the server has acknowledged the invalidation.
  *
- *   delete(key) --> drop near value and joinable loads --> the node --acknowledged--> drop again, resolved
- *                                                             | failed
- *                                                             v
- *                     pending: the key is read without the cache, and the invalidation repeated until acknowledged
- *                        | with `allowPending` -------------------------> resolved
- *                        | acknowledged within `invalidationDeadline` --> resolved
- *                        | not -----------------------------------------> rejected, InvalidationPending
+ *   delete(key) --> forget the key locally --> send --acknowledged--> forget it again, and resolve
+ *                                                | failed
+ *                                                v
+ *                     pending: reads of the key bypass the cache, and the invalidation is retried
+ *                        | with `allowPending` -----------------------------> resolve
+ *                        | acknowledged within `invalidationDeadline` ------> resolve
+ *                        | otherwise ---------------------------------------> reject with InvalidationPending
  *
- * While the outage of a node is known (outages.ts), callers wait for one attempt only, at most a `deadline`. Limits and
- * pauses of pending invalidations: retry-queue.pure.ts.
+ * Once a node is known to be down (outages.ts), callers only wait for one attempt, which takes at most the `deadline` of
+ * the cache. retry-queue.pure.ts limits the number of pending invalidations, and chooses the delays between retries.
  */
 
-import { type CacheContext, forget, forgetWhere } from '../cache-context.js';
+import type { RandomSource } from '../../base/index.js';
 import { MAX_TIMER_MS } from '../call-options.js';
-import { ClientError } from '../errors.js';
-import { noteRejection } from '../report-errors.js';
+import type { Dispatcher } from '../dispatcher.js';
+import type { Engine } from '../drivers/engine.js';
+import { ClientError, InvalidationPending, printable } from '../errors.js';
+import type { LocalState } from '../local-state.js';
+import { OngoingWork } from '../ongoing-work.js';
+import type { Reporter } from '../reporter.js';
 import { isTagName } from '../tag-names.js';
-import { pause, type Timer } from '../time.js';
+import { pause, type Timer, type TimeSource } from '../time.js';
 import { Outages } from './outages.js';
-import { pendingError } from './pending-error.js';
+import type { PendingTags } from './pending-tags.pure.js';
+import type { RegionSet } from './region-set.js';
 import type { InvalidationAttempt, InvalidationKind } from './retry-queue.pure.js';
 import { ALL_NODES, RetryQueue, retryQueueDefaults } from './retry-queue.pure.js';
 import { RetryTimer } from './retry-timer.js';
 import { canNeverSucceed, clearPending, refusesClient, sendInvalidation } from './send-invalidation.js';
 
+/** The deadline of a single attempt. */
 const ATTEMPT_MS = 1_000;
 const FIRST_PAUSE_MS = 50;
-const MOST_PAUSE_MS = 1_000;
+const MAX_PAUSE_MS = 1_000;
 const MAX_ATTEMPTS_AT_ONCE = 128;
-/** A scan that nobody waits for keeps its position through an outage of this length. */
+/** The deadline for each page of a background scan. It is long, so that a short outage does not restart the scan. */
 const RECOVERY_PAGE_MS = 60_000;
-/** Replicas take over within some 2 s. */
+/** In a cluster, a node only counts as down after at least this time, because a failover takes about 2 s. */
 const FAILOVER_MS = 5_000;
 
+export interface InvalidatorOptions {
+  readonly dispatcher: Dispatcher;
+  readonly local: LocalState;
+  readonly pendingTags: PendingTags;
+  readonly regions: RegionSet | undefined;
+  readonly reporter: Reporter;
+  readonly time: TimeSource;
+  readonly random: RandomSource;
+  /** The `prefix` option of the cache. */
+  readonly prefix: string;
+  /** The `invalidationDeadline` option of the cache. */
+  readonly waitMs: number;
+  /** Returns the time within which every value that this cache has stored expires. */
+  readonly longestMs: () => number;
+}
+
 export interface InvalidationRequest {
-  /** The key with the prefix of the cache, or the name of a tag. */
+  /** The name of a key or a tag on the server. */
   readonly name: string;
-  /** Without the prefix. */
+  /** The key or the tag as it appears in events and messages. */
   readonly key: string;
   readonly kind: InvalidationKind;
   readonly allowPending: boolean;
 }
 
-export class Invalidator {
-  readonly #context: CacheContext;
-  readonly #pending: RetryQueue;
-  readonly #outages = new Outages();
-  readonly #waitMs: number;
-  readonly #prefix: string;
-  /** By name of the key. */
-  readonly #waiting = new Map<string, Set<(error?: ClientError) => void>>();
-  /** The prefixes whose scan is in progress. */
-  readonly #clearing = new Set<string>();
-  readonly #timer: RetryTimer;
-  #closed = false;
+/** The failure of the first attempt of an invalidation. */
+interface Failure {
+  readonly cause: unknown;
+  /** False if too many invalidations are pending, and the cache has no prefix that it could clear instead. */
+  readonly isRetried: boolean;
+}
 
-  constructor(context: CacheContext, prefix: string, waitMs: number) {
-    this.#context = context;
-    this.#pending = new RetryQueue(context.random, {
+export class Invalidator {
+  readonly #engine: Engine;
+  readonly #dispatcher: Dispatcher;
+  readonly #local: LocalState;
+  readonly #pendingTags: PendingTags;
+  readonly #regions: RegionSet | undefined;
+  readonly #reporter: Reporter;
+  readonly #time: TimeSource;
+  readonly #prefix: string;
+  readonly #waitMs: number;
+  readonly #pending: RetryQueue;
+  readonly #timer: RetryTimer;
+  readonly #outages = new Outages();
+  /** For each name, the callbacks of the calls that are waiting for its acknowledgement. */
+  readonly #waiting = new Map<string, Set<(error?: ClientError) => void>>();
+  /** The waits of calls that have already resolved because of `allowPending`. */
+  readonly #backgroundWaits = new OngoingWork();
+  /** The prefixes that are currently being scanned. */
+  readonly #clearing = new Set<string>();
+  #isClosed = false;
+
+  constructor(options: InvalidatorOptions) {
+    const { prefix, longestMs } = options;
+    this.#engine = options.dispatcher.engine;
+    this.#dispatcher = options.dispatcher;
+    this.#local = options.local;
+    this.#pendingTags = options.pendingTags;
+    this.#regions = options.regions;
+    this.#reporter = options.reporter;
+    this.#time = options.time;
+    this.#prefix = prefix;
+    this.#waitMs = options.waitMs;
+    this.#pending = new RetryQueue(options.random, {
       ...retryQueueDefaults,
-      mostPauseMs: MOST_PAUSE_MS,
-      // Without a prefix the cache must not delete by prefix, so these records can only expire.
+      mostPauseMs: MAX_PAUSE_MS,
+      // A cache without a prefix must not delete by prefix, because that could hit the keys of other programs. A pending
+      // prefix then lasts until all values under it have expired.
       get mostPrefixMs() {
-        return prefix === '' ? context.longestMs : Number.POSITIVE_INFINITY;
+        return prefix === '' ? longestMs() : Number.POSITIVE_INFINITY;
       },
     });
-    this.#timer = new RetryTimer(context.time, () => this.#repeat());
-    this.#prefix = prefix;
-    this.#waitMs = waitMs;
+    this.#timer = new RetryTimer(options.time, () => this.#retryDue());
   }
 
   isPending(name: string): boolean {
     if (this.count === 0) return false;
-    return this.#pending.isPending(this.#context.engine.homeOf(name), name);
+    return this.#pending.isPending(this.#engine.homeOf(name), name);
   }
 
+  /** The number of pending invalidations. */
   get count(): number {
     return this.#pending.keys + this.#pending.prefixes;
   }
 
-  /** `earlier`: writes that must have ended before the invalidation is sent. */
+  /**
+   * Invalidates a key or a tag.
+   *
+   * @param earlier The writes that must finish before the invalidation is sent.
+   * @returns Whether the key had an entry. If the first attempt failed, that is unknown, and the result is true.
+   */
   async invalidate(
     request: InvalidationRequest,
     earlier: readonly Promise<unknown>[] = [],
   ): Promise<boolean> {
     const { name, key, kind, allowPending } = request;
-    const { engine, counts, events, loading, order, pendingTags, regions, time, writes, deadlineMs } =
-      this.#context;
-    if (this.#closed) {
-      const error = closedError('the cache was closed', false);
-      noteRejection(this.#context, kind, key, error);
+    const { engine, writes, deadlineMs } = this.#dispatcher;
+    const { counts, events } = this.#reporter;
+    const pendingTags = this.#pendingTags;
+    const time = this.#time;
+    if (this.#isClosed) {
+      const error = new ClientError('CLOSED', 'The cache is closed, so the invalidation was not sent.');
+      this.#reporter.rejection(kind, key, error);
       throw error;
     }
     counts.invalidations++;
-    regions?.invalidate(name, kind);
-    forget(this.#context, name);
+    this.#regions?.invalidate(name, kind);
+    this.#local.forget(name);
     if (earlier.length > 0) await Promise.allSettled(earlier);
     const sentMs = time.now();
     const endMs = sentMs + this.#waitMs;
@@ -107,28 +160,28 @@ export class Invalidator {
     if (isTag) pendingTags.begin(name);
     try {
       const send = (): Promise<boolean> => sendInvalidation(engine, name, kind, attemptMs);
-      const wasThere = await writes.add(order.run(name, kind, send));
+      const wasThere = await writes.add(this.#dispatcher.write(name, kind, send));
       this.#outages.acknowledged(node);
-      forget(this.#context, name);
+      this.#local.forget(name);
       return wasThere;
     } catch (error) {
-      noteRejection(this.#context, kind, key, error);
-      if (this.#closed || canNeverSucceed(error, name)) throw error;
-      this.#failed(node, sentMs, error);
-      // Other processes may have stored it with a longer lifetime, so only an acknowledgement ends this.
+      this.#reporter.rejection(kind, key, error);
+      if (this.#isClosed || canNeverSucceed(error, name)) throw error;
+      this.#recordFailure(node, sentMs, error);
+      // Another process may have stored the key with a longer lifetime, so it stays pending until it is acknowledged.
       const home = isTag ? ALL_NODES : engine.homeOf(name);
       const attempt = this.#pending.add(home, name, kind, time.now(), Number.POSITIVE_INFINITY);
       if (isTag && attempt !== undefined) pendingTags.failed(name);
-      // Tags are now kept as a prefix, for which all reads bypass the cache.
+      // The retry queue is full and has replaced the tags by a prefix, which makes all reads bypass the cache.
       else if (isTag) pendingTags.clear();
-      forget(this.#context, name);
+      this.#local.forget(name);
       this.#timer.set(this.#pending.nextDueMs);
-      const isRepeated = attempt !== undefined || this.#prefix !== '';
-      if (allowPending && isRepeated) {
+      const failure = { cause: error, isRetried: attempt !== undefined || this.#prefix !== '' };
+      if (allowPending && failure.isRetried) {
         events.emit('invalidationPending', { key });
-        loading.add(this.#acknowledged(request, endMs, isRepeated, error)).catch(() => {});
+        this.#backgroundWaits.add(this.#waitForAcknowledgement(request, endMs, failure)).catch(() => {});
       } else {
-        await this.#acknowledged(request, endMs, isRepeated, error);
+        await this.#waitForAcknowledgement(request, endMs, failure);
       }
       return true;
     } finally {
@@ -136,21 +189,20 @@ export class Invalidator {
     }
   }
 
-  /** Call it before a write of the key. A pending invalidation that came later would remove what is written. */
+  /** Retries a pending invalidation of the key now. Call it before writing the key, or the retry would undo the write. */
   retryFirst(name: string): void {
     if (this.count === 0) return;
-    const { engine, time } = this.#context;
-    const attempt = this.#pending.attemptFor(engine.homeOf(name), name, time.now());
+    const attempt = this.#pending.attemptFor(this.#engine.homeOf(name), name, this.#time.now());
     if (attempt !== undefined) void this.#retryKey(attempt);
   }
 
-  /** Deletes all keys with a prefix, after the `earlier` writes. It goes on for as long as the server makes progress. */
+  /** Deletes all keys with a prefix after the `earlier` writes. It continues for as long as the server makes progress. */
   async clear(prefix: string, earlier: readonly Promise<unknown>[]): Promise<number> {
-    const { counts, regions, time } = this.#context;
-    counts.invalidations++;
-    regions?.clear(prefix);
-    // The scan does not keep the process alive while it waits for a connection, since it also runs in the background.
-    const keepAlive = time.later(() => {}, MAX_TIMER_MS, true);
+    this.#reporter.counts.invalidations++;
+    this.#regions?.clear(prefix);
+    // A scan that waits for a connection does not keep the process alive, because scans also run in the background.
+    // Here a caller is waiting, so this timer does it.
+    const keepAlive = this.#time.later(() => {}, MAX_TIMER_MS, true);
     try {
       if (earlier.length > 0) await Promise.allSettled(earlier);
       return await this.#clear(prefix);
@@ -160,52 +212,56 @@ export class Invalidator {
   }
 
   async #clear(prefix: string): Promise<number> {
-    const { backpressure, engine, time } = this.#context;
-    const forgetAll = (): void => forgetWhere(this.#context, () => true);
+    const time = this.#time;
     const endMs = time.now() + this.#waitMs;
-    for (let pauseMs = FIRST_PAUSE_MS; ; pauseMs = Math.min(2 * pauseMs, MOST_PAUSE_MS)) {
-      forgetAll();
+    for (let pauseMs = FIRST_PAUSE_MS; ; pauseMs = Math.min(2 * pauseMs, MAX_PAUSE_MS)) {
+      this.#local.forgetAll();
       try {
         const pageMs = Math.max(Math.min(ATTEMPT_MS, this.#waitMs), endMs - time.now());
-        return await backpressure.run(() => engine.clear(prefix, pageMs));
+        return await this.#dispatcher.sendUnordered(() => this.#engine.clear(prefix, pageMs));
       } catch (error) {
-        noteRejection(this.#context, 'clear', undefined, error);
-        const isOver = time.now() + pauseMs > endMs || this.#closed;
+        this.#reporter.rejection('clear', undefined, error);
+        const isOver = time.now() + pauseMs > endMs || this.#isClosed;
         if (isOver || refusesClient(error) || canNeverSucceed(error)) throw error;
       } finally {
-        // The node does not report our own deletes, and no later changes of deleted keys.
-        forgetAll();
+        // The server does not notify a client of its own deletes, and it stops tracking the keys that were deleted.
+        this.#local.forgetAll();
       }
       await pause(time, pauseMs);
     }
   }
 
-  hasten(home: number): void {
+  /** Retries the pending invalidations of a node without further delay, because it has become reachable. */
+  retryNow(home: number): void {
     if (this.count === 0) return;
-    this.#pending.hasten(home, this.#context.time.now());
+    this.#pending.hasten(home, this.#time.now());
     this.#timer.set(this.#pending.nextDueMs);
   }
 
+  /** Resolves when the calls with `allowPending` have been acknowledged, or have reached `invalidationDeadline`. */
+  settled(): Promise<void> {
+    return this.#backgroundWaits.settled();
+  }
+
   close(): void {
-    this.#closed = true;
+    this.#isClosed = true;
     this.#timer.close();
-    const error = closedError('the cache was closed before a node had acknowledged the invalidation', true);
-    for (const waiting of this.#waiting.values()) for (const done of waiting) done(error);
+    const error = new ClientError('CLOSED', CLOSED_WHILE_PENDING, { mayHaveRun: true });
+    for (const waiting of this.#waiting.values()) for (const onDone of waiting) onDone(error);
     this.#waiting.clear();
   }
 
   #nodeOf(name: string): number {
-    return isTagName(name) ? ALL_NODES : this.#context.engine.nodeOf(name);
+    return isTagName(name) ? ALL_NODES : this.#engine.nodeOf(name);
   }
 
-  /** Waits for the acknowledgement until `endMs`, at most. */
-  #acknowledged(
+  /** Resolves when a retry has been acknowledged. It rejects at `endMs`, or earlier if the node is known to be down. */
+  #waitForAcknowledgement(
     { name, key, allowPending }: InvalidationRequest,
     endMs: number,
-    isRepeated: boolean,
-    cause: unknown,
+    failure: Failure,
   ): Promise<void> {
-    const { time, events } = this.#context;
+    const time = this.#time;
     return new Promise((resolve, reject) => {
       const waiting = this.#waiting.get(name) ?? new Set();
       this.#waiting.set(name, waiting);
@@ -218,77 +274,75 @@ export class Invalidator {
           timer = time.later(wait, leftMs, true);
           return;
         }
-        waiting.delete(done);
+        waiting.delete(onDone);
         if (waiting.size === 0) this.#waiting.delete(name);
-        if (!allowPending || !isRepeated) events.emit('invalidationPending', { key });
+        if (!allowPending || !failure.isRetried) this.#reporter.events.emit('invalidationPending', { key });
         const outageMs = nowMs < endMs ? nowMs - (this.#outages.sinceMs(node, nowMs) ?? nowMs) : undefined;
-        reject(pendingError({ key, waitMs: this.#waitMs, outageMs, isRepeated, cause }));
+        reject(pendingError(key, this.#waitMs, outageMs, failure));
       };
-      const done = (error?: ClientError): void => {
+      const onDone = (error?: ClientError): void => {
         timer?.cancel();
         if (error === undefined) resolve();
         else reject(error);
       };
-      waiting.add(done);
+      waiting.add(onDone);
       wait();
     });
   }
 
-  /** When a caller that may wait until `endMs` is rejected. */
+  /** Returns the time at which a waiting caller is rejected: `endMs`, or earlier if the node has been failing already. */
   #callerEndMs(node: number, endMs: number): number {
-    const { engine, time } = this.#context;
-    const sinceMs = this.#outages.sinceMs(node, time.now());
+    const sinceMs = this.#outages.sinceMs(node, this.#time.now());
     if (sinceMs === undefined) return endMs;
-    const leastMs = engine.cluster === undefined ? 0 : FAILOVER_MS;
-    return Math.min(endMs, sinceMs + Math.max(this.#waitMs, leastMs));
+    const minMs = this.#engine.cluster === undefined ? 0 : FAILOVER_MS;
+    return Math.min(endMs, sinceMs + Math.max(this.#waitMs, minMs));
   }
 
-  #failed(node: number, sentMs: number, error: unknown): void {
-    const nowMs = this.#context.time.now();
+  #recordFailure(node: number, sentMs: number, error: unknown): void {
+    const nowMs = this.#time.now();
     if (refusesClient(error)) {
       this.#outages.refused(node, nowMs);
       return;
     }
-    // Attempts take no longer. If one did, this process was stopped, which is no sign of an outage.
+    // An attempt only takes longer than ATTEMPT_MS if this process was paused. That time does not count as an outage.
     this.#outages.failed(node, Math.max(sentMs, nowMs - ATTEMPT_MS), nowMs);
   }
 
-  #repeat(): void {
-    for (const attempt of this.#pending.takeDue(this.#context.time.now(), MAX_ATTEMPTS_AT_ONCE)) {
+  #retryDue(): void {
+    for (const attempt of this.#pending.takeDue(this.#time.now(), MAX_ATTEMPTS_AT_ONCE)) {
       void (attempt.scope === 'key' ? this.#retryKey(attempt) : this.#retryPrefix(attempt));
     }
     this.#timer.set(this.#pending.nextDueMs);
   }
 
   async #retryKey(attempt: InvalidationAttempt): Promise<void> {
-    const { engine, order, pendingTags, time, writes } = this.#context;
+    const { engine, writes } = this.#dispatcher;
     const { name, kind, node: home } = attempt;
     const node = this.#nodeOf(name);
-    const sentMs = time.now();
+    const sentMs = this.#time.now();
     const finish = (refusal?: ClientError): void => {
-      forget(this.#context, name);
+      this.#local.forget(name);
       if (!this.#pending.acknowledge(attempt)) return;
-      pendingTags.acknowledged(name);
-      this.#release([name], refusal);
+      this.#pendingTags.acknowledged(name);
+      this.#settleWaiting([name], refusal);
     };
     const send = async (): Promise<void> => {
-      // An earlier retry has succeeded, and the key may have been written since.
+      // If an earlier retry has succeeded, the key may have been written since, and must not be invalidated again.
       if (this.#pending.attemptFor(home, name, sentMs) === undefined) return;
       await sendInvalidation(engine, name, kind, ATTEMPT_MS);
       this.#outages.acknowledged(node);
       finish();
     };
     try {
-      await writes.add(order.run(name, 'other', send));
+      await writes.add(this.#dispatcher.write(name, 'other', send));
     } catch (error) {
-      // The event was emitted when the invalidation first failed.
+      // The `cacheError` event was already emitted when the first attempt failed.
       if (canNeverSucceed(error, name)) finish(error);
-      else this.#failed(node, sentMs, error);
+      else this.#recordFailure(node, sentMs, error);
     }
   }
 
   async #retryPrefix(attempt: InvalidationAttempt): Promise<void> {
-    const { engine, time } = this.#context;
     const { name, node: home } = attempt;
     const id = `${home} ${name}`;
     // A scan may take longer than the pause between two attempts.
@@ -296,32 +350,70 @@ export class Invalidator {
     this.#clearing.add(id);
     let refusal: ClientError | undefined;
     try {
-      await clearPending(engine, name, this.#prefix, RECOVERY_PAGE_MS);
+      await clearPending(this.#engine, name, this.#prefix, RECOVERY_PAGE_MS);
     } catch (error) {
-      if (!canNeverSucceed(error, name)) return this.#outages.allFailed(time.now());
+      if (!canNeverSucceed(error, name)) return this.#outages.allFailed(this.#time.now());
       refusal = error;
     } finally {
       this.#clearing.delete(id);
     }
-    forgetWhere(this.#context, (other) => isTagName(name) || other.startsWith(name));
+    this.#local.forgetWhere((other) => isTagName(name) || other.startsWith(name));
     if (!this.#pending.acknowledge(attempt)) return;
-    this.#release(
+    this.#settleWaiting(
       [...this.#waiting.keys()].filter((key) => key.startsWith(name)),
       refusal,
     );
   }
 
-  /** Settles the calls that wait for the acknowledgement of these keys. */
-  #release(names: readonly string[], refusal: ClientError | undefined): void {
+  /** Resolves the calls that are waiting for these names, or rejects them if the server has refused for good. */
+  #settleWaiting(names: readonly string[], refusal: ClientError | undefined): void {
     for (const name of names) {
       const waiting = this.#waiting.get(name) ?? [];
       this.#waiting.delete(name);
-      for (const done of waiting) done(refusal);
+      for (const onDone of waiting) onDone(refusal);
     }
-    if (this.count === 0) this.#context.events.emit('invalidationsDone', {});
+    if (this.count === 0) this.#reporter.events.emit('invalidationsDone', {});
   }
 }
 
-function closedError(message: string, mayHaveRun: boolean): ClientError {
-  return new ClientError('CLOSED', message, { mayHaveRun });
+const CLOSED_WHILE_PENDING = 'The cache was closed before the server acknowledged the invalidation.';
+
+/** Creates the error of a `writeThrough` whose database write succeeded, but whose invalidation failed with `error`. */
+export function errorAfterWrite(error: unknown): ClientError {
+  const written = 'The database was written, but the cache may still have the previous value.';
+  if (error instanceof InvalidationPending) return withMessage(error, `${written} ${error.message}`);
+  return new ClientError('CLOSED', `${written} ${CLOSED_WHILE_PENDING}`, { cause: error, mayHaveRun: true });
+}
+
+/**
+ * @param outageMs How long the node has been failing, if that is why the caller is rejected before `waitMs` has passed.
+ *   It is Infinity if the node refuses this client.
+ */
+function pendingError(
+  key: string,
+  waitMs: number,
+  outageMs: number | undefined,
+  { cause, isRetried }: Failure,
+): InvalidationPending {
+  const next = isRetried
+    ? 'The client keeps retrying the invalidation.'
+    : 'The invalidation will not be retried, because too many are pending and the cache has no prefix. Other processes may read the stale value until it expires.';
+  const why = cause instanceof Error ? ` The first attempt failed with: ${cause.message}` : '';
+  return withMessage(
+    new InvalidationPending(key, waitMs, cause),
+    `${whatFailed(key, waitMs, outageMs)} ${next}${why}`,
+  );
+}
+
+function whatFailed(key: string, waitMs: number, outageMs: number | undefined): string {
+  if (outageMs === undefined) return `No node acknowledged the invalidation of '${key}' within ${waitMs} ms.`;
+  if (outageMs === Number.POSITIVE_INFINITY) return `The node that stores '${key}' refuses this client.`;
+  return `The node that stores '${key}' has not acknowledged any invalidation for ${Math.round(outageMs)} ms.`;
+}
+
+/** Replaces the message of an error. The stack trace is captured again, because it contains the message. */
+function withMessage<E extends Error>(error: E, message: string): E {
+  error.message = printable(message);
+  Error.captureStackTrace(error, withMessage);
+  return error;
 }

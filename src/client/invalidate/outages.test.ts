@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Outages } from './outages.js';
 
-test('an outage begins with the first attempt that fails, and ends with one that succeeds', () => {
+test('an outage starts with the first failed attempt, and ends with the first successful one', () => {
   const outages = new Outages();
   assert.equal(outages.sinceMs(1, 0), undefined);
   outages.failed(1, 100, 1_100);
@@ -13,7 +13,7 @@ test('an outage begins with the first attempt that fails, and ends with one that
   assert.equal(outages.sinceMs(1, 3_000), undefined);
 });
 
-test('an outage without a failed call for five seconds is forgotten, since the node may have recovered', () => {
+test('an outage is forgotten after five seconds without a failure, because the node may have recovered', () => {
   const outages = new Outages();
   outages.failed(1, 0, 1_000);
   assert.equal(outages.sinceMs(1, 6_000), 0);
@@ -22,7 +22,7 @@ test('an outage without a failed call for five seconds is forgotten, since the n
   assert.equal(outages.sinceMs(1, 10_000), 10_000);
 });
 
-test('failed calls to all nodes extend outages, but begin none', () => {
+test('a failed command for all nodes extends known outages, but does not start new ones', () => {
   const outages = new Outages();
   outages.failed(1, 0, 0);
   outages.allFailed(5_000);

@@ -1,12 +1,12 @@
 /**
- * Notes since when a node has acknowledged no invalidation. Callers wait because the next attempt may succeed. After a node
- * has failed for as long as they wait, its outage is known, and later callers are rejected after one attempt. If a node
- * refuses the client, for example because of a wrong password, that is known at once.
+ * Tracks how long each node has been failing to acknowledge invalidations. A caller normally waits for retries, because
+ * the next one may succeed. Once a node has been failing for longer than a caller would wait, it is known to be down,
+ * and further callers are rejected after one attempt. A node that refuses the client, for example because of a wrong
+ * password, is known to be down immediately.
  *
- * - An entry begins with a failed attempt. It ends when the node acknowledges, or after FORGOTTEN_MS without an
- *   attempt.
- * - A new process knows of no outage, so its first invalidations wait.
- * - When a replica takes over in a cluster, its keys have another node, which has no entry.
+ * - An outage starts with a failed attempt. It ends with an acknowledgement, or after FORGOTTEN_MS without any attempt.
+ * - A new process does not know about an existing outage, so its first invalidations wait for the full time.
+ * - After a failover in a cluster, the keys belong to a different node, which has no recorded outage.
  */
 
 const FORGOTTEN_MS = 5_000;
@@ -29,7 +29,7 @@ export class Outages {
     this.#outages.set(node, { sinceMs: Number.NEGATIVE_INFINITY, lastFailureMs: nowMs });
   }
 
-  /** No entry may be forgotten while nothing succeeds. */
+  /** Records the failure of a command for all nodes. This extends the known outages, but does not start new ones. */
   allFailed(nowMs: number): void {
     for (const node of [...this.#outages.keys()]) {
       const known = this.#current(node, nowMs);

@@ -1,4 +1,4 @@
-/** The option `alsoInvalidate`. */
+/** Validates the `alsoInvalidate` option, and creates a storage for each of its entries. */
 
 import { checkDuration } from '../call-options.js';
 import { type CacheConnection, connectionNames } from '../connection/cache-connection.js';
@@ -7,8 +7,8 @@ import type { Storage } from '../storage/storage.js';
 import type { CacheRegion } from './cache-region.js';
 import type { RegionStorage } from './region.js';
 
-/** Makes a storage from a URL, and adds to the problems. */
-type MakeStorage = (
+/** Creates the storage for a URL. If the options are invalid, it adds a sentence to `problems`. */
+type CreateStorage = (
   options: Pick<CacheRegion, 'url' | 'connection'>,
   problems: string[],
 ) => Storage | undefined;
@@ -20,12 +20,12 @@ const regionNames: readonly (keyof CacheRegion)[] = ['url', 'databaseLag', 'conn
 export function resolveRegions(
   given: readonly (string | CacheRegion)[] | undefined,
   connection: CacheConnection | undefined,
-  makeStorage: MakeStorage,
+  createStorage: CreateStorage,
   problems: string[],
 ): RegionStorage[] {
   if (given === undefined) return [];
   if (!Array.isArray(given)) {
-    problems.push('alsoInvalidate is not a list: give [URL, ...].');
+    problems.push('alsoInvalidate must be an array of URLs, or of objects with a url.');
     return [];
   }
   const regions = new Map<string, RegionStorage>();
@@ -41,20 +41,20 @@ export function resolveRegions(
       checkObject(`${of}.connection`, region.connection, connectionNames, problems);
     const found: string[] = [];
     const login = region.connection ?? connection;
-    const storage = makeStorage(
+    const storage = createStorage(
       { url: region.url, ...(login !== undefined && { connection: login }) },
       found,
     );
     problems.push(...found.map((problem) => `${of}: ${problem}`));
     if (storage === undefined || found.length > 0) continue;
-    const name = withoutLogin(region.url);
-    if (regions.has(name)) problems.push(`${of} is ${name} again: give each cache once.`);
+    const name = withoutCredentials(region.url);
+    if (regions.has(name)) problems.push(`${of} repeats ${name}. List each cache only once.`);
     regions.set(name, { name, startEngine: storage.startEngine, databaseLagMs });
   }
   return [...regions.values()];
 }
 
-/** The URL without user and password. */
-function withoutLogin(url: string): string {
+/** Removes the user name and the password from a URL. */
+function withoutCredentials(url: string): string {
   return url.replace(/^((?:[\w+.-]+:\/\/)?).*@/s, '$1').replace(/([?&])(?:user|pass)\w*=[^&#]*/g, '$1');
 }

@@ -1,7 +1,7 @@
-import { Region, type RegionContext, type RegionStats, type RegionStorage } from './region.js';
+import { Region, type RegionOptions, type RegionStats, type RegionStorage } from './region.js';
 import type { InvalidationKind } from './retry-queue.pure.js';
 
-/** The caches of `alsoInvalidate`. */
+/** Forwards each invalidation to all caches of the `alsoInvalidate` option. */
 export class RegionSet {
   readonly #regions: readonly Region[];
   readonly #keyPrefix: string;
@@ -11,7 +11,7 @@ export class RegionSet {
     this.#regions = regions;
   }
 
-  /** `name`: the key with the prefix of the cache, or the name of a tag. */
+  /** Invalidates the key or the tag with this name in every region. */
   invalidate(name: string, kind: InvalidationKind): void {
     for (const region of this.#regions) region.invalidate(this.#keyPrefix + name, kind);
   }
@@ -33,14 +33,19 @@ export class RegionSet {
   }
 }
 
-/** `keyPrefix`: what an existing client prepends to each key. The other regions store their keys with it, too. */
+/**
+ * Connects to the regions, or returns undefined if there are none.
+ *
+ * @param keyPrefix The prefix that an existing Redis client prepends to every key by itself. The regions are reached
+ *   without that client, so the prefix has to be added explicitly.
+ */
 export function startRegions(
   storages: readonly RegionStorage[],
   keyPrefix: string,
-  context: RegionContext,
+  options: RegionOptions,
 ): RegionSet | undefined {
   if (storages.length === 0) return undefined;
-  const stored = { ...context, prefix: keyPrefix + context.prefix };
+  const stored = { ...options, prefix: keyPrefix + options.prefix };
   return new RegionSet(
     storages.map((storage) => new Region(storage, stored)),
     keyPrefix,

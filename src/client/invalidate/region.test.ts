@@ -11,7 +11,7 @@ import { type CacheEvents, Events } from '../events.js';
 import { tagName } from '../tag-names.js';
 import { Region } from './region.js';
 
-const notConnected = new ClientError('NOT_CONNECTED', 'there is no connection');
+const notConnected = new ClientError('NOT_CONNECTED', 'There is no connection.');
 const payload = { data: '1', ttlMs: 3_600_000, freshMs: 3_600_000, loadMs: 0, isAbsent: false };
 const MINUTE_MS = 60_000;
 
@@ -21,18 +21,18 @@ interface StageOptions {
   readonly waitMs?: number;
 }
 
-/** A region over memory. Its answers take 80 ms. */
+/** A region that is backed by memory, and takes 80 ms to answer. */
 class Stage {
   readonly world = new CacheWorld();
   readonly events = new Events();
   readonly region: Region;
-  /** Set, every call fails with it. */
+  /** While this is set, every call fails with it. */
   failure: Error | undefined;
-  /** Each call that was made, such as 'remove a'. */
+  /** A log of the calls to the engine, such as 'remove a'. */
   readonly calls: string[] = [];
   readonly reports: CacheEvents['regionReachable'][] = [];
   readonly lost: CacheEvents['invalidationsLost'][] = [];
-  #host: EngineListener | undefined;
+  #listener: EngineListener | undefined;
   #engine: Engine | undefined;
 
   constructor({ prefix = 'p:', databaseLagMs = 0, waitMs = 5_000 }: StageOptions = {}) {
@@ -42,7 +42,7 @@ class Stage {
     this.events.on('regionReachable', (event) => this.reports.push(event));
     this.events.on('invalidationsLost', (event) => this.lost.push(event));
     const backpressure = new Backpressure(time, 1_000, 1_000);
-    const context = {
+    const regionOptions = {
       prefix,
       events: this.events,
       time,
@@ -55,13 +55,13 @@ class Stage {
       {
         name: 'redis://far',
         databaseLagMs,
-        startEngine: (host, options) => {
-          this.#host = host;
-          this.#engine = new MemoryDriver(memory, options, host);
-          return this.#late(this.#engine);
+        startEngine: (listener, options) => {
+          this.#listener = listener;
+          this.#engine = new MemoryDriver(memory, options, listener);
+          return this.#delayed(this.#engine);
         },
       },
-      context,
+      regionOptions,
     );
   }
 
@@ -71,15 +71,15 @@ class Stage {
 
   cut(): void {
     this.failure = notConnected;
-    this.#host?.onReachability(notConnected, 0, 'far:6379');
+    this.#listener?.onReachability(notConnected, 0, 'far:6379');
   }
 
   heal(): void {
     this.failure = undefined;
-    this.#host?.onReachability(undefined, 0, 'far:6379');
+    this.#listener?.onReachability(undefined, 0, 'far:6379');
   }
 
-  /** Somebody in the region has loaded these keys. */
+  /** Stores these keys in the region, as if a reader there had loaded them. */
   async fill(...names: string[]): Promise<void> {
     for (const name of names) await this.#engine?.put(name, payload, 100);
   }
@@ -88,7 +88,7 @@ class Stage {
     return (await this.#engine?.read(name, 'look', 100, returnAnswer))?.isThere;
   }
 
-  #late(engine: Engine): Engine {
+  #delayed(engine: Engine): Engine {
     return new Proxy(engine, {
       get: (_, name) => {
         const value = Reflect.get(engine, name, engine) as unknown;
@@ -106,7 +106,7 @@ class Stage {
   }
 }
 
-test('deletes and expiries are sent in the background, and once more if the key changes meanwhile', async () => {
+test('invalidations are sent in the background, and sent again if the key changes while they are in flight', async () => {
   const stage = new Stage();
   await stage.fill('p:a', 'p:b');
   stage.region.invalidate('p:a', 'delete');
@@ -120,7 +120,7 @@ test('deletes and expiries are sent in the background, and once more if the key 
   assert.deepEqual(stage.region.stats(), { pendingInvalidations: 0, oldestPendingMs: 0 });
 });
 
-test('when a region is back after ten seconds, all changed keys are deleted within three round trips', async () => {
+test('after an outage of ten seconds, all changed keys are deleted within three round trips', async () => {
   const stage = new Stage();
   const keys = Array.from({ length: 1_100 }, (_, i) => `p:user:${i}`);
   await stage.fill(...keys, 'p:other');
@@ -128,7 +128,7 @@ test('when a region is back after ten seconds, all changed keys are deleted with
   for (const key of keys) stage.region.invalidate(key, 'delete');
   await stage.pass(10_000);
   assert.deepEqual(stage.region.stats(), { pendingInvalidations: 1_100, oldestPendingMs: 10_000 });
-  // Connections are made by themselves, so attempts would only cost time.
+  // The engine reconnects by itself, so frequent attempts during the outage would be wasted work.
   assert.ok(stage.calls.length < 2_100, `${stage.calls.length} attempts`);
   stage.heal();
   await stage.pass(3 * 81);
@@ -144,7 +144,7 @@ test('when a region is back after ten seconds, all changed keys are deleted with
   );
 });
 
-test('an old value that the region loads from a late database replica is deleted after the replication lag', async () => {
+test('a stale value that the region loads from a lagging database replica is deleted after databaseLag', async () => {
   const stage = new Stage({ databaseLagMs: 2_000 });
   stage.region.invalidate('p:a', 'delete');
   await stage.pass(500);
@@ -159,7 +159,7 @@ test('an old value that the region loads from a late database replica is deleted
 
 const LONG = 9_000_000;
 
-test('if there is no room for a key, all keys with its prefix are cleared in the region', async () => {
+test('when the retry queue is full, the region clears all keys with the common prefix', async () => {
   const stage = new Stage();
   await stage.fill('p:user:1', 'p:org:1');
   stage.cut();
@@ -171,7 +171,7 @@ test('if there is no room for a key, all keys with its prefix are cleared in the
   assert.equal(stage.region.stats().pendingInvalidations, 0);
 });
 
-test('without a prefix of the cache, only keys that the application names are cleared', async () => {
+test('a cache without a prefix only clears prefixes that the application has asked to clear', async () => {
   const stage = new Stage({ prefix: '' });
   await stage.fill('user:1', 'org:1');
   stage.cut();
@@ -182,10 +182,14 @@ test('without a prefix of the cache, only keys that the application names are cl
   assert.deepEqual([await stage.has('user:1'), await stage.has('org:1')], [true, false]);
   assert.equal(stage.region.stats().pendingInvalidations, 1);
   await stage.pass(MINUTE_MS / 2);
-  assert.equal(stage.region.stats().pendingInvalidations, 0, 'everything from then has expired');
+  assert.equal(
+    stage.region.stats().pendingInvalidations,
+    0,
+    'all values from before the outage have expired',
+  );
 });
 
-test('closing waits for calls under way, and reports what the region has not acknowledged', async () => {
+test('close waits for invalidations in flight, and reports those that the region has not acknowledged', async () => {
   const stage = new Stage({ waitMs: 3_000 });
   stage.region.invalidate('p:a', 'delete');
   const closed = watch(stage.region.close());
@@ -210,7 +214,7 @@ test('closing waits for calls under way, and reports what the region has not ack
   ]);
 });
 
-test('a region that refuses invalidations is reported once, and gets them when it accepts them', async () => {
+test('a region that refuses invalidations is reported once, and receives them when it stops refusing', async () => {
   const stage = new Stage();
   stage.failure = new ReplyFailure('UNLINK', 'NOPERM this user has no permissions', 'NOPERM');
   for (const key of ['p:a', 'p:b']) stage.region.invalidate(key, 'delete');
@@ -225,7 +229,7 @@ test('a region that refuses invalidations is reported once, and gets them when i
   assert.equal(stage.reports.at(-1)?.problem, undefined);
 });
 
-test('the invalidation of a key that the region refuses permanently is not repeated', async () => {
+test('an invalidation that can never succeed is not retried', async () => {
   const stage = new Stage();
   stage.failure = new ReplyFailure('EVAL', 'WRONGTYPE Operation against a key', 'WRONGTYPE');
   stage.region.invalidate('p:list', 'delete');
@@ -233,7 +237,7 @@ test('the invalidation of a key that the region refuses permanently is not repea
   assert.deepEqual(stage.calls, ['remove p:list']);
 });
 
-test('a tag is sent like a key, and if there is no room for tags, the whole region is cleared', async () => {
+test('a tag is sent like a key, and the whole cache is cleared in the region when too many tags are pending', async () => {
   const stage = new Stage();
   stage.region.invalidate(tagName('p:', 'team:1'), 'expire');
   await stage.pass(100);

@@ -1,17 +1,16 @@
 /**
- * Another cache, perhaps in another region, whose keys are invalidated together with those of this cache. No caller
- * waits for it.
+ * Sends the invalidations of this cache to one other cache from the `alsoInvalidate` option, typically in another
+ * region. This happens in the background, so no caller waits for it.
  *
- *   invalidate(key) --> pending --> the region --acknowledged--> after `databaseLagMs` once more --acknowledged--> done
- *                          ^             |
- *                          '--- failed --'
+ *   invalidate(key) --> pending --> send --acknowledged--> wait `databaseLagMs`, send again --acknowledged--> done
+ *                          ^          |
+ *                          '- failed -'
  *
- * - The second time removes what a reader there has loaded from a database replica that lagged behind.
- * - After a reconnection, and when another node has taken over, everything is sent at once. That includes what was
- *   acknowledged within `databaseLagMs`, which the new node may not have.
- * - At most MAX_KEYS keys are pending. Beyond that they become prefixes, which are cleared:
- *   retry-queue.pure.ts. Without a prefix of its own the cache must not clear, so those keys can only expire
- *   there.
+ * - The second invalidation removes a stale value that a reader there may have loaded from a lagging database replica.
+ * - After a reconnection or a failover, everything pending is sent immediately. This includes invalidations that were
+ *   acknowledged within the last `databaseLagMs`, because the new primary may not have received them.
+ * - At most MAX_KEYS keys can be pending. Beyond that, retry-queue.pure.ts replaces keys by their common prefixes, which
+ *   are cleared. A cache without a `prefix` must not clear anything, so such keys stay in the region until they expire.
  */
 
 import type { RandomSource } from '../../base/index.js';
@@ -30,111 +29,119 @@ import { RetryQueue, retryQueueDefaults } from './retry-queue.pure.js';
 import { RetryTimer } from './retry-timer.js';
 import { canNeverSucceed, clearPending, sendInvalidation } from './send-invalidation.js';
 
-/** Enough for a minute without the region at 800 keys per second. */
+/** This is enough for a one-minute outage of the region at 800 invalidations per second. */
 const MAX_KEYS = 50_000;
 const MAX_BYTES = 24 * 2 ** 20;
-/** Each prefix makes Redis scan all its keys. */
+/** The limit is low because clearing a prefix makes Redis scan all of its keys. */
 const MAX_PREFIXES = 8;
 const ATTEMPT_MS = 1_000;
-/** Half of it is jitter, so no key is sent again before its attempt has ended. */
+/** Jitter shortens a pause by at most half, so a key is never sent again while its last attempt is still in flight. */
 const FIRST_PAUSE_MS = 2 * ATTEMPT_MS;
-const MOST_PAUSE_MS = 10_000;
-/** A scan keeps its position through an outage of this length. */
+const MAX_PAUSE_MS = 10_000;
+/** The deadline for each page of a scan. It is long, so that a short outage does not restart the scan. */
 const CLEAR_PAGE_MS = 60_000;
-const MAX_UNDER_WAY = 1_000;
-/** While the region fails, TRIALS attempts are made every TRIAL_MS. */
+const MAX_IN_FLIGHT = 1_000;
+/** While the region is failing, only TRIALS attempts are made every TRIAL_MS. */
 const TRIALS = 10;
 const TRIAL_MS = 100;
 const POLL_MS = 20;
-/** Everything in a region has the same home, since it has one URL. */
+/** A region has a single URL, so all of its keys have the same home (see `Engine.homeOf`). */
 const HOME = 0;
 
 export interface RegionStorage {
-  /** The URL without user and password. */
+  /** The URL without credentials. */
   readonly name: string;
-  readonly startEngine: (host: EngineListener, options: EngineOptions) => Engine;
+  readonly startEngine: (listener: EngineListener, options: EngineOptions) => Engine;
   readonly databaseLagMs: number;
 }
 
+/**
+ * Shows how far one cache from the `alsoInvalidate` option is behind.
+ *
+ * @example
+ * for (const [url, { oldestPendingMs }] of Object.entries(cache.stats().regions)) {
+ *   if (oldestPendingMs > 10_000) console.warn(`${url} may be serving stale values.`);
+ * }
+ */
 export interface RegionStats {
-  /** Invalidations that the region has not acknowledged. */
+  /** The number of invalidations that the region has not acknowledged yet. */
   readonly pendingInvalidations: number;
-  /** Ms since the oldest of them; 0 if there is none. */
+  /** The age of the oldest pending invalidation in milliseconds, or 0 if none is pending. */
   readonly oldestPendingMs: number;
 }
 
-export interface RegionContext {
-  /** The prefix of the cache's keys as they are stored. */
+export interface RegionOptions {
+  /** The prefix with which the keys of the cache are stored in the region. */
   readonly prefix: string;
   readonly events: Events;
   readonly time: TimeSource;
   readonly random: RandomSource;
   readonly backpressure: Backpressure;
-  /** How long `settled` and `close` wait. */
+  /** The longest time for which `settled` and `close` wait. */
   readonly waitMs: number;
-  /** Everything that is stored expires within this time. */
+  /** Returns the time within which every value that this cache has stored expires. */
   readonly longestMs: () => number;
 }
 
 export class Region {
   readonly name: string;
-  readonly #context: RegionContext;
+  readonly #options: RegionOptions;
   readonly #pending: RetryQueue;
   readonly #timer: RetryTimer;
   readonly #engine: Engine;
-  readonly #away = new UnreachableNodes();
-  /** Prefixes. */
+  readonly #unreachable = new UnreachableNodes();
+  /** The prefixes that are currently being scanned. */
   readonly #clearing = new Set<string>();
-  #underWay = 0;
+  #inFlight = 0;
   #isFailing = false;
   #isClosed = false;
 
-  constructor({ name, startEngine, databaseLagMs }: RegionStorage, context: RegionContext) {
+  constructor({ name, startEngine, databaseLagMs }: RegionStorage, options: RegionOptions) {
     this.name = name;
-    this.#context = context;
-    this.#pending = new RetryQueue(context.random, {
+    this.#options = options;
+    this.#pending = new RetryQueue(options.random, {
       ...retryQueueDefaults,
       maxKeys: MAX_KEYS,
       maxBytes: MAX_BYTES,
       maxPrefixes: MAX_PREFIXES,
       firstPauseMs: FIRST_PAUSE_MS,
-      mostPauseMs: MOST_PAUSE_MS,
+      mostPauseMs: MAX_PAUSE_MS,
       isUnsent: true,
       againMs: databaseLagMs,
       get mostPrefixMs() {
-        return context.prefix === '' ? context.longestMs() : Number.POSITIVE_INFINITY;
+        return options.prefix === '' ? options.longestMs() : Number.POSITIVE_INFINITY;
       },
     });
-    this.#timer = new RetryTimer(context.time, () => this.#sendDue());
-    const reachable = (problem: Error | undefined, _home: number, node?: string): void => {
-      this.#reached(problem, node);
-      if (problem === undefined) this.#hasten();
+    this.#timer = new RetryTimer(options.time, () => this.#sendDue());
+    const onReachability = (problem: Error | undefined, _home: number, node?: string): void => {
+      this.#reportReachability(problem, node);
+      if (problem === undefined) this.#retryNow();
     };
-    const options = { serializer: jsonSerializer, leaseMs: behaviorDefaults.leaseMs, tracks: false };
-    this.#engine = startEngine({ ...silentListener, onReachability: reachable }, options);
+    const engineOptions = { serializer: jsonSerializer, leaseMs: behaviorDefaults.leaseMs, tracks: false };
+    this.#engine = startEngine({ ...silentListener, onReachability }, engineOptions);
   }
 
-  /** `name`: the key with the prefix of the cache, or the name of a tag. */
+  /** Queues the invalidation of the key or the tag with this name. */
   invalidate(name: string, kind: InvalidationKind): void {
     if (this.#isClosed) {
-      this.#lost([name], []);
+      this.#reportLost([name], []);
       return;
     }
-    this.#pending.add(HOME, name, kind, this.#context.time.now(), Number.POSITIVE_INFINITY);
+    this.#pending.add(HOME, name, kind, this.#options.time.now(), Number.POSITIVE_INFINITY);
     this.#schedule();
   }
 
   clear(prefix: string): void {
     if (this.#isClosed) {
-      this.#lost([], [prefix]);
+      this.#reportLost([], [prefix]);
       return;
     }
-    this.#pending.addClear(HOME, prefix, this.#context.time.now());
+    this.#pending.addClear(HOME, prefix, this.#options.time.now());
     this.#schedule();
   }
 
   stats(): RegionStats {
-    const nowMs = this.#context.time.now();
+    const nowMs = this.#options.time.now();
     let pendingInvalidations = 0;
     let sinceMs = nowMs;
     for (const { unknownSinceMs } of this.#pending.records()) {
@@ -145,9 +152,9 @@ export class Region {
     return { pendingInvalidations, oldestPendingMs: Math.round(nowMs - sinceMs) };
   }
 
-  /** Resolves when everything is done that was invalidated before, or after `waitMs`. Never rejects. */
+  /** Resolves when all invalidations that were queued before this call are done, or after `waitMs`. It never rejects. */
   async settled(): Promise<void> {
-    const { time, waitMs } = this.#context;
+    const { time, waitMs } = this.#options;
     const startMs = time.now();
     const isDone = (): boolean => {
       for (const { addedMs } of this.#pending.records()) if (addedMs <= startMs) return false;
@@ -156,33 +163,33 @@ export class Region {
     while (!isDone() && time.now() < startMs + waitMs) await pause(time, POLL_MS);
   }
 
-  /** Waits like `settled`, and then reports what is left. */
+  /** Waits as `settled` does, closes the connection, and reports the remaining invalidations as lost. */
   async close(): Promise<void> {
     await this.settled();
     this.#isClosed = true;
     this.#timer.close();
     this.#engine.close();
     const left = [...this.#pending.records()];
-    const namesOf = (isMeant: boolean): string[] =>
-      left.filter(({ scope }) => (scope === 'key') === isMeant).map(({ name }) => name);
-    if (left.length > 0) this.#lost(namesOf(true), namesOf(false));
+    const keys = left.filter(({ scope }) => scope === 'key').map(({ name }) => name);
+    const prefixes = left.filter(({ scope }) => scope !== 'key').map(({ name }) => name);
+    if (left.length > 0) this.#reportLost(keys, prefixes);
   }
 
   #schedule(): void {
-    // The end of an attempt schedules the next.
-    if (this.#underWay >= MAX_UNDER_WAY) return;
+    // At the limit no timer is needed, because every attempt calls this method again when it finishes.
+    if (this.#inFlight >= MAX_IN_FLIGHT) return;
     const dueMs = this.#pending.nextDueMs;
-    this.#timer.set(this.#isFailing ? Math.max(dueMs, this.#context.time.now() + TRIAL_MS) : dueMs);
+    this.#timer.set(this.#isFailing ? Math.max(dueMs, this.#options.time.now() + TRIAL_MS) : dueMs);
   }
 
   #sendDue(): void {
-    const room = this.#isFailing ? TRIALS : MAX_UNDER_WAY - this.#underWay;
-    for (const attempt of this.#pending.takeDue(this.#context.time.now(), room)) {
+    const room = this.#isFailing ? TRIALS : MAX_IN_FLIGHT - this.#inFlight;
+    for (const attempt of this.#pending.takeDue(this.#options.time.now(), room)) {
       const { scope, name, kind } = attempt;
       if (scope === 'key')
         void this.#attempt(
           attempt,
-          this.#context.backpressure.run(() => sendInvalidation(this.#engine, name, kind, ATTEMPT_MS)),
+          this.#options.backpressure.run(() => sendInvalidation(this.#engine, name, kind, ATTEMPT_MS)),
         );
       else void this.#clearRegion(attempt);
     }
@@ -191,60 +198,65 @@ export class Region {
 
   async #clearRegion(attempt: InvalidationAttempt): Promise<void> {
     const { name, scope } = attempt;
-    const { prefix } = this.#context;
-    // It takes longer than the pause before the next attempt.
+    const { prefix } = this.#options;
+    // A scan may take longer than the pause between two attempts.
     if (this.#clearing.has(name) || (scope === 'prefix' && prefix === '')) return;
     this.#clearing.add(name);
     await this.#attempt(
       attempt,
-      this.#context.backpressure.run(() => clearPending(this.#engine, name, prefix, CLEAR_PAGE_MS)),
+      this.#options.backpressure.run(() => clearPending(this.#engine, name, prefix, CLEAR_PAGE_MS)),
     );
     this.#clearing.delete(name);
   }
 
   async #attempt(attempt: InvalidationAttempt, sent: Promise<unknown>): Promise<void> {
-    this.#underWay++;
+    this.#inFlight++;
     try {
       await sent;
       this.#isFailing = false;
       this.#pending.acknowledge(attempt);
-      this.#reached(undefined, undefined);
+      this.#reportReachability(undefined, undefined);
     } catch (error) {
-      // Nothing can be cached under such a key.
+      // No value can be cached under such a key, so there is nothing to invalidate.
       if (canNeverSucceed(error, attempt.name)) this.#pending.acknowledge(attempt);
       else {
         this.#isFailing = true;
-        // Lost connections are reported by the engine.
-        if (error instanceof ReplyFailure && !error.retryable) this.#reached(error, undefined);
+        // The engine reports lost connections itself, so only error replies are reported here.
+        if (error instanceof ReplyFailure && !error.retryable) this.#reportReachability(error, undefined);
       }
     }
-    this.#underWay--;
+    this.#inFlight--;
     this.#schedule();
   }
 
-  #hasten(): void {
+  #retryNow(): void {
     this.#isFailing = false;
-    this.#pending.hasten(HOME, this.#context.time.now());
+    this.#pending.hasten(HOME, this.#options.time.now());
     this.#schedule();
   }
 
-  #reached(problem: Error | undefined, node: string | undefined): void {
+  #reportReachability(problem: Error | undefined, node: string | undefined): void {
     const event = { region: this.name, node, problem };
-    this.#away.note(node, problem, () => this.#context.events.emit('regionReachable', event), this.#warn);
+    this.#unreachable.note(
+      node,
+      problem,
+      () => this.#options.events.emit('regionReachable', event),
+      this.#warn,
+    );
   }
 
   readonly #warn = (problem: Error): void => {
     warnOnce({
       code: 'REGION_UNREACHABLE',
       kind: this.name,
-      message: `Keys are not invalidated at ${this.name}: ${problem.message}`,
-      detail: "A listener of the cache's event `regionReachable` takes the place of this warning.",
+      message: `Invalidations are not reaching the cache at ${this.name}: ${problem.message}`,
+      detail: "A listener for the cache's event `regionReachable` replaces this warning.",
     });
   };
 
-  #lost(names: readonly string[], prefixes: readonly string[]): void {
-    const without = (name: string): string => keyOf(this.#context, name);
-    const lost = { region: this.name, keys: names.map(without), prefixes: prefixes.map(without) };
-    this.#context.events.emit('invalidationsLost', lost);
+  #reportLost(names: readonly string[], prefixes: readonly string[]): void {
+    const toKey = (name: string): string => keyOf(this.#options, name);
+    const lost = { region: this.name, keys: names.map(toKey), prefixes: prefixes.map(toKey) };
+    this.#options.events.emit('invalidationsLost', lost);
   }
 }

@@ -1,29 +1,32 @@
 import type { Timer, TimeSource } from '../time.js';
 
-/** Calls `run` when the next attempt of a pending invalidation is due. Does not keep the process alive. */
+/** Calls `onDue` when the next retry of a pending invalidation is due. The timer does not keep the process alive. */
 export class RetryTimer {
   readonly #time: TimeSource;
-  readonly #run: () => void;
+  readonly #onDue: () => void;
   #timer: Timer | undefined;
   #dueMs = Number.POSITIVE_INFINITY;
   #isClosed = false;
 
-  constructor(time: TimeSource, run: () => void) {
+  constructor(time: TimeSource, onDue: () => void) {
     this.#time = time;
-    this.#run = run;
+    this.#onDue = onDue;
   }
 
-  /** A later time than the one that is set is ignored: `run` sets the next. Infinity: nothing is due. */
+  /**
+   * Makes the timer fire no later than `dueMs`, which is Infinity if nothing is due. If the timer is already set to fire
+   * earlier, nothing changes, so `onDue` has to set it again.
+   */
   set(dueMs: number): void {
     if (this.#isClosed || dueMs === Number.POSITIVE_INFINITY) return;
     if (this.#timer !== undefined && this.#dueMs <= dueMs) return;
     this.#timer?.cancel();
     this.#dueMs = dueMs;
-    const due = (): void => {
+    const onTimeout = (): void => {
       this.#timer = undefined;
-      this.#run();
+      this.#onDue();
     };
-    this.#timer = this.#time.later(due, Math.max(1, dueMs - this.#time.now()), false);
+    this.#timer = this.#time.later(onTimeout, Math.max(1, dueMs - this.#time.now()), false);
   }
 
   close(): void {

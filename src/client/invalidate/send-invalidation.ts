@@ -1,9 +1,10 @@
+/** Sends one attempt of an invalidation, and classifies its errors. Both Invalidator and Region use these functions. */
 import { type Engine, invalidateTag, markStale } from '../drivers/engine.js';
 import { ClientError, isUnknownCommand, ReplyFailure } from '../errors.js';
 import { isTagName } from '../tag-names.js';
 import type { InvalidationKind } from './retry-queue.pure.js';
 
-/** `name`: of a key or a tag. Resolves to whether there was an entry, for a tag always to true. */
+/** Invalidates the key or the tag with this name. Resolves to whether the key had an entry, and to true for a tag. */
 export function sendInvalidation(
   engine: Engine,
   name: string,
@@ -15,8 +16,8 @@ export function sendInvalidation(
 }
 
 /**
- * Deletes the keys for which a prefix of retry-queue.pure.ts stands: those that begin with it, and all keys of
- * the cache if it is shorter than that of the cache, or stands for tags.
+ * Deletes the keys that a pending prefix from retry-queue.pure.ts covers. These are normally the keys that start with
+ * `name`. If `name` stands for tags, or is shorter than the `prefix` of the cache, all keys of the cache are deleted.
  */
 export function clearPending(
   engine: Engine,
@@ -27,16 +28,20 @@ export function clearPending(
   return engine.clear(name.startsWith(prefix) && !isTagName(name) ? name : prefix, deadlineMs);
 }
 
-/** Repeating does not help: no server accepts this, so no cache has such a key, or this one has no tags. */
-export function canNeverSucceed(error: unknown, name = ''): error is ClientError {
+/**
+ * Returns true if retrying an invalidation is pointless. Either the key is invalid, so no value can be cached under it,
+ * or `name` is a tag and the server does not support tags.
+ */
+export function canNeverSucceed(error: unknown, name?: string): error is ClientError {
   if (!(error instanceof ClientError)) return false;
-  if (isTagName(name) && (error.code === 'UNSUPPORTED_SERVER' || isUnknownCommand(error))) return true;
-  // A list, for example.
+  const isTag = name !== undefined && isTagName(name);
+  if (isTag && (error.code === 'UNSUPPORTED_SERVER' || isUnknownCommand(error))) return true;
+  // WRONGTYPE means that the key holds another Redis data type, such as a list.
   if (error instanceof ReplyFailure) return error.replyCode === 'WRONGTYPE';
   return error.code === 'TOO_LARGE' || error.code === 'ARGUMENT';
 }
 
-/** No connection can be made, and repeating rarely helps: the password is wrong, for example. */
+/** Returns true if connecting failed for a reason that a retry rarely fixes, such as a wrong password. */
 export function refusesClient(error: unknown): boolean {
   if (!(error instanceof ClientError) || error.code !== 'NOT_CONNECTED') return false;
   return error.cause instanceof ClientError && !error.cause.retryable;

@@ -1,17 +1,18 @@
 /**
- * The processes that use a loader group share its cap: each gets an equal part, which changes with their number.
+ * Divides the concurrency limit of each loader group among the processes that use it. Every process gets an equal share,
+ * which is adjusted when processes start or stop.
  *
- * Caches of one process that have the same servers, prefix and groups count as one process. A development server, for
- * example, creates such a cache after every edit and never closes the earlier ones.
+ * Caches in one process count as a single process if they have the same servers, prefix and groups. This matters for a
+ * development server, for example, which creates a new cache after every edit and never closes the previous ones.
  *
  *   cache 1 ─┐
  *   cache 2 ─┼─> one queue for each group, limited to the share of the process
  *   cache 3 ─┘
  *      └─ only the newest open cache subscribes to the channels on which the processes count each other
  */
-import type { CacheContext } from '../cache-context.js';
-import { noteCacheError } from '../report-errors.js';
+import type { Reporter } from '../reporter.js';
 import type { FeedSources } from '../routing/feed-sources.js';
+import type { TimeSource } from '../time.js';
 import type { LoaderGroup, LoadQueue } from './loader-group.js';
 import { ProcessCountEstimate } from './process-count-estimate.pure.js';
 
@@ -23,24 +24,29 @@ const CHANNEL = 'nuthatch:group:';
  */
 const SHARES: unique symbol = Symbol.for('nuthatch.processShares.1');
 
-/** What the caches that count as one process have in common. */
+/** The state that is shared by the caches that count as one process. */
 interface ProcessShare {
-  /** By channel. */
+  /** The queue and the estimated number of processes of each loader group, by the name of its channel. */
   readonly groups: Map<string, { readonly queue: LoadQueue; readonly size: ProcessCountEstimate }>;
-  /** The open caches, from the oldest to the newest. Each is a function that subscribes on its behalf. */
+  /** For each open cache, from the oldest to the newest, a function that subscribes with that cache's connection. */
   readonly members: (() => { close(): void })[];
-  /** The subscriptions of the newest member. */
+  /** The subscription of the newest member. */
   fleet: { close(): void } | undefined;
 }
 
 export class LimitSharing {
   #leave: (() => void) | undefined;
 
-  constructor(context: CacheContext, { startFleet, fleetId }: FeedSources) {
+  constructor(
+    prefix: string,
+    groupsByName: ReadonlyMap<string, LoaderGroup>,
+    { startFleet, fleetId }: FeedSources,
+    reporter: Reporter,
+    time: TimeSource,
+  ) {
     if (startFleet === undefined) return;
-    const { prefix, time } = context;
     const groups = new Map<string, LoaderGroup>();
-    for (const group of context.groups.values()) groups.set(CHANNEL + prefix + group.name, group);
+    for (const group of groupsByName.values()) groups.set(CHANNEL + prefix + group.name, group);
     const id = JSON.stringify([fleetId, [...groups].map(([channel, { options }]) => [channel, options])]);
     const shares = ((globalThis as { [SHARES]?: Map<string, ProcessShare> })[SHARES] ??= new Map());
     const share: ProcessShare = shares.get(id) ?? { groups: new Map(), members: [], fleet: undefined };
@@ -56,14 +62,14 @@ export class LimitSharing {
     }
     const subscribe = (): { close(): void } =>
       startFleet([...groups.keys()], {
-        heard: (channel, processes) => {
+        onCount: (channel, processes) => {
           const size = share.groups.get(channel)?.size;
           if (size?.heard(processes, time.now()) === true) groups.get(channel)?.setProcesses(size.size);
         },
-        silence: () => {
+        onCountUnknown: () => {
           for (const { size } of share.groups.values()) size.silence();
         },
-        refused: (error) => noteCacheError(context, 'fleet', undefined, error),
+        onRefused: (error) => reporter.cacheError('fleet', undefined, error),
       });
     share.members.push(subscribe);
     subscribeNewest(share);
@@ -81,7 +87,7 @@ export class LimitSharing {
   }
 }
 
-/** The newest cache has the newest options, such as a corrected password. */
+/** The newest cache subscribes because it has the latest options, such as a corrected password. */
 function subscribeNewest(share: ProcessShare): void {
   share.fleet?.close();
   share.fleet = share.members.at(-1)?.();

@@ -1,26 +1,29 @@
 /**
- * The right of a load to run in its group, from its turn until its loader has ended.
+ * A permit is the right of a loader to run in its loader group. It lasts from admission until the loader has finished.
  *
- *   active --the loader waits for another load--> paused --that load has ended, and there is room--> active --> ended
+ *   active --the loader waits for another load--> paused --that load has finished, and there is room--> active --> ended
  *
- * A loader may read other keys through the cache, whose loads need permits too. If waiting loaders kept their permits,
- * all could wait for each other forever. Reads that take less than GRACE_MS, as hits do, pause nothing.
+ * A loader may read other keys through the cache, and their loads need permits too. If the waiting loaders kept their
+ * permits active, the group could fill up with them and deadlock. A read that takes less than GRACE_MS, as a hit does,
+ * does not pause the permit.
  *
- * An AsyncLocalStorage shows whether a read is made within a loader. Up to Node.js 22 it slows down all promises of the
- * process, so it is enabled only while loaders run.
+ * An AsyncLocalStorage tells whether a read is made inside a loader. Up to Node.js 22, it slows down every promise in the
+ * process, so it is only enabled while loaders are running.
  */
 import { AsyncLocalStorage } from 'node:async_hooks';
 import type { Timer, TimeSource } from '../time.js';
 
+export type PermitState = 'active' | 'paused';
+
 export interface PermitGroup {
-  leave(wasPaused: boolean): void;
+  leave(state: PermitState): void;
   pause(): void;
   resume(): Promise<void>;
 }
 
 /** A read that a loader has made through a cache. */
 export interface NestedRead {
-  /** The loader of this process that the read waits for, if any. */
+  /** Returns the loader in this process that the read is waiting for, if there is one. */
   loader(): LoadPermit | undefined;
 }
 
@@ -30,30 +33,30 @@ const GRACE_MS = 5;
 const permits = new AsyncLocalStorage<LoadPermit>();
 let loaders = 0;
 
-/** The permit of the loader in which this is called. */
+/** Returns the permit of the loader that the calling code runs in, or undefined outside of a loader. */
 export function currentPermit(): LoadPermit | undefined {
   return loaders === 0 ? undefined : permits.getStore();
 }
 
 export class LoadPermit {
   readonly key: string;
-  /** What the loader reads through caches. */
+  /** The reads that the loader currently has in progress, in any cache. */
   readonly reads = new Set<NestedRead>();
-  /** The keys that the loader loads. */
+  /** The names of the keys that the loader is loading. */
   readonly #names: string[] = [];
   #nestedReads: ReadonlyMap<string, number> | undefined;
   readonly #group: PermitGroup;
   readonly #time: TimeSource;
-  #isPaused = false;
+  #state: PermitState = 'active';
   #hasEnded = false;
-  /** Loads that have not ended. */
+  /** The number of loads that share this permit and have not finished yet. */
   #holders: number;
-  /** Reads that the loader waits for. */
+  /** The number of reads that the loader is waiting for. */
   #awaitedReads = 0;
   #timer: Timer | undefined;
   #resuming: Promise<void> | undefined;
 
-  /** `holders`: how many loads share the permit, and call `end`. */
+  /** @param holders The number of loads that share the permit. Each of them must call `end`. */
   constructor(key: string, group: PermitGroup, time: TimeSource, holders = 1) {
     this.key = key;
     this.#group = group;
@@ -62,14 +65,18 @@ export class LoadPermit {
     loaders++;
   }
 
-  /** `nestedReads`: how many loaders read a key, by its name. */
+  /**
+   * Records a key that the loader is loading.
+   *
+   * @param nestedReads The live map of the key's cache that counts, for each name, the reads made by loaders.
+   */
   addKey(name: string, nestedReads: ReadonlyMap<string, number>): void {
     this.#names.push(name);
     this.#nestedReads = nestedReads;
   }
 
-  /** Whether another loader waits for one of its keys. */
-  get isRead(): boolean {
+  /** True if a loader is reading one of the keys that this loader is loading. */
+  get hasNestedReaders(): boolean {
     return this.#names.some((name) => this.#nestedReads?.has(name));
   }
 
@@ -81,7 +88,7 @@ export class LoadPermit {
     return permits.run(this, loader);
   }
 
-  /** The permit is paused while the loader waits for `read`. */
+  /** Calls `read`, and pauses the permit if the result takes longer than GRACE_MS. */
   async waitFor<T>(read: () => Promise<T>): Promise<T> {
     this.#awaitedReads++;
     this.#timer ??= this.#time.later(() => this.#pause(), GRACE_MS, false);
@@ -91,7 +98,7 @@ export class LoadPermit {
       if (--this.#awaitedReads === 0) {
         this.#timer.cancel();
         this.#timer = undefined;
-        if (this.#isPaused && !this.#hasEnded) await (this.#resuming ??= this.#resume());
+        if (this.#state === 'paused' && !this.#hasEnded) await (this.#resuming ??= this.#resume());
       }
     }
   }
@@ -99,42 +106,22 @@ export class LoadPermit {
   end(): void {
     if (--this.#holders > 0) return;
     this.#hasEnded = true;
-    // If it is about to resume, it leaves after that.
-    if (this.#resuming === undefined) this.#group.leave(this.#isPaused);
+    // A permit that is waiting to resume leaves the group in `#resume` instead.
+    if (this.#resuming === undefined) this.#group.leave(this.#state);
     if (--loaders === 0) permits.disable();
   }
 
   #pause(): void {
-    if (this.#isPaused || this.#hasEnded) return;
-    this.#isPaused = true;
+    if (this.#state === 'paused' || this.#hasEnded) return;
+    this.#state = 'paused';
     this.#group.pause();
   }
 
   async #resume(): Promise<void> {
     await this.#group.resume();
     this.#resuming = undefined;
-    this.#isPaused = false;
-    if (this.#hasEnded) this.#group.leave(false);
+    this.#state = 'active';
+    if (this.#hasEnded) this.#group.leave('active');
     else if (this.#awaitedReads > 0) this.#pause();
   }
-}
-
-/**
- * The keys on the way from `wanted` to `reader`, if the loader `wanted` waits for the loader `reader`, directly or
- * through others. If `reader` waited for `wanted` too, neither would ever end.
- */
-export function keysBetween(
-  wanted: LoadPermit,
-  reader: LoadPermit,
-  seen: Set<LoadPermit> = new Set(),
-): readonly string[] | undefined {
-  if (wanted === reader) return [wanted.key];
-  if (seen.has(wanted)) return undefined;
-  seen.add(wanted);
-  for (const read of wanted.reads) {
-    const next = read.loader();
-    const keys = next === undefined ? undefined : keysBetween(next, reader, seen);
-    if (keys !== undefined) return [wanted.key, ...keys];
-  }
-  return undefined;
 }

@@ -8,8 +8,8 @@ const options = { ...groupDefaults, cap: 1, maxQueued: 1 };
 test('a group does not keep the process alive once its queue is empty', async () => {
   const time = new ManualTime();
   const group = new LoaderGroup('default', options, time);
-  const first = await group.enter('a', false);
-  const second = group.enter('b', false);
+  const first = await group.enter('a', 'direct');
+  const second = group.enter('b', 'direct');
   assert.equal(time.alive, 1);
   first.end();
   (await second).end();
@@ -23,9 +23,9 @@ test('groups that share a queue have one limit, and each counts its own loads', 
     new LoaderGroup('default', options, time),
   ];
   second.queue = first.queue;
-  const running = await first.enter('a', false);
-  const expired = assert.rejects(second.enter('b', false), /it waited 5000 ms/);
-  await assert.rejects(first.enter('c', false), /1 loads wait already/);
+  const running = await first.enter('a', 'direct');
+  const expired = assert.rejects(second.enter('b', 'direct'), /it waited in the queue for 5000 ms/);
+  await assert.rejects(first.enter('c', 'direct'), /the queue is full \(maxQueued is 1\)/);
   time.advance(5_000);
   await expired;
   const none = { share: 1, running: 0, queued: 0, shed: 0, expired: 0, peakRunning: 0, peakQueued: 0 };

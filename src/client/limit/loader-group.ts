@@ -1,23 +1,51 @@
 /**
- * The loader groups of a cache. A group limits how many of its loads run at once, and how many wait for their turn. The
- * decisions are in concurrency-limit.pure.ts; promises and timers are here.
+ * A loader group limits how many of its loads run at once, and how many may wait in its queue. The rules are in
+ * concurrency-limit.pure.ts, and this file adds the promises and timers.
  */
 
 import { LoadShed } from '../errors.js';
 import type { Timer, TimeSource } from '../time.js';
 import { ConcurrencyLimit, type LoaderGroupStats, MAX_QUEUED_LOADS } from './concurrency-limit.pure.js';
-import { LoadPermit, type PermitGroup } from './load-permit.js';
+import { LoadPermit, type PermitGroup, type PermitState } from './load-permit.js';
 
+/**
+ * The limits of a loader group. They protect the source of the values, such as a database, when many keys are missing
+ * at once or the cache is unreachable.
+ *
+ * @example
+ * const cache = createCache({ url, groups: { reports: { cap: 4, maxQueuedMs: 30_000 } } });
+ * const report = await cache.getOrLoad('report:2025', buildReport, { group: 'reports' });
+ */
 export interface LoaderGroupOptions {
-  /** Most loads that run at once, in all processes together. Default 100. */
+  /**
+   * The concurrency limit: the maximum number of loads that run at once in all processes together. Each process gets an
+   * equal share, but can always run at least one load.
+   *
+   * @defaultValue 100
+   */
   readonly cap?: number;
-  /** Most loads of this process that wait for their turn; further ones are rejected with LOAD_SHED. Default 10,000. */
+  /**
+   * The maximum number of loads that may wait in the queue of this process. Further loads are rejected with `LOAD_SHED`.
+   *
+   * @defaultValue 10000
+   */
   readonly maxQueued?: number;
-  /** How many processes share the cap, until the server reports their number. Default 1. */
+  /**
+   * The number of processes that are assumed to share `cap` until the server reports the actual number.
+   *
+   * @defaultValue 1
+   */
   readonly processes?: number;
-  /** Most ms that a load waits for its turn before it is rejected with LOAD_SHED. Default 5,000. */
+  /**
+   * How many milliseconds a load may wait in the queue before it is rejected with `LOAD_SHED`.
+   *
+   * @defaultValue 5000
+   */
   readonly maxQueuedMs?: number;
 }
+
+/** A load is 'nested' if another loader has requested it, and 'direct' otherwise. Nested loads are admitted first. */
+export type LoadOrigin = 'direct' | 'nested';
 
 export const groupDefaults: Required<LoaderGroupOptions> = Object.freeze({
   cap: 100,
@@ -26,19 +54,19 @@ export const groupDefaults: Required<LoaderGroupOptions> = Object.freeze({
   maxQueuedMs: 5_000,
 });
 
-/** A load that is waiting for its turn. */
+/** A load in the queue. Other versions of the library may call these functions (see SHARES in limit-sharing.ts). */
 interface QueuedLoad {
   readonly begin: () => void;
   readonly expire: () => void;
 }
 
-/** The running and the queued loads of a group. Several caches of a process can share one: see limit-sharing.ts. */
+/** The running and queued loads of a group. Several caches in one process can share it (see limit-sharing.ts). */
 export type LoadQueue = ConcurrencyLimit<QueuedLoad>;
 
 export class LoaderGroup implements PermitGroup {
   readonly name: string;
   readonly options: Required<LoaderGroupOptions>;
-  /** May be replaced only before the first load. */
+  /** LimitSharing may replace the queue, but only before the first load. */
   queue: LoadQueue;
   readonly #time: TimeSource;
   /** These count the loads of this cache only, even if the queue is shared. */
@@ -57,8 +85,12 @@ export class LoaderGroup implements PermitGroup {
     });
   }
 
-  /** Rejects with a LoadShed. `isNested`: another loader waits for the load. `holders`: loads that share the permit. */
-  enter(key: string, isNested: boolean, holders = 1): Promise<LoadPermit> {
+  /**
+   * Resolves to a permit when the load may start. It rejects with LoadShed if the queue is full or the wait is too long.
+   *
+   * @param holders The number of loads that share the permit. It is more than 1 for a batch of keys.
+   */
+  enter(key: string, origin: LoadOrigin, holders = 1): Promise<LoadPermit> {
     return new Promise((resolve, reject) => {
       const { maxQueued, maxQueuedMs } = this.options;
       const run = (): void => {
@@ -73,22 +105,22 @@ export class LoaderGroup implements PermitGroup {
         expire: () => {
           this.#countDequeued();
           this.#counts.expired++;
-          reject(new LoadShed(this.name, `it waited ${maxQueuedMs} ms for its turn`));
+          reject(new LoadShed(this.name, `it waited in the queue for ${maxQueuedMs} ms (maxQueuedMs)`));
         },
       };
       const now = this.#time.now();
-      const admission = this.queue.enter(load, now + maxQueuedMs, now, isNested);
+      const admission = this.queue.enter(load, now + maxQueuedMs, now, origin === 'nested');
       if (admission === 'run') run();
       else if (admission === 'queued') this.#countQueued();
       else {
         this.#counts.shed++;
-        reject(new LoadShed(this.name, `${maxQueued} loads wait already`));
+        reject(new LoadShed(this.name, `the queue is full (maxQueued is ${maxQueued})`));
       }
     });
   }
 
-  leave(wasPaused: boolean): void {
-    if (wasPaused) {
+  leave(state: PermitState): void {
+    if (state === 'paused') {
       this.queue.endPaused(this.#time.now());
       return;
     }
@@ -137,7 +169,7 @@ export class LoaderGroup implements PermitGroup {
 
   #countDequeued(): void {
     if (--this.#counts.queued > 0) return;
-    // The timer would keep a process alive that has finished its work.
+    // Otherwise the timer would keep the process alive after it has finished its work.
     this.#timer?.cancel();
     this.#timer = undefined;
   }

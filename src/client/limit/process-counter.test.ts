@@ -8,26 +8,29 @@ import { ProcessCounter } from './process-counter.js';
 interface Stage {
   readonly peer: FakePeer;
   readonly time: ManualTime;
-  readonly fleet: ProcessCounter;
-  readonly heard: number[];
+  readonly counter: ProcessCounter;
+  readonly counts: number[];
   readonly refused: string[];
 }
 
 const SUBSCRIBED = '>3\r\n$9\r\nsubscribe\r\n$1\r\nc\r\n:1\r\n';
 const counted = (caches: number): string => `*2\r\n$1\r\nc\r\n:${caches}\r\n`;
 
-/** A fleet whose connection has finished its handshake. */
-async function withFleet(body: (stage: Stage) => Promise<void>, more: ConnectionOptions = {}): Promise<void> {
+/** Runs a test with a ProcessCounter whose connection has finished its handshake. */
+async function withCounter(
+  body: (stage: Stage) => Promise<void>,
+  more: ConnectionOptions = {},
+): Promise<void> {
   const server = await FakeServer.start();
   const time = new ManualTime();
-  const heard: number[] = [];
+  const counts: number[] = [];
   const refused: string[] = [];
   const listener = {
-    heard: (_channel: string, caches: number) => heard.push(caches),
-    silence: () => {},
-    refused: (error: Error) => refused.push(error.message),
+    onCount: (_channel: string, processes: number) => counts.push(processes),
+    onCountUnknown: () => {},
+    onRefused: (error: Error) => refused.push(error.message),
   };
-  const fleet = new ProcessCounter(
+  const counter = new ProcessCounter(
     new FeedServers([{ ...more, port: server.port, time }]),
     ['c'],
     listener,
@@ -36,20 +39,20 @@ async function withFleet(body: (stage: Stage) => Promise<void>, more: Connection
   try {
     const peer = await server.peer();
     await peer.greet();
-    await body({ peer, time, fleet, heard, refused });
+    await body({ peer, time, counter, counts, refused });
   } finally {
-    fleet.close();
+    counter.close();
     await server.stop();
   }
 }
 
-/** The server answers the next command. */
+/** Checks the name of the next command, and sends the reply. */
 async function answers(peer: FakePeer, command: string, reply: string): Promise<void> {
   assert.equal((await peer.request())[0], command);
   peer.write(reply);
 }
 
-/** Time passes until the next command arrives, in steps far shorter than the deadline of answers. */
+/** Advances the time until the next command arrives. The steps are small, so that the command does not time out. */
 async function asksAgain(peer: FakePeer, time: ManualTime): Promise<void> {
   await eventually(() => {
     if (peer.unread === 0) time.advance(10);
@@ -57,22 +60,22 @@ async function asksAgain(peer: FakePeer, time: ManualTime): Promise<void> {
   }, 'it asks again');
 }
 
-test('a member subscribes, announces itself, and asks for the number of subscribers', async () => {
-  await withFleet(async ({ peer, time, heard }) => {
+test('a process subscribes, announces itself, and asks for the number of subscribers', async () => {
+  await withCounter(async ({ peer, time, counts }) => {
     await answers(peer, 'SUBSCRIBE', SUBSCRIBED);
     await answers(peer, 'PUBLISH', ':3\r\n');
     await answers(peer, 'PUBSUB', counted(3));
-    await eventually(() => heard.length === 1, 'the number was reported');
+    await eventually(() => counts.length === 1, 'the number was reported');
     time.advance(2_000);
     await answers(peer, 'PUBSUB', counted(2));
-    await eventually(() => heard.length === 2, 'the next number was reported');
-    assert.deepEqual(heard, [3, 2]);
+    await eventually(() => counts.length === 2, 'the next number was reported');
+    assert.deepEqual(counts, [3, 2]);
   });
 });
 
-test('joining is repeated after a deadline and after an error that may pass', async () => {
-  await withFleet(
-    async ({ peer, time, heard, refused }) => {
+test('subscribing is retried after a timeout and after a temporary error', async () => {
+  await withCounter(
+    async ({ peer, time, counts, refused }) => {
       assert.equal((await peer.request())[0], 'SUBSCRIBE');
       time.advance(1_020);
       peer.write(SUBSCRIBED);
@@ -82,7 +85,7 @@ test('joining is repeated after a deadline and after an error that may pass', as
       await answers(peer, 'SUBSCRIBE', SUBSCRIBED);
       await answers(peer, 'PUBLISH', ':1\r\n');
       await answers(peer, 'PUBSUB', counted(1));
-      await eventually(() => heard.length === 1, 'the number was reported');
+      await eventually(() => counts.length === 1, 'the number was reported');
       assert.deepEqual(refused, []);
     },
     { maxSilenceMs: 60_000 },
@@ -90,11 +93,11 @@ test('joining is repeated after a deadline and after an error that may pass', as
 });
 
 test('a refusal is reported once', async () => {
-  await withFleet(async ({ peer, time, fleet, refused }) => {
+  await withCounter(async ({ peer, time, counter, refused }) => {
     await answers(peer, 'SUBSCRIBE', '-NOPERM no channels\r\n');
     await eventually(() => refused.length === 1, 'the refusal was reported');
     time.advance(60_000);
-    fleet.close();
+    counter.close();
     await peer.closed();
     assert.equal(peer.unread, 0);
   });

@@ -1,15 +1,16 @@
 /**
- * Counts the processes that share a loader group: all subscribe to its channel, and ask for the number of subscribers.
+ * Counts the processes that share a loader group. Every process subscribes to the channel of the group, and asks the
+ * server for the number of subscribers.
  *
- *   ready    SUBSCRIBE channel, PUBLISH channel "joined": the others ask soon
- *   ask      PUBSUB NUMSUB channels, each ASK_MS and soon after a message
- *   broken   this server no longer counts
+ *   on connect      SUBSCRIBE to the channel, and PUBLISH "joined", which makes the other processes count again.
+ *   to count        Send PUBSUB NUMSUB every ASK_MS, and also SOON_MS after a message.
+ *   on disconnect   Ignore the count of this server until it is back.
  *
- * Of several servers the highest number counts, since some clients may not reach some servers. In a cluster they meet
- * at the primaries of the channels.
+ * With several servers, the highest count is used, because some processes may be unable to reach some servers. In a
+ * cluster, all processes subscribe on the primary that owns the slot of the channel.
  *
- * It has connections of its own: a server closes a subscriber with too much unread data (32 MB), which large values
- * would reach.
+ * The counter opens its own connections. A server disconnects a subscriber that has more than 32 MB of unread data, and
+ * large values on a shared connection could reach that limit.
  */
 import type { Reply } from '../../resp/index.js';
 import { Connection } from '../connection/connection.js';
@@ -20,22 +21,24 @@ import { ClientError } from '../errors.js';
 import { type FeedServers, PerServer } from '../routing/feed-servers.js';
 import type { Timer, TimeSource } from '../time.js';
 
-/** A cache that died without closing is noticed after this time. */
+/** The interval between two counts. A process that has exited without closing its cache is noticed within this time. */
 const ASK_MS = 2_000;
 const SOON_MS = 100;
 const ANSWER_MS = 1_000;
 
 export interface ProcessCountListener {
-  heard(channel: string, caches: number): void;
-  silence(): void;
-  refused(error: ClientError): void;
+  onCount(channel: string, processes: number): void;
+  /** Called when no server can be asked any more. */
+  onCountUnknown(): void;
+  /** Called when a server refuses the subscription for good, for example because the user lacks the permission. */
+  onRefused(error: ClientError): void;
 }
 
 export class ProcessCounter {
   readonly #channels: readonly string[];
   readonly #listener: ProcessCountListener;
-  readonly #members: PerServer<FleetMember>;
-  readonly #leave: () => void;
+  readonly #subscribers: PerServer<Subscriber>;
+  readonly #stopFollowing: () => void;
 
   constructor(
     servers: FeedServers,
@@ -45,38 +48,44 @@ export class ProcessCounter {
   ) {
     this.#channels = channels;
     this.#listener = listener;
-    const owner = { changed: () => this.#changed(), refused: listener.refused };
-    this.#members = new PerServer((server) => new FleetMember(server, channels, time, owner));
+    const events = { onChange: () => this.#reportCounts(), onRefused: listener.onRefused };
+    this.#subscribers = new PerServer((server) => new Subscriber(server, channels, time, events));
     const follow = (): void => {
-      for (const member of this.#members.keep(servers.serversOf(channels))) member.connect();
+      for (const subscriber of this.#subscribers.keep(servers.serversOf(channels))) subscriber.connect();
     };
-    this.#leave = servers.onChange(follow);
+    this.#stopFollowing = servers.onChange(follow);
     follow();
   }
 
   close(): void {
-    this.#leave();
-    this.#members.close();
+    this.#stopFollowing();
+    this.#subscribers.close();
   }
 
-  #changed(): void {
-    const counts = this.#members.values.map((member) => member.counts).filter((each) => each !== undefined);
+  #reportCounts(): void {
+    const counts = this.#subscribers.values.map((each) => each.counts).filter((each) => each !== undefined);
     if (counts.length === 0) {
-      this.#listener.silence();
+      this.#listener.onCountUnknown();
       return;
     }
     for (const channel of this.#channels) {
-      this.#listener.heard(channel, Math.max(...counts.map((each) => each.get(channel) ?? 0)));
+      this.#listener.onCount(channel, Math.max(...counts.map((each) => each.get(channel) ?? 0)));
     }
   }
 }
 
-class FleetMember {
-  /** By channel; undefined while the server cannot be asked. */
+interface SubscriberListener {
+  onChange(): void;
+  onRefused(error: ClientError): void;
+}
+
+/** Subscribes to the channels on one server, and counts their subscribers there. */
+class Subscriber {
+  /** The number of subscribers of each channel. It is undefined while the server cannot be asked. */
   counts: ReadonlyMap<string, number> | undefined;
   readonly #channels: readonly string[];
   readonly #time: TimeSource;
-  readonly #owner: { changed(): void; refused(error: ClientError): void };
+  readonly #listener: SubscriberListener;
   readonly #connection: Connection;
   #timer: Timer | undefined;
   #isSoon = false;
@@ -85,14 +94,14 @@ class FleetMember {
     server: DriverServer,
     channels: readonly string[],
     time: TimeSource,
-    owner: { changed(): void; refused(error: ClientError): void },
+    listener: SubscriberListener,
   ) {
     this.#channels = channels;
     this.#time = time;
-    this.#owner = owner;
+    this.#listener = listener;
     this.#connection = new Connection({
       ...server,
-      onEvent: (event) => this.#happened(event),
+      onEvent: (event) => this.#onConnectionEvent(event),
       onPush: ([kind]) => {
         if (kind === 'message') this.#askSoon();
       },
@@ -107,13 +116,13 @@ class FleetMember {
     this.#connection.close();
   }
 
-  #happened({ kind }: ConnectionEvent): void {
+  #onConnectionEvent({ kind }: ConnectionEvent): void {
     this.#timer?.cancel();
     this.#isSoon = false;
     if (kind === 'ready') void this.#join();
     else if (this.counts !== undefined) {
       this.counts = undefined;
-      this.#owner.changed();
+      this.#listener.onChange();
     }
   }
 
@@ -125,10 +134,10 @@ class FleetMember {
       );
       await Promise.all([...joined, this.#ask()]);
     } catch (error) {
-      // A lost connection is made again.
+      // If the connection was lost, this method runs again after the reconnect.
       if (this.#connection.state !== 'ready' || !(error instanceof ClientError)) return;
       if (error.retryable) this.#later(() => void this.#join(), ASK_MS);
-      else this.#owner.refused(error);
+      else this.#listener.onRefused(error);
     }
   }
 
@@ -154,13 +163,13 @@ class FleetMember {
     this.#askIn(ASK_MS);
     const reply = await this.#connection.call(['PUBSUB', 'NUMSUB', ...this.#channels], ANSWER);
     this.counts = countsOf(reply);
-    this.#owner.changed();
+    this.#listener.onChange();
   }
 }
 
 const ANSWER = Object.freeze({ deadlineMs: ANSWER_MS, decode: utf8Text });
 
-/** The reply alternates channels and numbers. */
+/** Parses the reply to PUBSUB NUMSUB, in which channels and counts alternate. */
 function countsOf(reply: Reply<string>): Map<string, number> {
   const counts = new Map<string, number>();
   if (!Array.isArray(reply)) return counts;

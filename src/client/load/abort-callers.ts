@@ -1,8 +1,8 @@
-/** Callers whose signal aborts stop waiting. Their load goes on for the others. */
-import type { CacheContext } from '../cache-context.js';
-import { type Caller, whenSettled } from './caller.js';
+/** Implements the `signal` option. A caller whose signal aborts stops waiting, but the load continues for the others. */
+import { type Caller, whenSettled } from './load-request.js';
+import type { SingleFlight } from './single-flight.pure.js';
 
-/** One listener per signal, for all its callers: Node.js warns of a leak at more than 10. */
+/** All callers with the same signal share one listener, because Node.js warns of a leak above 10 listeners. */
 class AbortListener {
   readonly leaves = new Set<() => void>();
 
@@ -13,8 +13,8 @@ class AbortListener {
 
 const listeners = new WeakMap<AbortSignal, AbortListener>();
 
-/** Rejects the caller with the signal's reason when it aborts. */
-export function leaveOnAbort({ table }: CacheContext, caller: Caller, signal: AbortSignal): void {
+/** Rejects the caller with the reason of the signal when the signal aborts. */
+export function leaveOnAbort(flights: SingleFlight<Caller>, caller: Caller, signal: AbortSignal): void {
   const listener = listeners.get(signal) ?? new AbortListener();
   const { leaves } = listener;
   if (leaves.size === 0) {
@@ -22,13 +22,13 @@ export function leaveOnAbort({ table }: CacheContext, caller: Caller, signal: Ab
     signal.addEventListener('abort', listener);
   }
   const leave = (): void => {
-    table.leave(caller);
+    flights.leave(caller);
     caller.reject(signal.reason);
   };
   leaves.add(leave);
   whenSettled(caller, () => {
     leaves.delete(leave);
-    // Node.js keeps a combined signal in memory while it has listeners.
+    // Node.js does not garbage-collect a signal from `AbortSignal.any()` while it has listeners.
     if (leaves.size === 0) signal.removeEventListener('abort', listener);
   });
 }

@@ -1,22 +1,22 @@
 /**
- * getOrLoadMany: a caller for each key, whose loads share one loader (load-batch.ts). The caller of one key costs an
- * object, and all share the promise, the options and the async context.
+ * Implements `getOrLoadMany`. Each key has its own caller and goes through GetOrLoad as usual, but the resulting loads
+ * share calls of the loader (load-batch.ts). A key costs one object here, because all keys share one promise, one set
+ * of options and one async context.
  */
 
 import { KeysFailed } from '../batch/keys-failed.js';
-import type { CacheContext } from '../cache-context.js';
 import { escapeName, unescapedNameOf } from '../key-names.js';
-import type { Caller } from './caller.js';
+import type { NearValues } from '../near/near-values.js';
 import type { GetOrLoad } from './get-or-load.js';
-import type { LoadRequest } from './load-request.js';
+import type { Caller, LoadRequest } from './load-request.js';
 import type { Load } from './single-flight.pure.js';
 
-/** The leases of one group must not end before the answers for all of its keys have come. */
+/** Keys are read in chunks of this size, so that the first load leases do not expire before the last answer arrives. */
 const KEYS_AT_ONCE = 2_000;
 
-/** Resolves to the values in the order of the keys. Rejects with KeysFailed when all others have ended. */
+/** Resolves to the values in the order of the keys. If any key fails, it rejects with KeysFailed at the end. */
 export async function getOrLoadMany(
-  { near }: CacheContext,
+  near: NearValues | undefined,
   reader: GetOrLoad,
   prefix: string,
   keys: readonly string[],
@@ -27,7 +27,7 @@ export async function getOrLoadMany(
   for (let at = 0; at < keys.length; at++) {
     try {
       const name = unescapedNameOf(prefix, keys[at]);
-      const hit = near?.get(name, true);
+      const hit = near?.get(name, 'getOrLoad');
       if (hit === undefined) callers.push(new KeyCaller(escapeName(name), request, outcome, at));
       else {
         outcome.values[at] = hit;
@@ -40,10 +40,10 @@ export async function getOrLoadMany(
   const { signal } = request;
   for (let at = 0; at < callers.length; at += KEYS_AT_ONCE) {
     if (signal?.aborted) throw signal.reason;
-    const group = callers.slice(at, at + KEYS_AT_ONCE);
-    await outcome.wait(group.length, () => reader.readMany(group));
+    const chunk = callers.slice(at, at + KEYS_AT_ONCE);
+    await outcome.wait(chunk.length, () => reader.readMany(chunk));
   }
-  // Near values are promises.
+  // The near cache returns its values as promises.
   const values = near === undefined ? outcome.values : await Promise.all(outcome.values);
   if (outcome.errors.size === 0) return values;
   if (signal?.aborted) throw signal.reason;
@@ -55,34 +55,34 @@ class Outcome {
   readonly errors = new Map<string, unknown>();
   readonly #keys: readonly string[];
   #left = 0;
-  #end: () => void = () => {};
+  #onDone: () => void = () => {};
 
   constructor(keys: readonly string[]) {
     this.#keys = keys;
     this.values = new Array(keys.length).fill(undefined);
   }
 
-  /** Calls `begin`, and resolves when that many callers have their value or error. */
+  /** Calls `begin`, and resolves when the given number of callers have received their value or error. */
   wait(callers: number, begin: () => void): Promise<void> {
     return new Promise((resolve) => {
       this.#left = callers;
-      this.#end = resolve;
+      this.#onDone = resolve;
       begin();
     });
   }
 
   resolved(at: number, value: unknown): void {
     this.values[at] = value;
-    if (--this.#left === 0) this.#end();
+    if (--this.#left === 0) this.#onDone();
   }
 
   failed(at: number, error: unknown): void {
     this.errors.set(this.#keys[at], error);
-    if (--this.#left === 0) this.#end();
+    if (--this.#left === 0) this.#onDone();
   }
 }
 
-export class KeyCaller implements Caller {
+class KeyCaller implements Caller {
   load: Load<Caller> | undefined = undefined;
   isFirst = false;
   readonly name: string;

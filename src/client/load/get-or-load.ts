@@ -1,65 +1,118 @@
 /**
- * One read of a key for all its callers: asks the node, and then serves, loads or waits.
+ * Implements `getOrLoad` after the near cache has missed. It reads the key from the server once for all concurrent
+ * callers, and then returns the value, loads it, or waits for another process to load it.
  *
- *   hit                      value; perhaps an early refresh in the background
- *   hit, but unreadable      made stale and asked for again: reload-unreadable.ts
- *   refresh                  stale value within staleWhileRevalidate, and a load in the background; else as load
- *   load                     loader in its group, then fill. Later callers get the value when the fill is accepted
- *   wait, stale              stale value within staleWhileRevalidate; else waits for the other process, and asks again.
- *                            After `waitTimeout`, or MAX_AWAITED_LOADS that stored nothing: stale value within
- *                            staleIfError, or loads without the cache
- *   failed                   stale value within staleIfError or staleWhileRevalidate, else the shared error
- *   node cut off, no hit     what was loaded here within the last second: unstored-values.pure.ts
- *   no answer                loads without the cache, once for all callers; the value is not stored
+ * A plain miss runs through `read`, `#begin`, `onFirstAnswer`, `#followAnswer`, `#load` and `#fill`, in that order.
+ * In general, the answer of the server decides what happens:
  *
- * Which callers share a load, and which must read again: single-flight.pure.ts. The deadline limits the answers of the
- * cache, `waitTimeout` the wait for others, `hardTimeout` the loader, and its group the wait for its turn.
+ *   hit              Return the value. If it will soon become stale, refresh it in the background.
+ *   unreadable hit   Mark the value as stale, and ask again (reload-unreadable.ts).
+ *   load             Run the loader, and store its result (load-and-fill.ts).
+ *   refresh          Within `staleWhileRevalidate`, return the stale value and load in the background. Otherwise,
+ *                    proceed as for `load`.
+ *   wait, stale      Within `staleWhileRevalidate`, return the stale value. Otherwise, wait for the process that is
+ *                    loading, and ask again. Stop waiting after `waitTimeout`, or after more than MAX_AWAITED_LOADS
+ *                    loads that stored nothing. Then return a stale value within `staleIfError`, or bypass the cache.
+ *   failed           Return a stale value within `staleIfError` or `staleWhileRevalidate`, or reject with LOAD_FAILED.
+ *   no answer        Bypass the cache: run the loader once for all callers, and do not store its result.
+ *
+ * A node that is cut off from its cluster cannot store anything. If such a node has no fresh value, a value that this
+ * process loaded within the last second is returned (unstored-values.pure.ts).
+ *
+ * single-flight.pure.ts decides which callers may share a load, and which must read again. Every wait has a limit:
+ * `deadline` for the server, `waitTimeout` for other processes, `maxQueuedMs` for the loader group, and `hardTimeout`
+ * for the loader.
  */
 
-import type { CacheContext } from '../cache-context.js';
-import type { Answer } from '../drivers/engine.js';
-import { ClientError } from '../errors.js';
-import { keyOf } from '../key-names.js';
+import type { RandomSource } from '../../base/index.js';
+import type { ValueCodec } from '../cache-context.js';
+import { type Dispatcher, KeyRead } from '../dispatcher.js';
+import type { Answer, FailedAnswer, HitAnswer, LoadAnswer, RefreshAnswer } from '../drivers/answer.js';
+import { EARLY_LEASE_MS, type ReadMode } from '../drivers/engine.js';
 import type { LoadPermit } from '../limit/load-permit.js';
-import { noteCacheError } from '../report-errors.js';
+import type { LocalState } from '../local-state.js';
+import { OngoingWork } from '../ongoing-work.js';
+import type { Reporter } from '../reporter.js';
 import type { TimeSource } from '../time.js';
 import { noteUnreadable, readAnswer, type Stored } from '../values/stored-value.js';
 import { leaveOnAbort } from './abort-callers.js';
-import type { Caller } from './caller.js';
 import { refreshesEarly } from './early-refresh.pure.js';
-import { EarlyRefreshScheduler } from './early-refresh-scheduler.js';
-import { FirstRead } from './first-read.js';
-import { enterNear } from './get.js';
-import type { KeyCaller } from './get-or-load-many.js';
-import { askNode, noteReadError } from './key-read.js';
-import { type Filling, LeasedLoader } from './leased-loader.js';
+import type { Fill, LoadAndFill } from './load-and-fill.js';
 import { batchOf } from './load-batch.js';
-import { noteLoader, noteNested, rejectCycle } from './load-cycles.js';
-import type { LoadLease } from './load-lease.js';
-import type { LoadRequest } from './load-request.js';
+import type { LoadCycles } from './load-cycles.js';
+import type { LoadLease, LoadLeases } from './load-lease.js';
+import type { Caller, LoadRequest } from './load-request.js';
+import type { LoadWaiters } from './load-waiters.js';
 import { reloadUnreadable } from './reload-unreadable.js';
 import type { Loaded } from './run-loader.js';
-import type { Load, LoadEnding } from './single-flight.pure.js';
+import type { Load, LoadEnding, SingleFlight } from './single-flight.pure.js';
 
-/** Callbacks run at the end of this tick, in the async context that added them. */
+/** A callback on this promise runs at the end of the current tick, in the async context that added it. */
 const endOfTick = Promise.resolve();
-/** Leases are reported in whole ms. */
+/** Added to the wait for another process's load lease, because the server rounds its duration to milliseconds. */
 const SLACK_MS = 5;
-/** Some values are never stored. If readers went on waiting, each would wait for the loads of all before it. */
+/**
+ * Some values are never stored, for example because their `ttl` is 0. Without this limit, the readers of such a key
+ * would load one after another, and each would wait for all of those before it.
+ */
 const MAX_AWAITED_LOADS = 2;
 
-export class GetOrLoad {
-  readonly #context: CacheContext;
-  readonly #leasedLoader: LeasedLoader;
-  readonly #refreshes: EarlyRefreshScheduler;
+export interface GetOrLoadOptions {
+  readonly dispatcher: Dispatcher;
+  readonly local: LocalState;
+  readonly loads: LoadAndFill;
+  readonly leases: LoadLeases;
+  readonly cycles: LoadCycles;
+  readonly waiters: LoadWaiters;
+  readonly codec: ValueCodec;
+  readonly reporter: Reporter;
+  readonly time: TimeSource;
+  readonly random: RandomSource;
+}
 
-  constructor(context: CacheContext) {
-    this.#context = context;
-    this.#leasedLoader = new LeasedLoader(context);
-    this.#refreshes = new EarlyRefreshScheduler(context, this.#leasedLoader);
+/** What is known about a read when its first answer arrives. */
+interface ReadStart {
+  /** The value of `LoadWaiters.sequence` before the read was sent. */
+  readonly sequence: number;
+  /** The time from which `waitTimeout` counts. */
+  readonly startMs: number;
+  /** True if the read follows an unreadable value, which has been reported already. */
+  readonly wasUnreadable: boolean;
+}
+
+export class GetOrLoad {
+  readonly #dispatcher: Dispatcher;
+  readonly #local: LocalState;
+  readonly #flights: SingleFlight<Caller>;
+  readonly #loads: LoadAndFill;
+  readonly #leases: LoadLeases;
+  readonly #cycles: LoadCycles;
+  readonly #waiters: LoadWaiters;
+  readonly #codec: ValueCodec;
+  readonly #reporter: Reporter;
+  readonly #time: TimeSource;
+  readonly #random: RandomSource;
+  /** The loads and refreshes in progress. They may continue after their callers have received a value. */
+  readonly #work = new OngoingWork();
+  /** The names of the keys that are being refreshed early. */
+  readonly #refreshing = new Set<string>();
+  #leaseRequests = 0;
+
+  constructor(options: GetOrLoadOptions) {
+    this.#dispatcher = options.dispatcher;
+    this.#local = options.local;
+    this.#flights = options.local.flights;
+    this.#loads = options.loads;
+    this.#leases = options.leases;
+    this.#cycles = options.cycles;
+    this.#waiters = options.waiters;
+    this.#codec = options.codec;
+    this.#reporter = options.reporter;
+    this.#time = options.time;
+    this.#random = options.random;
   }
 
-  /** When the signal of the request aborts, only this caller stops waiting. */
+  /** Resolves to the value of a key. If the signal of the request aborts, only this caller stops waiting. */
   read(name: string, request: LoadRequest): Promise<unknown> {
     return new Promise((resolve, reject) => {
       const caller: Caller = { load: undefined, isFirst: false, request, resolve, reject };
@@ -68,287 +121,340 @@ export class GetOrLoad {
     });
   }
 
-  /** Reads several keys for the callers of one request. */
-  readMany(callers: readonly KeyCaller[]): void {
+  /** Reads several keys for one call of `getOrLoadMany`, which has a caller for each key. */
+  readMany(callers: readonly (Caller & { readonly name: string })[]): void {
     const loads: Load<Caller>[] = [];
     for (const caller of callers) {
       const load = this.#enter(caller.name, caller);
       if (load === undefined) continue;
       loads.push(load);
-      batchOf(load.request)?.asked();
+      batchOf(load.request)?.readSent();
     }
     void endOfTick.then(() => {
       for (const load of loads) this.#begin(load);
     });
   }
 
-  /** Returns the load if it has to be started. */
-  #enter(name: string, caller: Caller): Load<Caller> | undefined {
-    const { table } = this.#context;
-    const load = table.join(name, caller) ? undefined : table.begin(name, caller);
-    const { within, signal } = caller.request;
-    if (within !== undefined) noteNested(this.#context, name, caller, within);
-    if (signal !== undefined) leaveOnAbort(this.#context, caller, signal);
-    return load;
-  }
-
+  /** Reads a key in the background, because its entry in the near cache is about to expire. */
   refreshNear(name: string, request: LoadRequest): void {
-    const load = this.#context.table.refresh(name, request);
+    const load = this.#flights.refresh(name, request);
     if (load !== undefined) this.#start(load);
   }
 
-  /** Calls of the same tick join the load before it starts. */
+  /** The number of reads in flight that may be granted a load lease. */
+  get leaseRequestsInFlight(): number {
+    return this.#leaseRequests;
+  }
+
+  /** Resolves when the loads and refreshes that are in progress now have finished. */
+  settled(): Promise<void> {
+    return this.#work.settled();
+  }
+
+  /** Adds the caller to the key's load in flight. If there is none, it returns a new load, which has to be started. */
+  #enter(name: string, caller: Caller): Load<Caller> | undefined {
+    const flights = this.#flights;
+    const load = flights.join(name, caller) ? undefined : flights.begin(name, caller);
+    const { within, signal } = caller.request;
+    if (within !== undefined) this.#cycles.addNestedRead(name, caller, within);
+    if (signal !== undefined) leaveOnAbort(flights, caller, signal);
+    return load;
+  }
+
+  /** Begins the load at the end of the tick, so that all calls in this tick can join it before the server is asked. */
   #start(load: Load<Caller>): void {
-    batchOf(load.request)?.asked();
+    batchOf(load.request)?.readSent();
     void endOfTick.then(() => this.#begin(load));
   }
 
   #begin(load: Load<Caller>): void {
-    this.#context.table.asked(load);
-    if (this.#context.isPending(load.key)) {
-      void this.#loadWithoutCache(load, 'unfenced');
-      batchOf(load.request)?.answered();
-    } else this.#ask(load);
+    const dispatcher = this.#dispatcher;
+    this.#flights.asked(load);
+    if (dispatcher.isBypassed(load.key)) {
+      void this.#bypassCache(load, 'unfenced');
+      batchOf(load.request)?.readFinished();
+      return;
+    }
+    this.#leaseRequests++;
+    // Only the near cache needs to know when the read was sent.
+    const sentMs = this.#local.near?.askedAt(load.key) ?? 0;
+    void dispatcher.read(new FirstRead(dispatcher, this, load, this.#waiters.sequence, sentMs));
   }
 
-  #ask(load: Load<Caller>): void {
-    this.#context.unansweredReads++;
-    void new FirstRead(this.#context, this, load).start();
-  }
-
-  /** Called by FirstRead. Hits, which are almost all answers, are settled without an async function. */
-  answered(load: Load<Caller>, answer: Answer, since: number, sentMs: number): void {
-    const { loading, time } = this.#context;
-    this.#context.unansweredReads--;
+  /** Called by FirstRead. Almost all answers are hits, so they are handled without the cost of an async function. */
+  onFirstAnswer(load: Load<Caller>, answer: Answer, sequence: number, sentMs: number): void {
+    this.#leaseRequests--;
     if (answer.status === 'hit') {
       try {
-        this.#hit(load, answer, sentMs);
+        const stored = readAnswer(this.#codec, answer);
+        if (stored === undefined) this.#track(load, this.#reloadUnreadable(load, answer));
+        else this.#serveHit(load, answer, stored, sentMs);
       } catch (error) {
-        this.#rejectAll(load, error);
+        this.#failUnexpectedly(load, error);
       }
     } else {
-      const follow = this.#followAnswer(load, answer, since, time.now());
-      void loading.add(follow.catch((error) => this.#rejectAll(load, error)));
+      const start = { sequence, startMs: this.#time.now(), wasUnreadable: false };
+      this.#track(load, this.#followAnswer(load, answer, start));
     }
-    batchOf(load.request)?.answered();
+    batchOf(load.request)?.readFinished();
   }
 
-  /** Called by FirstRead. */
-  failed(load: Load<Caller>, error: unknown): Promise<void> {
-    this.#context.unansweredReads--;
-    const loaded = this.#unanswered(load, error);
-    batchOf(load.request)?.answered();
+  /** Called by FirstRead if the server does not answer. */
+  onFirstReadFailed(load: Load<Caller>, error: unknown): Promise<void> {
+    this.#leaseRequests--;
+    const loaded = this.#bypassAfterError(load, error);
+    batchOf(load.request)?.readFinished();
     return loaded;
   }
 
-  /** No caller may be left waiting. */
-  #rejectAll(load: Load<Caller>, error: unknown): void {
-    if (load.stage !== 'settled') this.#fail(load, 'failed', error);
-    else noteCacheError(this.#context, 'read', keyOf(this.#context, load.key), error);
-  }
-
-  #unanswered(load: Load<Caller>, error: unknown): Promise<void> {
-    noteReadError(this.#context, load.key, error);
-    return this.#loadWithoutCache(load, 'unfenced');
-  }
-
-  /** Handles an answer that is no hit, and the answers after it. `since`: see LoadWaiters. */
-  async #followAnswer(
-    load: Load<Caller>,
-    first: Answer,
-    since: number,
-    startMs: number,
-    wasUnreadable = false,
-  ): Promise<void> {
-    const { time, waiters } = this.#context;
+  /** Acts on an answer according to the table at the top of this file. After each wait, it asks the server again. */
+  async #followAnswer(load: Load<Caller>, first: Answer, start: ReadStart): Promise<void> {
     const { staleWhileRevalidateMs, staleIfErrorMs, softTimeoutMs, waitTimeoutMs } = load.request.options;
-    let sentMs = startMs;
-    let endedLoads = 0;
+    let { sequence, wasUnreadable } = start;
+    let sentMs = start.startMs;
+    let awaitedLoads = 0;
     for (let answer = first; ; ) {
-      if (answer.status === 'hit') return this.#hit(load, answer, sentMs, wasUnreadable);
-      const kept = this.#leasedLoader.keptValue(load.key, answer);
-      if (kept !== undefined) return this.#serveKept(load, kept);
-      const stale = answer.isThere ? readAnswer(this.#context, answer) : undefined;
+      if (answer.status === 'hit') {
+        const stored = readAnswer(this.#codec, answer);
+        if (stored !== undefined) this.#serveHit(load, answer, stored, sentMs);
+        // A second unreadable value means that other processes keep storing values that this one cannot read.
+        else if (wasUnreadable) void this.#bypassCache(load, 'unfilled');
+        else this.#track(load, this.#reloadUnreadable(load, answer));
+        return;
+      }
+      const unstored = this.#loads.findUnstored(load.key, answer);
+      if (unstored !== undefined) return this.#serveUnstored(load, unstored);
+      const stale = answer.isThere ? readAnswer(this.#codec, answer) : undefined;
       if (answer.isThere && stale === undefined && !wasUnreadable) {
         wasUnreadable = true;
-        noteUnreadable(this.#context, keyOf(this.#context, load.key), answer);
+        noteUnreadable(this.#codec, this.#reporter.keyOf(load.key), answer);
       }
       if (answer.status === 'failed') return this.#serveSharedError(load, answer, stale);
-      const isServed = stale !== undefined && answer.ms < staleWhileRevalidateMs;
+      const mayServeNow = stale !== undefined && answer.ms < staleWhileRevalidateMs;
       if (answer.status === 'load' || answer.status === 'refresh') {
-        if (!isServed) return this.#load(load, answer, stale);
+        if (!mayServeNow) return this.#load(load, answer, stale);
         this.#serveStale(load, stale);
-        return this.#leasedLoader.loadInBackground(load, answer);
+        return this.#loads.loadInBackground(load, answer);
       }
-      if (isServed) return this.#serveStale(load, stale);
-      const isAllowed = stale !== undefined && answer.ms < staleIfErrorMs;
-      const mostMs = isAllowed ? Math.min(waitTimeoutMs, softTimeoutMs) : waitTimeoutMs;
-      const leftMs = startMs + mostMs - time.now();
-      if (leftMs <= 0 || endedLoads > MAX_AWAITED_LOADS) {
-        return isAllowed ? this.#serveStale(load, stale) : this.#loadWithoutCache(load, 'unfilled');
+      if (mayServeNow) return this.#serveStale(load, stale);
+
+      // Another process holds the load lease.
+      const mayFallBack = stale !== undefined && answer.ms < staleIfErrorMs;
+      const maxWaitMs = mayFallBack ? Math.min(waitTimeoutMs, softTimeoutMs) : waitTimeoutMs;
+      const leftMs = start.startMs + maxWaitMs - this.#time.now();
+      if (leftMs <= 0 || awaitedLoads > MAX_AWAITED_LOADS) {
+        return mayFallBack ? this.#serveStale(load, stale) : this.#bypassCache(load, 'unfilled');
       }
-      this.#context.counts.waits++;
+      this.#reporter.counts.waits++;
       load.isLoading = true;
-      for (const caller of [...load.callers]) rejectCycle(this.#context, caller);
+      for (const caller of [...load.callers]) this.#cycles.rejectIfInCycle(caller);
       const sleepMs = Math.min(leftMs, answer.leaseMs + SLACK_MS);
-      if (await waiters.sleep(load.key, since, sleepMs, time)) endedLoads++;
+      if ((await this.#waiters.sleep(load.key, sequence, sleepMs, this.#time)) === 'woken') awaitedLoads++;
       load.isLoading = false;
-      if (this.#context.isPending(load.key)) return this.#loadWithoutCache(load, 'unfenced');
-      since = waiters.sequence;
-      sentMs = time.now();
+      if (this.#dispatcher.isBypassed(load.key)) return this.#bypassCache(load, 'unfenced');
+      sequence = this.#waiters.sequence;
+      sentMs = this.#time.now();
       try {
-        answer = await askNode(this.#context, load.key, 'lease');
+        answer = await this.#askForLease(load.key, 'lease');
       } catch (error) {
-        return this.#unanswered(load, error);
+        return this.#bypassAfterError(load, error);
       }
     }
   }
 
-  #hit(load: Load<Caller>, answer: Answer, sentMs: number, wasUnreadable = false): void {
-    const { counts, engine, loading, random } = this.#context;
-    const { options } = load.request;
-    const stored = readAnswer(this.#context, answer);
-    if (stored === undefined) {
-      // Other processes go on storing what cannot be read here.
-      if (wasUnreadable) void this.#loadWithoutCache(load, 'unfilled');
-      else
-        void loading.add(this.#reloadUnreadable(load, answer).catch((error) => this.#rejectAll(load, error)));
-      return;
-    }
-    counts.hits++;
-    enterNear(this.#context, load.key, stored, answer, sentMs, options);
-    this.#settle(load, 'hit', stored, true);
-    // After a hit on a replica the primary is asked to refresh. A primary that is cut off cannot.
-    const isCutOff = answer.staleMs !== undefined && answer.node === engine.nodeOf(load.key);
-    if (options.earlyRefresh && !isCutOff && refreshesEarly(answer.ms, answer.loadMs, random))
-      this.#refreshes.start(load);
-  }
-
-  async #reloadUnreadable(load: Load<Caller>, unreadable: Answer): Promise<void> {
-    const { time, waiters } = this.#context;
-    noteUnreadable(this.#context, keyOf(this.#context, load.key), unreadable);
-    const [since, startMs] = [waiters.sequence, time.now()];
-    let answer: Answer;
-    try {
-      answer = await reloadUnreadable(this.#context, load.key);
-    } catch (error) {
-      return this.#unanswered(load, error);
-    }
-    return this.#followAnswer(load, answer, since, startMs, true);
-  }
-
-  #serveStale(load: Load<Caller>, stale: Stored): void {
-    this.#context.counts.staleHits++;
-    this.#settle(load, 'hit', stale);
-  }
-
-  #serveKept(load: Load<Caller>, kept: Stored): void {
-    this.#context.counts.keptHits++;
-    this.#settle(load, 'hit', kept);
-  }
-
-  #serveSharedError(load: Load<Caller>, answer: Answer, stale: Stored | undefined): void {
-    const { staleIfErrorMs, staleWhileRevalidateMs } = load.request.options;
-    if (stale !== undefined && answer.ms < Math.max(staleIfErrorMs, staleWhileRevalidateMs)) {
-      this.#serveStale(load, stale);
-      return;
-    }
-    this.#context.counts.sharedErrors++;
-    const error = new ClientError(
-      'LOAD_FAILED',
-      `'${keyOf(this.#context, load.key)}' could not be loaded: ${answer.error}`,
-      { cause: this.#context.sharedErrors.causeOf(load.key, answer.error) },
-    );
-    this.#fail(load, 'failed', error);
-  }
-
-  async #load(load: Load<Caller>, answer: Answer, stale: Stored | undefined): Promise<void> {
-    this.#context.counts.misses++;
-    const lease = this.#leasedLoader.leaseOf(load.key, answer);
-    const mayServeStale = stale !== undefined && answer.ms < load.request.options.staleIfErrorMs;
-    // Callers before the loader starts may share its value, but not the stale one: the key may be deleted by then.
+  /** Runs the loader while the callers wait, and stores its result if the server has granted a load lease. */
+  async #load(
+    load: Load<Caller>,
+    answer: LoadAnswer | RefreshAnswer,
+    stale: Stored | undefined,
+  ): Promise<void> {
+    const { softTimeoutMs, staleIfErrorMs } = load.request.options;
+    this.#reporter.counts.misses++;
+    const lease = this.#leases.accept(load.key, answer);
+    const mayServeStale = stale !== undefined && answer.ms < staleIfErrorMs;
+    // Callers that join before the loader starts may share its result. They must not share the stale value, because the
+    // key may have been deleted between the server's answer and their call.
     const isForAllSoFar = lease === undefined && !mayServeStale;
-    const starting = (permit: LoadPermit): void => {
-      noteLoader(load, permit);
-      if (isForAllSoFar) this.#context.table.loading(load);
+    const onStart = (permit: LoadPermit): void => {
+      this.#cycles.setLoader(load, permit);
+      if (isForAllSoFar) this.#flights.loading(load);
     };
-    const work = this.#leasedLoader.run(load, stale, answer, { starting });
-    if (mayServeStale && (await isLate(work, load.request.options.softTimeoutMs, this.#context.time))) {
+    const work = this.#loads.run(load, { mode: 'foreground', answer, stale, onStart });
+    if (mayServeStale && (await takesLongerThan(work, softTimeoutMs, this.#time))) {
       this.#serveStale(load, stale);
-      return this.#leasedLoader.finishInBackground(load, lease, work, answer.isThere);
+      return this.#loads.finishInBackground(load, lease, work, answer);
     }
     let loaded: Loaded;
     try {
       loaded = await work;
     } catch (error) {
-      const isAbandoned = this.#leasedLoader.failed(load, lease, error, false);
+      const ending = this.#loads.handleFailure(load, lease, error, 'foreground');
       if (mayServeStale) this.#serveStale(load, stale);
-      else this.#fail(load, isAbandoned ? 'abandoned' : 'failed', error);
+      else this.#fail(load, ending, error);
       return;
     }
-    if (lease === undefined) this.#settleLoaded(load, loaded, 'unfilled');
-    else await this.#fill(load, lease, loaded, answer.isThere);
+    if (lease === undefined) this.#settleWithoutFill(load, loaded, 'unfilled');
+    else await this.#fill(load, lease, loaded, answer);
   }
 
-  async #fill(load: Load<Caller>, lease: LoadLease, loaded: Loaded, isThere: boolean): Promise<void> {
-    const { table } = this.#context;
-    table.filling(load);
-    let filling: Filling;
+  /** Stores the result. Callers that joined after the server was asked only receive it if the fill is accepted. */
+  async #fill(
+    load: Load<Caller>,
+    lease: LoadLease,
+    loaded: Loaded,
+    answer: LoadAnswer | RefreshAnswer,
+  ): Promise<void> {
+    this.#flights.filling(load);
+    let fill: Fill;
     try {
-      filling = this.#leasedLoader.fill(load, lease, loaded, isThere);
+      fill = this.#loads.fill(load, lease, loaded, answer);
     } catch (error) {
       this.#fail(load, 'failed', error);
       return;
     }
-    const { stored, accepted } = filling;
-    this.#whenSent(() => resolveEach(table.takeFirst(load), stored));
+    const { stored, accepted } = fill;
+    const resolveFirstCallers = (): void => resolveEach(this.#flights.takeFirst(load), stored, 'shared');
+    // The fill must reach the socket first. Once the callers have their value, the process may exit or be frozen.
+    if (this.#time.endOfEvent === undefined) resolveFirstCallers();
+    else this.#time.endOfEvent(resolveFirstCallers);
     this.#settle(load, (await accepted) ? 'accepted' : 'refused', stored);
   }
 
-  /** Runs it after earlier calls were sent: once callers have their value, the process may end or be frozen. */
-  #whenSent(run: () => void): void {
-    const { time } = this.#context;
-    if (time.endOfEvent === undefined) run();
-    else time.endOfEvent(run);
+  #serveHit(load: Load<Caller>, hit: HitAnswer, stored: Stored, sentMs: number): void {
+    const { options } = load.request;
+    this.#reporter.counts.hits++;
+    this.#local.offerHit(load.key, stored, hit, sentMs, options);
+    this.#settle(load, 'hit', stored, 'exclusive');
+    // A hit on a replica is refreshed through its primary. A primary that is cut off could not store the new value.
+    const isCutOff = hit.staleMs !== undefined && hit.node === this.#dispatcher.engine.nodeOf(load.key);
+    if (options.earlyRefresh && !isCutOff && refreshesEarly(hit.ms, hit.loadMs, this.#random))
+      this.#startEarlyRefresh(load);
   }
 
-  /** Nothing is stored. */
-  #loadWithoutCache(load: Load<Caller>, ending: 'unfenced' | 'unfilled'): Promise<void> {
-    return this.#context.loading.add(this.#loadUncached(load, ending));
+  #serveStale(load: Load<Caller>, stale: Stored): void {
+    this.#reporter.counts.staleHits++;
+    this.#settle(load, 'hit', stale);
   }
 
-  async #loadUncached(load: Load<Caller>, ending: 'unfenced' | 'unfilled'): Promise<void> {
-    const { counts, table } = this.#context;
-    counts.around++;
+  #serveUnstored(load: Load<Caller>, unstored: Stored): void {
+    this.#reporter.counts.keptHits++;
+    this.#settle(load, 'hit', unstored);
+  }
+
+  #serveSharedError(load: Load<Caller>, answer: FailedAnswer, stale: Stored | undefined): void {
+    const { staleIfErrorMs, staleWhileRevalidateMs } = load.request.options;
+    if (stale !== undefined && answer.ms < Math.max(staleIfErrorMs, staleWhileRevalidateMs)) {
+      this.#serveStale(load, stale);
+      return;
+    }
+    this.#reporter.counts.sharedErrors++;
+    this.#fail(load, 'failed', this.#loads.sharedErrorOf(load.key, answer));
+  }
+
+  /** Reloads a value in the background before it becomes stale. The load lease ensures that only one process does. */
+  #startEarlyRefresh(load: Load<Caller>): void {
+    const { key } = load;
+    if (this.#refreshing.has(key)) return;
+    this.#refreshing.add(key);
+    this.#reporter.counts.earlyRefreshes++;
+    void this.#work.add(this.#refreshEarly(load).finally(() => this.#refreshing.delete(key)));
+  }
+
+  async #refreshEarly(load: Load<Caller>): Promise<void> {
+    const batch = batchOf(load.request);
+    let refreshed: Promise<void> | undefined;
+    batch?.refreshSent();
+    try {
+      const answer = await this.#askForLease(load.key, 'early');
+      // A node that is cut off from its cluster cannot store a refreshed value.
+      if (answer.staleMs !== undefined) void this.#leases.accept(load.key, answer)?.release();
+      else if (answer.token !== undefined)
+        refreshed = this.#loads.loadInBackground(load, answer, EARLY_LEASE_MS);
+    } catch (error) {
+      this.#reporter.readError(load.key, error);
+    }
+    batch?.refreshFinished();
+    await refreshed;
+  }
+
+  async #reloadUnreadable(load: Load<Caller>, unreadable: HitAnswer): Promise<void> {
+    noteUnreadable(this.#codec, this.#reporter.keyOf(load.key), unreadable);
+    const start = { sequence: this.#waiters.sequence, startMs: this.#time.now(), wasUnreadable: true };
+    let answer: Answer;
+    try {
+      answer = await reloadUnreadable(load.key, {
+        ask: (mode) => this.#askForLease(load.key, mode),
+        dispatcher: this.#dispatcher,
+        waiters: this.#waiters,
+        codec: this.#codec,
+        time: this.#time,
+      });
+    } catch (error) {
+      return this.#bypassAfterError(load, error);
+    }
+    return this.#followAnswer(load, answer, start);
+  }
+
+  /** Sends a read that may be granted a load lease. `close` waits for its answer, so that it can release the lease. */
+  async #askForLease(name: string, mode: ReadMode): Promise<Answer> {
+    this.#leaseRequests++;
+    try {
+      return await this.#dispatcher.ask(name, mode);
+    } finally {
+      this.#leaseRequests--;
+    }
+  }
+
+  #bypassAfterError(load: Load<Caller>, error: unknown): Promise<void> {
+    this.#reporter.readError(load.key, error);
+    return this.#bypassCache(load, 'unfenced');
+  }
+
+  /**
+   * Runs the loader without a load lease, and does not store its result.
+   *
+   * @param ending 'unfenced' if the server has not answered, and 'unfilled' if it has (see single-flight.pure.ts).
+   */
+  #bypassCache(load: Load<Caller>, ending: 'unfenced' | 'unfilled'): Promise<void> {
+    return this.#work.add(this.#loadWithoutLease(load, ending));
+  }
+
+  async #loadWithoutLease(load: Load<Caller>, ending: 'unfenced' | 'unfilled'): Promise<void> {
+    this.#reporter.counts.around++;
     const callers = [...load.callers];
-    if (ending === 'unfenced' && !load.isUnanswered && !table.unanswered(load)) {
-      for (const caller of callers) rejectCycle(this.#context, caller);
+    if (ending === 'unfenced' && !load.isUnanswered && !this.#flights.unanswered(load)) {
+      // Another load of the key is already bypassing the cache, and has taken over the callers.
+      for (const caller of callers) this.#cycles.rejectIfInCycle(caller);
       return;
     }
     if (load.size === 0) {
-      // All callers have left.
+      // No caller is waiting, so a value that cannot be stored would be of no use.
       this.#settle(load, ending, undefined);
       return;
     }
-    const starting = (permit: LoadPermit): void => {
-      noteLoader(load, permit);
-      table.loading(load);
+    const onStart = (permit: LoadPermit): void => {
+      this.#cycles.setLoader(load, permit);
+      this.#flights.loading(load);
     };
     let loaded: Loaded;
     try {
-      loaded = await this.#leasedLoader.run(load, undefined, undefined, { starting });
+      loaded = await this.#loads.run(load, {
+        mode: 'foreground',
+        answer: undefined,
+        stale: undefined,
+        onStart,
+      });
     } catch (error) {
-      const isAbandoned = this.#leasedLoader.failed(load, undefined, error, false);
-      this.#fail(load, isAbandoned ? 'abandoned' : 'failed', error);
+      this.#fail(load, this.#loads.handleFailure(load, undefined, error, 'foreground'), error);
       return;
     }
-    this.#settleLoaded(load, loaded, ending);
+    this.#settleWithoutFill(load, loaded, ending);
   }
 
-  #settleLoaded(load: Load<Caller>, loaded: Loaded, ending: LoadEnding): void {
+  #settleWithoutFill(load: Load<Caller>, loaded: Loaded, ending: LoadEnding): void {
     let stored: Stored | undefined;
     try {
-      stored = this.#leasedLoader.encodeUnstored(load, loaded);
+      stored = this.#loads.encodeUnstored(load, loaded);
     } catch (error) {
       this.#fail(load, 'failed', error);
       return;
@@ -356,44 +462,97 @@ export class GetOrLoad {
     this.#settle(load, ending, stored);
   }
 
-  /** `stored`: undefined if nothing was found. `isLastUse`: no loader or later caller gets it. */
-  #settle(load: Load<Caller>, ending: LoadEnding, stored: Stored | undefined, isLastUse = false): void {
-    const { callers, next } = this.#context.table.settle(load, ending);
-    resolveEach(callers, stored, isLastUse);
+  /** Finishes a load with a value. `stored` is undefined if the loader found nothing. */
+  #settle(
+    load: Load<Caller>,
+    ending: LoadEnding,
+    stored: Stored | undefined,
+    use: ValueUse = 'shared',
+  ): void {
+    const { callers, next } = this.#flights.settle(load, ending);
+    resolveEach(callers, stored, use);
     if (next !== undefined) this.#startAgain(next);
   }
 
   #fail(load: Load<Caller>, ending: 'failed' | 'abandoned', error: unknown): void {
-    const { callers, next } = this.#context.table.settle(load, ending);
+    const { callers, next } = this.#flights.settle(load, ending);
     for (const caller of callers) caller.reject(error);
     if (next !== undefined) this.#startAgain(next);
   }
 
+  /** Starts the load of the callers that joined too late to share the result of the previous one. */
   #startAgain(load: Load<Caller>): void {
-    if (load.isUnanswered) void this.#loadWithoutCache(load, 'unfenced');
+    if (load.isUnanswered) void this.#bypassCache(load, 'unfenced');
     else this.#start(load);
+  }
+
+  #track(load: Load<Caller>, work: Promise<void>): void {
+    void this.#work.add(work.catch((error) => this.#failUnexpectedly(load, error)));
+  }
+
+  /** Handles an error that nothing else has caught, so that no caller is left waiting. */
+  #failUnexpectedly(load: Load<Caller>, error: unknown): void {
+    if (load.stage !== 'settled') this.#fail(load, 'failed', error);
+    else this.#reporter.cacheError('read', this.#reporter.keyOf(load.key), error);
   }
 }
 
-function resolveEach(callers: readonly Caller[], stored: Stored | undefined, isLastUse = false): void {
+/** The read with which every load begins. One object per read is cheaper than two closures. */
+class FirstRead extends KeyRead<void> {
+  readonly #owner: GetOrLoad;
+  readonly #load: Load<Caller>;
+  readonly #sequence: number;
+  readonly #sentMs: number;
+
+  constructor(
+    dispatcher: Dispatcher,
+    owner: GetOrLoad,
+    load: Load<Caller>,
+    sequence: number,
+    sentMs: number,
+  ) {
+    super(dispatcher, load.key, 'lease');
+    this.#owner = owner;
+    this.#load = load;
+    this.#sequence = sequence;
+    this.#sentMs = sentMs;
+  }
+
+  onAnswer(answer: Answer): void {
+    this.#owner.onFirstAnswer(this.#load, answer, this.#sequence, this.#sentMs);
+  }
+
+  onNoAnswer(error: unknown): Promise<void> {
+    return this.#owner.onFirstReadFailed(this.#load, error);
+  }
+}
+
+/**
+ * A value is 'shared' if a loader or a later caller may still need it. If it is 'exclusive', the last caller can receive
+ * the value itself instead of a clone.
+ */
+type ValueUse = 'shared' | 'exclusive';
+
+function resolveEach(callers: readonly Caller[], stored: Stored | undefined, use: ValueUse): void {
   let left = callers.length;
   for (const caller of callers) {
     try {
-      caller.resolve(stored?.forReader(--left === 0 && isLastUse));
+      caller.resolve(stored?.forReader(--left === 0 && use === 'exclusive'));
     } catch (error) {
       caller.reject(error);
     }
   }
 }
 
-async function isLate(work: Promise<unknown>, ms: number, time: TimeSource): Promise<boolean> {
+/** Resolves to true after `ms`, or to false as soon as `work` settles. */
+async function takesLongerThan(work: Promise<unknown>, ms: number, time: TimeSource): Promise<boolean> {
   if (ms === Number.POSITIVE_INFINITY) return false;
   return new Promise((resolve) => {
     const timer = time.later(() => resolve(true), ms, false);
-    const ended = (): void => {
+    const onSettled = (): void => {
       timer.cancel();
       resolve(false);
     };
-    work.then(ended, ended);
+    work.then(onSettled, onSettled);
   });
 }

@@ -1,101 +1,105 @@
 /**
- * `get`: reads a fresh value, or one within `staleWhileRevalidate`, and never loads. Costs one object besides the
- * caller's promise.
+ * Implements `get` and `getMany` after the near cache has missed. They return a value that is fresh or within
+ * `staleWhileRevalidate`, and never run a loader. A read allocates one object here, in addition to its promise.
  */
-import type { StartedCall } from '../batch/batch-windows.js';
-import { type CacheContext, mayEnterNear } from '../cache-context.js';
+import type { BatchWindows, StartedCall } from '../batch/batch-windows.js';
+import type { ValueCodec } from '../cache-context.js';
 import type { ResolvedLoadOptions } from '../call-options.js';
-import { type Answer, UNTRACKED } from '../drivers/engine.js';
-import { checkKey, keyOf } from '../key-names.js';
-import { noteUnreadable, readAnswer, type Stored } from '../values/stored-value.js';
-import { KeyRead, noteReadError } from './key-read.js';
+import { type Dispatcher, KeyRead } from '../dispatcher.js';
+import type { Answer } from '../drivers/answer.js';
+import { checkKey } from '../key-names.js';
+import type { LocalState } from '../local-state.js';
+import type { Reporter } from '../reporter.js';
+import { noteUnreadable, readAnswer } from '../values/stored-value.js';
 
-export function readWithoutLoading(
-  context: CacheContext,
-  name: string,
-  options: ResolvedLoadOptions,
-): Promise<unknown> {
-  if (context.isPending(name)) return Promise.resolve(undefined);
-  return new StoredRead(context, name, options).start();
+export interface GetOptions {
+  readonly dispatcher: Dispatcher;
+  readonly batches: BatchWindows;
+  readonly local: LocalState;
+  readonly codec: ValueCodec;
+  readonly reporter: Reporter;
+}
+
+export class Get {
+  readonly #options: GetOptions;
+
+  constructor(options: GetOptions) {
+    this.#options = options;
+  }
+
+  /** Resolves to the value of a key, or to undefined if there is none or the server does not answer. */
+  read(name: string, options: ResolvedLoadOptions): Promise<unknown> {
+    const { dispatcher } = this.#options;
+    if (dispatcher.isBypassed(name)) return Promise.resolve(undefined);
+    return dispatcher.read(new StoredRead(this.#options, name, options));
+  }
+
+  /** Calls `read` for each key. A long list is read in windows, so that it does not overload the connection. */
+  async readMany<T>(
+    prefix: string,
+    keys: readonly string[],
+    read: (key: string) => Promise<T>,
+  ): Promise<T[]> {
+    const { batches } = this.#options;
+    if (keys.length <= batches.window.keys) return Promise.all(keys.map(read));
+    const values = new Array<T>(keys.length);
+    // A key may occur more than once, so this maps each key to all of its positions in the list.
+    const unsent = new Map<string, number[]>();
+    for (const [at, key] of keys.entries()) {
+      checkKey(key);
+      const positions = unsent.get(key);
+      if (positions === undefined) unsent.set(key, [at]);
+      else positions.push(at);
+    }
+    const start = (key: string, positions: number[]): StartedCall => {
+      const readInto = async (at: number): Promise<void> => {
+        values[at] = await read(key);
+      };
+      return {
+        done: positions.length === 1 ? readInto(positions[0]) : Promise.all(positions.map(readInto)),
+        bytes: 0,
+      };
+    };
+    await batches.run({ prefix, tags: [], unsent, start });
+    return values;
+  }
 }
 
 class StoredRead extends KeyRead<unknown> {
+  readonly #cache: GetOptions;
   readonly #options: ResolvedLoadOptions;
   readonly #sentMs: number;
 
-  constructor(context: CacheContext, name: string, options: ResolvedLoadOptions) {
-    super(context, name, 'look');
+  constructor(cache: GetOptions, name: string, options: ResolvedLoadOptions) {
+    super(cache.dispatcher, name, 'look');
+    this.#cache = cache;
     this.#options = options;
-    this.#sentMs = context.near?.askedAt(name) ?? 0;
+    this.#sentMs = cache.local.near?.askedAt(name) ?? 0;
   }
 
   onAnswer(answer: Answer): unknown {
-    const { counts } = this.context;
+    const { codec, local, reporter } = this.#cache;
+    const { counts } = reporter;
     const isHit = answer.status === 'hit';
     if (!isHit && !(answer.isThere && answer.ms < this.#options.staleWhileRevalidateMs)) {
       counts.misses++;
       return undefined;
     }
-    const stored = readAnswer(this.context, answer);
+    const stored = readAnswer(codec, answer);
     if (stored === undefined) {
       counts.misses++;
-      noteUnreadable(this.context, keyOf(this.context, this.name), answer);
+      noteUnreadable(codec, reporter.keyOf(this.name), answer);
       return undefined;
     }
     if (isHit) {
       counts.hits++;
-      enterNear(this.context, this.name, stored, answer, this.#sentMs, this.#options);
+      local.offerHit(this.name, stored, answer, this.#sentMs, this.#options);
     } else counts.staleHits++;
     return stored.forReader(true);
   }
 
-  protected unanswered(error: unknown): undefined {
-    noteReadError(this.context, this.name, error);
+  onNoAnswer(error: unknown): undefined {
+    this.#cache.reporter.readError(this.name, error);
     return undefined;
   }
-}
-
-/** Values from a node without a write lease are not kept: their changes may not be reported. */
-export function enterNear(
-  context: CacheContext,
-  name: string,
-  stored: Stored,
-  { ms: freshMs, loadMs, node, ticket, staleMs, valueBytes }: Answer,
-  sentMs: number,
-  { earlyRefresh: refreshes }: ResolvedLoadOptions,
-): void {
-  const { near } = context;
-  if (near === undefined || staleMs !== undefined || !near.keeps(name, valueBytes)) return;
-  if (ticket === UNTRACKED || !mayEnterNear(context, name)) return;
-  near.enterRead(name, stored, { node, sentMs, freshMs, loadMs, refreshes }, ticket);
-}
-
-/** `getMany`: reads the keys in windows, so that a long list does not fill the connection. */
-export async function readInWindows<T>(
-  { batches }: CacheContext,
-  prefix: string,
-  keys: readonly string[],
-  read: (key: string) => Promise<T>,
-): Promise<T[]> {
-  if (keys.length <= batches.window.keys) return Promise.all(keys.map(read));
-  const values = new Array<T>(keys.length);
-  /** The positions of each key in the list. */
-  const unsent = new Map<string, number[]>();
-  for (const [at, key] of keys.entries()) {
-    checkKey(key);
-    const positions = unsent.get(key);
-    if (positions === undefined) unsent.set(key, [at]);
-    else positions.push(at);
-  }
-  const start = (key: string, positions: number[]): StartedCall => {
-    const readInto = async (at: number): Promise<void> => {
-      values[at] = await read(key);
-    };
-    return {
-      done: positions.length === 1 ? readInto(positions[0]) : Promise.all(positions.map(readInto)),
-      bytes: 0,
-    };
-  };
-  await batches.run({ prefix, tags: [], unsent, start });
-  return values;
 }

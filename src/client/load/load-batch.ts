@@ -1,16 +1,17 @@
 /**
- * The loads of one call of getOrLoadMany share calls of its loader.
+ * Combines the loads of one `getOrLoadMany` call into as few calls of its loader as possible.
  *
  *   read a ──> hit
  *   read b ──> load ──┐
- *   read c ──> wait   ├─ all reads are answered ──> a turn in the loader group ──> loader([b, d]) ──> b, d
- *   read d ──> load ──┘        (c is loaded elsewhere)
+ *   read c ──> wait   ├─ all reads are answered ──> the loader group has room ──> loader([b, d]) ──> b, d
+ *   read d ──> load ──┘        (another process loads c)
  *
- * So a batch never waits for the loads of others before it begins its own, and batches that overlap cannot block each
- * other. Answers come within the deadline. Keys that are to be loaded later, because another process failed to, get
- * another call.
+ * A batch only waits for the server's answers, which arrive within the deadline. It never waits for the loads of other
+ * processes before it starts its own, so overlapping batches cannot block each other. If another process fails to load
+ * a key, the loader is called again for that key.
  *
- * Stale values that were served, and early refreshes, are loaded by a call of their own, which delays no caller.
+ * Background loads, which are early refreshes and reloads of stale values that were returned, get a separate call of
+ * the loader, so that they do not delay any caller.
  */
 
 import { types } from 'node:util';
@@ -19,22 +20,53 @@ import { asMap, type ByKey } from '../batch/by-key.js';
 import { shown } from '../call-options.js';
 import { ClientError } from '../errors.js';
 import type { LoadPermit } from '../limit/load-permit.js';
-import type { LoaderGroup } from '../limit/loader-group.js';
+import type { LoaderGroup, LoadOrigin } from '../limit/loader-group.js';
 import { warnOnce } from '../warnings.js';
 import type { LoadContext, LoadRequest } from './load-request.js';
+import type { LoadMode } from './run-loader.js';
 
-/** Databases limit the length of a list: Oracle to 1,000, SQL Server to 2,100. */
+/** Databases limit the length of an `IN` list: Oracle allows 1,000 items, and SQL Server 2,100. */
 const MAX_KEYS_PER_LOAD = 1_000;
 
-/** The context of all keys of a call. `notFound()` caches "not found" for those that the result lacks. */
+/**
+ * The second argument of a {@link LoaderOfMany}. Setting `ttl` or `tags` affects all keys of the call, and `notFound()`
+ * caches the absence of every key that the result does not contain.
+ *
+ * @typeParam T The type of the stale values.
+ * @example
+ * await cache.getOrLoadMany(ids, async (missing, ctx) => {
+ *   const rows = await db.findUsers(missing);
+ *   for (const row of rows) ctx.for(row.id).tags = [`team:${row.teamId}`];
+ *   ctx.notFound({ ttl: '10s' });
+ *   return new Map(rows.map((row) => [row.id, row]));
+ * });
+ */
 export interface LoadManyContext<T = unknown> extends Omit<LoadContext<T>, 'key' | 'stale'> {
-  /** The context of one key: its `stale` value, and `ttl`, `tags` or `notFound()` for this key alone. */
+  /**
+   * Returns the context of a single key. Use it to read the `stale` value of that key, or to apply `ttl`, `tags` or
+   * `notFound()` to that key alone.
+   *
+   * @param key One of the keys that the loader received.
+   * @returns The context of that key.
+   * @throws {ClientError} `ARGUMENT` if the loader was not asked for this key.
+   */
   for(key: string): LoadContext<T>;
 }
 
 /**
- * Loads the values of `keys`, in any order. Keys that the result lacks were not found. An Error as the value of a key
- * fails that key alone.
+ * A function that loads the values of several keys at once, for `cache.getOrLoadMany()`.
+ *
+ * @typeParam T The type of the values.
+ * @typeParam S The type of the stale values. It is a separate parameter so that `T` is inferred from the result alone.
+ * @param keys The keys to load, without the prefix of the cache. There are at most 1,000 per call.
+ * @param context Lets the loader set the lifetime and the tags of the values.
+ * @returns A `Map` or an object that maps keys to values, in any order. A key that it does not contain counts as not
+ *   found. If the value of a key is an `Error`, only that key fails.
+ * @example
+ * const loadUsers: LoaderOfMany<User> = async (ids) => {
+ *   const rows = await db.findUsers(ids);
+ *   return new Map(rows.map((row) => [String(row.id), row]));
+ * };
  */
 export type LoaderOfMany<T, S = T> = (
   keys: readonly string[],
@@ -45,84 +77,84 @@ const endOfTick = Promise.resolve();
 
 export class LoadBatch {
   readonly #loader: LoaderOfMany<unknown>;
-  /** Reads that the cache has not answered. */
+  /** The number of reads that the server has not answered yet. */
   #reads = 0;
-  /** Early refreshes that the cache has not answered. */
+  /** The number of requests for an early refresh that the server has not answered yet. */
   #refreshes = 0;
-  #awaited: LoaderCall[] = [];
+  #foreground: LoaderCall[] = [];
   #background: LoaderCall[] = [];
 
   constructor(loader: LoaderOfMany<unknown>) {
     this.#loader = loader;
   }
 
-  asked(): void {
+  readSent(): void {
     this.#reads++;
   }
 
-  /** Call it after `callFor`, if the answer made a load necessary. */
-  answered(): void {
+  /** If the answer requires a load, call `callFor` before this method, so that the key joins the next loader call. */
+  readFinished(): void {
     this.#reads--;
     this.#begin();
   }
 
-  refreshAsked(): void {
+  refreshSent(): void {
     this.#refreshes++;
   }
 
-  refreshAnswered(): void {
+  refreshFinished(): void {
     this.#refreshes--;
     this.#begin();
   }
 
-  /** The loader call that loads one more key. `isAwaited`: callers wait for it. */
-  callFor(key: string, group: LoaderGroup, isNested: boolean, isAwaited: boolean): LoaderCall {
-    const calls = isAwaited ? this.#awaited : this.#background;
+  /** Adds a key to the next call of the loader, and returns that call. */
+  callFor(key: string, group: LoaderGroup, origin: LoadOrigin, mode: LoadMode): LoaderCall {
+    const calls = mode === 'foreground' ? this.#foreground : this.#background;
     let call = calls.at(-1);
     if (call === undefined || call.size === MAX_KEYS_PER_LOAD) {
-      call = new LoaderCall(this.#loader, key, group, isNested);
+      call = new LoaderCall(this.#loader, key, group, origin);
       calls.push(call);
     }
     call.size++;
-    // Without a read under way, `answered` is not called again.
+    // If no read is in flight, there will be no call of `readFinished` that could start the loader.
     if (this.#reads === 0) void endOfTick.then(() => this.#begin());
     return call;
   }
 
   #begin(): void {
     if (this.#reads > 0) return;
-    for (const call of this.#awaited.splice(0)) call.begin();
+    for (const call of this.#foreground.splice(0)) call.begin();
     if (this.#refreshes > 0) return;
     for (const call of this.#background.splice(0)) call.begin();
   }
 }
 
-/** Undefined for the load of a single key. */
+/** Returns the batch of a `getOrLoadMany` request, or undefined for a `getOrLoad` request. */
 export function batchOf({ loader }: LoadRequest): LoadBatch | undefined {
   return loader instanceof LoadBatch ? loader : undefined;
 }
 
-/** One call of the loader, with one permit of its group. */
+/** One call of the loader. It takes a single permit from the loader group, however many keys it loads. */
 export class LoaderCall {
   size = 0;
-  readonly permit: Promise<LoadPermit>;
+  readonly admitted: Promise<LoadPermit>;
   readonly #loader: LoaderOfMany<unknown>;
   readonly #contexts = new Map<string, LoadContext>();
   #result: Promise<ReadonlyMap<unknown, unknown>> | undefined;
   begin: () => void = () => {};
 
-  constructor(loader: LoaderOfMany<unknown>, key: string, group: LoaderGroup, isNested: boolean) {
+  constructor(loader: LoaderOfMany<unknown>, key: string, group: LoaderGroup, origin: LoadOrigin) {
     this.#loader = loader;
-    this.permit = new Promise((resolve) => {
+    this.admitted = new Promise((resolve) => {
       this.begin = () => {
         const others = this.size === 1 ? '' : ` and ${this.size - 1} more`;
-        resolve(group.enter(key + others, isNested, this.size));
+        resolve(group.enter(key + others, origin, this.size));
       };
     });
   }
 
-  /** The loader of one key. All keys of the call reach this in the same tick. */
-  readonly load = async (context: LoadContext): Promise<unknown> => {
+  /** Acts as the loader of a single key. All keys of the call arrive here in the same tick, and share one result. */
+  readonly loader = async (context: LoadContext): Promise<unknown> => {
     this.#contexts.set(context.key, context);
     this.#result ??= endOfTick.then(() => this.#load());
     const value = (await this.#result).get(context.key);
@@ -176,11 +208,15 @@ class ManyContext implements LoadManyContext {
   for(key: string): LoadContext {
     const context = this.#contexts.get(key);
     if (context !== undefined) return context;
-    throw new ClientError('ARGUMENT', `${shown(key)} is not among the keys that this call loads`);
+    const message = `The key ${shown(key)} is not among the keys that this call loads. Pass one of the keys that the loader received.`;
+    throw new ClientError('ARGUMENT', message);
   }
 }
 
-/** Keys that the result lacks count as not found, so rows without keys, or by the number of their id, are refused. */
+/**
+ * Validates the result of a loader. An array of rows, or a Map with numeric keys, is rejected. Otherwise every key would
+ * silently count as not found.
+ */
 function checked(result: unknown, keys: readonly string[]): ReadonlyMap<unknown, unknown> {
   const values = asMap(result);
   const [first = ''] = values?.keys() ?? [];
@@ -188,10 +224,10 @@ function checked(result: unknown, keys: readonly string[]): ReadonlyMap<unknown,
     if (values.size > 0 && !keys.some((key) => values.has(key))) warnOfOtherKeys(keys[0], first);
     return values;
   }
-  const returned = Array.isArray(result) ? 'a list' : shown(result);
+  const returned = Array.isArray(result) ? 'an array' : shown(result);
   const what = values === undefined ? returned : `a Map whose keys are not strings, such as ${shown(first)}`;
-  const wanted = `return a Map or an object with values by key, such as ${shown(keys[0])}`;
-  throw new ClientError('ARGUMENT', `the loader of ${keys.length} keys returned ${what}: ${wanted}`);
+  const remedy = `Return a Map or an object that maps keys such as ${shown(keys[0])} to their values.`;
+  throw new ClientError('ARGUMENT', `The loader of getOrLoadMany returned ${what}. ${remedy}`);
 }
 
 function warnOfOtherKeys(asked: string, returned: string): void {

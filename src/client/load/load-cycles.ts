@@ -1,84 +1,156 @@
 /**
- * Detects loaders that wait for each other, because they read each other's keys through the cache. The read that closes
- * the cycle is rejected with LOAD_CYCLE.
+ * Detects deadlocks between loaders. A loader may read other keys through the cache, which is called a nested read. If
+ * the nested reads form a cycle, the loaders wait for each other forever, so the read that closes the cycle is rejected
+ * with LOAD_CYCLE.
  *
  *   loader of a --reads--> b --its loader reads--> c --its loader reads--> a
  */
-import type { CacheContext } from '../cache-context.js';
 import { ClientError } from '../errors.js';
-import { keyOf } from '../key-names.js';
-import { keysBetween, type LoadPermit, type NestedRead } from '../limit/load-permit.js';
-import { type Caller, whenSettled } from './caller.js';
-import type { Load } from './single-flight.pure.js';
+import type { LoadPermit, NestedRead } from '../limit/load-permit.js';
+import type { Reporter } from '../reporter.js';
+import type { TimeSource } from '../time.js';
+import { watchPromise } from '../watched-promise.js';
+import { type Caller, type LoadRequest, whenSettled } from './load-request.js';
+import type { Load, SingleFlight } from './single-flight.pure.js';
 
+/** How long a cycle of several loaders may last before it is broken. */
 const CYCLE_MS = 2_000;
 
-/** Records that a loader reads a key, until the read is settled. */
-export function noteNested(context: CacheContext, name: string, caller: Caller, { reads }: LoadPermit): void {
-  const { nestedReads } = context;
-  nestedReads.set(name, (nestedReads.get(name) ?? 0) + 1);
-  const { wait } = caller.request;
-  const read: NestedRead = {
-    loader: () => (wait?.isAwaited === true ? loaderOf(context, caller) : undefined),
-  };
-  reads.add(read);
-  whenSettled(caller, () => {
-    reads.delete(read);
-    const left = (nestedReads.get(name) ?? 0) - 1;
-    if (left > 0) nestedReads.set(name, left);
-    else nestedReads.delete(name);
-  });
-  wait?.whenAwaited.push(() => rejectCycle(context, caller));
-}
+/** A running loader is represented by its permit, which also lists its nested reads. */
+export class LoadCycles {
+  readonly #flights: SingleFlight<Caller>;
+  readonly #reporter: Reporter;
+  readonly #time: TimeSource;
+  /** The most recently started loader of each key, while it runs. */
+  readonly #loaderOfKey = new Map<string, LoadPermit>();
+  /** The loader of each load. After an invalidation, one key can have several loads at once. */
+  readonly #loaderOfLoad = new WeakMap<Load<Caller>, LoadPermit>();
+  /** The number of nested reads in progress for each key. */
+  readonly #nestedReads = new Map<string, number>();
 
-/** After an invalidation one key can have several loads. */
-const ownLoaders = new WeakMap<Load<Caller>, LoadPermit>();
+  constructor(flights: SingleFlight<Caller>, reporter: Reporter, time: TimeSource) {
+    this.#flights = flights;
+    this.#reporter = reporter;
+    this.#time = time;
+  }
 
-/** Records which loader runs for a load. */
-export function noteLoader(load: Load<Caller>, permit: LoadPermit): void {
-  load.isLoading = true;
-  ownLoaders.set(load, permit);
-}
+  loaderStarted(name: string, permit: LoadPermit): void {
+    this.#loaderOfKey.set(name, permit);
+    permit.addKey(name, this.#nestedReads);
+  }
 
-function loaderOf({ loaders }: CacheContext, { load }: Caller): LoadPermit | undefined {
-  if (load?.isLoading !== true) return undefined;
-  const own = ownLoaders.get(load);
-  // Without a loader of its own, the load waits for the process that holds the lease. That may be this one.
-  if (own === undefined) return loaders.get(load.key);
-  return own.hasEnded ? undefined : own;
-}
+  loaderFinished(name: string, permit: LoadPermit): void {
+    if (this.#loaderOfKey.get(name) === permit) this.#loaderOfKey.delete(name);
+  }
 
-/**
- * Rejects the caller if it would wait for the loader that it was called in. A loader that reads its own key is rejected
- * at once. Several that read each other's keys get CYCLE_MS to end, since they may not need what they read.
- */
-export function rejectCycle(context: CacheContext, caller: Caller): void {
-  const keys = cycleOf(context, caller);
-  if (keys === undefined) return;
-  if (keys.length === 1) reject(context, caller, keys);
-  else {
-    const checkAgain = (): void => {
-      const remaining = cycleOf(context, caller);
-      if (remaining !== undefined) reject(context, caller, remaining);
-    };
-    context.time.later(checkAgain, CYCLE_MS, false);
+  /** Records which loader the callers of a load are waiting for. */
+  setLoader(load: Load<Caller>, permit: LoadPermit): void {
+    load.isLoading = true;
+    this.#loaderOfLoad.set(load, permit);
+  }
+
+  /** Records that a loader is reading a key. The record is removed when the read settles. */
+  addNestedRead(name: string, caller: Caller, { reads }: LoadPermit): void {
+    const nestedReads = this.#nestedReads;
+    nestedReads.set(name, (nestedReads.get(name) ?? 0) + 1);
+    const read: NestedRead = { loader: () => this.#awaitedLoader(caller) };
+    reads.add(read);
+    whenSettled(caller, () => {
+      reads.delete(read);
+      const left = (nestedReads.get(name) ?? 0) - 1;
+      if (left > 0) nestedReads.set(name, left);
+      else nestedReads.delete(name);
+    });
+    caller.request.wait?.onAwaited.push(() => this.rejectIfInCycle(caller));
+  }
+
+  /**
+   * Rejects a nested read if it is waiting for the loader that made it. If a loader reads its own key, the read is
+   * rejected immediately. A longer cycle is checked again after CYCLE_MS, because one of its loaders may finish without
+   * the value that it asked for.
+   */
+  rejectIfInCycle(caller: Caller): void {
+    const keys = this.#cycleOf(caller);
+    if (keys === undefined) return;
+    if (keys.length === 1) this.#reject(caller, keys);
+    else {
+      const checkAgain = (): void => {
+        const remaining = this.#cycleOf(caller);
+        if (remaining !== undefined) this.#reject(caller, remaining);
+      };
+      this.#time.later(checkAgain, CYCLE_MS, false);
+    }
+  }
+
+  /** Returns the loader that a nested read is waiting for, provided that the read is itself being awaited. */
+  #awaitedLoader({ load, request }: Caller): LoadPermit | undefined {
+    if (request.wait?.isAwaited !== true || load?.isLoading !== true) return undefined;
+    const own = this.#loaderOfLoad.get(load);
+    // A load without a loader is waiting for the holder of the load lease, which may be another load in this process.
+    if (own === undefined) return this.#loaderOfKey.get(load.key);
+    return own.hasEnded ? undefined : own;
+  }
+
+  /** Returns the keys that lead from the key that the caller reads back to the caller's own loader, if there are any. */
+  #cycleOf(caller: Caller): readonly string[] | undefined {
+    const { within } = caller.request;
+    const wanted = this.#awaitedLoader(caller);
+    if (within === undefined || wanted === undefined) return undefined;
+    // Only a loader whose key is read by another loader can be part of a cycle. This cheap check avoids most searches,
+    // which may have to follow thousands of reads.
+    return within.hasNestedReaders ? keysBetween(wanted, within) : undefined;
+  }
+
+  #reject(caller: Caller, keys: readonly string[]): void {
+    const { within } = caller.request;
+    const key = this.#reporter.keyOf(caller.load?.key ?? '');
+    this.#flights.leave(caller);
+    const cycle = [within?.key, ...keys].join(' -> ');
+    const message = `The loader of '${within?.key}' reads '${key}' through the cache, which creates a cycle (${cycle}). In that loader, read '${key}' directly from its source.`;
+    caller.reject(new ClientError('LOAD_CYCLE', message));
   }
 }
 
-/** The keys of the cycle, from what the caller waits for to its own loader. Undefined if there is none. */
-function cycleOf(context: CacheContext, caller: Caller): readonly string[] | undefined {
-  const { within, wait } = caller.request;
-  const wanted = wait?.isAwaited === true ? loaderOf(context, caller) : undefined;
-  if (within === undefined || wanted === undefined) return undefined;
-  // Checked first because it is cheap: most loaders are not read by others, but may have thousands of reads to search.
-  return within.isRead ? keysBetween(wanted, within) : undefined;
+/**
+ * Tracks whether a loader awaits the result of a nested read. A read that is not awaited cannot be part of a cycle. If
+ * such a read fails, the failure is reported as an event and not as an unhandled rejection.
+ */
+export class NestedWait {
+  isAwaited = false;
+  /** The callbacks that run when the read is first awaited. */
+  readonly onAwaited: (() => void)[] = [];
+
+  watch<T>(promise: Promise<T>): Promise<T> {
+    return watchPromise(promise, () => {
+      if (this.isAwaited) return;
+      this.isAwaited = true;
+      for (const callback of this.onAwaited) callback();
+    });
+  }
 }
 
-function reject(context: CacheContext, caller: Caller, keys: readonly string[]): void {
-  const { within } = caller.request;
-  const key = keyOf(context, caller.load?.key ?? '');
-  context.table.leave(caller);
-  const cycle = [within?.key, ...keys].join(' -> ');
-  const message = `the loader of '${within?.key}' reads '${key}', which waits for it (${cycle}); read '${key}' from its source there`;
-  caller.reject(new ClientError('LOAD_CYCLE', message));
+/** Calls `read`. If this is a nested read, its promise is watched, and the loader's permit is paused while it waits. */
+export function watchIfNested<T>({ within, wait }: LoadRequest, read: () => Promise<T>): Promise<T> {
+  return within === undefined || wait === undefined ? read() : wait.watch(within.waitFor(read));
+}
+
+/**
+ * Searches for a chain of nested reads by which the loader `from` waits for the loader `to`.
+ *
+ * @returns The keys of the loaders in that chain, including both ends, or undefined if there is no such chain.
+ */
+function keysBetween(
+  from: LoadPermit,
+  to: LoadPermit,
+  seen = new Set<LoadPermit>(),
+): readonly string[] | undefined {
+  if (from === to) return [from.key];
+  if (seen.has(from)) return undefined;
+  seen.add(from);
+  for (const read of from.reads) {
+    const next = read.loader();
+    const keys = next === undefined ? undefined : keysBetween(next, to, seen);
+    if (keys !== undefined) return [from.key, ...keys];
+  }
+  return undefined;
 }

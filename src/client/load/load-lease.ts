@@ -1,109 +1,187 @@
 /**
- * A lease that this process holds. It is renewed after each third of its time while the loader runs, and always given
- * back.
+ * The load leases that this process holds. A load lease is the right to store the next value of a key. The server grants
+ * it to one process at a time, and revokes it when the key is deleted or written.
+ *
+ * A load lease is renewed three times per lease duration while its loader runs. It always ends explicitly, with either
+ * `fill` or `release`, so that other processes do not have to wait for it to expire.
  */
 
-import type { CacheContext } from '../cache-context.js';
+import type { BatchWindows } from '../batch/batch-windows.js';
+import type { Dispatcher } from '../dispatcher.js';
+import type { Answer } from '../drivers/answer.js';
 import type { Payload } from '../drivers/engine.js';
 import { ClientError } from '../errors.js';
-import { keyOf } from '../key-names.js';
-import { noteCacheError } from '../report-errors.js';
-import type { Timer } from '../time.js';
+import type { Reporter } from '../reporter.js';
+import type { Timer, TimeSource } from '../time.js';
 
 const RENEWALS_PER_LEASE = 3;
 
+export interface LoadLeaseOptions {
+  readonly dispatcher: Dispatcher;
+  readonly batches: BatchWindows;
+  readonly reporter: Reporter;
+  readonly time: TimeSource;
+  /** The `lease` option of the cache: how long a load lease lasts after a renewal. */
+  readonly leaseMs: number;
+}
+
+export class LoadLeases {
+  readonly #options: LoadLeaseOptions;
+  /** The load leases of running loads. */
+  readonly #held = new Set<LoadLease>();
+  readonly #onEnd = (lease: LoadLease): void => void this.#held.delete(lease);
+
+  constructor(options: LoadLeaseOptions) {
+    this.#options = options;
+  }
+
+  /**
+   * Takes over the load lease that an answer grants, and starts renewing it.
+   *
+   * @param leaseMs How long the load lease lasts until its first renewal.
+   * @returns Undefined if the answer grants no load lease. The loaded value cannot be stored in that case.
+   */
+  accept(name: string, answer: Answer, leaseMs = this.#options.leaseMs): LoadLease | undefined {
+    if (answer.token === undefined) {
+      // A replica may answer without a load lease while its primary is down, but the `reachable` event reports that.
+      if (answer.staleMs === undefined) this.#reportMissing(name);
+      return undefined;
+    }
+    const lease = new LoadLease(this.#options, name, answer.token, leaseMs, this.#onEnd);
+    this.#held.add(lease);
+    return lease;
+  }
+
+  /** Like `accept`, but for `writeThrough`. This load lease is held until the write has finished, even after `close`. */
+  acceptForWrite(name: string, token: string | undefined): LoadLease | undefined {
+    if (token !== undefined)
+      return new LoadLease(this.#options, name, token, this.#options.leaseMs, this.#onEnd);
+    this.#reportMissing(name);
+    return undefined;
+  }
+
+  /** Releases the load leases of all running loads. */
+  releaseAll(): void {
+    for (const lease of this.#held) void lease.release();
+  }
+
+  #reportMissing(name: string): void {
+    const { reporter } = this.#options;
+    const key = reporter.keyOf(name);
+    const message = `The server granted no load lease for '${key}', so its value is not stored. Check whether the server is out of memory; Redis needs a maxmemory-policy that evicts keys.`;
+    reporter.cacheError('fill', key, new ClientError('NO_LEASE', message));
+  }
+}
+
+/** The error of a loader, which the server passes on to all readers of the key for `ttlMs`. */
+interface SharedFailure {
+  readonly message: string;
+  readonly ttlMs: number;
+}
+
+/** One load lease. Its methods report their failures as `cacheError` events, and never reject. */
 export class LoadLease {
-  readonly #context: CacheContext;
+  readonly #options: LoadLeaseOptions;
   readonly #name: string;
   readonly #token: string;
+  readonly #onEnd: (lease: LoadLease) => void;
   #timer: Timer | undefined;
-  #ended = false;
+  #hasEnded = false;
 
-  /** `leaseMs`: how long the lease lasts without a renewal, at first. */
-  constructor(context: CacheContext, name: string, token: string, leaseMs = context.leaseMs) {
-    this.#context = context;
+  constructor(
+    options: LoadLeaseOptions,
+    name: string,
+    token: string,
+    leaseMs: number,
+    onEnd: (lease: LoadLease) => void,
+  ) {
+    this.#options = options;
     this.#name = name;
     this.#token = token;
+    this.#onEnd = onEnd;
     this.#renewLater(leaseMs);
   }
 
-  /** Stores what was loaded, which ends the lease. False: refused, or unknown. */
-  async fill(payload: Payload, deadlineMs = this.#context.deadlineMs): Promise<boolean> {
+  /** Stores a value, which ends the load lease. Resolves to false if the server refused it or did not answer. */
+  async fill(payload: Payload): Promise<boolean> {
     this.#end();
+    const { batches, dispatcher, reporter } = this.#options;
+    const { engine, deadlineMs, writes } = dispatcher;
     try {
-      const { batches, engine, order, writes } = this.#context;
       batches.sendAhead(this.#name);
       const send = (): Promise<boolean> => engine.fill(this.#name, this.#token, payload, deadlineMs);
-      const isAccepted = await writes.add(order.run(this.#name, 'fill', send));
-      if (isAccepted) this.#context.counts.fills++;
-      else this.#context.counts.refusedFills++;
+      const isAccepted = await writes.add(dispatcher.write(this.#name, 'fill', send));
+      if (isAccepted) reporter.counts.fills++;
+      else reporter.counts.refusedFills++;
       return isAccepted;
     } catch (error) {
-      noteCacheError(this.#context, 'fill', keyOf(this.#context, this.#name), error);
-      // If it was not executed, others would wait for the lease to expire.
-      void this.giveBack();
+      this.#report('fill', error);
+      // The server may not have executed the fill. Other processes would then wait until the load lease expires.
+      void this.release();
       return false;
     }
   }
 
-  /**
-   * Ends the lease without a value. Reads within `errorMs` get the `error`. Resolves to whether the lease was valid.
-   */
-  async giveBack(error = '', errorMs = 0): Promise<boolean> {
+  /** Ends the load lease without storing a value. Resolves to whether the lease was still valid. */
+  async release(failure?: SharedFailure): Promise<boolean> {
     this.#end();
-    const { backpressure, engine, writes, deadlineMs } = this.#context;
-    const send = (): Promise<boolean> => engine.fail(this.#name, this.#token, error, errorMs, deadlineMs);
+    const { dispatcher } = this.#options;
+    const { engine, deadlineMs, writes } = dispatcher;
+    const send = (): Promise<boolean> =>
+      engine.fail(this.#name, this.#token, failure?.message ?? '', failure?.ttlMs ?? 0, deadlineMs);
     try {
-      return await writes.add(backpressure.run(send));
-    } catch (cause) {
-      noteCacheError(this.#context, 'fail', keyOf(this.#context, this.#name), cause);
+      return await writes.add(dispatcher.sendUnordered(send));
+    } catch (error) {
+      this.#report('fail', error);
       return false;
     }
   }
 
   /**
-   * Deletes the key, unless it was changed since the lease was granted: the entry would then be a newer one. A value that
-   * another process stores between the two commands is lost, which only costs a load.
+   * Deletes the key if the load lease is still valid. If it is not, the key has changed, and its entry is a newer one.
+   * The check and the delete are two commands. A value that another process stores between them is lost, which only
+   * costs one more load.
    */
   async removeEntry(): Promise<void> {
-    const { engine, order, writes, deadlineMs } = this.#context;
+    const { dispatcher } = this.#options;
+    const { engine, deadlineMs, writes } = dispatcher;
     const send = async (): Promise<void> => {
       if (await engine.renew(this.#name, this.#token, deadlineMs))
         await engine.remove(this.#name, deadlineMs);
     };
     try {
-      await writes.add(order.run(this.#name, 'other', send));
+      await writes.add(dispatcher.write(this.#name, 'other', send));
     } catch (error) {
-      noteCacheError(this.#context, 'remove', keyOf(this.#context, this.#name), error);
+      this.#report('remove', error);
     }
   }
 
   #end(): void {
-    this.#ended = true;
-    this.#context.leases.delete(this);
+    this.#hasEnded = true;
+    this.#onEnd(this);
     this.#timer?.cancel();
   }
 
   #renewLater(leaseMs: number): void {
-    const { time } = this.#context;
-    this.#timer = time.later(() => void this.#renew(), leaseMs / RENEWALS_PER_LEASE, false);
+    this.#timer = this.#options.time.later(() => void this.#renew(), leaseMs / RENEWALS_PER_LEASE, false);
   }
 
   async #renew(): Promise<void> {
-    const { backpressure, engine, deadlineMs } = this.#context;
-    // Before the answer, because a test can advance fake timers by several leases without letting promises settle.
-    if (!this.#ended) this.#renewLater(this.#context.leaseMs);
+    const { dispatcher, leaseMs } = this.#options;
+    const { engine, deadlineMs } = dispatcher;
+    // The next renewal is scheduled before this one is answered, because an application's test may advance fake timers
+    // by several lease durations without letting promises settle.
+    if (!this.#hasEnded) this.#renewLater(leaseMs);
     try {
-      // Void leases are renewed too: the node must know of a writer until it has ended.
-      await backpressure.run(() => engine.renew(this.#name, this.#token, deadlineMs));
+      // Renewals continue after the lease has been revoked, because the server must know that a writer is still active.
+      await dispatcher.sendUnordered(() => engine.renew(this.#name, this.#token, deadlineMs));
     } catch (error) {
-      noteCacheError(this.#context, 'renew', keyOf(this.#context, this.#name), error);
+      this.#report('renew', error);
     }
   }
-}
 
-export function noteNoLease(context: CacheContext, name: string): void {
-  const key = keyOf(context, name);
-  const message = `The server granted no load lease for '${key}', so its value is not stored. Check whether the server is out of memory; Redis needs a maxmemory-policy that evicts keys.`;
-  noteCacheError(context, 'fill', key, new ClientError('NO_LEASE', message));
+  #report(operation: string, error: unknown): void {
+    const { reporter } = this.#options;
+    reporter.cacheError(operation, reporter.keyOf(this.#name), error);
+  }
 }

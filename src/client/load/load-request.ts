@@ -1,41 +1,94 @@
+/** The types that describe a call of `getOrLoad`: its loader, its options, and the caller that waits for the value. */
 import type { AsyncResource } from 'node:async_hooks';
 import type { Duration } from '../../base/index.js';
 import type { ResolvedLoadOptions } from '../call-options.js';
 import type { LoadPermit } from '../limit/load-permit.js';
 import type { LoadBatch } from './load-batch.js';
-import type { NestedWait } from './nested-wait.js';
+import type { NestedWait } from './load-cycles.js';
+import type { LoadCaller } from './single-flight.pure.js';
 
+/**
+ * The argument of a loader. It describes the load, and lets the loader decide how its result is stored.
+ *
+ * @typeParam T The type of the stale value.
+ * @example
+ * const session = await cache.getOrLoad(`session:${id}`, async (ctx) => {
+ *   const row = await db.findSession(id, { signal: ctx.signal });
+ *   if (row === undefined) return ctx.notFound({ ttl: '10s' });
+ *   ctx.ttl = row.expiresAt - Date.now();
+ *   ctx.tags = [`user:${row.userId}`];
+ *   return row;
+ * });
+ */
 export interface LoadContext<T = unknown> {
-  /** The key without the prefix of the cache. */
+  /** The key that is being loaded, without the prefix of the cache. */
   readonly key: string;
-  /** Aborts after `hardTimeout`. */
+  /** A signal that aborts when the loader has run for `hardTimeout`. Pass it to your database client or to `fetch`. */
   readonly signal: AbortSignal;
+  /** The previous value of the key if the cache still has it, and otherwise `undefined`. */
   readonly stale: T | undefined;
-  /** The lifetime of the loaded value, if the loader sets one. With 0 or less the value is returned but not stored. */
+  /**
+   * How long the loaded value stays fresh. It starts as the `ttl` option of the call, and the loader may change it. If
+   * it is 0 or less, the value is returned but not stored.
+   */
   ttl: Duration;
-  /** The tags of the loaded value. Tags that the loader assigns are added to those of the cache and the call. */
+  /** The tags of the loaded value. Assigning to this property adds to the tags of the cache and of the call. */
   tags: readonly string[];
   /**
-   * `return ctx.notFound()` stores that there is nothing under this key, for `ttl` if given. After a plain `undefined`
-   * nothing is stored, and the next read loads again.
+   * Caches the fact that the key has no value. Use it as `return ctx.notFound()`. If the loader returns a plain
+   * `undefined` instead, nothing is stored, and the next read runs the loader again.
+   *
+   * @param options `options.ttl` sets how long the absence is cached. The default is `ctx.ttl`.
+   * @returns Always `undefined`.
    */
   notFound(options?: { readonly ttl?: Duration }): undefined;
 }
 
-/** `S` is the type of the stale value. It is separate so that the compiler infers `T` from the result alone. */
+/**
+ * A function that loads the value of a key from its source, such as a database.
+ *
+ * @typeParam T The type of the value.
+ * @typeParam S The type of `context.stale`. It is a separate parameter so that `T` is inferred from the result alone.
+ * @param context Describes the load, and lets the loader set the lifetime and the tags of the value.
+ * @returns The value, or `undefined` if there is none.
+ * @example
+ * const loadUser: Loader<User> = ({ key }) => db.findUser(key);
+ * const user = await cache.part('user:').getOrLoad('7', loadUser);
+ */
 export type Loader<T, S = T> = (context: LoadContext<S>) => T | undefined | Promise<T | undefined>;
 
+/** One call of `getOrLoad` or `getOrLoadMany`. */
 export interface LoadRequest {
-  /** The prefix of the part of the cache that was called, or ''. The loader gets keys without it. */
+  /** The prefix of the part that was called, which is empty for the cache itself. The loader gets keys without it. */
   readonly part: string;
   readonly loader: Loader<unknown> | LoadBatch;
   readonly options: ResolvedLoadOptions;
-  /** The loader in which the call was made, if any. */
+  /** If the call was made inside another loader, this is the permit of that loader. */
   readonly within: LoadPermit | undefined;
-  /** Whether that loader awaits the call; undefined outside a loader. */
+  /** If the call was made inside another loader, this tracks whether that loader awaits the result. */
   readonly wait: NestedWait | undefined;
-  /** After it has aborted, a failure of the loader concerns no other caller. */
+  /** The caller's signal. If the loader fails after it has aborted, the error is not passed on to other callers. */
   readonly signal: AbortSignal | undefined;
-  /** The loader runs in this async context. */
+  /** The async context of the call, in which the loader runs. */
   readonly scope: AsyncResource;
+}
+
+/** A caller that is waiting for the value of one key, possibly together with other callers. */
+export interface Caller extends LoadCaller<Caller> {
+  readonly request: LoadRequest;
+  resolve: (value: unknown) => void;
+  reject: (error: unknown) => void;
+}
+
+/** Arranges for `onSettled` to be called just before the caller receives its value or error. */
+export function whenSettled(caller: Caller, onSettled: () => void): void {
+  const { resolve, reject } = caller;
+  caller.resolve = (value) => {
+    onSettled();
+    resolve.call(caller, value);
+  };
+  caller.reject = (error) => {
+    onSettled();
+    reject.call(caller, error);
+  };
 }

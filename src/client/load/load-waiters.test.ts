@@ -1,10 +1,10 @@
-/** A read that waits for another process's load ends its wait when the key is woken, or after a time. */
+/** A read that waits for a load in another process continues when its key is woken, or after a timeout. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { TimeSource } from '../time.js';
 import { LoadWaiters } from './load-waiters.js';
 
-/** More wakes than are remembered. */
+/** More wake-ups than LoadWaiters remembers. */
 const MANY = 2_000;
 
 class World implements TimeSource {
@@ -24,12 +24,12 @@ class World implements TimeSource {
     return this.#timers.size;
   }
 
-  /** Lets all waits end by their time. */
+  /** Makes all sleeping reads time out. */
   fire(): void {
     for (const run of [...this.#timers]) run();
   }
 
-  /** Whether a sleep since then ends at once. */
+  /** Returns whether a read that was sent at the sequence number `since` would skip its sleep. */
   async isOver(key: string, since: number): Promise<boolean> {
     let over = false;
     void this.waiters.sleep(key, since, 100, this).then(() => {
@@ -41,7 +41,7 @@ class World implements TimeSource {
   }
 }
 
-test('a wake ends the waits for its key, and no others', async () => {
+test('waking a key ends the waits for that key and no others', async () => {
   const world = new World();
   const { waiters } = world;
   const ended: string[] = [];
@@ -58,7 +58,7 @@ test('a wake ends the waits for its key, and no others', async () => {
   assert.equal(world.timers, 0);
 });
 
-test('a wake between a read and its answer is not lost', async () => {
+test('a wake-up between sending a read and receiving its answer is not lost', async () => {
   const world = new World();
   const since = world.waiters.sequence;
   world.waiters.wake('a');
@@ -67,7 +67,7 @@ test('a wake between a read and its answer is not lost', async () => {
   assert.equal(await world.isOver('a', world.waiters.sequence), false);
 });
 
-test('such a wake is not lost if another read of the key waits', async () => {
+test('a wake-up is remembered for a read in flight even if another read of the key is sleeping', async () => {
   const world = new World();
   const since = world.waiters.sequence;
   void world.waiters.sleep('a', since, 100, world);
@@ -75,7 +75,7 @@ test('such a wake is not lost if another read of the key waits', async () => {
   assert.equal(await world.isOver('a', since), true);
 });
 
-test('after wakeAll, all reads that were sent before are repeated', async () => {
+test('after wakeAll, no read that was sent earlier goes to sleep', async () => {
   const world = new World();
   const { waiters } = world;
   const since = waiters.sequence;
@@ -90,7 +90,7 @@ test('after wakeAll, all reads that were sent before are repeated', async () => 
   assert.equal(await world.isOver('b', waiters.sequence), false);
 });
 
-test('a read from before the oldest remembered wake is repeated, a later one is not', async () => {
+test('a read that is older than the oldest remembered wake-up does not sleep, but a newer one does', async () => {
   const world = new World();
   const { waiters } = world;
   const since = waiters.sequence;

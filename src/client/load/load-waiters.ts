@@ -1,60 +1,64 @@
 /**
- * Reads that wait for a load of another process. A wait ends when the key is woken, or after a time.
+ * Lets reads sleep while another process loads their key. A read wakes up when the server reports that the load has
+ * finished, or after a timeout.
  *
- *   since = sequence --> the read is sent --> "wait" --> sleep(key, since, ms) --> woken, or late --> read again
- *                           ^ a wake between the two is remembered, so none is lost
+ *   since = sequence --> send the read --> answer "wait" --> sleep(key, since, ms) --> read again
  *
- * Reads that need not wait only note a number. The last MAX_REMEMBERED woken keys are remembered; a read that began
- * before the oldest of them is repeated without need.
+ * The notification may arrive after the read was sent but before it goes to sleep. To avoid losing it, every wake-up
+ * gets a sequence number, and the last MAX_REMEMBERED of them are remembered. A read that is older than all of those
+ * does not sleep, and at worst asks the server once too often. Reads that never wait only pay for copying a number.
  */
 import type { Timer, TimeSource } from '../time.js';
 
-/** Each takes some 100 bytes. */
+/** Each remembered wake-up takes about 100 bytes. */
 const MAX_REMEMBERED = 1_024;
 
+type SleepResult = 'woken' | 'timeout';
+
 class Sleeper {
-  readonly #resolve: (isWoken: boolean) => void;
+  readonly #resolve: (result: SleepResult) => void;
   readonly #timer: Timer;
 
   constructor(
-    resolve: (isWoken: boolean) => void,
+    resolve: (result: SleepResult) => void,
     ms: number,
     time: TimeSource,
-    late: (sleeper: Sleeper) => void,
+    onTimeout: (sleeper: Sleeper) => void,
   ) {
     this.#resolve = resolve;
-    this.#timer = time.later(() => late(this), ms, true);
+    this.#timer = time.later(() => onTimeout(this), ms, true);
   }
 
-  wake(isWoken = true): void {
+  end(result: SleepResult): void {
     this.#timer.cancel();
-    this.#resolve(isWoken);
+    this.#resolve(result);
   }
 }
 
 export class LoadWaiters {
   #sequence = 0;
-  /** Reads that began before this sequence number are repeated. */
+  /** Wake-ups up to this sequence number may have been forgotten, so reads that were sent earlier must not sleep. */
   #forgottenAt = 0;
   readonly #sleepers = new Map<string, Set<Sleeper>>();
   readonly #remembered = new Map<string, number>();
 
-  /** Read it before a read is sent. */
+  /** The number of the latest wake-up. Take it before you send a read, and pass it to `sleep`. */
   get sequence(): number {
     return this.#sequence;
   }
 
-  /** Resolves when the key is woken, or if it was since `since`, to true; after `ms` to false. */
-  sleep(key: string, since: number, ms: number, time: TimeSource): Promise<boolean> {
-    if (since < this.#forgottenAt || (this.#remembered.get(key) ?? 0) > since) return Promise.resolve(true);
+  /** Waits for at most `ms` until the key is woken. It does not wait if the key has been woken after `since`. */
+  sleep(key: string, since: number, ms: number, time: TimeSource): Promise<SleepResult> {
+    if (since < this.#forgottenAt || (this.#remembered.get(key) ?? 0) > since)
+      return Promise.resolve('woken');
     return new Promise((resolve) => {
-      const late = (sleeper: Sleeper): void => {
+      const onTimeout = (sleeper: Sleeper): void => {
         const others = this.#sleepers.get(key);
         others?.delete(sleeper);
         if (others?.size === 0) this.#sleepers.delete(key);
-        sleeper.wake(false);
+        sleeper.end('timeout');
       };
-      const sleeper = new Sleeper(resolve, ms, time, late);
+      const sleeper = new Sleeper(resolve, ms, time, onTimeout);
       const others = this.#sleepers.get(key);
       if (others === undefined) this.#sleepers.set(key, new Set([sleeper]));
       else others.add(sleeper);
@@ -63,21 +67,21 @@ export class LoadWaiters {
 
   wake(key: string): void {
     this.#sequence++;
-    // Remembered even if a reader sleeps: another read of the key may be under way.
+    // The wake-up is remembered even if a read is sleeping, because another read of the key may still be in flight.
     this.#remember(key);
     const sleepers = this.#sleepers.get(key);
     if (sleepers === undefined) return;
     this.#sleepers.delete(key);
-    for (const sleeper of sleepers) sleeper.wake();
+    for (const sleeper of sleepers) sleeper.end('woken');
   }
 
-  /** The node no longer knows which reads wait. */
+  /** Wakes all reads, including those in flight. Call it when the server may have forgotten which reads are waiting. */
   wakeAll(): void {
     this.#forgottenAt = ++this.#sequence;
     this.#remembered.clear();
     const all = [...this.#sleepers.values()];
     this.#sleepers.clear();
-    for (const sleepers of all) for (const sleeper of sleepers) sleeper.wake();
+    for (const sleepers of all) for (const sleeper of sleepers) sleeper.end('woken');
   }
 
   #remember(key: string): void {

@@ -1,70 +1,118 @@
-import type { CacheContext } from '../cache-context.js';
-import type { Answer, KeyPlace } from '../drivers/engine.js';
-import { keyOf } from '../key-names.js';
-import { noteUnreadable, readAnswer, unreadableError } from '../values/stored-value.js';
-import { lookAt } from './key-read.js';
+/** Implements `peek` and `explain`, which show what the server has stored without loading anything. */
 
-/** An entry of the cache. */
+import type { ValueCodec } from '../cache-context.js';
+import type { Dispatcher } from '../dispatcher.js';
+import type { Answer } from '../drivers/answer.js';
+import type { KeyPlace } from '../drivers/engine.js';
+import type { Invalidator } from '../invalidate/invalidator.js';
+import type { NearValues } from '../near/near-values.js';
+import type { Reporter } from '../reporter.js';
+import { noteUnreadable, readAnswer, unreadableError } from '../values/stored-value.js';
+
+/**
+ * An entry as the server has stored it, as returned by `cache.peek()`.
+ *
+ * @example
+ * const entry = await cache.peek('user:7');
+ * if (entry?.state === 'fresh') console.log(`The value is fresh for another ${entry.ms} ms.`);
+ */
 export interface Peeked<T = unknown> {
-  /** Undefined if the entry records that nothing was found. */
+  /** The stored value. It is `undefined` if the entry was stored by `ctx.notFound()`. */
   readonly value: T | undefined;
+  /** A value is fresh until its `ttl` has passed or it is expired with `cache.expire()`. After that, it is stale. */
   readonly state: 'fresh' | 'stale';
-  /** Fresh: ms until it becomes stale or expires, Infinity for never. Stale: ms since then. */
+  /**
+   * For a fresh value, this is the number of milliseconds until it becomes stale, or `Infinity` if it never does. For a
+   * stale value, it is the number of milliseconds since it became stale.
+   */
   readonly ms: number;
   /**
-   * Early refreshes start between two and four times this many ms before the value becomes stale. It depends on how
-   * long the value took to load and on its lifetime. 0: no early refresh.
+   * The lead time for early refreshes, in milliseconds. A read starts an early refresh when the value has between two
+   * and four times this long left to be fresh. The lead time grows with the duration of the load and with the lifetime
+   * of the value. If it is 0, the value is not refreshed early.
    */
   readonly leadMs: number;
 }
 
+/**
+ * What this process and the server know about a key, as returned by `cache.explain()`.
+ *
+ * @example
+ * const { isNear, atNode } = await cache.explain('user:7');
+ * if (atNode instanceof Error) console.log('The entry could not be read:', atNode.message);
+ */
 export interface Explanation {
+  /** The key, without the `prefix` option of the cache. If you called a part, it includes the prefix of the part. */
   readonly key: string;
-  /** The key with the prefix of the cache. */
+  /** The full name under which the server stores the key, including the prefix of the cache. */
   readonly name: string;
+  /** A description of the storage, such as `'nuthatch 0.1.0 at 127.0.0.1:6379'`. */
   readonly engine: string;
+  /** The number that this client has assigned to the node that is responsible for the key, counting from 0. */
   readonly node: number;
-  /** Undefined unless the cache is over a cluster. */
+  /** The slot, shard and nodes of the key. It is `undefined` unless the cache uses a cluster. */
   readonly place: KeyPlace | undefined;
+  /** True if the key is in the near cache of this process. */
   readonly isNear: boolean;
+  /** True if an invalidation of the key has failed and is being retried. Until it succeeds, reads bypass the cache. */
   readonly isInvalidationPending: boolean;
-  /** An Error: the node did not answer, or the serializer of this cache cannot read the entry. */
+  /**
+   * The entry on the server, or `'nothing'` if there is none. It is an `Error` if the server did not answer, or if the
+   * serializer of this cache cannot decode the entry.
+   */
   readonly atNode: Peeked | 'nothing' | Error;
 }
 
-export async function peek(context: CacheContext, name: string): Promise<Peeked | undefined> {
-  const answer = await lookAt(context, name);
-  if (!answer.isThere) return undefined;
-  const peeked = peekedOf(context, answer);
-  if (peeked === undefined) noteUnreadable(context, keyOf(context, name), answer);
-  return peeked;
+export interface InspectorOptions {
+  readonly dispatcher: Dispatcher;
+  readonly near: NearValues | undefined;
+  readonly invalidator: Invalidator;
+  readonly codec: ValueCodec;
+  readonly reporter: Reporter;
 }
 
-export async function explain(
-  context: CacheContext,
-  name: string,
-  isInvalidationPending: boolean,
-): Promise<Explanation> {
-  const { engine, near } = context;
-  const key = keyOf(context, name);
-  const describe = (answer: Answer): Explanation['atNode'] =>
-    answer.isThere ? (peekedOf(context, answer) ?? unreadableError(context, key, answer)) : 'nothing';
-  const atNode = await lookAt(context, name).then(describe, (error: Error) => error);
-  return {
-    key,
-    name,
-    engine: engine.description,
-    node: engine.nodeOf(name),
-    place: engine.cluster?.placeOf(name),
-    isNear: near?.has(name) ?? false,
-    isInvalidationPending,
-    atNode,
-  };
+export class Inspector {
+  readonly #options: InspectorOptions;
+
+  constructor(options: InspectorOptions) {
+    this.#options = options;
+  }
+
+  /** See `Cache.peek`. */
+  async peek(name: string): Promise<Peeked | undefined> {
+    const { codec, dispatcher, reporter } = this.#options;
+    const answer = await dispatcher.ask(name, 'look');
+    if (!answer.isThere) return undefined;
+    const peeked = peekedOf(codec, answer);
+    if (peeked === undefined) noteUnreadable(codec, reporter.keyOf(name), answer);
+    return peeked;
+  }
+
+  /** See `Cache.explain`. */
+  async explain(name: string): Promise<Explanation> {
+    const { codec, dispatcher, invalidator, near, reporter } = this.#options;
+    const { engine } = dispatcher;
+    const key = reporter.keyOf(name);
+    const isInvalidationPending = invalidator.isPending(name);
+    const describe = (answer: Answer): Explanation['atNode'] =>
+      answer.isThere ? (peekedOf(codec, answer) ?? unreadableError(codec, key, answer)) : 'nothing';
+    const atNode = await dispatcher.ask(name, 'look').then(describe, (error: Error) => error);
+    return {
+      key,
+      name,
+      engine: engine.description,
+      node: engine.nodeOf(name),
+      place: engine.cluster?.placeOf(name),
+      isNear: near?.has(name) ?? false,
+      isInvalidationPending,
+      atNode,
+    };
+  }
 }
 
-/** Undefined if this cache cannot read the entry. */
-function peekedOf(context: CacheContext, answer: Answer): Peeked | undefined {
-  const stored = readAnswer(context, answer);
+/** Returns undefined if this cache cannot decode the entry. */
+function peekedOf(codec: ValueCodec, answer: Answer): Peeked | undefined {
+  const stored = readAnswer(codec, answer);
   if (stored === undefined) return undefined;
   const { loadMs: leadMs, ms, status } = answer;
   return { value: stored.forReader(true), state: status === 'hit' ? 'fresh' : 'stale', ms, leadMs };

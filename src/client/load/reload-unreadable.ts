@@ -1,45 +1,62 @@
 /**
- * Handles a fresh value that this process cannot read: the key is made stale, and then loaded by the usual rules.
+ * Replaces a fresh value that this process cannot decode, for example because another serializer wrote it. The key is
+ * marked as stale, and then loaded by the usual rules.
  *
- *   asked with 'early'   refresh: this process has the lease   make the key stale, ask again
- *                        hit: another process has the lease    pause, ask again
- *                        anything else                         that is the answer
+ * Marking a key as stale revokes its load lease. If every process that cannot decode the value did that, they would
+ * keep causing each other's fills to be refused. So a process first asks for the load lease in the mode 'early':
  *
- * Making a key stale voids its lease. If all processes that cannot read the value did so, they would refuse each
- * other's fills; so only the one with the early lease does. After the last of PAUSES_MS the key is made stale without a
- * lease: a server without memory grants none, and the holder may be a process that writes what this one cannot read.
+ *   refresh          This process has the load lease. It marks the key as stale, and asks again.
+ *   hit              Another process has the load lease. This one pauses, and asks again.
+ *   anything else    The value is no longer fresh, so the usual rules apply to this answer.
+ *
+ * After the last of PAUSES_MS, the key is marked as stale even without the load lease. A server that is out of memory
+ * never grants one, and the process that holds it may be the one that writes the unreadable values.
  */
-import type { CacheContext } from '../cache-context.js';
-import { type Answer, markStale } from '../drivers/engine.js';
+
+import type { ValueCodec } from '../cache-context.js';
+import type { Dispatcher } from '../dispatcher.js';
+import type { Answer } from '../drivers/answer.js';
+import { markStale } from '../drivers/engine.js';
+import type { TimeSource } from '../time.js';
 import { readAnswer } from '../values/stored-value.js';
-import { askNode } from './key-read.js';
+import type { LoadWaiters } from './load-waiters.js';
 
 const PAUSES_MS: readonly number[] = [25, 50, 100, 200, 400];
 
-/** Resolves to the answer that takes the place of the hit. */
-export async function reloadUnreadable(context: CacheContext, name: string): Promise<Answer> {
-  const { deadlineMs, engine, time, waiters } = context;
+interface ReloadOptions {
+  /** Reads the key, and asks for its load lease. */
+  readonly ask: (mode: 'early' | 'lease') => Promise<Answer>;
+  readonly dispatcher: Dispatcher;
+  readonly waiters: LoadWaiters;
+  readonly codec: ValueCodec;
+  readonly time: TimeSource;
+}
+
+/** Resolves to the answer that the read should follow instead of the unreadable hit. */
+export async function reloadUnreadable(name: string, options: ReloadOptions): Promise<Answer> {
+  const { ask, codec, time, waiters } = options;
+  const { engine, deadlineMs } = options.dispatcher;
   for (const pauseMs of PAUSES_MS) {
     const since = waiters.sequence;
-    const answer = await askNode(context, name, 'early');
-    const isReadable = readAnswer(context, answer) !== undefined;
+    const answer = await ask('early');
+    const isReadable = readAnswer(codec, answer) !== undefined;
     if (answer.status === 'hit') {
       if (isReadable) return answer;
       await waiters.sleep(name, since, pauseMs, time);
       continue;
     }
     const { ms, staleMs, status, token } = answer;
-    // Without a token, or at a node that is cut off, the key cannot be made stale.
+    // The key cannot be marked as stale without a token, or on a node that is cut off from its cluster.
     if (status !== 'refresh' || token === undefined || staleMs !== undefined) return answer;
     const isStale = ms > 0;
     if (isStale) return answer;
     if (isReadable) {
-      // Another process has stored a readable value.
+      // Another process has stored a readable value in the meantime, so the load lease is released.
       await engine.fail(name, token, '', 0, deadlineMs);
-      return askNode(context, name, 'lease');
+      return ask('lease');
     }
     break;
   }
   await markStale(engine, name, deadlineMs);
-  return askNode(context, name, 'lease');
+  return ask('lease');
 }

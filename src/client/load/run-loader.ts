@@ -1,9 +1,9 @@
 /**
- * One run of a loader: its context, its time limit, and its result.
+ * Runs a loader once: creates its context, enforces `hardTimeout`, and collects its result.
  *
- * The loader runs in the async context of the call. After `hardTimeout` its signal aborts, the load rejects with
- * LOAD_TIMEOUT, and a later result is dropped. It keeps its permit until it has really ended, because its database
- * query may still run, but for OVERTIME_MS at most.
+ * The loader runs in the async context of the call that started it. After `hardTimeout`, its signal aborts, the load is
+ * rejected with LOAD_TIMEOUT, and any later result is ignored. The loader still counts against the concurrency limit
+ * until it really finishes, because its database query may still be running, but for no longer than OVERTIME_MS.
  */
 
 import type { Duration } from '../../base/index.js';
@@ -18,17 +18,20 @@ import type { LoadStart } from './unstored-values.pure.js';
 /** How long a loader may keep its permit after `hardTimeout`. */
 const OVERTIME_MS = 60_000;
 
+/** Callers wait for a 'foreground' load, so it keeps the process alive. A 'background' load only serves later reads. */
+export type LoadMode = 'foreground' | 'background';
+
 export interface Loaded {
-  /** Undefined: not found. */
+  /** The result of the loader. It is undefined if the loader found nothing. */
   readonly value: unknown;
-  /** Whether to store that nothing was found. */
+  /** True if the loader returned `ctx.notFound()`, so that the absence of a value is stored. */
   readonly isAbsent: boolean;
   readonly ttlMs: number;
   readonly loadMs: number;
   readonly tags: readonly string[];
-  /** What is wrong with the lifetime or the tags that the loader set. The value is not stored then. */
+  /** Set if the loader assigned an invalid `ttl` or invalid `tags`. The value is not stored in that case. */
   readonly problem?: ClientError | undefined;
-  /** When the load began, if no node can store the result; it is kept in this process for a moment. */
+  /** The start of the load. It is only set if no node can store the result (see unstored-values.pure.ts). */
   readonly since?: LoadStart | undefined;
 }
 
@@ -36,7 +39,6 @@ export function isToBeStored({ value, isAbsent, ttlMs }: Loaded): boolean {
   return ttlMs > 0 && (value !== undefined || isAbsent);
 }
 
-/** `isAwaited`: keeps the process alive. */
 export function runLoader(
   key: string,
   { part, options, scope }: LoadRequest,
@@ -44,40 +46,41 @@ export function runLoader(
   permit: LoadPermit,
   stale: unknown,
   time: TimeSource,
-  isAwaited: boolean,
+  mode: LoadMode,
 ): Promise<Loaded> {
   const context = new Context(key.slice(part.length), stale, options);
   const startMs = time.now();
   return new Promise((resolve, reject) => {
-    const late = (): void => {
-      const message = `the loader of '${key}' has not ended within ${options.hardTimeoutMs} ms (hardTimeout)`;
+    const onTimeout = (): void => {
+      const message = `The loader of '${key}' did not finish within the hardTimeout of ${options.hardTimeoutMs} ms.`;
       const error = new ClientError('LOAD_TIMEOUT', message);
       context.abort(error);
       reject(error);
       timer = time.later(end, OVERTIME_MS, false);
     };
-    let timer = time.later(late, options.hardTimeoutMs, isAwaited);
+    let timer = time.later(onTimeout, options.hardTimeoutMs, mode === 'foreground');
     let hasEnded = false;
     const end = (): void => {
       timer.cancel();
       if (!hasEnded) permit.end();
       hasEnded = true;
     };
-    const ended = (value: unknown): void => {
+    const onValue = (value: unknown): void => {
       end();
       const isAbsent = value === undefined && context.isAbsent;
-      resolve({ value, isAbsent, loadMs: Math.max(0, time.now() - startMs), ...context.settings(isAbsent) });
+      const loadMs = Math.max(0, time.now() - startMs);
+      resolve({ value, isAbsent, loadMs, ...context.settingsFor(isAbsent ? 'absence' : 'value') });
     };
-    const failed = (error: unknown): void => {
+    const onError = (error: unknown): void => {
       end();
       reject(error);
     };
     try {
       const result = scope.runInAsyncScope(() => permit.run(() => loader(context)));
-      if (isThenable(result)) result.then(ended, failed);
-      else ended(result);
+      if (isThenable(result)) result.then(onValue, onError);
+      else onValue(result);
     } catch (error) {
-      failed(error);
+      onError(error);
     }
   });
 }
@@ -88,7 +91,7 @@ class Context implements LoadContext {
   ttl: Duration;
   isAbsent = false;
   readonly #defaults: Pick<ResolvedLoadOptions, 'ttlMs' | 'tags'>;
-  /** Undefined until the loader uses `tags`. */
+  /** This stays undefined until the loader uses `tags`. */
   #tags: readonly string[] | undefined;
   readonly #problems: string[] = [];
   #absentTtl: Duration | undefined;
@@ -102,7 +105,7 @@ class Context implements LoadContext {
     this.#defaults = defaults;
   }
 
-  /** A copy, since a loader may push to it. */
+  /** Returns a copy of the default tags, because the loader may push to the array. */
   get tags(): readonly string[] {
     this.#tags ??= [...this.#defaults.tags];
     return this.#tags;
@@ -129,14 +132,14 @@ class Context implements LoadContext {
     this.#controller?.abort(reason);
   }
 
-  /** `isAbsent`: of the record that nothing was found, not of a value. */
-  settings(isAbsent: boolean): Pick<Loaded, 'ttlMs' | 'tags' | 'problem'> {
+  /** Validates and returns the lifetime and the tags with which the result is to be stored. */
+  settingsFor(result: 'value' | 'absence'): Pick<Loaded, 'ttlMs' | 'tags' | 'problem'> {
     const problems = this.#problems;
     const defaults = this.#defaults;
-    const ttl = (isAbsent ? this.#absentTtl : undefined) ?? this.ttl;
+    const ttl = (result === 'absence' ? this.#absentTtl : undefined) ?? this.ttl;
     const ttlMs = ttl === defaults.ttlMs ? defaults.ttlMs : checkLifetime('ctx.ttl', ttl, problems);
     checkTagCount(this.#tags ?? defaults.tags, problems);
-    // Tags that the loader has pushed to the list have not been checked yet.
+    // Tags that the loader has pushed to the array, instead of assigning them, have not been validated yet.
     const isUsed = this.#tags !== undefined && problems.length === 0;
     const tags = isUsed ? addTags('ctx.tags', defaults.tags, this.tags, problems) : defaults.tags;
     if (problems.length === 0) return { ttlMs, tags };

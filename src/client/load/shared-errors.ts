@@ -1,15 +1,16 @@
 /**
- * The errors of loaders that later callers get as LOAD_FAILED. The server keeps only their messages, so this process
- * keeps its own errors for as long, to pass them on as the `cause`.
+ * When a loader fails, the server passes its error on to other readers for `errorTtl`, and they reject with LOAD_FAILED.
+ * The server stores only the message. This process therefore remembers the error objects of its own loaders for the
+ * same time, so that it can set them as the `cause`.
  */
 import type { ResolvedLoadOptions } from '../call-options.js';
 
 const MAX_ERRORS = 1_000;
-/** Servers shorten long messages, so only the beginning is compared. */
+/** Servers truncate long messages, so only this many characters are compared. */
 const COMPARED_CHARS = 200;
 
 export class SharedErrors {
-  /** By name of the key, oldest first. */
+  /** The last error of each key, with the oldest error first. */
   readonly #errors = new Map<string, { readonly error: unknown; readonly untilMs: number }>();
 
   add(name: string, error: unknown, nowMs: number, errorTtlMs: number): void {
@@ -21,7 +22,7 @@ export class SharedErrors {
     this.#errors.set(name, { error, untilMs: nowMs + errorTtlMs });
   }
 
-  /** The error of this process that has this message. Undefined if it came from another process. */
+  /** Returns the error object that has this message, or undefined if the message came from another process. */
   causeOf(name: string, message: string): unknown {
     const error = this.#errors.get(name)?.error;
     return error !== undefined && messageOf(error).startsWith(message.slice(0, COMPARED_CHARS))
@@ -31,8 +32,8 @@ export class SharedErrors {
 }
 
 /**
- * False for an error that says something about the request and not about the database, such as the 404 of a web
- * framework. It would lose its class and status if it were shared, and become a 500.
+ * Returns whether other readers should receive this error. An error that concerns the request and not the database,
+ * such as the 404 of a web framework, is not shared. It would lose its class and its status, and turn into a 500.
  */
 export function isToBeShared(error: unknown, { errorTtlMs, unsharedErrors }: ResolvedLoadOptions): boolean {
   try {
@@ -40,12 +41,12 @@ export function isToBeShared(error: unknown, { errorTtlMs, unsharedErrors }: Res
     const isClientError = [status, statusCode].some((code) => code >= 400 && code <= 499);
     return errorTtlMs > 0 && !isClientError && !unsharedErrors?.(error);
   } catch {
-    // The callers get the error of the loader, and not that of the application's function.
+    // If the application's `unsharedErrors` function throws, callers must still receive the error of the loader.
     return true;
   }
 }
 
-/** The text for other processes. Loaders may throw anything. */
+/** Returns the message that other processes receive. A loader may throw any value, not only an Error. */
 export function messageOf(error: unknown): string {
   let message: unknown;
   try {
@@ -53,5 +54,5 @@ export function messageOf(error: unknown): string {
   } catch {
     // String() throws for some objects.
   }
-  return typeof message === 'string' && message !== '' ? message : 'the loader failed without a message';
+  return typeof message === 'string' && message !== '' ? message : 'The loader failed without a message.';
 }

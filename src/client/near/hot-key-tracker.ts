@@ -1,4 +1,7 @@
-/** The keys that are read often, and the timer that lets them cool down. It runs while there is something to forget. */
+/**
+ * Connects the hot-key detector to the cache. It emits the `hot` and `cooled` events, and runs the timer that lets read
+ * counts decay. The timer only runs while the detector has counts.
+ */
 import type { RandomSource } from '../../base/index.js';
 import type { Events } from '../events.js';
 import { keyOf } from '../key-names.js';
@@ -14,17 +17,17 @@ export class HotKeyTracker {
   #isClosed = false;
 
   constructor(cache: { readonly prefix: string }, events: Events, time: TimeSource, random: RandomSource) {
-    const host: HotKeysHost = {
+    const listener: HotKeysHost = {
       now: () => time.now(),
       heated: ({ key }) => events.emit('hot', { key: keyOf(cache, key) }),
       cooled: ({ key, sinceMs }) =>
         events.emit('cooled', { key: keyOf(cache, key), hotMs: time.now() - sinceMs }),
     };
-    this.keys = new HotKeyDetector(host, random);
+    this.keys = new HotKeyDetector(listener, random);
     this.#time = time;
   }
 
-  /** Counts a read of the server. Returns whether the key is hot. */
+  /** Counts a read that goes to the server, and returns whether the key is hot. */
   readRemote(key: string): boolean {
     if (this.#timer === undefined && !this.#isClosed) this.#planTick();
     return this.keys.readRemote(key);

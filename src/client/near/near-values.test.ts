@@ -9,7 +9,7 @@ import { NearValues } from './near-values.js';
 
 const times = { node: 0, freshMs: 60_000, loadMs: 0, refreshes: false };
 
-test('a process that was stopped between two events gets no expired values', async () => {
+test('a process that was paused between two events does not receive expired values', async () => {
   let nowMs = 1_000;
   const time = { ...hostTime, now: () => nowMs, leaseNow: () => nowMs };
   const near = new NearValues(
@@ -20,14 +20,14 @@ test('a process that was stopped between two events gets no expired values', asy
   );
   const shared = near.share({ value: 1, data: undefined });
   near.enter('k', shared, { ...times, sentMs: nowMs }, near.drawTicket());
-  assert.equal(await near.get('k', true), 1);
-  // The process is stopped while it waits for the next event, so no timer runs.
+  assert.equal(await near.get('k', 'getOrLoad'), 1);
+  // The process is paused while it waits for the next event, so no timer runs.
   await new Promise((resolve) => process.nextTick(() => queueMicrotask(() => setImmediate(resolve))));
   nowMs += 1_500;
-  assert.equal(near.get('k', true), undefined);
+  assert.equal(near.get('k', 'getOrLoad'), undefined);
 });
 
-test('a loop that reads a hot key lets other events be handled', async () => {
+test('a loop that keeps reading a hot key still yields to the event loop', async () => {
   const world = { nowMs: 1_000, ends: [] as (() => void)[] };
   const time: TimeSource = {
     now: () => world.nowMs,
@@ -41,42 +41,42 @@ test('a loop that reads a hot key lets other events be handled', async () => {
   near.enterRead('k', { value: 1, data: undefined }, { ...times, sentMs: world.nowMs }, near.drawTicket());
   for (let event = 0; event < 3; event++) {
     let reads = 0;
-    while (near.get('k', true) !== undefined) {
-      assert.ok(++reads < 2_000, 'it goes to the server after some time');
+    while (near.get('k', 'getOrLoad') !== undefined) {
+      assert.ok(++reads < 2_000, 'the loop eventually reads from the server');
       world.nowMs += 0.01;
     }
-    assert.ok(reads > 900, `${reads} reads were answered near`);
+    assert.ok(reads > 900, `the near cache answered ${reads} reads`);
     for (const end of world.ends.splice(0)) end();
   }
 });
 
-/** With the hot key `k`, whose node has granted a lease of 500 ms. No event ends. */
+/** Creates a near cache that holds the hot key `k` under a read lease of 500 ms. The current event never ends. */
 function withHotKey(value: unknown) {
   const world = { nowMs: 1_000 };
   const time: TimeSource = { now: () => world.nowMs, later: () => ({ cancel: () => {} }) };
   const hot = new HotKeyTracker({ prefix: '' }, new Events(), time, new Random(1));
   const options = { maxBytes: 8 * 2 ** 20, ttlMs: 60_000, copy: false, keys: 'hot' as const };
   const near = new NearValues(options, jsonSerializer, time, new Random(1), hot);
-  near.sound(0, world.nowMs, world.nowMs + 500);
+  near.trust(0, world.nowMs, world.nowMs + 500);
   for (let i = 0; i < 100; i++) near.askedAt('k');
   near.enterRead('k', { value, data: undefined }, { ...times, sentMs: world.nowMs }, near.drawTicket());
   return { world, near };
 }
 
-test('a hot key is not served after a synchronous call that took longer than its lease', async () => {
+test('a hot key is not served after synchronous code has outlasted its read lease', async () => {
   const { world, near } = withHotKey(1);
-  assert.equal(await near.get('k', true), 1);
+  assert.equal(await near.get('k', 'getOrLoad'), 1);
   world.nowMs += 600;
-  assert.equal(near.get('k', true), undefined);
+  assert.equal(near.get('k', 'getOrLoad'), undefined);
 });
 
-test('a hot value of many small objects is kept near', async () => {
+test('a hot value that consists of many small objects is cached', async () => {
   const value = Array.from({ length: 12_000 }, (_, id) => ({ id, name: `user ${id}` }));
   const { near } = withHotKey(value);
-  assert.deepEqual(await near.get('k', true), value);
+  assert.deepEqual(await near.get('k', 'getOrLoad'), value);
 });
 
-test('near values are immutable in depth with any serializer', () => {
+test('values in the near cache are deeply immutable with any serializer', () => {
   const decode = (data: string | Uint8Array): unknown => new Map([['made of', { text: data }]]);
   const serializers = [jsonSerializer, { ...jsonSerializer, name: 'maps', decode }];
   for (const serializer of serializers) {
@@ -91,6 +91,6 @@ test('near values are immutable in depth with any serializer', () => {
     if (value instanceof Map) assert.throws(() => value.set('another', 1), TypeError);
     if (serializer === jsonSerializer) continue;
     const bytes = { value: [new Uint8Array(1)], data: undefined };
-    assert.equal(near.share(bytes), undefined, 'its readers could change it for each other');
+    assert.equal(near.share(bytes), undefined, 'bytes cannot be frozen, so readers cannot share them');
   }
 });

@@ -1,17 +1,18 @@
 /**
- * The near cache with its values. What hits return depends on the options:
+ * The near cache as the rest of the client sees it. It adds values, clocks and hot keys to near-cache.pure.ts. What a
+ * hit returns depends on the `near` option:
  *
- *   { maxBytes }     one frozen value for all, in a settled promise
- *   { copy: true }   a copy, decoded from the stored form
- *   'hot'            a copy of an object (json-cloner.pure.ts); texts and numbers need none. Only values of keys that
- *                    are read often are kept, and only from reads: fills are not tracked
+ *   { maxBytes }     All readers share one frozen value, in a promise that is already resolved.
+ *   { copy: true }   Each reader gets a clone, which is decoded from the serialized value.
+ *   'hot'            Each reader gets a clone (json-cloner.pure.ts), unless the value is a primitive. Only hot keys are
+ *                    cached, and only after a read, because in this mode the server does not track filled keys.
  *
- * An entry lives as long as it is fresh at the node, and at most `ttlMs`. Both count from when the node was asked: the
- * answer may have waited in a buffer while this process was stopped. So a near value is never older than that, even if
- * the invalidation has not arrived.
+ * An entry lives for as long as its value is fresh on the server, and for at most `ttlMs`. Both times count from when
+ * the read was sent, because the answer may have waited in a buffer while this process was paused. So a value in the
+ * near cache is never older than that, even if its invalidation does not arrive.
  *
- * With 'hot', the default, each hit reads the clock. Otherwise it is read once for 64 hits of one event, and again in the next
- * event: reading it would take as long as the rest of such a hit.
+ * With 'hot', which is the default, every hit reads the clock. In the other modes, reading the clock would take as long
+ * as the rest of the hit. It is therefore read once per 64 hits, and at least once per event-loop callback.
  */
 import type { CoarseClock, RandomSource } from '../../base/index.js';
 import { drawRefreshAt, refreshLeadMs } from '../load/early-refresh.pure.js';
@@ -30,48 +31,58 @@ import { NearStaleness } from './near-staleness.pure.js';
 export interface NearOptions {
   readonly maxBytes: number;
   readonly ttlMs: number;
-  /** Decode for each hit. */
+  /** True if every hit decodes its own clone of the value. */
   readonly copy: boolean;
-  /** Which keys are kept. 'hot if exact': only from nodes with read leases, so that no value is outdated. */
+  /**
+   * The keys that are cached. 'hot if exact' caches hot keys only from nodes that grant read leases, which guarantees
+   * that no stale value is returned.
+   */
   readonly keys: 'all' | 'hot' | 'hot if exact';
 }
 
+/** The method that is reading. Only `getOrLoad` has a loader, so only it can be asked to reload a value early. */
+export type NearReader = 'get' | 'getOrLoad';
+
 type Handle = Promise<unknown> | JsonCloner | { readonly data: string | Uint8Array };
 
-/** A value that readers can share, since none can change it for the others. */
+/** A value in a form that readers can share, because none of them can modify it for the others. */
 export interface SharedValue {
   readonly handle: Handle;
   readonly valueBytes: number;
 }
 
-/** How long reading a value from the node may take. */
+/** The expected duration of a read from the server. */
 const READ_MS = 5;
 /**
- * A loop that awaits only near hits lets no other event be handled. After this time in one event, hot keys are read
- * from the node, as they were before they became hot.
+ * A loop that only awaits near-cache hits never yields to the event loop. Once it has run for this long, hot keys are
+ * read from the server again, so that the loop yields just as it did before the keys became hot.
  */
-const MOST_EVENT_MS = 10;
-/** Each cache has them, and most have few hot keys. More are not needed, since hot values enter when they are read. */
+const MAX_EVENT_MS = 10;
+/**
+ * The number of invalidation buckets for hot keys (see near-tickets.pure.ts). It is small because every cache allocates
+ * them, and most have few hot keys. If a collision keeps a hot value out, the next read soon brings it in.
+ */
 const HOT_BUCKETS = 1_024;
-/** A larger copier may not fit into the near cache, so the value is kept serialized instead. */
-const MOST_COPIER_BYTES = 512 * 1024;
-/** An object or promise, besides its data. */
+/** A larger JsonCloner might not fit into the near cache, so the value is cached in serialized form instead. */
+const MAX_CLONER_BYTES = 512 * 1024;
+/** The memory that the object or promise around a value needs. */
 const HANDLE_BYTES = 64;
 
 export interface NearValue {
   readonly value: unknown;
   readonly data: string | Uint8Array | undefined;
-  /** Set by `share` if it has frozen the whole value. */
+  /** `share` sets this to true if it has frozen the whole value. */
   isFrozen?: boolean;
 }
 
 export interface NearTimes {
   readonly node: number;
-  /** When the node was asked for the value, or given it. */
+  /** The time at which the read or the fill was sent. */
   readonly sentMs: number;
-  /** Fresh time left when the node answered. */
+  /** How much longer the value was going to be fresh when the server answered. */
   readonly freshMs: number;
   readonly loadMs: number;
+  /** The `earlyRefresh` option of the call. */
   readonly refreshes: boolean;
 }
 
@@ -81,19 +92,22 @@ export class NearValues {
   readonly #options: NearOptions;
   readonly #copies: boolean;
   readonly #hot: HotKeyTracker | undefined;
-  /** The nodes that offer read leases, and whether they have granted one. Undefined: values of all nodes are kept. */
+  /**
+   * The nodes that offer read leases, and whether each has granted one yet. It is only used with 'hot if exact'. In the
+   * other modes it is undefined, and values from all nodes are cached.
+   */
   readonly #leasing: Map<number, boolean> | undefined;
   readonly #serializer: Serializer;
   readonly #time: TimeSource;
   readonly #random: RandomSource;
-  /** The clock of all times in the near cache. */
+  /** The clock to which all times in the near cache refer. */
   readonly #leaseNow: () => number;
   readonly #clock: CoarseClock;
   readonly #freeze: (value: unknown) => Frozen;
-  /** If the value is still fresh at the node when `ttlMs` ends: how early it is read again, in ms. */
+  /** The lead time for reading a value again when its entry reaches `ttlMs` while it is still fresh on the server. */
   readonly #rereadLeadMs: number;
 
-  /** `hot`: keeps only keys that are hot. */
+  /** @param hot If this is given, only hot keys are cached. */
   constructor(
     options: NearOptions,
     serializer: Serializer,
@@ -110,7 +124,7 @@ export class NearValues {
     this.#rereadLeadMs = refreshLeadMs(READ_MS, options.ttlMs);
     this.#serializer = serializer;
     const freezer = new Freezer();
-    // All values have passed the serializer. JSON makes only trees of plain objects.
+    // Every value has been through the serializer. JSON only produces trees of plain objects, which are faster to freeze.
     this.#freeze =
       serializer === jsonSerializer
         ? (value) => freezer.freezeJson(value)
@@ -121,45 +135,46 @@ export class NearValues {
     this.#clock = eventClock(time);
   }
 
-  /** Sets `isRefreshDue` for this hit. `canLoad`: the caller can load the key, so such a refresh may be due. */
-  get(key: string, canLoad: boolean): Promise<unknown> | undefined {
+  /** Returns the cached value, or undefined on a miss. After a hit, check `isRefreshDue`. */
+  get(key: string, reader: NearReader): Promise<unknown> | undefined {
+    const canLoad = reader === 'getOrLoad';
     if (this.#hot !== undefined) return this.#getHot(this.#hot, key, canLoad);
     const handle = this.#near.get(key, this.#clock.now(), canLoad);
     return this.#copies ? this.#copied(handle) : (handle as Promise<unknown> | undefined);
   }
 
-  /** False: no node offers read leases. */
+  /** False if the near cache requires read leases, and no node offers them. */
   get isUsed(): boolean {
     return this.#leasing === undefined || this.#leasing.size > 0;
   }
 
-  /** Call it before the node is asked. Returns the time, or 0 if the value will not be kept. */
+  /** Call this before a read is sent. It counts the read, and returns the time, or 0 if the value will not be cached. */
   askedAt(key: string): number {
     if (this.#hot !== undefined && !(this.isUsed && this.#hot.readRemote(key))) return 0;
     return this.#time.now();
   }
 
-  /** Whether the value of a read is to enter. */
-  keeps(key: string, valueBytes: number): boolean {
+  /** Returns whether a value of this size that was read from the server should be cached. */
+  wants(key: string, valueBytes: number): boolean {
     return this.#hot === undefined || this.#hot.keys.isKept(key, valueBytes);
   }
 
-  /** Does not count as a hit, and takes no refresh. */
+  /** Returns whether the key is cached. Unlike `get`, this does not count as a hit or trigger a refresh. */
   has(key: string): boolean {
     return this.#near.has(key, this.#clock.now());
   }
 
-  /** Whether the last hit is to be refreshed. True for one hit only. */
+  /** True if the caller of the last `get` should refresh the value. This is only true for one hit per entry. */
   get isRefreshDue(): boolean {
     return this.#near.isRefreshDue;
   }
 
-  /** What was loaded here, to enter when the node has stored it. Undefined: it is read from the node instead. */
+  /** Prepares a loaded value to be cached once its fill is accepted. Returns undefined if fills are not cached. */
   shareFill(loaded: NearValue): SharedValue | undefined {
     return this.#hot === undefined ? this.share(loaded) : undefined;
   }
 
-  /** Makes a value immutable, and counts its bytes. Undefined if readers could still change it for each other. */
+  /** Prepares a value for sharing, and measures it. Returns undefined if it can be neither frozen nor cloned. */
   share(near: NearValue): SharedValue | undefined {
     const { value, data } = near;
     if (value === undefined) return { handle: Promise.resolve(undefined), valueBytes: HANDLE_BYTES };
@@ -173,7 +188,7 @@ export class NearValues {
     return this.#near.drawTicket();
   }
 
-  /** Keeps a value that was read from its node. See `enter`. */
+  /** Caches a value that was read from the server. See `enter`. */
   enterRead(key: string, read: NearValue, near: NearTimes, ticket: number): void {
     const shared = this.share(read);
     const isRefused = shared === undefined || !this.#near.fits(key, shared.valueBytes);
@@ -182,8 +197,8 @@ export class NearValues {
   }
 
   /**
-   * Keeps a value, unless its ticket is void or invalidations of its node may have been lost. Undefined: it cannot be
-   * kept, and an older one is dropped.
+   * Caches a value, unless its key has been invalidated since the ticket was drawn or its node is untrusted. If `shared`
+   * is undefined, the value cannot be cached, and any previous value of the key is dropped.
    */
   enter(key: string, shared: SharedValue | undefined, near: NearTimes, ticket: number): void {
     const now = this.#leaseNow();
@@ -214,34 +229,37 @@ export class NearValues {
     this.#near.invalidateAll();
   }
 
-  /** Invalidations of the node may have been lost: drops its entries, and keeps none until `sound`. */
-  unsound(node: number): void {
+  /** Drops the entries of a node whose invalidations may have been lost, and caches none of its values until `trust`. */
+  distrust(node: number): void {
     this.#staleness.unsound(node, this.#time.now(), this.#near.stats().hits);
     this.#near.flushNode(node);
   }
 
-  /** See `EngineListener.offersLeases`. */
-  offersLeases(isOffered: boolean, node: number): void {
-    if (isOffered) this.#leasing?.set(node, false);
-    else this.#leasing?.delete(node);
+  /** Records that a node offers read leases. See `EngineListener.onReadLeasesOffered`. */
+  addReadLeaseNode(node: number): void {
+    this.#leasing?.set(node, false);
   }
 
-  /** See `EngineListener.sound`. */
-  sound(node: number, sinceMs: number, leasedUntilMs?: number): void {
+  removeReadLeaseNode(node: number): void {
+    this.#leasing?.delete(node);
+  }
+
+  /** See `EngineListener.onTrusted`. */
+  trust(node: number, sinceMs: number, leasedUntilMs?: number): void {
     const isLeased = leasedUntilMs !== undefined;
     if (isLeased) this.#leasing?.set(node, true);
     this.#near.lease(node, leasedUntilMs);
     this.#staleness.sound(node, sinceMs, this.#time.now(), this.#near.stats().hits, isLeased);
   }
 
-  /** The hottest first. */
+  /** Returns the hot keys, with the hottest first. */
   hotKeys(): readonly HotKey[] {
     return this.isUsed ? (this.#hot?.keys.all() ?? []) : [];
   }
 
-  /** See `HotKeys.takeNearReads`. */
-  takeReads(most: number, isWanted: (key: string) => boolean): readonly [key: string, reads: number][] {
-    return this.#hot?.keys.takeNearReads(most, isWanted) ?? [];
+  /** See `HotKeyDetector.takeNearReads`. */
+  takeReads(limit: number, isWanted: (key: string) => boolean): readonly [key: string, reads: number][] {
+    return this.#hot?.keys.takeNearReads(limit, isWanted) ?? [];
   }
 
   close(): void {
@@ -261,23 +279,23 @@ export class NearValues {
     const counted = keys.find(key);
     if (counted === undefined) return undefined;
     const nowMs = this.#clock.exact();
-    if (this.#clock.heldUpMs >= MOST_EVENT_MS) return undefined;
+    if (this.#clock.heldUpMs >= MAX_EVENT_MS) return undefined;
     const handle = this.#near.get(key, nowMs, canLoad);
     if (handle !== undefined) counted.nearReads++;
     return this.#copied(handle);
   }
 
-  /** `data`: only if the cache decodes values itself. */
+  /** Prepares an object for cloning. `data` is its serialized form, which is only known if the cache decoded it. */
   #copyable(value: object, data: NearValue['data']): SharedValue | undefined {
     if (data !== undefined) return inStoredForm(data);
-    const copier = JsonCloner.of(value);
-    // Many small objects take several times the memory of their JSON.
-    if (copier !== undefined && copier.bytes <= MOST_COPIER_BYTES)
-      return { handle: copier, valueBytes: HANDLE_BYTES + copier.bytes };
+    const cloner = JsonCloner.of(value);
+    // A value that consists of many small objects takes several times as much memory as its JSON.
+    if (cloner !== undefined && cloner.bytes <= MAX_CLONER_BYTES)
+      return { handle: cloner, valueBytes: HANDLE_BYTES + cloner.bytes };
     try {
       return inStoredForm(this.#serializer.encode(value));
     } catch {
-      // JSON.stringify takes no values with thousands of levels, which other programs may have stored.
+      // JSON.stringify throws for a value that is nested thousands of levels deep, which another program may have stored.
       return undefined;
     }
   }

@@ -1,30 +1,41 @@
 /**
- * Counters at the server. Calls for one key are added up and sent as one command if they come within `combineWithin`,
- * or while an earlier write of the key is in flight:
+ * Implements `increment`. Calls for one key are added up and sent as one command if they are made within
+ * `combineWithin`, or while an earlier write of the key is in flight. Each call still resolves to the value that it
+ * would have received on its own:
  *
- *   increment(k, 1)   increment(k, 2)   increment(k, 1)   ── their turn comes ──>   add 4, answered 104
- *      gets 101          gets 103          gets 104       what each would have got alone
+ *   increment(k, 1)   increment(k, 2)   increment(k, 1)   ──>   the server adds 4, and answers 104
+ *   resolves to 101   resolves to 103   resolves to 104
  *
- * A counter is stored as decimal digits with any serializer, so that the server can add to it. A number that `set` has
- * stored in another form is decoded here, and converted by the first increment.
+ * A counter is stored as decimal digits regardless of the serializer, so that the server can add to it. If `set` has
+ * stored a number in another format, the first increment decodes it here and has the server convert it.
  *
- * A command that may have been executed is not retried, so nothing is counted twice.
+ * A command that may have been executed is never retried, so nothing is counted twice.
  */
 
-import { type CacheContext, forget } from '../cache-context.js';
+import type { ValueCodec } from '../cache-context.js';
 import type { ResolvedIncrement } from '../call-options.js';
+import type { Dispatcher } from '../dispatcher.js';
 import { type CounterOptions, increment, isNotAnInteger, returnAnswer } from '../drivers/engine.js';
 import type { Invalidator } from '../invalidate/invalidator.js';
-import { keyOf } from '../key-names.js';
-import { noteRejection } from '../report-errors.js';
+import type { LocalState } from '../local-state.js';
+import type { Reporter } from '../reporter.js';
 import { tagNames } from '../tag-names.js';
-import type { Timer } from '../time.js';
+import type { Timer, TimeSource } from '../time.js';
 import { decodeInteger, isBuiltIn } from '../values/stored-value.js';
 
-/** A batch with this many calls takes no more. */
-const MOST_COMBINED = 10_000;
-/** A conversion fails if another process sets the key at the same time. */
-const MOST_CONVERSIONS = 8;
+/** The maximum number of calls that are combined into one command. */
+const MAX_COMBINED = 10_000;
+/** How often a conversion is attempted. It fails if another process sets the key at the same time. */
+const MAX_CONVERSIONS = 8;
+
+interface CountersOptions {
+  readonly dispatcher: Dispatcher;
+  readonly local: LocalState;
+  readonly invalidator: Invalidator;
+  readonly codec: ValueCodec;
+  readonly reporter: Reporter;
+  readonly time: TimeSource;
+}
 
 interface Batch {
   readonly calls: {
@@ -33,26 +44,25 @@ interface Batch {
     readonly reject: (error: unknown) => void;
   }[];
   sum: number;
-  /** Those of the first call. */
+  /** The options of the first call. */
   readonly options: ResolvedIncrement;
-  /** Runs for `combineWithin`. Undefined once the batch waits for its turn among the writes of the key. */
+  /** The timer for `combineWithin`. It is undefined once the batch has been added to the write queue of its key. */
   timer: Timer | undefined;
 }
 
 export class Counters {
-  readonly #context: CacheContext;
-  readonly #invalidator: Invalidator;
-  /** The batches that further calls may join, by name of the key. */
+  readonly #options: CountersOptions;
+  /** For each key, the batch that further calls may join. */
   readonly #batches = new Map<string, Batch>();
 
-  constructor(context: CacheContext, invalidator: Invalidator) {
-    this.#context = context;
-    this.#invalidator = invalidator;
+  constructor(options: CountersOptions) {
+    this.#options = options;
   }
 
   increment(name: string, by: number, options: ResolvedIncrement): Promise<number> {
+    const { dispatcher, time } = this.#options;
     const open = this.#batches.get(name);
-    if (open !== undefined && !(mayJoin(open, by, options) && this.#context.order.mayExtendLast(name)))
+    if (open !== undefined && !(mayJoin(open, by, options) && dispatcher.mayExtendLastWrite(name)))
       this.sendPending(name);
     const joined = this.#batches.get(name);
     const batch = joined ?? { calls: [], sum: 0, options, timer: undefined };
@@ -61,33 +71,33 @@ export class Counters {
     if (joined !== undefined) return sum;
     this.#batches.set(name, batch);
     if (options.combineMs === 0) this.#enqueue(name, batch);
-    else batch.timer = this.#context.time.later(() => this.#enqueue(name, batch), options.combineMs, true);
-    return this.#context.writes.add(sum);
+    else batch.timer = time.later(() => this.#enqueue(name, batch), options.combineMs, true);
+    return dispatcher.writes.add(sum);
   }
 
-  /** Call it before any other change of the key, which must not overtake earlier increments. */
+  /** Queues the waiting increments of a key. Call it before any other change of the key, which must not overtake them. */
   sendPending(name: string): void {
     const batch = this.#batches.get(name);
     this.#batches.delete(name);
     if (batch?.timer !== undefined) this.#enqueue(name, batch);
   }
 
-  /** The same for all keys that begin with a prefix. */
-  sendPendingWithin(prefix: string): void {
+  /** Calls `sendPending` for all keys that start with a prefix. */
+  sendPendingWithPrefix(prefix: string): void {
     for (const name of this.#batches.keys()) if (name.startsWith(prefix)) this.sendPending(name);
   }
 
-  /** The same for all counters that would get a tag. */
+  /** Calls `sendPending` for all counters whose waiting increments carry a tag. */
   sendPendingWithTag(tag: string): void {
     for (const [name, { options }] of this.#batches) if (options.tags.includes(tag)) this.sendPending(name);
   }
 
   #enqueue(name: string, batch: Batch): void {
-    const context = this.#context;
-    const tags = tagNames(context.prefix, batch.options.tags);
+    const { codec, dispatcher, invalidator, local, reporter } = this.#options;
+    const tags = tagNames(codec.prefix, batch.options.tags);
     const close = (): void => {
       if (this.#batches.get(name) === batch) this.#batches.delete(name);
-      forget(context, name);
+      local.forget(name);
     };
     const send = (): Promise<number> => {
       close();
@@ -95,35 +105,36 @@ export class Counters {
     };
     batch.timer?.cancel();
     batch.timer = undefined;
-    forget(context, name);
-    this.#invalidator.retryFirst(name);
-    context.order.run<number | true>(name, 'increment', send, tags).then(
+    local.forget(name);
+    invalidator.retryFirst(name);
+    dispatcher.write<number | true>(name, 'increment', send, tags).then(
       (last) => {
         close();
-        // It is not sent if it waits between a delete and a write that replaces its result.
+        // The result is true if the increment was never sent, because it followed a delete and a later write replaced it.
         let sum = last === true ? 0 : last - batch.sum;
         for (const { by, resolve } of batch.calls) resolve((sum += by));
       },
       (error) => {
         close();
-        noteRejection(context, 'increment', keyOf(context, name), error);
+        reporter.rejection('increment', reporter.keyOf(name), error);
         for (const { reject } of batch.calls) reject(error);
       },
     );
   }
 
   async #send(name: string, { sum, options }: Batch, tags: CounterOptions['tags']): Promise<number> {
-    const { engine, deadlineMs, serializer } = this.#context;
-    const isEncoded = !isBuiltIn(serializer);
+    const { codec, dispatcher } = this.#options;
+    const { engine, deadlineMs } = dispatcher;
+    const isEncoded = !isBuiltIn(codec.serializer);
     let decoded: CounterOptions['decoded'];
     for (let conversions = 0; ; conversions++) {
       try {
         return await increment(engine, name, sum, options.ttlMs, deadlineMs, { tags, isEncoded, decoded });
       } catch (error) {
-        if (!isEncoded || !isNotAnInteger(error) || conversions === MOST_CONVERSIONS) throw error;
+        if (!isEncoded || !isNotAnInteger(error) || conversions === MAX_CONVERSIONS) throw error;
         const answer = await engine.read(name, 'look', deadlineMs, returnAnswer);
-        decoded = decodeInteger(this.#context, answer);
-        // A value that is gone or stale by now no longer stands in the way.
+        decoded = decodeInteger(codec, answer);
+        // Only a fresh value that is not an integer is an error. If the value is gone or stale by now, counting restarts.
         if (decoded === undefined && answer.status === 'hit' && answer.value !== undefined) throw error;
       }
     }
@@ -135,7 +146,7 @@ function mayJoin(
   by: number,
   { combineMs }: ResolvedIncrement,
 ): boolean {
-  // A call must not wait longer than it has asked for.
+  // A call must not wait for longer than its own `combineWithin`.
   const isSoonEnough = timer === undefined || combineMs >= options.combineMs;
-  return isSoonEnough && calls.length < MOST_COMBINED && Number.isSafeInteger(sum + by);
+  return isSoonEnough && calls.length < MAX_COMBINED && Number.isSafeInteger(sum + by);
 }

@@ -1,32 +1,36 @@
 /**
- * The queue of writes of one key (write-order.ts). The first is in flight. The others wait, and are merged so that a
- * delete does not wait long, however often the key is written:
+ * The queue that keeps the writes of one key in order (dispatcher.ts explains why). The first write is in flight. The
+ * others wait, and are merged where possible, so that a delete never waits long, however often the key is written:
  *
- *   waiting             a new write      becomes
- *   set                 set, delete      the new write, with which the `set` settles
- *   set, expire         set, delete      the same
- *   delete, increment   set, delete      the delete and the new write. The increment has counted from 0
- *   delete              delete, expire   one delete
- *   expire              expire           one expiry
- *   begin ...           begin            both are sent together. Writers that overlap store nothing in any order
- *   fill ...            fill             both are sent together. The server refuses a fill that a write has overtaken
+ *   already waiting     new write        result
+ *   set                 set, delete      The new write replaces the `set`, which settles together with it.
+ *   set, expire         set, delete      The new write replaces both.
+ *   delete, increment   set, delete      The new write replaces the increment, which is known to count from 0.
+ *   delete              delete, expire   Only one delete is sent.
+ *   expire              expire           Only one expire is sent.
+ *   begin ...           begin            Both are sent together. Overlapping writers store nothing, in either order.
+ *   fill ...            fill             Both are sent together. The server refuses a fill that a write has overtaken.
  *
- * Increments are added up by counters.ts. Some writes cannot be merged if they alternate, so the queue also has a limit.
+ * counters.ts adds up consecutive increments. Some kinds of write cannot be merged when they alternate, so the length of
+ * the queue is also limited.
  */
 import { ClientError } from '../errors.js';
 
 /**
- * `begin` starts a `writeThrough`, and `fill` stores a value under a load lease. Writes of the first three kinds resolve
- * to a boolean. For an invalidation it says whether there was an entry. A write that is dropped resolves to true.
+ * `begin` starts a `writeThrough`, and `fill` stores a value under a load lease. A `set`, `delete` or `expire` resolves to
+ * a boolean; for the last two, it says whether the key had an entry. A write that is replaced resolves to true.
  */
 export type WriteKind = 'set' | 'delete' | 'expire' | 'begin' | 'fill' | 'increment' | 'other';
 
-/** In a longer queue, writes are merged even if a read waits for them. That read may then see a later write. */
-const MAX_KEPT_FOR_READS = 8;
-/** A queue of this length takes no more increments, and `writeThrough` goes on without a load lease. */
+/**
+ * A write that a read is waiting for is not replaced, as long as the queue is no longer than this. In a longer queue it
+ * may be replaced, and the read then sees the later write.
+ */
+const MAX_PROTECTED_WRITES = 8;
+/** A queue of this length rejects further increments, and `writeThrough` continues without a load lease. */
 const MAX_WRITES = 128;
 
-/** The kinds that a write may pass to join an earlier one of its own kind. */
+/** For each kind of write, the kinds that it may overtake in order to join an earlier write of its own kind. */
 const MAY_PASS: Partial<Record<WriteKind, readonly WriteKind[]>> = {
   delete: ['fill'],
   expire: [],
@@ -54,7 +58,7 @@ export class Write {
   }
 }
 
-/** Adds a write to a queue that is not empty, and returns its outcome. */
+/** Adds a write to a queue that is not empty, and returns a promise for the result of the write. */
 export function enqueue(queue: Write[], write: Write): Promise<unknown> {
   const { kind } = write;
   if (queue.length >= MAX_WRITES && (kind === 'increment' || kind === 'begin'))
@@ -68,22 +72,25 @@ export function enqueue(queue: Write[], write: Write): Promise<unknown> {
   const { outcome } = same ?? write;
   for (const { resolve, reject } of dropped) outcome.then(() => resolve(true), reject);
   if (kind !== 'delete' || (same === undefined && dropped.length === 0)) return outcome;
-  // The delete would have found the value of the dropped write, or else nothing after the earlier delete.
+  // A delete reports whether it found an entry. It would have found one after a replaced write, but not after a delete.
   return outcome.then(() => dropped.length > 0);
 }
 
-export function isKeptForRead(queue: readonly Write[], at: number): boolean {
-  return queue[at].isAwaitedByRead && queue.length <= MAX_KEPT_FOR_READS;
+/** Returns true if the write at this position must stay as it is, because a read is waiting for its result. */
+export function isProtectedForRead(queue: readonly Write[], at: number): boolean {
+  return queue[at].isAwaitedByRead && queue.length <= MAX_PROTECTED_WRITES;
 }
 
-/** Removes the last waiting writes if their results are known without sending them. */
+/** Removes and returns the writes at the end of the queue that a new `set` or `delete` makes unnecessary. */
 function takeOverwritten(queue: Write[]): Write[] {
   const last = queue.length - 1;
   const { kind } = queue[last];
   const before = last > 1 ? queue[last - 1].kind : undefined;
   const at = kind === 'expire' && before === 'set' ? last - 1 : last;
   const isKnown = at > 0 && (queue[at].kind === 'set' || (kind === 'increment' && before === 'delete'));
-  return isKnown && !isKeptForRead(queue, at) && !isKeptForRead(queue, last) ? queue.splice(at) : [];
+  return isKnown && !isProtectedForRead(queue, at) && !isProtectedForRead(queue, last)
+    ? queue.splice(at)
+    : [];
 }
 
 function waitingToJoin(queue: readonly Write[], kind: WriteKind): Write | undefined {
@@ -97,7 +104,7 @@ function waitingToJoin(queue: readonly Write[], kind: WriteKind): Write | undefi
 function accompany(first: Write, write: Write): Promise<unknown> {
   first.companions ??= [];
   first.companions.push(write);
-  // This matters if the first fails without being sent. Otherwise its companions settle before it.
+  // If `first` fails without being sent, its companions must fail too. If it is sent, they settle before it does.
   first.outcome.catch(write.reject);
   return write.outcome;
 }

@@ -1,112 +1,291 @@
 /**
- * The entry point for all calls that change the cache. It makes each call follow the earlier ones that have not been
- * sent yet: keys of large batches, and increments that wait for `combineWithin`. From there on, write-order.ts keeps the
- * order.
+ * The entry point for all calls that change the cache. It implements `set` and `writeThrough`, and passes increments on
+ * to counters.ts and invalidations to invalidator.ts.
  *
- * An invalidation of a tag or a prefix waits for the earlier writes that it covers. Later calls do not wait for it.
+ * Calls for one key must take effect in the order in which they were made. The Dispatcher guarantees that for the writes
+ * that it receives, but two kinds of call reach it late: the keys of a large batch, and increments that are waiting for
+ * `combineWithin`. So each method here first sends any such earlier calls for its key.
+ *
+ * The invalidation of a tag or a prefix waits for the earlier writes that it covers. Later calls do not wait for it.
  */
 
-import type { BatchRequest, StartedCall } from '../batch/batch-windows.js';
-import { type CacheContext, forget } from '../cache-context.js';
-import type { ResolvedIncrement, ResolvedLoadOptions } from '../call-options.js';
-import type { Invalidator } from '../invalidate/invalidator.js';
+import type { RandomSource } from '../../base/index.js';
+import type { BatchRequest, BatchWindows, StartedCall } from '../batch/batch-windows.js';
+import type { ValueCodec } from '../cache-context.js';
+import { checkTagCount, type ResolvedIncrement, type ResolvedLoadOptions } from '../call-options.js';
+import type { Dispatcher } from '../dispatcher.js';
+import type { Payload } from '../drivers/engine.js';
+import { ClientOptionsError, isUnanswered } from '../errors.js';
+import { errorAfterWrite, type Invalidator } from '../invalidate/invalidator.js';
+import type { RegionSet } from '../invalidate/region-set.js';
 import type { InvalidationKind } from '../invalidate/retry-queue.pure.js';
-import { checkKey, escapeName, keyOf, nameOf } from '../key-names.js';
-import { noteRejection } from '../report-errors.js';
+import { canNeverSucceed } from '../invalidate/send-invalidation.js';
+import { checkKey, escapeName, nameOf } from '../key-names.js';
+import { jitteredTtl } from '../load/jitter.pure.js';
+import type { LoadLease, LoadLeases } from '../load/load-lease.js';
+import type { LocalState } from '../local-state.js';
+import { throwProblems } from '../options.js';
+import type { Reporter } from '../reporter.js';
 import { tagName } from '../tag-names.js';
+import type { TimeSource } from '../time.js';
+import { encodeLoaded } from '../values/stored-value.js';
 import { Counters } from './counters.js';
-import { type Encoding, encodingOf, store, type WriteTarget, writeThrough } from './set-and-write-through.js';
+
+export interface WriterOptions {
+  readonly dispatcher: Dispatcher;
+  readonly batches: BatchWindows;
+  readonly local: LocalState;
+  readonly invalidator: Invalidator;
+  readonly leases: LoadLeases;
+  readonly regions: RegionSet | undefined;
+  readonly codec: ValueCodec;
+  readonly reporter: Reporter;
+  readonly time: TimeSource;
+  readonly random: RandomSource;
+}
+
+/** The serialized value, the error that prevented serializing it, or undefined if its `ttl` is 0. */
+type Encoding = Payload | { readonly error: unknown } | undefined;
 
 const nothing = (): void => {};
 
 export class Writer {
-  readonly #context: CacheContext;
+  readonly #dispatcher: Dispatcher;
+  readonly #batches: BatchWindows;
+  readonly #local: LocalState;
   readonly #invalidator: Invalidator;
+  readonly #leases: LoadLeases;
+  readonly #regions: RegionSet | undefined;
+  readonly #codec: ValueCodec;
+  readonly #reporter: Reporter;
+  readonly #random: RandomSource;
   readonly #counters: Counters;
 
-  constructor(context: CacheContext, invalidator: Invalidator) {
-    this.#context = context;
+  constructor({
+    dispatcher,
+    batches,
+    local,
+    invalidator,
+    leases,
+    regions,
+    codec,
+    reporter,
+    time,
+    random,
+  }: WriterOptions) {
+    this.#dispatcher = dispatcher;
+    this.#batches = batches;
+    this.#local = local;
     this.#invalidator = invalidator;
-    this.#counters = new Counters(context, invalidator);
+    this.#leases = leases;
+    this.#regions = regions;
+    this.#codec = codec;
+    this.#reporter = reporter;
+    this.#random = random;
+    this.#counters = new Counters({ dispatcher, local, invalidator, codec, reporter, time });
   }
 
   set(name: string, value: unknown, options: ResolvedLoadOptions): Promise<void> {
-    this.#context.batches.sendAhead(name);
-    const encoding = encodingOf(this.#context, keyOf(this.#context, name), options, value);
+    this.#batches.sendAhead(name);
+    const encoding = this.#tryEncode(this.#reporter.keyOf(name), value, options);
     return this.#set(name, encoding, options).done.then(nothing);
   }
 
-  invalidate(name: string, kind: InvalidationKind, allowPending: boolean): Promise<boolean> {
-    this.#context.batches.sendAhead(name);
-    return this.#invalidate(name, kind, allowPending);
+  invalidate(name: string, kind: InvalidationKind, options: ResolvedLoadOptions): Promise<boolean> {
+    this.#batches.sendAhead(name);
+    this.#counters.sendPending(name);
+    return this.#invalidate(name, kind, options);
   }
 
   increment(name: string, by: number, options: ResolvedIncrement): Promise<number> {
-    this.#context.batches.sendAhead(name);
+    this.#batches.sendAhead(name);
     return this.#counters.increment(name, by, options);
   }
 
-  writeThrough<T>(name: string, write: () => Promise<T> | T, options: ResolvedLoadOptions): Promise<T> {
-    this.#context.batches.sendAhead(name);
+  /** See `Cache.writeThrough`. */
+  async writeThrough<T>(name: string, write: () => Promise<T> | T, options: ResolvedLoadOptions): Promise<T> {
+    this.#batches.sendAhead(name);
     this.#counters.sendPending(name);
-    return writeThrough(this.#context, this.#invalidator, this.#target(name, options), write);
+    const lease = await this.#beginWrite(name);
+    let value: T;
+    try {
+      value = await this.#writeDatabase(name, write);
+    } catch (error) {
+      void lease?.release();
+      // The database may have been changed despite the error, so loads that started earlier must not be stored.
+      await this.#invalidate(name, 'delete', options).catch(() => {
+        // The failure has been reported as an event, and the caller receives the error of `write`.
+      });
+      throw error;
+    }
+    if (value !== undefined && options.ttlMs > 0 && lease !== undefined) {
+      const isFilled = await this.#fillWritten(name, lease, value, options);
+      this.#local.forget(name);
+      if (isFilled) {
+        this.#regions?.invalidate(name, 'delete');
+        return value;
+      }
+    } else {
+      void lease?.release();
+    }
+    try {
+      await this.#invalidate(name, 'delete', options);
+    } catch (error) {
+      if (!canNeverSucceed(error)) throw errorAfterWrite(error);
+    }
+    return value;
   }
 
-  /** It empties `values`. */
+  /** Takes ownership of `values`, and empties it as the keys are sent. */
   setMany(prefix: string, values: Map<string, unknown>, options: ResolvedLoadOptions): Promise<void> {
-    const part = prefix.slice(this.#context.prefix.length);
+    const part = prefix.slice(this.#codec.prefix.length);
     const unsent = values as Map<string, Encoding>;
-    for (const [key, value] of values)
-      unsent.set(key, encodingOf(this.#context, part + String(key), options, value));
+    for (const [key, value] of values) unsent.set(key, this.#tryEncode(part + String(key), value, options));
     const start = (name: string, encoding: Encoding): StartedCall => this.#set(name, encoding, options);
     return this.#runBatch('put', { prefix, tags: options.tags, unsent, start }).then(nothing);
   }
 
-  deleteMany(prefix: string, keys: readonly string[], allowPending: boolean): Promise<number> {
+  deleteMany(prefix: string, keys: readonly string[], options: ResolvedLoadOptions): Promise<number> {
     const unsent = new Map<string, undefined>();
     for (const key of keys) unsent.set(key, undefined);
-    const start = (name: string): StartedCall => ({
-      done: this.#invalidate(name, 'delete', allowPending),
-      bytes: 0,
-    });
+    const start = (name: string): StartedCall => {
+      this.#counters.sendPending(name);
+      return { done: this.#invalidate(name, 'delete', options), bytes: 0 };
+    };
     return this.#runBatch('delete', { prefix, tags: [], unsent, start });
   }
 
-  invalidateTag(tag: string, kind: InvalidationKind, allowPending: boolean): Promise<void> {
+  invalidateTag(tag: string, kind: InvalidationKind, { allowPending }: ResolvedLoadOptions): Promise<void> {
     checkKey(tag, 'tag');
-    const { batches, order, prefix, writes } = this.#context;
-    const name = tagName(prefix, tag);
+    const name = tagName(this.#codec.prefix, tag);
     this.#counters.sendPendingWithTag(tag);
-    const earlier = [...order.withTag(name), ...batches.unfinished(({ tags }) => tags.includes(tag))];
-    return writes
-      .add(this.#invalidator.invalidate({ name, key: tag, kind, allowPending }, earlier))
-      .then(nothing);
+    const earlier = [
+      ...this.#dispatcher.writesWithTag(name),
+      ...this.#batches.unfinished(({ tags }) => tags.includes(tag)),
+    ];
+    const done = this.#invalidator.invalidate({ name, key: tag, kind, allowPending }, earlier);
+    return this.#dispatcher.writes.add(done).then(nothing);
   }
 
   clear(prefix: string): Promise<number> {
-    const { batches, order, writes } = this.#context;
     const overlaps = (other: BatchRequest<unknown>): boolean =>
       other.prefix.startsWith(prefix) || prefix.startsWith(other.prefix);
-    this.#counters.sendPendingWithin(prefix);
-    const earlier = [...order.within(prefix), ...batches.unfinished(overlaps)];
-    return writes.add(this.#invalidator.clear(prefix, earlier));
+    this.#counters.sendPendingWithPrefix(prefix);
+    const earlier = [...this.#dispatcher.writesWithPrefix(prefix), ...this.#batches.unfinished(overlaps)];
+    return this.#dispatcher.writes.add(this.#invalidator.clear(prefix, earlier));
   }
 
+  /** Stores a value. If that is not possible, it deletes the key, so that the previous value is no longer served. */
   #set(name: string, encoding: Encoding, options: ResolvedLoadOptions): StartedCall {
     this.#counters.sendPending(name);
-    return store(this.#context, this.#invalidator, this.#target(name, options), encoding);
+    const key = this.#reporter.keyOf(name);
+    const remove = (): Promise<boolean> => this.#invalidate(name, 'delete', options);
+    if (encoding === undefined) return { done: remove(), bytes: 0 };
+    if ('error' in encoding) {
+      const { error } = encoding;
+      if (error instanceof ClientOptionsError) {
+        this.#reporter.cacheError('put', key, error);
+        return { done: remove(), bytes: 0 };
+      }
+      this.#reporter.rejection('put', key, error);
+      const reject = (): Promise<never> => Promise.reject(error);
+      return { done: remove().then(reject, reject), bytes: 0 };
+    }
+    const done = this.#put(name, key, encoding).catch((error) => {
+      this.#reporter.cacheError('put', key, error);
+      return remove();
+    });
+    return { done: this.#dispatcher.writes.add(done), bytes: encoding.data.length };
   }
 
-  #invalidate(name: string, kind: InvalidationKind, allowPending: boolean): Promise<boolean> {
-    this.#counters.sendPending(name);
-    return this.#invalidator.invalidate({ name, key: keyOf(this.#context, name), kind, allowPending });
+  async #put(name: string, key: string, payload: Payload): Promise<void> {
+    const { engine, deadlineMs } = this.#dispatcher;
+    const send = async (): Promise<boolean> => {
+      try {
+        await engine.put(name, payload, deadlineMs);
+        return true;
+      } catch (error) {
+        if (isUnanswered(error)) throw error;
+        // The previous value is deleted before the next write of the key is sent. A later delete could undo that write.
+        await engine.remove(name, deadlineMs);
+        this.#reporter.cacheError('put', key, error);
+        return false;
+      }
+    };
+    this.#local.forget(name);
+    this.#invalidator.retryFirst(name);
+    await this.#dispatcher.write(name, 'set', send, payload.tags);
+    this.#regions?.invalidate(name, 'delete');
+    this.#local.forget(name);
   }
 
-  #target(name: string, options: ResolvedLoadOptions): WriteTarget {
-    return { name, key: keyOf(this.#context, name), options };
+  #invalidate(name: string, kind: InvalidationKind, { allowPending }: ResolvedLoadOptions): Promise<boolean> {
+    return this.#invalidator.invalidate({ name, key: this.#reporter.keyOf(name), kind, allowPending });
   }
 
-  /** `request.start` receives the name of each key. An invalid key fails alone. */
+  /** Deletes the key and takes its load lease, as the first step of `writeThrough`. */
+  async #beginWrite(name: string): Promise<LoadLease | undefined> {
+    const { engine, deadlineMs } = this.#dispatcher;
+    this.#local.forget(name);
+    this.#invalidator.retryFirst(name);
+    try {
+      const token = await this.#dispatcher.write(name, 'begin', () => engine.beginWrite(name, deadlineMs));
+      return this.#leases.acceptForWrite(name, token);
+    } catch (error) {
+      this.#reporter.cacheError('beginWrite', this.#reporter.keyOf(name), error);
+      return undefined;
+    } finally {
+      this.#local.forget(name);
+    }
+  }
+
+  async #writeDatabase<T>(name: string, write: () => Promise<T> | T): Promise<T> {
+    try {
+      return await write();
+    } finally {
+      // A batch that was started during the write may hold a stale value for the key. That value must reach the server
+      // before `writeThrough` finishes, or it would replace the new one.
+      this.#batches.sendAhead(name);
+    }
+  }
+
+  async #fillWritten(
+    name: string,
+    lease: LoadLease,
+    value: unknown,
+    options: ResolvedLoadOptions,
+  ): Promise<boolean> {
+    const key = this.#reporter.keyOf(name);
+    try {
+      return await lease.fill(this.#encode(key, value, options));
+    } catch (error) {
+      // The call still succeeds, and the next read will load the value.
+      void lease.release();
+      this.#reporter.cacheError('fill', key, error);
+      return false;
+    }
+  }
+
+  /** This must run before `set` returns, because the application may modify the value afterwards. */
+  #tryEncode(key: string, value: unknown, options: ResolvedLoadOptions): Encoding {
+    try {
+      return options.ttlMs === 0 ? undefined : this.#encode(key, value, options);
+    } catch (error) {
+      return { error };
+    }
+  }
+
+  /** @throws {ClientError} VALUE if the value cannot be encoded, or OPTIONS if it has too many tags. */
+  #encode(key: string, value: unknown, options: ResolvedLoadOptions): Payload {
+    const { ttlMs, jitter, tags } = options;
+    const problems: string[] = [];
+    checkTagCount(tags, problems);
+    throwProblems(problems);
+    const loaded = { value, isAbsent: false, ttlMs, loadMs: 0, tags };
+    return encodeLoaded(this.#codec, key, loaded, jitteredTtl(ttlMs, jitter, this.#random), options).payload;
+  }
+
+  /** Runs a batch whose `start` function expects names instead of keys. An invalid key does not affect the others. */
   #runBatch<V>(operation: string, request: BatchRequest<V>): Promise<number> {
     const start = (key: string, value: V): StartedCall => {
       try {
@@ -114,13 +293,13 @@ export class Writer {
         const { done, bytes } = request.start(name, value);
         return { done, bytes: bytes + name.length };
       } catch (error) {
-        noteRejection(this.#context, operation, undefined, error);
+        this.#reporter.rejection(operation, undefined, error);
         return { done: Promise.reject(error), bytes: 0 };
       }
     };
-    const done = this.#context.batches.run({ ...request, start });
-    // The keys that have not been sent yet must not be read from the near cache, or from a load in progress.
-    for (const key of request.unsent.keys()) forget(this.#context, escapeName(request.prefix + String(key)));
+    const done = this.#batches.run({ ...request, start });
+    // The keys that have not been sent yet must not be read from the near cache, or from a load in flight.
+    for (const key of request.unsent.keys()) this.#local.forget(escapeName(request.prefix + String(key)));
     return done;
   }
 }

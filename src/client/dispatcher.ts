@@ -1,0 +1,242 @@
+/**
+ * Sends the reads and writes of a cache to its engine, keeping the order in which the application made the calls for
+ * each key.
+ *
+ * A connection keeps the order of its commands, but that is not enough. A command is sent again after NOSCRIPT or a
+ * redirection, and some client libraries reorder concurrent commands. A `set` could then arrive after a later `delete`.
+ * So each key has at most one write in flight. Later writes wait in a queue, and reads wait for the writes before them.
+ *
+ *   set(k, 1)   ──sent────────answered
+ *   set(k, 2)     waits, and is never sent
+ *   delete(k)       waits ─────────────sent────────answered
+ *   get(k)            waits ───────────────────────────────sent──>
+ *
+ * write/write-queue.ts keeps each queue short by merging the writes that wait in it.
+ *
+ * If a write gets no answer, the writes behind it fail without being sent. The cache follows such a failure with a
+ * delete, which would undo them. This does not apply to a failed increment, because no delete follows it.
+ *
+ * Commands are retried while the connection is overloaded (batch/backpressure.ts). A read waits for at most the
+ * `deadline` of the cache for earlier writes, and for at most as long again for room on the connection.
+ */
+import { type Backpressure, isOverloaded } from './batch/backpressure.js';
+import type { BatchWindows } from './batch/batch-windows.js';
+import type { Answer } from './drivers/answer.js';
+import type { Engine, ReadHandler, ReadMode } from './drivers/engine.js';
+import { ClientError, isOutOfMemory, isUnanswered } from './errors.js';
+import { keyOf } from './key-names.js';
+import { OngoingWork } from './ongoing-work.js';
+import type { TimeSource } from './time.js';
+import { enqueue, isProtectedForRead, Write, type WriteKind } from './write/write-queue.js';
+
+export interface DispatcherOptions {
+  readonly engine: Engine;
+  readonly batches: BatchWindows;
+  readonly backpressure: Backpressure;
+  readonly time: TimeSource;
+  /** The `prefix` option of the cache. */
+  readonly prefix: string;
+  /** The `deadline` option of the cache. */
+  readonly deadlineMs: number;
+  /** Returns true if a key must not be read from the engine: its invalidation is pending, or the cache is closed. */
+  readonly isBypassed: (name: string) => boolean;
+}
+
+export class Dispatcher {
+  readonly engine: Engine;
+  readonly deadlineMs: number;
+  /** See {@link DispatcherOptions.isBypassed}. */
+  readonly isBypassed: (name: string) => boolean;
+  /** The writes that `settled` and `close` wait for. The code that starts a write adds it here. */
+  readonly writes = new OngoingWork();
+  readonly #batches: BatchWindows;
+  readonly #backpressure: Backpressure;
+  readonly #time: TimeSource;
+  readonly #prefix: string;
+  /** The queue of each key that has unfinished writes. The first write of a queue is in flight. */
+  readonly #queues = new Map<string, Write[]>();
+  /** For the name of each tag, the unfinished writes that store a value with that tag. */
+  readonly #tagged = new Map<string, Set<Promise<unknown>>>();
+
+  constructor(options: DispatcherOptions) {
+    this.engine = options.engine;
+    this.deadlineMs = options.deadlineMs;
+    this.isBypassed = options.isBypassed;
+    this.#batches = options.batches;
+    this.#backpressure = options.backpressure;
+    this.#time = options.time;
+    this.#prefix = options.prefix;
+  }
+
+  /** Sends a read once the earlier writes of its key have finished. Resolves to what the read makes of the outcome. */
+  read<R>(read: KeyRead<R>): Promise<R> {
+    const { name } = read;
+    this.#batches.sendAhead(name);
+    const lastWrite = this.#queues.size === 0 ? undefined : this.#queues.get(name)?.at(-1);
+    if (lastWrite === undefined) return this.engine.read(name, read.mode, this.deadlineMs, read);
+    lastWrite.isAwaitedByRead = true;
+    return this.#readAfter(lastWrite.outcome, read);
+  }
+
+  /** Like `read`, but resolves to the answer itself, and rejects if there is none. */
+  ask(name: string, mode: ReadMode): Promise<Answer> {
+    return this.read(new PlainRead(this, name, mode));
+  }
+
+  /** Retries a read that failed because the connection is overloaded, and passes any other error on to the read. */
+  retryRead<R>(read: KeyRead<R>, error: unknown): R | Promise<R> {
+    if (!isOverloaded(error)) return read.onNoAnswer(error);
+    read.giveUpMs ||= this.#time.now() + this.deadlineMs;
+    if (this.#time.now() >= read.giveUpMs) return read.onNoAnswer(error);
+    return this.#backpressure.pause().then(() => this.#sendRead(read));
+  }
+
+  /**
+   * Calls `send` when the earlier writes of the key have finished, or immediately if there are none.
+   *
+   * @param tags The names of the tags that the write gives to the value.
+   */
+  write<T>(name: string, kind: WriteKind, send: () => Promise<T>, tags?: readonly string[]): Promise<T> {
+    const write = new Write(kind, send);
+    const queue = this.#queues.get(name);
+    const outcome = queue === undefined ? write.outcome : enqueue(queue, write);
+    if (queue === undefined) void this.#drain(name, [write]);
+    for (const tag of tags ?? []) this.#trackTagged(tag, outcome);
+    return outcome as Promise<T>;
+  }
+
+  /** Sends a command that does not have to wait for the writes of a key, such as the renewal of a load lease. */
+  sendUnordered<T>(send: () => Promise<T>): Promise<T> {
+    return this.#backpressure.run(send);
+  }
+
+  /** Returns true if a write of the key is queued or in flight, or if a batch has yet to send the key. */
+  hasWrite(name: string): boolean {
+    return (this.#queues.size > 0 && this.#queues.has(name)) || this.#batches.has(name);
+  }
+
+  /** Returns false if a read is waiting for the last write of the key, and would see anything that is added to it. */
+  mayExtendLastWrite(name: string): boolean {
+    const queue = this.#queues.get(name);
+    return queue === undefined || !isProtectedForRead(queue, queue.length - 1);
+  }
+
+  /** Returns the last unfinished write of each key that starts with a prefix. */
+  writesWithPrefix(prefix: string): Promise<unknown>[] {
+    return [...this.#queues].flatMap(([name, queue]) =>
+      name.startsWith(prefix) ? queue[queue.length - 1].outcome : [],
+    );
+  }
+
+  /** Returns the unfinished writes that store a value with a tag. */
+  writesWithTag(tag: string): Promise<unknown>[] {
+    return [...(this.#tagged.get(tag) ?? [])];
+  }
+
+  #sendRead<R>(read: KeyRead<R>): Promise<R> {
+    return this.engine.read(read.name, read.mode, this.deadlineMs, read);
+  }
+
+  #readAfter<R>(write: Promise<unknown>, read: KeyRead<R>): Promise<R> {
+    const { deadlineMs } = this;
+    return new Promise((resolve) => {
+      let hasGivenUp = false;
+      const giveUp = (error: unknown): void => {
+        hasGivenUp = true;
+        resolve(Promise.reject(error).catch((cause) => read.onNoAnswer(cause)));
+      };
+      const onTimeout = (): void => {
+        const key = keyOf({ prefix: this.#prefix }, read.name);
+        const message = `An earlier write of '${key}' was not answered within ${deadlineMs} ms.`;
+        giveUp(new ClientError('DEADLINE', message));
+      };
+      const timer = this.#time.later(onTimeout, deadlineMs, true);
+      const onWriteFinished = (error?: unknown): void => {
+        timer.cancel();
+        if (hasGivenUp) return;
+        // After a failed invalidation, the server may still have the stale value.
+        if (error instanceof ClientError && error.retryable && !isOutOfMemory(error)) giveUp(error);
+        else resolve(this.#sendRead(read));
+      };
+      write.then(() => onWriteFinished(), onWriteFinished);
+    });
+  }
+
+  async #drain(name: string, queue: Write[]): Promise<void> {
+    this.#queues.set(name, queue);
+    for (;;) {
+      const [write] = queue;
+      try {
+        write.resolve(await this.#sendWrite(write));
+        queue.shift();
+      } catch (error) {
+        queue.shift()?.reject(error);
+        if (isUnanswered(error) && write.kind !== 'increment')
+          for (const behind of queue.splice(0)) behind.reject(notSent(error as ClientError));
+      }
+      if (queue.length === 0) break;
+      // This lets the reads that were waiting for the write go out before the next write.
+      await undefined;
+    }
+    this.#queues.delete(name);
+  }
+
+  #sendWrite({ send, companions }: Write): Promise<unknown> {
+    const sent = this.#backpressure.run(send);
+    if (companions === undefined) return sent;
+    const others = companions.map((other) => this.#sendWrite(other).then(other.resolve, other.reject));
+    return Promise.allSettled([sent, ...others]).then(() => sent);
+  }
+
+  #trackTagged(tag: string, outcome: Promise<unknown>): void {
+    const writes = this.#tagged.get(tag) ?? new Set();
+    this.#tagged.set(tag, writes.add(outcome));
+    const onSettled = (): void => {
+      if (writes.delete(outcome) && writes.size === 0) this.#tagged.delete(tag);
+    };
+    outcome.then(onSettled, onSettled);
+  }
+}
+
+/**
+ * One read of a key. A subclass says what to do with the answer, which saves the closures and the second promise that
+ * `then` would need. The class avoids field initializers and private members, because they slow down its constructor.
+ */
+export abstract class KeyRead<R> implements ReadHandler<R> {
+  declare private readonly dispatcher: Dispatcher;
+  declare readonly name: string;
+  declare readonly mode: ReadMode;
+  /** The time at which the read stops waiting for room on the connection. It is 0 until the read first has to wait. */
+  declare giveUpMs: number;
+
+  constructor(dispatcher: Dispatcher, name: string, mode: ReadMode) {
+    this.dispatcher = dispatcher;
+    this.name = name;
+    this.mode = mode;
+    this.giveUpMs = 0;
+  }
+
+  abstract onAnswer(answer: Answer): R | Promise<R>;
+
+  /** Called when the read has failed and will not be retried. */
+  abstract onNoAnswer(error: unknown): R | Promise<R>;
+
+  onError(error: unknown): R | Promise<R> {
+    return this.dispatcher.retryRead(this, error);
+  }
+}
+
+class PlainRead extends KeyRead<Answer> {
+  onAnswer(answer: Answer): Answer {
+    return answer;
+  }
+
+  onNoAnswer(error: unknown): never {
+    throw error;
+  }
+}
+
+function notSent(cause: ClientError): ClientError {
+  const message = `The write was not sent, because an earlier write of the key failed: ${cause.message}`;
+  return new ClientError(cause.code, message, { cause, retryable: true });
+}

@@ -1,0 +1,272 @@
+/**
+ * Runs a loader when its loader group has room, and then stores the result under the load lease, which is called a fill.
+ * The outcome of the loader decides what happens to the load lease:
+ *
+ *   a value, or ctx.notFound()    The result is filled. If the server accepts it, it may also enter the near cache.
+ *   undefined, or a ttl of 0      The stale entry, if there is one, is deleted, and the lease is released.
+ *   an error                      The lease is released, and the error may be shared (shared-errors.ts).
+ *   LoadShed from the group       The lease is released, because another process may have room to load.
+ *   a value that fails to encode  The lease is released.
+ */
+
+import { assert, type RandomSource } from '../../base/index.js';
+import type { ValueCodec } from '../cache-context.js';
+import type { Answer, FailedAnswer } from '../drivers/answer.js';
+import type { Engine, Payload } from '../drivers/engine.js';
+import { ClientError, LoadShed } from '../errors.js';
+import type { LoadPermit } from '../limit/load-permit.js';
+import type { LoaderGroup } from '../limit/loader-group.js';
+import type { LocalState } from '../local-state.js';
+import type { SharedValue } from '../near/near-values.js';
+import type { Reporter } from '../reporter.js';
+import type { TimeSource } from '../time.js';
+import { encodeLoaded, readAnswer, type Stored, storedAs } from '../values/stored-value.js';
+import { jitteredTtl } from './jitter.pure.js';
+import { LoadBatch } from './load-batch.js';
+import type { LoadCycles } from './load-cycles.js';
+import type { LoadLease, LoadLeases } from './load-lease.js';
+import type { Caller } from './load-request.js';
+import { isToBeStored, type Loaded, type LoadMode, runLoader } from './run-loader.js';
+import { isToBeShared, messageOf, SharedErrors } from './shared-errors.js';
+import type { Load } from './single-flight.pure.js';
+
+/** The memory that an unstored value needs in addition to its data. */
+const UNSTORED_OVERHEAD_BYTES = 128;
+
+export interface LoadAndFillOptions {
+  readonly engine: Engine;
+  readonly groups: ReadonlyMap<string, LoaderGroup>;
+  readonly leases: LoadLeases;
+  readonly cycles: LoadCycles;
+  readonly local: LocalState;
+  readonly codec: ValueCodec;
+  readonly reporter: Reporter;
+  readonly time: TimeSource;
+  readonly random: RandomSource;
+}
+
+type LoadTarget = Pick<Load<Caller>, 'key' | 'request'>;
+
+interface RunOptions {
+  readonly mode: LoadMode;
+  /** The answer that led to this load, or undefined if the load bypasses the cache. */
+  readonly answer: Answer | undefined;
+  readonly stale: Stored | undefined;
+  /** Called when the loader group has admitted the load, just before the loader starts. */
+  readonly onStart?: (permit: LoadPermit) => void;
+}
+
+export interface Fill {
+  /** The value as a later hit would return it. It is undefined if the loader returned a plain `undefined`. */
+  readonly stored: Stored | undefined;
+  /** Resolves to whether the server accepted the result. It refuses if the key was changed during the load. */
+  readonly accepted: Promise<boolean>;
+}
+
+export class LoadAndFill {
+  readonly #engine: Engine;
+  readonly #groups: ReadonlyMap<string, LoaderGroup>;
+  readonly #leases: LoadLeases;
+  readonly #cycles: LoadCycles;
+  readonly #local: LocalState;
+  readonly #codec: ValueCodec;
+  readonly #reporter: Reporter;
+  readonly #time: TimeSource;
+  readonly #random: RandomSource;
+  readonly #sharedErrors = new SharedErrors();
+
+  constructor(options: LoadAndFillOptions) {
+    this.#engine = options.engine;
+    this.#groups = options.groups;
+    this.#leases = options.leases;
+    this.#cycles = options.cycles;
+    this.#local = options.local;
+    this.#codec = options.codec;
+    this.#reporter = options.reporter;
+    this.#time = options.time;
+    this.#random = options.random;
+  }
+
+  /** Waits until the loader group has room, and runs the loader. */
+  async run(
+    { key: name, request }: LoadTarget,
+    { mode, answer, stale, onStart }: RunOptions,
+  ): Promise<Loaded> {
+    const reporter = this.#reporter;
+    const time = this.#time;
+    const group = this.#groups.get(request.options.group);
+    assert(group !== undefined, 'the loader group of a load exists in its cache');
+    // Decoding may throw, so it is done before the load takes a permit.
+    const staleValue = stale?.forReader();
+    const key = reporter.keyOf(name);
+    const origin = request.within === undefined ? 'direct' : 'nested';
+    const { admitted, loader } =
+      request.loader instanceof LoadBatch
+        ? request.loader.callFor(key, group, origin, mode)
+        : { admitted: group.enter(key, origin), loader: request.loader };
+    const permit = await admitted;
+    onStart?.(permit);
+    reporter.counts.loads++;
+    const since = answer?.staleMs === undefined ? undefined : this.#local.unstored.begin(time.now());
+    this.#cycles.loaderStarted(name, permit);
+    const loaded = await runLoader(key, request, loader, permit, staleValue, time, mode).finally(() =>
+      this.#cycles.loaderFinished(name, permit),
+    );
+    if (loaded.problem !== undefined) reporter.cacheError('fill', key, loaded.problem);
+    if (reporter.events.isListened('load')) reporter.events.emit('load', { key, loadMs: loaded.loadMs });
+    return { ...loaded, since };
+  }
+
+  /**
+   * Stores the result of a loader. If the result must not be stored, it deletes the stale entry instead.
+   *
+   * @param answer The answer that granted the load lease.
+   * @throws {ClientError} VALUE if the result cannot be encoded. The load lease is released first.
+   */
+  fill(load: LoadTarget, lease: LoadLease, loaded: Loaded, answer: Answer): Fill {
+    const { key: name, request } = load;
+    try {
+      if (!isToBeStored(loaded)) {
+        const stored = this.encodeUnstored(load, loaded);
+        return { stored, accepted: this.#storeNothing(name, lease, answer) };
+      }
+      const freshMs = jitteredTtl(loaded.ttlMs, request.options.jitter, this.#random);
+      const key = this.#reporter.keyOf(name);
+      const { stored, payload } = encodeLoaded(this.#codec, key, loaded, freshMs, request.options);
+      this.#rememberUnstored(name, loaded, payload);
+      const shared = this.#local.near?.shareFill(stored);
+      return { stored, accepted: this.#store(load, lease, shared, payload) };
+    } catch (error) {
+      void lease.release();
+      throw error;
+    }
+  }
+
+  async #store(
+    { key: name, request }: LoadTarget,
+    lease: LoadLease,
+    shared: SharedValue | undefined,
+    payload: Payload,
+  ): Promise<boolean> {
+    const { near } = this.#local;
+    const ticket = near?.drawTicket() ?? 0;
+    const sentMs = this.#time.now();
+    const isAccepted = await lease.fill(payload);
+    if (!isAccepted) {
+      this.#reporter.events.emit('refused', { key: this.#reporter.keyOf(name) });
+      return false;
+    }
+    const { freshMs, loadMs } = payload;
+    const refreshes = request.options.earlyRefresh;
+    const node = this.#engine.nodeOf(name);
+    if (this.#local.mayFillEnterNear(name, payload))
+      near?.enter(name, shared, { node, sentMs, freshMs, loadMs, refreshes }, ticket);
+    return true;
+  }
+
+  async #storeNothing(name: string, lease: LoadLease, answer: Answer): Promise<boolean> {
+    if (!answer.isThere) return lease.release();
+    await lease.removeEntry();
+    this.#local.near?.invalidate(name);
+    return lease.release();
+  }
+
+  /**
+   * Reports a failed load, and releases its load lease.
+   *
+   * @returns 'abandoned' if the caller that started the load has aborted. Its signal may have caused the failure, so the
+   *   other callers should load again instead of receiving the error.
+   */
+  handleFailure(
+    { key: name, request }: LoadTarget,
+    lease: LoadLease | undefined,
+    error: unknown,
+    mode: LoadMode,
+  ): 'abandoned' | 'failed' {
+    const { counts, events } = this.#reporter;
+    if (request.signal?.aborted === true) {
+      void lease?.release();
+      return 'abandoned';
+    }
+    const key = this.#reporter.keyOf(name);
+    if (error instanceof LoadShed) {
+      counts.shed++;
+      events.emit('shed', { key, group: error.group });
+      void lease?.release();
+      return 'failed';
+    }
+    counts.loadErrors++;
+    events.emit('loadError', { key, error, background: mode === 'background' });
+    if (lease !== undefined && isToBeShared(error, request.options)) {
+      const ttlMs = request.options.errorTtlMs;
+      this.#sharedErrors.add(name, error, this.#time.now(), ttlMs);
+      void lease.release({ message: messageOf(error), ttlMs });
+    } else void lease?.release();
+    return 'failed';
+  }
+
+  /** Creates the error for a read that the server has answered with the failure of a recent load. */
+  sharedErrorOf(name: string, { error }: FailedAnswer): ClientError {
+    const message = `A recent load of '${this.#reporter.keyOf(name)}' failed: ${error}`;
+    return new ClientError('LOAD_FAILED', message, { cause: this.#sharedErrors.causeOf(name, error) });
+  }
+
+  /**
+   * Loads and stores a value that no caller is waiting for.
+   *
+   * @param leaseMs The initial duration of the load lease, if it differs from the `lease` option.
+   */
+  async loadInBackground(load: LoadTarget, answer: Answer, leaseMs?: number): Promise<void> {
+    const stale = answer.isThere ? readAnswer(this.#codec, answer) : undefined;
+    const lease = this.#leases.accept(load.key, answer, leaseMs);
+    if (lease === undefined) return;
+    await this.finishInBackground(load, lease, this.run(load, { mode: 'background', answer, stale }), answer);
+  }
+
+  /** Waits for a running loader that no caller is waiting for, and stores its result. */
+  async finishInBackground(
+    load: LoadTarget,
+    lease: LoadLease | undefined,
+    work: Promise<Loaded>,
+    answer: Answer,
+  ): Promise<void> {
+    try {
+      const loaded = await work;
+      if (lease === undefined) this.encodeUnstored(load, loaded);
+      else await this.fill(load, lease, loaded, answer).accepted;
+    } catch (error) {
+      this.handleFailure(load, lease, error, 'background');
+    }
+  }
+
+  /**
+   * Encodes and decodes a result that will not be stored, so that callers get the same value that a hit would return.
+   * If the node is cut off from its cluster, this process also remembers the result for a moment.
+   */
+  encodeUnstored({ key: name, request }: LoadTarget, loaded: Loaded): Stored | undefined {
+    if (loaded.value === undefined && !loaded.isAbsent) return undefined;
+    const key = this.#reporter.keyOf(name);
+    const { stored, payload } = encodeLoaded(this.#codec, key, loaded, loaded.ttlMs, request.options);
+    this.#rememberUnstored(name, loaded, payload);
+    return stored;
+  }
+
+  /**
+   * If the answer comes from a node that cannot store values, this looks for a value that this process has just loaded.
+   * When it finds one, it releases the load lease that the answer granted.
+   */
+  findUnstored(name: string, answer: Answer): Stored | undefined {
+    const { staleMs } = answer;
+    const payload =
+      staleMs === undefined ? undefined : this.#local.unstored.get(name, staleMs, this.#time.now());
+    if (payload === undefined) return undefined;
+    void this.#leases.accept(name, answer)?.release();
+    return storedAs(this.#codec, payload);
+  }
+
+  #rememberUnstored(name: string, { since, ttlMs }: Loaded, payload: Payload): void {
+    if (since === undefined || ttlMs === 0) return;
+    const bytes = UNSTORED_OVERHEAD_BYTES + 2 * payload.data.length;
+    this.#local.unstored.keep(name, payload, bytes, since, this.#time.now());
+  }
+}

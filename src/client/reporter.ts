@@ -1,0 +1,94 @@
+/**
+ * Tells the application what happens inside a cache, through events, the counters of `stats()` and process warnings.
+ *
+ * No failure goes unreported. Each one is counted and emitted as a `cacheError` event. If that event has no listener,
+ * two kinds of failure cause a process warning instead: those that will not go away by themselves, and rejections that
+ * the application does not await.
+ */
+import { ClientError, ReplyFailure } from './errors.js';
+import { Events } from './events.js';
+import { keyOf } from './key-names.js';
+import { CacheCounts } from './stats.js';
+import type { TimeSource } from './time.js';
+import { warnOnce } from './warnings.js';
+import { watchPromise } from './watched-promise.js';
+
+const DETAIL = "A listener for the cache's event `cacheError` replaces this warning.";
+/** These replies are not retryable, but they stop by themselves once a failover or a slot migration has finished. */
+const FAILOVER_REPLIES: ReadonlySet<string> = new Set(['ASK', 'CUTOFF', 'MOVED', 'UNCERTAIN']);
+
+export class Reporter {
+  readonly events = new Events();
+  readonly counts = new CacheCounts();
+  /** The `prefix` option of the cache. Events and messages show keys without it. */
+  readonly prefix: string;
+  readonly #time: TimeSource;
+
+  constructor(prefix: string, time: TimeSource) {
+    this.prefix = prefix;
+    this.#time = time;
+  }
+
+  /** Converts the name under which the server stores a key back to the key that the application knows. */
+  keyOf(name: string): string {
+    return keyOf(this, name);
+  }
+
+  /** Reports a failure that the cache handles itself, so that no caller receives it as an error. */
+  cacheError(operation: string, key: string | undefined, error: unknown): void {
+    const hasListener = this.rejection(operation, key, error);
+    if (hasListener || !isPermanent(error)) return;
+    const what = key === undefined ? `'${operation}'` : `'${operation}' of the key '${key}'`;
+    const message = `The cache operation ${what} failed, and a retry will not help: ${error.message}`;
+    warnOnce({ code: 'CACHE_ERROR', kind: kindOf(error), message, detail: DETAIL });
+  }
+
+  /**
+   * Reports a failure that a caller may also receive as a rejection, and that therefore needs no warning.
+   *
+   * @returns True if the `cacheError` event has a listener.
+   */
+  rejection(operation: string, key: string | undefined, error: unknown): boolean {
+    this.counts.cacheErrors++;
+    if (error instanceof ClientError && error.code === 'DEADLINE') this.counts.deadlineMisses++;
+    return this.events.emit('cacheError', { operation, key, error: error as Error });
+  }
+
+  /** Reports a failed read, unless it failed because a tag invalidation is pending, which has been reported already. */
+  readError(name: string, error: unknown): void {
+    if (error instanceof ClientError && error.code === 'INVALIDATION_PENDING') return;
+    this.cacheError('read', this.keyOf(name), error);
+  }
+
+  /**
+   * Wraps the promise of a call that the application does not have to await. If the promise is rejected without a
+   * handler, the result is a warning instead of an unhandled rejection, which would stop the process.
+   */
+  mayGoUnawaited<T>(call: Promise<T>): Promise<T> {
+    let isAwaited = false;
+    const warn = (error: Error): void => {
+      if (isAwaited || this.events.isListened('cacheError')) return;
+      const message = `A call of the cache was rejected, and nothing awaits it: ${error.message}`;
+      warnOnce({ code: 'UNAWAITED_REJECTION', kind: kindOf(error), message, detail: DETAIL });
+    };
+    // The warning is delayed because the caller may still add a handler in the current tick.
+    call.catch((error) => isAwaited || this.#time.later(() => warn(error), 0, true));
+    return watchPromise(call, () => {
+      isAwaited = true;
+    });
+  }
+}
+
+function isPermanent(error: unknown): error is ClientError {
+  if (!(error instanceof ClientError) || error.retryable || error.code === 'CLOSED') return false;
+  return !(error instanceof ReplyFailure && FAILOVER_REPLIES.has(error.replyCode));
+}
+
+/**
+ * Classifies an error, so that each kind causes only one warning. All invalid options have the same error code, so they
+ * are told apart by the first words of the message, which name the option but not its value.
+ */
+function kindOf(error: Error): string {
+  if (!(error instanceof ClientError)) return error.name;
+  return error.code === 'OPTIONS' ? error.message.split(' ', 3).join(' ') : error.code;
+}
