@@ -23,8 +23,8 @@ test('reports unknown options and options of the wrong type', () => {
   const memory = { maxBytes: '1mb' };
   const url = 'redis://127.0.0.1:1';
   for (const [options, ...expected] of [
-    [undefined, /^they are undefined; give/],
-    [null, /^they are null; give/],
+    [undefined, /^createCache expects a URL or an options object, but received undefined\.$/],
+    [null, /but received null\.$/],
     [
       { memory, tttl: 5, near: { maxBytes: '1mb', tl: 5 } },
       /^tttl is not a cache option\. Did you mean ttl\?$/,
@@ -46,7 +46,10 @@ test('reports unknown options and options of the wrong type', () => {
       /^serializer must be structuredSerializer, /,
     ],
     [{ memory: null }, /^memory must be an object, but is null/],
-    [{ nodes: 'redis://a' }, /^nodes is redis:\/\/a: give a list/],
+    [{ nodes: 'redis://a' }, /^nodes must be an array of URLs, but is a string\.$/],
+    [{ url, memory }, /^Exactly one of url, .* must be set, but url and memory are set\.$/],
+    [{}, /^Exactly one of url, .* must be set, but none of them is set\.$/],
+    [{ memory: { maxBytes: 5 } }, /^memory\.maxBytes must be an integer from .*, but is 5\.$/],
     [{ nodes: [url, null] }, /^nodes\[1\] must be an object, but is null/],
     [{ nodes: [{ url, wieght: 2 }] }, /^nodes\[0\]\.wieght is not an option/],
     [{ url, connection: 5 }, /^connection must be an object, but is 5/],
@@ -117,6 +120,6 @@ test('an error shows a value of the wrong type, even if JSON cannot represent it
     () => createCache(wrong),
     ({ message }: Error) =>
       /near\.maxBytes must be [^.]* but is 64n\./.test(message) &&
-      message.includes('memory.maxBytes is 64n: '),
+      message.includes('memory.maxBytes must be a size, but is 64n. '),
   );
 });

@@ -1,10 +1,11 @@
 /**
- * Makes a cache from what the application configures:
+ * Creates a cache from the options of the application. They choose one of these kinds of storage:
  *
- *   'redis://10.0.0.1:6379'                  a server; for a node of a cluster, the whole cluster
- *   { nodes: ['redis://a', 'redis://b'] }    a ring of independent servers, or nodes of one cluster
- *   { redis: client }                        a client of ioredis or another library
- *   { memory: { maxBytes: '64mb' } }         memory of this process
+ *   'redis://10.0.0.1:6379'                  one server, or the whole cluster if that server is a node of one
+ *   { nodes: ['redis://a', 'redis://b'] }    a ring of standalone servers, or several nodes of one cluster
+ *   { sentinel: { hosts, group } }           the primary that Redis Sentinel names
+ *   { redis: client }                        an existing client, such as one of ioredis
+ *   { memory: { maxBytes: '64mb' } }         the memory of this process
  */
 
 import type { ByteSize } from '../base/index.js';
@@ -22,33 +23,45 @@ import { checkNames, checkObject, resolveBehavior, throwProblems } from './optio
 import { createRandom } from './random.js';
 import { READS_FROM, type ReadsFrom } from './routing/cluster/cluster-routes.pure.js';
 import { clientStorage } from './storage/client-storage.js';
-import { memoryStorage, newMemoryStorage } from './storage/memory-storage.js';
-import { type CacheServer, overNodes, overServer } from './storage/server-storage.js';
+import { createMemoryStorage, memoryStorage } from './storage/memory-storage.js';
+import { type CacheServer, serverListStorage, singleServerStorage } from './storage/server-storage.js';
 import type { Storage } from './storage/storage.js';
 import { hostTime, localTime } from './time.js';
 
-/** The storage, which is one of `url`, `nodes`, `sentinel`, `redis` and `memory`, and the behavior of a cache. */
+/**
+ * The options of `createCache`. Set exactly one of `url`, `nodes`, `sentinel`, `redis` and `memory` to say where the values
+ * are stored. The other options configure how the cache behaves.
+ */
 export interface CacheOptions extends CacheBehavior {
-  /** redis://user:password@host:port/database, rediss:// for TLS, `host:port`, or redis+unix:///run/redis.sock. */
+  /**
+   * The address of a Nuthatch, Redis or Valkey server, or of any node of a cluster. The usual form is
+   * `redis://user:password@host:port/database`. Use `rediss://` for TLS, `redis+unix:///run/redis.sock` for a Unix socket,
+   * and `redis+sentinel://host,host/group` for Redis Sentinel. A plain `host:port` works too.
+   */
   readonly url?: string;
   /**
-   * Several independent servers, which share the keys. All clients must use the same ids and weights. Or nodes of one
-   * cluster.
+   * Several servers. If they are standalone servers, the keys are distributed among them by consistent hashing, and all
+   * clients must use the same ids and weights. If they are nodes of one cluster, the client uses them to find the others.
    */
   readonly nodes?: readonly (string | CacheServer)[];
-  /** Servers that Sentinels watch, if you do not write them as a URL, redis+sentinel://host,host/group. */
+  /** The Sentinels to ask for the current primary. This is an alternative to a `redis+sentinel://` URL. */
   readonly sentinel?: CacheSentinel;
   /**
-   * A client of ioredis, iovalkey, node-redis or @valkey/valkey-glide, for a server or a cluster of Redis or Valkey. It
-   * is not closed with the cache. Without near cache; waiting for loads of other processes uses polling.
+   * An existing client of ioredis, iovalkey, node-redis or `@valkey/valkey-glide` that is connected to Redis or Valkey, or
+   * to a cluster of them. Closing the cache does not close the client. The near cache is not available with this option,
+   * and a read that waits for another process's load polls the server.
    */
   readonly redis?: ExistingClient;
-  /** Memory of this process, for tests and programs without a server. Several caches can share a CacheMemory. */
+  /**
+   * Stores the values in the memory of this process, for tests and for programs without a server. Several caches can share
+   * one `CacheMemory`.
+   */
   readonly memory?: { readonly maxBytes: ByteSize } | CacheMemory;
+  /** Settings for the connections to the servers, such as TLS certificates and timeouts. */
   readonly connection?: CacheConnection;
   /**
-   * In a cluster, where values are read: 'primary', 'any' copy at random, or the 'nearest' copy. Replicas may
-   * lack the latest changes. Default 'primary'.
+   * Which copy of a shard answers reads in a cluster: the `'primary'`, `'any'` copy at random, or the `'nearest'` one. A
+   * replica may lack the latest changes. The default is `'primary'`.
    */
   readonly reads?: ReadsFrom;
 }
@@ -56,20 +69,31 @@ export interface CacheOptions extends CacheBehavior {
 const storageNames = ['url', 'nodes', 'sentinel', 'redis', 'memory', 'connection', 'reads'] as const;
 
 /**
- * Makes a cache over a server, several servers, or memory. It connects in the background; reads load until then. Throws
- * a ClientOptionsError that lists all problems.
+ * Creates a cache. It connects in the background, so you can use it at once. Whenever the servers cannot be reached,
+ * `getOrLoad` runs the loader instead of failing.
+ *
+ * @param where The URL of a server, or an object with options.
+ * @throws {ClientOptionsError} If the options are invalid. The error lists all problems at once.
+ * @example
+ * ```js
+ * const cache = createCache({ url: 'redis://127.0.0.1:6379', prefix: 'shop:', ttl: '10m' });
+ * const user = await cache.getOrLoad('user:7', () => db.findUser(7));
+ * ```
  */
 export function createCache(where: string | CacheOptions): Cache {
   const options: CacheOptions = typeof where === 'string' ? { url: where } : where;
   const problems: string[] = [];
   if (typeof options !== 'object' || options === null) {
-    throw new ClientOptionsError([`they are ${String(options)}; give a URL or an object with url.`]);
+    throw new ClientOptionsError([
+      `createCache expects a URL or an options object, but received ${String(options)}.`,
+    ]);
   }
   checkNames(options, storageNames, problems);
   if (options.connection !== undefined)
     checkObject('connection', options.connection, connectionNames, problems);
   const { reads = 'primary' } = options;
-  if (!READS_FROM.includes(reads)) problems.push(`reads is ${shown(reads)}: give ${READS_FROM.join(', ')}.`);
+  if (!READS_FROM.includes(reads))
+    problems.push(`reads must be 'primary', 'any' or 'nearest', but is ${shown(reads)}.`);
   const behavior = resolveBehavior(options, problems);
   const storage = storageOf(options, problems);
   const regions = resolveRegions(options.alsoInvalidate, options.connection, storageOf, problems);
@@ -84,24 +108,29 @@ export function createCache(where: string | CacheOptions): Cache {
 
 function storageOf(options: CacheOptions, problems: string[]): Storage | undefined {
   const { url, nodes, sentinel, memory, redis, near, connection, reads = 'primary' } = options;
-  const given = [url, nodes, sentinel, memory, redis].filter((one) => one !== undefined).length;
-  if (given === 0 && 'url' in options) {
-    problems.push('url is undefined: is the environment variable set that it comes from?');
+  const chosen = Object.entries({ url, nodes, sentinel, redis, memory }).flatMap(([name, value]) =>
+    value === undefined ? [] : [name],
+  );
+  if (chosen.length === 0 && 'url' in options) {
+    problems.push(
+      'url is undefined. If it comes from an environment variable, check that the variable is set.',
+    );
     return undefined;
   }
-  if (given !== 1) {
-    problems.push(`${given} of url, nodes, sentinel, redis and memory are given: give one of them.`);
+  if (chosen.length !== 1) {
+    const actual = chosen.length === 0 ? 'none of them is' : `${chosen.join(' and ')} are`;
+    problems.push(`Exactly one of url, nodes, sentinel, redis and memory must be set, but ${actual} set.`);
     return undefined;
   }
   if (memory instanceof CacheMemory) return memoryStorage(memory);
   if (memory !== undefined) {
-    const isOne = checkObject('memory', memory, ['maxBytes'], problems);
-    return isOne ? newMemoryStorage(memory.maxBytes, problems) : undefined;
+    const isObject = checkObject('memory', memory, ['maxBytes'], problems);
+    return isObject ? createMemoryStorage(memory.maxBytes, problems) : undefined;
   }
-  if (redis !== undefined) return clientStorage(redis, near !== undefined && near !== false, problems);
-  const inServers = { connection, reads };
+  if (redis !== undefined) return clientStorage(redis, { near }, problems);
+  const serverOptions = { connection, reads };
   const address = sentinel === undefined ? url : sentinelUrlOf(sentinel, problems);
-  if (address !== undefined) return overServer(address, inServers, problems);
+  if (address !== undefined) return singleServerStorage(address, serverOptions, problems);
   if (sentinel !== undefined) return undefined;
-  return overNodes(nodes ?? [], inServers, problems);
+  return serverListStorage(nodes ?? [], serverOptions, problems);
 }

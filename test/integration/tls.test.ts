@@ -84,12 +84,12 @@ describe('a node with a certificate', { skip }, () => {
       assert.equal((await call(port, '--tls-ca', path('ca.crt'), 'PING')).stdout, 'PONG\n');
       const plain = await call(port, 'PING');
       assert.equal(plain.code, 69);
-      assert.match(plain.stderr, /If it speaks TLS, add --tls or --tls-ca/);
+      assert.match(plain.stderr, /If the node uses TLS, add --tls or --tls-ca/);
       assert.match((await call(port, '--tls', 'PING')).stderr, /certificate of .* is not accepted/);
       await node.printed(/it does not use TLS, which this port requires/);
     });
     await withNode([], async (_node, port) => {
-      assert.match((await call(port, '--tls', 'PING')).stderr, /does not speak TLS\. Leave --tls out/);
+      assert.match((await call(port, '--tls', 'PING')).stderr, /does not use TLS\. Connect without --tls/);
     });
   });
 
@@ -108,7 +108,7 @@ describe('a node with a certificate', { skip }, () => {
       const ca = ['--tls-ca', path('ca.crt')];
       const { code, stderr } = await call(port, ...ca, 'PING');
       assert.equal(code, 69);
-      assert.match(stderr, /^\S+ does not accept the certificate of this client \(.*--tls-cert.*\.\n$/);
+      assert.match(stderr, /^\S+ rejected the client certificate \(.*--tls-cert.*\.\n$/);
       const own = ['--tls-cert', path('client.crt'), '--tls-key', path('client.key')];
       assert.equal((await call(port, ...ca, ...own, 'PING')).stdout, 'PONG\n');
     });
@@ -122,23 +122,23 @@ describe('a node with a certificate', { skip }, () => {
       copyFileSync(path('other.crt'), path('used.crt'));
       node.signal('SIGHUP');
       await node.printed(
-        /the certificate was not replaced: --tls-key \S+ does not belong to the certificate/,
+        /The certificate was not reloaded, so the node keeps using the old one\. --tls-key \S+ does not belong to the certificate/,
       );
       assert.equal(await nameAt(port), 'node');
       copyFileSync(path('other.key'), path('used.key'));
       node.signal('SIGHUP');
-      await node.printed(/the certificate was read again/);
+      await node.printed(/The certificate was reloaded/);
       assert.equal(await nameAt(port), 'other');
     });
   });
 
   it('does not start with unusable certificate files', async () => {
     for (const [args, problem] of [
-      [['--tls-cert', path('node.crt')], /--tls-cert \S+ needs the key/],
-      [['--tls-key', path('node.key')], /--tls-key \S+ needs the certificate/],
+      [['--tls-cert', path('node.crt')], /--tls-cert \S+ requires a private key/],
+      [['--tls-key', path('node.key')], /--tls-key \S+ requires a certificate/],
       [
         ['--tls-cert', path('none.crt'), '--tls-key', path('node.key')],
-        /--tls-cert \S+none\.crt cannot be read \(there is no such file\)/,
+        /--tls-cert \S+none\.crt cannot be read \(no such file or directory\)/,
       ],
       [['--tls-cert', path('node.crt'), '--tls-key', path('other.key')], /--tls-key \S+ does not belong/],
       [
@@ -179,7 +179,7 @@ describe('a cluster with TLS', { skip }, () => {
       const status = await nuthatch(['cluster', 'status', ...access]);
       assert.match(status.stdout, /^ok /);
       const done = await nuthatch(['cluster', 'failover', '1', ...access]);
-      assert.match(done.stdout, /^shard 1: .* -> .* in \d+ ms/);
+      assert.match(done.stdout, /^Shard 1 was handed over from .* to .* in \d+ ms/);
       assert.match((await nuthatch(['call', ...access, 'CLUSTER', 'SLOTS'])).stdout, /127\.0\.0\.1/);
     } finally {
       up.signal('SIGTERM');

@@ -324,7 +324,7 @@ describe('npm start', { skip }, () => {
       await npm.printed('ok: 3 shards');
       process.kill(npm.pid, 'SIGUSR2');
       await npm.printed('ms after');
-      const [, port] = /killed (\d+) \(pid \d+\), the primary of shard \d/.exec(npm.output) ?? [];
+      const [, port] = /Killed (\d+) \(pid \d+\), the primary of shard \d/.exec(npm.output) ?? [];
       assert.match(npm.output, new RegExp(`shard \\d: \\d+ took over [\\d,]+ ms after ${port} was killed`));
       const { cacheUrls, cache, prices } = await stats(url);
       assert.deepEqual([cacheUrls.length, cache.cluster?.shards, prices.oldSeen], [6, 3, 0]);

@@ -88,7 +88,7 @@ test('wrong options of `alsoInvalidate` are named with their index', () => {
   const url = 'redis://127.0.0.1:1';
   for (const [alsoInvalidate, problem] of [
     [url, /^alsoInvalidate is not a list/],
-    [[undefined], /^alsoInvalidate\[0\]: url is undefined: is the environment variable set/],
+    [[undefined], /^alsoInvalidate\[0\]: url is undefined\. If it comes from an environment variable/],
     [[null], /^alsoInvalidate\[0\] must be an object, but is null/],
     [['http://h'], /^alsoInvalidate\[0\]: The URL scheme http/],
     [[{ url, databaseLag: '1h' }], /^alsoInvalidate\[0\]\.databaseLag must be a duration .* is "1h"/],

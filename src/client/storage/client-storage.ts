@@ -5,21 +5,22 @@ import {
   createExistingClientDriver,
   hasOwnCircuits,
 } from '../drivers/redis/existing-clients/existing-client-driver.js';
+import type { CacheBehavior } from '../options.js';
 import { createRandom } from '../random.js';
 import { fixedSource } from '../routing/engine-source.js';
 import { ServerNode } from '../routing/server-node.js';
 import { hostTime } from '../time.js';
 import { problemsOf, type Storage } from './storage.js';
 
-/** Returns undefined and adds to `problems` if the client cannot be used. */
+/** Storage behind a Redis client of the application. If the client cannot be used, this adds to `problems` instead. */
 export function clientStorage(
   client: ExistingClient,
-  isNearWanted: boolean,
+  { near }: { readonly near: CacheBehavior['near'] },
   problems: string[],
 ): Storage | undefined {
-  if (isNearWanted) {
+  if (near !== undefined && near !== false) {
     problems.push(
-      'near needs a connection over which the server reports changes: give `url` instead of `redis`.',
+      'near cannot be used with an existing client, because the near cache needs its own connection to receive invalidations. Pass `url` instead of `redis`.',
     );
   }
   let adapter: ClientAdapter;

@@ -5,20 +5,24 @@ import { MemoryDriver } from '../drivers/memory/memory-driver.js';
 import { changesOfMemory } from '../invalidate/change-feed.js';
 import { problemsOf, type Storage } from './storage.js';
 
-/** Returns undefined and adds to `problems` if the size is invalid. */
-export function newMemoryStorage(given: ByteSize, problems: string[]): Storage | undefined {
+/** Storage in new memory of this process. If the size is invalid, this adds to `problems` instead. */
+export function createMemoryStorage(given: ByteSize, problems: string[]): Storage | undefined {
   const maxBytes = byteCount(given);
   try {
     return memoryStorage(new CacheMemory({ maxBytes }));
   } catch (error) {
-    problems.push(`memory.maxBytes is ${shown(given)}: give ${BYTE_SIZE_FORMS}; ${problemsOf(error)}`);
+    problems.push(
+      Number.isNaN(maxBytes)
+        ? `memory.maxBytes must be a size, but is ${shown(given)}. Pass ${BYTE_SIZE_FORMS}.`
+        : `memory.${problemsOf(error)}`,
+    );
     return undefined;
   }
 }
 
 export function memoryStorage(memory: CacheMemory): Storage {
   return {
-    startEngine: (host, engineOptions) => new MemoryDriver(memory, engineOptions, host),
+    startEngine: (listener, engineOptions) => new MemoryDriver(memory, engineOptions, listener),
     feeds: { startFeed: (prefix, changed) => changesOfMemory(memory, prefix, changed) },
   };
 }

@@ -1,4 +1,5 @@
 /** Storage on one or several servers. routing/discovery.ts finds out what they are, and yields the router for them. */
+import { shown } from '../call-options.js';
 import type { CacheConnection } from '../connection/cache-connection.js';
 import type { ConnectionOptions } from '../connection/connection-options.js';
 import { serverAt } from '../connection/server-address.js';
@@ -16,13 +17,16 @@ import type { RingNode } from '../routing/ring/ring-nodes.pure.js';
 import { hostTime } from '../time.js';
 import type { Storage } from './storage.js';
 
-/** One of several independent servers. */
+/** One of several standalone servers in the option `nodes`. */
 export interface CacheServer {
-  /** redis://user:password@host:port/database, rediss:// for TLS, or `host:port`. */
+  /** The address of the server, in any form that the option `url` accepts. */
   readonly url: string;
-  /** Its share of the keys, relative to the others. Default 1. */
+  /** The server's share of the keys, relative to the weights of the other servers. The default is 1. */
   readonly weight?: number;
-  /** Its name on the ring, which must stay the same when the address changes. Default: host and port. */
+  /**
+   * The name that determines the server's position on the hash ring. The default is its host and port. Set it if the
+   * address may change, so that the server keeps its keys.
+   */
   readonly id?: string;
 }
 
@@ -33,17 +37,24 @@ export interface ServerStorageOptions {
 
 const serverNames: readonly (keyof CacheServer)[] = ['url', 'weight', 'id'];
 
-export function overServer(url: string, options: ServerStorageOptions, problems: string[]): Storage {
-  return overServers([serverAt(url, problems, options.connection)], undefined, options);
+export function singleServerStorage(url: string, options: ServerStorageOptions, problems: string[]): Storage {
+  return discoveredStorage([serverAt(url, problems, options.connection)], undefined, options);
 }
 
-export function overNodes(
+export function serverListStorage(
   nodes: readonly (string | CacheServer)[],
   options: ServerStorageOptions,
   problems: string[],
 ): Storage | undefined {
   if (!Array.isArray(nodes)) {
-    problems.push(`nodes is ${String(nodes)}: give a list of URLs.`);
+    // A string or an object is not quoted, because it may contain a password.
+    const actual =
+      typeof nodes === 'string'
+        ? 'a string'
+        : typeof nodes === 'object' && nodes !== null
+          ? 'an object'
+          : shown(nodes);
+    problems.push(`nodes must be an array of URLs, but is ${actual}.`);
     return undefined;
   }
   const servers = new Map<string, ConnectionOptions>();
@@ -63,10 +74,10 @@ export function overNodes(
   }
   const ids = [...servers.keys()].sort();
   const inOrder = ids.map((id) => servers.get(id) ?? {});
-  return overServers(inOrder, ring, options);
+  return discoveredStorage(inOrder, ring, options);
 }
 
-function overServers(
+function discoveredStorage(
   servers: readonly ConnectionOptions[],
   ring: readonly RingNode[] | undefined,
   { reads }: ServerStorageOptions,
