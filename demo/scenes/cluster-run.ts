@@ -52,9 +52,9 @@ class Side {
       if (!isUndone) this.wroteForMs = Math.max(this.wroteForMs, endMs);
     } else if (!this.#isStopped && startMs - this.#lastMs > STOPPED_MS) {
       this.#isStopped = true;
-      this.#note(
-        `writes ${outcome === REFUSED ? 'are refused' : 'get no reply'}; the last one succeeded ${seconds(this.#lastMs)} after the fault`,
-      );
+      const last =
+        this.#lastMs > 0 ? `; the last one succeeded ${seconds(this.#lastMs)} after the fault` : '';
+      this.#note(`writes ${outcome === REFUSED ? 'are refused' : 'get no reply'}${last}`);
     }
   }
 
