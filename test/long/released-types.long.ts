@@ -36,6 +36,7 @@ const ACCEPTED: readonly (readonly [RegExp, string])[] = [
   // These members have internal types, which no module exports.
   [/(\bclass Cache\b[\s\S]*?constructor)\([\s\S]*?\);/g, '$1(...args: any[]);'],
   [/\b(store|leases|news|feedServers)(\??): (?:Store|LoadLeases|NewsServers|FeedServers);/g, '$1$2: any;'],
+  [/\b(join|leave|changed)\((client|by): MemoryClient/g, '$1($2: any'],
   [/(function redisEngineOver\(.*\)): RedisEngine;/g, "$1: import('./engine.js').Engine;"],
   // There may be new error codes. A lost code is still found, as a lost property of `clientErrors`.
   [/(type ClientErrorCode =).*;/g, '$1 string;'],

@@ -2,9 +2,14 @@
 import type { RandomSource } from '../../base/index.js';
 import type { CommandSender } from '../drivers/command-sender.js';
 import type { DriverServer } from '../drivers/driver-connection.js';
-import { type EngineCluster, type EngineOptions, forwardingListener } from '../drivers/engine.js';
+import {
+  type EngineCluster,
+  type EngineOptions,
+  forwardingListener,
+  type ReadMode,
+} from '../drivers/engine.js';
 import type { TagKeys } from '../drivers/redis/tags/tag-keys.js';
-import type { TagTracker, TagTrackerParts } from '../drivers/redis/tags/tag-tracker.js';
+import { TagTracker, type TagTrackerParts } from '../drivers/redis/tags/tag-tracker.js';
 import type { CircuitOptions } from '../routing/circuit-breaker.pure.js';
 import type {
   AskedNode,
@@ -17,10 +22,17 @@ import { nuthatchCluster } from '../routing/cluster/nuthatch-cluster.js';
 import { redisCluster as internalRedisCluster } from '../routing/cluster/redis/redis-cluster.js';
 import { ForwardingEngine, fixedSource } from '../routing/engine-source.js';
 import type { FeedServers } from '../routing/feed-servers.js';
-import { StartupWait, WaitingEngine } from '../routing/startup-wait.js';
+import { StartupWait } from '../routing/startup-wait.js';
 import type { TimeSource } from '../time.js';
-import { ExportedEngine, toHost, toInternalEngine, toListener } from './engine-adapters.js';
-import type { Engine, EngineHost } from './engine-types.js';
+import {
+  type EngineCall,
+  ExportedEngine,
+  InterceptableEngine,
+  toHost,
+  toInternalEngine,
+  toListener,
+} from './engine-adapters.js';
+import type { Engine, EngineHost, Reading } from './engine-types.js';
 
 /** @deprecated Use `createCache({ url })` with the address of any node. */
 export interface ClusterEngineOptions extends EngineOptions {
@@ -37,9 +49,11 @@ export interface ClusterEngineOptions extends EngineOptions {
 }
 
 /** @deprecated Use `createCache({ url })` with the address of any node. */
-export class ClusterEngine extends ExportedEngine {
+export class ClusterEngine extends InterceptableEngine {
+  /** Calls wait for the first topology, which is otherwise the job of Discovery. */
+  readonly #startup: StartupWait;
+
   constructor(options: ClusterEngineOptions, host: EngineHost) {
-    // Calls wait for the first topology, which is otherwise the job of Discovery.
     const startup = new StartupWait(options.time);
     startup.onSocketConnected();
     const listener = forwardingListener(toListener(host), (problem, home, server) => {
@@ -47,20 +61,66 @@ export class ClusterEngine extends ExportedEngine {
       host.reachable(problem, home, server);
     });
     const kind = options.kind === undefined ? nuthatchCluster : toInternalKind(options.kind);
-    const router = new ClusterRouter(
-      { ...options, kind, feedServers: options.feedServers ?? options.news },
-      listener,
+    super(
+      new ClusterRouter({ ...options, kind, feedServers: options.feedServers ?? options.news }, listener),
     );
-    const close = (): void => {
-      router.close();
-      startup.end();
-    };
-    super(new WaitingEngine({ ...fixedSource(router), close }, startup));
+    this.#startup = startup;
   }
 
   override get cluster(): EngineCluster {
     return super.cluster as EngineCluster;
   }
+
+  override read<R>(key: string, mode: ReadMode, deadlineMs: number, reading: Reading<R>): Promise<R> {
+    return this.started(deadlineMs, () => this.readNow(key, mode, deadlineMs, reading));
+  }
+
+  override close(): void {
+    super.close();
+    this.#startup.end();
+  }
+
+  // Subclasses of the released class can use and override the following members.
+
+  protected get startup(): ExportedStartupWait {
+    const startup = this.#startup;
+    return {
+      get isOn() {
+        return startup.isWaiting;
+      },
+      reached: () => startup.onSocketConnected(),
+      wait: (deadlineMs, call) => startup.run(deadlineMs, call),
+      over: () => startup.end(),
+    };
+  }
+
+  protected started<T>(deadlineMs: number, call: () => Promise<T>): Promise<T> {
+    return this.#startup.run(deadlineMs, call);
+  }
+
+  protected readNow<R>(key: string, mode: ReadMode, deadlineMs: number, reading: Reading<R>): Promise<R> {
+    return super.read(key, mode, deadlineMs, reading);
+  }
+
+  protected override pass<T>(
+    key: string,
+    deadlineMs: number,
+    call: EngineCall<T>,
+    token?: string,
+  ): Promise<T> {
+    return this.started(deadlineMs, () => this.passNow(key, deadlineMs, call, token));
+  }
+
+  protected passNow<T>(key: string, deadlineMs: number, call: EngineCall<T>, token?: string): Promise<T> {
+    return super.pass(key, deadlineMs, call, token);
+  }
+}
+
+interface ExportedStartupWait {
+  readonly isOn: boolean;
+  reached(): void;
+  wait<T>(deadlineMs: number, call: () => Promise<T>): Promise<T>;
+  over(): void;
 }
 
 /** @deprecated Use `createCache({ url })`, which finds out by itself what kind of cluster it is. */
@@ -68,10 +128,13 @@ export interface ClusterKind {
   readonly name: string;
   readonly movesKeys: boolean;
   newReader(): TopologyReader;
-  newTags?(parts: TagTrackerParts): TagTracker;
+  newTags?(parts: TagTrackerParts): TagStates;
   newNode(server: DriverServer, options: EngineOptions, host: EngineHost, place: NodePlace): NodeEngine;
   isRefusedForNow(error: unknown): boolean;
 }
+
+/** A `TagTracker` that also has the earlier form of its method `wrapListener`. */
+type TagStates = Omit<TagTracker, 'wrapListener'> & { hostOf(host: EngineHost): EngineHost };
 
 interface TopologyReader {
   read(
@@ -83,7 +146,7 @@ interface TopologyReader {
 }
 
 interface NodePlace {
-  readonly tags: TagTracker | undefined;
+  readonly tags: TagStates | undefined;
   readonly isReplica: () => boolean;
   readonly topologyChanged: (version: number) => void;
   readonly hotKeysChanged: (keys: readonly string[]) => void;
@@ -114,11 +177,17 @@ export function redisCluster(name: string, reads: ReadsFrom): ClusterKind {
           reader.read(node, { known, expectsNewer, acceptsAny }),
       };
     },
-    newTags: (parts) => kind.createTagTracker?.(parts) as TagTracker,
+    newTags: (parts) => {
+      const tags = new TagTracker(parts);
+      return Object.assign(tags, {
+        hostOf: (host: EngineHost) => toHost(tags.wrapListener(toListener(host))),
+      });
+    },
     newNode: (server, options, host, place) =>
       new RedisNodeEngine(
         kind.connect(server, options, toListener(host), {
           ...place,
+          tags: place.tags as TagTracker | undefined,
           onTopologyChanged: place.topologyChanged,
           onHotKeysChanged: place.hotKeysChanged,
           onKeysMoving: place.keysMove,
@@ -177,11 +246,14 @@ function toInternalKind(kind: ClusterKind): InternalKind {
           reader.read(node, known, expectsNewer, acceptsAny),
       };
     },
-    ...(kind.newTags !== undefined && { createTagTracker: kind.newTags.bind(kind) }),
+    ...(kind.newTags !== undefined && {
+      createTagTracker: (parts) => kind.newTags?.(parts) as unknown as TagTracker,
+    }),
     connect: (server, options, listener, cluster) =>
       toMember(
         kind.newNode(server, options, toHost(listener), {
           ...cluster,
+          tags: cluster.tags as TagStates | undefined,
           topologyChanged: cluster.onTopologyChanged,
           hotKeysChanged: cluster.onHotKeysChanged,
           keysMove: cluster.onKeysMoving,

@@ -12,6 +12,9 @@ import { ClientError } from '../errors.js';
 import type { InvalidationKind } from '../invalidate/retry-queue.pure.js';
 import type { Engine, EngineHost, Reading } from './engine-types.js';
 
+/** The methods of `MemoryEngine` can be called without a deadline, because it answers at once. */
+const NO_DEADLINE: number = Number.POSITIVE_INFINITY;
+
 /** Presents an internal engine with the exported interface. All exported engine classes extend it. */
 export class ExportedEngine implements Engine {
   readonly #engine: InternalEngine;
@@ -47,43 +50,49 @@ export class ExportedEngine implements Engine {
     });
   }
 
-  fill(key: string, token: string, payload: Payload, deadlineMs: number): Promise<boolean> {
+  fill(key: string, token: string, payload: Payload, deadlineMs = NO_DEADLINE): Promise<boolean> {
     return this.#engine.fill(key, token, payload, deadlineMs);
   }
 
-  fail(key: string, token: string, error: string, errorMs: number, deadlineMs: number): Promise<boolean> {
+  fail(
+    key: string,
+    token: string,
+    error: string,
+    errorMs: number,
+    deadlineMs = NO_DEADLINE,
+  ): Promise<boolean> {
     return this.#engine.fail(key, token, error, errorMs, deadlineMs);
   }
 
-  renew(key: string, token: string, deadlineMs: number): Promise<boolean> {
+  renew(key: string, token: string, deadlineMs = NO_DEADLINE): Promise<boolean> {
     return this.#engine.renew(key, token, deadlineMs);
   }
 
-  put(key: string, payload: Payload, deadlineMs: number): Promise<void> {
+  put(key: string, payload: Payload, deadlineMs = NO_DEADLINE): Promise<void> {
     return this.#engine.put(key, payload, deadlineMs);
   }
 
-  remove(key: string, deadlineMs: number): Promise<boolean> {
+  remove(key: string, deadlineMs = NO_DEADLINE): Promise<boolean> {
     return this.#engine.remove(key, deadlineMs);
   }
 
-  markStale(key: string, deadlineMs: number): Promise<boolean> {
+  markStale(key: string, deadlineMs = NO_DEADLINE): Promise<boolean> {
     return this.#engine.markStale(key, deadlineMs);
   }
 
-  soften(key: string, deadlineMs: number): Promise<boolean> {
+  soften(key: string, deadlineMs = NO_DEADLINE): Promise<boolean> {
     return this.markStale(key, deadlineMs);
   }
 
-  beginWrite(key: string, deadlineMs: number): Promise<string | undefined> {
+  beginWrite(key: string, deadlineMs = NO_DEADLINE): Promise<string | undefined> {
     return this.#engine.beginWrite(key, deadlineMs);
   }
 
-  clear(prefix: string, deadlineMs: number): Promise<number> {
+  clear(prefix: string, deadlineMs = NO_DEADLINE): Promise<number> {
     return this.#engine.clear(prefix, deadlineMs);
   }
 
-  invalidateTag(tag: string, kind: InvalidationKind, deadlineMs: number): Promise<void> {
+  invalidateTag(tag: string, kind: InvalidationKind, deadlineMs = NO_DEADLINE): Promise<void> {
     return this.#engine.invalidateTag(tag, kind, deadlineMs);
   }
 
@@ -91,7 +100,7 @@ export class ExportedEngine implements Engine {
     key: string,
     by: number,
     ttlMs: number,
-    deadlineMs: number,
+    deadlineMs = NO_DEADLINE,
     options?: CounterOptions,
   ): Promise<number> {
     return this.#engine.increment(key, by, ttlMs, deadlineMs, options);
@@ -99,6 +108,81 @@ export class ExportedEngine implements Engine {
 
   close(): void {
     this.#engine.close();
+  }
+}
+
+export type EngineCall<T> = (engine: Engine, deadlineMs: number, own?: string) => Promise<T>;
+
+/** An exported engine whose subclasses can intercept all calls except `read` by overriding `pass`. */
+export class InterceptableEngine extends ExportedEngine {
+  readonly #engine: Engine;
+
+  constructor(engine: InternalEngine) {
+    super(engine);
+    this.#engine = new ExportedEngine(engine);
+  }
+
+  protected pass<T>(_key: string, deadlineMs: number, call: EngineCall<T>, _token?: string): Promise<T> {
+    return call(this.#engine, deadlineMs);
+  }
+
+  override fill(key: string, token: string, payload: Payload, deadlineMs: number): Promise<boolean> {
+    return this.pass(key, deadlineMs, (engine, ms, own = token) => engine.fill(key, own, payload, ms), token);
+  }
+
+  override fail(
+    key: string,
+    token: string,
+    error: string,
+    errorMs: number,
+    deadlineMs: number,
+  ): Promise<boolean> {
+    return this.pass(
+      key,
+      deadlineMs,
+      (engine, ms, own = token) => engine.fail(key, own, error, errorMs, ms),
+      token,
+    );
+  }
+
+  override renew(key: string, token: string, deadlineMs: number): Promise<boolean> {
+    return this.pass(key, deadlineMs, (engine, ms, own = token) => engine.renew(key, own, ms), token);
+  }
+
+  override put(key: string, payload: Payload, deadlineMs: number): Promise<void> {
+    return this.pass(key, deadlineMs, (engine, ms) => engine.put(key, payload, ms));
+  }
+
+  override remove(key: string, deadlineMs: number): Promise<boolean> {
+    return this.pass(key, deadlineMs, (engine, ms) => engine.remove(key, ms));
+  }
+
+  override markStale(key: string, deadlineMs: number): Promise<boolean> {
+    return this.pass(key, deadlineMs, (engine, ms) => engine.soften(key, ms));
+  }
+
+  override beginWrite(key: string, deadlineMs: number): Promise<string | undefined> {
+    return this.pass(key, deadlineMs, (engine, ms) => engine.beginWrite(key, ms));
+  }
+
+  override clear(prefix: string, deadlineMs: number): Promise<number> {
+    return this.pass(prefix, deadlineMs, (engine, ms) => engine.clear(prefix, ms));
+  }
+
+  override invalidateTag(tag: string, kind: InvalidationKind, deadlineMs: number): Promise<void> {
+    return this.pass(tag, deadlineMs, (engine, ms) => toInternalEngine(engine).invalidateTag(tag, kind, ms));
+  }
+
+  override increment(
+    key: string,
+    by: number,
+    ttlMs: number,
+    deadlineMs: number,
+    options?: CounterOptions,
+  ): Promise<number> {
+    return this.pass(key, deadlineMs, (engine, ms) =>
+      toInternalEngine(engine).increment(key, by, ttlMs, ms, options),
+    );
   }
 }
 

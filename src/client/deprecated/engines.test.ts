@@ -28,9 +28,9 @@ const host: EngineHost = {
 };
 const memory = (): CacheMemory => new CacheMemory({ maxBytes: 2 ** 20 });
 
-function ringOf(make: (host: EngineHost) => Engine): RoutedEngine {
+function ringOf(make: (host: EngineHost) => Engine, Ring = RoutedEngine): RoutedEngine {
   const nodes = [{ id: 'only' }];
-  return new RoutedEngine(
+  return new Ring(
     { nodes, make: (_id, _node, inner) => make(inner), time: hostTime, random: new Random(1) },
     host,
   );
@@ -47,6 +47,25 @@ test('a subclass that overrides only soften gets the calls of both soften and ma
   const engine = ringOf((inner) => new Logged(memory(), options, inner));
   assert.equal(await engine.markStale('a', 1_000), true);
   assert.equal(await engine.soften('b', 1_000), true);
+  assert.deepEqual(keys, ['a', 'b']);
+  engine.close();
+});
+
+test('a subclass of RoutedEngine can intercept calls by overriding pass', async () => {
+  const keys: string[] = [];
+  class Logged extends RoutedEngine {
+    protected override pass<T>(
+      key: string,
+      ms: number,
+      call: (engine: Engine, ms: number) => Promise<T>,
+    ): Promise<T> {
+      keys.push(key);
+      return super.pass(key, ms, call);
+    }
+  }
+  const engine = ringOf((inner) => new MemoryEngine(memory(), options, inner), Logged);
+  assert.equal(await engine.increment('a', 2, 60_000, 1_000), 2);
+  assert.equal(await engine.remove('b', 1_000), false);
   assert.deepEqual(keys, ['a', 'b']);
   engine.close();
 });

@@ -15,7 +15,13 @@ import type { RingNode } from '../routing/ring/ring-nodes.pure.js';
 import { RingRouter, type RingRouterOptions } from '../routing/ring/ring-router.js';
 import { ServerProbe } from '../routing/server-probe.js';
 import type { TimeSource } from '../time.js';
-import { ExportedEngine, toHost, toInternalEngine, toListener } from './engine-adapters.js';
+import {
+  ExportedEngine,
+  InterceptableEngine,
+  toHost,
+  toInternalEngine,
+  toListener,
+} from './engine-adapters.js';
 import type { Engine, EngineHost, EngineMaker, EngineMakers } from './engine-types.js';
 
 /** @deprecated Use `createCache({ memory })`. */
@@ -59,7 +65,7 @@ export function redisEngineOver(
 }
 
 /** @deprecated Use `createCache({ url })`, which finds out by itself what the server is. */
-export class DetectEngine extends ExportedEngine {
+export class DetectEngine extends InterceptableEngine {
   constructor(server: DriverServer, options: EngineOptions, host: EngineHost, makers: EngineMakers) {
     const probe = new ServerProbe(server, options, toListener(host), {
       onFound: (found) => makers.found?.(options.node ?? 0, found),
@@ -82,7 +88,7 @@ export interface RoutedEngineOptions {
 }
 
 /** @deprecated Use `createCache({ nodes })`. */
-export class RoutedEngine extends ExportedEngine {
+export class RoutedEngine extends InterceptableEngine {
   constructor(options: RoutedEngineOptions, host: EngineHost) {
     const connect: RingRouterOptions['connect'] = (id, node, listener) =>
       fixedSource(toInternalEngine(options.make(id, node, toHost(listener))));

@@ -27,13 +27,13 @@ const DB = 0;
 
 /** Represents one cache that uses a `CacheMemory`, much as a connection represents a client on a server. */
 export class MemoryClient extends LeaseClient {
-  readonly host: EngineListener;
+  readonly listener: EngineListener;
   readonly tracks: boolean;
   readonly node: number;
 
   constructor(listener: EngineListener, tracks: boolean, node: number) {
     super();
-    this.host = listener;
+    this.listener = listener;
     this.tracks = tracks;
     this.node = node;
   }
@@ -91,7 +91,7 @@ export class CacheMemory {
     this.store.onRemove = (ref) => this.#removed(ref);
     this.leases.records.onWake = (client, _db, key) => {
       const text = Buffer.from(key, 'latin1').toString('utf8');
-      if (client instanceof MemoryClient) this.#notify(client, () => client.host.onLoadFinished(text));
+      if (client instanceof MemoryClient) this.#notify(client, () => client.listener.onLoadFinished(text));
     };
   }
 
@@ -133,7 +133,7 @@ export class CacheMemory {
     if (!wasThere) return;
     for (const client of this.#clients) {
       if (client === by || !client.tracks) continue;
-      this.#notify(client, () => client.host.onInvalidated(key, client.node));
+      this.#notify(client, () => client.listener.onInvalidated(key, client.node));
     }
   }
 
@@ -143,7 +143,7 @@ export class CacheMemory {
       if (!client.tracks) continue;
       key ??= this.#keyOf(ref);
       const name = key;
-      this.#notify(client, () => client.host.onInvalidated(name, client.node));
+      this.#notify(client, () => client.listener.onInvalidated(name, client.node));
     }
   }
 

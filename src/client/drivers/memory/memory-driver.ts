@@ -247,7 +247,7 @@ export class MemoryDriver implements Engine {
   }
 
   #answer({ status, ref, token, ms, leaseMs, error }: LeaseAnswer): Answer {
-    const { host: listener, node } = this.#client;
+    const { listener, node } = this.#client;
     const entry = ref === 0 ? undefined : this.#entry(ref, ms);
     const ticket = listener.drawTicket(node);
     if (status === 'failed') return failedAnswer(error, entry, ticket, node);

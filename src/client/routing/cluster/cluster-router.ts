@@ -115,7 +115,7 @@ export class ClusterRouter extends DelegatingEngine {
     const nodeListener = forwardingListener(listener, (problem, node, server) =>
       this.#onNodeReachability(node, problem, server),
     );
-    this.#nodeListener = this.#tags?.hostOf(nodeListener) ?? nodeListener;
+    this.#nodeListener = this.#tags?.wrapListener(nodeListener) ?? nodeListener;
     this.#nodes = new ClusterNodes(options, this.#routes, this.#nodeListener, (node) =>
       this.#contextOf(node),
     );

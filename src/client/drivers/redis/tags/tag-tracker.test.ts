@@ -179,7 +179,7 @@ test('a reported write to a tag drops values from the near cache only if the tag
 
 test('in a cluster, values with tags stay in the near cache only while all nodes are trusted', async () => {
   const states = newStates();
-  const listener = states.hostOf(silentListener);
+  const listener = states.wrapListener(silentListener);
   listener.onUntrusted(1);
   assert.deepEqual([told, states.areReported], [[], false], 'no tag was used yet');
   listener.onTrusted(0, 1);

@@ -180,7 +180,7 @@ export class TagTracker {
    * Wraps the listener for the nodes of a cluster. The tags of a value may be on other nodes than the value itself, so
    * a value with tags stays in the near cache only while all nodes are trusted.
    */
-  hostOf(listener: EngineListener): EngineListener {
+  wrapListener(listener: EngineListener): EngineListener {
     return {
       ...listener,
       onUntrusted: (node) => {
