@@ -74,23 +74,26 @@ export async function run(options: ValuesBenchOptions): Promise<number> {
 
 /** Imported by path, because the client does not export it. */
 interface LookModule {
-  readonly ValueLosses: new (events: object) => { stored(key: string, value: unknown): void };
+  readonly ValueLosses: new (
+    events: object,
+    options: { isJson: boolean },
+  ) => { stored(key: string, value: unknown): void };
 }
 
 /** Caches check this many first values. */
 const FIRST_VALUES = 100;
 
 async function reportLook(value: unknown, { rounds, ms }: ValuesBenchOptions): Promise<void> {
-  const { href } = new URL('../../client/value-losses.js', import.meta.url);
+  const { href } = new URL('../../client/values/value-losses.js', import.meta.url);
   const { ValueLosses } = (await import(href)) as LookModule;
   const us = { json: [] as number[], first: [] as number[], later: [] as number[] };
-  const old = new ValueLosses({});
+  const old = new ValueLosses({}, { isJson: true });
   for (let round = 0; round <= rounds; round++) {
     const json = time(() => jsonSerializer.decode(jsonSerializer.encode(value)), ms);
-    let young = new ValueLosses({});
+    let young = new ValueLosses({}, { isJson: true });
     let looks = 0;
     const first = time(() => {
-      if (looks++ % FIRST_VALUES === 0) young = new ValueLosses({});
+      if (looks++ % FIRST_VALUES === 0) young = new ValueLosses({}, { isJson: true });
       young.stored('key', value);
     }, ms);
     const later = time(() => old.stored('key', value), ms);

@@ -15,7 +15,6 @@
 import { Random } from '../base/index.js';
 import { Backpressure } from './batch/backpressure.js';
 import { BatchWindows } from './batch/batch-windows.js';
-import type { ValueCodec } from './cache-context.js';
 import type { ResolvedLoadOptions } from './call-options.js';
 import { Dispatcher } from './dispatcher.js';
 import type { Engine, EngineListener, EngineOptions } from './drivers/engine.js';
@@ -43,6 +42,7 @@ import { UnreachableNodes, warnUnreachable } from './routing/unreachable-nodes.j
 import type { CacheStats, HotKeyStats } from './stats.js';
 import { pause, type TimeSource } from './time.js';
 import { asStored, CacheSerializer, jsonSerializer } from './values/serializer.js';
+import type { ValueCodec } from './values/stored-value.js';
 import { ValueLosses } from './values/value-losses.js';
 import { Writer } from './write/writer.js';
 
@@ -198,11 +198,6 @@ export class CacheCore {
     this.inspector = new Inspector({ dispatcher, near, invalidator, codec, reporter });
   }
 
-  /** @deprecated Use `engine`. */
-  get context(): { readonly engine: Engine } {
-    return this;
-  }
-
   get isClosed(): boolean {
     return this.#closing !== undefined;
   }
@@ -317,7 +312,7 @@ function createCodec({ prefix, serializer, near, load }: ResolvedBehavior, repor
     serializer,
     // Clones are decoded from the serialized form, so the cache needs that form. Only JSON values can be cloned directly.
     decodes: near?.copy === true || serializer !== jsonSerializer,
-    losses: new ValueLosses(reporter.events, serializer === jsonSerializer),
+    losses: new ValueLosses(reporter.events, { isJson: serializer === jsonSerializer }),
     reporter,
     longestMs: load.ttlMs + Math.max(load.staleWhileRevalidateMs, load.staleIfErrorMs),
   };

@@ -129,7 +129,7 @@ test('an empty prefix, which would delete everything, is refused', async () => {
     assert.throws(() => cache.part(prefix), { code: 'ARGUMENT' });
     await assert.rejects(cache.deleteByPrefix(prefix), { code: 'ARGUMENT' });
   }
-  await assert.rejects(cache.deleteByPrefix(''), /The prefix must be .* is ""\. .*`clear` deletes them/);
+  await assert.rejects(cache.deleteByPrefix(''), /The prefix must be .* is ""\. .*call `clear`/);
 });
 
 test('closing a part waits for its work, but closes neither the parent nor the part', async () => {

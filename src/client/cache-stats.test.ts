@@ -66,5 +66,5 @@ test('servers that cannot be reached are listed', () => {
   assert.deepEqual(reported(problem, 'b:1'), ['a:1', 'b:1']);
   assert.deepEqual(reported(undefined, 'a:1'), ['b:1']);
   assert.deepEqual(reported(undefined, 'b:1'), []);
-  assert.deepEqual(reported(problem), [core.context.engine.description]);
+  assert.deepEqual(reported(problem), [core.engine.description]);
 });

@@ -185,7 +185,7 @@ export class Cache {
     return {
       part: this.#part,
       loader,
-      options: resolveLoadOptions(options, this.#defaults, this.#core.groups, true),
+      options: resolveLoadOptions(options, this.#defaults, this.#core.groups, 'read'),
       signal: options?.signal,
       scope: new AsyncResource('nuthatch.load'),
       within,
@@ -488,7 +488,7 @@ export class Cache {
   ): (...args: A) => Promise<T> {
     checkWrapped(load, options);
     const { key, ...request } = options;
-    resolveLoadOptions(request, this.#defaults, this.#core.groups, true);
+    resolveLoadOptions(request, this.#defaults, this.#core.groups, 'read');
     return async (...args) => this.getOrLoad<T>(key(...args), () => load(...args), request);
   }
 

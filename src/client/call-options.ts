@@ -177,7 +177,7 @@ export function unknownGroup(group: string): string {
 }
 
 /**
- * Validates the options of a call and merges them with `defaults`. Only reads (`isRead`) accept a `signal`.
+ * Validates the options of a call and merges them with `defaults`. Only a 'read' accepts a `signal`.
  *
  * @throws {ClientOptionsError} If any option is invalid.
  */
@@ -185,7 +185,7 @@ export function resolveLoadOptions(
   options: LoadOptions | undefined,
   defaults: ResolvedLoadOptions,
   groups: Pick<ReadonlySet<string>, 'has'>,
-  isRead = false,
+  call: 'read' | 'other' = 'other',
 ): ResolvedLoadOptions {
   if (options === undefined) return defaults;
   checkIsObject(options, "{ ttl: '5m' }");
@@ -193,7 +193,7 @@ export function resolveLoadOptions(
   const resolved = checkLoadOptions(options, defaults, problems);
   for (const name in options) {
     if (durations.has(name) || otherOptionNames.has(name)) continue;
-    if (name === 'signal' && isRead) checkSignal(options as ReadOptions, problems);
+    if (name === 'signal' && call === 'read') checkSignal(options as ReadOptions, problems);
     else problems.push(`${name} is not an option of this call. ${nearestOrAll(name, loadOptionNames)}`);
   }
   if (!groups.has(resolved.group)) problems.push(unknownGroup(resolved.group));

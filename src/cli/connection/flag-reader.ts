@@ -105,7 +105,7 @@ export class FlagReader {
   #readUrl(flags: TextFlags): ServerUrl {
     if (typeof flags['url'] !== 'string') return {};
     try {
-      const { username, ...url } = readServerUrl(flags['url'], true);
+      const { username, ...url } = readServerUrl(flags['url'], { hasPassword: true });
       if (username === undefined) return url;
       // redis-cli reads redis://secret@host as a password without a user.
       const hasPassword = (url.password ?? flags['password'] ?? flags['passwordFile']) !== undefined;

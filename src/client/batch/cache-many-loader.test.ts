@@ -85,7 +85,7 @@ test('a loader that reads its own keys, or is read by them, gets LOAD_CYCLE', as
     world,
     cache.getOrLoadMany(['a', 'b'], async () => ({ a: await cache.getOrLoad('b', () => 1), b: 2 })),
   );
-  assert.match(String(own.cause), /LOAD_CYCLE|the loader of 'a and 1 more' reads 'b'/);
+  assert.match(String(own.cause), /LOAD_CYCLE|The loader of 'a and 1 more' reads 'b'/);
   const table = new Table(world);
   const nested = cache.getOrLoadMany(['page:1', 'page:2'], async (pages) => {
     const rows = await cache.getOrLoadMany(['x', 'y'], table.load);
@@ -98,9 +98,9 @@ test('a result that is not by key is rejected, and the error says what to return
   const world = new CacheWorld();
   const cache = world.cache({ errorTtl: 0 });
   const wrong: readonly [unknown, RegExp][] = [
-    [['A', 'B'], /returned a list: return a Map or an object with values by key, such as "7"/],
-    [undefined, /returned undefined: return a Map/],
-    [new Map([[7, 'A']]), /returned a Map whose keys are not strings, such as 7: /],
+    [['A', 'B'], /returned an array\. Return a Map or an object that maps keys such as "7" to their values/],
+    [undefined, /returned undefined\. Return a Map/],
+    [new Map([[7, 'A']]), /returned a Map whose keys are not strings, such as 7\. /],
   ];
   for (const [result, message] of wrong) {
     const error = await failure(

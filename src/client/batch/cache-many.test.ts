@@ -112,7 +112,7 @@ test('an error of the loader, or an Error as a value, fails only its own keys', 
   assert.equal(error.errors.get('b'), broken);
   assert.equal((error.errors.get('d') as ClientError).code, 'VALUE');
   assert.equal(await cache.get('c'), 'C');
-  assert.match(error.message, /^'[bd]', '[bd]' failed: /);
+  assert.match(error.message, /^The call failed for '[bd]', '[bd]': /);
   await assert.rejects(
     read(
       world,

@@ -60,11 +60,11 @@ interface Parts {
  * // { tls: true, host: 'cache.example.com', port: 6380, password: 'secret', database: 2 }
  */
 export function parseRedisUrl(text: string): ServerAddress {
-  return readServerUrl(text, false);
+  return readServerUrl(text);
 }
 
 /** Like `parseRedisUrl`. If `hasPassword` is true, a password is set elsewhere, so the URL may contain just a user. */
-export function readServerUrl(text: string, hasPassword: boolean): ServerAddress {
+export function readServerUrl(text: string, { hasPassword = false } = {}): ServerAddress {
   const [transport, rest] = splitScheme(unquoted(String(text)));
   const problems: string[] = [];
   const parts = transport === 'unix' ? unixParts(rest) : hostParts(rest);

@@ -45,9 +45,9 @@ export function readSentinelUrl(text: string, { hasPassword = false } = {}): Sen
     parameters.delete(`sentinel_${name}`);
   }
   const ofServer = `redis${secure}://${user}${group}${database}?${parameters}${hash}`;
-  const { host: _, ...server } = readServerUrl(ofServer, hasPassword);
+  const { host: _, ...server } = readServerUrl(ofServer, { hasPassword });
   const sentinels = hosts
     .split(',')
-    .map((host) => ({ ...readServerUrl(`redis://${host}`, true), ...access }));
+    .map((host) => ({ ...readServerUrl(`redis://${host}`, { hasPassword: true }), ...access }));
   return { group, server, sentinels };
 }

@@ -24,7 +24,7 @@ export function serverAt(
   try {
     const hasPassword = connection.password !== undefined;
     const group = readSentinelUrl(String(url), { hasPassword });
-    const address = group?.server ?? readServerUrl(url, hasPassword);
+    const address = group?.server ?? readServerUrl(url, { hasPassword });
     const server = { ...ofServer, ...address, ...tlsOf(address.tls, connection.tls) };
     if (group === undefined && sentinel !== undefined)
       problems.push(

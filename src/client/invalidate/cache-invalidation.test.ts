@@ -103,7 +103,7 @@ test('a closed cache repeats no invalidation, and waiting callers are rejected a
   cache.close();
   await settle();
   assert.ok(done.error instanceof ClientError && done.error.code === 'CLOSED');
-  assert.match(done.error.message, /closed before a node had acknowledged/);
+  assert.match(done.error.message, /closed before the server acknowledged/);
 });
 
 test('after writeThrough the value is in the cache at once, and overlapping writes leave no old value', async () => {

@@ -87,14 +87,14 @@ test('the caches of `alsoInvalidate` are given by URLs, and named without their 
 test('wrong options of `alsoInvalidate` are named with their index', () => {
   const url = 'redis://127.0.0.1:1';
   for (const [alsoInvalidate, problem] of [
-    [url, /^alsoInvalidate is not a list/],
+    [url, /^alsoInvalidate must be an array/],
     [[undefined], /^alsoInvalidate\[0\]: url is undefined\. If it comes from an environment variable/],
     [[null], /^alsoInvalidate\[0\] must be an object, but is null/],
     [['http://h'], /^alsoInvalidate\[0\]: The URL scheme http/],
     [[{ url, databaseLag: '1h' }], /^alsoInvalidate\[0\]\.databaseLag must be a duration .* is "1h"/],
     [[{ url, lag: 5 }], /^alsoInvalidate\[0\]\.lag is not an option/],
     [[{ url, connection: { user: 'a' } }], /^alsoInvalidate\[0\]\.connection\.user is not an option/],
-    [[url, 'redis://:other@127.0.0.1:1'], /^alsoInvalidate\[1\] is redis:\/\/127\.0\.0\.1:1 again/],
+    [[url, 'redis://:other@127.0.0.1:1'], /^alsoInvalidate\[1\] repeats redis:\/\/127\.0\.0\.1:1\. List/],
   ] as [never, RegExp][]) {
     assert.throws(
       () => createCache({ memory: { maxBytes: '1mb' }, alsoInvalidate }),

@@ -88,7 +88,7 @@ for (const [name, write] of Object.entries(writes)) {
     assert.ok(later.error instanceof InvalidationPending && later.error.key === 'c');
     assert.match(
       later.error.message,
-      /the node of 'c' has acknowledged no invalidation for 65000 ms \(no answer\); it is/,
+      /The node that stores 'c' has not acknowledged any invalidation for 65000 ms\. The client keeps retrying .*: no answer$/,
     );
     assert.equal(later.error.cause, noAnswer);
     assert.deepEqual(pending, ['c']);
@@ -113,7 +113,7 @@ test('an invalidation is rejected at once by a node that refuses the client, and
   assert.ok(deletion.error instanceof InvalidationPending);
   assert.match(
     deletion.error.message,
-    /^the node of 'a' refuses this client \(no connection: wrong password\); it is repeated/,
+    /^The node that stores 'a' refuses this client\. The client keeps retrying .*: no connection: wrong password$/,
   );
   assert.equal(clearing.error, world.failure);
   world.failure = undefined;
@@ -252,7 +252,7 @@ test('allowPending does not resolve an invalidation that will not be repeated', 
   await world.pass(5_000);
   assert.equal(kept.value, true);
   assert.ok(dropped.error instanceof InvalidationPending);
-  assert.match(dropped.error.message, /it is not repeated, since too many are pending/);
+  assert.match(dropped.error.message, /will not be retried, because too many are pending/);
   world.failure = undefined;
   cache.close();
   await assert.rejects(cache.delete('k'), { code: 'CLOSED' });
@@ -294,13 +294,13 @@ test('a writeThrough that is rejected says whether the database was written', as
   assert.ok(pending.error instanceof InvalidationPending);
   assert.match(
     pending.error.message,
-    /^the database was written, but no node has acknowledged the invalidation of 'k'/,
+    /^The database was written, but .*\. No node acknowledged the invalidation of 'k'/,
   );
-  assert.match(String(pending.error.stack), /the database was written/);
+  assert.match(String(pending.error.stack), /The database was written/);
   cache.close();
   await assert.rejects(cache.writeThrough('k', write), {
     code: 'CLOSED',
-    message: /^the database was written, but /,
+    message: /^The database was written, but /,
   });
   assert.equal(written, 3);
 });

@@ -29,7 +29,7 @@ for (const keys of [['a'], ['a', 'b'], ['a', 'b', 'c']]) {
       const error = one.error as ClientError;
       assert.equal(error.code, 'LOAD_CYCLE');
       const last = keys.at(-1);
-      assert.ok(error.message.startsWith(`the loader of '${last}' reads 'a'`), error.message);
+      assert.ok(error.message.startsWith(`The loader of '${last}' reads 'a'`), error.message);
       assert.ok(error.message.includes(`(${[last, ...keys].join(' -> ')})`), error.message);
       assert.equal(cache.stats().loading, 0);
       assert.equal(cache.stats().groups['default']?.running, 0);

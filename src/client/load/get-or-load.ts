@@ -25,7 +25,6 @@
  */
 
 import type { RandomSource } from '../../base/index.js';
-import type { ValueCodec } from '../cache-context.js';
 import { type Dispatcher, KeyRead } from '../dispatcher.js';
 import type { Answer, FailedAnswer, HitAnswer, LoadAnswer, RefreshAnswer } from '../drivers/answer.js';
 import { EARLY_LEASE_MS, type ReadMode } from '../drivers/engine.js';
@@ -34,7 +33,7 @@ import type { LocalState } from '../local-state.js';
 import { OngoingWork } from '../ongoing-work.js';
 import type { Reporter } from '../reporter.js';
 import type { TimeSource } from '../time.js';
-import { noteUnreadable, readAnswer, type Stored } from '../values/stored-value.js';
+import { noteUnreadable, readAnswer, type Stored, type ValueCodec } from '../values/stored-value.js';
 import { leaveOnAbort } from './abort-callers.js';
 import { refreshesEarly } from './early-refresh.pure.js';
 import type { Fill, LoadAndFill } from './load-and-fill.js';

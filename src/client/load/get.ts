@@ -3,14 +3,13 @@
  * `staleWhileRevalidate`, and never run a loader. A read allocates one object here, in addition to its promise.
  */
 import type { BatchWindows, StartedCall } from '../batch/batch-windows.js';
-import type { ValueCodec } from '../cache-context.js';
 import type { ResolvedLoadOptions } from '../call-options.js';
 import { type Dispatcher, KeyRead } from '../dispatcher.js';
 import type { Answer } from '../drivers/answer.js';
 import { checkKey } from '../key-names.js';
 import type { LocalState } from '../local-state.js';
 import type { Reporter } from '../reporter.js';
-import { noteUnreadable, readAnswer } from '../values/stored-value.js';
+import { noteUnreadable, readAnswer, type ValueCodec } from '../values/stored-value.js';
 
 export interface GetOptions {
   readonly dispatcher: Dispatcher;

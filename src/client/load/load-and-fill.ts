@@ -10,7 +10,6 @@
  */
 
 import { assert, type RandomSource } from '../../base/index.js';
-import type { ValueCodec } from '../cache-context.js';
 import type { Answer, FailedAnswer } from '../drivers/answer.js';
 import type { Engine, Payload } from '../drivers/engine.js';
 import { ClientError, LoadShed } from '../errors.js';
@@ -20,7 +19,7 @@ import type { LocalState } from '../local-state.js';
 import type { SharedValue } from '../near/near-values.js';
 import type { Reporter } from '../reporter.js';
 import type { TimeSource } from '../time.js';
-import { encodeLoaded, readAnswer, type Stored, storedAs } from '../values/stored-value.js';
+import { encodeLoaded, readAnswer, type Stored, storedAs, type ValueCodec } from '../values/stored-value.js';
 import { jitteredTtl } from './jitter.pure.js';
 import { LoadBatch } from './load-batch.js';
 import type { LoadCycles } from './load-cycles.js';

@@ -1,13 +1,12 @@
 /** Implements `peek` and `explain`, which show what the server has stored without loading anything. */
 
-import type { ValueCodec } from '../cache-context.js';
 import type { Dispatcher } from '../dispatcher.js';
 import type { Answer } from '../drivers/answer.js';
 import type { KeyPlace } from '../drivers/engine.js';
 import type { Invalidator } from '../invalidate/invalidator.js';
 import type { NearValues } from '../near/near-values.js';
 import type { Reporter } from '../reporter.js';
-import { noteUnreadable, readAnswer, unreadableError } from '../values/stored-value.js';
+import { noteUnreadable, readAnswer, unreadableError, type ValueCodec } from '../values/stored-value.js';
 
 /**
  * An entry as the server has stored it, as returned by `cache.peek()`.

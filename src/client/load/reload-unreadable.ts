@@ -13,12 +13,11 @@
  * never grants one, and the process that holds it may be the one that writes the unreadable values.
  */
 
-import type { ValueCodec } from '../cache-context.js';
 import type { Dispatcher } from '../dispatcher.js';
 import type { Answer } from '../drivers/answer.js';
 import { markStale } from '../drivers/engine.js';
 import type { TimeSource } from '../time.js';
-import { readAnswer } from '../values/stored-value.js';
+import { readAnswer, type ValueCodec } from '../values/stored-value.js';
 import type { LoadWaiters } from './load-waiters.js';
 
 const PAUSES_MS: readonly number[] = [25, 50, 100, 200, 400];

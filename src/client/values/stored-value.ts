@@ -9,7 +9,6 @@
  * - If another program stored it with SET, the data is returned as a string.
  * - Counters have no load time either. They consist of decimal digits, whichever serializer the cache uses.
  */
-import type { CacheContext } from '../cache-context.js';
 import type { ResolvedLoadOptions } from '../call-options.js';
 import type { Answer, CounterOptions, Payload } from '../drivers/engine.js';
 import { ClientError } from '../errors.js';
@@ -17,11 +16,25 @@ import { refreshLeadMs } from '../load/early-refresh.pure.js';
 import type { Loaded } from '../load/run-loader.js';
 import { JsonCloner } from '../near/json-cloner.pure.js';
 import type { NearValue } from '../near/near-values.js';
-import { noteCacheError } from '../report-errors.js';
+import type { Reporter } from '../reporter.js';
 import { tagNames } from '../tag-names.js';
 import { isThenable } from '../watched-promise.js';
 import { asRead, jsonSerializer, ownData, type Serializer, textOf, Unreadable } from './serializer.js';
 import { structuredSerializer } from './structured-serializer.js';
+import type { ValueLosses } from './value-losses.js';
+
+/** How one cache encodes and decodes its values. */
+export interface ValueCodec {
+  /** The `prefix` option of the cache, which is part of the names of its tags. */
+  readonly prefix: string;
+  readonly serializer: Serializer;
+  /** True if answers contain values in serialized form, which the cache decodes instead of the engine. */
+  readonly decodes: boolean;
+  readonly losses: ValueLosses;
+  readonly reporter: Reporter;
+  /** The longest lifetime that this cache has given to a value, including the time for which it may be served stale. */
+  longestMs: number;
+}
 
 const INTEGER = /^(0|-?[1-9]\d*)$/;
 /** The number of characters in Number.MIN_SAFE_INTEGER. */
@@ -83,13 +96,13 @@ export function isBuiltIn(serializer: Serializer): boolean {
 }
 
 /** Decodes the value in an answer. Returns `undefined` if a cache stored it but this cache cannot decode it. */
-export function readAnswer(context: CacheContext, answer: Answer): Stored | undefined {
+export function readAnswer(codec: ValueCodec, answer: Answer): Stored | undefined {
   const { value, loadMs } = answer;
-  if (context.decodes && value !== undefined) {
+  if (codec.decodes && value !== undefined) {
     const data = value as string | Uint8Array;
     const counter = loadMs === 0 ? integerIn(data) : undefined;
     try {
-      const decoded = new Decoded(data, context.serializer);
+      const decoded = new Decoded(data, codec.serializer);
       return counter === undefined || isPassedThrough(decoded.value, counter) ? decoded : new Parsed(counter);
     } catch {
       return loadMs > 0 ? undefined : new Parsed(counter ?? textOf(data));
@@ -100,8 +113,8 @@ export function readAnswer(context: CacheContext, answer: Answer): Stored | unde
 }
 
 /** Returns the integer in an answer together with its encoded data, or `undefined` if the value is not an integer. */
-export function decodeInteger(context: CacheContext, answer: Answer): CounterOptions['decoded'] {
-  const value = readAnswer(context, answer)?.value;
+export function decodeInteger(codec: ValueCodec, answer: Answer): CounterOptions['decoded'] {
+  const value = readAnswer(codec, answer)?.value;
   const data = answer.value as string | Uint8Array;
   const digits = value === undefined ? undefined : integerIn(data);
   const integer = digits !== undefined && isPassedThrough(value, digits) ? digits : value;
@@ -121,7 +134,7 @@ function integerIn(data: string | Uint8Array): number | undefined {
   return INTEGER.test(text) && Number.isSafeInteger(Number(text)) ? Number(text) : undefined;
 }
 
-export function unreadableError({ serializer }: CacheContext, key: string, { value }: Answer): ClientError {
+export function unreadableError({ serializer }: ValueCodec, key: string, { value }: Answer): ClientError {
   let cause: unknown;
   if (value instanceof Unreadable) cause = value.cause;
   else {
@@ -141,11 +154,11 @@ function sentenceOf(error: unknown): string {
   return /[.?!]$/.test(message) ? message : `${message}.`;
 }
 
-export function noteUnreadable(context: CacheContext, key: string, answer: Answer): void {
-  noteCacheError(context, 'read', key, unreadableError(context, key, answer));
+export function noteUnreadable(codec: ValueCodec, key: string, answer: Answer): void {
+  codec.reporter.cacheError('read', key, unreadableError(codec, key, answer));
 }
 
-export function storedAs({ serializer }: CacheContext, { data, isAbsent }: Payload): Stored {
+export function storedAs({ serializer }: ValueCodec, { data, isAbsent }: Payload): Stored {
   return isAbsent ? new Parsed(undefined) : new Decoded(asRead(serializer, data), serializer);
 }
 
@@ -160,16 +173,16 @@ export interface Encoded {
  * @throws {ClientError} With the code VALUE, if either step fails.
  */
 export function encodeLoaded(
-  context: CacheContext,
+  codec: ValueCodec,
   key: string,
   loaded: Loaded,
   freshMs: number,
   options: ResolvedLoadOptions,
 ): Encoded {
-  const { serializer } = context;
+  const { serializer } = codec;
   const { value, isAbsent, loadMs, tags } = loaded;
   const keptMs = Math.max(options.staleWhileRevalidateMs, options.staleIfErrorMs);
-  context.longestMs = Math.max(context.longestMs, loaded.ttlMs + keptMs);
+  codec.longestMs = Math.max(codec.longestMs, loaded.ttlMs + keptMs);
   let stored: Stored;
   let data: string | Uint8Array;
   try {
@@ -192,8 +205,8 @@ export function encodeLoaded(
   }
   // The load time must be at least 1 ms, because 0 marks values that were not stored by a cache.
   const leadMs = Math.max(1, Math.ceil(refreshLeadMs(loadMs, freshMs)));
-  if (isBuiltIn(serializer) && !isAbsent) context.losses.stored(key, value);
-  const names = tagNames(context.prefix, tags);
+  if (isBuiltIn(serializer) && !isAbsent) codec.losses.stored(key, value);
+  const names = tagNames(codec.prefix, tags);
   return {
     stored,
     payload: { data, ttlMs: freshMs + keptMs, freshMs, loadMs: leadMs, isAbsent, tags: names },

@@ -29,7 +29,7 @@ export class ValueLosses {
   readonly #isJson: boolean;
   #stored = 0;
 
-  constructor(events: Events, isJson: boolean) {
+  constructor(events: Events, { isJson }: { readonly isJson: boolean }) {
     this.#isJson = isJson;
     this.#events = events;
   }

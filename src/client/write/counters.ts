@@ -12,7 +12,6 @@
  * A command that may have been executed is never retried, so nothing is counted twice.
  */
 
-import type { ValueCodec } from '../cache-context.js';
 import type { ResolvedIncrement } from '../call-options.js';
 import type { Dispatcher } from '../dispatcher.js';
 import { type CounterOptions, increment, isNotAnInteger, returnAnswer } from '../drivers/engine.js';
@@ -21,7 +20,7 @@ import type { LocalState } from '../local-state.js';
 import type { Reporter } from '../reporter.js';
 import { tagNames } from '../tag-names.js';
 import type { Timer, TimeSource } from '../time.js';
-import { decodeInteger, isBuiltIn } from '../values/stored-value.js';
+import { decodeInteger, isBuiltIn, type ValueCodec } from '../values/stored-value.js';
 
 /** The maximum number of calls that are combined into one command. */
 const MAX_COMBINED = 10_000;

@@ -11,7 +11,6 @@
 
 import type { RandomSource } from '../../base/index.js';
 import type { BatchRequest, BatchWindows, StartedCall } from '../batch/batch-windows.js';
-import type { ValueCodec } from '../cache-context.js';
 import { checkTagCount, type ResolvedIncrement, type ResolvedLoadOptions } from '../call-options.js';
 import type { Dispatcher } from '../dispatcher.js';
 import type { Payload } from '../drivers/engine.js';
@@ -28,7 +27,7 @@ import { throwProblems } from '../options.js';
 import type { Reporter } from '../reporter.js';
 import { tagName } from '../tag-names.js';
 import type { TimeSource } from '../time.js';
-import { encodeLoaded } from '../values/stored-value.js';
+import { encodeLoaded, type ValueCodec } from '../values/stored-value.js';
 import { Counters } from './counters.js';
 
 export interface WriterOptions {
