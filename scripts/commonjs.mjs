@@ -102,13 +102,24 @@ function types() {
   const waiting = Object.values(library).map((path) => `${path}.d.ts`);
   for (const path of waiting) {
     if (found.has(path)) continue;
-    const text = readFileSync(join(dist, path), 'utf8');
+    const text = withRelativeImports(path, readFileSync(join(dist, path), 'utf8'));
     found.set(path, text);
     for (const [, other] of text.matchAll(/\b(?:from |import\()['"](\..+?)\.js['"]/g)) {
       waiting.push(posix.join(posix.dirname(path), `${other}.d.ts`));
     }
   }
   return found;
+}
+
+/**
+ * To name an inferred type, the compiler may use one of the aliases in the `imports` of package.json. They do not
+ * resolve in dist/commonjs, so they are replaced by relative paths.
+ */
+function withRelativeImports(path, text) {
+  return text.replace(/\bimport\(['"]#(src|layers)\/(.+?)['"]\)/g, (_, alias, rest) => {
+    const other = posix.relative(posix.dirname(path), alias === 'src' ? rest : `${rest}/index.js`);
+    return `import("${other.startsWith('.') ? other : `./${other}`}")`;
+  });
 }
 
 // package.json is written last, because setup.mjs uses its modification time to decide whether the bundles are current.
