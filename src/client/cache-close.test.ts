@@ -1,4 +1,6 @@
-/** What goes on behind answered calls, and what becomes of it when a cache is closed. */
+/**
+ * Tests the work that continues in the background after a call has returned, and what `close` and `settled` do with it.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Cache } from './cache.js';
@@ -16,7 +18,7 @@ import { ClientError } from './errors.js';
 import { resolveBehavior } from './options.js';
 import { jsonSerializer } from './values/serializer.js';
 
-test('closing lets a fill, a set and a delete under way go out, and resolves then', async () => {
+test('close waits for fills, sets and deletes that are in flight', async () => {
   const world = new CacheWorld();
   const [cache, other] = [world.cache(), world.cache()];
   await read(world, other.set('deleted', 'old'), 0);
@@ -41,7 +43,7 @@ test('closing lets a fill, a set and a delete under way go out, and resolves the
   assert.deepEqual(await read(world, other.getMany(['loaded', 'set', 'deleted']), 0), [1, 2, undefined]);
 });
 
-test('closing gives back the lease of a load that goes on, and does not wait for its loader', async () => {
+test('close releases the load lease of a running load, and does not wait for its loader', async () => {
   const world = new CacheWorld();
   const [cache, other] = [world.cache(), world.cache()];
   const database = new Database(world, 1_000);
@@ -64,11 +66,11 @@ test('closing gives back the lease of a load that goes on, and does not wait for
   assert.equal(
     await read(world, other.get('k')),
     'other',
-    'what was loaded under the old lease is not stored',
+    'the value that was loaded under the released load lease is not stored',
   );
 });
 
-test('settled resolves when refreshes, fills and loads without a waiting caller have ended', async () => {
+test('settled waits for background refreshes, fills, and loads that nobody awaits', async () => {
   const world = new CacheWorld();
   const cache = world.cache({ ttl: '10s', jitter: 0, staleWhileRevalidate: '1h' });
   await read(world, cache.settled(), 0);
@@ -87,7 +89,7 @@ test('settled resolves when refreshes, fills and loads without a waiting caller 
   assert.deepEqual(await read(world, cache.getMany(['k', 'other']), 0), [1, 1]);
 });
 
-test('settled waits for invalidations that are repeated, as long as a caller would', async () => {
+test('settled waits for retried invalidations, but no longer than their callers would', async () => {
   const world = new CacheWorld();
   const [cache, other] = [world.cache(), world.cache()];
   await read(world, other.set('k', 'old'));
@@ -125,7 +127,7 @@ test('a process that is frozen during an early refresh delays other processes on
   const world = new CacheWorld();
   const cache = world.cache({ jitter: 0 });
   await read(world, cache.set('k', 'old', { ttl: '10s' }), 9_900);
-  // It asks for the lease, and then neither fills nor renews it.
+  // This simulates a process that takes the load lease, and then neither fills the key nor renews the lease.
   const ignore = (): void => {};
   const host = {
     onLoadFinished: ignore,
@@ -145,7 +147,7 @@ test('a process that is frozen during an early refresh delays other processes on
   assert.equal(waiting.value, 'new');
 });
 
-test('a lease that is granted while the cache is being closed is given back before the connections are closed', async () => {
+test('a load lease that is granted during close is released before the connections are closed', async () => {
   const world = new CacheWorld();
   const steps: string[] = [];
   class SlowEngine extends MemoryDriver {
@@ -157,7 +159,7 @@ test('a lease that is granted while the cache is being closed is given back befo
       });
     }
     override fail(...args: Parameters<MemoryDriver['fail']>): Promise<boolean> {
-      steps.push('given back');
+      steps.push('released');
       return super.fail(...args);
     }
     override close(): void {
@@ -173,7 +175,7 @@ test('a lease that is granted while the cache is being closed is given back befo
   const closed = watch(cache.close());
   await world.pass(50);
   assert.ok(closed.done);
-  assert.deepEqual(steps, ['load', 'given back', 'closed']);
+  assert.deepEqual(steps, ['load', 'released', 'closed']);
   await world.pass(1_000);
   assert.equal(loaded.value, 1);
 });

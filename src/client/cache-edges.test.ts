@@ -1,4 +1,6 @@
-/** Where promises are easily broken: undecodable values, loads without a lease, what is pending, writes that fail. */
+/**
+ * Tests edge cases: values that cannot be decoded, loads without a load lease, pending invalidations and failed writes.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { CacheWorld, Database, read, settle, watch } from './cache-world.testkit.js';
@@ -8,10 +10,10 @@ const noAnswer = new ClientError('DEADLINE', 'no answer');
 const quiet = { jitter: 0, earlyRefresh: false } as const;
 const near = { maxBytes: '1mb', ttl: '1m' } as const;
 
-/** What another language stores with a plain SET. */
+/** A serializer for plain strings, such as a program in another language would store with SET. */
 const plain = { name: 'plain', reads: 'text', encode: String, decode: String } as const;
 
-test('if a serializer cannot decode what it encoded, no reader waits for ever', async () => {
+test('no reader waits forever if a serializer cannot decode its own output', async () => {
   const world = new CacheWorld();
   const decode = (): never => {
     throw new Error('unreadable');
@@ -28,7 +30,7 @@ test('if a serializer cannot decode what it encoded, no reader waits for ever', 
   assert.ok(next.done);
 });
 
-test('a caller that joins a load without a lease reads again, since another process may have deleted the key', async () => {
+test('a caller that joins a load without a load lease reads again, because the key may have been deleted', async () => {
   const world = new CacheWorld();
   const slow = new Database(world, 60_000);
   const own = new Database(world, 1_000);
@@ -43,7 +45,7 @@ test('a caller that joins a load without a lease reads again, since another proc
   await world.pass(1_000);
   patient.push(watch(waiter.getOrLoad('k', own.load)));
   await world.pass(1_500);
-  assert.equal(own.running, 1, 'it loads for itself, since nobody else came to an end');
+  assert.equal(own.running, 1, 'the waiting process runs its own loader after waitTimeout');
   own.value = 2;
   await read(world, writer.delete('k'), 1);
   const late = watch(waiter.getOrLoad('k', own.load));
@@ -51,13 +53,13 @@ test('a caller that joins a load without a lease reads again, since another proc
   assert.deepEqual(
     patient.map((one) => one.value),
     [1, 1],
-    'those who came before it loaded wait for no more',
+    'callers that arrived before the loader started receive its value',
   );
   await world.pass(5_000);
   assert.equal(late.value, 2);
 });
 
-test('the error names a serializer that returns neither text nor bytes', async () => {
+test('a serializer that returns neither a string nor bytes causes a VALUE error that says so', async () => {
   const world = new CacheWorld();
   for (const written of [Promise.resolve('{}'), undefined, 5] as unknown[]) {
     const cache = world.cache({ serializer: { ...plain, encode: () => written as string } });
@@ -69,7 +71,7 @@ test('the error names a serializer that returns neither text nor bytes', async (
   }
 });
 
-test('values that are loaded without the cache pass through the serializer, too', async () => {
+test('values that are loaded while bypassing the cache still pass through the serializer', async () => {
   const world = new CacheWorld();
   const cache = world.cache();
   world.failure = noAnswer;
@@ -102,7 +104,7 @@ test('an expired value is not served when its load is shed', async () => {
   );
 });
 
-test('a value is not served any more in the millisecond in which it was expired', async () => {
+test('a value is not served after expire, even within the same millisecond', async () => {
   const world = new CacheWorld();
   const cache = world.cache(quiet);
   await read(world, cache.set('k', 1));
@@ -121,7 +123,7 @@ test('a value is not served any more in the millisecond in which it was expired'
   assert.match(String(failed.error), /down/);
 });
 
-test('softTimeout bounds the wait for the load of another process too', async () => {
+test('softTimeout also limits the wait for a load in another process', async () => {
   const world = new CacheWorld();
   const behavior = { ...quiet, ttl: '10s', staleIfError: '1m', softTimeout: '200ms' } as const;
   const [a, b] = [world.cache(behavior), world.cache(behavior)];
@@ -136,7 +138,7 @@ test('softTimeout bounds the wait for the load of another process too', async ()
   );
 });
 
-test('while the delete of a key is pending, all callers read it without the cache, also those that waited for a load', async () => {
+test('while a delete is pending, all callers bypass the cache for that key, including those that were already waiting', async () => {
   const world = new CacheWorld();
   const database = new Database(world, 40);
   const [cache, holder] = [world.cache({ near }), world.cache()];
@@ -152,7 +154,7 @@ test('while the delete of a key is pending, all callers read it without the cach
   world.failure = undefined;
   await world.pass(30);
   assert.equal(pending.done, false);
-  assert.equal(await read(world, holder.get('k'), 0), 1, 'the node has the old value');
+  assert.equal(await read(world, holder.get('k'), 0), 1, 'the node still has the stale value');
   await world.pass(2_000);
   assert.equal(pending.value, true);
   assert.deepEqual(
@@ -161,7 +163,7 @@ test('while the delete of a key is pending, all callers read it without the cach
   );
 });
 
-test('a delete is repeated until it is acknowledged, however long that takes', async () => {
+test('a delete is retried until it is acknowledged, however long that takes', async () => {
   const world = new CacheWorld();
   const [cache, other] = [world.cache(), world.cache()];
   await read(world, other.set('k', 1, { ttl: '1d' }));
@@ -175,7 +177,7 @@ test('a delete is repeated until it is acknowledged, however long that takes', a
   assert.equal(cache.stats().pendingInvalidations, 0);
 });
 
-test('an invalidation that cannot be repeated is rejected with its reason, at once', async () => {
+test('an invalidation that cannot be retried is rejected immediately with the original error', async () => {
   const world = new CacheWorld();
   const cache = world.cache();
   const tooLong = watch(cache.delete('k'.repeat(100_000)));
@@ -188,7 +190,7 @@ test('an invalidation that cannot be repeated is rejected with its reason, at on
   assert.ok(closed.error instanceof ClientError && closed.error.code === 'CLOSED');
 });
 
-test('a clear that fails says why, within its deadline, and is not repeated', async () => {
+test('a failed clear rejects with the cause within its deadline, and is not retried', async () => {
   const world = new CacheWorld();
   const cache = world.cache({ prefix: 'a:', near });
   await read(world, cache.set('k', 1));
@@ -197,13 +199,17 @@ test('a clear that fails says why, within its deadline, and is not repeated', as
   const cleared = watch(cache.clear());
   await world.pass(5_001);
   assert.equal(cleared.error, noAnswer);
-  assert.equal(cache.stats().near?.entries, 0, 'of what was deleted nobody would tell');
+  assert.equal(
+    cache.stats().near?.entries,
+    0,
+    'the near cache is emptied, since some keys may have been deleted',
+  );
   world.failure = undefined;
   await world.pass(60_000);
   assert.equal(await read(world, cache.get('k')), 1);
 });
 
-test('the error of a write is reported, whatever the result of the invalidation after it', async () => {
+test('writeThrough rejects with the error of the database write, even if the invalidation fails too', async () => {
   const world = new CacheWorld();
   const cache = world.cache();
   world.failure = noAnswer;
@@ -213,7 +219,7 @@ test('the error of a write is reported, whatever the result of the invalidation 
   assert.equal(cache.stats().pendingInvalidations, 1);
 });
 
-test('a loader may throw any value, also during a refresh in the background', async () => {
+test('a loader may throw any value, even during a background refresh', async () => {
   const world = new CacheWorld();
   const cache = world.cache({ ...quiet, ttl: '10s', staleWhileRevalidate: '1m', errorTtl: '1s' });
   await read(world, cache.set('k', 1));
@@ -228,7 +234,7 @@ test('a loader may throw any value, also during a refresh in the background', as
   assert.equal(thrown.error, nothing);
 });
 
-test('a refresh that finds no value also removes the near value', async () => {
+test('a refresh that finds no value also removes the key from the near cache', async () => {
   const world = new CacheWorld();
   const cache = world.cache({ ttl: '10s', jitter: 0, near });
   await read(world, cache.set('k', 1));
@@ -273,7 +279,7 @@ test('the first reader cannot change the value in the near cache', async () => {
   );
 });
 
-test('while the cache does not answer, no caller gets a value that was read before a delete by another process', async () => {
+test('while the cache is unreachable, no caller receives a value that was loaded before another process deleted the key', async () => {
   const world = new CacheWorld();
   const cache = world.cache();
   const database = new Database(world, 1_000);
@@ -288,11 +294,11 @@ test('while the cache does not answer, no caller gets a value that was read befo
     reads.map(({ value }) => value),
     [1, 2, 2, 2],
   );
-  assert.equal(database.queries, 2, 'those who came later share the next load');
+  assert.equal(database.queries, 2, 'the later callers share the next load');
   assert.equal(database.mostRunning, 1);
 });
 
-test('when the cache answers again, new callers ask it even while a load without it still runs', async () => {
+test('once the cache is reachable again, new callers use it, even while a load that bypassed it is still running', async () => {
   const world = new CacheWorld();
   const [a, b] = [world.cache(), world.cache()];
   const database = new Database(world, 4_000);
@@ -306,7 +312,7 @@ test('when the cache answers again, new callers ask it even while a load without
   assert.equal(first.value, 1);
 });
 
-test('a serializer may write text and read bytes, or the other way round', async () => {
+test('a serializer may encode to a string and decode from bytes, or vice versa', async () => {
   const world = new CacheWorld();
   const encoders = {
     bytes: (value: unknown) => JSON.stringify(value),
@@ -333,7 +339,7 @@ test('a serializer may write text and read bytes, or the other way round', async
   }
 });
 
-test('callers that wait for the load of another process continue at once when the cache is closed', async () => {
+test('callers that wait for a load in another process continue immediately when the cache is closed', async () => {
   const world = new CacheWorld();
   const [a, b] = [world.cache(), world.cache()];
   watch(a.getOrLoad('k', new Database(world, 3_000).load));

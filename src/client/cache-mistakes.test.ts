@@ -1,9 +1,9 @@
-/** Mistakes that can never have worked are rejected. test/integration/warnings.test.ts has those that cause a warning. */
+/** Tests usage errors that are rejected. Those that only cause a warning are in test/integration/warnings.test.ts. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { CacheWorld } from './cache-world.testkit.js';
 
-test('a value that cannot be encoded, such as a promise, rejects, and the old value is deleted', async () => {
+test('set rejects a value that cannot be encoded, such as a promise, and deletes the previous value', async () => {
   const cache = new CacheWorld().cache();
   for (const value of [Promise.resolve(1), 1n]) {
     await cache.set('k', 'old');
@@ -16,7 +16,7 @@ test('a value that cannot be encoded, such as a promise, rejects, and the old va
   );
 });
 
-test('wrap checks its arguments at once', () => {
+test('wrap validates its arguments immediately', () => {
   const cache = new CacheWorld().cache();
   const wrap = cache.wrap.bind(cache) as (...args: unknown[]) => unknown;
   assert.throws(() => wrap('user', () => 1), {
@@ -28,7 +28,7 @@ test('wrap checks its arguments at once', () => {
   assert.throws(() => wrap(() => 1, { key: String, tll: '1m' }), { code: 'OPTIONS' });
 });
 
-test('messages show the control characters of a key as escapes', async () => {
+test('error messages escape the control characters in a key', async () => {
   const cache = new CacheWorld().cache();
   const key = 'a\nb\x1b[2J\u202e';
   const escaped = /'a\\nb\\u001b\[2J\\u202e'/;

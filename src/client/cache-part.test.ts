@@ -5,7 +5,7 @@ import { ClientError } from './errors.js';
 
 const near = { maxBytes: '1mb', ttl: '1m' } as const;
 
-test('a part and its parent read the same keys, and the loader gets the key as its caller gave it', async () => {
+test('a part shares its keys with its parent, and its loaders receive keys without the prefix', async () => {
   const world = new CacheWorld();
   const shop = world.cache({ prefix: 'shop:' });
   const users = shop.part('user:');
@@ -24,7 +24,7 @@ test('a part and its parent read the same keys, and the loader gets the key as i
   assert.deepEqual([name, key], ['shop:user:admin:1', 'user:admin:1']);
 });
 
-test('a part has its own defaults, and takes the others from its parent', async () => {
+test('a part has its own defaults, and inherits the other options from its parent', async () => {
   const world = new CacheWorld();
   const cache = world.cache({ ttl: '1m', staleIfError: '1h', jitter: 0, groups: { slow: { cap: 1 } } });
   const part = cache.part('report:', { ttl: '10s', group: 'slow' });
@@ -39,7 +39,7 @@ test('a part has its own defaults, and takes the others from its parent', async 
   assert.equal(
     await read(world, part.getOrLoad('1', database.load)),
     1,
-    'staleIfError is that of the parent',
+    'staleIfError is inherited from the parent',
   );
   assert.throws(
     () => cache.part('report:', { group: 'other' }),
@@ -68,7 +68,7 @@ test('callers of a part and of its parent share loads and deletes', async () => 
   assert.equal(cache.stats().loads, part.stats().loads);
 });
 
-test('while an invalidation by a part is pending, its parent reads the key without the cache', async () => {
+test('while a delete through a part is pending, the parent also bypasses the cache for that key', async () => {
   const world = new CacheWorld();
   const cache = world.cache({ near });
   const part = cache.part('user:');
@@ -91,7 +91,7 @@ test('while an invalidation by a part is pending, its parent reads the key witho
   assert.equal(cache.stats().pendingInvalidations, 0);
 });
 
-test('clear of a part and deleteByPrefix delete only keys with that prefix', async () => {
+test('deleteByPrefix and the clear method of a part delete only the keys with their prefix', async () => {
   const world = new CacheWorld();
   const [cache, other] = [world.cache({ prefix: 'a:', near }), world.cache({ prefix: 'b:' })];
   const part = cache.part('user:');
@@ -123,7 +123,7 @@ test('a load that began before deleteByPrefix is not stored', async () => {
   assert.equal(await cache.get('user:7'), undefined);
 });
 
-test('an empty prefix, which would delete everything, is refused', async () => {
+test('part and deleteByPrefix reject an empty or invalid prefix', async () => {
   const cache = new CacheWorld().cache();
   for (const prefix of ['', undefined, 7, '\ud800'] as string[]) {
     assert.throws(() => cache.part(prefix), { code: 'ARGUMENT' });
@@ -132,7 +132,7 @@ test('an empty prefix, which would delete everything, is refused', async () => {
   await assert.rejects(cache.deleteByPrefix(''), /The prefix must be .* is ""\. .*call `clear`/);
 });
 
-test('closing a part waits for its work, but closes neither the parent nor the part', async () => {
+test('closing a part waits for its work, and leaves both the part and its parent usable', async () => {
   const world = new CacheWorld();
   const cache = world.cache();
   const part = cache.part('user:');

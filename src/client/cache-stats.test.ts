@@ -1,4 +1,4 @@
-/** What `stats()` counts, and what it tells of the servers. */
+/** Tests the counters in `stats()`, and its list of unreachable servers. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Cache } from './cache.js';
@@ -27,7 +27,7 @@ test('get counts hits, stale hits and misses', async () => {
   assert.deepEqual(counts(), [1, 1, 1]);
 });
 
-test('reads that get the error of another process are counted', async () => {
+test('sharedErrors counts the reads that receive a loader error from another process', async () => {
   const world = new CacheWorld();
   const [one, other] = [world.cache(), world.cache()];
   const fails = (): never => {
@@ -42,7 +42,7 @@ test('reads that get the error of another process are counted', async () => {
   ]);
 });
 
-test('servers that cannot be reached are listed', () => {
+test('stats lists the servers that are unreachable', () => {
   const { memory, time } = new CacheWorld();
   const hosts: EngineListener[] = [];
   const core = new CacheCore(

@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import { CacheWorld, read, watch } from './cache-world.testkit.js';
 import type { ClientError } from './errors.js';
 
-/** A serializer of bytes as they are, whose values lead to what is stored. */
+/** A serializer that passes bytes through, so that a decoded value refers to the same memory as the stored one. */
 const plainBytes = {
   name: 'bytes',
   reads: 'bytes',
@@ -11,7 +11,7 @@ const plainBytes = {
   decode: (data: string | Uint8Array) => data,
 } as const;
 
-test('a load without a result returns undefined, which is stored only if the loader calls `notFound`', async () => {
+test('a loader result of undefined is cached only if the loader calls `notFound`', async () => {
   const world = new CacheWorld();
   const cache = world.cache();
   let calls = 0;
@@ -31,7 +31,7 @@ test('a load without a result returns undefined, which is stored only if the loa
   await world.pass(10);
   assert.ok(kept.done);
   assert.equal(await read(world, cache.getOrLoad('k', nothing)), undefined);
-  assert.equal(calls, 3, 'that there is nothing is a hit');
+  assert.equal(calls, 3, 'the cached notFound result is a hit');
   await world.pass(10_000);
   await read(world, cache.getOrLoad('k', nothing));
   assert.equal(calls, 4);
@@ -52,7 +52,7 @@ test('a load without a result returns undefined, which is stored only if the loa
   );
 });
 
-test('a miss returns what a hit returns', async () => {
+test('a miss returns the value after serialization, just as a hit does', async () => {
   const world = new CacheWorld();
   const cache = world.cache();
   const date = new Date(0);
@@ -70,7 +70,7 @@ test('a miss returns what a hit returns', async () => {
   );
 });
 
-test('a value that cannot be encoded is an error of its caller, and its lease is released', async () => {
+test('a value that cannot be encoded rejects the call and releases the load lease', async () => {
   const world = new CacheWorld();
   const cache = world.cache();
   const circle: { self?: unknown } = {};
@@ -92,7 +92,7 @@ test('a value that cannot be encoded is an error of its caller, and its lease is
   );
 });
 
-test('in copy mode, readers do not share a value object', async () => {
+test('with `near.copy`, each reader receives its own clone of the value', async () => {
   const world = new CacheWorld();
   const cache = world.cache({ near: { maxBytes: '1mb', copy: true } });
   const load = () => ({ list: [1] });
@@ -104,7 +104,7 @@ test('in copy mode, readers do not share a value object', async () => {
   assert.ok(cache.stats().nearHits > 0);
 });
 
-test('in copy mode, readers do not share the bytes to which decoded values refer', async () => {
+test('readers never share the bytes that a decoded value refers to', async () => {
   const world = new CacheWorld();
   const load = () => Uint8Array.of(1, 2);
   for (const near of [false, { maxBytes: '1mb' }] as const) {
@@ -118,7 +118,7 @@ test('in copy mode, readers do not share the bytes to which decoded values refer
   }
 });
 
-test('the jitter of lifetimes applies to written values as well as loaded ones', async () => {
+test('TTL jitter also applies to set and writeThrough', async () => {
   const world = new CacheWorld();
   const cache = world.cache({ ttl: 100_000, jitter: 0.5 });
   const lifetimes: number[] = [];
@@ -140,7 +140,7 @@ test('the jitter of lifetimes applies to written values as well as loaded ones',
   }
 });
 
-test('wrap, getMany, peek and explain', async () => {
+test('a value that wrap has cached can be read with getMany, peek and explain', async () => {
   const world = new CacheWorld();
   const cache = world.cache({ prefix: 'p:' });
   let calls = 0;
@@ -167,7 +167,7 @@ test('wrap, getMany, peek and explain', async () => {
   assert.deepEqual([explained.name, explained.isNear], ['p:square:7', false]);
 });
 
-test('a value in place of a loader is refused, also when the key is cached', async () => {
+test('a loader that is not a function is rejected, even if the key is cached', async () => {
   const world = new CacheWorld();
   const cache = world.cache();
   await read(world, cache.set('k', 1));
@@ -177,7 +177,7 @@ test('a value in place of a loader is refused, also when the key is cached', asy
   await assert.rejects(cache.getOrLoadMany(['k'], given), expected);
 });
 
-test('one error names all wrong options', async () => {
+test('a single error lists all invalid options', async () => {
   const world = new CacheWorld();
   assert.throws(
     () =>
@@ -200,7 +200,7 @@ test('one error names all wrong options', async () => {
   );
 });
 
-test('peek returns how long a value is fresh and how early it is refreshed, and rejects if the node does not answer', async () => {
+test('peek returns the remaining TTL and the refresh lead, and rejects if the node does not answer', async () => {
   const world = new CacheWorld();
   const cache = world.cache({ ttl: '10s', jitter: 0, staleIfError: '1m' });
   assert.equal(await read(world, cache.peek('k'), 0), undefined);
@@ -209,7 +209,7 @@ test('peek returns how long a value is fresh and how early it is refreshed, and 
     cache.getOrLoad('k', () => world.after(100, () => 1)),
     100,
   );
-  // The time it took, and a fortieth of its lifetime.
+  // The lead is the load time plus a fortieth of the TTL.
   assert.deepEqual(await read(world, cache.peek('k'), 0), {
     value: 1,
     state: 'fresh',

@@ -1,4 +1,4 @@
-/** What the compiler makes of a loader: this file is tested by being compiled. */
+/** Tests the types that TypeScript infers for the methods of a cache. The test is that this file compiles. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { CacheWorld, read } from './cache-world.testkit.js';
@@ -17,7 +17,7 @@ function isType<Check extends true>(check?: Check): void {
 const article: Article = { title: 'Nuthatches' };
 const find = async (title: string): Promise<Article | undefined> => ({ title });
 
-test('the type of a value follows from its loader, also if that uses its context', async () => {
+test('the value type is inferred from the loader, even if the loader uses its context', async () => {
   const world = new CacheWorld();
   const cache = world.cache();
   const plain = cache.getOrLoad('k', () => find('k'));
@@ -26,12 +26,12 @@ test('the type of a value follows from its loader, also if that uses its context
   isType<Same<typeof plain, Promise<Article | undefined>>>();
   isType<Same<typeof known, Promise<Article | undefined>>>();
   isType<Same<typeof given, Promise<Article | undefined>>>();
-  // @ts-expect-error: of the old value nothing is known unless the type is given
+  // @ts-expect-error: the stale value has no known type unless a type argument is passed
   const unknown = cache.getOrLoad('k', (ctx) => ctx.stale?.title);
   await read(world, Promise.all([plain, known, given, unknown]));
 });
 
-test('a read never returns undefined if its loader never does', async () => {
+test('the result type excludes undefined if the loader never returns it', async () => {
   const world = new CacheWorld();
   const cache = world.cache();
   const plain = cache.getOrLoad('plain', () => article);
@@ -47,7 +47,7 @@ test('a read never returns undefined if its loader never does', async () => {
   await read(world, Promise.all([plain, later, given, number, maybe]));
 });
 
-test('the type of many values follows from the result of their loader', async () => {
+test('the value type of getOrLoadMany is inferred from its loader', async () => {
   const world = new CacheWorld();
   const cache = world.cache();
   const byMap = cache.getOrLoadMany(['a'], async (keys) => new Map(keys.map((key) => [key, article])));
@@ -60,12 +60,12 @@ test('the type of many values follows from the result of their loader', async ()
   isType<Same<typeof byObject, Promise<(Article | undefined)[]>>>();
   isType<Same<typeof failing, Promise<(Article | undefined)[]>>>();
   isType<Same<typeof known, Promise<(Article | undefined)[]>>>();
-  // @ts-expect-error: rows in a list have no keys
+  // @ts-expect-error: an array does not say which key each row belongs to
   const list = cache.getOrLoadMany<Article>(['e'], () => [article]).catch(() => {});
   await read(world, Promise.all([byMap, byObject, failing, known, list]));
 });
 
-test('applications can name the types of `peek` and `explain`', async () => {
+test('the result types of `peek` and `explain` are exported', async () => {
   const cache = new CacheWorld().cache();
   const [peeked, explanation] = [cache.peek<Article>('k'), cache.explain('k')];
   isType<Same<typeof peeked, Promise<Peeked<Article> | undefined>>>();
@@ -73,7 +73,7 @@ test('applications can name the types of `peek` and `explain`', async () => {
   await Promise.all([peeked, explanation]);
 });
 
-test('methods can be passed as functions', async () => {
+test('delete and expire can be passed to Array.prototype.map', async () => {
   const world = new CacheWorld();
   const cache = world.cache();
   await read(world, Promise.all(['a', 'b'].map(cache.delete, cache)));

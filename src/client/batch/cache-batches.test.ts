@@ -1,4 +1,4 @@
-/** Batches that are larger than a window. */
+/** Tests batches that have more keys than may be in flight at once. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { CacheWorld, read, settle, watch } from '../cache-world.testkit.js';
@@ -28,7 +28,7 @@ test('at most 1,000 keys of a batch are in flight', async () => {
   }
 });
 
-test('large values make the window smaller', async () => {
+test('fewer keys are in flight at once if the values are large', async () => {
   const world = new CacheWorld();
   world.answerMs = 10;
   const stored = world.cache().setMany(entries('x'.repeat(100_000), KEYS.slice(0, 60)));
@@ -37,7 +37,7 @@ test('large values make the window smaller', async () => {
   await read(world, stored);
 });
 
-test('calls after a batch follow it, also for keys that it has not reached', async () => {
+test('calls that are made after a batch run after it, even for keys that the batch has not reached yet', async () => {
   const cache = new CacheWorld().cache({ near: { maxBytes: '1mb' } });
   await cache.getOrLoad(LAST, () => 'before');
   const given = entries(1);
@@ -55,7 +55,7 @@ test('calls after a batch follow it, also for keys that it has not reached', asy
   assert.deepEqual(await cache.getMany(Object.keys(expected)), Object.values(expected));
 });
 
-test('a batch that is made during a writeThrough does not store its value afterwards', async () => {
+test('a setMany that is called during a writeThrough does not store its stale value afterwards', async () => {
   const world = new CacheWorld();
   world.answerMs = 10;
   const cache = world.cache();
@@ -86,7 +86,7 @@ test('setMany stores the values as they were when it was called', async () => {
   assert.deepEqual(await cache.get(LAST), { n: 1 });
 });
 
-test('a batch does not wait for an earlier one with other keys', async () => {
+test('a batch does not wait for an earlier batch with different keys', async () => {
   const world = new CacheWorld();
   world.answerMs = 10;
   const cache = world.cache();
@@ -109,7 +109,7 @@ test('deleteByTag, clear, settled and close wait for an earlier batch', async ()
   }
 });
 
-test('calls wait while the connection is overloaded, and nothing is reported or deleted', async () => {
+test('calls wait while the connection is overloaded, without reporting errors or deleting keys', async () => {
   const world = new CacheWorld();
   const cache = world.cache();
   await cache.set('read', 'cached');
@@ -121,7 +121,7 @@ test('calls wait while the connection is overloaded, and nothing is reported or 
   assert.deepEqual([await cache.get('k'), cache.stats().cacheErrors], [1, 0]);
 });
 
-test('calls do not wait for ever on a connection that stays overloaded', async () => {
+test('calls do not wait forever on a connection that stays overloaded', async () => {
   const world = new CacheWorld();
   const cache = world.cache({ deadline: '50ms', invalidationDeadline: '100ms' });
   world.failure = new ClientError('OVERLOADED', 'too many calls');

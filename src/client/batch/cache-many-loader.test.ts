@@ -1,4 +1,4 @@
-/** What the loader of getOrLoadMany gets, and what it may return. */
+/** Tests what the loader of getOrLoadMany receives, and what it may return. */
 import assert from 'node:assert/strict';
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { test } from 'node:test';
@@ -8,7 +8,7 @@ import { failure, Table } from './many-keys.testkit.js';
 
 const quiet = { jitter: 0, earlyRefresh: false } as const;
 
-test('the loader sets lifetimes and `notFound` for all keys or for one', async () => {
+test('the loader can set the TTL and call `notFound`, for all keys or for a single key', async () => {
   const world = new CacheWorld();
   const cache = world.cache({ ...quiet, ttl: '1m' });
   const freshMs = async (key: string): Promise<number | undefined> => (await cache.peek(key))?.ms;
@@ -34,10 +34,10 @@ test('the loader sets lifetimes and `notFound` for all keys or for one', async (
   assert.deepEqual(await Promise.all(['g', 'h'].map(freshMs)), [60_000, 30_000]);
   const table = new Table(world);
   assert.deepEqual(await read(world, cache.getOrLoadMany(['e', 'f'], table.load)), [undefined, undefined]);
-  assert.equal(table.queries.length, 0, 'it is known that there is nothing');
+  assert.equal(table.queries.length, 0, 'the notFound results are cached');
 });
 
-test('the loader gets old values, the async context of its caller, and a signal that aborts', async () => {
+test("the loader receives stale values, the caller's async context, and a signal that aborts on timeout", async () => {
   const world = new CacheWorld();
   const cache = world.cache({ ...quiet, ttl: '1s', staleIfError: '1h', hardTimeout: '2s' });
   const request = new AsyncLocalStorage<string>();
@@ -59,7 +59,7 @@ test('the loader gets old values, the async context of its caller, and a signal 
   assert.equal((error.errors.get('b') as ClientError).code, 'LOAD_TIMEOUT');
 });
 
-test('an aborted signal rejects the call, and the load goes on', async () => {
+test('aborting the signal rejects the call, but the load continues', async () => {
   const world = new CacheWorld();
   const cache = world.cache();
   const table = new Table(world);
@@ -78,7 +78,7 @@ test('an aborted signal rejects the call, and the load goes on', async () => {
   await assert.rejects(cache.getOrLoadMany(['c'], table.load, { signal }), reason);
 });
 
-test('a loader that reads its own keys, or is read by them, gets LOAD_CYCLE', async () => {
+test('a loader that reads one of its own keys fails with LOAD_CYCLE, but it may read other keys', async () => {
   const world = new CacheWorld();
   const cache = world.cache();
   const own = await failure(
@@ -94,7 +94,7 @@ test('a loader that reads its own keys, or is read by them, gets LOAD_CYCLE', as
   assert.deepEqual(await read(world, nested), ['X,Y', 'X,Y']);
 });
 
-test('a result that is not by key is rejected, and the error says what to return', async () => {
+test('a loader result that is not a Map or object with string keys is rejected with a helpful error', async () => {
   const world = new CacheWorld();
   const cache = world.cache({ errorTtl: 0 });
   const wrong: readonly [unknown, RegExp][] = [
@@ -119,7 +119,7 @@ test('a result that is not by key is rejected, and the error says what to return
   );
 });
 
-test('the loader of a part gets and returns the keys of its caller', async () => {
+test('the loader of a part receives and returns keys without the prefix of the part', async () => {
   const world = new CacheWorld();
   const users = world.cache().part('user:');
   const table = new Table(world);

@@ -6,7 +6,7 @@ import { failure } from './many-keys.testkit.js';
 
 const noAnswer = new ClientError('DEADLINE', 'no answer');
 
-test('setMany and deleteMany handle all keys at once, and report which failed', async () => {
+test('setMany and deleteMany process all keys and report the ones that failed', async () => {
   const world = new CacheWorld();
   const cache = world.cache({ jitter: 0, invalidationDeadline: '1s' });
   await read(
@@ -38,10 +38,10 @@ test('setMany and deleteMany handle all keys at once, and report which failed', 
   assert.deepEqual(await cache.getMany(['c', 'e']), [undefined, undefined]);
 });
 
-test('a wrong argument of setMany or deleteMany is rejected at once, and reported to listeners', async () => {
+test('setMany and deleteMany reject invalid arguments immediately and emit cacheError', async () => {
   const cache = new CacheWorld().cache();
-  const told: string[] = [];
-  cache.on('cacheError', ({ operation }) => told.push(operation));
+  const reported: string[] = [];
+  cache.on('cacheError', ({ operation }) => reported.push(operation));
   await assert.rejects(
     cache.setMany([['a', 1]] as never),
     /The entries must be a Map or an object .* but are/,
@@ -52,5 +52,5 @@ test('a wrong argument of setMany or deleteMany is rejected at once, and reporte
   );
   await assert.rejects(cache.deleteMany('a' as never), /The keys must be an array, but are "a"/);
   cache.setMany(undefined as never);
-  assert.deepEqual(told, ['put', 'put', 'delete', 'put']);
+  assert.deepEqual(reported, ['put', 'put', 'delete', 'put']);
 });

@@ -1,6 +1,6 @@
 /**
- * getOrLoadMany against one getOrLoad for each key: two worlds take the same steps at the same times, and only differ in
- * how they read. Values, errors and counters must be equal.
+ * Compares getOrLoadMany with one getOrLoad call per key. Two simulations take the same steps at the same times, and
+ * differ only in which method they read with. They must produce the same values, errors and statistics.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
@@ -35,7 +35,7 @@ type Outcome = { readonly value: unknown } | { readonly error: string };
 
 class World {
   readonly #world = new CacheWorld();
-  readonly #fleet: readonly Cache[];
+  readonly #caches: readonly Cache[];
   readonly #rows = new Map<string, { version: number; row: Row }>();
   readonly #reads: { done: boolean; value?: readonly Outcome[] }[] = [];
   readonly #isMany: boolean;
@@ -43,13 +43,13 @@ class World {
   constructor(isMany: boolean, isNear: boolean) {
     this.#isMany = isMany;
     const near = isNear && ({ maxBytes: '1mb', ttl: '300ms' } as const);
-    this.#fleet = Array.from({ length: PROCESSES }, () =>
+    this.#caches = Array.from({ length: PROCESSES }, () =>
       this.#world.cache({ ...behavior, near, earlyRefresh: false }),
     );
   }
 
   async take(step: Step): Promise<void> {
-    // Ends the last step. A batch begins its load when all its reads are answered, which takes no time here.
+    // Finish the previous step. A batch starts its load once all its reads are answered, which takes no time here.
     await this.#world.pass(step.op === 'pass' ? step.ms : 0);
     if (step.op === 'pass') return;
     if (step.op === 'cut')
@@ -59,11 +59,11 @@ class World {
       this.#rows.set(step.key, { version, row: step.row });
     } else if (step.op === 'read') {
       for (const { process, keys } of step.calls) {
-        const cache = this.#fleet[process] as Cache;
+        const cache = this.#caches[process] as Cache;
         this.#reads.push(watch(this.#isMany ? this.#readMany(cache, keys) : this.#readEach(cache, keys)));
       }
-    } else if (step.op === 'set') this.#fleet[step.process]?.set(step.key, 'set');
-    else this.#fleet[step.process]?.[step.op](step.key);
+    } else if (step.op === 'set') this.#caches[step.process]?.set(step.key, 'set');
+    else this.#caches[step.process]?.[step.op](step.key);
   }
 
   async end(): Promise<{ readonly reads: unknown; readonly counts: Readonly<Record<string, number>> }> {
@@ -72,7 +72,7 @@ class World {
     await this.#world.pass(10_000);
     assert.ok(this.#reads.every(({ done }) => done));
     const counts: Record<string, number> = {};
-    for (const cache of this.#fleet) {
+    for (const cache of this.#caches) {
       for (const [name, count] of Object.entries(cache.stats()))
         if (typeof count === 'number') counts[name] = (counts[name] ?? 0) + count;
     }
@@ -103,7 +103,7 @@ class World {
     }
   }
 
-  /** Reads the row at once. The result gives it, or throws. */
+  /** Reads the row immediately, and returns a function that later returns its value or throws its error. */
   #query(context: LoadContext): () => unknown {
     const { version, row } = this.#rows.get(context.key) ?? { version: 0, row: 'there' };
     if (row === 'noted as missing') context.notFound({ ttl: '500ms' });
@@ -143,7 +143,7 @@ function reads(key: string, ...processes: number[]): Step {
   return { op: 'read', calls: processes.map((process) => ({ process, keys: [key] })) };
 }
 
-/** Makes all counters grow that are checked below. */
+/** A fixed example that increments every counter that is checked below. */
 const VARIED: Step[] = [
   reads('a', 0, 1),
   { op: 'pass', ms: 21 },
@@ -172,5 +172,5 @@ test('getOrLoadMany returns what getOrLoad returns for each key', async () => {
     { numRuns: 20, examples: [[VARIED, true]] },
   );
   for (const name of ['hits', 'staleHits', 'waits', 'loadErrors', 'refusedFills', 'around', 'nearHits'])
-    assert.ok((seen[name] ?? 0) > 0, `there were ${name}`);
+    assert.ok((seen[name] ?? 0) > 0, `some run counted ${name}`);
 });

@@ -8,7 +8,7 @@ import { failure, many, Table, upper } from './many-keys.testkit.js';
 const quiet = { jitter: 0, earlyRefresh: false } as const;
 const noAnswer = new ClientError('DEADLINE', 'no answer');
 
-test('one call loads all missing keys, and the values have the order of the keys', async () => {
+test('one loader call loads all missing keys, and the values are returned in the order of the keys', async () => {
   const world = new CacheWorld();
   const cache = world.cache({ prefix: 'shop:' });
   const table = new Table(world);
@@ -22,23 +22,23 @@ test('one call loads all missing keys, and the values have the order of the keys
   assert.equal(cache.stats().loads, 3);
 });
 
-test('without keys nothing is loaded', async () => {
+test('the loader is not called for an empty list of keys', async () => {
   const world = new CacheWorld();
   const table = new Table(world);
   assert.deepEqual(await world.cache().getOrLoadMany([], table.load), []);
   assert.equal(table.queries.length, 0);
 });
 
-test('batches that overlap load each key once, in one process and in several', async () => {
+test('overlapping batches load each key only once, within a process and across processes', async () => {
   const world = new CacheWorld();
-  const fleet = [world.cache(), world.cache(), world.cache()];
+  const caches = [world.cache(), world.cache(), world.cache()];
   const table = new Table(world, 300);
   const keys = many(30);
   const batches = Array.from({ length: 9 }, (_, i) => [...keys.slice(i * 2), ...keys.slice(0, i)]);
   const reads: { readonly keys: readonly string[]; readonly got: ReturnType<typeof watch> }[] = [];
   for (const [i, batch] of batches.entries()) {
-    reads.push({ keys: batch, got: watch((fleet[i % 3] as Cache).getOrLoadMany(batch, table.load)) });
-    reads.push({ keys: ['k3'], got: watch((fleet[i % 3] as Cache).getOrLoad('k3', table.loadOne)) });
+    reads.push({ keys: batch, got: watch((caches[i % 3] as Cache).getOrLoadMany(batch, table.load)) });
+    reads.push({ keys: ['k3'], got: watch((caches[i % 3] as Cache).getOrLoad('k3', table.loadOne)) });
     if (i % 2 === 0) await world.pass(1);
   }
   await world.pass(400);
@@ -46,7 +46,7 @@ test('batches that overlap load each key once, in one process and in several', a
   assert.deepEqual(table.queries.flat().sort(), [...keys].sort());
 });
 
-test('batches that wait for each other first load the keys of which they hold the lease', async () => {
+test('batches that wait for each other do not deadlock, because each loads the keys that it holds load leases for', async () => {
   const world = new CacheWorld();
   const [a, b] = [world.cache({ waitTimeout: '1h' }), world.cache({ waitTimeout: '1h' })];
   const table = new Table(world);
@@ -71,7 +71,7 @@ test('batches that wait for each other first load the keys of which they hold th
   assert.equal(table.queries.flat().length, 7);
 });
 
-test('keys whose loader died in another process are loaded by one more call', async () => {
+test('if another process dies while loading some keys, a second loader call loads them', async () => {
   const world = new CacheWorld();
   const [a, b] = [world.cache(), world.cache()];
   const [slow, quick] = [new Table(world, 60_000), new Table(world)];
@@ -85,7 +85,7 @@ test('keys whose loader died in another process are loaded by one more call', as
   assert.deepEqual(quick.queries, [['c'], ['a', 'b']]);
 });
 
-test('a batch takes one permit of its group, and many keys are loaded in several calls', async () => {
+test('each loader call takes one permit from its group and loads at most 1,000 keys', async () => {
   const world = new CacheWorld();
   const cache = world.cache({ groups: { default: { cap: 2 } } });
   const table = new Table(world);
@@ -100,7 +100,7 @@ test('a batch takes one permit of its group, and many keys are loaded in several
   assert.equal(cache.stats().groups['default']?.peakRunning, 2);
 });
 
-test('an error of the loader, or an Error as a value, fails only its own keys', async () => {
+test('a loader error, or an Error returned as a value, fails only the affected keys', async () => {
   const world = new CacheWorld();
   const cache = world.cache({ errorTtl: '10s' });
   await cache.set('a', 'A');
@@ -119,7 +119,7 @@ test('an error of the loader, or an Error as a value, fails only its own keys', 
       cache.getOrLoad('b', () => 1),
     ),
     { code: 'LOAD_FAILED' },
-    'it is shared for errorTtl',
+    'the error is shared for errorTtl',
   );
   const down = new Error('no connection');
   const failed = await failure(
@@ -137,7 +137,7 @@ test('an error of the loader, or an Error as a value, fails only its own keys', 
   assert.equal(failed.retryable, false);
 });
 
-test('a key that cannot be sent fails alone', async () => {
+test('an invalid key fails without affecting the other keys', async () => {
   const world = new CacheWorld();
   const table = new Table(world);
   const error = await failure(world, world.cache().getOrLoadMany(['a', '\ud800', 'b'], table.load));
@@ -145,7 +145,7 @@ test('a key that cannot be sent fails alone', async () => {
   assert.equal((error.errors.get('\ud800') as ClientError).code, 'ARGUMENT');
 });
 
-test('when the cache does not answer, one call loads all keys, and nothing is stored', async () => {
+test('when the cache does not answer, one loader call loads all keys and nothing is stored', async () => {
   const world = new CacheWorld();
   const cache = world.cache();
   const table = new Table(world);
@@ -156,7 +156,7 @@ test('when the cache does not answer, one call loads all keys, and nothing is st
   assert.deepEqual(await cache.getMany(['a', 'b']), [undefined, undefined]);
 });
 
-test('when one node is down, its keys are loaded with the missing ones, and only those are stored', async () => {
+test('when one node is down, its keys are loaded in the same call as the missing keys', async () => {
   const world = new CacheWorld();
   const cache = world.cache();
   const table = new Table(world);
@@ -174,7 +174,7 @@ test('when one node is down, its keys are loaded with the missing ones, and only
   assert.deepEqual(await read(world, cache.getMany(keys)), [undefined, undefined, undefined, undefined]);
 });
 
-test('a full loader group rejects a batch as a whole', async () => {
+test('a full loader group sheds the whole batch', async () => {
   const world = new CacheWorld();
   const cache = world.cache({ groups: { default: { cap: 1, maxQueued: 0 } } });
   const table = new Table(world);
@@ -187,7 +187,7 @@ test('a full loader group rejects a batch as a whole', async () => {
   assert.deepEqual(first.value, ['A', 'B']);
 });
 
-test('stale values are served, and refreshed by one call in the background, apart from missing ones', async () => {
+test('stale values are served and refreshed in one background call, separately from the missing keys', async () => {
   const world = new CacheWorld();
   const cache = world.cache({ ...quiet, ttl: '1s', staleWhileRevalidate: '1h' });
   const table = new Table(world);
@@ -209,13 +209,13 @@ test('stale values are served, and refreshed by one call in the background, apar
   ]);
 });
 
-test('early refreshes of a batch are one call', async () => {
+test('the early refreshes of a batch share one loader call', async () => {
   const world = new CacheWorld();
   const cache = world.cache({ jitter: 0, ttl: '10s' });
   const table = new Table(world, 1_000);
   const keys = many(20);
   await read(world, cache.getOrLoadMany(keys, table.load));
-  // Refreshes may begin at up to four times the load time before the end, and begin at twice at the latest.
+  // A refresh can start up to four leads before the expiry, and is certain to start within the last two.
   await world.pass(7_999);
   const reading = watch(cache.getOrLoadMany([...keys, 'new'], table.load));
   await world.pass(0);
@@ -226,7 +226,7 @@ test('early refreshes of a batch are one call', async () => {
   assert.deepEqual(await cache.getMany(keys), upper(keys));
 });
 
-test('near values are returned without asking the server, and refreshed together', async () => {
+test('values in the near cache are returned without asking the server, and are refreshed together', async () => {
   const world = new CacheWorld();
   const cache = world.cache({ jitter: 0, ttl: '10s', near: { maxBytes: '1mb', ttl: '1h' } });
   const table = new Table(world, 1_000);

@@ -1,9 +1,9 @@
-/** For tests of methods that take many keys. */
+/** Helpers for testing the methods that take many keys. */
 import assert from 'node:assert/strict';
 import { type CacheWorld, read } from '../cache-world.testkit.js';
 import { KeysFailed } from './keys-failed.js';
 
-/** A table whose rows are their keys in upper case. Notes which keys each query was for. */
+/** A fake database table in which each row is its key in upper case. It records the keys of every query. */
 export class Table {
   readonly queries: string[][] = [];
   readonly missing = new Set<string>();
@@ -17,7 +17,7 @@ export class Table {
     this.#loadMs = loadMs;
   }
 
-  /** The rows come in an order of their own. */
+  /** Returns the rows in reverse order, so that tests notice if the cache relies on their order. */
   readonly load = (keys: readonly string[]): Promise<Map<string, string>> => {
     this.queries.push([...keys]);
     this.mostRunning = Math.max(this.mostRunning, ++this.running);
@@ -40,14 +40,14 @@ export function upper(keys: readonly string[]): string[] {
   return keys.map((key) => key.toUpperCase());
 }
 
-/** The error of a call for many keys of which some fail. */
+/** Waits for a call with many keys, asserts that it rejects with KeysFailed, and returns that error. */
 export async function failure(
   world: CacheWorld,
   reading: Promise<unknown>,
   ms?: number,
 ): Promise<KeysFailed> {
   const error = await read(world, reading, ms).then(
-    () => assert.fail('it has resolved'),
+    () => assert.fail('The call was expected to reject, but it resolved.'),
     (thrown) => thrown,
   );
   assert.ok(error instanceof KeysFailed, String(error));

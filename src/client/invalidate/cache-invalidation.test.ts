@@ -23,7 +23,7 @@ for (const invalidate of ['delete', 'expire', 'set', 'writeThrough'] as const) {
     assert.ok(done.done && done.error === undefined, `${invalidate} is acknowledged`);
     const late = [watch(a.getOrLoad('k', database.load)), watch(b.getOrLoad('k', database.load))];
     await world.pass(500);
-    assert.ok(first.done, 'the first caller came before it and may have either');
+    assert.ok(first.done, 'the first caller arrived earlier, so it may receive either value');
     assert.deepEqual(
       late.map((one) => one.value),
       [2, 2],
@@ -33,7 +33,7 @@ for (const invalidate of ['delete', 'expire', 'set', 'writeThrough'] as const) {
   });
 }
 
-test('while a delete is not acknowledged, it is repeated, and the key is read without the cache', async () => {
+test('an unacknowledged delete is retried, and reads of the key bypass the cache in the meantime', async () => {
   const world = new CacheWorld();
   const database = new Database(world, 10);
   const cache = world.cache();
@@ -44,9 +44,9 @@ test('while a delete is not acknowledged, it is repeated, and the key is read wi
   await world.pass(4_000);
   assert.equal(done.done, false);
   world.failure = undefined;
-  assert.equal(await read(world, cache.getOrLoad('k', database.load), 11), 2, 'not what the node still has');
+  assert.equal(await read(world, cache.getOrLoad('k', database.load), 11), 2, 'the stale value is bypassed');
   await world.pass(900);
-  assert.equal(done.value, true, 'it was repeated in time');
+  assert.equal(done.value, true, 'the retry succeeded before the deadline');
   world.failure = new ClientError('DEADLINE', 'no answer');
   const late = watch(cache.delete('k'));
   const pending: string[] = [];
@@ -60,7 +60,7 @@ test('while a delete is not acknowledged, it is repeated, and the key is read wi
   assert.equal(cache.stats().pendingInvalidations, 0);
 });
 
-test('the wait of a caller for an acknowledgement counts from its call, also if the node does not answer', async () => {
+test('invalidationDeadline is measured from the call, even if the node is slow to fail', async () => {
   const world = new CacheWorld();
   const cache = world.cache({ invalidationDeadline: '2s' });
   world.failure = new ClientError('DEADLINE', 'no answer');
@@ -72,7 +72,7 @@ test('the wait of a caller for an acknowledgement counts from its call, also if 
   assert.ok(done.error instanceof InvalidationPending);
 });
 
-test('without a prefix, a cache reads keys that it could not delete from the source until the longest lifetime has passed', async () => {
+test('a cache without a prefix bypasses the keys that overflowed its retry queue until the longest TTL has passed', async () => {
   const world = new CacheWorld();
   const cache = world.cache();
   const database = new Database(world, 10);
@@ -80,7 +80,7 @@ test('without a prefix, a cache reads keys that it could not delete from the sou
   assert.equal(await read(world, load()), 1);
   world.failure = new ClientError('DEADLINE', 'no answer');
   database.value = 2;
-  // There is no room for the second of these, and so they are remembered by their prefix.
+  // The second key does not fit into the retry queue, so the queue stores their common prefix instead.
   const large = ['a', 'b'].map((letter) => `user:${letter.repeat(1_500_000)}`);
   const deletes = [...large, 'user:1'].map((key) => watch(cache.delete(key)));
   await world.pass(6_000);
@@ -88,13 +88,13 @@ test('without a prefix, a cache reads keys that it could not delete from the sou
   assert.equal(cache.stats().pendingInvalidations, 1);
   world.failure = undefined;
   await world.pass(9 * 60_000);
-  assert.equal(await read(world, load()), 2, 'the node has the old value yet');
+  assert.equal(await read(world, load()), 2, 'the stale value on the node is still bypassed');
   await world.pass(60_000);
   assert.equal(await read(world, load()), 2);
   assert.equal(cache.stats().pendingInvalidations, 0);
 });
 
-test('a closed cache repeats no invalidation, and waiting callers are rejected at once', async () => {
+test('close stops retrying invalidations, and immediately rejects the callers that wait for them', async () => {
   const world = new CacheWorld();
   const cache = world.cache();
   world.failure = new ClientError('DEADLINE', 'no answer');
@@ -106,7 +106,7 @@ test('a closed cache repeats no invalidation, and waiting callers are rejected a
   assert.match(done.error.message, /closed before the server acknowledged/);
 });
 
-test('after writeThrough the value is in the cache at once, and overlapping writes leave no old value', async () => {
+test('writeThrough caches its value immediately, and overlapping calls leave no stale value', async () => {
   const world = new CacheWorld();
   const database = new Database(world, 10);
   const [a, b] = [world.cache(), world.cache()];
@@ -125,7 +125,7 @@ test('after writeThrough the value is in the cache at once, and overlapping writ
   await world.pass(200);
   assert.equal(one.value, 6);
   assert.equal(two.value, 7);
-  assert.equal(await read(world, a.get('k')), undefined, 'nobody knows which the database has');
+  assert.equal(await read(world, a.get('k')), undefined, 'it is unknown which write won in the database');
   await assert.rejects(
     read(
       world,
@@ -133,10 +133,14 @@ test('after writeThrough the value is in the cache at once, and overlapping writ
     ),
     /constraint/,
   );
-  assert.equal(await read(world, b.getOrLoad('k', database.load)), 1, 'the lease was given back');
+  assert.equal(
+    await read(world, b.getOrLoad('k', database.load)),
+    1,
+    'the failed write does not block loads',
+  );
 });
 
-test('a near value is frozen, and removed when any process changes the key', async () => {
+test('a value in the near cache is frozen, and is removed when any process changes the key', async () => {
   const world = new CacheWorld();
   const near = { maxBytes: '1mb', ttl: '1m' } as const;
   const [a, b] = [world.cache({ near }), world.cache()];
@@ -156,7 +160,7 @@ test('a near value is frozen, and removed when any process changes the key', asy
       a.getOrLoad('k', () => 0),
       1,
     ),
-    'one object for all',
+    'all readers share one object',
   );
   assert.throws(() => first.deep.push(2), TypeError);
   assert.ok(a.stats().nearHits >= 2);
@@ -180,7 +184,7 @@ test('a near value is frozen, and removed when any process changes the key', asy
   assert.equal(await read(world, a.get('k')), undefined);
 });
 
-test('the age of a near value counts from the request, however late the answer came', async () => {
+test('the near-cache TTL is measured from when the request was sent, however late the reply arrives', async () => {
   const world = new CacheWorld();
   const cache = world.cache({ near: { maxBytes: '1mb', ttl: '1s' }, deadline: '10s', earlyRefresh: false });
   const load = () => 1;
@@ -195,10 +199,10 @@ test('the age of a near value counts from the request, however late the answer c
   await world.pass(1_000);
   world.answerMs = 1_001;
   assert.equal(await read(world, cache.getOrLoad('k', load), 1_002), 1);
-  assert.equal(cache.stats().near?.entries, 0, 'it was too old when it came');
+  assert.equal(cache.stats().near?.entries, 0, 'the value had already expired when it arrived');
 });
 
-test('clear removes all keys of the cache, and loads under way are not stored', async () => {
+test('clear removes all keys of the cache, and loads in flight are not stored', async () => {
   const world = new CacheWorld();
   const [a, other] = [world.cache({ prefix: 'a:' }), world.cache({ prefix: 'b:' })];
   const database = new Database(world, 100);
@@ -214,7 +218,7 @@ test('clear removes all keys of the cache, and loads under way are not stored', 
   assert.equal(await read(world, other.get('x')), 1);
 });
 
-test("an invalidation that fails because of the key's type is not pending", async () => {
+test('an invalidation that fails with WRONGTYPE is not retried', async () => {
   const world = new CacheWorld();
   const cache = world.cache();
   world.failure = new ReplyFailure(
@@ -226,7 +230,7 @@ test("an invalidation that fails because of the key's type is not pending", asyn
   assert.equal(cache.stats().pendingInvalidations, 0);
 });
 
-test('delete ignores further arguments, such as those of a callback', async () => {
+test('delete ignores a second argument that is not an options object, as a callback might pass', async () => {
   const world = new CacheWorld();
   const cache = world.cache();
   for (const passed of ['k', 7, { id: 7 }, null]) {

@@ -1,4 +1,4 @@
-/** How a cache catches up after more invalidations have failed than it can keep one by one. */
+/** Tests how a cache recovers after more invalidations have failed than its retry queue can hold. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { CacheWorld } from '../cache-world.testkit.js';

@@ -1,4 +1,4 @@
-/** What a cache with `alsoInvalidate` does in other regions. */
+/** Tests how `alsoInvalidate` forwards invalidations to the caches of other regions. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Random } from '../../base/index.js';
@@ -15,7 +15,7 @@ import { resolveBehavior } from '../options.js';
 
 const REGION = 'redis://far';
 
-/** `near` also invalidates where `far` is, which is what a program in the other region has. */
+/** Creates a cache in each of two regions. The cache `near` forwards its invalidations to the storage of `far`. */
 function twoRegions() {
   const world = new CacheWorld();
   const { time } = world;
@@ -39,7 +39,7 @@ for (const [name, change] of Object.entries<(cache: Cache) => Promise<unknown>>(
   deleteByPrefix: (cache) => cache.deleteByPrefix('k'),
   deleteByTag: (cache) => cache.deleteByTag('tag'),
 })) {
-  test(`${name} invalidates in the other region, at once and when its database has the change`, async () => {
+  test(`${name} invalidates the other region immediately, and again after the database lag`, async () => {
     const { world, near, far } = twoRegions();
     const load = (row: string) => {
       const loaded = far.getOrLoad('k', () => row, { tags: ['tag'] });
@@ -69,7 +69,7 @@ test('settled and close wait for the second invalidation', async () => {
   }
 });
 
-test('the caches of `alsoInvalidate` are given by URLs, and named without their passwords', async () => {
+test('`alsoInvalidate` accepts URLs, and stats lists them without their passwords', async () => {
   const server = await FakeServer.start();
   const url = `redis://:secret@127.0.0.1:${server.port}`;
   const cache = createCache({
@@ -84,7 +84,7 @@ test('the caches of `alsoInvalidate` are given by URLs, and named without their 
   await server.stop();
 });
 
-test('wrong options of `alsoInvalidate` are named with their index', () => {
+test('errors about invalid `alsoInvalidate` entries name the index of the entry', () => {
   const url = 'redis://127.0.0.1:1';
   for (const [alsoInvalidate, problem] of [
     [url, /^alsoInvalidate must be an array/],

@@ -1,4 +1,4 @@
-/** Invalidating by tag. Values get their tags from the engine here. */
+/** Tests invalidation by tag. The tagged values are stored directly through the engine. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Cache } from '../cache.js';
@@ -26,7 +26,7 @@ class TaggedWorld extends CacheWorld {
 }
 
 for (const kind of ['deleteByTag', 'expireByTag'] as const) {
-  test(`${kind} invalidates the values that have the tag, near ones too, and no others`, async () => {
+  test(`${kind} invalidates exactly the values with that tag, including those in near caches`, async () => {
     const world = new TaggedWorld();
     const near = { maxBytes: '1mb', ttl: '1h' } as const;
     const [cache, other] = [world.cache({ prefix: PREFIX, near }), world.cache({ prefix: PREFIX, near })];
@@ -39,7 +39,7 @@ for (const kind of ['deleteByTag', 'expireByTag'] as const) {
   });
 }
 
-test('while the invalidation of a tag is pending, values that may have it are read without the cache, and it is retried', async () => {
+test('a failed tag invalidation is retried, and values that may have the tag bypass the cache in the meantime', async () => {
   const world = new TaggedWorld();
   const database = new Database(world, 10);
   const cache = world.cache({ prefix: PREFIX });
@@ -48,7 +48,7 @@ test('while the invalidation of a tag is pending, values that may have it are re
   const waiting = watch(cache.deleteByTag('team:1'));
   await world.pass(1_000);
   world.failure = undefined;
-  assert.equal(await read(world, cache.getOrLoad('a', database.load), 11), 1, 'not what the node still has');
+  assert.equal(await read(world, cache.getOrLoad('a', database.load), 11), 1, 'the stale value is bypassed');
   await world.pass(1_000);
   assert.deepEqual([waiting.done, waiting.error], [true, undefined]);
   assert.equal(await read(world, cache.get('a')), undefined);
@@ -64,7 +64,7 @@ test('while the invalidation of a tag is pending, values that may have it are re
   assert.equal(cache.stats().pendingInvalidations, 0);
 });
 
-test('calls with tags are refused at once by a server without tags, and all others work', async () => {
+test('deleteByTag rejects immediately if the server does not support tags or the tag is not a string', async () => {
   const world = new TaggedWorld();
   const cache = world.cache({ prefix: PREFIX });
   world.failure = new ClientError('UNSUPPORTED_SERVER', 'redis 7.0 has no tags');

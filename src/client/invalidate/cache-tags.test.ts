@@ -1,10 +1,10 @@
-/** Tags of values: as an option, and set by a loader. */
+/** Tests how values get their tags, either from an option or from their loader. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Block } from '../../base/index.js';
 import { CacheWorld, read } from '../cache-world.testkit.js';
 
-/** The tags of a stored value, as the server knows them. */
+/** Returns the tags of a stored value, under the names that the server uses. */
 function tagsOf({ memory: { store } }: CacheWorld, key: string): string[] {
   const tags: string[] = [];
   const ref = store.find(0, Block.of(key), 0, key.length);
@@ -15,7 +15,7 @@ function tagsOf({ memory: { store } }: CacheWorld, key: string): string[] {
   return tags;
 }
 
-test('a value gets the tags of its options, or those that its loader sets', async () => {
+test('a value gets the tags from its options and the tags that its loader sets', async () => {
   const world = new CacheWorld();
   const cache = world.cache({ prefix: 'p:' });
   await read(
@@ -47,7 +47,7 @@ test('a value gets the tags of its options, or those that its loader sets', asyn
   );
 });
 
-test('wrong tags are refused with the value and the limit', async () => {
+test('invalid tags cause an error that names the value and the limits', async () => {
   const world = new CacheWorld();
   const cache = world.cache();
   const wrong: unknown[] = [
@@ -76,7 +76,7 @@ test('wrong tags are refused with the value and the limit', async () => {
   assert.equal(await read(world, cache.get('k'), 0), undefined, 'it was not stored');
 });
 
-test('the tags of the cache, the part, the call and the loader add up', async () => {
+test('the tags of the cache, the part, the call and the loader are combined', async () => {
   for (const tag of ['cache', 'part', 'call', 'batch', 'key']) {
     const cache = new CacheWorld().cache({ tags: ['cache'] });
     const part = cache.part('p:', { tags: ['part', 'cache'] });
@@ -96,7 +96,7 @@ test('the tags of the cache, the part, the call and the loader add up', async ()
   }
 });
 
-test('a value with more than 32 tags in all is returned, reported, and not cached', async () => {
+test('a value with more than 32 tags in total is returned but not cached, and cacheError is emitted', async () => {
   const some = (name: string): string[] => Array.from({ length: 17 }, (_, i) => name + i);
   const cache = new CacheWorld().cache({ tags: some('a') });
   const errors: string[] = [];

@@ -1,10 +1,11 @@
 /**
- * The tags whose invalidation has failed and is being retried. Until it succeeds, this process must not read values with
- * such a tag from the cache. All other values stay readable, as far as the engine can tell them apart:
+ * Tracks the tags whose invalidation has failed and is being retried. Until a retry succeeds, this process must not
+ * read values with such a tag from the cache. Other values stay readable, as far as the engine can tell them apart:
  *
- * - On Redis and Valkey each value names its tags, so the engine asks `has` for each of them.
- * - A Nuthatch node does not report the tags of a value. But each node has tags of its own, so the nodes that have
- *   confirmed all pending tags can be read. One failed shard therefore does not turn off the others.
+ * - On Redis and Valkey, each value is stored with the names of its tags, so the engine calls `has` for each of them.
+ * - A Nuthatch node does not report the tags of a value. However, each node manages its own tags, so it is safe to read
+ *   from any node that has confirmed all pending invalidations. One failed shard therefore does not block reads from
+ *   the other shards.
  */
 
 interface TagChange {
@@ -13,63 +14,63 @@ interface TagChange {
 }
 
 export class PendingTags {
-  /** The changes that are in flight or pending, by name of the tag. */
+  /** The invalidations that are in flight or waiting for a retry, by tag name. */
   readonly #changes = new Map<string, TagChange>();
-  /** Nodes that are known to have confirmed all pending tags. */
-  readonly #current = new Set<object>();
-  #pending = 0;
+  /** The nodes that are known to have confirmed all pending invalidations. */
+  readonly #upToDateNodes = new Set<object>();
+  #pendingCount = 0;
 
   get isEmpty(): boolean {
-    return this.#pending === 0;
+    return this.#pendingCount === 0;
   }
 
   has(tag: string): boolean {
     return this.#changes.get(tag)?.isPending === true;
   }
 
-  /** The application invalidates the tag. Earlier confirmations no longer count. */
+  /** Records that the application is invalidating the tag. Confirmations of earlier invalidations no longer count. */
   begin(tag: string): void {
     const isPending = this.has(tag);
     this.#changes.set(tag, { isPending, confirmedBy: new Set() });
-    if (isPending) this.#current.clear();
+    if (isPending) this.#upToDateNodes.clear();
   }
 
-  /** The first attempt has ended without making the tag pending. */
+  /** Records that the first attempt has finished. The tag is forgotten unless it is waiting for a retry. */
   end(tag: string): void {
     if (!this.has(tag)) this.#changes.delete(tag);
   }
 
   failed(tag: string): void {
     const change = this.#changes.get(tag) ?? { isPending: false, confirmedBy: new Set() };
-    if (!change.isPending) this.#pending++;
+    if (!change.isPending) this.#pendingCount++;
     change.isPending = true;
     this.#changes.set(tag, change);
-    this.#current.clear();
+    this.#upToDateNodes.clear();
   }
 
-  /** A retry has succeeded at all nodes. */
+  /** Records that a retry has succeeded on all nodes. */
   acknowledged(tag: string): void {
-    if (this.has(tag)) this.#pending--;
+    if (this.has(tag)) this.#pendingCount--;
     this.#changes.delete(tag);
   }
 
   clear(): void {
     this.#changes.clear();
-    this.#current.clear();
-    this.#pending = 0;
+    this.#upToDateNodes.clear();
+    this.#pendingCount = 0;
   }
 
-  /** Call it when the change is sent to a node, and the returned function when the node has confirmed it. */
+  /** Call this when the invalidation is sent to a node, and call the returned function when that node confirms it. */
   sending(tag: string, node: object): () => void {
     const change = this.#changes.get(tag);
     return () => change?.confirmedBy.add(node);
   }
 
   areConfirmedBy(node: object): boolean {
-    if (this.#pending === 0 || this.#current.has(node)) return true;
+    if (this.#pendingCount === 0 || this.#upToDateNodes.has(node)) return true;
     for (const { isPending, confirmedBy } of this.#changes.values())
       if (isPending && !confirmedBy.has(node)) return false;
-    this.#current.add(node);
+    this.#upToDateNodes.add(node);
     return true;
   }
 }

@@ -5,7 +5,7 @@ import { PendingTags } from './pending-tags.pure.js';
 const [a, b] = [{}, {}];
 const readable = (tags: PendingTags): boolean[] => [tags.areConfirmedBy(a), tags.areConfirmedBy(b)];
 
-test('only the nodes that have not confirmed a failed change are unreadable', () => {
+test('after a failed invalidation, only the nodes that have not confirmed it are unreadable', () => {
   const tags = new PendingTags();
   tags.begin('t');
   tags.sending('t', a)();
@@ -17,7 +17,7 @@ test('only the nodes that have not confirmed a failed change are unreadable', ()
   assert.deepEqual([readable(tags), tags.isEmpty], [[true, true], true]);
 });
 
-test('the confirmation of an earlier change does not count for a later one', () => {
+test('a confirmation of an earlier invalidation does not count for a later one', () => {
   const tags = new PendingTags();
   tags.failed('t');
   const [early, late] = [tags.sending('t', a), tags.sending('t', b)];

@@ -9,7 +9,7 @@ const step = fc.record({
   dueMs: fc.integer({ min: 0, max: 20 }),
 });
 
-test('every run of adding, moving and removing agrees with a sorted list', () => {
+test('behaves like a sorted list for any sequence of additions, moves and removals', () => {
   fc.assert(
     fc.property(fc.array(step, { maxLength: 200, size: 'max' }), (steps) => {
       const queue = new PriorityQueue<Scheduled>();
@@ -17,7 +17,7 @@ test('every run of adding, moving and removing agrees with a sorted list', () =>
       for (const { op, which, dueMs } of steps) {
         const item = op === 'take' ? queue.first : model[which % Math.max(1, model.length)];
         if (op === 'add') {
-          const added = { dueMs, place: 0 };
+          const added = { dueMs, heapIndex: 0 };
           queue.add(added);
           model.push(added);
         } else if (item !== undefined && op === 'move') {

@@ -1,12 +1,13 @@
 /**
- * A binary heap of scheduled items, soonest first. Items know their index, so any of them can be moved or removed.
- * `first` is O(1), all else O(log n).
+ * A binary heap of items, ordered by the time at which they are due. Each item stores its index in the heap, so that
+ * any item can be rescheduled or removed. Reading `first` takes O(1) time, and every change takes O(log n).
  */
 
 export interface Scheduled {
-  /** Changed by the queue only. */
+  /** The time at which the item is due. While the item is queued, change it only through `move`. */
   dueMs: number;
-  place: number;
+  /** The index of the item in the heap, which the queue maintains. */
+  heapIndex: number;
 }
 
 export class PriorityQueue<T extends Scheduled> {
@@ -22,47 +23,47 @@ export class PriorityQueue<T extends Scheduled> {
 
   add(item: T): void {
     this.#items.push(item);
-    this.#rise(item, this.#items.length - 1);
+    this.#siftUp(item, this.#items.length - 1);
   }
 
   move(item: T, dueMs: number): void {
     item.dueMs = dueMs;
-    this.#settle(item, item.place);
+    this.#reposition(item, item.heapIndex);
   }
 
   remove(item: T): void {
     const last = this.#items.pop() as T;
-    if (last !== item) this.#settle(last, item.place);
+    if (last !== item) this.#reposition(last, item.heapIndex);
   }
 
-  #settle(item: T, place: number): void {
-    this.#sink(item, place);
-    this.#rise(item, item.place);
+  #reposition(item: T, index: number): void {
+    this.#siftDown(item, index);
+    this.#siftUp(item, item.heapIndex);
   }
 
-  #rise(item: T, place: number): void {
-    while (place > 0) {
-      const above = (place - 1) >>> 1;
-      if (this.#items[above].dueMs <= item.dueMs) break;
-      this.#put(this.#items[above], place);
-      place = above;
+  #siftUp(item: T, index: number): void {
+    while (index > 0) {
+      const parent = (index - 1) >>> 1;
+      if (this.#items[parent].dueMs <= item.dueMs) break;
+      this.#put(this.#items[parent], index);
+      index = parent;
     }
-    this.#put(item, place);
+    this.#put(item, index);
   }
 
-  #sink(item: T, place: number): void {
+  #siftDown(item: T, index: number): void {
     const count = this.#items.length;
-    for (let below = 2 * place + 1; below < count; below = 2 * place + 1) {
-      if (below + 1 < count && this.#items[below + 1].dueMs < this.#items[below].dueMs) below++;
-      if (item.dueMs <= this.#items[below].dueMs) break;
-      this.#put(this.#items[below], place);
-      place = below;
+    for (let child = 2 * index + 1; child < count; child = 2 * index + 1) {
+      if (child + 1 < count && this.#items[child + 1].dueMs < this.#items[child].dueMs) child++;
+      if (item.dueMs <= this.#items[child].dueMs) break;
+      this.#put(this.#items[child], index);
+      index = child;
     }
-    this.#put(item, place);
+    this.#put(item, index);
   }
 
-  #put(item: T, place: number): void {
-    this.#items[place] = item;
-    item.place = place;
+  #put(item: T, index: number): void {
+    this.#items[index] = item;
+    item.heapIndex = index;
   }
 }

@@ -10,7 +10,7 @@ import {
   type RetryQueueOptions,
 } from './retry-queue.pure.js';
 
-/** One invalidation that was asked for; nothing is merged and nothing forgotten for want of room. */
+/** One requested invalidation. Unlike the queue, the model never merges records and has no size limit. */
 interface Asked {
   readonly node: number;
   readonly key: string;
@@ -19,7 +19,7 @@ interface Asked {
   readonly staleUntilMs: number;
 }
 
-/** An attempt was sent at a step, so it has done what was asked for up to then. */
+/** An attempt and the step at which it was sent. It only covers invalidations that were requested up to that step. */
 interface Sent {
   readonly attempt: InvalidationAttempt;
   readonly atStep: number;
@@ -76,7 +76,9 @@ const step = fc.oneof(
 );
 type Step = typeof step extends fc.Arbitrary<infer T> ? T : never;
 
-/** Runs the steps, checking after each; then the nodes are well, and what is pending must go. */
+/**
+ * Runs the steps and checks the queue after each. Finally, it acknowledges every attempt and expects an empty queue.
+ */
 function run(options: RetryQueueOptions, seed: number, steps: readonly Step[], isExact: boolean): void {
   const pending = new RetryQueue(new Random(seed), options);
   let asked: Asked[] = [];
@@ -152,7 +154,7 @@ function check(
 
 const steps = fc.array(step, { maxLength: 100, size: 'max' });
 
-test('no key whose invalidation is outstanding is readable, in whatever order answers come, however little room', () => {
+test('a key stays pending until its invalidation is acknowledged, for any order of replies and any size limit', () => {
   fc.assert(
     fc.property(
       fc.integer({ min: 0, max: 5 }),
@@ -171,7 +173,7 @@ test('no key whose invalidation is outstanding is readable, in whatever order an
   );
 });
 
-test('with room for all, a key is pending exactly while its invalidation is outstanding', () => {
+test('if all keys fit, a key is pending only while its invalidation is unacknowledged', () => {
   const pauses = { firstPauseMs: 20, mostPauseMs: 100, mostPrefixMs: Number.POSITIVE_INFINITY };
   const options = { maxKeys: 100, maxBytes: 1e6, maxPrefixes: 1, againMs: 0, ...pauses };
   fc.assert(
@@ -183,10 +185,10 @@ test('with room for all, a key is pending exactly while its invalidation is outs
   );
 });
 
-/** How late the database replica of a region is. While the region is cut off, the replica learns nothing. */
+/** The replication lag of the region's database. While the region is cut off, its replica receives no writes. */
 const LAG_MS = 50;
 
-/** A region with a cache and a database replica. Its values are the times of the writes that they have. */
+/** A region with a cache and a database replica. Each value is the time of the write that produced it. */
 class LateRegion {
   readonly #pending: RetryQueue;
   readonly #writes: { readonly key: string; readonly atMs: number }[] = [];
@@ -194,7 +196,7 @@ class LateRegion {
   #nowMs = 0;
   #isCut = false;
   #healedMs = 0;
-  /** The replica has all writes up to then. */
+  /** The replica has received all writes up to this time. */
   #knownMs = 0;
 
   constructor(pending: RetryQueue) {
@@ -254,7 +256,7 @@ const regionStep = fc.oneof(
   fc.record({ op: fc.constantFrom('cut' as const, 'heal' as const) }),
 );
 
-test('a region whose database replica is late has no old value of a key that is not pending', () => {
+test('in a region with a lagging database replica, only pending keys can have stale values', () => {
   const pauses = { firstPauseMs: 20, mostPauseMs: 100, mostPrefixMs: Number.POSITIVE_INFINITY };
   const options = { maxBytes: 1e6, maxPrefixes: 1, isUnsent: true, againMs: LAG_MS, ...pauses };
   const steps = fc.array(regionStep, { maxLength: 80, size: 'max' });

@@ -1,47 +1,50 @@
 /**
- * Invalidations that are repeated until a node has acknowledged them: those that failed, and all of those for other
- * regions. Until a failed one is acknowledged, this process reads the key without the cache, which may still have the
- * old value.
+ * Holds invalidations and schedules retries until a node has acknowledged them. It is used for invalidations that have
+ * failed, and for all invalidations that go to other regions. Until a failed invalidation is acknowledged, this process
+ * bypasses the cache for that key, because the cache may still hold the stale value.
  *
- *                        room for the key               no room
- *     add(node, key) -----> keys of the node     -----> prefixes of the node
- *                            'user:1'  delete            'user:'        all keys that begin with it
+ *                     while there is room              when the queue is full
+ *     add(node, key) -----> one record per key   -----> one record per prefix
+ *                            'user:1'  delete            'user:'        all keys that start with 'user:'
  *                            'user:2'  expire            ''             all keys
  *
- * A record is removed when it is acknowledged (with `againMs`: twice), or when everything that was cached then has
- * expired.
+ * A record is removed when it is acknowledged, or when every value that it could affect has expired anyway. If
+ * `againMs` is set, the record must be acknowledged twice.
  *
- * - A delete replaces a soft expiry of the same key, in whatever order they came.
- * - An acknowledgement counts only for what was added before its attempt was sent: between two deletes of a key another
- *   process may have filled it. So each `add` raises the record's sequence, and older attempts do not end it.
- * - Keys are limited in number and bytes. A key without room is kept as its prefix, up to its last ':', which replaces
- *   the keys it covers. If there are too many prefixes they are shortened: 'user:7:cart:', 'user:7:', 'user:', ''.
- * - The attempt for a prefix clears all its keys on the node. Once it was sent, further keys are kept one by one again.
- *   Otherwise the prefix would be cleared for as long as its keys change.
+ * - If a key has both a delete and a soft expiry, the delete wins, whichever came first.
+ * - An acknowledgement only covers the invalidations that were added before its attempt was sent, because another
+ *   process may fill the key between two deletes. Each `add` therefore gives the record a new sequence number, and an
+ *   attempt with an older number does not remove the record.
+ * - The number of keys and their total size are limited. When a key does not fit, the queue stores its prefix (up to
+ *   the last ':') instead, and that record replaces the records of all keys with this prefix. When there are too many
+ *   prefixes, the new prefix is shortened step by step: 'user:7:cart:', 'user:7:', 'user:', ''.
+ * - An attempt for a prefix deletes all keys with that prefix on the node. Once the attempt has been sent, new keys are
+ *   stored individually again. Otherwise, the prefix would be deleted over and over for as long as its keys change.
  *
- * The records are lost when the process ends. A `node` is one of several independent nodes, or a whole cluster, in
- * which keys move. `isPending` costs one comparison while nothing is pending, else a lookup and at most `maxPrefixes`
- * comparisons.
+ * The records are lost when the process exits. A `node` number stands either for one standalone node or for a whole
+ * cluster, since keys move between the nodes of a cluster. While the queue is empty, `isPending` costs one comparison.
+ * Otherwise it costs a few Map lookups and one comparison for each prefix of the node.
  */
 import { assert, type BackoffShape, backoffMs, ownText, type RandomSource } from '../../base/index.js';
 import { PriorityQueue, type Scheduled } from './priority-queue.pure.js';
 
-/** 'expire': may still be served as stale. */
+/** A 'delete' removes the value. An 'expire' is a soft expiry, after which the value may still be served as stale. */
 export type InvalidationKind = 'delete' | 'expire';
 
 /**
- * 'prefix' and 'clear': all keys that begin with the name are to be deleted. The application has asked for a 'clear'. A
- * 'prefix' stands for keys without room.
+ * Says what an invalidation applies to. The scope 'key' means a single key. The scopes 'prefix' and 'clear' both mean
+ * all keys that start with the name. A 'clear' was requested by the application, whereas a 'prefix' stands in for keys
+ * that did not fit into the queue.
  */
 export type InvalidationScope = 'key' | 'prefix' | 'clear';
 
-/** Pass it to `acknowledge` when the node has confirmed it. */
+/** One attempt to send an invalidation. Pass it to `acknowledge` when the node has confirmed it. */
 export interface InvalidationAttempt {
   readonly node: number;
   readonly scope: InvalidationScope;
   readonly name: string;
   readonly kind: InvalidationKind;
-  /** 0: the attempt that failed before `add`. */
+  /** The number of the attempt. Attempt 0 is the original one, which failed before `add` was called. */
   readonly attempt: number;
   readonly sequence: number;
   readonly sentMs: number;
@@ -51,23 +54,25 @@ export interface PendingInvalidation {
   readonly scope: InvalidationScope;
   readonly name: string;
   readonly addedMs: number;
-  /** When the oldest change was added that the node has not acknowledged. Infinity: it has acknowledged all of them. */
+  /** The time at which the oldest unacknowledged change was added, or Infinity if all changes are acknowledged. */
   readonly unknownSinceMs: number;
 }
 
 export interface RetryQueueOptions {
   readonly maxKeys: number;
-  /** Each key counts with two bytes per character, and `RECORD_BYTES`. */
+  /** The memory limit for keys. Each key counts as two bytes per character plus `RECORD_BYTES`. */
   readonly maxBytes: number;
-  /** Per node, and as many of scope 'clear'. */
+  /** The maximum number of prefixes per node. The scopes 'prefix' and 'clear' are counted separately. */
   readonly maxPrefixes: number;
-  /** Doubles with each attempt; half of it is jitter. */
+  /** The delay before the first retry. It doubles with each attempt, and jitter shortens it by up to half. */
   readonly firstPauseMs: number;
+  /** The longest delay between two attempts. */
   readonly mostPauseMs: number;
+  /** The longest time for which a record with the scope 'prefix' stays in the queue after its last change. */
   readonly mostPrefixMs: number;
-  /** Whether nothing was sent before `add`, so that the first attempt is due at once. */
+  /** True if invalidations are added before they have ever been sent. The first attempt is then due immediately. */
   readonly isUnsent: boolean;
-  /** If above 0, an acknowledged invalidation is sent once more, this long after the attempt that succeeded. */
+  /** If this is greater than 0, each invalidation is sent a second time, this long after the attempt that succeeded. */
   readonly againMs: number;
 }
 
@@ -83,46 +88,47 @@ export const retryQueueDefaults: RetryQueueOptions = Object.freeze({
 });
 
 /**
- * Takes the place of a node for a tag, whose values can be on every node. pending-tags.pure.ts decides which reads must
- * bypass the cache for a tag. Only if tags had to be kept as a prefix do all keys count as pending.
+ * The node number that is used for tags, because values with a tag can be on any node. pending-tags.pure.ts decides
+ * which reads must bypass the cache because of a tag. However, if tags did not fit into the queue and were replaced by
+ * a prefix, `isPending` returns true for every key.
  */
 export const ALL_NODES = -1;
 
-/** Memory of a record, without the characters of its key. */
+/** The memory that one record uses, not counting the characters of its key. */
 export const RECORD_BYTES = 300;
 
 const MAX_PREFIX_LENGTH = 256;
 const NEVER = Number.POSITIVE_INFINITY;
 
-interface Outstanding extends PendingInvalidation, Scheduled {
+interface QueueRecord extends PendingInvalidation, Scheduled {
   readonly node: number;
   kind: InvalidationKind;
   attempts: number;
   wasSent: boolean;
   sequence: number;
   unknownSinceMs: number;
-  /** An acknowledged attempt completes the record only if it was sent after this time. */
+  /** An acknowledgement removes the record only if its attempt was sent at or after this time. */
   finalAfterMs: number;
-  /** When everything that was cached then has expired. */
+  /** The time by which every value that this invalidation could affect has expired. */
   staleUntilMs: number;
 }
 
-interface OfNode {
-  readonly keys: Map<string, Outstanding>;
-  prefixes: Outstanding[];
+interface NodeRecords {
+  readonly keys: Map<string, QueueRecord>;
+  prefixes: QueueRecord[];
 }
 
 export class RetryQueue {
   readonly #options: RetryQueueOptions;
   readonly #random: RandomSource;
-  readonly #nodes = new Map<number, OfNode>();
-  readonly #queue = new PriorityQueue<Outstanding>();
+  readonly #nodes = new Map<number, NodeRecords>();
+  readonly #queue = new PriorityQueue<QueueRecord>();
   #keys = 0;
   #bytes = 0;
   #sequence = 0;
 
   constructor(random: RandomSource, options: RetryQueueOptions = retryQueueDefaults) {
-    assert(options.firstPauseMs > 0, `the first pause is above 0 ms, not ${options.firstPauseMs}`);
+    assert(options.firstPauseMs > 0, `firstPauseMs must be greater than 0, but is ${options.firstPauseMs}.`);
     this.#options = options;
     this.#random = random;
   }
@@ -131,7 +137,7 @@ export class RetryQueue {
     return this.#keys;
   }
 
-  /** Records of prefixes. Those of scope 'prefix' mean that there was no room for keys. */
+  /** The number of records with the scope 'prefix' or 'clear'. */
   get prefixes(): number {
     return this.#queue.size - this.#keys;
   }
@@ -143,15 +149,18 @@ export class RetryQueue {
   isPending(node: number, key: string): boolean {
     if (this.#queue.size === 0) return false;
     if (this.#nodes.get(ALL_NODES)?.prefixes.length) return true;
-    const ofNode = this.#nodes.get(node);
-    if (ofNode === undefined) return false;
-    return ofNode.keys.has(key) || ofNode.prefixes.some((prefix) => key.startsWith(prefix.name));
+    const nodeRecords = this.#nodes.get(node);
+    if (nodeRecords === undefined) return false;
+    return nodeRecords.keys.has(key) || nodeRecords.prefixes.some((prefix) => key.startsWith(prefix.name));
   }
 
   /**
-   * Keeps an invalidation that failed, timed out or was not sent. `staleUntilMs`: when everything that the cache may
-   * hold of the key has expired; Infinity without a lifetime. Returns the failed attempt, whose answer may still come;
-   * undefined if only a prefix is kept.
+   * Queues an invalidation that has failed, has timed out or has not been sent yet.
+   *
+   * @param staleUntilMs The time by which any cached value of the key will have expired, or Infinity if there is no
+   * TTL.
+   * @returns The failed attempt, which can still be acknowledged if its reply arrives late. The result is undefined if
+   *   the key is only covered by a prefix.
    */
   add(
     node: number,
@@ -160,12 +169,13 @@ export class RetryQueue {
     nowMs: number,
     staleUntilMs: number,
   ): InvalidationAttempt | undefined {
-    const ofNode = this.#ofNode(node);
-    // A 'clear' covers nothing: the name of a tag may begin with its prefix although the keys of the values do not.
-    const covering = ofNode.prefixes.find(
+    const nodeRecords = this.#recordsFor(node);
+    // A 'clear' never stands in for a key. The "key" may be the name of a tag, which can start with the cleared prefix
+    // even though the keys of the tagged values do not.
+    const covering = nodeRecords.prefixes.find(
       ({ scope, wasSent, name }) => scope === 'prefix' && !wasSent && key.startsWith(name),
     );
-    const known = ofNode.keys.get(key) ?? covering;
+    const known = nodeRecords.keys.get(key) ?? covering;
     if (known !== undefined) {
       this.#addAgain(known, kind, nowMs, staleUntilMs);
       return known.scope === 'key' ? attemptOf(known, 0, nowMs) : undefined;
@@ -173,33 +183,34 @@ export class RetryQueue {
     const bytes = keyBytes(key);
     if (this.#keys < this.#options.maxKeys && this.#bytes + bytes <= this.#options.maxBytes) {
       const added = this.#newRecord(node, 'key', ownText(key), kind, nowMs, staleUntilMs);
-      ofNode.keys.set(added.name, added);
+      nodeRecords.keys.set(added.name, added);
       this.#keys++;
       this.#bytes += bytes;
       return attemptOf(added, 0, nowMs);
     }
-    this.#addPrefix(node, ofNode, key, nowMs, staleUntilMs);
+    this.#addPrefix(node, nodeRecords, key, nowMs, staleUntilMs);
     return undefined;
   }
 
-  /** Keeps the deletion of all keys that begin with `prefix`, which the application has asked for. */
+  /** Queues the application's request to delete all keys that start with `prefix`. */
   addClear(node: number, prefix: string, nowMs: number): void {
-    const ofNode = this.#ofNode(node);
-    const clears = ofNode.prefixes.filter(({ scope }) => scope === 'clear');
+    const nodeRecords = this.#recordsFor(node);
+    const clears = nodeRecords.prefixes.filter(({ scope }) => scope === 'clear');
     const known = clears.find(({ name }) => name === prefix);
     if (known !== undefined) this.#addAgain(known, 'delete', nowMs, NEVER);
-    else if (clears.length >= this.#options.maxPrefixes) this.#addPrefix(node, ofNode, prefix, nowMs, NEVER);
-    else ofNode.prefixes.push(this.#newRecord(node, 'clear', ownText(prefix), 'delete', nowMs, NEVER));
+    else if (clears.length >= this.#options.maxPrefixes)
+      this.#addPrefix(node, nodeRecords, prefix, nowMs, NEVER);
+    else nodeRecords.prefixes.push(this.#newRecord(node, 'clear', ownText(prefix), 'delete', nowMs, NEVER));
   }
 
-  /** When to call `takeDue`; Infinity if nothing is pending. */
+  /** The time at which `takeDue` should be called next, or Infinity if the queue is empty. */
   get nextDueMs(): number {
     return this.#queue.first?.dueMs ?? NEVER;
   }
 
-  /** At most `limit` attempts to send now. Each is repeated after a longer pause until it is acknowledged. */
+  /** Returns up to `limit` attempts to send now, and schedules a retry for each in case it is not acknowledged. */
   takeDue(nowMs: number, limit: number): InvalidationAttempt[] {
-    const shape = pausesOf(this.#options);
+    const shape = backoffOf(this.#options);
     const due: InvalidationAttempt[] = [];
     for (let next = this.#queue.first; next !== undefined && next.dueMs <= nowMs; next = this.#queue.first) {
       if (next.staleUntilMs <= nowMs) {
@@ -215,20 +226,20 @@ export class RetryQueue {
     return due;
   }
 
-  /** An attempt for a key that is sent now, whether it is due or not. Undefined if the key has no record of its own. */
+  /** Returns an attempt for the key, even if none is due. Returns undefined if the key has no record of its own. */
   attemptFor(node: number, key: string, nowMs: number): InvalidationAttempt | undefined {
     const record = this.#nodes.get(node)?.keys.get(key);
     return record && attemptOf(record, record.attempts, nowMs);
   }
 
-  /** Returns whether the record is removed. */
+  /** Records that the node has confirmed an attempt. Returns true if this removed the record. */
   acknowledge(attempt: InvalidationAttempt): boolean {
     const { node, scope, name, sequence, sentMs } = attempt;
-    const ofNode = this.#nodes.get(node);
+    const nodeRecords = this.#nodes.get(node);
     const record =
       scope === 'key'
-        ? ofNode?.keys.get(name)
-        : ofNode?.prefixes.find((prefix) => prefix.name === name && prefix.scope === scope);
+        ? nodeRecords?.keys.get(name)
+        : nodeRecords?.prefixes.find((prefix) => prefix.name === name && prefix.scope === scope);
     if (record === undefined) return false;
     if (record.sequence === sequence) {
       if (sentMs >= record.finalAfterMs) {
@@ -239,22 +250,25 @@ export class RetryQueue {
       record.finalAfterMs = Math.min(record.finalAfterMs, sentMs + this.#options.againMs);
       this.#dueAt(record, record.finalAfterMs);
     } else if (record.unknownSinceMs <= sentMs) {
-      // The node answers, so what was added since is sent at once.
+      // The node is responding, so the changes that were added after this attempt can be sent immediately.
       record.unknownSinceMs = sentMs;
       this.#dueAt(record, sentMs);
     }
     return false;
   }
 
-  /** The node is back, or another one has taken over: everything is due, and with `againMs` once more after that. */
+  /**
+   * Makes all records of a node, and those of tags, due immediately. Call this when the node has recovered or has been
+   * replaced. If `againMs` is set, each record again needs two acknowledgements.
+   */
   hasten(node: number, nowMs: number): void {
-    for (const record of [...this.#recordsOf(node), ...this.#recordsOf(ALL_NODES)]) {
+    for (const record of [...this.#listRecords(node), ...this.#listRecords(ALL_NODES)]) {
       record.finalAfterMs = this.#initialFinalAfterMs;
       this.#dueAt(record, Math.min(record.dueMs, nowMs));
     }
   }
 
-  /** Roughly in the order in which they were added. */
+  /** Yields all records, roughly in the order in which they were added. */
   *records(): Generator<PendingInvalidation> {
     for (const { keys, prefixes } of this.#nodes.values()) {
       yield* prefixes;
@@ -262,24 +276,24 @@ export class RetryQueue {
     }
   }
 
-  #addAgain(record: Outstanding, kind: InvalidationKind, nowMs: number, staleUntilMs: number): void {
-    const mostMs = record.scope === 'prefix' ? nowMs + this.#options.mostPrefixMs : staleUntilMs;
+  #addAgain(record: QueueRecord, kind: InvalidationKind, nowMs: number, staleUntilMs: number): void {
+    const limitMs = record.scope === 'prefix' ? nowMs + this.#options.mostPrefixMs : staleUntilMs;
     record.sequence = ++this.#sequence;
-    record.staleUntilMs = Math.max(record.staleUntilMs, Math.min(staleUntilMs, mostMs));
+    record.staleUntilMs = Math.max(record.staleUntilMs, Math.min(staleUntilMs, limitMs));
     record.unknownSinceMs = Math.min(record.unknownSinceMs, nowMs);
     record.finalAfterMs = this.#initialFinalAfterMs;
     if (kind === 'delete') record.kind = kind;
-    // While an attempt is under way, its end decides about the next.
+    // If an attempt is in flight, its outcome determines when the next one is sent.
     if (this.#options.isUnsent && record.attempts === 0) this.#dueAt(record, Math.min(record.dueMs, nowMs));
   }
 
-  #addPrefix(node: number, ofNode: OfNode, key: string, nowMs: number, staleUntilMs: number): void {
+  #addPrefix(node: number, nodeRecords: NodeRecords, key: string, nowMs: number, staleUntilMs: number): void {
     let prefix = key.slice(0, key.lastIndexOf(':', MAX_PREFIX_LENGTH - 1) + 1);
-    while (prefix !== '' && this.#lacksRoom(ofNode, prefix)) prefix = cut(prefix);
+    while (prefix !== '' && this.#lacksRoom(nodeRecords, prefix)) prefix = shortenPrefix(prefix);
     let lastMs = staleUntilMs;
     let addedMs = nowMs;
     let sinceMs = nowMs;
-    for (const record of this.#recordsOf(node)) {
+    for (const record of this.#listRecords(node)) {
       if (!record.name.startsWith(prefix) || record.scope === 'clear') continue;
       lastMs = Math.max(lastMs, record.staleUntilMs);
       addedMs = Math.min(addedMs, record.addedMs);
@@ -289,11 +303,11 @@ export class RetryQueue {
     const untilMs = Math.min(lastMs, nowMs + this.#options.mostPrefixMs);
     const added = this.#newRecord(node, 'prefix', prefix, 'delete', nowMs, untilMs, addedMs);
     added.unknownSinceMs = sinceMs;
-    this.#ofNode(node).prefixes.push(added);
+    this.#recordsFor(node).prefixes.push(added);
   }
 
-  #lacksRoom(ofNode: OfNode, prefix: string): boolean {
-    const others = ofNode.prefixes.filter(
+  #lacksRoom(nodeRecords: NodeRecords, prefix: string): boolean {
+    const others = nodeRecords.prefixes.filter(
       ({ name, scope }) => scope === 'prefix' && !name.startsWith(prefix),
     );
     return others.length >= this.#options.maxPrefixes;
@@ -307,9 +321,9 @@ export class RetryQueue {
     nowMs: number,
     staleUntilMs: number,
     addedMs = nowMs,
-  ): Outstanding {
-    const pauseMs = this.#options.isUnsent ? 0 : backoffMs(1, pausesOf(this.#options), this.#random);
-    const record: Outstanding = {
+  ): QueueRecord {
+    const pauseMs = this.#options.isUnsent ? 0 : backoffMs(1, backoffOf(this.#options), this.#random);
+    const record: QueueRecord = {
       node,
       scope,
       name,
@@ -322,49 +336,49 @@ export class RetryQueue {
       finalAfterMs: this.#initialFinalAfterMs,
       staleUntilMs,
       dueMs: nowMs + pauseMs,
-      place: 0,
+      heapIndex: 0,
     };
     this.#queue.add(record);
     return record;
   }
 
-  /** Before an attempt is acknowledged. */
+  /** The value of `finalAfterMs` for a record that has not been acknowledged yet. */
   get #initialFinalAfterMs(): number {
     return this.#options.againMs > 0 ? NEVER : Number.NEGATIVE_INFINITY;
   }
 
-  #dueAt(record: Outstanding, dueMs: number): void {
+  #dueAt(record: QueueRecord, dueMs: number): void {
     record.attempts = 0;
     if (record.dueMs !== dueMs) this.#queue.move(record, dueMs);
   }
 
-  #drop(record: Outstanding): void {
-    const ofNode = this.#nodes.get(record.node) as OfNode;
+  #drop(record: QueueRecord): void {
+    const nodeRecords = this.#nodes.get(record.node) as NodeRecords;
     this.#queue.remove(record);
     if (record.scope === 'key') {
-      ofNode.keys.delete(record.name);
+      nodeRecords.keys.delete(record.name);
       this.#keys--;
       this.#bytes -= keyBytes(record.name);
     } else {
-      ofNode.prefixes = ofNode.prefixes.filter((other) => other !== record);
+      nodeRecords.prefixes = nodeRecords.prefixes.filter((other) => other !== record);
     }
-    if (ofNode.keys.size === 0 && ofNode.prefixes.length === 0) this.#nodes.delete(record.node);
+    if (nodeRecords.keys.size === 0 && nodeRecords.prefixes.length === 0) this.#nodes.delete(record.node);
   }
 
-  #recordsOf(node: number): Outstanding[] {
-    const ofNode = this.#nodes.get(node);
-    return ofNode === undefined ? [] : [...ofNode.keys.values(), ...ofNode.prefixes];
+  #listRecords(node: number): QueueRecord[] {
+    const nodeRecords = this.#nodes.get(node);
+    return nodeRecords === undefined ? [] : [...nodeRecords.keys.values(), ...nodeRecords.prefixes];
   }
 
-  #ofNode(node: number): OfNode {
-    let ofNode = this.#nodes.get(node);
-    if (ofNode === undefined) this.#nodes.set(node, (ofNode = { keys: new Map(), prefixes: [] }));
-    return ofNode;
+  #recordsFor(node: number): NodeRecords {
+    let nodeRecords = this.#nodes.get(node);
+    if (nodeRecords === undefined) this.#nodes.set(node, (nodeRecords = { keys: new Map(), prefixes: [] }));
+    return nodeRecords;
   }
 }
 
-/** The next shorter prefix: 'a:b:' becomes 'a:', and that ''. */
-function cut(prefix: string): string {
+/** Returns the next shorter prefix. For example, 'a:b:' becomes 'a:', and 'a:' becomes ''. */
+function shortenPrefix(prefix: string): string {
   return prefix.length === 1 ? '' : prefix.slice(0, prefix.lastIndexOf(':', prefix.length - 2) + 1);
 }
 
@@ -373,13 +387,13 @@ function keyBytes(key: string): number {
 }
 
 function attemptOf(
-  { node, scope, name, kind, sequence }: Outstanding,
+  { node, scope, name, kind, sequence }: QueueRecord,
   attempt: number,
   sentMs: number,
 ): InvalidationAttempt {
   return { node, scope, name, kind, attempt, sequence, sentMs };
 }
 
-function pausesOf({ firstPauseMs, mostPauseMs }: RetryQueueOptions): BackoffShape {
+function backoffOf({ firstPauseMs, mostPauseMs }: RetryQueueOptions): BackoffShape {
   return { firstMs: firstPauseMs, maxMs: mostPauseMs, jitter: 'equal' };
 }

@@ -3,19 +3,19 @@ import { test } from 'node:test';
 import { Random } from '../../base/index.js';
 import { RECORD_BYTES, RetryQueue, type RetryQueueOptions, retryQueueDefaults } from './retry-queue.pure.js';
 
-const FOR_EVER = Number.POSITIVE_INFINITY;
+const FOREVER = Number.POSITIVE_INFINITY;
 
-function newPending(options: Partial<RetryQueueOptions> = {}): RetryQueue {
+function createQueue(options: Partial<RetryQueueOptions> = {}): RetryQueue {
   return new RetryQueue(new Random(1), { ...retryQueueDefaults, ...options });
 }
 
-test('a key is pending at its node until the node has acknowledged it', () => {
-  const pending = newPending();
-  pending.add(3, 'user:1', 'delete', 0, FOR_EVER);
+test('a key is pending on its node until that node acknowledges the invalidation', () => {
+  const pending = createQueue();
+  pending.add(3, 'user:1', 'delete', 0, FOREVER);
   assert.equal(pending.isPending(3, 'user:1'), true);
   assert.equal(pending.isPending(3, 'user:2'), false);
   assert.equal(pending.isPending(4, 'user:1'), false);
-  assert.deepEqual(pending.takeDue(49, 10), [], 'half of the first pause has not passed');
+  assert.deepEqual(pending.takeDue(49, 10), [], 'nothing is due before half of the first delay has passed');
   const [attempt] = pending.takeDue(100, 10);
   assert.deepEqual(attempt, {
     node: 3,
@@ -26,26 +26,26 @@ test('a key is pending at its node until the node has acknowledged it', () => {
     sequence: 1,
     sentMs: 100,
   });
-  assert.equal(pending.isPending(3, 'user:1'), true, 'the attempt is under way');
+  assert.equal(pending.isPending(3, 'user:1'), true, 'the attempt is in flight');
   assert.equal(pending.acknowledge(attempt), true);
   assert.equal(pending.acknowledge(attempt), false);
   assert.equal(pending.isPending(3, 'user:1'), false);
-  assert.equal(pending.nextDueMs, FOR_EVER);
+  assert.equal(pending.nextDueMs, FOREVER);
   assert.equal(pending.bytes, 0);
 });
 
-test('the late answer to the attempt that failed first counts', () => {
-  const pending = newPending();
-  const attempt = pending.add(0, 'k', 'expire', 0, FOR_EVER);
+test('accepts a late acknowledgement of the original attempt', () => {
+  const pending = createQueue();
+  const attempt = pending.add(0, 'k', 'expire', 0, FOREVER);
   assert.ok(attempt !== undefined && pending.acknowledge(attempt));
   assert.equal(pending.isPending(0, 'k'), false);
 });
 
-test('an acknowledgement says nothing of what was added after its attempt was sent', () => {
-  const pending = newPending();
-  pending.add(0, 'k', 'delete', 0, FOR_EVER);
+test('an acknowledgement does not cover invalidations that were added after its attempt was sent', () => {
+  const pending = createQueue();
+  pending.add(0, 'k', 'delete', 0, FOREVER);
   const [early] = pending.takeDue(100, 1);
-  pending.add(0, 'k', 'delete', 110, FOR_EVER);
+  pending.add(0, 'k', 'delete', 110, FOREVER);
   assert.equal(pending.acknowledge(early), false);
   assert.equal(pending.isPending(0, 'k'), true);
   const [late] = pending.takeDue(1_000, 1);
@@ -57,16 +57,16 @@ test('a delete wins over a soft expiry, whichever came first', () => {
     ['delete', 'expire'],
     ['expire', 'delete'],
   ] as const) {
-    const pending = newPending();
-    for (const kind of kinds) pending.add(0, 'k', kind, 0, FOR_EVER);
+    const pending = createQueue();
+    for (const kind of kinds) pending.add(0, 'k', kind, 0, FOREVER);
     assert.equal(pending.takeDue(100, 1)[0].kind, 'delete');
     assert.equal(pending.keys, 1);
   }
 });
 
-test('attempts pause longer and longer, with jitter, and at once when the node is back', () => {
-  const pending = newPending();
-  pending.add(0, 'k', 'delete', 0, FOR_EVER);
+test('retries back off exponentially with jitter, and are due immediately when the node recovers', () => {
+  const pending = createQueue();
+  pending.add(0, 'k', 'delete', 0, FOREVER);
   let nowMs = pending.nextDueMs;
   for (const wholeMs of [200, 400, 800, 1_600, 3_200, 5_000, 5_000]) {
     assert.equal(pending.takeDue(nowMs, 1).length, 1);
@@ -82,9 +82,9 @@ test('attempts pause longer and longer, with jitter, and at once when the node i
   assert.ok(pending.nextDueMs <= nowMs + 201);
 });
 
-test('no more than the limit is taken, what is due longest first', () => {
-  const pending = newPending();
-  for (let i = 0; i < 10; i++) pending.add(0, `k${i}`, 'delete', i * 1_000, FOR_EVER);
+test('takeDue returns at most `limit` attempts, starting with the most overdue', () => {
+  const pending = createQueue();
+  for (let i = 0; i < 10; i++) pending.add(0, `k${i}`, 'delete', i * 1_000, FOREVER);
   const taken = [pending.takeDue(20_000, 4), pending.takeDue(20_000, 4), pending.takeDue(20_000, 4)];
   assert.deepEqual(
     taken.map((some) => some.map(({ name }) => name).join(' ')),
@@ -92,8 +92,8 @@ test('no more than the limit is taken, what is due longest first', () => {
   );
 });
 
-test('what no cache can hold any more is dropped', () => {
-  const pending = newPending({ maxKeys: 2 });
+test('drops a record once every value that it could affect has expired', () => {
+  const pending = createQueue({ maxKeys: 2 });
   pending.add(0, 'a', 'delete', 0, 1_000);
   pending.add(0, 'b', 'delete', 0, 1_000);
   pending.add(0, 'b', 'delete', 0, 2_000);
@@ -111,11 +111,11 @@ test('what no cache can hold any more is dropped', () => {
   }
 });
 
-test('without room for the key, its prefix is read around the cache and cleared', () => {
-  const pending = newPending({ maxKeys: 3 });
-  for (const key of ['user:1', 'user:2', 'org:1']) pending.add(0, key, 'expire', 0, FOR_EVER);
-  assert.equal(pending.add(0, 'user:3', 'expire', 0, FOR_EVER), undefined);
-  assert.deepEqual([pending.keys, pending.prefixes], [1, 1], 'the keys that it covers went');
+test('when a key does not fit, all keys with its prefix become pending and are deleted together', () => {
+  const pending = createQueue({ maxKeys: 3 });
+  for (const key of ['user:1', 'user:2', 'org:1']) pending.add(0, key, 'expire', 0, FOREVER);
+  assert.equal(pending.add(0, 'user:3', 'expire', 0, FOREVER), undefined);
+  assert.deepEqual([pending.keys, pending.prefixes], [1, 1], 'the prefix replaces the keys that it covers');
   for (const key of ['user:1', 'user:3', 'user:999', 'user:', 'user:7:cart', 'org:1']) {
     assert.equal(pending.isPending(0, key), true, key);
   }
@@ -124,95 +124,99 @@ test('without room for the key, its prefix is read around the cache and cleared'
 
   const clear = pending.takeDue(100, 9).find(({ scope }) => scope === 'prefix');
   assert.ok(clear !== undefined && clear.name === 'user:' && clear.kind === 'delete');
-  pending.add(0, 'user:4', 'delete', 100, FOR_EVER);
+  pending.add(0, 'user:4', 'delete', 100, FOREVER);
   assert.equal(pending.acknowledge(clear), true);
   assert.equal(pending.isPending(0, 'user:1'), false);
-  assert.equal(pending.isPending(0, 'user:4'), true, 'it came while the prefix was cleared');
+  assert.equal(pending.isPending(0, 'user:4'), true, 'this key was added after the attempt for the prefix');
   assert.equal(pending.isPending(0, 'org:1'), true);
 });
 
-test('prefixes without room are cut at the colon before, in the end to everything', () => {
-  const pending = newPending({ maxKeys: 0, maxPrefixes: 2 });
+test('when there are too many prefixes, they are shortened colon by colon, down to the empty prefix', () => {
+  const pending = createQueue({ maxKeys: 0, maxPrefixes: 2 });
   const prefixes = () => pending.takeDue(1e9, 99).map(({ name }) => name);
-  pending.add(0, 'user:1:cart:a', 'delete', 0, FOR_EVER);
-  pending.add(0, 'user:1:name', 'delete', 0, FOR_EVER);
-  assert.deepEqual(prefixes(), ['user:1:'], 'the shorter one took the place of the longer');
-  pending.add(0, 'user:2:name', 'delete', 0, FOR_EVER);
-  pending.add(0, 'user:3:name', 'delete', 0, FOR_EVER);
+  pending.add(0, 'user:1:cart:a', 'delete', 0, FOREVER);
+  pending.add(0, 'user:1:name', 'delete', 0, FOREVER);
+  assert.deepEqual(prefixes(), ['user:1:'], 'the shorter prefix replaces the longer one');
+  pending.add(0, 'user:2:name', 'delete', 0, FOREVER);
+  pending.add(0, 'user:3:name', 'delete', 0, FOREVER);
   assert.deepEqual(prefixes().length, 1);
   assert.equal(pending.isPending(0, 'user:99'), true);
-  pending.add(0, 'org:1', 'delete', 0, FOR_EVER);
+  pending.add(0, 'org:1', 'delete', 0, FOREVER);
   assert.equal(pending.prefixes, 2);
   assert.equal(pending.isPending(0, 'x'), false);
-  pending.add(0, '::', 'delete', 0, FOR_EVER);
+  pending.add(0, '::', 'delete', 0, FOREVER);
   assert.equal(pending.prefixes, 1);
-  assert.equal(pending.isPending(0, 'x'), true, 'everything of this node');
-  assert.equal(pending.isPending(1, 'x'), false, 'nothing of another');
+  assert.equal(pending.isPending(0, 'x'), true, 'every key on this node is pending');
+  assert.equal(pending.isPending(1, 'x'), false, 'other nodes are not affected');
 });
 
-test('a key without a colon has no prefix but everything', () => {
-  const pending = newPending({ maxKeys: 0 });
-  pending.add(0, 'counter', 'delete', 0, FOR_EVER);
+test('when a key without a colon does not fit, all keys become pending', () => {
+  const pending = createQueue({ maxKeys: 0 });
+  pending.add(0, 'counter', 'delete', 0, FOREVER);
   assert.equal(pending.isPending(0, 'user:1'), true);
 });
 
-test('long keys are bounded by their bytes, and long prefixes are cut', () => {
-  const pending = newPending({ maxBytes: 10 * RECORD_BYTES });
-  pending.add(0, `a:${'x'.repeat(4 * RECORD_BYTES)}`, 'delete', 0, FOR_EVER);
+test('limits the total size of the keys, and shortens very long prefixes', () => {
+  const pending = createQueue({ maxBytes: 10 * RECORD_BYTES });
+  pending.add(0, `a:${'x'.repeat(4 * RECORD_BYTES)}`, 'delete', 0, FOREVER);
   assert.equal(pending.bytes, 9 * RECORD_BYTES + 4);
-  pending.add(0, 'b:1', 'delete', 0, FOR_EVER);
+  pending.add(0, 'b:1', 'delete', 0, FOREVER);
   assert.deepEqual([pending.keys, pending.prefixes], [1, 1]);
-  pending.add(0, `c:${'y'.repeat(10_000)}:1`, 'delete', 0, FOR_EVER);
+  pending.add(0, `c:${'y'.repeat(10_000)}:1`, 'delete', 0, FOREVER);
   assert.equal(pending.isPending(0, 'c:z'), true);
   assert.equal(pending.isPending(0, 'd:z'), false);
 });
 
-test('what was not sent is due at once, and again when it was added during its attempt', () => {
-  const pending = newPending({ isUnsent: true });
-  pending.add(0, 'k', 'delete', 5, FOR_EVER);
+test('an unsent invalidation is due immediately, and is sent again if it was added again while in flight', () => {
+  const pending = createQueue({ isUnsent: true });
+  pending.add(0, 'k', 'delete', 5, FOREVER);
   const [first] = pending.takeDue(5, 9);
-  pending.add(0, 'k', 'delete', 5, FOR_EVER);
-  pending.add(0, 'k', 'delete', 6, FOR_EVER);
-  assert.deepEqual(pending.takeDue(6, 9), [], 'one attempt at a time');
+  pending.add(0, 'k', 'delete', 5, FOREVER);
+  pending.add(0, 'k', 'delete', 6, FOREVER);
+  assert.deepEqual(pending.takeDue(6, 9), [], 'only one attempt is in flight at a time');
   assert.equal(pending.acknowledge(first), false);
   const [second] = pending.takeDue(6, 9);
   assert.equal(pending.acknowledge(second), true);
 });
 
-test('with `againMs`, an invalidation is sent twice, and the second time so long after the first acknowledged one', () => {
-  const pending = newPending({ isUnsent: true, againMs: 1_000 });
-  pending.add(0, 'k', 'expire', 0, FOR_EVER);
+test('with `againMs`, an invalidation is sent a second time, that long after the attempt that succeeded', () => {
+  const pending = createQueue({ isUnsent: true, againMs: 1_000 });
+  pending.add(0, 'k', 'expire', 0, FOREVER);
   pending.takeDue(0, 9);
   const [answered] = pending.takeDue(5_000, 9);
   const unknownSince = () => [...pending.records()].map(({ unknownSinceMs }) => unknownSinceMs);
   assert.deepEqual(unknownSince(), [0]);
   assert.equal(pending.acknowledge(answered), false);
-  assert.deepEqual(unknownSince(), [FOR_EVER]);
+  assert.deepEqual(unknownSince(), [FOREVER]);
   assert.equal(pending.nextDueMs, 6_000);
   pending.hasten(0, 5_500);
   const [afterReturn] = pending.takeDue(5_500, 9);
-  assert.equal(pending.acknowledge(afterReturn), false, 'what was acknowledged before does not count');
+  assert.equal(
+    pending.acknowledge(afterReturn),
+    false,
+    'acknowledgements from before the recovery do not count',
+  );
   const [last] = pending.takeDue(6_500, 9);
   assert.equal(pending.acknowledge(last), true);
-  assert.equal(pending.nextDueMs, FOR_EVER);
+  assert.equal(pending.nextDueMs, FOREVER);
 });
 
-test('a deletion by prefix that was asked for is kept apart from keys without room', () => {
-  const pending = newPending({ isUnsent: true, maxKeys: 0, maxPrefixes: 1 });
+test('a requested deletion by prefix is stored separately from the prefixes of keys that did not fit', () => {
+  const pending = createQueue({ isUnsent: true, maxKeys: 0, maxPrefixes: 1 });
   pending.addClear(0, 'user:1:', 0);
   pending.addClear(0, 'user:1:', 0);
-  pending.add(0, 'user:2', 'delete', 0, FOR_EVER);
+  pending.add(0, 'user:2', 'delete', 0, FOREVER);
   const scopes = () => pending.takeDue(0, 9).map(({ scope, name }) => `${scope} ${name}`);
   assert.deepEqual(scopes(), ['clear user:1:', 'prefix user:']);
   pending.addClear(0, 'org:1:', 0);
-  assert.deepEqual(scopes(), ['prefix '], 'without room for it, everything is deleted');
+  assert.deepEqual(scopes(), ['prefix '], 'all keys are deleted if the request does not fit');
   assert.equal(pending.prefixes, 2);
 });
 
-test('a deletion by prefix does not replace the invalidation of a tag whose name begins with it', () => {
-  const pending = newPending({ isUnsent: true });
+test('a deletion by prefix does not replace the invalidation of a tag whose name starts with that prefix', () => {
+  const pending = createQueue({ isUnsent: true });
   pending.addClear(0, '\0', 0);
-  pending.add(0, '\0tag:red', 'delete', 0, FOR_EVER);
+  pending.add(0, '\0tag:red', 'delete', 0, FOREVER);
   assert.deepEqual(
     pending.takeDue(0, 9).map(({ name }) => name),
     ['\0', '\0tag:red'],

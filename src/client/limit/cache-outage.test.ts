@@ -1,4 +1,4 @@
-/** What callers are told while nodes acknowledge no invalidation. */
+/** Tests how calls behave during an outage, when nodes do not acknowledge invalidations. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Cache } from '../cache.js';
@@ -11,7 +11,7 @@ import { type CacheBehavior, resolveBehavior, throwProblems } from '../options.j
 
 const noAnswer = new ClientError('DEADLINE', 'no answer');
 
-/** Writes of a key `k`, each of which invalidates. */
+/** The methods that invalidate a key. */
 const writes: Readonly<Record<string, (cache: Cache, key: string) => Promise<unknown>>> = {
   delete: (cache, key) => cache.delete(key),
   expire: (cache, key) => cache.expire(key),
@@ -19,14 +19,14 @@ const writes: Readonly<Record<string, (cache: Cache, key: string) => Promise<unk
   writeThrough: (cache, key) => cache.writeThrough(key, () => 1),
 };
 
-/** A cache over several nodes. Keys begin with the number of their node. */
+/** A cache with several simulated nodes. Each key starts with the number of its node. */
 class SeveralNodes {
   readonly world = new CacheWorld();
-  /** Nodes that refuse at once, and nodes that say nothing. */
+  /** The nodes in `down` fail immediately, and those in `hanging` never answer. */
   readonly down = new Set<number>();
   readonly hanging = new Set<number>();
-  /** Which node has taken over from another one. */
-  readonly heirs = new Map<number, number>();
+  /** For each node that has failed over, the node that has replaced it. */
+  readonly successors = new Map<number, number>();
   readonly cache: Cache;
 
   constructor(behavior: CacheBehavior, isCluster: boolean) {
@@ -34,7 +34,7 @@ class SeveralNodes {
     const resolved = resolveBehavior(behavior, problems);
     throwProblems(problems);
     const { time, memory } = this.world;
-    const nodeOf = (key: string): number => this.heirs.get(Number(key[0])) ?? Number(key[0]);
+    const nodeOf = (key: string): number => this.successors.get(Number(key[0])) ?? Number(key[0]);
     const replaced: Record<string, unknown> = {
       nodeOf,
       homeOf: isCluster ? () => 0 : nodeOf,
@@ -68,7 +68,7 @@ class SeveralNodes {
 }
 
 for (const [name, write] of Object.entries(writes)) {
-  test(`${name} waits in an outage that is not known, and is told at once in one that is`, async () => {
+  test(`${name} waits at the start of an outage, and rejects immediately once the outage is known`, async () => {
     const world = new CacheWorld();
     const cache = world.cache();
     world.failure = noAnswer;
@@ -79,7 +79,7 @@ for (const [name, write] of Object.entries(writes)) {
     assert.ok(!first.done && !second.done);
     await world.pass(1);
     assert.ok(first.error instanceof InvalidationPending);
-    assert.ok(second.error instanceof InvalidationPending, 'the outage is as old for all who wait');
+    assert.ok(second.error instanceof InvalidationPending, 'all waiting calls are rejected together');
     const pending: string[] = [];
     cache.on('invalidationPending', ({ key }) => pending.push(key));
     await world.pass(60_000);
@@ -95,15 +95,15 @@ for (const [name, write] of Object.entries(writes)) {
     assert.equal(cache.stats().pendingInvalidations, 3);
     world.failure = undefined;
     await world.pass(1_000);
-    assert.equal(cache.stats().pendingInvalidations, 0, 'all are repeated');
+    assert.equal(cache.stats().pendingInvalidations, 0, 'all invalidations were retried');
     world.failure = noAnswer;
     const next = watch(write(cache, 'd'));
     await world.pass(4_999);
-    assert.ok(!next.done, 'it is another outage');
+    assert.ok(!next.done, 'a new outage starts a new wait');
   });
 }
 
-test('an invalidation is rejected at once by a node that refuses the client, and repeated', async () => {
+test('if a node refuses the client, an invalidation rejects immediately and is retried in the background', async () => {
   const world = new CacheWorld();
   const cache = world.cache();
   const cause = new ClientError('AUTHENTICATION', 'wrong password');
@@ -132,7 +132,7 @@ test('the first invalidation after an outage succeeds, even if nothing has repor
   assert.equal(await cache.delete('b'), false);
 });
 
-test('in a known outage, an invalidation waits for a node that does not answer no longer than a deadline', async () => {
+test('during a known outage, an invalidation waits only for `deadline` if the node hangs', async () => {
   const { cache, world, hanging } = new SeveralNodes({ deadline: '150ms' }, false);
   hanging.add(1);
   const first = watch(cache.delete('1:a'));
@@ -165,8 +165,8 @@ test('the outage of one node does not affect the others', async () => {
   assert.equal(unknown.value, true);
 });
 
-test('while a replica takes over, every invalidation waits for it, however little time its caller allows', async () => {
-  const { cache, world, down, heirs } = new SeveralNodes({ invalidationDeadline: '1500ms' }, true);
+test('during a failover, invalidations keep waiting for the new primary, even after an earlier one has timed out', async () => {
+  const { cache, world, down, successors } = new SeveralNodes({ invalidationDeadline: '1500ms' }, true);
   down.add(1);
   const first = watch(cache.delete('1:a'));
   await world.pass(1_500);
@@ -174,10 +174,10 @@ test('while a replica takes over, every invalidation waits for it, however littl
   const second = watch(cache.delete('1:b'));
   await world.pass(500);
   assert.ok(!second.done);
-  heirs.set(1, 2);
+  successors.set(1, 2);
   await world.pass(1_000);
   assert.equal(second.value, true);
-  // The heir is lost soon after: what was known of the other node says nothing of it.
+  // The new primary fails soon afterwards. This is a new outage, regardless of what happened to the old primary.
   down.add(2);
   const third = watch(cache.delete('1:c'));
   await world.pass(1_499);
@@ -188,7 +188,7 @@ test('while a replica takes over, every invalidation waits for it, however littl
   assert.ok(known.error instanceof InvalidationPending, 'no replica has taken over');
 });
 
-test('with allowPending an invalidation resolves as soon as it is recorded for repetition', async () => {
+test('with allowPending, an invalidation resolves as soon as it is queued for a retry', async () => {
   for (const options of [{ allowPending: true }, undefined]) {
     const world = new CacheWorld();
     const cache = world.cache({ allowPending: options === undefined });
@@ -220,7 +220,7 @@ test('with allowPending an invalidation resolves as soon as it is recorded for r
         0,
       ),
       'new',
-      'it is read around the cache',
+      'the read bypasses the cache',
     );
     await world.pass(1_000);
     assert.equal(cache.stats().pendingInvalidations, 0);
@@ -228,7 +228,7 @@ test('with allowPending an invalidation resolves as soon as it is recorded for r
   }
 });
 
-test('allowPending of a call overrides that of the cache, and must be a boolean', async () => {
+test('the allowPending option of a call overrides that of the cache, and must be a boolean', async () => {
   const world = new CacheWorld();
   const cache = world.cache({ allowPending: true });
   await assert.rejects(
@@ -242,11 +242,11 @@ test('allowPending of a call overrides that of the cache, and must be a boolean'
   assert.ok(!strict.done);
 });
 
-test('allowPending does not resolve an invalidation that will not be repeated', async () => {
+test('even with allowPending, an invalidation rejects if it will not be retried', async () => {
   const world = new CacheWorld();
   const cache = world.cache({ allowPending: true });
   world.failure = noAnswer;
-  // There is no room for the second key, and without a prefix the cache cannot delete what begins alike.
+  // The second key does not fit into the retry queue, and a cache without a prefix must not delete by prefix.
   const large = ['a', 'b'].map((letter) => `user:${letter.repeat(1_500_000)}`);
   const [kept, dropped] = large.map((key) => watch(cache.delete(key)));
   await world.pass(5_000);
@@ -264,7 +264,7 @@ test('keys can be deleted with `map`, which also passes their index', async () =
   assert.deepEqual(await Promise.all(['a', 'b'].map(remove, cache)), [false, false]);
 });
 
-test('an invalidation that a node refuses permanently is no longer repeated', async () => {
+test('an invalidation is no longer retried once a node has refused it permanently', async () => {
   const world = new CacheWorld();
   const cache = world.cache();
   world.failure = noAnswer;
@@ -277,7 +277,7 @@ test('an invalidation that a node refuses permanently is no longer repeated', as
   assert.equal(cache.stats().pendingInvalidations, 0);
 });
 
-test('a writeThrough that is rejected says whether the database was written', async () => {
+test('the error of a failed writeThrough says whether the database was written', async () => {
   const world = new CacheWorld();
   const cache = world.cache();
   let written = 0;
@@ -285,7 +285,7 @@ test('a writeThrough that is rejected says whether the database was written', as
   await assert.rejects(cache.writeThrough('k', write, { jitter: 2 }), { code: 'OPTIONS' });
   await assert.rejects(cache.writeThrough(7 as never, write), { code: 'ARGUMENT' });
   assert.equal(written, 0);
-  // No node takes such a key, so nothing old is anywhere.
+  // No node accepts such a long key, so there cannot be a stale value to invalidate.
   assert.equal(await cache.writeThrough('k'.repeat(100_000), write), 1);
   world.failure = noAnswer;
   const pending = watch(cache.writeThrough('k', write));
@@ -305,19 +305,19 @@ test('a writeThrough that is rejected says whether the database was written', as
   assert.equal(written, 3);
 });
 
-test('events report the errors of a write whose promise is not awaited', async () => {
+test('cacheError reports the errors of writes that nobody awaits', async () => {
   const world = new CacheWorld();
   const cache = world.cache();
-  const told: unknown[] = [];
+  const reported: unknown[] = [];
   cache.on('cacheError', ({ operation, key, error }) =>
-    told.push([operation, key, (error as ClientError).code]),
+    reported.push([operation, key, (error as ClientError).code]),
   );
   void cache.delete(7 as never);
   void cache.expire('\ud800');
   void cache.set('k', 1n);
   void cache.set('k', 1, { jitter: 2 });
   await settle();
-  assert.deepEqual(told, [
+  assert.deepEqual(reported, [
     ['delete', undefined, 'ARGUMENT'],
     ['expire', '\ud800', 'ARGUMENT'],
     ['put', 'k', 'VALUE'],
@@ -342,7 +342,7 @@ test('a key that is written repeatedly while the cache is down has one loader at
   assert.ok(reads.every(({ value = 0, least }) => value >= least));
 });
 
-test('while the cache is down, no loader runs for a refresh without a waiting caller', async () => {
+test('while the cache is down, a background refresh does not run the loader', async () => {
   const world = new CacheWorld();
   const cache = world.cache({ near: { maxBytes: '1mb', ttl: '1s' } });
   const database = new Database(world, 0);
@@ -357,7 +357,7 @@ test('while the cache is down, no loader runs for a refresh without a waiting ca
   assert.equal(cache.stats().loading, 0);
 });
 
-test('operations that exceeded their deadline are counted apart from other failures', async () => {
+test('deadlineMisses counts timeouts, but not other failures', async () => {
   const world = new CacheWorld();
   const cache = world.cache();
   const deadlineMisses = (): number => cache.stats().deadlineMisses;

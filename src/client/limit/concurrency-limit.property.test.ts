@@ -5,15 +5,15 @@ import { ConcurrencyLimit, type LoadAdmission } from './concurrency-limit.pure.j
 
 interface Task {
   deadlineMs: number;
-  state: 'waits' | 'runs' | 'away' | 'ended' | 'shed' | 'expired';
-  /** The load resumes, or another load waits for it. */
+  state: 'waits' | 'runs' | 'paused' | 'ended' | 'shed' | 'expired';
+  /** True once the load has been paused, so that it can only enter the queue again by resuming. */
   isResumed: boolean;
   readonly isNested: boolean;
 }
 
 const isInFront = ({ isResumed, isNested }: Task): boolean => isResumed || isNested;
 
-/** A naive group in a plain array. The test starts and ends its loads. */
+/** A naive model of the concurrency limit, whose queue is a plain array. The test starts and finishes its loads. */
 class ModelGroup {
   share: number;
   running = 0;
@@ -42,7 +42,7 @@ class ModelGroup {
       this.running++;
       return 'run';
     }
-    // Only a full queue looks for deadlines that have passed.
+    // Expired loads are only removed here if the queue is full.
     if (this.waiting.length >= this.#maxQueued) this.expire(nowMs);
     if (deadlineMs <= nowMs || this.waiting.length >= this.#maxQueued) return 'shed';
     this.waiting.splice(isNested ? this.inFront : this.waiting.length, 0, task);
@@ -84,9 +84,9 @@ const step = fc.oneof(
     }),
   },
   { weight: 4, arbitrary: fc.record({ op: fc.constant('leave' as const), which: fc.nat() }) },
-  { weight: 2, arbitrary: fc.record({ op: fc.constant('away' as const), which: fc.nat() }) },
-  { weight: 2, arbitrary: fc.record({ op: fc.constant('back' as const), which: fc.nat() }) },
-  { weight: 1, arbitrary: fc.record({ op: fc.constant('end away' as const), which: fc.nat() }) },
+  { weight: 2, arbitrary: fc.record({ op: fc.constant('paused' as const), which: fc.nat() }) },
+  { weight: 2, arbitrary: fc.record({ op: fc.constant('resume' as const), which: fc.nat() }) },
+  { weight: 1, arbitrary: fc.record({ op: fc.constant('end paused' as const), which: fc.nat() }) },
   {
     weight: 2,
     arbitrary: fc.record({ op: fc.constant('wait' as const), ms: fc.integer({ min: 1, max: 8 }) }),
@@ -94,14 +94,14 @@ const step = fc.oneof(
   fc.record({ op: fc.constant('expire' as const) }),
   fc.record({
     op: fc.constant('share' as const),
-    cap: fc.integer({ min: 1, max: 8 }),
+    limit: fc.integer({ min: 1, max: 8 }),
     processes: fc.integer({ min: 1, max: 9 }),
   }),
 );
 
-test('every run agrees with a plain queue: no more than the share, first come first served, nothing lost', () => {
+test('behaves like a plain queue: it respects the share, starts loads in order and loses none', () => {
   let mostOver = 0;
-  let mostBack = 0;
+  let mostResuming = 0;
   fc.assert(
     fc.property(
       fc.integer({ min: 1, max: 4 }),
@@ -116,7 +116,7 @@ test('every run agrees with a plain queue: no more than the share, first come fi
           maxQueued,
           start: (task) => {
             assert.equal(task.state, 'waits');
-            assert.ok(task.deadlineMs > nowMs, 'none begins after its deadline');
+            assert.ok(task.deadlineMs > nowMs, 'no load starts after its deadline');
             const { running, share } = group.stats();
             assert.ok(running <= share, `${running} run of ${share}`);
             task.state = 'runs';
@@ -124,7 +124,7 @@ test('every run agrees with a plain queue: no more than the share, first come fi
           },
           expired: (task) => {
             assert.equal(task.state, 'waits');
-            assert.ok(task.deadlineMs <= nowMs, 'none expires before its deadline');
+            assert.ok(task.deadlineMs <= nowMs, 'no load expires before its deadline');
             task.state = 'expired';
           },
         });
@@ -145,8 +145,8 @@ test('every run agrees with a plain queue: no more than the share, first come fi
               if (admission === 'shed') task.state = 'shed';
               break;
             }
-            case 'end away': {
-              const paused = inState('away');
+            case 'end paused': {
+              const paused = inState('paused');
               if (paused.length === 0) break;
               paused[step.which % paused.length].state = 'ended';
               model.paused--;
@@ -154,42 +154,45 @@ test('every run agrees with a plain queue: no more than the share, first come fi
               model.fill(nowMs);
               break;
             }
-            case 'back': {
-              const paused = inState('away');
+            case 'resume': {
+              const paused = inState('paused');
               if (paused.length === 0) break;
               const task = paused[step.which % paused.length];
               task.state = 'waits';
               const admission = group.resume(task);
               assert.equal(admission, model.resume(task));
               if (admission === 'run') task.state = 'runs';
-              mostBack = Math.max(mostBack, model.waiting.filter(({ isResumed }) => isResumed).length);
+              mostResuming = Math.max(
+                mostResuming,
+                model.waiting.filter(({ isResumed }) => isResumed).length,
+              );
               break;
             }
-            case 'away':
+            case 'paused':
             case 'leave': {
               const running = inState('runs');
               if (running.length === 0) break;
               const task = running[step.which % running.length];
-              task.state = step.op === 'away' ? 'away' : 'ended';
-              if (step.op === 'away')
+              task.state = step.op === 'paused' ? 'paused' : 'ended';
+              if (step.op === 'paused')
                 Object.assign(task, { isResumed: true, deadlineMs: Number.POSITIVE_INFINITY });
               model.running--;
-              if (step.op === 'away') model.paused++;
-              if (step.op === 'away') group.pause(nowMs);
+              if (step.op === 'paused') model.paused++;
+              if (step.op === 'paused') group.pause(nowMs);
               else group.leave(nowMs);
               model.fill(nowMs);
               break;
             }
             case 'expire':
               if (model.waiting.some((task) => task.deadlineMs <= nowMs)) {
-                assert.ok(nowMs >= group.nextDeadlineMs, 'it names no moment too late');
+                assert.ok(nowMs >= group.nextDeadlineMs, 'nextDeadlineMs is never too late');
               }
               group.expire(nowMs);
               model.expire(nowMs);
               break;
             case 'share':
-              group.setShare(step.cap, step.processes, nowMs);
-              model.share = Math.max(1, Math.floor(step.cap / step.processes));
+              group.setShare(step.limit, step.processes, nowMs);
+              model.share = Math.max(1, Math.floor(step.limit / step.processes));
               model.fill(nowMs);
           }
           const stats = group.stats();
@@ -218,6 +221,6 @@ test('every run agrees with a plain queue: no more than the share, first come fi
     ),
     { numRuns: 500 },
   );
-  assert.ok(mostOver > 0, 'a share was lowered below what ran');
-  assert.ok(mostBack > 1, 'several came back at once');
+  assert.ok(mostOver > 0, 'some run lowered the share below the number of running loads');
+  assert.ok(mostResuming > 1, 'in some run, several resuming loads were queued at once');
 });

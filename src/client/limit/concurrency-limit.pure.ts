@@ -1,45 +1,55 @@
 /**
- * Limits how many loads of one kind run at once, so that the database survives an outage of the cache.
+ * Limits how many loads of one loader group run at the same time, so that the database survives an outage of the cache.
  *
- *   enter ---- room ----------------------------> running (at most `share`) ---- leave
+ *   enter ---- below the limit -----------------> running (at most `share`) ---- leave
  *     |                                             ^
- *     +------- no room ------> queue (FIFO) --------+      shed if the queue is full, or its deadline passes
+ *     +------- at the limit ---> queue (FIFO) ------+      shed if the queue is full or the deadline passes
  *
- * The limit holds for all processes together. Each uses cap / processes, as the nodes last reported the number of
- * processes, and at least 1. A lower share interrupts no load.
+ * The limit applies to all processes together. Each process gets a share of it, which is the limit divided by the
+ * number of processes that the nodes last reported, but at least 1. Lowering the share does not interrupt running
+ * loads.
  *
- * A load that waits for another load is paused. Its room may be used by that load, which is started `within` it, and by
- * paused loads that resume, but not by new ones. Both stand before new loads in the queue. If all loads are paused, the
- * next new one starts anyway. Resuming loads are never shed.
+ * When a loader waits for another load (a nested load), the outer load is paused. Its place can be used by nested loads
+ * and by paused loads that resume, but not by new loads. Nested and resuming loads also go ahead of new loads in the
+ * queue. As an exception, a new load may start if all loads are paused. A resuming load is never shed.
  *
- * Invariant: while loads are queued, at least `share` run. Cost: O(1), but `expire` searches the queue.
+ * Invariant: a load only waits in the queue while running and paused loads use up the whole share. All operations take
+ * O(1) time, except for `expire`, which scans the queue.
  */
 import { assert } from '../../base/index.js';
 
 export interface ConcurrencyLimitOptions<Task> {
-  /** The share until `setShare` is called; at least 1. */
+  /** The number of loads that may run at once until `setShare` is called. It must be at least 1. */
   readonly share: number;
   readonly maxQueued: number;
-  /** May call the group. */
+  /** Called when a queued load may start. It is safe to call the methods of the limit from this callback. */
   readonly start: (task: Task) => void;
-  /** A load was shed after its deadline. May call the group. */
+  /**
+   * Called when a queued load has passed its deadline. It is safe to call the methods of the limit from this callback.
+   */
   readonly expired: (task: Task) => void;
 }
 
-/** At 20 ms a load and a share of 50, this many wait for 4 s. */
+/** With a share of 50 and loads that take 20 ms, the last load in a full queue waits for 4 s. */
 export const MAX_QUEUED_LOADS = 10_000;
 
 export type LoadAdmission = 'run' | 'queued' | 'shed';
 
+/** Statistics about the concurrency limit of one loader group in this process. */
 export interface LoaderGroupStats {
+  /** The number of loads that this process may run at the same time. */
   readonly share: number;
+  /** The number of loads that are running now. */
   readonly running: number;
+  /** The number of loads that are waiting in the queue now. */
   readonly queued: number;
-  /** The queue was full, or their deadline had passed. */
+  /** The number of loads that were rejected on arrival, because the queue was full or their deadline had passed. */
   readonly shed: number;
-  /** Loads whose deadline passed in the queue. */
+  /** The number of loads whose deadline passed while they were waiting in the queue. */
   readonly expired: number;
+  /** The highest value that `running` has reached. */
   readonly peakRunning: number;
+  /** The highest value that `queued` has reached. */
   readonly peakQueued: number;
 }
 
@@ -52,12 +62,12 @@ interface QueuedTask<Task> {
 export class ConcurrencyLimit<Task> {
   readonly #options: ConcurrencyLimitOptions<Task>;
   readonly #queued = new Set<Task>();
-  /** Loads that resume or run within another one; they go first. */
+  /** The queued loads that are nested or resuming. They start before the others. */
   #urgent: QueuedTask<Task>[] = [];
   #others: QueuedTask<Task>[] = [];
   #paused = 0;
   #earliestMs = Number.POSITIVE_INFINITY;
-  #isFilling = false;
+  #isStarting = false;
   #share: number;
   #running = 0;
   #shed = 0;
@@ -66,16 +76,21 @@ export class ConcurrencyLimit<Task> {
   #peakQueued = 0;
 
   constructor(options: ConcurrencyLimitOptions<Task>) {
-    assert(options.share >= 1, `a share is at least 1, not ${options.share}`);
+    assert(options.share >= 1, `The share must be at least 1, but is ${options.share}.`);
     this.#options = options;
     this.#share = Math.floor(options.share);
   }
 
-  /** 'run': start now, and call `leave` at the end. 'queued': `start` or `expired` will be called. 'shed': no room. */
+  /**
+   * Asks for permission to run a load.
+   *
+   * @returns 'run' if the load may start now, 'queued' if one of the two callbacks will be called for it later, or
+   *   'shed' if it is rejected. Call `leave` when a load that has started finishes.
+   */
   enter(task: Task, deadlineMs: number, nowMs: number, isNested = false): LoadAdmission {
-    assert(!this.#queued.has(task), 'a task waits once');
+    assert(!this.#queued.has(task), 'The task is already in the queue.');
     const isFirst = this.#urgent.length === 0 && (isNested || this.#others.length === 0);
-    if (deadlineMs > nowMs && isFirst && (isNested ? this.#running < this.#share : this.#takesNew)) {
+    if (deadlineMs > nowMs && isFirst && (isNested ? this.#running < this.#share : this.#acceptsNewLoad)) {
       this.#run();
       return 'run';
     }
@@ -84,46 +99,48 @@ export class ConcurrencyLimit<Task> {
       this.#shed++;
       return 'shed';
     }
-    this.#insert({ task, deadlineMs, isResumed: false }, isNested);
+    this.#enqueue(isNested ? this.#urgent : this.#others, { task, deadlineMs, isResumed: false });
     return 'queued';
   }
 
-  /** A load waits for another one. Call `resume` when it goes on, or `endPaused` when it has ended. */
+  /**
+   * Pauses a load that waits for a nested load. Later, call `resume` if it continues, or `endPaused` if it does not.
+   */
   pause(nowMs: number): void {
     this.#paused++;
     this.leave(nowMs);
   }
 
   endPaused(nowMs: number): void {
-    assert(this.#paused > 0, 'a paused load ends once');
+    assert(this.#paused > 0, 'endPaused was called, but no load is paused.');
     this.#paused--;
-    this.#fill(nowMs);
+    this.#startQueued(nowMs);
   }
 
-  /** A paused load goes on: now ('run'), or when `start` is called. */
+  /** Resumes a paused load. It may continue immediately if the result is 'run', and otherwise when it is started. */
   resume(task: Task): 'run' | 'queued' {
-    assert(!this.#queued.has(task), 'a task waits once');
+    assert(!this.#queued.has(task), 'The task is already in the queue.');
     if (this.#running < this.#share && this.#urgent.length === 0) {
       this.#paused--;
       this.#run();
       return 'run';
     }
     const deadlineMs = Number.POSITIVE_INFINITY;
-    this.#insert({ task, deadlineMs, isResumed: true }, true);
+    this.#enqueue(this.#urgent, { task, deadlineMs, isResumed: true });
     return 'queued';
   }
 
-  get #takesNew(): boolean {
+  get #acceptsNewLoad(): boolean {
     return this.#running + this.#paused < this.#share || this.#running === 0;
   }
 
   leave(nowMs: number): void {
-    assert(this.#running > 0, 'a load ends once');
+    assert(this.#running > 0, 'leave was called, but no load is running.');
     this.#running--;
-    this.#fill(nowMs);
+    this.#startQueued(nowMs);
   }
 
-  /** When to call `expire`; Infinity if no queued load has a deadline. */
+  /** The time at which `expire` should be called next, or Infinity if there is no deadline to wait for. */
   get nextDeadlineMs(): number {
     return this.#earliestMs;
   }
@@ -131,12 +148,12 @@ export class ConcurrencyLimit<Task> {
   expire(nowMs: number): void {
     if (nowMs < this.#earliestMs) return;
     const expired: Task[] = [];
-    const isLeft = ({ task, deadlineMs }: QueuedTask<Task>): boolean => {
+    const canKeepWaiting = ({ task, deadlineMs }: QueuedTask<Task>): boolean => {
       if (deadlineMs <= nowMs) expired.push(task);
       return deadlineMs > nowMs;
     };
-    this.#urgent = this.#urgent.filter(isLeft);
-    this.#others = this.#others.filter(isLeft);
+    this.#urgent = this.#urgent.filter(canKeepWaiting);
+    this.#others = this.#others.filter(canKeepWaiting);
     for (const task of expired) this.#queued.delete(task);
     const deadlines = [...this.#urgent, ...this.#others].map(({ deadlineMs }) => deadlineMs);
     this.#earliestMs = deadlines.reduce((a, b) => Math.min(a, b), Number.POSITIVE_INFINITY);
@@ -144,10 +161,10 @@ export class ConcurrencyLimit<Task> {
     for (const task of expired) this.#options.expired(task);
   }
 
-  setShare(cap: number, processes: number, nowMs: number): void {
-    assert(cap >= 1 && processes >= 1, `a cap of ${cap} among ${processes} processes`);
-    this.#share = Math.max(1, Math.floor(cap / processes));
-    this.#fill(nowMs);
+  setShare(limit: number, processes: number, nowMs: number): void {
+    assert(limit >= 1 && processes >= 1, `Cannot divide a limit of ${limit} among ${processes} processes.`);
+    this.#share = Math.max(1, Math.floor(limit / processes));
+    this.#startQueued(nowMs);
   }
 
   stats(): LoaderGroupStats {
@@ -162,12 +179,15 @@ export class ConcurrencyLimit<Task> {
     };
   }
 
-  /** A load that ends within `start` is handled by this loop, not by recursion. */
-  #fill(nowMs: number): void {
-    if (this.#isFilling) return;
-    this.#isFilling = true;
+  /**
+   * Starts queued loads while there is room. If a load finishes inside the callback that starts it, the running loop
+   * starts the next one, so that a long queue cannot overflow the stack.
+   */
+  #startQueued(nowMs: number): void {
+    if (this.#isStarting) return;
+    this.#isStarting = true;
     try {
-      while (this.#running < this.#share && (this.#urgent.length > 0 || this.#takesNew)) {
+      while (this.#running < this.#share && (this.#urgent.length > 0 || this.#acceptsNewLoad)) {
         const next = this.#urgent.shift() ?? this.#others.shift();
         if (next === undefined) break;
         const { task, deadlineMs, isResumed } = next;
@@ -183,7 +203,7 @@ export class ConcurrencyLimit<Task> {
         }
       }
     } finally {
-      this.#isFilling = false;
+      this.#isStarting = false;
     }
   }
 
@@ -192,8 +212,8 @@ export class ConcurrencyLimit<Task> {
     this.#peakRunning = Math.max(this.#peakRunning, this.#running);
   }
 
-  #insert(queued: QueuedTask<Task>, isUrgent: boolean): void {
-    (isUrgent ? this.#urgent : this.#others).push(queued);
+  #enqueue(queue: QueuedTask<Task>[], queued: QueuedTask<Task>): void {
+    queue.push(queued);
     this.#queued.add(queued.task);
     this.#earliestMs = Math.min(this.#earliestMs, queued.deadlineMs);
     this.#peakQueued = Math.max(this.#peakQueued, this.#queued.size);

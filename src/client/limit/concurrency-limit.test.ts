@@ -16,7 +16,7 @@ function newGroup(share: number, maxQueued: number) {
   return { group, started, expired };
 }
 
-test('a group runs loads up to its share, then queues, then sheds; a load that ends starts the oldest queued one', () => {
+test('runs loads up to the share, queues further ones in order, and sheds loads when the queue is full', () => {
   const { group, started } = newGroup(2, 2);
   const answers = ['a', 'b', 'c', 'd', 'e'].map((task) => group.enter(task, NEVER, 0));
   assert.deepEqual(answers, ['run', 'run', 'queued', 'queued', 'shed']);
@@ -50,7 +50,7 @@ test('a load whose deadline has passed does not run', () => {
   assert.equal(group.stats().running, 0);
 });
 
-test('queued loads expire at the time that nextDeadlineMs gives, in any order', () => {
+test('queued loads expire at nextDeadlineMs, regardless of their position in the queue', () => {
   const { group, started, expired } = newGroup(1, 3);
   group.enter('running', NEVER, 0);
   for (const [task, deadlineMs] of [
@@ -78,22 +78,22 @@ test('queued loads expire at the time that nextDeadlineMs gives, in any order', 
   assert.equal(group.stats().shed, 1);
 });
 
-test('the share is the cap divided by the number of processes, at least 1', () => {
+test('the share is the limit divided by the number of processes, and at least 1', () => {
   const { group, started } = newGroup(1, 9);
-  for (const [cap, processes, share] of [
+  for (const [limit, processes, share] of [
     [50, 1, 50],
     [50, 3, 16],
     [50, 50, 1],
     [50, 70, 1],
   ] as const) {
-    group.setShare(cap, processes, 0);
+    group.setShare(limit, processes, 0);
     assert.equal(group.stats().share, share);
   }
   for (const task of ['a', 'b', 'c', 'd']) group.enter(task, NEVER, 0);
   group.setShare(6, 2, 0);
   assert.deepEqual(started, ['b', 'c'], 'a larger share is used at once');
   group.setShare(6, 6, 0);
-  assert.equal(group.stats().running, 3, 'a smaller one interrupts nothing');
+  assert.equal(group.stats().running, 3, 'a smaller share does not interrupt running loads');
   group.leave(0);
   group.leave(0);
   assert.deepEqual(started, ['b', 'c']);
@@ -101,7 +101,7 @@ test('the share is the cap divided by the number of processes, at least 1', () =
   assert.deepEqual(started, ['b', 'c', 'd']);
 });
 
-test('loads that end within `start` do not overflow the stack', () => {
+test('loads that finish inside the callback that starts them do not overflow the stack', () => {
   const LOADS = 20_000;
   let started = 0;
   const group: ConcurrencyLimit<number> = new ConcurrencyLimit<number>({
@@ -120,7 +120,7 @@ test('loads that end within `start` do not overflow the stack', () => {
   assert.equal(group.stats().running, 0);
 });
 
-test('a load that enters while the queue is emptied comes last', () => {
+test('a load that enters from inside a callback goes to the end of the queue', () => {
   const started: string[] = [];
   const group: ConcurrencyLimit<string> = new ConcurrencyLimit<string>({
     share: 1,
@@ -136,12 +136,12 @@ test('a load that enters while the queue is emptied comes last', () => {
   assert.deepEqual(started, ['before', 'after']);
 });
 
-test('a load that did not start cannot end, and a queued one cannot enter again', () => {
+test('throws on a `leave` without a running load, a task that is queued twice, and a limit below 1', () => {
   const { group } = newGroup(1, 9);
-  assert.throws(() => group.leave(0), /a load ends once/);
+  assert.throws(() => group.leave(0), /leave was called, but no load is running/);
   group.enter('a', NEVER, 0);
   group.enter('b', NEVER, 0);
-  assert.throws(() => group.enter('b', NEVER, 0), /a task waits once/);
-  assert.throws(() => group.setShare(0, 1, 0), /a cap of 0/);
+  assert.throws(() => group.enter('b', NEVER, 0), /The task is already in the queue/);
+  assert.throws(() => group.setShare(0, 1, 0), /Cannot divide a limit of 0/);
   assert.throws(() => newGroup(0, 1), /at least 1/);
 });

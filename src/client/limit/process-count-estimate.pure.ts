@@ -1,26 +1,27 @@
 /**
- * Estimates how many processes share a limit. Too high a number is safe; with too low a one they would exceed the
- * limit.
+ * Estimates how many processes share a concurrency limit. An estimate that is too high is safe, but with one that is
+ * too low the processes together would exceed the limit. A higher count is therefore accepted immediately, and a lower
+ * count only after it has lasted for DECREASE_DELAY_MS.
  *
- *   heard    8     8     2     5     8          8     5 ......... 5       -         5
- *   size     8     8     8     8     8          8     8           5       5         5
- *                        '-- not for long                         '-- fewer for FEWER_AFTER_MS
+ *   reported    8     8     2     5     8          8     5 ......... 5       -         5
+ *   estimate    8     8     8     8     8          8     8           5       5         5
+ *                           '-- a short dip is ignored               '-- lower for DECREASE_DELAY_MS
  *
- * After a server was away its clients come back one by one. Each would believe itself alone, just when there is most to
- * load; so a smaller number counts only after a while.
+ * The delay matters after a server outage, when clients reconnect one by one. Without it, the first client would assume
+ * that it is alone, just when there is the most to load.
  */
 import { assert } from '../../base/index.js';
 
-export const FEWER_AFTER_MS = 5_000;
+export const DECREASE_DELAY_MS = 5_000;
 
 export class ProcessCountEstimate {
   #size: number;
-  #fewerSinceMs: number | undefined;
-  #most = 0;
+  #lowerSinceMs: number | undefined;
+  #highestLowerCount = 0;
 
-  /** `size` counts until a number is heard. */
+  /** @param size The estimate to use until a server reports a count. */
   constructor(size: number) {
-    assert(size >= 1, `a fleet has at least one process, not ${size}`);
+    assert(size >= 1, `The number of processes must be at least 1, but is ${size}.`);
     this.#size = size;
   }
 
@@ -28,27 +29,27 @@ export class ProcessCountEstimate {
     return this.#size;
   }
 
-  /** Returns whether the size has changed. */
+  /** Records a process count that a server has reported. Returns true if the estimate has changed. */
   heard(count: number, nowMs: number): boolean {
     const before = this.#size;
     if (count >= before) {
-      this.#fewerSinceMs = undefined;
+      this.#lowerSinceMs = undefined;
       this.#size = count;
       return count !== before;
     }
-    if (this.#fewerSinceMs === undefined) {
-      this.#fewerSinceMs = nowMs;
-      this.#most = 0;
+    if (this.#lowerSinceMs === undefined) {
+      this.#lowerSinceMs = nowMs;
+      this.#highestLowerCount = 0;
     }
-    this.#most = Math.max(this.#most, count, 1);
-    if (nowMs - this.#fewerSinceMs < FEWER_AFTER_MS) return false;
-    this.#fewerSinceMs = undefined;
-    this.#size = this.#most;
+    this.#highestLowerCount = Math.max(this.#highestLowerCount, count, 1);
+    if (nowMs - this.#lowerSinceMs < DECREASE_DELAY_MS) return false;
+    this.#lowerSinceMs = undefined;
+    this.#size = this.#highestLowerCount;
     return this.#size !== before;
   }
 
-  /** No server answers. A smaller number that was heard before no longer counts. */
+  /** Records that no server is responding. If a lower count was reported before, its delay starts over. */
   silence(): void {
-    this.#fewerSinceMs = undefined;
+    this.#lowerSinceMs = undefined;
   }
 }

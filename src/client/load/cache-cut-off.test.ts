@@ -1,5 +1,6 @@
-/** What a cache makes of a primary that is cut off: it grants leases, says that it is cut off, and stores nothing. */
-
+/**
+ * Tests reads from a primary that is cut off. It still grants load leases and reports its state, but stores nothing.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Random } from '../../base/index.js';
@@ -11,23 +12,23 @@ import { ClusterRouter } from '../routing/cluster/cluster-router.js';
 import { timePasses } from '../routing/cluster/cluster-stage.testkit.js';
 import { array, FakeCluster, type FakeNode } from '../routing/cluster/fake-cluster.testkit.js';
 import { nuthatchCluster } from '../routing/cluster/nuthatch-cluster.js';
-import { KEPT_MS } from './unstored-values.pure.js';
+import { RETENTION_MS } from './unstored-values.pure.js';
 
 const CUT_OFF = '-CUTOFF this node may not write at present\r\n';
 const DOWN = '-CLUSTERDOWN this node has lost its write lease\r\n';
-/** A stale value that may be served is older than that. */
+/** How long ago the stale value on the fake node expired. */
 const STALE_MS = 60_000;
 
 interface Stage {
   readonly cache: Cache;
   readonly node: FakeNode;
   readonly time: ManualTime;
-  /** What the database has, and how often it was asked. */
+  /** The value in the database, and the number of queries for it. */
   readonly row: { value: unknown; asked: number };
   isCutOff: boolean;
-  /** Since when the node is without what others acknowledge. */
+  /** The time since which the node may have missed acknowledged writes. */
   cutOffMs: number;
-  /** What stands at the node, stale. */
+  /** The stale value that the node holds, if any. */
   stale: string | undefined;
   read(): Promise<unknown>;
 }
@@ -96,7 +97,7 @@ async function withCutOff(
 const asked = ({ node }: Stage, command: string): number =>
   node.asked.filter((words) => words.startsWith(`${command} `)).length;
 
-test('the loader runs once a second, whatever the number of reads', async () => {
+test('the loader runs once per second, however many reads there are', async () => {
   await withCutOff(
     async (stage) => {
       const { cache, row, time, read } = stage;
@@ -104,14 +105,14 @@ test('the loader runs once a second, whatever the number of reads', async () => 
       assert.equal(row.asked, 1);
       assert.equal(cache.stats().keptHits, 9);
       assert.equal(asked(stage, 'LEASE.GET'), 10, 'the node is asked each time');
-      assert.equal(cache.stats().near?.entries, 0, 'nothing of it is near');
+      assert.equal(cache.stats().near?.entries, 0, 'the value is not in the near cache');
       row.value = { at: 2 };
-      time.advance(KEPT_MS - 1);
+      time.advance(RETENTION_MS - 1);
       assert.deepEqual(await read(), { at: 1 });
       time.advance(1);
       assert.deepEqual(await read(), { at: 2 });
       assert.equal(row.asked, 2);
-      await eventually(() => asked(stage, 'LEASE.FAIL') >= 10, 'leases that are not used are given back');
+      await eventually(() => asked(stage, 'LEASE.FAIL') >= 10, 'unused load leases are released');
     },
     { near: { maxBytes: '1mb' } },
   );
@@ -127,7 +128,7 @@ test('readers do not share one value object', async () => {
   });
 });
 
-test('once the node accepts fills again, kept values are no longer served', async () => {
+test('once the node accepts fills again, unstored values are no longer served', async () => {
   await withCutOff(async (stage) => {
     const { cache, row, read } = stage;
     await read();
@@ -139,7 +140,7 @@ test('once the node accepts fills again, kept values are no longer served', asyn
   });
 });
 
-test('a kept value that may be older than the data of the node is loaded again', async () => {
+test("an unstored value is loaded again if it may be older than the node's data", async () => {
   await withCutOff(async (stage) => {
     const { time, row, read } = stage;
     await read();
@@ -151,7 +152,7 @@ test('a kept value that may be older than the data of the node is loaded again',
   });
 });
 
-test('keys that this process changes or invalidates are no longer kept', async () => {
+test('an unstored value is discarded when this process changes or invalidates its key', async () => {
   const changes: readonly ((cache: Cache) => Promise<unknown>)[] = [
     (cache) => cache.delete('k'),
     (cache) => cache.expire('k'),
@@ -178,22 +179,26 @@ test('keys that this process changes or invalidates are no longer kept', async (
           return isOver;
         }, 'nobody acknowledges it');
         await ended;
-        assert.deepEqual(await behind, { at: 2 }, 'a read behind the change');
+        assert.deepEqual(
+          await behind,
+          { at: 2 },
+          'a read that was started during the change sees the new value',
+        );
         row.value = { at: 3 };
-        assert.deepEqual(await read(), { at: 3 }, 'and afterwards');
+        assert.deepEqual(await read(), { at: 3 }, 'so does a later read');
       },
       { invalidationDeadline: '100ms' },
     );
   }
 });
 
-test('a stale value that may be served is refreshed once a second, and then the new one is served', async () => {
+test('a stale value is served while it is refreshed, and later reads receive the unstored new value', async () => {
   await withCutOff(
     async (stage) => {
       const { row, read } = stage;
       stage.stale = '{"at":0}';
       assert.deepEqual(await read(), { at: 0 });
-      await eventually(() => asked(stage, 'LEASE.FILL') === 1, 'it is refreshed behind it');
+      await eventually(() => asked(stage, 'LEASE.FILL') === 1, 'the value is refreshed in the background');
       for (let i = 0; i < 5; i++) assert.deepEqual(await read(), { at: 1 });
       assert.equal(row.asked, 1);
     },
@@ -201,7 +206,7 @@ test('a stale value that may be served is refreshed once a second, and then the 
   );
 });
 
-test('a result of `notFound` is kept, too', async () => {
+test('a `notFound` result is remembered like any other unstored value', async () => {
   await withCutOff(async ({ cache }) => {
     let loads = 0;
     const read = (): Promise<unknown> =>

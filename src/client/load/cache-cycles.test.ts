@@ -1,4 +1,4 @@
-/** Loaders that read other keys through the cache, and in the end their own. */
+/** Tests the detection of cycles, in which a loader directly or indirectly reads its own key through the cache. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Cache } from '../cache.js';
@@ -6,10 +6,10 @@ import { CacheWorld, read, watch } from '../cache-world.testkit.js';
 import { ClientError } from '../errors.js';
 import { currentPermit, type LoadPermit } from '../limit/load-permit.js';
 
-/** More than loaders that read each other's keys have to end. */
+/** Slightly longer than the cache waits before it reports a cycle between several loaders. */
 const CYCLE_MS = 2_050;
 
-/** Reads a key whose loader reads the next one, and the last one the first. */
+/** Reads the first key. The loader of each key reads the next one, and the last loader reads the first key again. */
 function around(cache: Cache, [key, ...others]: readonly string[], first = key): Promise<unknown> {
   return cache.getOrLoad(key, () =>
     others.length > 0 ? around(cache, others, first) : cache.getOrLoad(first, () => 'never'),
@@ -18,9 +18,9 @@ function around(cache: Cache, [key, ...others]: readonly string[], first = key):
 
 for (const keys of [['a'], ['a', 'b'], ['a', 'b', 'c']]) {
   for (const failure of [undefined, new ClientError('NOT_CONNECTED', 'no node')]) {
-    const where = failure === undefined ? '' : ', also without the cache';
-    const told = keys.length === 1 ? 'at once' : 'soon';
-    test(`${keys.join(' -> ')} -> a is told ${told}${where}`, async () => {
+    const where = failure === undefined ? '' : ', even while the cache is unreachable';
+    const when = keys.length === 1 ? 'immediately' : 'after a short wait';
+    test(`the cycle ${keys.join(' -> ')} -> a fails with LOAD_CYCLE ${when}${where}`, async () => {
       const world = new CacheWorld();
       const cache = world.cache();
       world.failure = failure;
@@ -37,7 +37,7 @@ for (const keys of [['a'], ['a', 'b'], ['a', 'b', 'c']]) {
   }
 }
 
-test('loads of other callers that wait for each other are a cycle, too', async () => {
+test('detects a cycle between loads that different callers have started', async () => {
   const world = new CacheWorld();
   const cache = world.cache();
   const reads = (key: string, other: string) =>
@@ -53,7 +53,7 @@ test('loads of other callers that wait for each other are a cycle, too', async (
   );
 });
 
-test('a loader of another cache counts, and so does one that waits for a lease of its own process', async () => {
+test('detects a cycle through another cache, and a background refresh that waits for its own load lease', async () => {
   const world = new CacheWorld();
   const [cache, other] = [world.cache(), world.cache({ prefix: 'other:' })];
   const across = watch(cache.getOrLoad('a', () => other.getOrLoad('b', () => cache.getOrLoad('a', () => 1))));
@@ -65,7 +65,7 @@ test('a loader of another cache counts, and so does one that waits for a lease o
   let inner: { error?: unknown } = {};
   const load = async () => {
     await world.after(500, () => {});
-    // By now the stale value may be served no more, and its refresh is this loader.
+    // This read does not accept the stale value, so it has to wait for the refresh, which is this very loader.
     inner = watch(cache.getOrLoad('k', () => 'never', { staleWhileRevalidate: 0 }));
     await world.after(10, () => {});
     return 'new';
@@ -75,7 +75,7 @@ test('a loader of another cache counts, and so does one that waits for a lease o
   assert.equal(await read(world, cache.get('k')), 'new');
 });
 
-test('a loader may read the old value of its own key, and may read ahead without waiting', async () => {
+test('a loader may read the stale value of its own key, and may prefetch other keys without awaiting them', async () => {
   const world = new CacheWorld();
   const cache = world.cache({ jitter: 0, ttl: '10s', staleWhileRevalidate: '1h' });
   await read(world, cache.set('k', 1));
@@ -95,7 +95,7 @@ test('a loader may read the old value of its own key, and may read ahead without
   assert.equal(await read(world, cache.get('page:2')), 'two');
 });
 
-test('many waiting reads do not each search a loader with thousands of reads', async () => {
+test('cycle detection does not scan the nested reads of a loader once for every waiting read', async () => {
   const world = new CacheWorld();
   const cache = world.cache({ groups: { default: { cap: 10_000 } } });
   const ids = Array.from({ length: 500 }, (_, id) => id);
@@ -124,7 +124,7 @@ test('many waiting reads do not each search a loader with thousands of reads', a
   assert.ok(first.done && pages.every(({ value }) => value?.length === ids.length));
 });
 
-test('a cycle is reported although one of its keys was deleted and loaded again meanwhile', async () => {
+test('a cycle is detected even if one of its keys was deleted and loaded again in the meantime', async () => {
   const world = new CacheWorld();
   const cache = world.cache();
   const reads = (key: string, ms: number, other: string) =>
@@ -146,7 +146,7 @@ test('a cycle is reported although one of its keys was deleted and loaded again 
   );
 });
 
-test('a loader that reads ahead without waiting is in no cycle with loaders that read its key', async () => {
+test('a prefetch that is not awaited does not form a cycle, even if it reads the key of the outer loader', async () => {
   const world = new CacheWorld();
   const cache = world.cache();
   const user = cache.getOrLoad('user', () => {
@@ -157,7 +157,7 @@ test('a loader that reads ahead without waiting is in no cycle with loaders that
   assert.equal(await read(world, cache.get('posts')), 'posts of Ada');
 });
 
-test("loaders that read each other's keys ahead are in no cycle, in whatever form the reads are written", async () => {
+test("loaders that prefetch each other's keys do not form a cycle, however the prefetch is written", async () => {
   const world = new CacheWorld();
   const cache = world.cache();
   const failures: unknown[] = [];

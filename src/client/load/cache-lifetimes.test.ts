@@ -1,4 +1,4 @@
-/** Lifetimes that programs compute: what is over, what ends now, and what lasts for ever. */
+/** Tests the unusual TTLs that a computation can produce: negative, zero, infinite and invalid ones. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { CacheWorld, Database, read } from '../cache-world.testkit.js';
@@ -7,7 +7,7 @@ import type { LoadContext } from './load-request.js';
 
 const WEEK_MS = 7 * 86_400_000;
 
-test('if a loader says not to store its value, its callers get the value, and the next caller loads', async () => {
+test('if a loader sets a TTL below 1 ms, its callers receive the value but it is not cached', async () => {
   for (const ttl of [0, -250, 0.4, Number.NEGATIVE_INFINITY, '0s', '-5m'] as const) {
     const world = new CacheWorld();
     const [cache, other] = [world.cache({ near: { maxBytes: '1mb' } }), world.cache()];
@@ -19,14 +19,14 @@ test('if a loader says not to store its value, its callers get the value, and th
       });
     const both = await read(world, Promise.all([token(), token()]), 60);
     assert.deepEqual(both, [1, 1], `ctx.ttl = ${ttl}`);
-    assert.equal(database.queries, 1, 'callers at the same time share it');
+    assert.equal(database.queries, 1, 'concurrent callers share the load');
     assert.equal(await read(world, other.get('token')), undefined);
     assert.equal(await read(world, token()), 1);
     assert.equal(database.queries, 2);
   }
 });
 
-test('a ttl of 0 or less also counts as an option of a call, for `notFound`, and in a background refresh', async () => {
+test('a TTL of 0 or less also prevents caching as a call option, in `notFound` and in a background refresh', async () => {
   const world = new CacheWorld();
   const cache = world.cache({ jitter: 0, staleWhileRevalidate: '1h' });
   let loads = 0;
@@ -45,10 +45,10 @@ test('a ttl of 0 or less also counts as an option of a call, for `notFound`, and
   await read(world, cache.set('stale', 'old', { ttl: '10s' }));
   await world.pass(11_000);
   assert.equal(await read(world, cache.getOrLoad('stale', load, { ttl: 0 })), 'old');
-  assert.equal(await read(world, cache.get('stale')), undefined, 'the old value goes, too');
+  assert.equal(await read(world, cache.get('stale')), undefined, 'the stale value is removed too');
 });
 
-test('storing a value with a lifetime of 0 or less deletes the key', async () => {
+test('storing a value with a TTL of 0 or less deletes the key', async () => {
   const world = new CacheWorld();
   const cache = world.cache();
   for (const store of [
@@ -61,7 +61,7 @@ test('storing a value with a lifetime of 0 or less deletes the key', async () =>
   }
 });
 
-test('a lifetime longer than a year is shortened to a year', async () => {
+test('a TTL that is longer than a year is shortened to a year', async () => {
   const world = new CacheWorld();
   const cache = world.cache({ jitter: 0 });
   for (const ttl of [Number.POSITIVE_INFINITY, '4000d'] as const) {
@@ -71,7 +71,7 @@ test('a lifetime longer than a year is shortened to a year', async () => {
   }
 });
 
-test('an invalid lifetime is reported, and the callers get their value', async () => {
+test('if a loader sets an invalid TTL, cacheError is emitted and the callers still receive the value', async () => {
   const world = new CacheWorld();
   const cache = world.cache();
   const errors: Error[] = [];
@@ -90,7 +90,7 @@ test('an invalid lifetime is reported, and the callers get their value', async (
   assert.equal((errors[0] as ClientError).code, 'OPTIONS');
 });
 
-test('whatever a loader sets as lifetime, its callers get the value', async () => {
+test('callers receive the value even if the loader sets the TTL to something of the wrong type', async () => {
   const circle: Record<string, unknown> = {};
   circle.again = circle;
   for (const [ttl, shown] of [

@@ -9,8 +9,8 @@ import { ClientError, LoadShed } from '../errors.js';
 test('a cold key is loaded once for any number of callers in any number of processes', async () => {
   const world = new CacheWorld();
   const database = new Database(world, 300);
-  const fleet = Array.from({ length: 8 }, () => world.cache());
-  const reads = fleet.flatMap((cache) =>
+  const caches = Array.from({ length: 8 }, () => world.cache());
+  const reads = caches.flatMap((cache) =>
     Array.from({ length: 200 }, () => watch(cache.getOrLoad('k', database.load))),
   );
   await world.pass(299);
@@ -18,10 +18,10 @@ test('a cold key is loaded once for any number of callers in any number of proce
   await world.pass(5);
   assert.ok(
     reads.every((one) => one.value === 1),
-    'all have it as soon as it is loaded',
+    'every caller receives the value as soon as it is loaded',
   );
   assert.equal(database.queries, 1);
-  const stats = fleet.map((cache) => cache.stats());
+  const stats = caches.map((cache) => cache.stats());
   assert.equal(
     stats.reduce((sum, one) => sum + one.loads, 0),
     1,
@@ -29,7 +29,7 @@ test('a cold key is loaded once for any number of callers in any number of proce
   assert.ok(stats.every((one) => one.loading === 0));
 });
 
-test('when the holder of a lease dies, a waiting process loads at once', async () => {
+test('when the holder of a load lease dies, a waiting process starts loading immediately', async () => {
   const world = new CacheWorld();
   const database = new Database(world, 100);
   const [a, b] = [world.cache(), world.cache()];
@@ -43,7 +43,7 @@ test('when the holder of a lease dies, a waiting process loads at once', async (
   assert.equal(database.queries, 2);
 });
 
-test('a holder keeps its lease while it renews, and loses it when it hangs', async () => {
+test('a slow loader keeps its load lease by renewing it', async () => {
   const world = new CacheWorld();
   const [a, b] = [world.cache({ hardTimeout: '1h' }), world.cache({ waitTimeout: '1h' })];
   const slow = new Database(world, 60_000);
@@ -62,25 +62,29 @@ test('all waiting callers get the same error, and so do callers within `errorTtl
   const world = new CacheWorld();
   const database = new Database(world, 50);
   database.failure = new Error('no such table');
-  const fleet = Array.from({ length: 4 }, () => world.cache({ errorTtl: '1s' }));
-  const reads = fleet.flatMap((cache) =>
+  const caches = Array.from({ length: 4 }, () => world.cache({ errorTtl: '1s' }));
+  const reads = caches.flatMap((cache) =>
     Array.from({ length: 10 }, () => watch(cache.getOrLoad('k', database.load))),
   );
   await world.pass(500);
   assert.equal(database.queries, 1);
   const errors = reads.map((one) => one.error);
-  assert.equal(errors.filter((error) => error === database.failure).length, 10, 'the loader has its own');
+  assert.equal(
+    errors.filter((error) => error === database.failure).length,
+    10,
+    'callers in the loading process receive the original error',
+  );
   const shared = errors.filter((error) => error !== database.failure) as ClientError[];
   assert.ok(shared.every((error) => error.code === 'LOAD_FAILED' && /no such table/.test(error.message)));
   database.failure = undefined;
-  const [one] = fleet as [Cache];
+  const [one] = caches as [Cache];
   await assert.rejects(read(world, one.getOrLoad('k', database.load), 10), /no such table/);
   await world.pass(1_000);
   assert.equal(await read(world, one.getOrLoad('k', database.load)), 1);
   assert.equal(database.queries, 2);
 });
 
-test('a loader that never ends fails at its hard timeout, and its signal aborts', async () => {
+test('a loader that never finishes fails after hardTimeout, and its signal is aborted', async () => {
   const world = new CacheWorld();
   const cache = world.cache({ hardTimeout: '2s' });
   let signal: AbortSignal | undefined;
@@ -100,11 +104,11 @@ test('a loader that never ends fails at its hard timeout, and its signal aborts'
       cache.getOrLoad('k', () => 5),
     ),
     5,
-    'the lease was given back',
+    'the load lease was released',
   );
 });
 
-test('when the cache fails, loaders run up to the cap of their group, and further ones are shed', async () => {
+test('when the cache is down, loaders run up to the concurrency limit of their group, and excess loads are shed', async () => {
   const world = new CacheWorld();
   const database = new Database(world, 100);
   const cache = world.cache({ groups: { db: { cap: 2, maxQueued: 3, maxQueuedMs: 150 } }, group: 'db' });
@@ -117,7 +121,7 @@ test('when the cache fails, loaders run up to the cap of their group, and furthe
   assert.equal(
     reads.filter((one) => one.value === 1).length,
     4,
-    'two at once, two after 100 ms, one too late',
+    'two loads start immediately, two start after 100 ms, and one waits too long',
   );
   const shed = reads.filter((one) => one.error instanceof LoadShed);
   assert.equal(shed.length, 4);
@@ -127,14 +131,14 @@ test('when the cache fails, loaders run up to the cap of their group, and furthe
   assert.equal(await read(world, cache.getOrLoad('k0', database.load)), 1);
 });
 
-test('loaders that load other keys all end, even in a full group, and the cap holds', async () => {
+test('nested loads all finish within the concurrency limit, even if the group is full', async () => {
   for (const cap of [1, 2, 5]) {
     const world = new CacheWorld();
     const database = new Database(world, 20);
     const cache = world.cache({ groups: { default: { cap } } });
     const page = (i: number) => async (): Promise<number[]> => {
       const row = await database.load();
-      // One of its own, one that all want and that is loaded for somebody else, and one within a loader again.
+      // Each page reads a key of its own, a shared key that another caller loads, and a key with a further nested load.
       return Promise.all([
         row,
         cache.getOrLoad(`user:${i}`, database.load) as Promise<number>,
@@ -155,7 +159,7 @@ test('loaders that load other keys all end, even in a full group, and the cap ho
   }
 });
 
-test('loaders that query the database while they wait for other keys run at most twice as many queries at once as the cap allows', async () => {
+test('loaders that query the database while they wait for nested loads use at most twice the concurrency limit', async () => {
   for (const cap of [1, 5]) {
     const world = new CacheWorld();
     const database = new Database(world, 30);
@@ -172,7 +176,7 @@ test('loaders that query the database while they wait for other keys run at most
   }
 });
 
-test('a loader that timed out keeps its permit until it ends, for at most a minute', async () => {
+test('a loader that has timed out keeps its permit until it finishes, for at most a minute', async () => {
   const world = new CacheWorld();
   const cache = world.cache({ groups: { default: { cap: 1, maxQueuedMs: 100_000 } }, hardTimeout: 100 });
   const slow = new Database(world, 500);
@@ -180,7 +184,7 @@ test('a loader that timed out keeps its permit until it ends, for at most a minu
   watch(cache.getOrLoad('slow', slow.load));
   const next = watch(cache.getOrLoad('next', quick.load));
   await world.pass(499);
-  assert.equal(quick.queries, 0, 'the database is still at work');
+  assert.equal(quick.queries, 0, 'the first query is still running');
   await world.pass(20);
   assert.equal(next.value, 1);
   watch(cache.getOrLoad('hung', () => new Promise<number>(() => {})));
@@ -205,7 +209,7 @@ test('a loader runs in the async context of its caller, also during a background
   assert.deepEqual(seen, ['ann', 'bob']);
 });
 
-test('a value that is loaded without the cache equals one that is read from it', async () => {
+test('a value that is loaded while bypassing the cache equals one that is read from the cache', async () => {
   const world = new CacheWorld();
   const cache = world.cache();
   world.failure = new ClientError('NOT_CONNECTED', 'no node');
@@ -256,7 +260,11 @@ test('many callers can share one signal, and none of them leaves a listener on i
   const { signal } = controller;
   const ask = () => [1, 2, 3].map((id) => watch(cache.getOrLoad(`k${id}`, database.load, { signal })));
   ask();
-  assert.equal(getEventListeners(signal, 'abort').length, 1, 'of more than 10 Node.js warns');
+  assert.equal(
+    getEventListeners(signal, 'abort').length,
+    1,
+    'Node.js would warn about more than 10 listeners',
+  );
   await world.pass(100);
   assert.equal(getEventListeners(signal, 'abort').length, 0);
   await world.pass(300_000);
@@ -267,7 +275,7 @@ test('many callers can share one signal, and none of them leaves a listener on i
   assert.equal(getEventListeners(signal, 'abort').length, 0);
 });
 
-test('a read with an aborted signal is rejected, even if the value is near', async () => {
+test('a read with an aborted signal is rejected, even if the value is in the near cache', async () => {
   const world = new CacheWorld();
   const cache = world.cache({ near: { maxBytes: '1mb', ttl: '1s' } });
   const database = new Database(world);
@@ -308,11 +316,11 @@ test('a query that is aborted with its caller does not fail other callers', asyn
   }
 });
 
-test('readers of a value that is never stored wait for at most two loads, not for those of all other readers', async () => {
+test('readers of a value that is never stored do not queue up behind the loads of all other processes', async () => {
   const world = new CacheWorld();
-  const fleet = Array.from({ length: 20 }, () => world.cache());
+  const caches = Array.from({ length: 20 }, () => world.cache());
   let queries = 0;
-  const reads = fleet.map((cache) =>
+  const reads = caches.map((cache) =>
     watch(cache.getOrLoad('missing', () => world.after(100, () => void queries++))),
   );
   await world.pass(430);
@@ -320,5 +328,5 @@ test('readers of a value that is never stored wait for at most two loads, not fo
     reads.every((one) => one.done),
     'all have the result',
   );
-  assert.equal(queries, fleet.length, 'each process has loaded once');
+  assert.equal(queries, caches.length, 'each process has loaded once');
 });

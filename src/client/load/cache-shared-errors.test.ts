@@ -1,4 +1,4 @@
-/** Which errors of a loader later callers get. */
+/** Tests which loader errors are shared with later callers. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Cache } from '../cache.js';
@@ -24,7 +24,7 @@ test('after an error with a status from 400 to 499, the next caller runs its own
   }
 });
 
-test('other errors are shared as LOAD_FAILED, with the cause in the process that has it', async () => {
+test('other errors are shared as LOAD_FAILED, with the original error as the cause in the process that threw it', async () => {
   for (const fields of [{}, { status: 399 }, { statusCode: 500 }]) {
     const world = new CacheWorld();
     const [cache, other] = [world.cache(), world.cache()];
@@ -37,7 +37,7 @@ test('other errors are shared as LOAD_FAILED, with the cause in the process that
   }
 });
 
-test('an earlier error of this process is not given as the cause of another one', async () => {
+test('an earlier local error is not used as the cause of an error from another process', async () => {
   const world = new CacheWorld();
   const [cache, other] = [world.cache(), world.cache()];
   await failWith(cache, new Error('first'));
@@ -46,7 +46,7 @@ test('an earlier error of this process is not given as the cause of another one'
   assert.equal(((await failWith(cache, 'not run')) as Error).cause, undefined);
 });
 
-test('unsharedErrors selects further errors', async () => {
+test('unsharedErrors excludes further errors from sharing', async () => {
   const cache = new CacheWorld().cache({ unsharedErrors: (error) => Object(error).digest === 'NOT_FOUND' });
   for (const fields of [{ digest: 'NOT_FOUND' }, { status: 404 }, {}]) {
     const own = errorWith(fields);

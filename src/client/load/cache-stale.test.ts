@@ -2,10 +2,10 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { CacheWorld, Database, read, settle, watch } from '../cache-world.testkit.js';
 
-/** Lifetimes of 10 s, to the millisecond. */
+/** Options that make values expire after exactly 10 s. */
 const exact = { ttl: '10s', jitter: 0, earlyRefresh: false } as const;
 
-test('after `waitTimeout` a caller gets the stale value, or loads without storing', async () => {
+test('after `waitTimeout`, a caller without a stale value runs its own loader and does not store the result', async () => {
   const world = new CacheWorld();
   const [a, b] = [world.cache({ hardTimeout: '1h' }), world.cache({ waitTimeout: '2s' })];
   const slow = new Database(world, 60_000);
@@ -18,10 +18,10 @@ test('after `waitTimeout` a caller gets the stale value, or loads without storin
   assert.equal(waiter.done, false);
   await world.pass(200);
   assert.equal(waiter.value, 7);
-  assert.equal(await read(world, b.get('k'), 1), undefined, 'it filled nothing');
+  assert.equal(await read(world, b.get('k'), 1), undefined, 'the value was not stored');
 });
 
-test('a caller that arrives while another one loads without a lease does not get that value', async () => {
+test('a caller that arrives during a load without a load lease does not receive the value of that load', async () => {
   const world = new CacheWorld();
   const [a, b] = [world.cache({ hardTimeout: '1h' }), world.cache({ waitTimeout: '2s' })];
   const slow = new Database(world, 60_000);
@@ -30,16 +30,16 @@ test('a caller that arrives while another one loads without a lease does not get
   await world.pass(10);
   const waiter = watch(b.getOrLoad('k', own.load));
   await world.pass(2_010);
-  assert.equal(own.queries, 1, 'it loads for itself, and has read the row');
+  assert.equal(own.queries, 1, 'the waiter has started its own loader, which has read the row');
   own.value = 2;
   await a.delete('k');
   const late = watch(b.getOrLoad('k', own.load));
   await world.pass(300);
-  assert.equal(waiter.value, 1, 'it came before the invalidation');
+  assert.equal(waiter.value, 1, 'the first caller arrived before the invalidation');
   assert.equal(late.value, 2);
 });
 
-test('without a stale time, a stale value is never served', async () => {
+test('a stale value is never served unless staleWhileRevalidate or staleIfError is set', async () => {
   const world = new CacheWorld();
   const database = new Database(world, 10);
   const cache = world.cache();
@@ -69,7 +69,7 @@ test('when a background refresh fails, readers still get the stale value', async
   assert.equal(database.queries, 2, 'the error is shared');
 });
 
-test('a stale value is served while one caller of the fleet refreshes it', async () => {
+test('a stale value is served to all processes while one of them refreshes it', async () => {
   const world = new CacheWorld();
   const database = new Database(world, 100);
   const behavior = { ...exact, staleWhileRevalidate: '20s' } as const;
@@ -91,7 +91,7 @@ test('a stale value is served while one caller of the fleet refreshes it', async
   assert.equal(await read(world, a.getOrLoad('k', database.load)), 3, 'too old to be served');
 });
 
-test('a stale value is served if loading fails, during `staleIfError`', async () => {
+test('within `staleIfError`, the stale value is served if the loader fails', async () => {
   const world = new CacheWorld();
   const database = new Database(world, 10);
   const cache = world.cache({ ...exact, staleIfError: '1m', errorTtl: '1s' });
@@ -99,13 +99,13 @@ test('a stale value is served if loading fails, during `staleIfError`', async ()
   await world.pass(11_000);
   database.failure = new Error('down');
   assert.equal(await read(world, cache.getOrLoad('k', database.load), 100), 1);
-  assert.equal(await read(world, cache.getOrLoad('k', database.load), 100), 1, 'without asking again');
+  assert.equal(await read(world, cache.getOrLoad('k', database.load), 100), 1, 'the loader is not run again');
   assert.equal(database.queries, 2);
   await world.pass(60_000);
   await assert.rejects(read(world, cache.getOrLoad('k', database.load)), /down/);
 });
 
-test('readers do not wait for a slow loader if there is a stale value', async () => {
+test('after `softTimeout`, readers receive the stale value instead of waiting for a slow loader', async () => {
   const world = new CacheWorld();
   const database = new Database(world, 10);
   const cache = world.cache({ ...exact, staleIfError: '1m', softTimeout: '200ms' });
@@ -117,10 +117,10 @@ test('readers do not wait for a slow loader if there is a stale value', async ()
   await world.pass(201);
   assert.equal(one.value, 1);
   await world.pass(3_000);
-  assert.equal(await read(world, cache.get('k'), 1), 9, 'it was filled behind');
+  assert.equal(await read(world, cache.get('k'), 1), 9, 'the load finished in the background');
 });
 
-test('a refresh that finds no value removes the old one', async () => {
+test('a refresh that finds no value removes the stale one', async () => {
   const world = new CacheWorld();
   const cache = world.cache({ ...exact, staleWhileRevalidate: '1m' });
   await read(
@@ -134,12 +134,12 @@ test('a refresh that finds no value removes the old one', async () => {
       cache.getOrLoad('k', () => undefined),
     ),
     1,
-    'the last time',
+    'the stale value is served one last time',
   );
   assert.equal(await read(world, cache.peek('k')), undefined);
 });
 
-test('the loader knows the stale value and sets the lifetime', async () => {
+test('the loader receives the stale value and can set the TTL', async () => {
   const world = new CacheWorld();
   const cache = world.cache({ ...exact, staleIfError: '1m' });
   await read(
@@ -161,7 +161,7 @@ test('the loader knows the stale value and sets the lifetime', async () => {
   assert.equal(((await read(world, cache.peek('k'), 1)) as { ms: number }).ms, 2_000 - 1);
 });
 
-test('readers of a key that is read all the time never wait after the first load', async () => {
+test('readers of a frequently read key never wait after the first load', async () => {
   const world = new CacheWorld();
   for (const near of [false, { maxBytes: '1mb', ttl: '1m' }] as const) {
     const database = new Database(world, 20);

@@ -1,4 +1,6 @@
-/** Checks that early refresh and jitter do their job: readers of a busy key never wait, and loads do not come in waves. */
+/**
+ * Checks that early refresh and jitter do their job: readers of a busy key never wait, and loads do not come in waves.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';

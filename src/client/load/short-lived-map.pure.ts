@@ -1,9 +1,10 @@
 /**
- * A Map for entries that stay for a moment only, such as the reads under way.
+ * A Map for entries that exist only briefly, such as the reads that are in flight.
  *
- * A Map that loses and gets many entries shrinks and grows its table each time, and in V8 an old table keeps all later
- * ones in memory until the next full garbage collection. Reads took a fifth longer for that. So `delete` only empties
- * an entry, and when most are empty, the others are copied to a new Map. Up to MIN_ENTRIES keys stay in memory.
+ * When entries are added to and deleted from an ordinary Map all the time, V8 keeps replacing its hash table. Each old
+ * table keeps all later ones in memory until the next full garbage collection, which makes reads about 20 % slower. To
+ * avoid this, `delete` only sets the entry to undefined. When the Map has grown past a limit, the entries that are
+ * still in use are moved to a new Map. As a result, up to MIN_ENTRIES keys stay in memory even if the map is empty.
  */
 const MIN_ENTRIES = 1_024;
 
@@ -17,20 +18,20 @@ export class ShortLivedMap<V extends {}> {
 
   set(key: string, value: V): void {
     this.#map.set(key, value);
-    if (this.#map.size > this.#limit) this.#copy();
+    if (this.#map.size > this.#limit) this.#compact();
   }
 
-  /** `value`: deletes the entry only if it has this value. */
+  /** Deletes an entry. If you pass `value`, the entry is only deleted if it has that value. */
   delete(key: string, value?: V): void {
-    const held = this.#map.get(key);
-    if (held !== undefined && (value === undefined || held === value)) this.#map.set(key, undefined);
+    const current = this.#map.get(key);
+    if (current !== undefined && (value === undefined || current === value)) this.#map.set(key, undefined);
   }
 
   *keys(): Generator<string> {
     for (const [key, value] of this.#map) if (value !== undefined) yield key;
   }
 
-  #copy(): void {
+  #compact(): void {
     const map = new Map<string, V | undefined>();
     for (const [key, value] of this.#map) if (value !== undefined) map.set(key, value);
     this.#map = map;

@@ -1,6 +1,6 @@
 /**
- * The load table between a database, a node that fences fills, and callers, in every interleaving: each message is
- * sent, executed and answered in steps of its own, and others come between.
+ * Tests single flight with simulated callers, a database, and a node that refuses fills after an invalidation. Sending,
+ * executing and answering a message are separate steps, so that random sequences of steps explore their interleavings.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
@@ -12,8 +12,10 @@ class Caller implements LoadCaller<Caller> {
   isFirst = false;
   isAnswered = false;
   hasLeft = false;
-  sentAway = 0;
-  /** The newest row whose invalidation was acknowledged before the caller came: it must not see an older one. */
+  timesMoved = 0;
+  /**
+   * The newest row version whose invalidation was acknowledged before the caller arrived. It must not see an older one.
+   */
   readonly acknowledgedRow: number;
 
   constructor(acknowledgedRow: number) {
@@ -48,9 +50,9 @@ class World {
   #invalidations: Invalidation[] = [];
   #row = 0;
   #acknowledgedRow = 0;
-  /** Loaders that run because no node has answered. */
+  /** The number of loaders that are running because no node has answered. */
   #loaders = 0;
-  /** The value at the node, and the number of the valid token. */
+  /** The value that the node stores. A fill is accepted only if its token equals `#era`. */
   #value: number | undefined;
   #era = 0;
 
@@ -91,7 +93,7 @@ class World {
     this.#invalidations = this.#invalidations.filter((other) => other !== invalidation);
   }
 
-  /** Another process loads and fills, without steps in between. */
+  /** Simulates another process that loads and fills the key in a single step. */
   foreignFill(): void {
     this.#value = this.#row;
   }
@@ -100,7 +102,7 @@ class World {
     this.#value = undefined;
   }
 
-  /** One step of a load; `choice` decides where several things may happen. */
+  /** Advances a load by one step. If several things can happen, `choice` selects one. */
   advance(driver: Driver, choice: number): void {
     const { table } = this;
     const { load } = driver;
@@ -165,8 +167,8 @@ class World {
     for (const caller of callers) this.#answer(caller, driver, ending);
     for (const caller of waited.filter((caller) => !callers.includes(caller))) {
       assert.ok(caller.load !== undefined && caller.isFirst, 'a caller that reads again is a first caller');
-      // Once to read again, and once more if no node answers then.
-      assert.ok(++caller.sentAway <= 2, 'no caller is sent from load to load');
+      // A caller may be moved once to read again, and once more if no node answers that read.
+      assert.ok(++caller.timesMoved <= 2, 'no caller is moved to another load more than twice');
     }
     driver.next = 'nothing';
     this.drivers = this.drivers.filter((other) => other !== driver);
@@ -198,9 +200,9 @@ const step = fc.record({
   choice: fc.nat(),
 });
 
-test('no reader that came after an invalidation gets an older value, and each reader is answered', () => {
+test('every caller is answered, and none that arrives after an invalidation receives a stale value', () => {
   const endings = new Set<LoadEnding>();
-  let sentAway = 0;
+  let timesMoved = 0;
   fc.assert(
     fc.property(fc.array(step, { maxLength: 120, size: 'max' }), (steps) => {
       const world = new World();
@@ -216,18 +218,18 @@ test('no reader that came after an invalidation gets an older value, and each re
         assert.equal(world.table.size, world.drivers.length);
       }
       for (let rounds = 0; world.drivers.length > 0; rounds++) {
-        assert.ok(rounds < 10_000, 'the loads come to an end');
+        assert.ok(rounds < 10_000, 'all loads finish');
         world.advance(world.drivers[0], 1);
       }
       for (const caller of world.callers) {
         assert.ok(caller.isAnswered !== caller.hasLeft, 'each caller was answered, or has left');
         assert.equal(caller.load, undefined);
-        sentAway += caller.sentAway;
+        timesMoved += caller.timesMoved;
       }
       for (const ending of world.endings) endings.add(ending);
     }),
     { numRuns: 1_000 },
   );
-  assert.equal(endings.size, 5, 'loads ended in every way');
-  assert.ok(sentAway > 0, 'some callers were sent to read again');
+  assert.equal(endings.size, 5, 'the runs covered all five endings of the model');
+  assert.ok(timesMoved > 0, 'some callers had to read again');
 });

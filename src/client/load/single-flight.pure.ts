@@ -1,63 +1,66 @@
 /**
- * The reads under way in this process: callers of one key share one (single flight), and no caller gets an outdated
- * value.
+ * Single flight: concurrent callers that want the same key share one read, and one run of the loader. This table tracks
+ * the reads that are in flight in this process, and makes sure that sharing never gives a caller a stale value.
  *
  *   join or begin ---> gathering ---asked---> asking the node, or loading ---filling---> filling ---> settled
- *                      first callers join      later callers join                         no more callers
+ *                      first callers join      later callers join                         nobody can join
  *
- * A value is valid at the moment when the node returned it or accepted it as a fill. A caller that came later may have
- * come after an invalidation, and must not get it:
+ * "First callers" join before the request is sent to the node, and "later callers" join after that. The difference
+ * matters because a value is only known to be valid at the moment when the node returns it or accepts it as a fill. A
+ * caller that arrives after that moment may have arrived after an invalidation, and must not receive the value:
  *
  *   this process                                  another process
- *   asks for k, misses, loads: reads the old row
- *                                                 writes the new row, deletes k, is acknowledged
+ *   misses k; the loader reads the old row
+ *                                                 writes the new row and deletes k; the delete is acknowledged
  *   a new caller of k joins the load
- *   the load ends with the old row                <- valid for the first caller, not for the new one
+ *   the loader returns the old row                <- valid for the first caller, but not for the new one
  *
- *   how a load ends                                            first callers   later callers
- *   hit       the node had the value                           value           read again
- *   accepted  the node stored the fill                         value           value
- *   refused   the node refused it: the key was invalidated     value           read again
- *   unfilled  the node granted no lease                        value           read again
- *   unfenced  no node answered; the value is not stored        value           load again
- *   failed    the loader threw                                 error           error
- *   abandoned the loader failed after its caller had aborted  read again      read again
+ *   how a load ends                                              first callers   later callers
+ *   hit        the node had the value                            value           read again
+ *   accepted   the node stored the fill                          value           value
+ *   refused    the key was invalidated, so the fill was refused  value           read again
+ *   unfilled   the node granted no load lease                    value           read again
+ *   unfenced   no node answered, so the value is not stored      value           load again
+ *   failed     the loader threw an error                         error           error
+ *   abandoned  the loader failed after its caller had aborted    read again      read again
  *
- * First callers get the loaded value before the fill is answered (`takeFirst`). A caller that comes during the fill
- * starts a new read: the node may already have accepted the fill and then an invalidation.
+ * First callers receive the loaded value without waiting for the reply to the fill (see `takeFirst`). A caller that
+ * arrives during the fill starts a new read, because the node may already have processed both the fill and a later
+ * invalidation.
  *
- * While no node answers, a key has one loader at a time. New callers still ask the node first. Without an answer they
- * wait for the running loader to end, and then share the next one (`unanswered`): what the running loader has read may
- * have been deleted before they came.
+ * While no node answers, only one loader runs per key at a time. New callers still ask the node first. If they get no
+ * answer, they wait for the running loader to finish and then share the next run (see `unanswered`). They cannot use
+ * the result of the running loader, because the data that it read may have been invalidated before they arrived.
  *
- * Callers that read again are first callers of the next load, so none waits forever. `invalidate` ends joining,
- * because the fill will be refused. Call it when an invalidation is sent, and again when it is acknowledged.
+ * Callers that have to read again become first callers of the next load, so no caller waits forever. After
+ * `invalidate`, nobody can join the current load of that key, since its fill will be refused. Call `invalidate` when an
+ * invalidation is sent, and again when it is acknowledged.
  *
- * Cost: one Map lookup per read, one array per load. `leave` searches the callers of its load.
+ * The table costs one Map lookup per read and one array per load. `leave` scans the callers of one load.
  */
 import { assert } from '../../base/index.js';
 import { ShortLivedMap } from './short-lived-map.pure.js';
 
-/** The table sets `load` and `isFirst`. */
+/** A caller that waits for a load. `SingleFlight` maintains the fields `load` and `isFirst`. */
 export interface LoadCaller<Caller extends LoadCaller<Caller>> {
   load: Load<Caller> | undefined;
-  /** Whether it came before the node was asked, or before a loader without a lease began. */
+  /** True if the caller arrived before the node was asked, or before a loader without a load lease started. */
   isFirst: boolean;
   readonly request?: unknown;
 }
 
 export type LoadEnding = 'hit' | 'accepted' | 'refused' | 'unfilled' | 'unfenced' | 'failed' | 'abandoned';
 
-/** Its owner has to call `settle` in the end. */
+/** A shared read of one key. The code that runs it (its owner) must eventually call `SingleFlight.settle`. */
 export class Load<Caller extends LoadCaller<Caller>> {
   readonly key: string;
   readonly request: Caller['request'];
-  /** Changed by the table only. */
+  /** The callers that are waiting. Only `SingleFlight` may change this list. */
   callers: Caller[];
   stage: 'gathering' | 'asked' | 'filling' | 'settled' = 'gathering';
-  /** No node has answered: the loader runs without asking again. */
+  /** True if no node has answered, so that the loader runs without asking a node again. */
   isUnanswered = false;
-  /** Whether its callers wait for a loader. Set by the owner. */
+  /** True while the callers are waiting for a loader. The owner of the load sets this. */
   isLoading = false;
 
   constructor(key: string, request: Caller['request'], callers: Caller[]) {
@@ -73,21 +76,24 @@ export class Load<Caller extends LoadCaller<Caller>> {
 
 export interface Settled<Caller extends LoadCaller<Caller>> {
   readonly callers: Caller[];
-  /** The load of callers that read again; its owner starts it. Undefined: none do, or another load has them. */
+  /**
+   * A new load for the callers that have to read again, which the owner must start. It is undefined if there are no
+   * such callers, or if they have joined an existing load.
+   */
   readonly next: Load<Caller> | undefined;
 }
 
 export class SingleFlight<Caller extends LoadCaller<Caller>> {
   readonly #joinable = new ShortLivedMap<Load<Caller>>();
-  /** Loads that no node has answered. */
+  /** The loads whose loader runs because no node has answered, by key. */
   readonly #unanswered = new Map<string, Load<Caller>>();
-  #underWay = 0;
+  #inFlight = 0;
 
   get size(): number {
-    return this.#underWay;
+    return this.#inFlight;
   }
 
-  /** False: there is no load that the caller may join, and it has to `begin` one. */
+  /** Adds the caller to the current load of the key. If there is none to join, it returns false; call `begin` then. */
   join(key: string, caller: Caller): boolean {
     const load = this.#joinable.get(key);
     if (load === undefined) return false;
@@ -96,8 +102,11 @@ export class SingleFlight<Caller extends LoadCaller<Caller>> {
   }
 
   begin(key: string, caller: Caller): Load<Caller> {
-    assert(this.#joinable.get(key) === undefined, 'there is a load that the caller could have joined');
-    // An array that grows by `push` takes room for 17 callers at once.
+    assert(
+      this.#joinable.get(key) === undefined,
+      'The key already has a load that the caller could have joined.',
+    );
+    // The array is created with its first element, because `push` on an empty array would allocate room for 17.
     const load = this.#newLoad(key, caller.request, [caller]);
     this.#joinable.set(key, load);
     caller.load = load;
@@ -105,7 +114,7 @@ export class SingleFlight<Caller extends LoadCaller<Caller>> {
     return load;
   }
 
-  /** Begins a load without callers; undefined if there is one that can be joined. */
+  /** Begins a background load without callers. Returns undefined if the key already has a load that can be joined. */
   refresh(key: string, request?: Caller['request']): Load<Caller> | undefined {
     if (this.#joinable.get(key) !== undefined) return undefined;
     const load = this.#newLoad(key, request);
@@ -113,24 +122,28 @@ export class SingleFlight<Caller extends LoadCaller<Caller>> {
     return load;
   }
 
-  /** Call it before the node is asked, or before the loader starts. */
+  /** Ends the gathering stage. Call this just before the node is asked or the loader starts. */
   asked(load: Load<Caller>): void {
-    assertStage(load, 'gathering', 'it is asked twice');
+    assertStage(load, 'gathering', 'ask the node for');
     load.stage = 'asked';
   }
 
   /**
-   * A loader without a lease begins. All present callers came before it reads anything, so they are first callers.
-   * Later ones may come after an invalidation, and no fill would be refused.
+   * Records that a loader is starting without a load lease. All current callers arrived before it reads anything, so
+   * they become first callers. Callers that join from now on may arrive after an invalidation, which would go unnoticed
+   * because there is no fill for the node to refuse.
    */
   loading(load: Load<Caller>): void {
-    assertStage(load, 'asked', 'it cannot be loaded');
+    assertStage(load, 'asked', 'run the loader for');
     for (const caller of load.callers) caller.isFirst = true;
   }
 
-  /** No node has answered. True: run the loader. False: another such load has taken over the callers. */
+  /**
+   * Records that no node has answered. Returns true if the owner should run the loader. Returns false if the key
+   * already has such a load, in which case the callers have been moved to that load.
+   */
   unanswered(load: Load<Caller>): boolean {
-    assertStage(load, 'asked', 'it was not asked for');
+    assertStage(load, 'asked', 'report a missing answer for');
     this.#close(load);
     const other = this.#unanswered.get(load.key);
     if (other === undefined) {
@@ -139,7 +152,7 @@ export class SingleFlight<Caller extends LoadCaller<Caller>> {
       return true;
     }
     load.stage = 'settled';
-    this.#underWay--;
+    this.#inFlight--;
     for (const caller of load.callers.splice(0)) {
       caller.load = undefined;
       addCaller(other, caller);
@@ -147,7 +160,7 @@ export class SingleFlight<Caller extends LoadCaller<Caller>> {
     return false;
   }
 
-  /** Removes the first callers: they get the value whatever becomes of the fill. */
+  /** Removes and returns the first callers, who receive the value whether or not the node accepts the fill. */
   takeFirst(load: Load<Caller>): Caller[] {
     const all = load.callers;
     const first = all.filter(isFirst);
@@ -156,20 +169,20 @@ export class SingleFlight<Caller extends LoadCaller<Caller>> {
     return first;
   }
 
-  /** Call it before the fill is sent. */
+  /** Stops further callers from joining. Call this just before the fill is sent. */
   filling(load: Load<Caller>): void {
-    assertStage(load, 'asked', 'it cannot be filled');
+    assertStage(load, 'asked', 'fill');
     load.stage = 'filling';
     this.#close(load);
   }
 
-  /** Returns the callers to be settled; the others are moved to another load. */
+  /** Ends a load. Returns the callers that receive its result, and moves the other callers to another load. */
   settle(load: Load<Caller>, ending: LoadEnding): Settled<Caller> {
-    assert(load.stage !== 'settled', 'a load ends once');
-    assert(ending !== 'accepted' || load.stage === 'filling', 'a fill is accepted after it was sent');
+    assert(load.stage !== 'settled', 'The load has already been settled.');
+    assert(ending !== 'accepted' || load.stage === 'filling', 'A fill cannot be accepted before it is sent.');
     load.stage = 'settled';
     this.#close(load);
-    this.#underWay--;
+    this.#inFlight--;
     const all = load.callers;
     load.callers = [];
     for (const caller of all) caller.load = undefined;
@@ -177,9 +190,9 @@ export class SingleFlight<Caller extends LoadCaller<Caller>> {
     if (isForAll || all.length === 0 || (ending !== 'abandoned' && all.every(isFirst))) {
       return { callers: all, next: undefined };
     }
-    const isGiven = ending === 'abandoned' ? () => false : isFirst;
-    const callers = all.filter(isGiven);
-    const later = all.filter((caller) => !isGiven(caller));
+    const receivesResult = ending === 'abandoned' ? () => false : isFirst;
+    const callers = all.filter(receivesResult);
+    const later = all.filter((caller) => !receivesResult(caller));
     const isUnanswered = ending === 'unfenced' || (ending === 'abandoned' && load.isUnanswered);
     const next = isUnanswered ? this.#loadAgain(load.key, later) : this.#readAgain(load.key, later);
     return { callers, next };
@@ -200,7 +213,10 @@ export class SingleFlight<Caller extends LoadCaller<Caller>> {
     for (const key of this.#joinable.keys()) if (isInvalid(key)) this.#joinable.delete(key);
   }
 
-  /** No node has answered these callers. If they asked again, they might wait behind newer callers forever. */
+  /**
+   * Creates a load that runs the loader without asking a node. These callers have already asked once in vain. If they
+   * asked again, newer callers could overtake them every time, and they might wait forever.
+   */
   #loadAgain(key: string, callers: readonly Caller[]): Load<Caller> {
     const load = this.#newLoad(key, callers[0].request);
     for (const caller of callers) addCaller(load, caller);
@@ -212,15 +228,15 @@ export class SingleFlight<Caller extends LoadCaller<Caller>> {
 
   #readAgain(key: string, callers: readonly Caller[]): Load<Caller> | undefined {
     const newer = this.#joinable.get(key);
-    const isTakenIn = newer?.stage === 'gathering';
-    const load = isTakenIn ? newer : this.#newLoad(key, callers[0].request);
+    const canJoinNewer = newer?.stage === 'gathering';
+    const load = canJoinNewer ? newer : this.#newLoad(key, callers[0].request);
     if (newer === undefined) this.#joinable.set(key, load);
     for (const caller of callers) addCaller(load, caller);
-    return isTakenIn ? undefined : load;
+    return canJoinNewer ? undefined : load;
   }
 
   #newLoad(key: string, request: Caller['request'], callers: Caller[] = []): Load<Caller> {
-    this.#underWay++;
+    this.#inFlight++;
     return new Load<Caller>(key, request, callers);
   }
 
@@ -232,19 +248,19 @@ export class SingleFlight<Caller extends LoadCaller<Caller>> {
 }
 
 function addCaller<Caller extends LoadCaller<Caller>>(load: Load<Caller>, caller: Caller): void {
-  assert(caller.load === undefined, 'a caller waits for one load at a time');
+  assert(caller.load === undefined, 'A caller can only wait for one load at a time.');
   caller.load = load;
   caller.isFirst = load.stage === 'gathering';
   load.callers.push(caller);
 }
 
-/** Builds the message only when it is needed, since it runs for each read. */
+/** Checks the stage of a load. This runs for every read, so it only builds the message if the check fails. */
 function assertStage<Caller extends LoadCaller<Caller>>(
   { key, stage }: Load<Caller>,
-  wanted: Load<Caller>['stage'],
-  problem: string,
+  expected: Load<Caller>['stage'],
+  action: string,
 ): void {
-  if (stage !== wanted) assert(false, `the load of '${key}' is ${stage}: ${problem}`);
+  if (stage !== expected) assert(false, `Cannot ${action} the key '${key}' in the stage '${stage}'.`);
 }
 
 function isFirst(caller: { readonly isFirst: boolean }): boolean {

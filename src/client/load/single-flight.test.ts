@@ -14,7 +14,7 @@ class Caller implements LoadCaller<Caller> {
 
 const names = (callers: Iterable<Caller>) => [...callers].map(({ name }) => name).join('');
 
-/** A load of 'k' that the node was asked for: a and b came before, c and d after. */
+/** Creates a load of 'k'. The callers a and b join before the node is asked, and c and d join afterwards. */
 function loadWithCallers() {
   const table = new SingleFlight<Caller>();
   const [a, b, c, d] = ['a', 'b', 'c', 'd'].map((name) => new Caller(name));
@@ -26,7 +26,7 @@ function loadWithCallers() {
   return { table, load, a, b, c, d };
 }
 
-test('each ending gives the value only to callers for whom it is valid', () => {
+test('however a load ends, only the callers for which its value is valid receive it', () => {
   for (const [ending, have, readAgain] of [
     ['hit', 'ab', 'cd'],
     ['accepted', 'abcd', ''],
@@ -45,14 +45,14 @@ test('each ending gives the value only to callers for whom it is valid', () => {
   }
 });
 
-test('first callers get the loaded value before the fill is answered', () => {
+test('first callers receive the loaded value without waiting for the fill', () => {
   const { table, load } = loadWithCallers();
   assert.equal(names(table.takeFirst(load)), 'ab');
   table.filling(load);
   assert.equal(names(table.settle(load, 'accepted').callers), 'cd');
 });
 
-test('callers that read again are first callers, and others can join them', () => {
+test('callers that read again become first callers of a new load, which others can join', () => {
   const { table, load } = loadWithCallers();
   const { next } = table.settle(load, 'hit');
   assert.ok(next !== undefined);
@@ -103,13 +103,13 @@ test('after an invalidation no caller joins the running load', () => {
     assert.ok(table.join('other', new Caller('p')));
     const newer = table.begin('k', new Caller('e'));
     assert.equal(table.settle(load, 'failed').callers.length, 4);
-    assert.ok(table.join('k', new Caller('f')), 'the end of the old one does not end the newer');
+    assert.ok(table.join('k', new Caller('f')), 'settling the old load does not affect the newer one');
     assert.equal(newer.size, 2);
     assert.equal(other.size, 2);
   }
 });
 
-test('while no node answers, a key has one loader at a time, and callers that come while it runs share the next', () => {
+test('while no node answers, one loader runs per key, and callers that arrive meanwhile share the next run', () => {
   const table = new SingleFlight<Caller>();
   const ask = (name: string) => {
     const load = table.begin('k', new Caller(name));
@@ -118,11 +118,11 @@ test('while no node answers, a key has one loader at a time, and callers that co
   };
   const running = ask('a');
   assert.ok(table.unanswered(running));
-  assert.equal(table.unanswered(ask('b')), false, 'its loader waits for its turn');
+  assert.equal(table.unanswered(ask('b')), false, 'the second loader has to wait');
   table.loading(running);
   assert.equal(table.unanswered(ask('c')), false);
   table.invalidate('k');
-  assert.equal(table.unanswered(ask('d')), false, 'also after a delete there is one loader');
+  assert.equal(table.unanswered(ask('d')), false, 'there is still only one loader after a delete');
   const { callers, next } = table.settle(running, 'unfenced');
   assert.equal(names(callers), 'ab');
   assert.ok(next?.isUnanswered);
@@ -145,7 +145,7 @@ test('a refresh is a load without callers, which others can join', () => {
   assert.equal(table.size, 0);
 });
 
-test('a caller that left is not settled, and leaves nothing in the table', () => {
+test('a caller that has left receives no result and is removed from the table', () => {
   const { table, load, a, b, c, d } = loadWithCallers();
   for (const caller of [a, c, c]) table.leave(caller);
   assert.equal(load.size, 2);
@@ -155,11 +155,11 @@ test('a caller that left is not settled, and leaves nothing in the table', () =>
 
 test('calls in the wrong order throw an InvariantError', () => {
   const { table, load, a } = loadWithCallers();
-  assert.throws(() => table.asked(load), /asked twice/);
-  assert.throws(() => table.settle(load, 'accepted'), /after it was sent/);
+  assert.throws(() => table.asked(load), /Cannot ask the node for the key 'k' in the stage 'asked'/);
+  assert.throws(() => table.settle(load, 'accepted'), /cannot be accepted before it is sent/);
   assert.throws(() => table.begin('k', new Caller('x')), /could have joined/);
   assert.throws(() => table.join('k', a), /one load at a time/);
   table.settle(load, 'failed');
-  assert.throws(() => table.settle(load, 'failed'), /ends once/);
+  assert.throws(() => table.settle(load, 'failed'), /already been settled/);
   assert.throws(() => table.filling(load), /settled/);
 });

@@ -1,22 +1,25 @@
 /**
- * Keeps what this process has loaded while its node cannot store anything, so that not every read loads.
+ * Briefly remembers the values that this process has loaded while their node cannot store anything, so that the loader
+ * does not have to run for every read.
  *
- * A replica that is cut off from its primary grants a lease with each read, says how far its data may be behind, and
- * refuses each fill. Reads still ask it first. If it has nothing fresh, they get the value that was loaded here within
- * KEPT_MS, unless that may be older than the replica's data:
+ * This happens when a replica is cut off from its primary. Such a replica grants a load lease with each read and
+ * reports how stale its data may be, but it refuses every fill. Reads still go to the replica first. If it has no fresh
+ * value, they receive the value that this process loaded within the last RETENTION_MS, unless that value could be older
+ * than the replica's own data:
  *
- *   replica of a dead primary    no value, 200 ms behind     load, keep
- *   new primary                  another process deletes the key, acknowledged
- *   replica of the new primary   no value, 10 ms behind      the load began 400 ms ago: load again
+ *   replica of a dead primary    no value, 200 ms behind     the client loads the value and remembers it
+ *   new primary                  another process deletes the key; the delete is acknowledged
+ *   replica of the new primary   no value, 10 ms behind      the load began 400 ms ago, so the client loads again
  *
- * Values invalidated after `begin` are not kept. Bounds: KEPT_BYTES, with eviction of the least recently read; values
- * larger than an eighth of that are loaded each time. The memory is taken with the first `begin`.
+ * A value is not remembered if its key was invalidated after `begin`. The values use at most MAX_BYTES, and the least
+ * recently read ones are evicted first. A value that is larger than an eighth of MAX_BYTES is loaded every time. No
+ * memory is allocated until `begin` is first called.
  */
 import { NearCache } from '../near/near-cache.pure.js';
 import type { Ticket } from '../near/near-tickets.pure.js';
 
-export const KEPT_MS = 1_000;
-const KEPT_BYTES = 4 * 2 ** 20;
+export const RETENTION_MS = 1_000;
+const MAX_BYTES = 4 * 2 ** 20;
 const NO_NODE = 0;
 
 export interface LoadStart {
@@ -24,28 +27,37 @@ export interface LoadStart {
   readonly ticket: Ticket;
 }
 
-interface Kept<V> {
+interface UnstoredValue<V> {
   readonly value: V;
   readonly startMs: number;
 }
 
 export class UnstoredValues<V extends {}> {
-  #cache: NearCache<Kept<V>> | undefined;
+  #cache: NearCache<UnstoredValue<V>> | undefined;
 
   begin(nowMs: number): LoadStart {
-    this.#cache ??= new NearCache<Kept<V>>(KEPT_BYTES);
+    this.#cache ??= new NearCache<UnstoredValue<V>>(MAX_BYTES);
     return { startMs: nowMs, ticket: this.#cache.drawTicket() };
   }
 
   keep(key: string, value: V, valueBytes: number, { startMs, ticket }: LoadStart, nowMs: number): void {
-    const entry = { handle: { value, startMs }, valueBytes, node: NO_NODE, freshUntilMs: startMs + KEPT_MS };
+    const entry = {
+      handle: { value, startMs },
+      valueBytes,
+      node: NO_NODE,
+      freshUntilMs: startMs + RETENTION_MS,
+    };
     this.#cache?.enter(key, entry, ticket, nowMs);
   }
 
-  /** `behindMs`: how old the data of the answering node may be. */
+  /**
+   * Returns the remembered value, provided that its load began no more than `behindMs` ago.
+   *
+   * @param behindMs How stale the data of the node that answered the read may be.
+   */
   get(key: string, behindMs: number, nowMs: number): V | undefined {
-    const kept = this.#cache?.get(key, nowMs);
-    return kept !== undefined && nowMs - kept.startMs <= behindMs ? kept.value : undefined;
+    const unstored = this.#cache?.get(key, nowMs);
+    return unstored !== undefined && nowMs - unstored.startMs <= behindMs ? unstored.value : undefined;
   }
 
   invalidate(key: string): void {

@@ -1,4 +1,4 @@
-/** `near: 'hot'`: only values of keys that are read often are kept near, and readers get copies. */
+/** Tests `near: 'hot'`, where the near cache holds only frequently read keys and each reader receives a clone. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Cache } from '../cache.js';
@@ -19,7 +19,7 @@ function remoteReads(cache: Cache): number {
   return hits + misses;
 }
 
-test('a key that is read often is soon served by the near cache, others never are', async () => {
+test('a frequently read key is soon served from the near cache, and other keys never are', async () => {
   const world = new CacheWorld();
   const cache = world.cache({ near: 'hot', prefix: 'shop:' });
   const events: unknown[] = [];
@@ -46,7 +46,7 @@ test('a key that is read often is soon served by the near cache, others never ar
   assert.ok(events.length === 2 && cooled.key === 'famous' && cooled.hotMs > hotMs);
 });
 
-test('readers may change the values that they get', async () => {
+test('readers may modify the values that they receive', async () => {
   const wide = Object.fromEntries(Array.from({ length: 100 }, (_, i) => [`name${i}`, { i }]));
   const values = [{ list: [{ a: 1 }] }, [1, [2]], wide, 'text', 5, null];
   const rich = [new Map([['a', { at: new Date(5) }]]), new Uint8Array([1, 2]), new Set([[1]])];
@@ -110,7 +110,7 @@ test('a change by another process is seen at once', async () => {
   }
 });
 
-test('an early refresh replaces the near value', async () => {
+test('an early refresh replaces the value in the near cache', async () => {
   const world = new CacheWorld();
   const cache = world.cache({ near: 'hot', ttl: '10s', jitter: 0 });
   let version = 0;
@@ -123,10 +123,10 @@ test('an early refresh replaces the near value', async () => {
     await world.pass(5);
   }
   assert.ok(version >= 3 && version <= 6, `it was loaded ${version} times in 30 s`);
-  assert.equal(cache.stats().misses, 1, 'and nobody waited');
+  assert.equal(cache.stats().misses, 1, 'only the first read had to wait');
 });
 
-test('the near cache of hot keys is on by default if nodes grant read leases, and `near: false` switches it off', async () => {
+test('hot keys use the near cache by default if nodes grant read leases, and `near: false` turns this off', async () => {
   const world = new CacheWorld();
   const [byDefault, never] = [world.cache(), world.cache({ near: false })];
   const [host] = world.hosts;
@@ -138,14 +138,14 @@ test('the near cache of hot keys is on by default if nodes grant read leases, an
   };
   assert.deepEqual(await seen(byDefault), [0, false, false]);
   host.onTrusted(world.time.now(), 0);
-  assert.deepEqual(await seen(byDefault), [0, false, false], 'changes are reported, but too late');
+  assert.deepEqual(await seen(byDefault), [0, false, false], 'tracking without read leases is not enough');
   host.onReadLeasesOffered?.(true, 0);
-  assert.deepEqual(await seen(byDefault), [1, true, false], 'there is no lease yet');
+  assert.deepEqual(await seen(byDefault), [1, true, false], 'no read lease has been granted yet');
   host.onTrusted(world.time.now(), 0, world.time.now() + 60_000);
   assert.deepEqual(await seen(byDefault), [1, true, true]);
   host.onReadLeasesOffered?.(false, 0);
   const { hot, near, nearHits } = byDefault.stats();
-  assert.deepEqual([hot, near, nearHits > 0], [[], undefined, true], 'the counter goes on');
+  assert.deepEqual([hot, near, nearHits > 0], [[], undefined, true], 'nearHits is not reset');
   assert.deepEqual(await seen(never), [0, false, false]);
 });
 

@@ -1,9 +1,9 @@
-/** When a near entry is renewed, and by whom: so that nobody waits for a key that is read often. */
+/** Tests when and how near-cache entries are renewed, so that readers of a busy key never have to wait. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { CacheWorld, Database, read, settle, watch } from '../cache-world.testkit.js';
 
-/** Reads every 20 ms for this time. Returns how many reads had to wait. */
+/** Reads every 20 ms for the given time, and returns the number of reads that had to wait. */
 async function waitsOf(world: CacheWorld, ms: number, ask: () => Promise<unknown>): Promise<number> {
   let waits = 0;
   for (let leftMs = ms; leftMs > 0; leftMs -= 20) {
@@ -15,20 +15,20 @@ async function waitsOf(world: CacheWorld, ms: number, ask: () => Promise<unknown
   return waits;
 }
 
-test('a `get` renews a near value whose entry on the node lives longer', async () => {
+test('`get` renews a near-cache entry in the background if the value lives longer on the node', async () => {
   const world = new CacheWorld();
   const cache = world.cache({ near: { maxBytes: '1mb', ttl: '1s' } });
   world.answerMs = 5;
   await read(world, cache.set('k', 1));
   const waits = await waitsOf(world, 20_000, () => cache.get('k'));
-  assert.equal(waits, 1, 'the first');
+  assert.equal(waits, 1, 'only the first read waits');
   const { hits } = cache.stats();
-  assert.ok(hits > 20 && hits < 80, `it was read ${hits} times in 20 s, for a second each`);
+  assert.ok(hits > 20 && hits < 80, `the node was read ${hits} times in 20 s with a near-cache TTL of 1 s`);
   await read(world, cache.set('k', 2));
   assert.equal(await read(world, cache.get('k')), 2);
 });
 
-test('a `get` of a near value that is due for a refresh leaves that to the next `getOrLoad`, and does not ask the node', async () => {
+test('`get` leaves a refresh that needs a loader to the next `getOrLoad`, and does not ask the node', async () => {
   const world = new CacheWorld();
   const cache = world.cache({ ttl: '2s', jitter: 0, near: { maxBytes: '1mb', ttl: '1m' } });
   const database = new Database(world, 20);
@@ -43,7 +43,7 @@ test('a `get` of a near value that is due for a refresh leaves that to the next 
   assert.deepEqual([database.queries, cache.stats().earlyRefreshes], [2, 1]);
 });
 
-test('a near value is dropped when the node evicts the key, since its delete would not be reported', async () => {
+test('a near-cache entry is removed when the node evicts its key, because a later delete would not be reported', async () => {
   const world = new CacheWorld();
   const [a, b] = [world.cache({ near: { maxBytes: '8mb' } }), world.cache()];
   await read(
@@ -56,7 +56,7 @@ test('a near value is dropped when the node evicts the key, since its delete wou
   assert.equal(await read(world, a.get('k'), 0), undefined);
 });
 
-test('`explain` changes nothing', async () => {
+test('`explain` does not affect the near cache', async () => {
   const world = new CacheWorld();
   const cache = world.cache({ near: { maxBytes: '1mb', ttl: '1s' } });
   await read(world, cache.set('k', 1), 0);
@@ -68,10 +68,10 @@ test('`explain` changes nothing', async () => {
   const { hits } = cache.stats();
   assert.equal(await cache.get('k'), 1);
   await settle();
-  assert.equal(cache.stats().hits, hits + 1, 'whoever reads next renews it');
+  assert.equal(cache.stats().hits, hits + 1, 'the next read still renews the entry');
 });
 
-test('a key that would change when it is sent is refused', async () => {
+test('rejects a key that is not a well-formed string', async () => {
   const cache = new CacheWorld().cache({ near: { maxBytes: '1mb' } });
   for (const key of [undefined, 5, ['a', 'b'], 'half \ud83d'] as string[]) {
     const error = {
@@ -88,7 +88,7 @@ test('a key that would change when it is sent is refused', async () => {
   }
 });
 
-test('options that are not an object are refused, too', async () => {
+test('rejects options that are not an object', async () => {
   const cache = new CacheWorld().cache();
   for (const wrong of [null, 5_000, '5m', ['5m']]) {
     const ask = cache.getOrLoad('k', () => 1, wrong as unknown as { ttl: '5m' });
@@ -96,7 +96,7 @@ test('options that are not an object are refused, too', async () => {
   }
 });
 
-test('wrong options reject the call that uses them, and are never thrown', async () => {
+test('invalid options reject the promise of a call that uses them, and never throw synchronously', async () => {
   const world = new CacheWorld();
   const cache = world.cache({ near: { maxBytes: '1mb', ttl: '1s' } });
   const wrong = { ttl: 'soon' } as unknown as { ttl: '1s' };
@@ -108,7 +108,7 @@ test('wrong options reject the call that uses them, and are never thrown', async
   await read(world, cache.get('k'), 100);
   const hit = ask();
   await world.pass(890);
-  assert.equal(hit.value, 1, 'a near hit asks for no options');
+  assert.equal(hit.value, 1, 'a near-cache hit does not look at the options');
   const due = ask();
   await settle();
   assert.equal((due.error as { code?: string }).code, 'OPTIONS');
@@ -118,11 +118,11 @@ test('wrong options reject the call that uses them, and are never thrown', async
       cache.getOrLoad('k', () => 2),
     ),
     1,
-    'nothing is the worse for it',
+    'the cached value is unaffected',
   );
 });
 
-test('a closed cache has no near values, since it hears of no changes', async () => {
+test('a closed cache does not serve from its near cache, because it no longer receives invalidations', async () => {
   const world = new CacheWorld();
   const cache = world.cache({ near: { maxBytes: '1mb', ttl: '1h' }, ttl: '1h' });
   const database = new Database(world, 20);
@@ -132,7 +132,7 @@ test('a closed cache has no near values, since it hears of no changes', async ()
   assert.equal(await read(world, cache.getOrLoad('k', database.load), 1_000), 2);
 });
 
-test('a value that its node marks as possibly outdated is not kept near', async () => {
+test('a value that its node marks as possibly stale does not enter the near cache', async () => {
   const world = new CacheWorld();
   await read(world, world.cache().set('k', 1));
   const cache = world.cache({ near: { maxBytes: '1mb' } });

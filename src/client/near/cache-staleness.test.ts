@@ -1,4 +1,4 @@
-/** How far behind a near cache says that it may be, against a node that answers when the test says so. */
+/** Tests the staleness bounds of the near cache, using a fake node that answers only when the test tells it to. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Cache } from '../cache.js';
@@ -8,7 +8,7 @@ import { eventually, type FakePeer, FakeServer, ManualTime } from '../connection
 import { NuthatchDriver } from '../drivers/nuthatch/nuthatch-driver.js';
 import { resolveBehavior } from '../options.js';
 
-/** How often a node is asked, and for how long a near value may be served after that. */
+/** The interval between heartbeats, and the length of the read lease that each answered heartbeat grants. */
 const BEAT_MS = 250;
 const LEASE_MS = 500;
 const ASKED = ['LEASE.PUSHES', '0'];
@@ -71,7 +71,7 @@ class Stage {
     await (await this.ask())();
   }
 
-  /** Asks the node for the key. The returned function answers, behind all earlier questions. */
+  /** Starts a read from the node, and returns a function that answers it. Earlier requests must be answered first. */
   async ask(): Promise<() => Promise<void>> {
     const read = this.cache.get('k');
     assert.deepEqual(await this.peer.request(), ['LEASE.GET', 'k', 'NOLEASE']);
@@ -87,7 +87,7 @@ class Stage {
     assert.equal(this.near.hits, hits + 1);
   }
 
-  /** Time passes, and then the node is asked. */
+  /** Advances the time, and then expects a heartbeat. */
   async asked(afterMs: number): Promise<void> {
     this.time.advance(afterMs);
     assert.deepEqual(await this.peer.request(), ASKED);
@@ -106,12 +106,12 @@ class Stage {
   }
 }
 
-test('the bound counts from when the node was asked, and the largest bound from times in which near values were served', async () => {
+test('staleness is measured from when the heartbeat was sent, and its maximum only grows when hits are served', async () => {
   await Stage.run('60s', async (stage) => {
     stage.time.advance(100);
-    assert.deepEqual(stage.bounds, [100, 0], 'since the connection is there');
+    assert.deepEqual(stage.bounds, [100, 0], 'the bound grows even without hits');
     await stage.fetch();
-    assert.deepEqual(stage.bounds, [100, 0], 'a read from the node is no near hit');
+    assert.deepEqual(stage.bounds, [100, 0], 'a read from the node is not a near-cache hit');
     await stage.hit();
     assert.deepEqual(stage.bounds, [100, 100]);
     await stage.asked(150);
@@ -123,7 +123,7 @@ test('the bound counts from when the node was asked, and the largest bound from 
   });
 });
 
-test('near values are not served while the lease has expired, and are served again after the next answer', async () => {
+test('the near cache serves nothing while the read lease has expired, and resumes after the next answer', async () => {
   await Stage.run('60s', async (stage) => {
     await stage.fetch();
     await stage.asked(BEAT_MS);
@@ -132,7 +132,7 @@ test('near values are not served while the lease has expired, and are served aga
     stage.time.advance(LEASE_MS - BEAT_MS - 1);
     await stage.hit();
     assert.deepEqual(stage.bounds, [LEASE_MS - 1, LEASE_MS - 1]);
-    // Reads may share a look at the clock for 5 ms.
+    // Reads may use a cached clock reading that is up to 5 ms old.
     stage.time.advance(5);
     const fetched = await stage.ask();
     assert.deepEqual(stage.bounds, [LEASE_MS, LEASE_MS]);
@@ -143,16 +143,16 @@ test('near values are not served while the lease has expired, and are served aga
   });
 });
 
-test('however late answers come, no served value is more than a lease behind', async () => {
+test('no served value is staler than the length of the read lease, however late heartbeats are answered', async () => {
   await Stage.run('60s', async (stage) => {
     const { time } = stage;
     await stage.fetch();
-    let soundMs = time.now();
+    let trustedMs = time.now();
     let largestMs = 0;
     let hidden = 0;
-    let nextBeatMs = soundMs;
+    let nextBeatMs = trustedMs;
     for (const answerMs of [0, 100, 740, 0, 490, 510, 240, 750, 990, 600, 0, 300]) {
-      // To the next beat at which it is asked.
+      // Advance to the next heartbeat that the client sends.
       do nextBeatMs += BEAT_MS;
       while (nextBeatMs <= time.now());
       await stage.asked(nextBeatMs - time.now());
@@ -160,9 +160,9 @@ test('however late answers come, no served value is more than a lease behind', a
       let fetched: (() => Promise<void>) | undefined;
       for (let ms = 0; ms < answerMs; ms += 10) {
         time.advance(10);
-        if (time.now() - soundMs < LEASE_MS) {
+        if (time.now() - trustedMs < LEASE_MS) {
           await stage.hit();
-          largestMs = Math.max(largestMs, time.now() - soundMs);
+          largestMs = Math.max(largestMs, time.now() - trustedMs);
         } else if (fetched === undefined) {
           hidden++;
           fetched = await stage.ask();
@@ -170,7 +170,7 @@ test('however late answers come, no served value is more than a lease behind', a
       }
       await stage.answer(Math.min(answerMs, LEASE_MS));
       await fetched?.();
-      soundMs = askedMs;
+      trustedMs = askedMs;
     }
     assert.equal(largestMs, LEASE_MS - 10);
     assert.ok(hidden > 0, 'some of the answers were too late');
@@ -178,7 +178,7 @@ test('however late answers come, no served value is more than a lease behind', a
   });
 });
 
-test('no near value is older than its ttl, whatever the node answers', async () => {
+test('the staleness bound never exceeds the near-cache TTL', async () => {
   await Stage.run('0.3s', async (stage) => {
     await stage.fetch();
     await stage.hit();
@@ -187,18 +187,18 @@ test('no near value is older than its ttl, whatever the node answers', async () 
   });
 });
 
-test('a node without a connection has no staleness, since none of its near values are served', async () => {
+test('a disconnected node does not count towards staleness, because none of its entries are served', async () => {
   await Stage.run('60s', async (stage) => {
     stage.time.advance(200);
     assert.deepEqual(stage.bounds, [200, 0]);
     stage.peer.close();
-    await eventually(() => stage.flushed(), 'it is gone');
+    await eventually(() => stage.flushed(), 'the entries of the node are flushed');
     stage.time.advance(30);
     assert.deepEqual(stage.bounds, [0, 0]);
   });
 });
 
-test('over memory, changes are reported before they are acknowledged', async () => {
+test('staleness is always 0 for an in-memory cache', async () => {
   const world = new CacheWorld();
   const cache = world.cache({ near: { maxBytes: '1mb' } });
   await cache.set('k', 1);

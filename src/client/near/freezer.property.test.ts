@@ -8,7 +8,7 @@ function isFrozenDeep(value: unknown): boolean {
   return Object.isFrozen(value) && Object.values(value).every(isFrozenDeep);
 }
 
-test('freezeJson gives the same result as freezeDeep, and leaves the value as it was', () => {
+test('freezeJson gives the same result as freezeDeep, and does not change the contents of the value', () => {
   fc.assert(
     fc.property(fc.json(), (text) => {
       const [short, long] = [JSON.parse(text), JSON.parse(text)];

@@ -1,46 +1,46 @@
 /**
  * Makes a decoded value immutable, so that all readers of the near cache can share it.
  *
- *   part of the value                what is done
+ *   part of the value                what happens to it
  *   -----------------------------    --------------------------------------------------------------------------
- *   plain object, array, instance    frozen, with everything its own properties lead to (hidden ones and symbols
- *   of a class                       too); getters are not called
- *   Map, Set                         keys and values are frozen; `set`, `add`, `delete` and `clear` throw a TypeError
- *   Date                             its setters throw a TypeError
- *   function                         left alone: code of the application, not data
- *   typed array, Buffer, DataView,   left alone: JavaScript cannot freeze bytes
+ *   plain object, array, instance    It is frozen, along with the values of all its own properties, including
+ *   of a class                       non-enumerable and symbol properties. Getters are not called.
+ *   Map, Set                         Keys and values are frozen. `set`, `add`, `delete` and `clear` throw a TypeError.
+ *   Date                             Its setters throw a TypeError.
+ *   function                         It is left unchanged, because it is application code and not data.
+ *   typed array, Buffer, DataView,   It stays mutable, because JavaScript cannot freeze binary data.
  *   ArrayBuffer
- *   RegExp with the flag g or y      left alone: it could not search if it were frozen
+ *   RegExp with the flag g or y      It stays mutable, because it must update `lastIndex` in order to search.
  *
- * If a part stays mutable, each reader needs a value of its own. Private fields and the contents of a WeakMap are not
- * visible, and not considered. There is no recursion, so deep values do not overflow the stack. Frozen objects are
- * searched too, since they may contain mutable ones.
+ * If any part stays mutable, each reader needs its own clone of the value. Private fields and the contents of a WeakMap
+ * cannot be inspected, so they are ignored. Objects that are already frozen are traversed too, since they may contain
+ * mutable ones. The traversal does not use recursion, so deeply nested values cannot overflow the stack.
  */
 import { arrayBytes, HeapMeter, primitiveBytes } from './heap-bytes.pure.js';
 
 export interface Frozen {
-  /** False: readers must not share the value. */
+  /** True if the whole value is immutable. Otherwise, readers must not share it. */
   readonly isImmutable: boolean;
-  /** On the heap. Shared parts are counted once. */
+  /** The estimated size of the value on the heap. An object that is referenced several times is counted once. */
   readonly bytes: number;
 }
 
-/** Use one for all values: it counts each shape of objects once. */
+/** Freezes values and estimates their size. Use one instance for all values, so that each object shape counts once. */
 export class Freezer {
   readonly #meter = new HeapMeter();
 
-  /** Freezes a tree of plain objects and arrays from `JSON.parse`, 3 to 25 times as fast as `freezeDeep`. */
+  /** Freezes a result of `JSON.parse`. For such values, this is 3 to 25 times as fast as `freezeDeep`. */
   freezeJson(value: unknown): Frozen {
     const waiting: object[] = [];
-    let bytes = takeJson(value, waiting);
+    let bytes = visitJson(value, waiting);
     for (let next = waiting.pop(); next !== undefined; next = waiting.pop()) {
       if (Array.isArray(next)) {
         bytes += arrayBytes(next.length);
-        for (const part of next) bytes += takeJson(part, waiting);
+        for (const part of next) bytes += visitJson(part, waiting);
       } else {
         const names = Object.keys(next);
         bytes += this.#meter.objectBytes(next, names);
-        for (const name of names) bytes += takeJson((next as Record<string, unknown>)[name], waiting);
+        for (const name of names) bytes += visitJson((next as Record<string, unknown>)[name], waiting);
       }
       Object.freeze(next);
     }
@@ -48,18 +48,18 @@ export class Freezer {
   }
 
   freezeDeep(value: unknown): Frozen {
-    const met = new Set<object>();
+    const visited = new Set<object>();
     const waiting: object[] = [];
     let isImmutable = true;
     let bytes = 0;
 
-    const meet = (part: unknown): void => {
+    const visit = (part: unknown): void => {
       if (typeof part !== 'object' || part === null) {
         bytes += primitiveBytes(part);
         return;
       }
-      if (met.has(part)) return;
-      met.add(part);
+      if (visited.has(part)) return;
+      visited.add(part);
       if (freezeOne(part)) {
         waiting.push(part);
         return;
@@ -68,40 +68,40 @@ export class Freezer {
       bytes += this.#meter.objectBytes(part, []);
     };
 
-    meet(value);
+    visit(value);
     for (let next = waiting.pop(); next !== undefined; next = waiting.pop()) {
       const names = Reflect.ownKeys(next);
       bytes += this.#meter.objectBytes(next, names);
-      if (next instanceof Map || next instanceof Set) meetItems(next, meet);
-      for (const name of names) meet(Object.getOwnPropertyDescriptor(next, name)?.value);
+      if (next instanceof Map || next instanceof Set) visitItems(next, visit);
+      for (const name of names) visit(Object.getOwnPropertyDescriptor(next, name)?.value);
     }
     return { isImmutable, bytes };
   }
 }
 
-/** Returns the bytes of primitives, and puts objects on the list. */
-function takeJson(part: unknown, waiting: object[]): number {
+/** Returns the size of a primitive. An object is added to `waiting` instead, and is counted when its turn comes. */
+function visitJson(part: unknown, waiting: object[]): number {
   if (typeof part !== 'object' || part === null) return primitiveBytes(part);
   waiting.push(part);
   return 0;
 }
 
-function meetItems(collection: Map<unknown, unknown> | Set<unknown>, meet: (value: unknown) => void): void {
+function visitItems(collection: Map<unknown, unknown> | Set<unknown>, visit: (value: unknown) => void): void {
   for (const [key, value] of collection.entries()) {
-    meet(key);
-    if (value !== key) meet(value);
+    visit(key);
+    if (value !== key) visit(value);
   }
 }
 
-/** Freezes one object without its contents. Returns false if it stays mutable. */
+/** Freezes one object, but not the objects that it contains. Returns false if the object stays mutable. */
 function freezeOne(object: object): boolean {
   const kind = kindOf(object);
   if (kind === 'ArrayBuffer') return false;
   if (kind === 'RegExp' && /[gy]/.test((object as RegExp).flags)) return false;
   const names = mutators[kind];
   if (names !== undefined) {
-    if (!Object.isExtensible(object)) return ownValue(object, names[0]) === refuse;
-    for (const name of names) Object.defineProperty(object, name, refusal);
+    if (!Object.isExtensible(object)) return ownValue(object, names[0]) === throwImmutable;
+    for (const name of names) Object.defineProperty(object, name, throwingMethod);
   }
   Object.freeze(object);
   return true;
@@ -120,13 +120,13 @@ const mutators: Readonly<Record<string, readonly string[] | undefined>> = {
   ],
 };
 
-function refuse(): never {
+function throwImmutable(): never {
   throw new TypeError(
-    'This value comes from the near cache and is shared by all its readers: change a copy of it, as structuredClone makes one.',
+    'This value cannot be modified, because it comes from the near cache and is shared by all its readers. Clone it first, for example with structuredClone().',
   );
 }
 
-const refusal: PropertyDescriptor = { value: refuse };
+const throwingMethod: PropertyDescriptor = { value: throwImmutable };
 
 function kindOf(object: object): string {
   const prototype = Object.getPrototypeOf(object);
@@ -134,7 +134,7 @@ function kindOf(object: object): string {
   if (ArrayBuffer.isView(object)) return 'ArrayBuffer';
   if (object instanceof Map) return 'Map';
   if (object instanceof Set) return 'Set';
-  // Recognizes subclasses and objects of other realms too.
+  // This also recognizes subclasses, and objects from other realms such as a `vm` context.
   const name = Object.prototype.toString.call(object).slice('[object '.length, -1);
   return name === 'SharedArrayBuffer' ? 'ArrayBuffer' : name;
 }

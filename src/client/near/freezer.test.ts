@@ -11,7 +11,7 @@ function assertRefuses(...changes: (() => unknown)[]): void {
   for (const change of changes) assert.throws(change, TypeError, String(change));
 }
 
-test('values from JSON.parse are frozen in depth', () => {
+test('deeply freezes a result of JSON.parse', () => {
   const value = JSON.parse('{"a":[1,{"b":[null,"x",{}]}],"c":{"d":true},"e":[]}');
   assert.equal(freezeDeep(value).isImmutable, true);
   assertRefuses(
@@ -59,7 +59,7 @@ test('mutable parts of frozen objects are frozen too', () => {
   assert.ok(Object.isFrozen(inner));
 });
 
-test('hidden properties and symbols are followed, getters are not called', () => {
+test('freezes the values of non-enumerable and symbol properties, and does not call getters', () => {
   const [hidden, ofSymbol, named] = [{ n: 1 }, { n: 1 }, { n: 1 }];
   const value = Object.assign([1], { [Symbol('s')]: ofSymbol, named });
   Object.defineProperty(value, 'hidden', { value: hidden });
@@ -83,7 +83,7 @@ test('an instance keeps its class, and the class is not frozen', () => {
   assert.ok(!Object.isFrozen(Point) && !Object.isFrozen(Point.prototype) && !Object.isFrozen(point.move));
 });
 
-test('a frozen Map or Set refuses changes and can be read', () => {
+test('a frozen Map or Set throws on changes and can still be read', () => {
   const [key, value, item] = [{ k: 1 }, { v: 1 }, { i: 1 }];
   const map = new Map([[key, value]]);
   const set = new Set([item]);
@@ -96,7 +96,7 @@ test('a frozen Map or Set refuses changes and can be read', () => {
     () => set.delete(item),
     () => set.clear(),
   );
-  assert.throws(() => map.clear(), /shared by all its readers: change a copy/);
+  assert.throws(() => map.clear(), /shared by all its readers\. Clone it first/);
   for (const inner of [key, value, item]) assert.ok(Object.isFrozen(inner));
   assert.ok(map.get(key) === value && set.has(item));
   assert.deepEqual(map, new Map([[{ k: 1 }, { v: 1 }]]));
@@ -106,7 +106,7 @@ test('a frozen Map or Set refuses changes and can be read', () => {
   assert.equal(copy.size, 0);
 });
 
-test('every setter of a Date is refused', () => {
+test('every setter of a frozen Date throws', () => {
   const date = new Date(1_700_000_000_000);
   const setters = Object.getOwnPropertyNames(Date.prototype).filter((name) => name.startsWith('set'));
   assert.equal(freezeDeep(date).isImmutable, true);
@@ -117,7 +117,7 @@ test('every setter of a Date is refused', () => {
   assert.equal(JSON.stringify({ date }), '{"date":"2023-11-14T22:13:20.000Z"}');
 });
 
-test('values with bytes are reported as mutable', () => {
+test('values that contain binary data are reported as mutable', () => {
   const shared = new SharedArrayBuffer(8);
   for (const bytes of [
     Buffer.from('abc'),
@@ -131,7 +131,7 @@ test('values with bytes are reported as mutable', () => {
   }
   const value = { bytes: Buffer.from('abc'), rest: { n: 1 } };
   freezeDeep(value);
-  assert.ok(Object.isFrozen(value) && Object.isFrozen(value.rest), 'all else is frozen');
+  assert.ok(Object.isFrozen(value) && Object.isFrozen(value.rest), 'the other parts are frozen');
 });
 
 test('a RegExp that remembers its position stays mutable', () => {
@@ -141,7 +141,7 @@ test('a RegExp that remembers its position stays mutable', () => {
   assert.ok(global.test('ba') && plain.test('ba'));
 });
 
-test('a Map or Date that the application froze is reported as mutable, one that was frozen here as immutable', () => {
+test('a Map or Date that the application froze counts as mutable, but a Set that the Freezer froze does not', () => {
   const map = new Map([['k', 1]]);
   assert.equal(freezeDeep(Object.freeze(map)).isImmutable, false);
   assert.equal(freezeDeep(Object.preventExtensions(new Date(0))).isImmutable, false);
@@ -150,7 +150,7 @@ test('a Map or Date that the application froze is reported as mutable, one that 
   assert.equal(freezeDeep({ ours }).isImmutable, true);
 });
 
-test('values from node:v8 are frozen too', () => {
+test('freezes values that node:v8 has deserialized', () => {
   const holes = [1, 2, 3];
   delete holes[1];
   const value = deserialize(

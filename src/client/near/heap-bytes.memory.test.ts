@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Freezer } from './freezer.pure.js';
-import { textBytes } from './heap-bytes.pure.js';
+import { stringBytes } from './heap-bytes.pure.js';
 import { usedBytes } from './used-bytes.testkit.js';
 
 const object = (names: string[]) => `{${names.map((name, at) => `"${name}":${at}`).join()}}`;
@@ -10,7 +10,7 @@ const list = (length: number, item: (n: number) => string) =>
   `[${Array.from({ length }, (_, n) => item(n)).join()}]`;
 const names = (length: number) => Array.from({ length }, (_, n) => `name${n}`);
 
-/** The n-th value of each kind as JSON, and how large the estimate may be, as a multiple of the real size. */
+/** Each kind of value has a function for its n-th example as JSON, and a limit for estimated size / real size. */
 const kinds: [name: string, json: (n: number) => string, atMost: number][] = [
   ['objects without properties', () => '{}', 1.2],
   ['small objects', (n) => `{"id":${n},"ok":true,"next":null}`, 1.2],
@@ -25,19 +25,21 @@ const kinds: [name: string, json: (n: number) => string, atMost: number][] = [
   ['Chinese text', (n) => JSON.stringify(`${'中'.repeat(90)}${n}`), 1.2],
   ['objects in an array', (n) => list(10, (at) => `{"id":${n + at},"name":"the name of ${n}"}`), 1.2],
   [
-    'a record as applications have',
+    'a typical application record',
     (n) =>
       `{"id":${n},"name":"Name ${n}","tags":["a","b"],"home":{"street":"Long street ${n}","zip":"1"},"x":${n}.25}`,
     1.5,
   ],
 ];
-/** The least part of the real size that must be estimated. */
+/** The lower limit for estimated size / real size. */
 const atLeast = 0.9;
 
-/** Other tests of this process disturb single measurements, so a wrong estimate must be wrong each time. */
-const LOOKS = 3;
+/**
+ * Other tests in this process can disturb a measurement, so a test only fails if this many measurements are all off.
+ */
+const MEASUREMENTS = 3;
 
-/** Enough values to make the noise of the heap small. */
+/** Each measurement allocates this much, so that other changes in the heap are small by comparison. */
 const measuredBytes = 2_000_000;
 
 interface Measured {
@@ -59,19 +61,19 @@ function measure(texts: readonly string[], freezer: Freezer): Measured {
   return { counted, taken };
 }
 
-/** Flat strings. Otherwise the parser would flatten them, which takes memory that is no part of the values. */
+/** Creates flat strings. Otherwise the parser would flatten them, and that memory would be attributed to the values. */
 function textsOf(json: (n: number) => string, count: number): string[] {
   return Array.from({ length: count }, (_, n) => Buffer.from(json(n)).toString());
 }
 
 for (const [name, json, atMost] of kinds) {
   test(`the estimate is close to the real size: ${name}`, () => {
-    // The first values also make shapes and code, which are shared.
+    // This warm-up creates the shapes and the compiled code that later values share.
     const freezer = new Freezer();
     const { counted: bytes } = measure(textsOf(json, 300), freezer);
     const count = Math.ceil((measuredBytes * 300) / bytes);
     const seen: string[] = [];
-    for (let look = 1; look <= LOOKS; look++) {
+    for (let look = 1; look <= MEASUREMENTS; look++) {
       const { counted, taken } = measure(
         textsOf((n) => json(1000 * look + n), count),
         freezer,
@@ -84,16 +86,16 @@ for (const [name, json, atMost] of kinds) {
   });
 }
 
-test('a view counts with its whole buffer', () => {
+test('the size of a view includes its whole underlying buffer', () => {
   const pool = Buffer.alloc(8192);
   assert.ok(new Freezer().freezeDeep(pool.subarray(0, 10)).bytes >= 8192);
   assert.ok(new Freezer().freezeDeep(new ArrayBuffer(100)).bytes >= 100);
 });
 
-test('the characters of a text take one byte or two', () => {
-  assert.equal(textBytes(''), 16);
-  assert.equal(textBytes('abcdefgh'), 24);
-  assert.equal(textBytes('abcdefghi'), 32);
-  assert.equal(textBytes('é'.repeat(8)), 24);
-  assert.equal(textBytes('中'.repeat(8)), 32);
+test('a string takes one byte per character if it is Latin-1, and otherwise two', () => {
+  assert.equal(stringBytes(''), 16);
+  assert.equal(stringBytes('abcdefgh'), 24);
+  assert.equal(stringBytes('abcdefghi'), 32);
+  assert.equal(stringBytes('é'.repeat(8)), 24);
+  assert.equal(stringBytes('中'.repeat(8)), 32);
 });

@@ -1,52 +1,55 @@
 /**
- * Estimates the size of a decoded value on the heap. It is close for JSON values, and otherwise too large. The length
- * of its JSON text would be far off: values take from 1.1 times as much (20 short properties) to 28 times (`{}`).
+ * Estimates how much heap memory a decoded value uses. The estimate is close for JSON values, and errs on the high side
+ * for others. The length of the JSON string would be a poor estimate: the real size ranges from 1.1 times that length
+ * (an object with 20 short properties) to 28 times (`{}`).
  *
- * The layout is that of V8 in Node.js: words of 8 bytes, integers of 32 bits within their word.
+ * The numbers follow the memory layout of V8 in Node.js, where a word has 8 bytes and can hold a 32-bit integer
+ * directly.
  *
- *   string      16 + 1 byte per character, or 2 if one is beyond Latin-1, in whole words
- *   number      nothing if it fits its word, else a box of 16; freezing an array boxes its fractions
- *   bigint      16 + its digits
- *   array       32, and 16 + a word per element if it has any
- *   object      24 + a word per property; a table if there are more than 128, or for numeric names
- *   its shape   counted for the first object with these names: see HeapMeter
- *   Map, Set    160 + up to 56 bytes per entry
- *   bytes       the whole underlying buffer
+ *   type          size in bytes
+ *   string        16 + 1 per character (2 if any character is outside Latin-1), rounded up to whole words
+ *   number        0 for a 32-bit integer, otherwise 16 (in a frozen array, too, each such number is a heap object)
+ *   bigint        16 + its digits
+ *   array         32 if it is empty, otherwise 48 + one word per element
+ *   object        24 + one word per property; numeric names, and more than 128 properties, need a hash table
+ *   object shape  counted only for the first object with these property names (see HeapMeter)
+ *   Map, Set      160 + up to 56 per entry
+ *   binary data   the whole underlying buffer
  */
 
 const WORD_BYTES = 8;
 const BOX_BYTES = 16;
-const TEXT_HEAD_BYTES = 16;
+const STRING_HEAD_BYTES = 16;
 const OBJECT_HEAD_BYTES = 24;
-/** An object made without properties has room for four. */
+/** V8 reserves room for four properties in an object that is created without any. */
 const EMPTY_OBJECT_BYTES = 56;
 const EMPTY_ARRAY_BYTES = 32;
 const ELEMENTS_HEAD_BYTES = 16;
 const COLLECTION_HEAD_BYTES = 160;
 const COLLECTION_ENTRY_BYTES = 56;
-/** 96 for the view, the rest for its buffer and what V8 keeps outside its heap. */
+/** A view takes 96 bytes. The rest is for its ArrayBuffer object and for what V8 allocates outside the heap. */
 const VIEW_HEAD_BYTES = 224;
-/** Objects with more properties are hash tables. */
-const MOST_PROPERTIES = 128;
-/** Three words per slot, with a third to two thirds of the slots empty. */
+/** V8 stores an object with more properties than this as a hash table. */
+const MAX_FAST_PROPERTIES = 128;
+/** A slot of a hash table takes three words, and one to two thirds of the slots are empty. */
 const TABLE_PROPERTY_BYTES = 72;
-/** What V8 keeps for each step to a new shape, without the text of the name. */
+/** The memory that V8 uses for each property of a new shape, not counting the name of the property. */
 const SHAPE_PROPERTY_BYTES = 132;
-/** Remembered shapes, in 16 KB. With more, some are counted repeatedly. */
+/** The number of shapes that are remembered, which takes 16 KB. If there are more, some are counted more than once. */
 const SHAPES = 4096;
 
 const beyondLatin1 = /[^\x00-\xff]/;
 const index = /^(?:0|[1-9]\d{0,9})$/;
 
-export function textBytes(text: string): number {
+export function stringBytes(text: string): number {
   const characters = text.length * (beyondLatin1.test(text) ? 2 : 1);
-  return TEXT_HEAD_BYTES + Math.ceil(characters / WORD_BYTES) * WORD_BYTES;
+  return STRING_HEAD_BYTES + Math.ceil(characters / WORD_BYTES) * WORD_BYTES;
 }
 
 export function primitiveBytes(value: unknown): number {
   switch (typeof value) {
     case 'string':
-      return textBytes(value);
+      return stringBytes(value);
     case 'number':
       return (value | 0) === value ? 0 : BOX_BYTES;
     case 'bigint':
@@ -61,14 +64,14 @@ export function arrayBytes(elements: number): number {
 }
 
 /**
- * Objects with the same names in the same order share a shape, which V8 stores once. An object with unique names, such
- * as a table by id, has a shape of its own, which is far larger than the object. So shapes are remembered, by a hash of
- * their names.
+ * Estimates the size of objects. In V8, objects with the same property names in the same order share a shape (a hidden
+ * class), which is stored only once. An object with unique names, such as a lookup table by id, has a shape of its own,
+ * which is far larger than the object itself. To tell these cases apart, the meter remembers a hash of each shape.
  */
 export class HeapMeter {
   readonly #shapes = new Uint32Array(SHAPES);
 
-  /** The object alone, without the values of its properties. */
+  /** Returns the size of the object itself, without the values of its properties. */
   objectBytes(object: object, names: readonly PropertyKey[]): number {
     if (ArrayBuffer.isView(object)) return VIEW_HEAD_BYTES + object.buffer.byteLength;
     if (object instanceof ArrayBuffer || object instanceof SharedArrayBuffer) {
@@ -82,7 +85,7 @@ export class HeapMeter {
   }
 
   #propertiesBytes(names: readonly PropertyKey[]): number {
-    const isTable = names.length > MOST_PROPERTIES;
+    const isTable = names.length > MAX_FAST_PROPERTIES;
     const isNew = this.#isNewShape(names);
     let bytes = 0;
     for (const name of names) {
@@ -90,13 +93,13 @@ export class HeapMeter {
       else if (isIndex(name)) bytes += TABLE_PROPERTY_BYTES;
       else {
         bytes += isTable ? TABLE_PROPERTY_BYTES : WORD_BYTES;
-        if (isNew) bytes += textBytes(name) + (isTable ? 0 : SHAPE_PROPERTY_BYTES);
+        if (isNew) bytes += stringBytes(name) + (isTable ? 0 : SHAPE_PROPERTY_BYTES);
       }
     }
     return bytes;
   }
 
-  /** FNV-1a over all names. */
+  /** Remembers a shape by the FNV-1a hash of its property names. Returns true if it was not remembered before. */
   #isNewShape(names: readonly PropertyKey[]): boolean {
     let hash = 0x811c9dc5;
     for (const name of names) {

@@ -4,7 +4,7 @@ import fc from 'fast-check';
 import { Random } from '../../base/index.js';
 import { type HotKey, HotKeyDetector, MAX_HOT_KEYS } from './hot-key-detector.pure.js';
 
-/** `hot` follows from the events, which must alternate for each key. */
+/** Drives a detector, and tracks the hot keys from its callbacks, which must alternate for each key. */
 class World {
   nowMs = 0;
   readonly hot = new Set<string>();
@@ -36,7 +36,7 @@ class World {
   }
 }
 
-test('a key is hot only after 32 reads, surely after 50, and cools down', () => {
+test('a key becomes hot after 32 to 50 reads, and cools down when the reads stop', () => {
   const key = fc.integer({ min: 0, max: 400 }).map((i) => `key:${i}`);
   const step = fc.oneof(
     { weight: 5, arbitrary: fc.tuple(fc.constant('remote' as const), key, fc.integer({ min: 1, max: 150 })) },
@@ -49,7 +49,7 @@ test('a key is hot only after 32 reads, surely after 50, and cools down', () => 
   fc.assert(
     fc.property(fc.array(step, { maxLength: 600 }), (steps) => {
       const world = new World();
-      /** Reads since the start, or until the key was hot, halved by each tick. */
+      /** The number of remote reads of each key, which is halved at every tick. */
       const reads = new Map<string, number>();
       for (const [what, name, count] of steps) {
         if (what === 'tick') {
@@ -71,13 +71,13 @@ test('a key is hot only after 32 reads, surely after 50, and cools down', () => 
         world.keys.verify();
       }
       for (let left = true; left; ) left = world.tick();
-      assert.equal(world.hot.size, 0, 'all cool down');
+      assert.equal(world.hot.size, 0, 'all keys cool down');
     }),
     { numRuns: 200 },
   );
 });
 
-test('a key that is read 50 times a second is hot within a second, one that is read 20 times never is', () => {
+test('a key becomes hot within a second at 50 reads per second, and never at 20', () => {
   const world = new World();
   for (let second = 0; second < 20; second++) {
     world.read('often', 50);
@@ -92,10 +92,10 @@ test('a key that is read 50 times a second is hot within a second, one that is r
   for (; world.hot.size > 0; seconds++) world.tick();
   assert.ok(seconds >= 2 && seconds <= 5, `it is cool after ${seconds} s`);
   while (world.tick()) seconds++;
-  assert.ok(seconds < 20, 'and forgotten soon');
+  assert.ok(seconds < 20, 'its counts are forgotten soon afterwards');
 });
 
-test('near reads keep a key hot', () => {
+test('near-cache hits keep a key hot', () => {
   const world = new World();
   world.read('k', 100);
   for (let second = 0; second < 20; second++) {
@@ -107,14 +107,14 @@ test('near reads keep a key hot', () => {
   assert.ok(Math.abs(world.keys.all()[0].nearPerSecond - 1_000) < 1);
 });
 
-test('no key is hot under a uniform load, and one with a hundredth of the reads soon is', () => {
+test('no key becomes hot under uniform traffic, but a key with 1 % of the reads soon does', () => {
   for (const perSecond of [1_000, 10_000, 300_000]) {
     const world = new World();
     const random = new Random(1);
     const pass = (seconds: number, isFamous: boolean): void => {
       for (let second = 0; second < seconds; second++) {
         for (let i = 0; i < perSecond; i++) {
-          // Every second read is the same kind of thing, as in a loop of a program.
+          // The key only appears at even positions, as it might in a loop of an application.
           const isChosen = isFamous && i % 2 === 0 && random.below(50) === 0;
           world.read(isChosen ? 'famous' : `product:${random.below(1_000_000)}:page`);
         }
@@ -156,7 +156,7 @@ test('the number of hot keys is limited, and much hotter ones replace the coldes
   assert.equal(world.changes, changes + 2);
 });
 
-test('near reads are taken once, those of the hottest keys first', () => {
+test('takeNearReads returns each hit once, starting with the key that has the most', () => {
   const world = new World();
   for (const [key, reads] of [
     ['a', 5],
@@ -181,7 +181,7 @@ test('near reads are taken once, those of the hottest keys first', () => {
   assert.deepEqual(world.keys.takeNearReads(9, all), []);
 });
 
-test('a hot key that changes all the time is not kept near, and is tried again later', () => {
+test('a hot key that changes too often is excluded from the near cache for a while', () => {
   const world = new World();
   world.read('k', 60);
   const second = (near: number, remote: number, changes: number): boolean => {
@@ -194,7 +194,7 @@ test('a hot key that changes all the time is not kept near, and is tried again l
     return world.keys.isKept('k');
   };
   for (let i = 0; i < 10; i++) assert.ok(second(100, 20, 20));
-  assert.ok(second(0, 100, 0), 'a server that grants no lease for a moment is no reason');
+  assert.ok(second(0, 100, 0), 'a short time without near-cache hits does not exclude the key');
   assert.ok(!second(100, 50, 50));
   let seconds = 0;
   while (!second(0, 150, 0)) seconds++;

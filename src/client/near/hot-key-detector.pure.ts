@@ -1,44 +1,47 @@
 /**
- * Finds the keys that this process reads most often. Until a key is hot, only some of its reads of the server count:
+ * Finds the keys that this process reads most often. To keep this cheap, the detector only samples the remote reads
+ * (those that go to a server) of keys that are not hot yet. A key passes through these stages:
  *
- *   read ──one of `oneOf`──> cell, shared by a hash ──CELL_SAMPLES──> candidate, by name ──HOT_SAMPLES──> hot
- *                                                                                                          │
- *   gone <──────── for COOL_SECONDS read less than COOL_READS_PER_SECOND, near reads included ─────────────┘
+ *   read ──1 in `sampleEvery`──> cell (shared by hash) ──CELL_SAMPLES──> candidate (by name) ──HOT_SAMPLES──> hot
+ *                                                                                                              │
+ *   forgotten <──── fewer than COOL_READS_PER_SECOND reads, including near-cache hits, for COOL_SECONDS ───────┘
  *
- * `oneOf` grows with the load, so that about SAMPLES_PER_SECOND count. All samples are halved each second. So a key
- * becomes hot within a second if it is read 50 times, and is more than 0.6 % of the reads; and never with less than
- * half of that. When there are MAX_HOT_KEYS, a key that is read twice as often replaces the coldest.
+ * `sampleEvery` grows with the traffic, so that about SAMPLES_PER_SECOND reads are sampled. All sample counts are
+ * halved every second. As a result, a key becomes hot within a second if it is read 50 times and accounts for more than
+ * 0.6 % of all reads. A key with less than half of that traffic never becomes hot. Once there are MAX_HOT_KEYS hot
+ * keys, a new key replaces the coldest one if it is read twice as often.
  *
- * A read that does not count costs some ns, and no read takes memory.
+ * A read that is not sampled costs a few nanoseconds, and memory use does not grow with the number of reads.
  */
 import { assert, ownText, type RandomSource } from '../../base/index.js';
 
 const SAMPLES_PER_SECOND = 8_000;
-/** A uniform load fills each with 2 to 4 samples. */
+/** The number of counters that keys are hashed to. Under uniform traffic, each one holds 2 to 4 samples. */
 const CELLS = 4_096;
 const CELL_SAMPLES = 16;
-/** Samples that make a candidate hot, after those of its cell. */
+/** The number of further samples that a key needs to become hot once its cell is full. */
 const HOT_SAMPLES = 32;
 const COOL_READS_PER_SECOND = 8;
 const COOL_SECONDS = 3;
 /**
- * A near value that changes after fewer reads costs its node more than these reads would: it tracks the key, reports
- * the change, and lets the reply wait for the confirmation.
+ * The number of near-cache hits per change below which a key is not worth having in the near cache. Each change costs
+ * the node more than these few reads would, because it has to track the key, push the invalidation, and delay its reply
+ * to the writer until the client confirms.
  */
-const READS_PER_CHANGE = 3;
-/** Changes a second. Fewer cost almost nothing. */
+const MIN_READS_PER_CHANGE = 3;
+/** The number of changes per second from which MIN_READS_PER_CHANGE applies. Rarer changes cost almost nothing. */
 const FREQUENT_CHANGES = 4;
-/** How long a key that changes too often is not kept near. */
-const REST_SECONDS = 30;
+/** How long a key that changes too often is excluded from the near cache. */
+const EXCLUSION_SECONDS = 30;
 export const MAX_HOT_KEYS = 256;
 const MAX_CANDIDATES = 256;
-/** Mask to halve four 8-bit cells at a time. */
-const HALF = 0x7f7f7f7f;
+/** After a shift by one bit, this mask completes the halving of four 8-bit cells at once. */
+const HALVING_MASK = 0x7f7f7f7f;
 
-/** Rates are averages of the last seconds. */
+/** A hot key and its read rates, which are moving averages over the last few seconds. */
 export interface HotKey {
   readonly key: string;
-  /** When it became hot. */
+  /** The time at which the key became hot. */
   readonly sinceMs: number;
   readonly nearPerSecond: number;
   readonly remotePerSecond: number;
@@ -49,22 +52,22 @@ class CountedKey implements HotKey {
   readonly sinceMs: number;
   nearPerSecond = 0;
   remotePerSecond: number;
-  /** Both count from when the key became hot. */
+  /** The number of near-cache hits since the key became hot. `remoteReads` counts from the same moment. */
   nearReads = 0;
   remoteReads = 0;
-  /** What `nearReads` and `remoteReads` were at the last tick. */
+  /** The values of `nearReads` and `remoteReads` at the last tick. */
   nearBefore = 0;
   remoteBefore = 0;
-  /** What `nearReads` was when it was taken last. */
+  /** The value of `nearReads` when `takeNearReads` last returned this key. */
   nearTaken = 0;
   coolSeconds = 0;
-  /** Size of the value that was read last. */
+  /** The size of the value that was read most recently. */
   valueBytes = 0;
-  /** A value of this size could not be kept near. */
+  /** The size of a value that the near cache has refused. Values of this size or larger are not offered again. */
   refusedBytes = Number.POSITIVE_INFINITY;
-  /** Changes since the last tick that ended a near value. */
+  /** The number of changes since the last tick that removed the value from the near cache. */
   changes = 0;
-  #restSeconds = 0;
+  #excludedSeconds = 0;
 
   constructor(key: string, sinceMs: number, remotePerSecond: number) {
     this.key = key;
@@ -72,16 +75,16 @@ class CountedKey implements HotKey {
     this.remotePerSecond = remotePerSecond;
   }
 
-  /** Near and remote reads together. */
+  /** The rate of all reads, both near-cache hits and remote reads. */
   get perSecond(): number {
     return this.nearPerSecond + this.remotePerSecond;
   }
 
-  get isKept(): boolean {
-    return this.#restSeconds <= 0 && this.valueBytes < this.refusedBytes;
+  get belongsInNearCache(): boolean {
+    return this.#excludedSeconds <= 0 && this.valueBytes < this.refusedBytes;
   }
 
-  /** Returns whether it is still hot. */
+  /** Updates the rates after `seconds` have passed. Returns true if the key is still hot. */
   tick(seconds: number): boolean {
     const { nearReads, remoteReads } = this;
     const near = (nearReads - this.nearBefore) / seconds;
@@ -90,17 +93,18 @@ class CountedKey implements HotKey {
     this.remotePerSecond = (this.remotePerSecond + remote) / 2;
     this.nearBefore = nearReads;
     this.remoteBefore = remoteReads;
-    this.#restSeconds -= seconds;
+    this.#excludedSeconds -= seconds;
     const changes = this.changes / seconds;
     this.changes = 0;
-    if (changes >= FREQUENT_CHANGES && near < READS_PER_CHANGE * changes) this.#restSeconds = REST_SECONDS;
+    if (changes >= FREQUENT_CHANGES && near < MIN_READS_PER_CHANGE * changes)
+      this.#excludedSeconds = EXCLUSION_SECONDS;
     this.coolSeconds = near + remote < COOL_READS_PER_SECOND ? this.coolSeconds + seconds : 0;
     return this.coolSeconds < COOL_SECONDS;
   }
 }
 
 export interface HotKeysHost {
-  /** Monotonic. */
+  /** Returns the time of a monotonic clock in milliseconds. */
   now(): number;
   heated(key: HotKey): unknown;
   cooled(key: HotKey): unknown;
@@ -111,15 +115,15 @@ export class HotKeyDetector {
   readonly #random: RandomSource;
   readonly #cells = new Uint8Array(CELLS);
   readonly #fourCells = new Int32Array(this.#cells.buffer);
-  /** Samples by key. */
+  /** The number of samples of each candidate key. */
   readonly #candidates = new Map<string, number>();
   readonly #hot = new Map<string, CountedKey>();
-  #oneOf = 1;
+  #sampleEvery = 1;
   #readsToSample = 1;
-  /** Estimated reads since the last tick, without those of hot keys. */
+  /** The estimated number of reads since the last tick, not counting reads of hot keys. */
   #reads = 0;
   #tickMs: number;
-  /** The number of samples with which a candidate becomes hot. */
+  /** The number of samples that a candidate currently needs to become hot. */
   #neededSamples = HOT_SAMPLES;
 
   constructor(host: HotKeysHost, random: RandomSource) {
@@ -132,26 +136,32 @@ export class HotKeyDetector {
     return this.#hot.size > 0 && this.#hot.has(key);
   }
 
-  /** Whether the key is hot, and its value is to be kept near. `valueBytes`: that of a new value. */
+  /**
+   * Returns true if the key is hot and its value belongs in the near cache.
+   *
+   * @param valueBytes The size of the value, if a new one has just been read.
+   */
   isKept(key: string, valueBytes?: number): boolean {
     const hot = this.#hot.size === 0 ? undefined : this.#hot.get(key);
     if (hot === undefined) return false;
     if (valueBytes !== undefined) hot.valueBytes = valueBytes;
-    return hot.isKept;
+    return hot.belongsInNearCache;
   }
 
-  /** The value that was read last cannot be kept near, nor can a larger one. */
+  /** Records that the near cache has refused the latest value of the key. It would refuse any larger value too. */
   refuse(key: string): void {
     const hot = this.#hot.get(key);
     if (hot !== undefined) hot.refusedBytes = hot.valueBytes;
   }
 
-  /** Undefined if the key is not hot. Callers count in it: near reads, and changes that end a near value. */
+  /**
+   * Returns the counters of a hot key, which the near cache increments directly, or undefined if the key is not hot.
+   */
   find(key: string): { nearReads: number; changes: number } | undefined {
     return this.#hot.size === 0 ? undefined : this.#hot.get(key);
   }
 
-  /** Counts a read of the server. Returns whether the key is hot, perhaps from now on. */
+  /** Counts a read that went to a server. Returns true if the key is hot, or has just become hot. */
   readRemote(key: string): boolean {
     const hot = this.#hot.size === 0 ? undefined : this.#hot.get(key);
     if (hot !== undefined) {
@@ -161,32 +171,33 @@ export class HotKeyDetector {
     return --this.#readsToSample === 0 && this.#sample(key);
   }
 
-  /** Call it every second while it returns true. False: there is nothing left to forget. */
+  /** Ages all counts. Call this once a second until it returns false, which means that no counts are left. */
   tick(): boolean {
     const nowMs = this.#host.now();
     const seconds = Math.max(nowMs - this.#tickMs, 1) / 1_000;
     this.#tickMs = nowMs;
-    this.#oneOf = Math.max(1, Math.ceil(this.#reads / seconds / SAMPLES_PER_SECOND));
+    this.#sampleEvery = Math.max(1, Math.ceil(this.#reads / seconds / SAMPLES_PER_SECOND));
     this.#reads = 0;
     for (const hot of this.#hot.values()) if (!hot.tick(seconds)) this.#cool(hot);
     this.#findColdest();
-    const isLeft = this.#halve();
-    return isLeft || this.#hot.size > 0;
+    const hasSamples = this.#halve();
+    return hasSamples || this.#hot.size > 0;
   }
 
-  /** The hottest first. */
+  /** Returns all hot keys, starting with the hottest. */
   all(): HotKey[] {
     return [...this.#hot.values()].sort((a, b) => b.perSecond - a.perSecond);
   }
 
   /**
-   * The near reads of at most `most` keys since they were taken last, most reads first. `isWanted`: leaves the others
-   * for later.
+   * Returns the number of near-cache hits that each key has had since this method last returned it. The result contains
+   * up to `maxKeys` keys, starting with the one that has the most hits. Keys for which `isWanted` returns false keep
+   * their counts for a later call.
    */
-  takeNearReads(most: number, isWanted: (key: string) => boolean): [key: string, reads: number][] {
+  takeNearReads(maxKeys: number, isWanted: (key: string) => boolean): [key: string, reads: number][] {
     const read = [...this.#hot.values()].filter((hot) => hot.nearReads > hot.nearTaken && isWanted(hot.key));
     const taken = read.sort((a, b) => b.nearReads - b.nearTaken - (a.nearReads - a.nearTaken));
-    return taken.slice(0, most).map((hot) => {
+    return taken.slice(0, maxKeys).map((hot) => {
       const reads = hot.nearReads - hot.nearTaken;
       hot.nearTaken = hot.nearReads;
       return [hot.key, reads];
@@ -194,25 +205,26 @@ export class HotKeyDetector {
   }
 
   verify(): void {
-    assert(this.#hot.size <= MAX_HOT_KEYS, 'the number of hot keys is limited');
-    assert(this.#candidates.size <= MAX_CANDIDATES, 'the number of candidates is limited');
+    assert(this.#hot.size <= MAX_HOT_KEYS, 'There are too many hot keys.');
+    assert(this.#candidates.size <= MAX_CANDIDATES, 'There are too many candidates.');
     assert(
       this.#cells.every((samples) => samples <= CELL_SAMPLES),
-      'no cell counts on when it is full',
+      'A cell has counted more samples than its limit.',
     );
-    for (const key of this.#hot.keys()) assert(!this.#candidates.has(key), 'a hot key is no candidate');
+    for (const key of this.#hot.keys()) assert(!this.#candidates.has(key), 'A hot key is also a candidate.');
   }
 
-  /** Returns whether the key is hot from now on. */
+  /** Counts one sample. Returns true if this makes the key hot. */
   #sample(key: string): boolean {
-    this.#reads += this.#oneOf;
-    if (this.#reads > 2 * SAMPLES_PER_SECOND * this.#oneOf) {
-      // The load has grown since the last tick.
-      this.#oneOf *= 2;
+    this.#reads += this.#sampleEvery;
+    if (this.#reads > 2 * SAMPLES_PER_SECOND * this.#sampleEvery) {
+      // The traffic has grown since the last tick, so the sampling rate is lowered right away.
+      this.#sampleEvery *= 2;
       this.#halve();
     }
-    // At random, since programs may read their keys in a regular order.
-    this.#readsToSample = this.#oneOf === 1 ? 1 : 1 + (this.#random.uint32() % (2 * this.#oneOf - 1));
+    // The distance to the next sample is random, because an application may read its keys in a repeating pattern.
+    this.#readsToSample =
+      this.#sampleEvery === 1 ? 1 : 1 + (this.#random.uint32() % (2 * this.#sampleEvery - 1));
     const cell = cellOf(key);
     if (this.#cells[cell] === CELL_SAMPLES) return this.#sampleCandidate(key);
     this.#cells[cell]++;
@@ -230,27 +242,30 @@ export class HotKeyDetector {
     this.#candidates.delete(key);
     const coldest = this.#findColdest();
     if (coldest !== undefined) this.#cool(coldest);
-    const hot = new CountedKey(ownText(key), this.#host.now(), samples * this.#oneOf);
+    const hot = new CountedKey(ownText(key), this.#host.now(), samples * this.#sampleEvery);
     this.#hot.set(hot.key, hot);
     this.#findColdest();
     this.#host.heated(hot);
     return true;
   }
 
-  /** Returns whether there are samples left. */
+  /** Halves all sample counts. Returns true if any samples are left. */
   #halve(): boolean {
     let left = 0;
     const cells = this.#fourCells;
-    for (let i = 0; i < cells.length; i++) left |= cells[i] = (cells[i] >>> 1) & HALF;
+    for (let i = 0; i < cells.length; i++) left |= cells[i] = (cells[i] >>> 1) & HALVING_MASK;
     for (const [key, samples] of this.#candidates) {
-      // Others would take the places of hotter ones.
+      // Weak candidates are dropped, because they would take the places of hotter keys.
       if (samples < this.#neededSamples / 2) this.#candidates.delete(key);
       else this.#candidates.set(key, samples / 2);
     }
     return left !== 0 || this.#candidates.size > 0;
   }
 
-  /** Returns the key to be replaced by the next hot one; undefined while there is room. */
+  /**
+   * Returns the key that the next hot key will replace, or undefined if there is still room. It also updates the number
+   * of samples that a candidate needs.
+   */
   #findColdest(): CountedKey | undefined {
     this.#neededSamples = HOT_SAMPLES;
     if (this.#hot.size < MAX_HOT_KEYS) return undefined;
@@ -258,8 +273,9 @@ export class HotKeyDetector {
     for (const hot of this.#hot.values()) {
       if (coldest === undefined || hot.perSecond < coldest.perSecond) coldest = hot;
     }
-    // A candidate has up to twice the samples of a second.
-    const replacing = coldest === undefined ? 0 : (4 * coldest.perSecond) / this.#oneOf;
+    // A candidate must be read twice as often as the coldest key. Because counts are halved and not reset, it also
+    // holds up to two seconds' worth of samples. Together, this gives the factor of 4.
+    const replacing = coldest === undefined ? 0 : (4 * coldest.perSecond) / this.#sampleEvery;
     this.#neededSamples = Math.max(HOT_SAMPLES, replacing);
     return coldest;
   }
@@ -270,7 +286,7 @@ export class HotKeyDetector {
   }
 }
 
-/** FNV-1a; the upper half is folded in because the low bits are weaker. */
+/** Hashes a key with FNV-1a. The upper bits are mixed into the lower ones, which are less evenly distributed. */
 function cellOf(key: string): number {
   let hash = 0x811c9dc5;
   for (let at = 0; at < key.length; at++) hash = Math.imul(hash ^ key.charCodeAt(at), 0x01000193);

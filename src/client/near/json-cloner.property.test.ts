@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import fc from 'fast-check';
 import { JsonCloner } from './json-cloner.pure.js';
 
-test('a copy equals the value, and shares no object with it or another copy', () => {
+test('a clone equals the value, and shares no object with it or with another clone', () => {
   const name = fc.oneof(fc.constantFrom('a', 'b', '__proto__', 'constructor', 'toString'), fc.string());
   const { tree } = fc.letrec((tie) => ({
     tree: fc.oneof(
@@ -13,30 +13,34 @@ test('a copy equals the value, and shares no object with it or another copy', ()
       fc.array(fc.tuple(name, tie('tree'))).map((entries) => new Map(entries)),
     ),
   }));
-  let copied = 0;
+  let cloned = 0;
   fc.assert(
-    fc.property(tree, (made) => {
-      const text = textOf(made);
+    fc.property(tree, (generated) => {
+      const text = jsonOf(generated);
       const value = JSON.parse(text);
       if (typeof value !== 'object' || value === null) return;
-      const copier = JsonCloner.of(value);
-      if (copier === undefined) return;
-      copied++;
-      const [first, second] = [copier.copy(), copier.copy()];
+      const cloner = JsonCloner.of(value);
+      if (cloner === undefined) return;
+      cloned++;
+      const [first, second] = [cloner.copy(), cloner.copy()];
       const all = [value, first, second].flatMap(objectsIn);
       assert.equal(new Set(all).size, all.length);
       for (const object of objectsIn(first)) empty(object);
       for (const object of objectsIn(value)) empty(object);
       assert.deepEqual(second, JSON.parse(text));
-      assert.equal(JSON.stringify(second), JSON.stringify(JSON.parse(text)), 'in the same order');
+      assert.equal(
+        JSON.stringify(second),
+        JSON.stringify(JSON.parse(text)),
+        'the properties are in the same order',
+      );
       assert.ok(objectsIn(second).every((object) => !Object.isFrozen(object)));
     }),
     { numRuns: 1_000 },
   );
-  assert.ok(copied > 200, `${copied} values were copied`);
+  assert.ok(cloned > 200, `only ${cloned} values were cloned`);
 });
 
-test('values that are faster to parse are left to that', () => {
+test('creates no cloner for values that are faster to parse again', () => {
   const named = (count: number, name: (i: number) => string): object =>
     Object.fromEntries(Array.from({ length: count }, (_, i) => [name(i), i]));
   const deep = (levels: number): object => JSON.parse(`${'['.repeat(levels)}${']'.repeat(levels)}`);
@@ -46,11 +50,11 @@ test('values that are faster to parse are left to that', () => {
     assert.deepEqual(JsonCloner.of(value)?.copy(), value);
 });
 
-/** JSON text, in which a name may come twice. */
-function textOf(made: unknown): string {
-  if (Array.isArray(made)) return `[${made.map(textOf).join()}]`;
-  if (!(made instanceof Map)) return JSON.stringify(made);
-  return `{${[...made].map(([name, value]) => `${JSON.stringify(name)}:${textOf(value)}`).join()}}`;
+/** Serializes a generated tree as JSON. Each Map becomes an object, so that names such as `__proto__` are possible. */
+function jsonOf(generated: unknown): string {
+  if (Array.isArray(generated)) return `[${generated.map(jsonOf).join()}]`;
+  if (!(generated instanceof Map)) return JSON.stringify(generated);
+  return `{${[...generated].map(([name, value]) => `${JSON.stringify(name)}:${jsonOf(value)}`).join()}}`;
 }
 
 function objectsIn(value: unknown): object[] {

@@ -1,18 +1,19 @@
 /**
- * Copies a value that JSON.parse has made, several times as fast as parsing it again.
+ * Clones a result of `JSON.parse`, several times as fast as parsing the string again. The value is split into
+ * templates, one for each object or array, and V8 can clone each template in a single step:
  *
- *   { id: 7, name: 'Ada', tags: [1, 2] }   ->   { id: 7, name: 'Ada', tags: null }     what V8 copies at once
- *                                               tags: [1, 2]                           a part, copied in the same way
+ *   { id: 7, name: 'Ada', tags: [1, 2] }   ->   { id: 7, name: 'Ada', tags: null }     cloned with a spread
+ *                                               tags: [1, 2]                           a child, cloned in the same way
  *
- * V8 is slow to copy objects with many properties, or with numbers as names. A value that contains one is better parsed
- * again, as is a very deep one.
+ * V8 is slow to clone objects that have many properties or numeric property names. If a value contains such an object,
+ * or is very deeply nested, it is better to parse it again.
  */
 import { arrayBytes, HeapMeter, primitiveBytes } from './heap-bytes.pure.js';
 
-const MOST_PROPERTIES = 64;
-const MOST_DEPTH = 64;
-/** Size of a `Part` and its place in a list. */
-const PART_BYTES = 80;
+const MAX_PROPERTIES = 64;
+const MAX_DEPTH = 64;
+/** The size of a `Template` object, including its entry in its parent's lists. */
+const TEMPLATE_BYTES = 80;
 
 const startsAsNumber = /^\d/;
 const meter = new HeapMeter();
@@ -20,68 +21,69 @@ const meter = new HeapMeter();
 /** An object or an array. */
 type Container = Record<string | number, unknown>;
 
-interface Part {
-  /** With null in the places of the parts. */
+interface Template {
+  /** A shallow clone of the object or array, in which all nested objects and arrays are replaced by null. */
   readonly flat: Container;
-  readonly places: readonly (string | number)[];
-  readonly parts: readonly Part[];
-  /** On the heap, with the parts. */
+  /** The property name or index at which each of the `children` belongs. */
+  readonly childKeys: readonly (string | number)[];
+  readonly children: readonly Template[];
+  /** The size of the template on the heap, including its children. */
   readonly bytes: number;
 }
 
 export class JsonCloner {
-  readonly #part: Part;
+  readonly #template: Template;
 
-  private constructor(part: Part) {
-    this.#part = part;
+  private constructor(template: Template) {
+    this.#template = template;
   }
 
-  /** Undefined: parse the value again. */
+  /** Creates a cloner for the value. Returns undefined if it is better to parse the value again. */
   static of(value: object): JsonCloner | undefined {
-    const part = partOf(value as Container, 0);
-    return part && new JsonCloner(part);
+    const template = templateOf(value as Container, 0);
+    return template && new JsonCloner(template);
   }
 
   get bytes(): number {
-    return this.#part.bytes;
+    return this.#template.bytes;
   }
 
   copy(): unknown {
-    return copyOf(this.#part);
+    return cloneOf(this.#template);
   }
 }
 
-function copyOf({ flat, places, parts }: Part): Container {
-  const copy = shallowCopy(flat);
-  for (let i = 0; i < parts.length; i++) copy[places[i]] = copyOf(parts[i]);
-  return copy;
+function cloneOf({ flat, childKeys, children }: Template): Container {
+  const clone = shallowClone(flat);
+  for (let i = 0; i < children.length; i++) clone[childKeys[i]] = cloneOf(children[i]);
+  return clone;
 }
 
-function shallowCopy(value: Container | unknown[]): Container {
+function shallowClone(value: Container | unknown[]): Container {
   return (Array.isArray(value) ? value.slice() : { ...value }) as Container;
 }
 
-function partOf(value: Container | unknown[], depth: number): Part | undefined {
+function templateOf(value: Container | unknown[], depth: number): Template | undefined {
   const isArray = Array.isArray(value);
   const names = isArray ? [] : Object.keys(value);
-  const isSlow = names.length > MOST_PROPERTIES || names.some((name) => startsAsNumber.test(name));
-  if (isSlow || depth > MOST_DEPTH) return undefined;
-  const flat = shallowCopy(value);
-  const places: (string | number)[] = [];
-  const parts: Part[] = [];
-  let bytes = PART_BYTES + (isArray ? arrayBytes(value.length) : meter.objectBytes(value, names));
-  for (const place of isArray ? value.keys() : names) {
-    const inner = flat[place];
+  const isSlow = names.length > MAX_PROPERTIES || names.some((name) => startsAsNumber.test(name));
+  if (isSlow || depth > MAX_DEPTH) return undefined;
+  const flat = shallowClone(value);
+  const childKeys: (string | number)[] = [];
+  const children: Template[] = [];
+  let bytes = TEMPLATE_BYTES + (isArray ? arrayBytes(value.length) : meter.objectBytes(value, names));
+  for (const key of isArray ? value.keys() : names) {
+    const inner = flat[key];
     if (typeof inner !== 'object' || inner === null) {
       bytes += primitiveBytes(inner);
       continue;
     }
-    const part = partOf(inner as Container, depth + 1);
-    if (part === undefined) return undefined;
-    flat[place] = null;
-    places.push(place);
-    parts.push(part);
-    bytes += part.bytes;
+    const child = templateOf(inner as Container, depth + 1);
+    if (child === undefined) return undefined;
+    flat[key] = null;
+    childKeys.push(key);
+    children.push(child);
+    bytes += child.bytes;
   }
-  return { flat, places, parts, bytes };
+  return { flat, childKeys, children, bytes };
 }

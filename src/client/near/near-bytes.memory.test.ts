@@ -1,11 +1,13 @@
-/** The near cache takes no more memory than it counts. */
+/** Checks that the near cache uses no more memory than it reports. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { textBytes } from './heap-bytes.pure.js';
+import { stringBytes } from './heap-bytes.pure.js';
 import { NearCache } from './near-cache.pure.js';
 import { usedBytes } from './used-bytes.testkit.js';
 
-/** A handle as large as a settled promise. The test runner hooks promises, which makes them larger. */
+/**
+ * A handle with the size of a settled promise. Real promises are not used, since the test runner's hooks enlarge them.
+ */
 class Handle {
   readonly value: string;
   readonly state = 0;
@@ -15,22 +17,22 @@ class Handle {
   }
 }
 
-/** Handles with values of 64 characters, and keys as a connection reads them. */
+/** Stores values of 64 characters. The strings are decoded from buffers, as they would be on a connection. */
 function fill(near: NearCache<Handle>, count: number): void {
   for (let n = 0; n < count; n++) {
     const value = Buffer.from(`${n}`.padStart(64, '.')).toString();
     const handle = new Handle(value);
     const key = Buffer.from(`user:${n}`).toString();
-    const entry = { handle, valueBytes: textBytes(value), node: n % 3, freshUntilMs: 1 };
+    const entry = { handle, valueBytes: stringBytes(value), node: n % 3, freshUntilMs: 1 };
     assert.ok(near.enter(key, entry, near.drawTicket(), 0));
   }
 }
 
 const maxBytes = 16 * 1024 ** 2;
 
-// Just after the arrays have grown, after the Map has, and with three times as many entries as fit.
+// These sizes are just after the arrays have grown, just after the Map has grown, and three times the capacity.
 for (const entries of [16_000, 33_000, 140_000]) {
-  test(`${entries} entries take no more than is counted`, () => {
+  test(`${entries} entries use no more memory than the near cache reports`, () => {
     fill(new NearCache(maxBytes), 1000);
     const before = usedBytes();
     const near = new NearCache<Handle>(maxBytes);
@@ -42,7 +44,7 @@ for (const entries of [16_000, 33_000, 140_000]) {
   });
 }
 
-test('a key that was cut out of a long text does not keep that text in memory', () => {
+test('a key that is a slice of a long string does not keep that string in memory', () => {
   const near = new NearCache<Handle>(maxBytes);
   const before = usedBytes();
   for (let n = 0; n < 50; n++) {

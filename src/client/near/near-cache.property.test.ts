@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
-import { textBytes } from './heap-bytes.pure.js';
+import { stringBytes } from './heap-bytes.pure.js';
 import { MIN_NEAR_BYTES, NearCache } from './near-cache.pure.js';
 import { NearModel } from './near-model.testkit.js';
 import { NearTickets } from './near-tickets.pure.js';
@@ -11,10 +11,10 @@ const fixedBytes = new NearCache<object>(MIN_NEAR_BYTES).stats().bytes;
 const entryBytes = (() => {
   const near = new NearCache<object>(MIN_NEAR_BYTES);
   near.enter('', { handle: {}, valueBytes: 0, node: 0, freshUntilMs: 1 }, near.drawTicket(), 0);
-  return near.stats().bytes - fixedBytes - textBytes('');
+  return near.stats().bytes - fixedBytes - stringBytes('');
 })();
 
-/** Keys of different buckets, since a shared bucket voids more tickets. near-tickets.test.ts tests that. */
+/** These keys are in different buckets, because the model has no hash collisions. near-tickets.test.ts covers those. */
 const keys = Array.from({ length: 9 }, (_, n) => `k${n}`);
 const buckets = new NearTickets(128);
 assert.equal(new Set(keys.map((key) => buckets.bucketOf(key))).size, keys.length);
@@ -22,7 +22,7 @@ assert.equal(new Set(keys.map((key) => buckets.bucketOf(key))).size, keys.length
 const key = fc.constantFrom(...keys);
 const node = fc.nat(2);
 const lifetime = fc.constantFrom(0, 1, 3, 6, 100);
-/** Sizes up to some that are too large. About eight of the largest allowed values fill the cache. */
+/** The last size is too large to be stored. About eight of the largest allowed values fill the cache. */
 const valueBytes = fc.constantFrom(0, 100, 4000, 7000, 7900, 9000);
 const value = fc.record({
   key,
@@ -46,11 +46,11 @@ const operation = fc.oneof(
 type Value = typeof value extends fc.Arbitrary<infer T> ? T : never;
 type Operation = typeof operation extends fc.Arbitrary<infer T> ? T : never;
 
-/** The cache and the model, which take the same steps. */
+/** Applies the same operations to the near cache and to the model. */
 class Pair {
   readonly near = new NearCache<object>(MIN_NEAR_BYTES);
   readonly model = new NearModel(MIN_NEAR_BYTES - fixedBytes);
-  readonly #underWay: { value: Value; ticket: number; modelTicket: number }[] = [];
+  readonly #inFlight: { value: Value; ticket: number; modelTicket: number }[] = [];
 
   apply(step: Operation): void {
     const { near, model } = this;
@@ -67,14 +67,14 @@ class Pair {
         this.#enter(step.value, near.drawTicket(), model.events.length);
         break;
       case 'begin':
-        this.#underWay.push({
+        this.#inFlight.push({
           value: step.value,
           ticket: near.drawTicket(),
           modelTicket: model.events.length,
         });
         break;
       case 'finish': {
-        const [one] = this.#underWay.splice(step.at, 1);
+        const [one] = this.#inFlight.splice(step.at, 1);
         if (one !== undefined) this.#enter(one.value, one.ticket, one.modelTicket);
         break;
       }
@@ -115,9 +115,9 @@ class Pair {
       ticket,
       model.nowMs,
     );
-    const kept = new Set(near.newestFirst());
-    model.forgetDead((one) => kept.has(one));
-    const bytes = entryBytes + textBytes(key) + value.valueBytes;
+    const stored = new Set(near.newestFirst());
+    model.forgetDead((one) => stored.has(one));
+    const bytes = entryBytes + stringBytes(key) + value.valueBytes;
     const times = { freshUntilMs, refreshAtMs };
     const entry = { key, handle, node, bytes, needsLoad, ...times, ticket: modelTicket };
     assert.equal(isIn, model.enter(entry, MIN_NEAR_BYTES / 8));
@@ -140,7 +140,7 @@ class Pair {
   }
 }
 
-test('every run of operations agrees with a naive list', () => {
+test('behaves like a naive list for any sequence of operations', () => {
   fc.assert(
     fc.property(fc.array(operation, { maxLength: 150, size: 'max' }), (operations) => {
       const pair = new Pair();

@@ -1,37 +1,40 @@
 /**
- * The near cache: entries that this process may serve without asking a node. Each entry has a slot, an index into the
- * arrays below. Strict LRU; all operations are O(1), but for growing arrays and `flushNode`, which takes some ns per
- * slot.
+ * The near cache holds the entries that this process may serve without asking a node. It evicts in strict LRU order.
+ * Each entry has a slot, which is an index into the parallel arrays below. Operations on a key take O(1) time, except
+ * when the arrays have to grow. `flushNode` scans the slots, which takes a few nanoseconds per slot.
  *
  *         enter              refreshAtMs             freshUntilMs
- *   ------|----- fresh ----------|--------- fresh ---------| gone
- *                                ^ the first hit reports that a refresh is due
+ *   ------|----- fresh ----------|--------- fresh ---------| expired
+ *                                ^ the first hit after this time reports that a refresh is due
  *
- * An entry leaves earlier when it is invalidated, replaced or evicted, and when its node is flushed because
- * invalidations may have been lost. It is hidden while the read lease of its node is over (base/read-lease.ts). A value
- * enters only with a valid ticket, drawn before it was decoded: near-tickets.pure.ts.
+ * An entry is removed before it expires if it is invalidated, replaced or evicted, or if its node is flushed because
+ * invalidations may have been lost. While the read lease of its node has expired, the entry is hidden (see
+ * base/read-lease.ts). To store a value, the caller needs a ticket, which shows that the key has not been invalidated
+ * since the value was read (see near-tickets.pure.ts).
  *
- * `maxBytes` covers keys, values, and each entry's share of all structures. Expired and flushed entries are removed
- * when they are met: by a read, by eviction, or by a hand that passes over HAND_SLOTS slots for each new entry.
+ * `maxBytes` covers the keys, the values and the overhead of all data structures. Expired and flushed entries are
+ * removed lazily: by a read, by eviction, or by a sweep that checks SWEEP_SLOTS slots whenever an entry is stored.
  */
 import { assert, ownText, SlotIndex, SlotOrder } from '../../base/index.js';
-import { textBytes } from './heap-bytes.pure.js';
+import { stringBytes } from './heap-bytes.pure.js';
 import type { NearEntry, NearStats } from './near-entry.pure.js';
 import { bucketsWithin, MAX_NODES, NearTickets, type Ticket } from './near-tickets.pure.js';
 
 /**
- * Besides key and value: 55 in arrays of which a third may be empty, 28 to 112 in the Map, 40 for a settled promise.
- * Measured: 113 to 174 while it fills, 178 when it is full and new keys replace others.
+ * The overhead of an entry, in addition to its key and value. It consists of 55 bytes in the arrays (of which a third
+ * may be unused), 28 to 112 bytes in the Map, and 40 bytes for a settled promise. The measured overhead is 113 to 174
+ * bytes while the cache is filling up, and 178 bytes when it is full and new keys replace old ones.
  */
 const ENTRY_BYTES = 184;
+/** The largest fraction of `maxBytes` that a single entry may use. */
 const LARGEST_SHARE = 1 / 8;
-/** A fifth of this is for the tickets. */
+/** The smallest allowed size of a near cache. At this size, fixed tables such as the tickets take a fifth of it. */
 export const MIN_NEAR_BYTES = 65_536;
 
 const FIRST_SLOTS = 64;
 const GROWTH = 1.5;
-/** More than 1, so that the hand is faster than new entries. */
-const HAND_SLOTS = 2;
+/** This must be more than 1, so that the sweep advances faster than new entries are added. */
+const SWEEP_SLOTS = 2;
 
 const FLUSHED = Number.NEGATIVE_INFINITY;
 
@@ -40,9 +43,9 @@ export class NearCache<H extends {}> {
   readonly #maxEntries: number;
   readonly #largestBytes: number;
   readonly #tickets: NearTickets;
-  /** By node with a read lease: until when its entries may be served. */
+  /** For each node that grants read leases, the time until which its entries may be served. */
   readonly #leaseEnds = new Map<number, number>();
-  /** The earliest of `#leaseEnds`. */
+  /** The earliest time in `#leaseEnds`. Before this time, a hit does not need to look up its node. */
   #leasedUntilMs = Number.POSITIVE_INFINITY;
 
   readonly #index: SlotIndex<string>;
@@ -54,15 +57,15 @@ export class NearCache<H extends {}> {
   #freshEnds: Float64Array;
   #sizes: Uint32Array;
   #nodes: Uint16Array;
-  #loads: Uint8Array;
-  /** The number of entries by node, without flushed ones. */
+  #needsLoad: Uint8Array;
+  /** The number of entries from each node, not counting flushed entries. */
   readonly #entriesOfNode = new Uint32Array(MAX_NODES);
   readonly #fixedBytes: number;
   #bytes: number;
   #size = 0;
-  /** Flushed entries that still have a slot. */
+  /** The number of entries that have been flushed but still occupy a slot. */
   #flushed = 0;
-  #hand = 0;
+  #sweepSlot = 0;
   #isRefreshDue = false;
 
   #hits = 0;
@@ -74,9 +77,12 @@ export class NearCache<H extends {}> {
   #refusedTickets = 0;
   #refusedSizes = 0;
 
-  /** `buckets`: see `NearTickets`. */
+  /** @param buckets The number of hash buckets that `NearTickets` uses to track invalidated keys. */
   constructor(maxBytes: number, buckets = bucketsWithin(maxBytes)) {
-    assert(maxBytes >= MIN_NEAR_BYTES, `the near cache has ${maxBytes} bytes: give it ${MIN_NEAR_BYTES}`);
+    assert(
+      maxBytes >= MIN_NEAR_BYTES,
+      `The near cache needs at least ${MIN_NEAR_BYTES} bytes, but has ${maxBytes}.`,
+    );
     this.#maxBytes = maxBytes;
     this.#tickets = new NearTickets(buckets);
     this.#fixedBytes = this.#tickets.bytes + this.#entriesOfNode.byteLength;
@@ -89,10 +95,14 @@ export class NearCache<H extends {}> {
     this.#freshEnds = new Float64Array(FIRST_SLOTS + 1);
     this.#sizes = new Uint32Array(FIRST_SLOTS + 1);
     this.#nodes = new Uint16Array(FIRST_SLOTS + 1);
-    this.#loads = new Uint8Array(FIRST_SLOTS + 1);
+    this.#needsLoad = new Uint8Array(FIRST_SLOTS + 1);
   }
 
-  /** Sets `isRefreshDue` for this hit. `canLoad`: whether the caller could load the key for a refresh. */
+  /**
+   * Returns the handle of a fresh entry, or undefined on a miss. A hit also updates `isRefreshDue`.
+   *
+   * @param canLoad True if the caller has a loader with which it could refresh the key.
+   */
   get(key: string, nowMs: number, canLoad = true): H | undefined {
     const slot = this.#index.get(key);
     if (slot !== undefined) {
@@ -108,19 +118,23 @@ export class NearCache<H extends {}> {
     return undefined;
   }
 
-  /** Whether to refresh the entry of the last hit. True for one hit only; if that refresh fails, the entry expires. */
+  /**
+   * True if the caller should refresh the entry that `get` has just returned. Each entry reports this only once, so if
+   * that refresh fails, the entry simply expires.
+   */
   get isRefreshDue(): boolean {
     return this.#isRefreshDue;
   }
 
-  /** Does not count as a hit. */
+  /** Returns true if `get` would find the key. This does not count as a hit or change the LRU order. */
   has(key: string, nowMs: number): boolean {
     const slot = this.#index.get(key);
     return slot !== undefined && nowMs < this.#freshEnds[slot] && this.#isLeased(slot, nowMs);
   }
 
   /**
-   * Hides the entries of a node from `untilMs` on, until the next call. Without a time they are served until `flushNode`.
+   * Sets the end of a node's read lease. From `untilMs` on, the entries of the node are hidden until the read lease is
+   * renewed. If `untilMs` is omitted, the entries can be served without a read lease.
    */
   lease(node: number, untilMs?: number): void {
     assertNode(node);
@@ -129,20 +143,25 @@ export class NearCache<H extends {}> {
     this.#leasedUntilMs = Math.min(Number.POSITIVE_INFINITY, ...this.#leaseEnds.values());
   }
 
-  /** Draw it when the answer is read from the stream, or earlier. Valid for all keys and nodes. */
+  /**
+   * Returns a ticket for `enter`, for any key and node. Call this no later than when the reply is read from the socket.
+   */
   drawTicket(): Ticket {
     return this.#tickets.draw();
   }
 
-  /** Whether there is room for a value. */
+  /** Returns true if a value of this size is small enough to be stored. */
   fits(key: string, valueBytes: number): boolean {
     return this.#bytesOf(key, valueBytes) <= this.#largestBytes;
   }
 
-  /** Returns whether it is stored: not with a void ticket. Too large or expired, it still removes the older one. */
+  /**
+   * Stores an entry, and returns true if it was stored. If the ticket is no longer valid, the call is ignored. An entry
+   * that is too large or has already expired is not stored either, but it still removes the previous entry of the key.
+   */
   enter(key: string, entry: NearEntry<H>, ticket: Ticket, nowMs: number): boolean {
     assertNode(entry.node);
-    this.#turnHand(nowMs);
+    this.#sweep(nowMs);
     if (!this.#tickets.isGood(ticket, key, entry.node)) {
       this.#refusedTickets++;
       return false;
@@ -157,7 +176,7 @@ export class NearCache<H extends {}> {
     const slot = this.#slotFor(key, bytes, nowMs);
     this.#handles[slot] = entry.handle;
     this.#nodes[slot] = entry.node;
-    this.#loads[slot] = entry.needsLoad === true ? 1 : 0;
+    this.#needsLoad[slot] = entry.needsLoad === true ? 1 : 0;
     this.#entriesOfNode[entry.node]++;
     const refreshAtMs = entry.refreshAtMs ?? entry.freshUntilMs;
     this.#refreshAts[slot] = Math.min(refreshAtMs, entry.freshUntilMs);
@@ -166,8 +185,8 @@ export class NearCache<H extends {}> {
   }
 
   /**
-   * Returns whether the key had an entry. Call it also when the node has acknowledged a change by this process: its push
-   * comes later.
+   * Removes a key, and returns true if it had an entry. Also call this when a node acknowledges a write by this
+   * process, because the node's invalidation message arrives after the acknowledgement.
    */
   invalidate(key: string): boolean {
     this.#invalidations++;
@@ -189,7 +208,7 @@ export class NearCache<H extends {}> {
     this.#flushed = 0;
   }
 
-  /** Invalidations of this node may have been lost, or its entries belong to another epoch. */
+  /** Discards all entries of a node. Call this if its invalidations may have been lost, or if its epoch has changed. */
   flushNode(node: number): void {
     assertNode(node);
     this.#flushes++;
@@ -223,7 +242,7 @@ export class NearCache<H extends {}> {
     };
   }
 
-  /** For tests. */
+  /** Yields the keys, starting with the most recently used one. Only tests use this. */
   *newestFirst(): Generator<string> {
     for (const slot of this.#order.newestFirst()) yield this.#keys[slot] as string;
   }
@@ -238,37 +257,49 @@ export class NearCache<H extends {}> {
       linked++;
       bytes += this.#sizes[slot];
       const key = this.#keys[slot];
-      assert(key !== undefined && this.#index.get(key) === slot, `the key of slot ${slot} leads to it`);
-      assert(this.#handles[slot] !== undefined, `slot ${slot} has a handle`);
       assert(
-        this.#sizes[slot] >= ENTRY_BYTES + textBytes(key),
-        `the size of slot ${slot} includes key and structures`,
+        key !== undefined && this.#index.get(key) === slot,
+        `The key in slot ${slot} is not indexed under that slot.`,
+      );
+      assert(this.#handles[slot] !== undefined, `Slot ${slot} has no handle.`);
+      assert(
+        this.#sizes[slot] >= ENTRY_BYTES + stringBytes(key),
+        `The size of slot ${slot} does not include its key and overhead.`,
       );
       const refreshAt = this.#refreshAts[slot];
       const freshEnd = this.#freshEnds[slot];
-      assert(refreshAt <= freshEnd, `the times of slot ${slot} are in order`);
+      assert(refreshAt <= freshEnd, `The refresh time of slot ${slot} is after its expiry.`);
       if (this.#isFlushed(slot)) flushed++;
       else entriesOfNode[this.#nodes[slot]]++;
     }
-    assert(linked === this.#size && this.#index.size === this.#size, 'order, index and size agree');
+    assert(
+      linked === this.#size && this.#index.size === this.#size,
+      'The LRU list, the index and the size disagree.',
+    );
     const isWithin = bytes === this.#bytes && bytes <= this.#maxBytes;
-    assert(isWithin, `${bytes} bytes are counted and within the budget`);
-    assert(flushed === this.#flushed, 'the flushed entries are counted');
+    assert(isWithin, `The entries use ${bytes} bytes, which differs from the counter or exceeds the limit.`);
+    assert(flushed === this.#flushed, 'The count of flushed entries is wrong.');
     const isCounted = this.#entriesOfNode.every((count, node) => count === entriesOfNode[node]);
-    assert(isCounted, 'the entries of each node are counted');
+    assert(isCounted, 'The count of entries per node is wrong.');
     const slots = this.#order.slots + 1;
-    for (const column of [this.#refreshAts, this.#freshEnds, this.#sizes, this.#nodes, this.#loads]) {
-      assert(column.length === slots, 'every slot is in every column');
+    for (const column of [this.#refreshAts, this.#freshEnds, this.#sizes, this.#nodes, this.#needsLoad]) {
+      assert(column.length === slots, 'An array does not have one element per slot.');
     }
-    assert(this.#sizes.filter((size) => size > 0).length === this.#size, 'a free slot has no size');
+    assert(
+      this.#sizes.filter((size) => size > 0).length === this.#size,
+      'A free slot has a size, or a used slot has none.',
+    );
     for (const held of [this.#keys, this.#handles]) {
-      assert(held.length === this.#order.highest + 1, 'every used slot has its place');
-      assert(held.filter((one) => one !== undefined).length === this.#size, 'a free slot holds nothing');
+      assert(held.length === this.#order.highest + 1, 'An array does not end at the highest used slot.');
+      assert(
+        held.filter((one) => one !== undefined).length === this.#size,
+        'A free slot still holds a key or a handle.',
+      );
     }
   }
 
   #bytesOf(key: string, valueBytes: number): number {
-    return ENTRY_BYTES + textBytes(key) + Math.ceil(valueBytes);
+    return ENTRY_BYTES + stringBytes(key) + Math.ceil(valueBytes);
   }
 
   #isFlushed(slot: number): boolean {
@@ -283,14 +314,14 @@ export class NearCache<H extends {}> {
 
   #isFreshHit(slot: number, nowMs: number, canLoad: boolean): boolean {
     if (this.#removeIfDead(slot, nowMs) || !this.#isLeased(slot, nowMs)) return false;
-    this.#isRefreshDue = canLoad || this.#loads[slot] === 0;
+    this.#isRefreshDue = canLoad || this.#needsLoad[slot] === 0;
     if (this.#isRefreshDue) this.#refreshAts[slot] = this.#freshEnds[slot];
     this.#hits++;
     this.#order.touch(slot);
     return true;
   }
 
-  /** Returns whether the entry was expired or flushed. */
+  /** Removes the entry if it has expired or has been flushed, and returns true in that case. */
   #removeIfDead(slot: number, nowMs: number): boolean {
     if (!this.#isFlushed(slot)) {
       if (nowMs < this.#freshEnds[slot]) return false;
@@ -300,7 +331,7 @@ export class NearCache<H extends {}> {
     return true;
   }
 
-  /** Evicts others to make room. */
+  /** Returns the slot for a key, after evicting as many other entries as are needed to make room for `bytes`. */
   #slotFor(key: string, bytes: number, nowMs: number): number {
     let slot = this.#index.get(key);
     if (slot !== undefined) {
@@ -309,7 +340,7 @@ export class NearCache<H extends {}> {
       this.#bytes -= this.#sizes[slot];
       this.#sizes[slot] = 0;
     }
-    // The key itself is never evicted here.
+    // This loop never evicts the key itself, which is now the most recently used one and counts as 0 bytes.
     while (this.#bytes + bytes > this.#maxBytes) this.#evict(this.#order.oldest, nowMs);
     if (slot === undefined) slot = this.#add(key);
     this.#sizes[slot] = bytes;
@@ -333,7 +364,7 @@ export class NearCache<H extends {}> {
     this.#freshEnds = copied(new Float64Array(slots + 1), this.#freshEnds);
     this.#sizes = copied(new Uint32Array(slots + 1), this.#sizes);
     this.#nodes = copied(new Uint16Array(slots + 1), this.#nodes);
-    this.#loads = copied(new Uint8Array(slots + 1), this.#loads);
+    this.#needsLoad = copied(new Uint8Array(slots + 1), this.#needsLoad);
   }
 
   #evict(slot: number, nowMs: number): void {
@@ -364,18 +395,18 @@ export class NearCache<H extends {}> {
     else this.#entriesOfNode[this.#nodes[slot]]--;
   }
 
-  #turnHand(nowMs: number): void {
+  #sweep(nowMs: number): void {
     const highest = this.#order.highest;
-    for (let looked = 0; looked < HAND_SLOTS && looked < highest; looked++) {
-      this.#hand = this.#hand < highest ? this.#hand + 1 : 1;
-      if (this.#sizes[this.#hand] > 0) this.#removeIfDead(this.#hand, nowMs);
+    for (let looked = 0; looked < SWEEP_SLOTS && looked < highest; looked++) {
+      this.#sweepSlot = this.#sweepSlot < highest ? this.#sweepSlot + 1 : 1;
+      if (this.#sizes[this.#sweepSlot] > 0) this.#removeIfDead(this.#sweepSlot, nowMs);
     }
   }
 }
 
 function assertNode(node: number): void {
   const isNode = Number.isInteger(node) && node >= 0 && node < MAX_NODES;
-  assert(isNode, `node ${node} is from 0 to ${MAX_NODES - 1}`);
+  assert(isNode, `The node must be an integer from 0 to ${MAX_NODES - 1}, but is ${node}.`);
 }
 
 function copied<A extends Float64Array | Uint32Array | Uint16Array | Uint8Array>(to: A, from: A): A {

@@ -23,7 +23,7 @@ function nearWith(...entries: [key: string, entry: NearEntry<Value>][]): NearCac
   return near;
 }
 
-test('a hit returns the handle that was entered', () => {
+test('a hit returns the handle that was stored', () => {
   const one = entry('a');
   const near = nearWith(['k', one]);
   assert.equal(near.get('k', 999), one.handle);
@@ -49,7 +49,7 @@ test('only one hit reports that a refresh is due', () => {
   assert.equal(near.get('k', 1000), undefined, 'a refresh without a result does not prolong the entry');
 });
 
-test('a reader that cannot load gets only refreshes that need no load', () => {
+test('a reader without a loader is only asked for refreshes that need no load', () => {
   const near = nearWith(
     ['read', entry('a', { refreshAtMs: 700 })],
     ['load', entry('b', { refreshAtMs: 700, needsLoad: true })],
@@ -59,7 +59,7 @@ test('a reader that cannot load gets only refreshes that need no load', () => {
   assert.deepEqual([due('load', false), due('load', true), due('load', true)], [false, true, false]);
 });
 
-test('`has` changes nothing', () => {
+test('`has` does not change the statistics, the LRU order or a due refresh', () => {
   const near = nearWith(['old', entry('a', { refreshAtMs: 700 })], ['new', entry('b')]);
   const before = near.stats();
   assert.deepEqual([near.has('old', 999), near.has('old', 1000), near.has('none', 0)], [true, false, false]);
@@ -70,7 +70,7 @@ test('`has` changes nothing', () => {
   assert.equal(near.has('new', 0), false);
 });
 
-test('FLUSHALL in the same chunk as a reply, before or after it', () => {
+test('invalidateAll rejects values that were read before it, and accepts those that are read after it', () => {
   const near = nearWith();
   const before = near.drawTicket();
   near.invalidateAll();
@@ -81,7 +81,7 @@ test('FLUSHALL in the same chunk as a reply, before or after it', () => {
   assert.equal(near.stats().refusedTickets, 1);
 });
 
-test('a ticket is void after an invalidation of its key, not after those of other keys', () => {
+test('a ticket becomes invalid when its key is invalidated, but not when other keys are', () => {
   const near = nearWith();
   const ticket = near.drawTicket();
   near.invalidate('other');
@@ -91,7 +91,7 @@ test('a ticket is void after an invalidation of its key, not after those of othe
   assert.equal(near.get('k', 0), undefined);
 });
 
-test('flushing a node removes its entries and voids its reads under way, and nothing else', () => {
+test('flushing a node removes its entries and rejects its reads in flight, without affecting other nodes', () => {
   const near = nearWith(['a', entry('a', { node: 1 })], ['b', entry('b', { node: 2 })]);
   const ticket = near.drawTicket();
   near.flushNode(2);
@@ -104,14 +104,14 @@ test('flushing a node removes its entries and voids its reads under way, and not
   near.verify();
 });
 
-test('expired entries are removed by the hand, without a read', () => {
+test('the sweep removes expired and flushed entries that nobody reads', () => {
   const near = new NearCache<Value>(MIN_NEAR_BYTES);
   const empty = near.stats().bytes;
   for (let n = 0; n < 100; n++) near.enter(`flushed:${n}`, entry('x', { node: 1 }), near.drawTicket(), 0);
   for (let n = 0; n < 50; n++)
     near.enter(`over:${n}`, entry('x', { freshUntilMs: 10 }), near.drawTicket(), 0);
   near.flushNode(1);
-  // The hand looks at two slots for each that enters.
+  // The sweep checks two slots for each entry that is stored.
   for (let n = 0; n < 75; n++) {
     near.enter('k', entry('k'), near.drawTicket(), 20);
     near.verify();
@@ -121,7 +121,7 @@ test('expired entries are removed by the hand, without a read', () => {
   assert.ok(bytes - empty < 500, `${bytes - empty} bytes are those of one entry`);
 });
 
-test('the bytes never exceed the limit', () => {
+test('memory use never exceeds maxBytes', () => {
   const near = new NearCache<Value>(MIN_NEAR_BYTES);
   for (let n = 0; n < 2000; n++) {
     const key = `${'key'.repeat(n % 50)}${n % 300}`;
@@ -129,7 +129,10 @@ test('the bytes never exceed the limit', () => {
     near.verify();
   }
   const { evictions, refusedSizes, bytes } = near.stats();
-  assert.ok(evictions > 0 && refusedSizes > 0 && bytes > MIN_NEAR_BYTES * 0.8, 'it was full');
+  assert.ok(
+    evictions > 0 && refusedSizes > 0 && bytes > MIN_NEAR_BYTES * 0.8,
+    'the cache was filled to its limit',
+  );
 });
 
 test('a new value that is too large or already expired removes the old one', () => {
@@ -144,7 +147,7 @@ test('a new value that is too large or already expired removes the old one', () 
   near.verify();
 });
 
-test('entries with NaN as size or time are not kept', () => {
+test('does not store an entry whose size or expiry time is NaN', () => {
   const near = nearWith();
   for (const changes of [{ freshUntilMs: Number.NaN }, { valueBytes: Number.NaN }]) {
     assert.equal(near.enter('k', entry('a', changes), near.drawTicket(), 0), false);
@@ -153,7 +156,7 @@ test('entries with NaN as size or time are not kept', () => {
   }
 });
 
-test('a budget that is too small and a node out of range are refused', () => {
+test('throws if maxBytes is too small or a node number is out of range', () => {
   assert.throws(() => new NearCache(MIN_NEAR_BYTES - 1), InvariantError);
   assert.throws(() => new NearCache(Number.NaN), InvariantError);
   const near = nearWith();

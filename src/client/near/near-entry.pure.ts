@@ -1,34 +1,45 @@
-/** Times are on the clock that reads use. */
+/** An entry of the near cache. Its times refer to the same clock as the `nowMs` that is passed to `NearCache.get`. */
 export interface NearEntry<H> {
-  /** Readers must not be able to change it: freezer.pure.ts. */
+  /** The object that a hit returns. Readers must not be able to modify it (see freezer.pure.ts). */
   readonly handle: H;
-  /** Size on the heap, from the `Freezer`. Bytes must be a copy, no part of a larger buffer. */
+  /**
+   * The size of the value on the heap, as estimated by the `Freezer`. Binary data must have a buffer of its own,
+   * because a slice would keep a larger buffer in memory.
+   */
   readonly valueBytes: number;
-  /** From 0 to 1023: see `flushNode`. */
+  /** The number of the node that the value came from, from 0 to 1023. `flushNode` selects entries by this number. */
   readonly node: number;
   readonly freshUntilMs: number;
-  /** Default: never. */
+  /** The time from which a hit triggers a refresh. By default, the entry is never refreshed. */
   readonly refreshAtMs?: number;
-  /** Whether a refresh has to load the value, which ends at its node too. Default false. */
+  /** True if the value expires on its node too, so that a refresh has to run the loader. The default is false. */
   readonly needsLoad?: boolean;
 }
 
-/** Counts since the start; `entries` and `bytes` are current. */
+/** Statistics about the near cache. The counters are totals since the cache was created, unless stated otherwise. */
 export interface NearStats {
+  /** The number of reads that the near cache has answered. */
   readonly hits: number;
+  /** The number of reads that found no usable entry in the near cache. */
   readonly misses: number;
-  /** @deprecated Always 0: the near cache serves no stale values. */
+  /** @deprecated This is always 0, because the near cache never serves stale values. */
   readonly staleHits: number;
+  /** The current number of entries. */
   readonly entries: number;
+  /** The current estimated memory use in bytes, including keys and overhead. */
   readonly bytes: number;
+  /** The limit for `bytes`. */
   readonly maxBytes: number;
+  /** The number of entries that were removed to make room for others. */
   readonly evictions: number;
+  /** The number of entries that were removed because they had expired. */
   readonly expirations: number;
-  /** Calls, also those for keys without an entry; `invalidateAll` counts as one. */
+  /** The number of invalidations, including those of keys that had no entry. Invalidating all keys counts as one. */
   readonly invalidations: number;
+  /** The number of times that all entries from one node were discarded, for example after a lost connection. */
   readonly flushes: number;
-  /** Values that were invalidated while they were read. */
+  /** The number of values that were not stored because they may have been invalidated while they were being read. */
   readonly refusedTickets: number;
-  /** Values larger than an eighth of `maxBytes`. */
+  /** The number of values that were not stored because they were larger than an eighth of `maxBytes`. */
   readonly refusedSizes: number;
 }

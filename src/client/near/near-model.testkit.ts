@@ -1,12 +1,12 @@
 /**
- * A naive near cache for comparison: a list, newest first, and the list of all events since the start.
- * A ticket is how many events there were.
+ * A naive model of the near cache. It consists of a list of entries, starting with the most recently used one, and a
+ * list of all invalidation events. A ticket is the number of events at the time when it was drawn.
  */
 export interface ModelEntry {
   readonly key: string;
   readonly handle: object;
   readonly node: number;
-  /** With the share of all structures. */
+  /** The size of the entry, including its overhead. */
   readonly bytes: number;
   readonly freshUntilMs: number;
   readonly ticket: number;
@@ -21,7 +21,7 @@ export interface ModelEvent {
 
 export class NearModel {
   entries: ModelEntry[] = [];
-  /** An event without key and node concerns all entries. */
+  /** An event that names neither a key nor a node applies to all entries. */
   readonly events: ModelEvent[] = [];
   nowMs = 0;
   hits = 0;
@@ -34,16 +34,16 @@ export class NearModel {
     this.#maxBytes = maxBytes;
   }
 
-  /** Removes dead entries that the cache has removed too; it may do so at any time. */
-  forgetDead(isKept: (key: string) => boolean): void {
-    this.entries = this.entries.filter((entry) => !this.isDead(entry) || isKept(entry.key));
+  /** Removes the expired and flushed entries that the real cache has removed, which it may do at any time. */
+  forgetDead(isStored: (key: string) => boolean): void {
+    this.entries = this.entries.filter((entry) => !this.isDead(entry) || isStored(entry.key));
   }
 
   isDead(entry: ModelEntry): boolean {
     return !this.isGood(entry.ticket, entry) || this.nowMs >= entry.freshUntilMs;
   }
 
-  /** Whether no event since the ticket concerns this key or node. */
+  /** Returns true if no event since the ticket was drawn applies to this key or node. */
   isGood(ticket: number, read: { key: string; node: number }): boolean {
     return this.events
       .slice(ticket)
@@ -52,7 +52,7 @@ export class NearModel {
       );
   }
 
-  /** Whether `get` would find something. */
+  /** Returns true if `get` would find the key. */
   has(key: string): boolean {
     return this.entries.some((one) => one.key === key && !this.isDead(one));
   }

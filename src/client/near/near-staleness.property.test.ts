@@ -7,15 +7,15 @@ const NODES = 2;
 const TTL_MS = 50;
 
 type Step =
-  | { readonly kind: 'pass' | 'sound'; readonly ms: number; readonly node: number }
-  | { readonly kind: 'hit' | 'unsound' | 'look'; readonly node: number };
+  | { readonly kind: 'pass' | 'trusted'; readonly ms: number; readonly node: number }
+  | { readonly kind: 'hit' | 'untrusted' | 'look'; readonly node: number };
 
 const step: fc.Arbitrary<Step> = fc.oneof(
-  fc.record({ kind: fc.constantFrom('pass', 'pass', 'sound'), ms: fc.nat(40), node: fc.nat(NODES - 1) }),
-  fc.record({ kind: fc.constantFrom('hit', 'hit', 'unsound', 'look'), node: fc.nat(NODES - 1) }),
+  fc.record({ kind: fc.constantFrom('pass', 'pass', 'trusted'), ms: fc.nat(40), node: fc.nat(NODES - 1) }),
+  fc.record({ kind: fc.constantFrom('hit', 'hit', 'untrusted', 'look'), node: fc.nat(NODES - 1) }),
 );
 
-/** The staleness of each single hit, and the bound at the end of its interval, which is reported instead. */
+/** Tracks the exact staleness bound at each hit, and the bound at the next heartbeat, which is what gets reported. */
 class Model {
   nowMs = 1_000;
   hits = 0;
@@ -50,7 +50,7 @@ class Model {
   }
 }
 
-test('the bound is that of the sound node with the oldest heartbeat, and no hit was older than the largest bound', () => {
+test('the bound comes from the trusted node with the oldest heartbeat, and no hit exceeds the largest bound', () => {
   fc.assert(
     fc.property(fc.array(step, { maxLength: 60 }), (steps) => {
       const model = new Model();
@@ -59,13 +59,13 @@ test('the bound is that of the sound node with the oldest heartbeat, and no hit 
         const { node } = one;
         if (one.kind === 'pass') model.nowMs += one.ms;
         else if (one.kind === 'hit') model.hit();
-        else if (one.kind === 'sound') {
+        else if (one.kind === 'trusted') {
           // The heartbeat was sent `ms` ago.
           const sinceMs = model.nowMs - one.ms;
           model.ends(node, sinceMs);
           staleness.sound(node, sinceMs, model.nowMs, model.hits);
           assert.ok(staleness.isSound(node));
-        } else if (one.kind === 'unsound') {
+        } else if (one.kind === 'untrusted') {
           model.ends(node, undefined);
           staleness.unsound(node, model.nowMs, model.hits);
           assert.ok(!staleness.isSound(node));
@@ -74,14 +74,14 @@ test('the bound is that of the sound node with the oldest heartbeat, and no hit 
           const { stalenessMs, largestStalenessMs } = staleness.stats(model.nowMs, model.hits);
           assert.equal(stalenessMs, model.boundMs);
           assert.equal(largestStalenessMs, model.mostMs);
-          assert.ok(largestStalenessMs >= model.exactMs, 'every hit is within it');
+          assert.ok(largestStalenessMs >= model.exactMs, 'no hit exceeded the largest bound');
         }
       }
     }),
   );
 });
 
-test('a node without any report counts as sound and up to date', () => {
+test('a node that has not reported anything counts as trusted and up to date', () => {
   const staleness = new NearStaleness(TTL_MS);
   assert.ok(staleness.isSound(0));
   assert.deepEqual(staleness.stats(1_000, 5), { stalenessMs: 0, largestStalenessMs: 0 });

@@ -1,41 +1,46 @@
 /**
- * How far behind its nodes a near cache may be.
+ * Computes an upper bound on how stale a near-cache hit can be, compared with the data on the nodes.
  *
- *   node     ........ k changes ... answers, after the push of k
- *   here     t0 asks ........................ answered ...... hit of k
- *                                             changes before t0 are known: the hit is at most now - t0 behind
+ *   node     k changes .... pushes the invalidation of k .... answers the heartbeat
+ *   client   ........ sends a heartbeat at t0 ........................... receives the answer ...... hit
  *
- *   bound of a node = min(ttl, now - t0)     t0: when the newest answered heartbeat was sent; with a read lease, its
- *                                            length at most, since nothing is served afterwards
- *   bound           = the largest of all nodes; 0 for memory of this process, which reports changes at once
+ * A node pushes its invalidations before it answers a later heartbeat. Once the answer has arrived, the client
+ * therefore knows about all changes before t0, and a hit can be stale by at most now - t0.
  *
- * The bound grows until the next answer, so it is measured there, and counts only if there was a hit meanwhile. While a
- * node is unsound (invalidations may have been lost) it has no near entries, and `isSound` prevents new ones.
+ *   bound of one node = min(near-cache TTL, now - t0), where t0 is when the latest answered heartbeat was sent
+ *   overall bound     = the largest bound of any node
+ *
+ * With a read lease, the bound is also limited to the length of that lease, because nothing is served after it expires.
+ * For in-memory storage the bound is 0, because changes are reported immediately.
+ *
+ * The bound grows until the next answer arrives, so its peak is recorded at that moment, but only if there has been a
+ * hit since the previous answer. A node is untrusted while its invalidations may have been lost. An untrusted node has
+ * no entries in the near cache, and callers must not add any until it is trusted again.
  */
 
 import { READ_LEASE_MS } from '../../base/index.js';
 
-/** In ms. */
+/** Upper bounds on how stale the values from the near cache can be, in milliseconds. */
 export interface StalenessStats {
   /**
-   * The largest age that a near hit can have now compared to its node: min(near.ttl, time since the newest answered
-   * heartbeat was sent). 0 over memory.
+   * How far a near-cache hit can currently lag behind its node. This is the time since the latest answered heartbeat
+   * was sent, but no more than `near.ttl`. It is 0 for an in-memory cache.
    */
   readonly stalenessMs: number;
-  /** The largest `stalenessMs` since the start at which near values were served. */
+  /** The highest value that `stalenessMs` has reached while the near cache was serving hits. */
   readonly largestStalenessMs: number;
 }
 
-interface SoundNode {
+interface TrustedNode {
   readonly sinceMs: number;
-  readonly mostMs: number;
+  readonly limitMs: number;
   readonly hits: number;
 }
 
 export class NearStaleness {
   readonly #ttlMs: number;
-  /** Undefined: nothing was reported; the node counts as sound. */
-  readonly #nodes: (SoundNode | 'unsound' | undefined)[] = [];
+  /** The state of each node. A node that has not reported anything yet is undefined, and counts as trusted. */
+  readonly #nodes: (TrustedNode | 'untrusted' | undefined)[] = [];
   #largestMs = 0;
 
   constructor(ttlMs: number) {
@@ -43,19 +48,23 @@ export class NearStaleness {
   }
 
   isSound(node: number): boolean {
-    return this.#nodes[node] !== 'unsound';
+    return this.#nodes[node] !== 'untrusted';
   }
 
-  /** Changes before `sinceMs` are known. `hits`: how many the near cache has had so far. */
+  /**
+   * Marks a node as trusted, and records that the client knows about all of its changes before `sinceMs`.
+   *
+   * @param hits The total number of near-cache hits so far.
+   */
   sound(node: number, sinceMs: number, nowMs: number, hits: number, isLeased = false): void {
     this.#measure(this.#nodes[node], nowMs, hits);
-    const mostMs = isLeased ? Math.min(this.#ttlMs, READ_LEASE_MS) : this.#ttlMs;
-    this.#nodes[node] = { sinceMs, mostMs, hits };
+    const limitMs = isLeased ? Math.min(this.#ttlMs, READ_LEASE_MS) : this.#ttlMs;
+    this.#nodes[node] = { sinceMs, limitMs, hits };
   }
 
   unsound(node: number, nowMs: number, hits: number): void {
     this.#measure(this.#nodes[node], nowMs, hits);
-    this.#nodes[node] = 'unsound';
+    this.#nodes[node] = 'untrusted';
   }
 
   stats(nowMs: number, hits: number): StalenessStats {
@@ -67,12 +76,12 @@ export class NearStaleness {
     return { stalenessMs, largestStalenessMs: this.#largestMs };
   }
 
-  #measure(known: SoundNode | 'unsound' | undefined, nowMs: number, hits: number): void {
+  #measure(known: TrustedNode | 'untrusted' | undefined, nowMs: number, hits: number): void {
     if (typeof known !== 'object' || hits === known.hits) return;
     this.#largestMs = Math.max(this.#largestMs, this.#boundOf(known, nowMs));
   }
 
-  #boundOf(known: SoundNode | 'unsound' | undefined, nowMs: number): number {
-    return typeof known === 'object' ? Math.min(known.mostMs, nowMs - known.sinceMs) : 0;
+  #boundOf(known: TrustedNode | 'untrusted' | undefined, nowMs: number): number {
+    return typeof known === 'object' ? Math.min(known.limitMs, nowMs - known.sinceMs) : 0;
   }
 }

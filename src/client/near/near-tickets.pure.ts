@@ -1,30 +1,31 @@
 /**
- * Decides whether a value was invalidated while it was read, so that it must not enter the near cache.
+ * Detects whether a key was invalidated while its value was being read. Such a value must not enter the near cache.
  *
- *   stream of a connection:    reply of k: old    push: k    reply of k: new
- *                                    |              |             |
- *   tickets and events           drawn: 7        event 8       drawn: 8
- *   decoded: may it enter?            no, 8 > 7                  yes
+ *   data on a connection:      reply for k (old)    invalidation of k    reply for k (new)
+ *                                     |                     |                   |
+ *   tickets and events            ticket 7               event 8            ticket 8
+ *   may the value be stored?    no, since 8 > 7                                yes
  *
- * Events (a key invalidated, a node whose pushes may have been lost, everything invalid) are numbered. A ticket is the
- * number of the last event; it is void for a key after a later event of the key's bucket, its node, or everything.
+ * There are three kinds of events: a key is invalidated, the invalidations from a node may have been lost, or all keys
+ * are invalidated. Events are numbered consecutively, and a ticket is simply the number of the latest event. A ticket
+ * stops being valid for a key when a later event affects that key, its node or all keys.
  *
- * A ticket must be drawn when the reply is read, before anything asynchronous, or earlier. One that is drawn later
- * admits deleted values.
+ * The ticket must be drawn no later than when the reply is read, before any asynchronous step. A ticket that is drawn
+ * after that could let a deleted value into the near cache.
  *
- * Keys share buckets by a hash, which can void a ticket without need, never the other way. Memory is a word per bucket
- * and per node.
+ * Events are recorded per hash bucket and not per key, so the memory use is fixed at 8 bytes per bucket and per node. A
+ * hash collision can cause a valid value to be rejected, but never a stale value to be accepted.
  */
 import { assert } from '../../base/index.js';
 
-/** 2^53 events last 285 years at 1 M/s. */
+/** The number of an event. It cannot overflow in practice: at a million events per second, 2^53 lasts for 285 years. */
 export type Ticket = number;
 
-/** Nodes are numbered from 0 to this, exclusive. A number may be used again after `noteNode`. */
+/** Node numbers range from 0 to MAX_NODES - 1. A number can be reused for another node after `noteNode`. */
 export const MAX_NODES = 1024;
 
 const BUCKETS_SHARE = 1 / 64;
-/** 10,000 invalidations a second then void one in 65 of the tickets that are held for 0.1 s. */
+/** With this many buckets and 10,000 invalidations per second, collisions reject 1 in 65 tickets that are 0.1 s old. */
 const MAX_BUCKETS = 65_536;
 
 export function bucketsWithin(maxBytes: number): number {
@@ -40,7 +41,10 @@ export class NearTickets {
   #last = 0;
 
   constructor(buckets: number) {
-    assert(buckets >= 1 && (buckets & (buckets - 1)) === 0, `${buckets} buckets are a power of two`);
+    assert(
+      buckets >= 1 && (buckets & (buckets - 1)) === 0,
+      `The number of buckets must be a power of two, but is ${buckets}.`,
+    );
     this.#ofBucket = new Float64Array(buckets);
   }
 
@@ -70,7 +74,7 @@ export class NearTickets {
     );
   }
 
-  /** FNV-1a; the upper half is folded in because the low bits are weaker. */
+  /** Hashes a key with FNV-1a. The upper bits are mixed into the lower ones, which are less evenly distributed. */
   bucketOf(key: string): number {
     let hash = 0x811c9dc5;
     for (let at = 0; at < key.length; at++) hash = Math.imul(hash ^ key.charCodeAt(at), 0x01000193);
@@ -82,9 +86,9 @@ export class NearTickets {
     for (const noted of [this.#ofBucket, this.#ofNode]) {
       assert(
         noted.every((event) => event <= last),
-        `no event is later than the last, ${last}`,
+        `A recorded event has a higher number than the latest event, ${last}.`,
       );
     }
-    assert(this.#ofAll <= last, `no event is later than the last, ${last}`);
+    assert(this.#ofAll <= last, `A recorded event has a higher number than the latest event, ${last}.`);
   }
 }

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { NearTickets } from './near-tickets.pure.js';
 
-test("keys that share a bucket void each other's tickets", () => {
+test('invalidating a key also invalidates the tickets for other keys in its bucket', () => {
   const tickets = new NearTickets(1);
   const ticket = tickets.draw();
   assert.ok(tickets.isGood(ticket, 'a', 0));
@@ -12,7 +12,7 @@ test("keys that share a bucket void each other's tickets", () => {
   tickets.verify();
 });
 
-test('a ticket can be void for one node and valid for another', () => {
+test('a ticket can be invalid for one node and valid for another', () => {
   const tickets = new NearTickets(64);
   const ticket = tickets.draw();
   tickets.noteNode(3);
@@ -33,7 +33,7 @@ test('all kinds of keys are spread evenly over the buckets', () => {
     const tickets = new NearTickets(1024);
     const counts = new Uint32Array(1024);
     for (let n = 0; n < 16_384; n++) counts[tickets.bucketOf(shape(n))]++;
-    // 16 a bucket, and a chance of 1 in 100,000 for more than 40 of a random hash.
+    // The average is 16 keys per bucket. With a random hash, the chance of more than 40 is about 1 in 100,000.
     assert.ok(Math.max(...counts) <= 40, `${shape(1)}: ${Math.max(...counts)} keys in a bucket`);
   }
 });

@@ -1,4 +1,4 @@
-/** The promise of the near cache: a value is gone once its invalidation is received, in any order of events. */
+/** Checks that, for any order of events, the near cache never serves a value after receiving its invalidation. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
@@ -23,12 +23,12 @@ function worldWith(flaw: Flaw) {
   });
 }
 
-test('no read returns a version after its invalidation was received, and no entry stays stale for ever', () => {
+test('no read returns a value after its invalidation was received, and no entry stays stale forever', () => {
   fc.assert(worldWith('none'), { numRuns: 200 });
 });
 
 for (const flaw of ['ticket drawn when decoded', 'cut not reported', 'flush of a node ignored'] as const) {
-  test(`the checks find a client with this flaw: ${flaw}`, () => {
+  test(`the simulation detects a client with this bug: ${flaw}`, () => {
     assert.ok(fc.check(worldWith(flaw), { numRuns: 500, seed: 1, endOnFailure: true }).failed);
   });
 }

@@ -1,14 +1,16 @@
 /**
- * A simulation of a near cache: two nodes that track which keys are read, one connection to each, and a client.
+ * Simulates a client with a near cache, and two nodes that track which keys the client has read.
  *
- *   client --requests--> node: executes in order, answers, tracks the key; the next write pushes once
- *   client <--stream---- replies and pushes in the order of execution
- *   client: reads the stream, decodes a reply, which takes time, and enters the value
+ *   client --requests--> node    The node executes reads in order and tracks their keys. The next write to a tracked
+ *                                key pushes one invalidation.
+ *   client <--stream---- node    Replies and invalidations arrive in the order in which the node produced them.
  *
- * A value is the version its key had when the node executed the read. A cut loses both directions and what the node
- * remembered; the client learns of it later, and reads nothing from there meanwhile.
+ * The client reads the stream, decodes each reply in a later step, and then stores the value in the near cache. A value
+ * is the version that its key had when the node executed the read. When a connection is cut, the messages in both
+ * directions are lost, and the node forgets which keys it was tracking. The client only notices this later, and
+ * receives nothing from that node in the meantime.
  *
- * `flaw` leaves out one of the client's rules, to show that the checks see it.
+ * The `flaw` parameter makes the client break one of its rules, to show that the checks detect this.
  */
 import assert from 'node:assert/strict';
 import { MIN_NEAR_BYTES, NearCache } from './near-cache.pure.js';
@@ -16,7 +18,7 @@ import type { Ticket } from './near-tickets.pure.js';
 
 export type Flaw = 'none' | 'ticket drawn when decoded' | 'cut not reported' | 'flush of a node ignored';
 
-/** Node 0 has the even keys, node 1 the odd ones; to each there is one connection, of the same number. */
+/** Node 0 stores the even keys and node 1 the odd ones. The client has one connection to each node. */
 export const NODES = 2;
 export const KEYS = 5;
 
@@ -27,7 +29,7 @@ export type Step =
 
 interface Read {
   readonly key: number;
-  /** Drawn when the request was sent, or undefined when it is to be drawn at the reply. */
+  /** A ticket that was drawn when the request was sent, or undefined if it will be drawn when the reply arrives. */
   readonly early: Ticket | undefined;
 }
 
@@ -53,7 +55,7 @@ export class NearWorld {
   readonly near = new NearCache<Version>(MIN_NEAR_BYTES);
   readonly #flaw: Flaw;
   readonly #versions = new Array<number>(KEYS).fill(1);
-  /** The version of each key that the last push to the client made. */
+  /** For each key, the version that the most recently received invalidation announced. */
   readonly #pushed = new Array<number>(KEYS).fill(1);
   readonly #nodes: Node[] = Array.from({ length: NODES }, () => ({
     requests: [],
@@ -97,7 +99,7 @@ export class NearWorld {
     this.near.verify();
   }
 
-  /** Delivers everything under way. After that, near values must equal those of the nodes. */
+  /** Delivers all messages in flight, and then checks that the near cache agrees with the nodes. */
   settle(): void {
     for (let node = 0; node < NODES; node++) {
       this.#notice(node);
@@ -114,7 +116,10 @@ export class NearWorld {
   #read(key: number, isEarly: boolean): void {
     const near = this.near.get(String(key), 0);
     if (near !== undefined) {
-      assert.ok(near.version >= this.#pushed[key], `key ${key}: a version that a push has invalidated`);
+      assert.ok(
+        near.version >= this.#pushed[key],
+        `key ${key} was served after its invalidation had arrived`,
+      );
       return;
     }
     this.#nodes[key % NODES].requests.push({ key, early: isEarly ? this.near.drawTicket() : undefined });
@@ -173,7 +178,7 @@ export class NearWorld {
     if (this.#flaw !== 'cut not reported') this.near.flushNode(at);
   }
 
-  /** All keys of the node change at once, which one push reports. */
+  /** Changes all keys of the node at once, and reports this with a single invalidation message. */
   #flush(at: number): void {
     const node = this.#nodes[at];
     for (let key = at; key < KEYS; key += NODES) this.#versions[key]++;

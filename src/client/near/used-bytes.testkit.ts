@@ -1,4 +1,4 @@
-/** The used memory of this process, for tests that compare it with estimates. */
+/** Measures the memory that this process uses, for tests that compare it with estimates. */
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 

@@ -15,7 +15,7 @@ const options: CircuitOptions = {
 };
 const PART_MS = 10;
 
-/** A naive circuit, which keeps the whole history of calls. */
+/** A naive model of the circuit breaker, which stores the whole history of calls. */
 class ModelCircuit {
   state: 'closed' | 'open' | 'half-open' = 'closed';
   era = 0;
@@ -70,7 +70,7 @@ const step = fc.oneof(
   fc.record({ op: fc.constant('heard' as const) }),
 );
 
-test('every run of calls agrees with a model that keeps the whole history', () => {
+test('behaves like a model that stores the whole history, for any sequence of calls', () => {
   const reached = new Set<string>();
   fc.assert(
     fc.property(
@@ -114,7 +114,7 @@ test('every run of calls agrees with a model that keeps the whole history', () =
     ),
     { numRuns: 1_000 },
   );
-  assert.equal(reached.size, 3, 'the runs came through every state');
+  assert.equal(reached.size, 3, 'the runs reached every state');
 });
 
 function checkAdmission(model: ModelCircuit, isAdmitted: boolean, nowMs: number): void {
@@ -122,6 +122,9 @@ function checkAdmission(model: ModelCircuit, isAdmitted: boolean, nowMs: number)
   else if (model.state === 'half-open') assert.equal(isAdmitted, nowMs >= model.probeMs + options.probeMs);
   else if (model.heardMs <= nowMs) assert.ok(isAdmitted);
   else if (isAdmitted)
-    assert.ok(nowMs >= model.openedMs + options.firstPauseMs / 2, 'not before half a pause');
-  else assert.ok(nowMs < model.openedMs + options.mostPauseMs, 'not later than the longest');
+    assert.ok(
+      nowMs >= model.openedMs + options.firstPauseMs / 2,
+      'no probe is admitted before half of the first pause',
+    );
+  else assert.ok(nowMs < model.openedMs + options.mostPauseMs, 'a probe is admitted after the longest pause');
 }

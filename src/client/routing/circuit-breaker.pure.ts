@@ -1,6 +1,6 @@
 /**
- * Decides whether calls are sent to a node. A dead node costs each caller its deadline (200 ms) until the circuit
- * opens.
+ * A circuit breaker decides whether calls are sent to a node. While a node is down, every call to it has to wait for
+ * its deadline (200 ms by default). Once the circuit is open, calls are rejected immediately instead.
  *
  *              maxFailuresInRow, or failureShare of the window
  *     closed ------------------------------------------------> open <--------+
@@ -9,29 +9,49 @@
  *       |                             next call is the probe    v            |
  *       +--------------------------------------------------- half-open ------+
  *
- * - Failures are timeouts and broken or refused connections. Error replies are successes.
- * - Calls report with the ticket that admitted them, and count only in the state that gave it. So a hundred calls that
- *   time out together open the circuit once, and cannot pass for the probe.
- * - A probe that never reports is given up after `probeMs`.
- * - Pauses double up to a limit, with jitter against simultaneous probes. They start short again after a closed window.
- * - Invalidations are sent in any state. Their answers, and new connections, are reported by `heard`.
+ * - A failure is a timeout, or a connection that breaks or is refused. An error reply counts as a success, because it
+ *   shows that the node is alive.
+ * - Each admitted call receives a ticket, and reports its result with that ticket. The result is ignored if the state
+ *   has changed in the meantime. A hundred calls that time out together therefore open the circuit only once, and none
+ *   of them can be mistaken for the probe.
+ * - If a probe has not reported its result after `probeMs`, the next call becomes a new probe.
+ * - The pause doubles each time, up to a limit, and has jitter so that clients do not all probe at once. It is reset
+ *   once the circuit has stayed closed for `windowMs`.
+ * - Invalidations are sent in every state. When one is answered, or a new connection is established, the caller reports
+ *   this sign of life, which ends the pause early.
  */
 import { assert, backoffMs, type RandomSource } from '../../base/index.js';
 
+/** Settings for the circuit breaker, which stops sending calls to a node that keeps failing. */
 export interface CircuitOptions {
-  /** Failures in a row that open the circuit. */
+  /** The number of consecutive failures that opens the circuit. The default is 5. */
   readonly maxFailuresInRow: number;
-  /** Failures among the calls of the window that open the circuit; above 0, at most 1. */
+  /**
+   * The fraction of failed calls within `windowMs` that opens the circuit. It must be greater than 0 and at most 1. The
+   * default is 0.5.
+   */
   readonly failureShare: number;
-  /** Fewer calls in the window than this do not open it. */
+  /** The number of calls that the window must contain before `failureShare` applies. The default is 20. */
   readonly minCalls: number;
-  /** Length of the window, up to a tenth less. */
+  /**
+   * The length of the sliding window in which calls are counted, in milliseconds. The window advances in ten steps, so
+   * it can be up to a tenth shorter. The default is 10,000.
+   */
   readonly windowMs: number;
-  /** The first pause. Each further one is twice as long; half of a pause is jitter. */
+  /**
+   * How long the circuit stays open before the first probe, in milliseconds. The pause doubles after each failed probe,
+   * and jitter shortens it by up to half. The default is 500.
+   */
   readonly firstPauseMs: number;
-  /** The longest pause, after which a node that is back is used again. */
+  /**
+   * The longest pause between probes, in milliseconds. A node that has recovered is tried again within this time. The
+   * default is 5,000.
+   */
   readonly mostPauseMs: number;
-  /** How long a probe may take: longer than the deadline of a call. */
+  /**
+   * How long to wait for the result of a probe before another one is allowed, in milliseconds. This should be longer
+   * than the deadline of a call. The default is 1,000.
+   */
   readonly probeMs: number;
 }
 
@@ -47,7 +67,7 @@ export const circuitDefaults: CircuitOptions = Object.freeze({
 
 export type CircuitState = 'closed' | 'open' | 'half-open';
 
-/** The state in which a call was admitted; 0: it was not. */
+/** Identifies the state in which a call was admitted. The value 0 means that the call was rejected. */
 export type CircuitTicket = number;
 
 const WINDOW_PARTS = 10;
@@ -57,7 +77,7 @@ export class CircuitBreaker {
   readonly #random: RandomSource;
   readonly #calls: CallWindow;
   #state: CircuitState = 'closed';
-  /** Raised with each state and probe. */
+  /** The current ticket. It is incremented for every change of state and for every probe. */
   #ticket: CircuitTicket = 1;
   #failuresInRow = 0;
   #opensInRow = 0;
@@ -73,7 +93,7 @@ export class CircuitBreaker {
     this.#closedAtMs = nowMs;
   }
 
-  /** An open circuit becomes half-open with the first probe, not when its pause is over. */
+  /** The current state. An open circuit stays open after its pause, until a call is admitted as the probe. */
   get state(): CircuitState {
     return this.#state;
   }
@@ -82,12 +102,14 @@ export class CircuitBreaker {
     return this.#opens;
   }
 
-  /** 0 unless closed. Saves reading the clock. */
+  /** The current ticket if the circuit is closed, and otherwise 0. Unlike `admits`, this does not need the time. */
   get closedTicket(): CircuitTicket {
     return this.#state === 'closed' ? this.#ticket : 0;
   }
 
-  /** 0: the call must not be sent. Tickets have to be reported. */
+  /**
+   * Returns a ticket if the call may be sent, and otherwise 0. Pass the ticket to `succeeded` or `failed` afterwards.
+   */
   admits(nowMs: number): CircuitTicket {
     if (this.#state === 'closed') return this.#ticket;
     if (nowMs < (this.#state === 'open' ? this.#pausedUntilMs : this.#probeUntilMs)) return 0;
@@ -114,14 +136,17 @@ export class CircuitBreaker {
     if (this.#failuresInRow >= this.#options.maxFailuresInRow || this.#isFailing()) this.#open(nowMs);
   }
 
-  /** Reports another sign that the node is alive, which ends the pause of an open circuit. */
+  /** Reports a sign of life from the node other than the result of a call. It ends the pause of an open circuit. */
   heard(nowMs: number): void {
     if (this.#state === 'open') this.#pausedUntilMs = Math.min(this.#pausedUntilMs, nowMs);
   }
 
   #counts(ticket: CircuitTicket): boolean {
     if (ticket === this.#ticket) return this.#state !== 'open';
-    assert(ticket > 0 && ticket < this.#ticket, `ticket ${ticket} was given by this circuit`);
+    assert(
+      ticket > 0 && ticket < this.#ticket,
+      `The ticket ${ticket} was not issued by this circuit breaker.`,
+    );
     return false;
   }
 
@@ -150,11 +175,12 @@ export class CircuitBreaker {
   }
 }
 
+/** Counts calls and failures in a sliding window, which consists of WINDOW_PARTS parts of equal length. */
 class CallWindow {
   calls = 0;
   failures = 0;
   readonly #partMs: number;
-  /** The calls of a part, followed by its failures. */
+  /** A ring buffer with two counters for each part of the window: first its calls, then its failures. */
   readonly #counts = new Uint32Array(2 * WINDOW_PARTS);
   #part = Number.NEGATIVE_INFINITY;
   #at = 0;

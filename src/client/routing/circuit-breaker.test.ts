@@ -9,35 +9,35 @@ function newCircuit(seed = 1): CircuitBreaker {
   return new CircuitBreaker(0, new Random(seed));
 }
 
-/** Calls that fail one after the other, until the circuit opens or there were as many as given. */
+/** Reports `count` consecutive failures. By default, these are just enough to open the circuit. */
 function failAt(circuit: CircuitBreaker, nowMs: number, count = maxFailuresInRow): void {
   for (let i = 0; i < count; i++) circuit.failed(circuit.admits(nowMs), nowMs);
 }
 
-/** When an open circuit admits a call again. That call is the probe, and under way afterwards. */
+/** Advances time until an open circuit admits a probe. Returns the probe's ticket and the time. */
 function probeTime(circuit: CircuitBreaker, fromMs: number): [ticket: number, atMs: number] {
   for (let nowMs = fromMs; nowMs <= fromMs + mostPauseMs; nowMs++) {
     const ticket = circuit.admits(nowMs);
     if (ticket !== 0) return [ticket, nowMs];
   }
-  throw new Error('no probe within the longest pause');
+  throw new Error('No probe was admitted within the longest pause.');
 }
 
-test('failures in a row open the circuit, and a success starts the count again', () => {
+test('consecutive failures open the circuit, and a success resets their count', () => {
   const circuit = newCircuit();
   for (let i = 0; i < 5; i++) {
-    // Enough successes to keep the share of failures low.
+    // These successes keep the failure rate low.
     for (let j = 0; j < 2 * maxFailuresInRow; j++) circuit.succeeded(circuit.admits(i), i);
     failAt(circuit, i, maxFailuresInRow - 1);
   }
   assert.equal(circuit.state, 'closed');
   failAt(circuit, 5, 1);
   assert.equal(circuit.state, 'open');
-  assert.equal(circuit.admits(5), 0, 'reads go round the node at once');
+  assert.equal(circuit.admits(5), 0, 'calls are rejected immediately');
   assert.equal(circuit.opens, 1);
 });
 
-test('a share of failures in the window opens the circuit without failures in a row', () => {
+test('a high failure rate opens the circuit, even without consecutive failures', () => {
   const circuit = newCircuit();
   let nowMs = 0;
   for (let calls = 2; calls <= minCalls; calls += 2, nowMs += 100) {
@@ -51,7 +51,7 @@ test('a share of failures in the window opens the circuit without failures in a 
 test('failures that left the window no longer count', () => {
   const circuit = newCircuit();
   for (let i = 0; i < 10 * minCalls; i++) {
-    // Alternating, but so slowly that the window never holds enough calls.
+    // Half of the calls fail, but they come so slowly that the window never holds `minCalls` of them.
     const nowMs = (i * 1.2 * windowMs) / minCalls;
     if (i % 2 === 0) circuit.succeeded(circuit.admits(nowMs), nowMs);
     else circuit.failed(circuit.admits(nowMs), nowMs);
@@ -65,14 +65,14 @@ test('after the pause there is one probe at a time, and its success closes the c
   const [ticket, atMs] = probeTime(circuit, 0);
   assert.ok(atMs >= firstPauseMs / 2 && atMs <= firstPauseMs, `${atMs}`);
   assert.equal(circuit.state, 'half-open');
-  assert.equal(circuit.admits(atMs + 1), 0, 'the probe is under way');
+  assert.equal(circuit.admits(atMs + 1), 0, 'the probe is in flight');
   circuit.succeeded(ticket, atMs + 2);
   assert.equal(circuit.state, 'closed');
   failAt(circuit, atMs + 3, maxFailuresInRow - 1);
   assert.equal(circuit.state, 'closed', 'failures from before are forgotten');
 });
 
-test('pauses grow with each failed probe up to a limit, and are short again after a closed window', () => {
+test('the pause doubles with each failed probe up to a limit, and is reset after the circuit has stayed closed', () => {
   const circuit = newCircuit();
   failAt(circuit, 0);
   let openedMs = 0;
@@ -90,14 +90,17 @@ test('pauses grow with each failed probe up to a limit, and are short again afte
   circuit.succeeded(ticket, atMs);
   failAt(circuit, atMs + 1);
   const [again, againMs] = probeTime(circuit, atMs + 1);
-  assert.ok(againMs - atMs > mostPauseMs / 2, 'it has not stayed closed for long');
+  assert.ok(
+    againMs - atMs > mostPauseMs / 2,
+    'the pause is still long, because the circuit was only closed briefly',
+  );
   circuit.succeeded(again, againMs);
   failAt(circuit, againMs + windowMs);
   const [, lastMs] = probeTime(circuit, againMs + windowMs);
   assert.ok(lastMs - againMs - windowMs <= firstPauseMs);
 });
 
-test('two processes do not probe together', () => {
+test('jitter makes different processes probe at different times', () => {
   const times = [1, 2, 3, 4, 5].map((seed) => {
     const circuit = newCircuit(seed);
     failAt(circuit, 0);
@@ -106,7 +109,7 @@ test('two processes do not probe together', () => {
   assert.ok(new Set(times).size > 3, `${times}`);
 });
 
-test('reports of calls from an earlier state change nothing', () => {
+test('ignores the results of calls that were admitted in an earlier state', () => {
   const circuit = newCircuit();
   const old = circuit.admits(0);
   failAt(circuit, 0);
@@ -145,12 +148,12 @@ test('a sign of life ends the pause, but a probe is still needed', () => {
   const probe = circuit.admits(10);
   assert.notEqual(probe, 0);
   circuit.heard(10);
-  assert.equal(circuit.admits(10), 0, 'still one at a time');
+  assert.equal(circuit.admits(10), 0, 'there is still only one probe at a time');
   circuit.failed(probe, 11);
   assert.equal(circuit.admits(11), 0);
 });
 
-test('a ticket of another circuit throws an InvariantError', () => {
-  assert.throws(() => newCircuit().succeeded(0, 0), /given by this circuit/);
-  assert.throws(() => newCircuit().failed(99, 0), /given by this circuit/);
+test('throws an InvariantError for a ticket that it did not issue', () => {
+  assert.throws(() => newCircuit().succeeded(0, 0), /not issued by this circuit breaker/);
+  assert.throws(() => newCircuit().failed(99, 0), /not issued by this circuit breaker/);
 });

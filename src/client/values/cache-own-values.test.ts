@@ -51,7 +51,7 @@ for (const [name, behavior] of Object.entries(behaviors)) {
   });
 }
 
-test('callers share a value that the near cache has frozen', async () => {
+test('callers share one object if the near cache has frozen it', async () => {
   const cache = new CacheWorld().cache({ near: { maxBytes: '1mb' } });
   const [a, b] = await Promise.all([1, 2].map(() => cache.getOrLoad('menu', () => ({ items: ['home'] }))));
   assert.ok(a === b && Object.isFrozen(a.items));

@@ -1,4 +1,7 @@
-/** Values that were stored with another serializer, as after a deploy: they count as missing and are loaded anew, once for the fleet. */
+/**
+ * Tests values that were stored with a different serializer, as can happen after a deployment. They count as missing,
+ * and only one process loads them again.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Block } from '../../base/index.js';
@@ -11,7 +14,7 @@ import { ClientError } from '../errors.js';
 import type { CacheBehavior } from '../options.js';
 import { jsonSerializer, type Serializer } from './serializer.js';
 
-/** JSON behind a mark that it insists on. */
+/** Creates a serializer that prepends '#' to JSON, and refuses to decode anything without that mark. */
 function marked(reads: Serializer['reads']): Serializer {
   return {
     name: 'marked',
@@ -29,7 +32,7 @@ function marked(reads: Serializer['reads']): Serializer {
 const fixed = { ttl: '10s', jitter: 0, earlyRefresh: false } as const;
 const near = { maxBytes: '1mb', ttl: '1h' } as const;
 
-/** Each way on which a value is decoded. */
+/** One configuration for each code path that decodes values. */
 const ways: Record<string, CacheBehavior> = {
   text: { serializer: marked('text') },
   bytes: { serializer: marked('bytes') },
@@ -38,8 +41,8 @@ const ways: Record<string, CacheBehavior> = {
   'bytes, near': { serializer: marked('bytes'), near },
 };
 
-/** An engine that is not of a cache. */
-const deaf: EngineListener = {
+/** A listener that ignores everything, for an engine that does not belong to a cache. */
+const ignoringListener: EngineListener = {
   onLoadFinished: () => {},
   onInvalidated: () => {},
   onUntrusted: () => {},
@@ -53,7 +56,7 @@ function plainSet({ memory }: CacheWorld, key: string, text: string): void {
   memory.store.set(0, name, 0, name.bytes.length, value, 0, value.bytes.length, 0);
 }
 
-/** The errors of which a cache has told, by key. */
+/** Collects the key and the code of each error that the cache emits. */
 function errorsOf(cache: Cache): [string | undefined, string][] {
   const errors: [string | undefined, string][] = [];
   cache.on('cacheError', ({ operation, key, error }) => {
@@ -68,7 +71,7 @@ function errorsOf(cache: Cache): [string | undefined, string][] {
 }
 
 for (const [way, behavior] of Object.entries(ways)) {
-  test(`what another serializer has stored is missing: ${way}`, async () => {
+  test(`a value from a different serializer counts as missing: ${way}`, async () => {
     const world = new CacheWorld();
     const old = world.cache({ ...fixed, prefix: 'p:' });
     const cache = world.cache({ ...fixed, ...behavior, prefix: 'p:' });
@@ -86,17 +89,17 @@ for (const [way, behavior] of Object.entries(ways)) {
     ]);
     const { atNode } = (await read(world, cache.explain('k'), 0)) as { atNode: unknown };
     assert.ok(atNode instanceof ClientError && atNode.code === 'VALUE');
-    assert.deepEqual(errors, [], 'who asks for an explanation is told there');
+    assert.deepEqual(errors, [], 'explain returns the error instead of emitting it');
 
     assert.equal(await read(world, cache.getOrLoad('k', database.load), 60), 1);
-    assert.deepEqual(errors, [['k', 'VALUE']], 'told once for a read');
+    assert.deepEqual(errors, [['k', 'VALUE']], 'the error is emitted once per read');
     assert.equal(await read(world, cache.getOrLoad('k', database.load), 0), 1, 'it was stored');
     assert.equal(await read(world, cache.get('k'), 0), 1);
     assert.equal(database.queries, 1);
     assert.equal(errors.length, 1);
   });
 
-  test(`what another program has SET is its text: ${way}`, async () => {
+  test(`a value that another program stored with SET is returned as a string: ${way}`, async () => {
     const world = new CacheWorld();
     const cache = world.cache({ ...fixed, ...behavior });
     const errors = errorsOf(cache);
@@ -119,7 +122,7 @@ for (const [way, behavior] of Object.entries(ways)) {
     assert.deepEqual(errors, []);
   });
 
-  test(`a stale value that cannot be read is not served, and no loader sees it: ${way}`, async () => {
+  test(`a stale value that cannot be decoded is neither served nor passed to the loader: ${way}`, async () => {
     const world = new CacheWorld();
     const stale = { staleWhileRevalidate: '1h', staleIfError: '1h' } as const;
     const old = world.cache({ ...fixed, ...stale });
@@ -146,7 +149,7 @@ for (const [way, behavior] of Object.entries(ways)) {
     );
     assert.equal(errors.length, 2);
     const served = (await read(world, old.get('k'), 0)) as object;
-    assert.deepEqual(served, { old: true }, 'who can read it still has it');
+    assert.deepEqual(served, { old: true }, 'a cache that can decode the value still receives it');
     await world.pass(1_001);
     assert.equal(
       await read(
@@ -160,17 +163,17 @@ for (const [way, behavior] of Object.entries(ways)) {
   });
 }
 
-test('processes that cannot decode a value load it once, and share the error of a load', async () => {
+test('processes that cannot decode a value share one load, and its error if it fails', async () => {
   const world = new CacheWorld();
   const old = world.cache(fixed);
-  const fleet = Array.from({ length: 8 }, () => world.cache({ ...fixed, serializer: marked('text') }));
+  const caches = Array.from({ length: 8 }, () => world.cache({ ...fixed, serializer: marked('text') }));
   const database = new Database(world, 500);
   world.answerMs = 3;
   for (const failure of [undefined, new Error('down')]) {
     await read(world, old.set('k', 'old'));
     database.failure = failure;
     database.queries = 0;
-    const readers = fleet.map((cache) => watch(cache.getOrLoad('k', database.load)));
+    const readers = caches.map((cache) => watch(cache.getOrLoad('k', database.load)));
     await world.pass(700);
     assert.equal(database.queries, 1);
     assert.ok(readers.every(({ done }) => done));
@@ -192,7 +195,7 @@ test('a load that replaces an unreadable value stores nothing if the key was del
   database.value = 2;
   await read(world, peer.delete('k'), 10);
   await world.pass(500);
-  assert.equal(reader.value, 1, 'it came before the delete');
+  assert.equal(reader.value, 1, 'the reader arrived before the delete');
   assert.equal(cache.stats().refusedFills, 1);
   assert.equal(await read(world, cache.getOrLoad('k', database.load), 600), 2);
 });
@@ -202,11 +205,11 @@ test('the wait for a process that refreshes an unreadable value is limited', asy
   const old = world.cache({ ...fixed, hardTimeout: '1h' });
   const cache = world.cache({ ...fixed, serializer: marked('text') });
   await read(world, old.set('k', 'old'));
-  // The lease of a fresh value is taken, as by an early refresh that hangs.
+  // Another process holds the load lease for the fresh value, as it would during an early refresh that hangs.
   const other = new MemoryDriver(
     world.memory,
     { serializer: jsonSerializer, leaseMs: 30_000, tracks: false },
-    deaf,
+    ignoringListener,
   );
   assert.equal((await other.read('k', 'early', 200, returnAnswer)).status, 'refresh');
   const reader = watch(cache.getOrLoad('k', () => 'new'));
@@ -214,10 +217,10 @@ test('the wait for a process that refreshes an unreadable value is limited', asy
   assert.equal(reader.done, false);
   await world.pass(775);
   assert.equal(reader.value, 'new');
-  assert.equal(await read(world, cache.get('k'), 0), 'new', 'and is stored');
+  assert.equal(await read(world, cache.get('k'), 0), 'new', 'the new value is stored');
 });
 
-test('with two incompatible serializers in turn, every read ends with a value', async () => {
+test('every read returns a value when two incompatible serializers take turns', async () => {
   const world = new CacheWorld();
   const [old, cache] = [world.cache(fixed), world.cache({ ...fixed, serializer: marked('text') })];
   const database = new Database(world, 5);
@@ -228,7 +231,7 @@ test('with two incompatible serializers in turn, every read ends with a value', 
   assert.equal(database.queries, 6, 'neither can use what the other has stored');
 });
 
-test('a serializer that cannot decode what it encodes fails the write, also for a near cache that copies', async () => {
+test('a write fails if the serializer cannot decode its own output, with or without `near.copy`', async () => {
   for (const copy of [false, true]) {
     const world = new CacheWorld();
     const encode = (value: unknown): string => `?${JSON.stringify(value)}`;

@@ -4,7 +4,7 @@ import { CacheWorld, read, settle, watch } from '../cache-world.testkit.js';
 import { ClientError } from '../errors.js';
 import type { Cache, IncrementOptions, Serializer } from '../index.js';
 
-test('a counter starts at 0 and expires after the ttl of its first call', async () => {
+test('a counter starts at 0 and expires after the TTL of its first increment', async () => {
   const world = new CacheWorld();
   const cache = world.cache({ prefix: 'shop:', ttl: '10s' });
   const users = cache.part('user:', { ttl: '2s' });
@@ -24,7 +24,7 @@ test('a counter starts at 0 and expires after the ttl of its first call', async 
   await assert.rejects(cache.increment('stock'), { code: 'REPLY', message: /not an integer/ });
 });
 
-test('combined calls are sent once, and each resolves as if it had been sent alone', async () => {
+test('combined increments are sent as one command, and each resolves as if it had been sent alone', async () => {
   const world = new CacheWorld();
   const cache = world.cache();
   const sent = (): number => world.calls.filter((call) => call === 'increment').length;
@@ -44,11 +44,11 @@ test('combined calls are sent once, and each resolves as if it had been sent alo
   assert.equal(
     await read(world, cache.increment('k', 1, options), 5),
     107,
-    'a new one waits for its own time',
+    'a later increment waits for its own combineWithin',
   );
 });
 
-test('a failure rejects all combined calls, and none is repeated', async () => {
+test('a failure rejects all combined increments, and none of them is retried', async () => {
   const world = new CacheWorld();
   const cache = world.cache();
   const events: string[] = [];
@@ -63,7 +63,7 @@ test('a failure rejects all combined calls, and none is repeated', async () => {
   assert.equal(await cache.get('k'), undefined);
 });
 
-test('a batch is sent early if it has many calls, or if their sum would exceed the largest number', async () => {
+test('combined increments are sent early if there are too many, or if their sum would not be a safe integer', async () => {
   const world = new CacheWorld();
   const cache = world.cache();
   const add = (by: number) => watch(cache.increment('k', by, { combineWithin: '1s' }));
@@ -77,7 +77,7 @@ test('a batch is sent early if it has many calls, or if their sum would exceed t
   assert.equal((most.error as ClientError).code, 'REPLY');
 });
 
-test('no later change of the key overtakes combined calls', async () => {
+test('a later write to the key does not overtake combined increments', async () => {
   const changes: [change: (cache: Cache) => Promise<unknown>, left: unknown][] = [
     [(cache) => cache.delete('k'), undefined],
     [(cache) => cache.set('k', 100), 100],
@@ -98,7 +98,7 @@ test('no later change of the key overtakes combined calls', async () => {
   }
 });
 
-test('`settled` and `close` wait for combined calls', async () => {
+test('`settled` and `close` wait for combined increments', async () => {
   for (const end of ['settled', 'close'] as const) {
     const world = new CacheWorld();
     const [cache, other] = [world.cache(), world.cache()];
@@ -108,7 +108,7 @@ test('`settled` and `close` wait for combined calls', async () => {
   }
 });
 
-test('a near value is dropped when its counter changes', async () => {
+test('an increment removes the counter from all near caches', async () => {
   const world = new CacheWorld();
   const [cache, other] = [1, 2].map(() => world.cache({ near: { maxBytes: '1mb' } }));
   for (let count = 1; count < 5; count++) {
@@ -118,7 +118,7 @@ test('a near value is dropped when its counter changes', async () => {
   }
 });
 
-test('wrong arguments are rejected, and the error says which are possible', async () => {
+test('increment rejects invalid arguments with an error that says what is allowed', async () => {
   const cache = new CacheWorld().cache();
   for (const by of [1.5, Number.NaN, 2 ** 53, '1'] as number[])
     await assert.rejects(cache.increment('k', by), { code: 'ARGUMENT', message: /must be a safe integer/ });
@@ -149,7 +149,7 @@ test('counters work with a serializer that does not store digits, even if its by
     assert.deepEqual([await cache.increment('set'), await cache.increment('set')], [54, 55]);
     assert.equal(await cache.get('set'), 55);
     await cache.deleteByTag('t');
-    assert.equal(await cache.get('set'), undefined, 'it has kept its tag');
+    assert.equal(await cache.get('set'), undefined, 'the counter has kept its tag');
     await cache.set('text', 'text');
     await assert.rejects(cache.increment('text'), { code: 'REPLY' });
   }

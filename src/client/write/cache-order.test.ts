@@ -1,4 +1,4 @@
-/** The order of a cache's calls on one key. test/model checks it on real servers, where commands can be reordered. */
+/** Tests the order of calls for one key. test/model checks this on real servers, where commands can be reordered. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Cache } from '../cache.js';
@@ -16,7 +16,7 @@ function slowWorld(): CacheWorld {
 const sent = (world: CacheWorld): string[] =>
   world.calls.filter((call) => ['put', 'remove', 'read', 'increment', 'soften'].includes(call));
 
-test('a key has one write in flight, and other keys do not wait for it', async () => {
+test('only one write per key is in flight, and other keys do not wait for it', async () => {
   const world = slowWorld();
   const cache = world.cache();
   const calls = [cache.set('k', 1), cache.delete('k'), cache.get('k'), cache.set('other', 2)];
@@ -26,7 +26,7 @@ test('a key has one write in flight, and other keys do not wait for it', async (
   assert.deepEqual(sent(world), ['put', 'put', 'remove', 'read']);
 });
 
-test('a burst of writes of one key takes a few round trips, and each call gets its own result', async () => {
+test('a burst of writes to one key takes only a few round trips, and each call gets its own result', async () => {
   const world = slowWorld();
   const cache = world.cache();
   const deletes: Promise<boolean>[] = [];
@@ -42,7 +42,7 @@ test('a burst of writes of one key takes a few round trips, and each call gets i
   assert.equal(await read(world, cache.get('k')), 'last');
 });
 
-test('increments behind one in flight share a command, and resolve in order', async () => {
+test('increments that are queued behind one in flight share a command, and resolve in order', async () => {
   const world = slowWorld();
   const cache = world.cache();
   const sums = Promise.all([1, 2, 3, 4].map((by) => cache.increment('k', by)));
@@ -50,7 +50,7 @@ test('increments behind one in flight share a command, and resolve in order', as
   assert.deepEqual(sent(world), ['increment', 'increment']);
 });
 
-test('writes behind one without an answer fail with it, and are not sent', async () => {
+test('when a write times out, the writes that are queued behind it fail without being sent', async () => {
   const world = slowWorld();
   const cache = world.cache();
   world.failure = new ClientError('DEADLINE', 'no answer', { mayHaveRun: true });
@@ -62,7 +62,7 @@ test('writes behind one without an answer fail with it, and are not sent', async
   assert.deepEqual(sent(world), ['soften']);
 });
 
-test('an increment behind one without an answer is still sent', async () => {
+test('an increment that is queued behind a timed-out increment is still sent', async () => {
   const world = slowWorld();
   const cache = world.cache();
   world.failure = new ClientError('DEADLINE', 'no answer');
@@ -72,7 +72,7 @@ test('an increment behind one without an answer is still sent', async () => {
   assert.ok(first.error instanceof ClientError);
 });
 
-test('a read between waiting writes sees only the earlier ones', async () => {
+test('a read between queued writes sees only the earlier writes', async () => {
   const world = slowWorld();
   const cache = world.cache();
   const reads: Promise<unknown>[] = [];
@@ -87,7 +87,7 @@ test('a read between waiting writes sees only the earlier ones', async () => {
   assert.deepEqual(await read(world, Promise.all(reads)), [2, 2]);
 });
 
-test('a delete waits a few round trips, however often its key is written', async () => {
+test('a delete waits for only a few round trips, however often its key is written', async () => {
   const patterns = {
     writeThrough: (cache: Cache) => cache.writeThrough('k', () => 1),
     'set and expire': (cache: Cache) => Promise.all([cache.set('k', 1), cache.expire('k')]),
@@ -109,7 +109,7 @@ test('a delete waits a few round trips, however often its key is written', async
   }
 });
 
-test('writes that cannot be merged are limited', async () => {
+test('the number of queued writes that cannot be merged is limited', async () => {
   const world = slowWorld();
   const cache = world.cache();
   const counts = Array.from({ length: 100 }, () => {
@@ -132,7 +132,7 @@ test('settled and close wait for a deleteByTag that waits for an earlier write',
   }
 });
 
-test('a write that waits keeps its own copy of the bytes of a serializer', async () => {
+test('a queued write clones the bytes from the serializer, which may reuse its buffer', async () => {
   const world = slowWorld();
   const reused = Buffer.alloc(1);
   const serializer = {
@@ -182,7 +182,7 @@ test('a loader that finds nothing does not remove a value that was set meanwhile
   assert.equal(await cache.get('k'), 'new');
 });
 
-test('deleteByTag and clear cover the writes that were made before them and still wait', async () => {
+test('deleteByTag and deleteByPrefix also apply to earlier writes that are still queued', async () => {
   for (const method of ['deleteByTag', 'deleteByPrefix'] as const) {
     const world = slowWorld();
     const cache = world.cache({ tags: ['k'] });

@@ -8,7 +8,7 @@ import { changed, cluster } from './cluster-routes.testkit.js';
 
 const SLOTS = [0, 1, 5000, 8191, 8192, 12_000, 16_383];
 
-/** The shard of a slot with its epoch and primary, found in a naive way. */
+/** Finds the shard of a slot, with its epoch and primary, by a naive search. */
 function holderOf(topology: Topology, slot: number): string {
   const shard = topology.slots.findLast(({ first, last }) => first <= slot && slot <= last)?.shard;
   const { epoch, primary } = topology.shards.find(({ id }) => id === shard)!;
@@ -21,7 +21,7 @@ function addressOf(routes: ClusterRoutes, number: number): string {
   return `${host}:${port}`;
 }
 
-test('after any changes of a cluster, routes follow the newest topology, and all moved nodes are named', () => {
+test('after any sequence of changes, the routes follow the newest topology and every moved node is reported', () => {
   const world = fc.record({
     seed: fc.nat(),
     shards: fc.integer({ min: 1, max: 3 }),
@@ -38,7 +38,7 @@ test('after any changes of a cluster, routes follow the newest topology, and all
       for (const step of steps) {
         const before = routes.topology!;
         if (step === 0) {
-          // A node that lags reports the known version, or an older one.
+          // A lagging node reports the current version or an older one.
           assert.equal(routes.learn(history[random.below(history.length)]), undefined);
           assert.equal(routes.topology, before);
         } else if (step <= 3) {
@@ -47,15 +47,15 @@ test('after any changes of a cluster, routes follow the newest topology, and all
           if (step === 1) routes.tookMs(number, random.below(100));
           else routes.setAway(number, random.below(2) === 0);
         } else {
-          learnsNext(routes, history, random);
+          applyNextTopology(routes, history, random);
         }
-        holds(routes, reads, random.below(1000) / 1000);
+        checkRoutes(routes, reads, random.below(1000) / 1000);
       }
     }),
   );
 });
 
-function learnsNext(routes: ClusterRoutes, history: Topology[], random: Random): void {
+function applyNextTopology(routes: ClusterRoutes, history: Topology[], random: Random): void {
   const before = routes.topology as Topology;
   let next = before;
   for (let more = random.below(3); more >= 0; more--) next = changed(next, random);
@@ -65,23 +65,24 @@ function learnsNext(routes: ClusterRoutes, history: Topology[], random: Random):
     number: routes.primaryOf(slot),
   }));
   const addresses = new Map([...routes.nodes].map(({ number }) => [number, addressOf(routes, number)]));
-  const learnt = routes.learn(next);
+  const changes = routes.learn(next);
   history.push(next);
-  assert.ok(learnt);
+  assert.ok(changes);
   for (const { slot, holder, number } of held) {
     if (holder === holderOf(next, slot)) continue;
-    if (number !== undefined) assert.ok(learnt.moved.includes(number), `${number} has lost slot ${slot}`);
-    const heir = routes.primaryOf(slot);
-    if (heir !== undefined) assert.ok(learnt.moved.includes(heir), `${heir} has won slot ${slot}`);
+    if (number !== undefined) assert.ok(changes.moved.includes(number), `${number} has lost slot ${slot}`);
+    const successor = routes.primaryOf(slot);
+    if (successor !== undefined)
+      assert.ok(changes.moved.includes(successor), `${successor} has taken over slot ${slot}`);
   }
   for (const [number, address] of addresses) {
-    const isGone = learnt.gone.includes(number);
-    if (isGone) assert.ok(learnt.moved.includes(number), 'near entries of a node that left are void');
+    const isGone = changes.gone.includes(number);
+    if (isGone) assert.ok(changes.moved.includes(number), 'a node that has left is also reported as moved');
     else assert.equal(addressOf(routes, number), address, 'a node that stays keeps its number');
   }
 }
 
-function holds(routes: ClusterRoutes, reads: string, drawn: number): void {
+function checkRoutes(routes: ClusterRoutes, reads: string, drawn: number): void {
   const topology = routes.topology as Topology;
   for (const slot of SLOTS) {
     const route = routes.shardOf(slot)!;
@@ -95,23 +96,25 @@ function holds(routes: ClusterRoutes, reads: string, drawn: number): void {
       'each copy that is in sync is asked once',
     );
     assert.equal(copies.length, shard.replicas.length + (primary === undefined ? 0 : 1));
-    const firstAway = order.findIndex(isAway);
-    if (firstAway >= 0) assert.ok(order.slice(firstAway).every(isAway), 'those that are away come last');
+    const firstUnreachable = order.findIndex(isAway);
+    if (firstUnreachable >= 0)
+      assert.ok(order.slice(firstUnreachable).every(isAway), 'unreachable nodes come last');
     const laggards = new Set(shard.replicas.filter(({ isInSync }) => !isInSync).map(({ node }) => node));
     const isLaggard = (number: number): boolean => {
       const { host, port } = routes.node(number)!;
       return topology.nodes.some((one) => one.host === host && one.port === port && laggards.has(one.node));
     };
-    const here = order.filter((number) => !isAway(number));
-    const firstLaggard = here.findIndex(isLaggard);
-    if (firstLaggard >= 0) assert.ok(here.slice(firstLaggard).every(isLaggard), 'nodes that lag come last');
+    const reachable = order.filter((number) => !isAway(number));
+    const firstLaggard = reachable.findIndex(isLaggard);
+    if (firstLaggard >= 0)
+      assert.ok(reachable.slice(firstLaggard).every(isLaggard), 'nodes that lag come last');
     if (primary === undefined) continue;
     assert.equal(routes.primaryOf(slot), primary);
     const { host, port } = routes.node(primary)!;
     assert.match(holderOf(topology, slot), new RegExp(`"${host}",${port}]$`));
     if (reads === 'primary' && !isAway(primary)) assert.equal(order[0], primary);
     if (reads === 'nearest') {
-      const equals = here.filter((number) => !isLaggard(number));
+      const equals = reachable.filter((number) => !isLaggard(number));
       const trips = equals.map((number) => routes.roundTripMs(number) ?? Number.MAX_VALUE);
       assert.deepEqual(
         trips,

@@ -1,20 +1,22 @@
 /**
- * Where in a cluster a key is read and written, by the newest topology that this client has.
+ * The routing table of a cluster. It says which nodes serve the reads and writes of a key, according to the newest
+ * topology that this client has received.
  *
- *   key ──slot──> shard ──primary──> writes, leases
- *                   └────readers───> its copies, in the order in which a read tries them
+ *   key ──slot──> shard ──primary──> receives writes and grants leases
+ *                   └────readers───> the copies of the shard, in the order in which a read tries them
  *
- *   reads      order
- *   primary    the primary, then replicas in sync
- *   any        the primary and the replicas in sync, starting with a random one
- *   nearest    the same, by round trip
+ *   `reads` option   order of the copies
+ *   primary          the primary, then the replicas that are in sync
+ *   any              the same copies, starting with a random one
+ *   nearest          the same copies, sorted by round-trip time
  *
- * Unreachable copies come last in each order, since only a call can show that they are back. Replicas out of sync are
- * left out, because deletes are acknowledged without them.
+ * Unreachable copies come last in every order. They are not left out, because only a call can show that they have
+ * recovered. Replicas that are out of sync are left out, because deletes are acknowledged without waiting for them.
  *
- * Nodes have numbers, which the near cache needs. A node keeps its number while its id and address stay the same;
- * numbers of nodes that left are used again. What was read from a number belongs to one (shard, epoch), until `learn`
- * reports it as moved. Topologies of a cluster are only replaced by newer versions.
+ * Each node gets a small number, which the near cache uses to record where an entry came from. A node keeps its number
+ * as long as its id and address stay the same, and the numbers of nodes that have left are reused. All values that were
+ * read from one number belong to the same shard and epoch, until `learn` reports that number as moved. The topology of
+ * a cluster is only ever replaced by a newer version.
  */
 import { assert, SLOT_COUNT } from '../../../base/index.js';
 import {
@@ -32,11 +34,11 @@ export type ReadsFrom = (typeof READS_FROM)[number];
 export type RoutedNode = Pick<TopologyNode, 'node' | 'incarnation' | 'host' | 'port' | 'holdsData'>;
 export type RoutedShard = Pick<Shard, 'id' | 'epoch' | 'primary' | 'replicas'>;
 
-/** What routes need of a topology. Those of Redis Cluster have no more. */
+/** The parts of a topology that routing needs. A topology of a Redis Cluster consists of only these parts. */
 export interface ClusterTopology extends Pick<Topology, 'clusterId' | 'version'> {
   readonly nodes: readonly RoutedNode[];
   readonly shards: readonly RoutedShard[];
-  /** In Redis Cluster there can be gaps. */
+  /** The slot ranges and their shards. In a Redis Cluster, some slots may be unassigned. */
   readonly slots: readonly SlotRange[];
 }
 
@@ -47,34 +49,39 @@ export interface ClusterNode {
 }
 
 export interface LearntTopology {
-  /** Nodes whose near entries are void: they left, or have another shard, epoch or role. */
+  /**
+   * The nodes whose near-cache entries must be discarded, because they have left or their shard, epoch or role changed.
+   */
   readonly moved: readonly number[];
-  /** Numbers that are free again. */
+  /** The numbers of the nodes that have left. These numbers can be reused. */
   readonly gone: readonly number[];
 }
 
 export interface ShardRoute {
   readonly shard: RoutedShard;
-  /** Undefined while the shard has no primary. */
+  /** The number of the primary, or undefined while the shard has no primary. */
   readonly primary: number | undefined;
   readonly copies: readonly number[];
 }
 
 interface Route extends ShardRoute {
-  /** One order, or one for each copy that may be drawn as the first. */
+  /**
+   * The orders in which a read can try the copies. With `reads: 'any'` there is one per reachable copy, otherwise one.
+   */
   readonly orders: readonly (readonly number[])[];
 }
 
 const NO_NODES: readonly number[] = Object.freeze([]);
-const NEWEST_SHARE = 0.2;
-/** Where a topology has gaps. Its shards are numbered by their first slot. */
+/** The weight of the latest measurement in the moving average of round-trip times. */
+const LATEST_SAMPLE_WEIGHT = 0.2;
+/** Marks an unassigned slot. Redis Cluster shards are numbered by their first slot, so none of them has this number. */
 const NO_SHARD = 2 ** 16 - 1;
 
 export class ClusterRoutes {
   readonly #reads: ReadsFrom;
   readonly #nodes = new Map<number, ClusterNode>();
   readonly #numbers = new Map<string, number>();
-  readonly #away = new Set<number>();
+  readonly #unreachable = new Set<number>();
   readonly #roundTripsMs = new Map<number, number>();
   readonly #shardAt = new Uint16Array(SLOT_COUNT);
   readonly #routes = new Map<number, Route>();
@@ -107,8 +114,8 @@ export class ClusterRoutes {
   }
 
   /**
-   * The number of the node at this address, which a redirection has named. A node that is not in the topology yet is
-   * added until the next one. Only for nodes that are called by their address.
+   * Returns the number of the node at an address that a redirection has named. If the node is not in the topology yet,
+   * it is added until the next topology arrives. Use this only for clusters whose node ids are addresses.
    */
   numberAt(host: string, port: number): number {
     return this.nodeAt(host, port)?.number ?? this.#numberOf({ node: serverName(host, port), host, port });
@@ -122,18 +129,22 @@ export class ClusterRoutes {
     return this.shardOf(slot)?.primary;
   }
 
-  /** The copies in the order in which a read tries them. `drawn`: from 0 to 1, exclusive. */
+  /**
+   * Returns the copies of a slot's shard, in the order in which a read should try them.
+   *
+   * @param drawn A random number that is at least 0 and less than 1. It selects the first copy for `reads: 'any'`.
+   */
   readersOf(slot: number, drawn: number): readonly number[] {
     const orders = this.#routes.get(this.#shardAt[slot])?.orders;
     return orders === undefined ? NO_NODES : orders[Math.floor(drawn * orders.length)];
   }
 
-  /** False for nodes without a shard. */
+  /** Returns true if the node is a replica of some shard. */
   isReplica(number: number): boolean {
     return this.#replicas.has(number);
   }
 
-  /** The slots of which the node is the primary, such as "0-5460 5462-5462". */
+  /** Returns the slot ranges for which the node is the primary, as a string such as "0-5460 5462-5462". */
   slotsOf(number: number): string {
     const { slots = [] } = this.#topology ?? {};
     const owned = slots.filter(({ shard }) => this.#routes.get(shard)?.primary === number);
@@ -141,27 +152,32 @@ export class ClusterRoutes {
   }
 
   isAway(number: number): boolean {
-    return this.#away.has(number);
+    return this.#unreachable.has(number);
   }
 
-  setAway(number: number, isAway: boolean): void {
-    if (this.#away.has(number) === isAway) return;
-    if (isAway) this.#away.add(number);
-    else this.#away.delete(number);
-    this.#orderAnew(number);
+  setAway(number: number, isUnreachable: boolean): void {
+    if (this.#unreachable.has(number) === isUnreachable) return;
+    if (isUnreachable) this.#unreachable.add(number);
+    else this.#unreachable.delete(number);
+    this.#reorder(number);
   }
 
   tookMs(number: number, ms: number): void {
     const before = this.#roundTripsMs.get(number) ?? ms;
-    this.#roundTripsMs.set(number, before + (ms - before) * NEWEST_SHARE);
-    if (this.#reads === 'nearest') this.#orderAnew(number);
+    this.#roundTripsMs.set(number, before + (ms - before) * LATEST_SAMPLE_WEIGHT);
+    if (this.#reads === 'nearest') this.#reorder(number);
   }
 
   roundTripMs(number: number): number | undefined {
     return this.#roundTripsMs.get(number);
   }
 
-  /** Returns undefined if the topology is no newer. `acceptsAny`: it may be of another cluster. */
+  /**
+   * Applies a topology and returns what has changed. Returns undefined if the topology is ignored, because it is not
+   * newer than the current one or belongs to a different cluster.
+   *
+   * @param acceptsAny Pass true to accept the topology of a different cluster too.
+   */
   learn(topology: ClusterTopology, acceptsAny = false): LearntTopology | undefined {
     const before = this.#topology;
     if (before !== undefined) {
@@ -185,7 +201,7 @@ export class ClusterRoutes {
     return { moved: [...moved], gone };
   }
 
-  /** Primaries of one topology whose node, epoch or slots differ in the other one. */
+  /** Returns the primaries in `of` whose shard has a different primary, epoch or set of slots in `other`. */
   #movedBetween(of: ClusterTopology, other: ClusterTopology): Set<number> {
     const isSameCluster = of.clusterId === other.clusterId;
     const others = new Map(isSameCluster ? other.shards.map((shard) => [shard.id, shard]) : []);
@@ -209,7 +225,7 @@ export class ClusterRoutes {
       if (names.has(name)) continue;
       this.#numbers.delete(name);
       this.#nodes.delete(number);
-      this.#away.delete(number);
+      this.#unreachable.delete(number);
       this.#roundTripsMs.delete(number);
       gone.push(number);
     }
@@ -233,24 +249,24 @@ export class ClusterRoutes {
     const primary = shard.primary && numberOf(shard.primary);
     const inSync = shard.replicas.filter(({ isInSync }) => isInSync).map(numberOf);
     const others = shard.replicas.filter(({ isInSync }) => !isInSync).map(numberOf);
-    const equals = primary === undefined ? inSync : [primary, ...inSync];
-    return { shard, primary, copies: [...equals, ...others], orders: this.#ordersOf(equals) };
+    const upToDate = primary === undefined ? inSync : [primary, ...inSync];
+    return { shard, primary, copies: [...upToDate, ...others], orders: this.#ordersOf(upToDate) };
   }
 
-  /** `equals`: the copies that have every acknowledged write. */
-  #ordersOf(equals: readonly number[]): (readonly number[])[] {
-    const isHere = (number: number): boolean => !this.#away.has(number);
-    const first = equals.filter(isHere);
-    const rest = equals.filter((number) => !isHere(number));
+  /** @param upToDate The copies that have every acknowledged write. */
+  #ordersOf(upToDate: readonly number[]): (readonly number[])[] {
+    const isReachable = (number: number): boolean => !this.#unreachable.has(number);
+    const first = upToDate.filter(isReachable);
+    const rest = upToDate.filter((number) => !isReachable(number));
     if (this.#reads === 'nearest') {
-      const far = (number: number): number => this.#roundTripsMs.get(number) ?? Number.MAX_VALUE;
-      first.sort((a, b) => far(a) - far(b));
+      const roundTripOf = (number: number): number => this.#roundTripsMs.get(number) ?? Number.MAX_VALUE;
+      first.sort((a, b) => roundTripOf(a) - roundTripOf(b));
     }
     if (this.#reads !== 'any' || first.length < 2) return [[...first, ...rest]];
     return first.map((_, at) => [...first.slice(at), ...first.slice(0, at), ...rest]);
   }
 
-  #orderAnew(number: number): void {
+  #reorder(number: number): void {
     const topology = this.#topology;
     for (const [id, { shard, copies }] of this.#routes) {
       if (topology !== undefined && copies.includes(number))
@@ -259,7 +275,7 @@ export class ClusterRoutes {
   }
 }
 
-/** The id of a node in clusters that call nodes by their address. */
+/** Returns the id of a node in a cluster that identifies its nodes by their addresses. */
 export function serverName(host: string, port: number): string {
   return `${host}:${port}`;
 }
@@ -270,14 +286,14 @@ function nameOf({ node, host, port }: Pick<RoutedNode, 'node' | 'host' | 'port'>
 
 function nodeOf(topology: ClusterTopology, life: NodeLife): RoutedNode {
   const found = topology.nodes.find(({ node }) => node === life.node);
-  assert(found !== undefined, 'a copy is on a node of the topology');
+  assert(found !== undefined, 'A shard refers to a node that is not in the topology.');
   return found;
 }
 
 function slotsOfShards({ slots }: ClusterTopology): Map<number, string> {
-  const texts = new Map<number, string>();
+  const ranges = new Map<number, string>();
   for (const { first, last, shard } of slots) {
-    texts.set(shard, `${texts.get(shard) ?? ''}${first}-${last},`);
+    ranges.set(shard, `${ranges.get(shard) ?? ''}${first}-${last},`);
   }
-  return texts;
+  return ranges;
 }

@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import { ClusterRoutes } from './cluster-routes.pure.js';
 import { cluster, promoted, withShard } from './cluster-routes.testkit.js';
 
-/** Ports of the nodes that a read of the first slot asks, in their order. */
+/** Returns the ports of the nodes that a read of slot 0 tries, in order. */
 function ports(routes: ClusterRoutes, drawn = 0): number[] {
   return routes.readersOf(0, drawn).map((number) => routes.node(number)!.port);
 }
@@ -12,7 +12,7 @@ function numberAt(routes: ClusterRoutes, port: number): number {
   return routes.nodeAt('127.0.0.1', port)!.number;
 }
 
-/** The ports of the shard of slot 0. */
+/** Returns the ports of the shard that owns slot 0. */
 function portsOfShard(routes: ClusterRoutes): { primary: number; replicas: number[] } {
   const { shard, primary, copies } = routes.shardOf(0)!;
   const [first, ...replicas] = copies.map((number) => routes.node(number)!.port);
@@ -21,7 +21,7 @@ function portsOfShard(routes: ClusterRoutes): { primary: number; replicas: numbe
   return { primary: first, replicas };
 }
 
-test('a read asks the primary, and the replicas when it is away', () => {
+test('a read tries the primary first, unless it is unreachable', () => {
   const routes = new ClusterRoutes('primary');
   assert.deepEqual(routes.readersOf(0, 0), []);
   assert.equal(routes.primaryOf(0), undefined);
@@ -34,7 +34,7 @@ test('a read asks the primary, and the replicas when it is away', () => {
   assert.deepEqual(ports(routes), [primary, ...replicas]);
 });
 
-test('with `any`, each copy is the first one equally often', () => {
+test('with `any`, each reachable copy is equally likely to be tried first', () => {
   const routes = new ClusterRoutes('any');
   routes.learn(cluster(1, 2));
   const { primary, replicas } = portsOfShard(routes);
@@ -46,7 +46,7 @@ test('with `any`, each copy is the first one equally often', () => {
   assert.deepEqual(ports(routes, 0.99), [replicas[1], primary, replicas[0]]);
 });
 
-test('the nearest copy is the one that answers soonest on average', () => {
+test('with `nearest`, the copy with the lowest average round-trip time is tried first', () => {
   const routes = new ClusterRoutes('nearest');
   routes.learn(cluster(1, 1));
   const { primary, replicas } = portsOfShard(routes);
@@ -58,7 +58,7 @@ test('the nearest copy is the one that answers soonest on average', () => {
   assert.deepEqual(ports(routes), [primary, ...replicas]);
 });
 
-test('a failover voids near entries of the two nodes only', () => {
+test('a failover reports only the old and the new primary as moved', () => {
   const routes = new ClusterRoutes('primary');
   const first = cluster(2, 1);
   assert.deepEqual(routes.learn(first), { moved: [], gone: [] });
@@ -72,7 +72,7 @@ test('a failover voids near entries of the two nodes only', () => {
   assert.equal(routes.topology, next);
 });
 
-test('the topology of another cluster is taken only if allowed, and replaces everything', () => {
+test('the topology of a different cluster is accepted only on request, and then replaces the current one', () => {
   const routes = new ClusterRoutes('primary');
   routes.learn({ ...cluster(1, 1), version: 9 });
   const other = cluster(1, 1, 'other');

@@ -1,4 +1,4 @@
-/** Topologies for tests of routes, and random changes of them. */
+/** Creates topologies for the tests of the routing table, and applies random changes to them. */
 import { assert, type Random } from '../../../base/index.js';
 import {
   firstTopology,
@@ -23,21 +23,21 @@ export function node(id: number, port = 7000 + id): TopologyNode {
   };
 }
 
-/** Nodes are numbered from 1: first the primaries, in the order of the shards, then the replicas. */
+/** Creates a topology. Its nodes are numbered from 1, starting with the primaries in the order of their shards. */
 export function cluster(shards: number, replicasPerShard: number, clusterId = 'test'): Topology {
   const nodes = Array.from({ length: shards * (1 + replicasPerShard) }, (_, i) => node(i + 1));
   const made = firstTopology({ clusterId, nodes, shards, replicasPerShard, ...topologyDefaults });
-  assert(!isRefusal(made), 'the topology is right');
+  assert(!isRefusal(made), 'The test asked for an invalid topology.');
   return made;
 }
 
-/** The next version, with one changed shard. */
+/** Returns the next version of the topology, in which one shard has changed. */
 export function withShard(topology: Topology, id: number, change: (shard: Shard) => Shard): Topology {
   const shards = topology.shards.map((shard) => (shard.id === id ? change(shard) : shard));
   return { ...topology, shards, version: topology.version + 1 };
 }
 
-/** The first replica takes the place of the primary, which becomes a replica. */
+/** Promotes the first replica, and turns the old primary into a replica that is out of sync. */
 export function promoted(shard: Shard): Shard {
   const [successor, ...others] = shard.replicas;
   const primary: NodeLife = { node: successor.node, incarnation: successor.incarnation };
@@ -45,7 +45,7 @@ export function promoted(shard: Shard): Shard {
   return { ...shard, epoch: shard.epoch + 1, primary, replicas: [...others, ...former] };
 }
 
-/** The next version after a random change, as it may happen in a cluster. */
+/** Returns the next version of the topology after a random change of a kind that occurs in real clusters. */
 export function changed(topology: Topology, random: Random): Topology {
   const { id, replicas } = topology.shards[random.below(topology.shards.length)];
   const version = topology.version + 1;
@@ -59,14 +59,14 @@ export function changed(topology: Topology, random: Random): Topology {
         replicas: shard.replicas.map((replica) => ({ ...replica, isInSync: random.below(2) === 0 })),
       }));
     case 2: {
-      // A node has another address.
+      // A node moves to a different address.
       const nodes = [...topology.nodes];
       const at = random.below(nodes.length);
       nodes[at] = { ...nodes[at], port: 9000 + version };
       return { ...topology, nodes, version };
     }
     case 3: {
-      // A node takes the place of another.
+      // A new node replaces an existing one.
       const newcomer = { ...node(version, 8000 + version), node: `late-${version}` };
       const at = random.below(topology.nodes.length);
       const left = topology.nodes[at].node;

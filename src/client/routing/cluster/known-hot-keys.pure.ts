@@ -1,34 +1,38 @@
 /**
- * The hot keys that primaries have named, and whether they may be read from replicas now.
+ * Tracks the keys that primaries have announced as hot, and decides whether they may currently be read from replicas.
  *
- * When a key is no longer hot, its primary pushes that, and writes of the key stop waiting for replicas some seconds later.
- * A client that was stopped or whose connection hangs may not have read the push by then. But the push comes before all
- * later answers of the primary, so a client without an answer for KNOWN_MS asks only the primary. Times are those of a
- * HolderClock.
+ * While a key is hot, writes to it wait for the replicas. When it is no longer hot, the primary pushes a message to its
+ * clients, and a few seconds later writes stop waiting. A client that was suspended, or whose connection hangs, may not
+ * have read that message by then. However, the message arrives before any later reply from the primary. A client is
+ * therefore safe as long as it has a recent reply, and after KNOWN_MS without one it reads only from the primary. All
+ * times come from a HolderClock (see base/holder-clock.ts).
  */
 
-/** From when the answered request was sent. Less than LINGER_MS in cluster/shard/replicated-hot-keys.ts, also with drift. */
+/**
+ * How long a reply counts as recent, measured from when its request was sent. Even with clock drift, this must be
+ * shorter than LINGER_MS in cluster/shard/replicated-hot-keys.ts.
+ */
 const KNOWN_MS = 4_000;
 
 export class KnownHotKeys {
-  /** By hot key: the primary that has named it. */
+  /** For each hot key, the primary that has announced it. */
   readonly #keys = new Map<string, number>();
-  /** By primary: until when its keys are known to be hot. */
+  /** For each primary, the time until which its list of hot keys can be relied on. */
   readonly #knownUntilMs = new Map<number, number>();
 
-  /** All hot keys of a primary; none if its connection is lost. */
+  /** Replaces the hot keys of a primary. Pass an empty list when the connection to it is lost. */
   learn(primary: number, keys: readonly string[]): void {
     for (const [key, by] of this.#keys) if (by === primary) this.#keys.delete(key);
-    // Keys that are not UTF-8 would be confused with each other.
+    // Keys that are not valid UTF-8 are skipped, because different ones can decode to the same string.
     for (const key of keys) if (!key.includes('\ufffd')) this.#keys.set(key, primary);
   }
 
-  /** Undefined if the key is not hot. */
+  /** Returns the primary that has announced the key as hot, or undefined if the key is not hot. */
   primaryOf(key: string): number | undefined {
     return this.#keys.size === 0 ? undefined : this.#keys.get(key);
   }
 
-  /** The primary has answered under its write lease, on the connection that brings its pushes. */
+  /** Records that the primary has replied while holding its write lease, on the connection that carries its pushes. */
   answered(primary: number, sentMs: number): void {
     this.#knownUntilMs.set(primary, sentMs + KNOWN_MS);
   }

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { KnownHotKeys } from './known-hot-keys.pure.js';
 
-test('the keys of a primary replace its earlier ones, and not those of others', () => {
+test("a primary's new list of hot keys replaces its previous list, but not the lists of other primaries", () => {
   const known = new KnownHotKeys();
   known.learn(0, ['a', 'b']);
   known.learn(1, ['c']);
@@ -10,7 +10,7 @@ test('the keys of a primary replace its earlier ones, and not those of others', 
   assert.deepEqual([known.primaryOf('a'), known.primaryOf('b'), known.primaryOf('c')], [undefined, 0, 1]);
 });
 
-test('replicas are read for 4 s after a request that their primary has answered', () => {
+test('replicas may be read for 4 s after the client sent a request that their primary answered', () => {
   const known = new KnownHotKeys();
   assert.equal(known.mayReadReplicas(0, 0), false);
   known.answered(0, 1_000);

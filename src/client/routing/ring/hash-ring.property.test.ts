@@ -1,4 +1,4 @@
-/** The ring, compared with a naive version of its description in examples/consistent-hashing.py. */
+/** Compares the ring with a naive implementation of the algorithm that examples/consistent-hashing.py describes. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
@@ -26,7 +26,7 @@ class NaiveRing {
     );
   }
 
-  /** All nodes, in the order in which a search from the key finds them. */
+  /** Returns all nodes in the order in which a clockwise search from the key finds them. */
   order(key: string): string[] {
     const position = plainMurmur3(Buffer.from(/^[^{]*\{([^}]+)\}/.exec(key)?.[1] ?? key));
     const next = this.#vnodes.findIndex((vnode) => vnode.position >= position);
@@ -35,7 +35,7 @@ class NaiveRing {
   }
 }
 
-/** Light nodes, whose rings are built fast. */
+/** The weights are small so that the rings are quick to build. */
 const weight = fc.constantFrom(0.01, 0.0152, 0.02, 0.05, 0.1);
 const id = fc.string({ unit: fc.constantFrom('a', 'B', '1', '#', '~', '!'), minLength: 1, maxLength: 6 });
 const nodes = fc.uniqueArray(fc.record({ id, weight }), {
@@ -49,7 +49,7 @@ const key = fc.string({
 });
 const keys = fc.array(key, { minLength: 1, maxLength: 20 });
 
-test('a key belongs to the next vnode in clockwise direction, and its copies to the next other nodes', () => {
+test('a key belongs to the next vnode clockwise, and pickN continues with the following distinct nodes', () => {
   fc.assert(
     fc.property(nodes, keys, (nodes, keys) => {
       const ring = new HashRing(nodes);
@@ -65,14 +65,14 @@ test('a key belongs to the next vnode in clockwise direction, and its copies to 
   );
 });
 
-test('keys at all positions of the circle have the nodes that a naive search finds', () => {
+test('agrees with a naive search for keys all around the circle', () => {
   const nodes = ['a', 'b', 'c', 'd'].map((id) => ({ id, weight: 0.1 }));
   const ring = new HashRing(nodes);
   const naive = new NaiveRing(nodes);
   for (let i = 0; i < 3000; i++) assert.deepEqual(ring.pickN(`key:${i}`, 4), naive.order(`key:${i}`));
 });
 
-test('a key in bytes has the same nodes as the string, at any position of a block', () => {
+test('a key maps to the same nodes whether it is passed as a string or as bytes at any offset', () => {
   fc.assert(
     fc.property(nodes, keys, fc.nat(3), (nodes, keys, at) => {
       const ring = new HashRing(nodes);
@@ -98,7 +98,7 @@ test('the order of the nodes does not matter', () => {
   );
 });
 
-test('a removed node gives each of its keys to the next node, and all other keys stay', () => {
+test('when a node is removed, the order of the remaining nodes stays the same for every key', () => {
   fc.assert(
     fc.property(nodes, keys, fc.nat(), (nodes, keys, place) => {
       fc.pre(nodes.length > 1);

@@ -1,15 +1,20 @@
 /**
- * Consistent hashing over independent nodes: every client with the same ids and weights, in any order, picks the same
- * node for a key. examples/consistent-hashing.py does the same in Python.
+ * Consistent hashing over standalone nodes. All clients that have the same node ids and weights, in any order, pick the
+ * same node for a key. examples/consistent-hashing.py implements the same algorithm in Python.
  *
- *   vnode `number` of a node   stands at   murmur3(number + '#' + id)      number: 0 to weight * 3072 - 1, in decimal
- *   a key                      stands at   murmur3(hash tag, or the key)   and belongs to the next vnode clockwise
+ * Each node has 3,072 virtual nodes (vnodes) per unit of weight, numbered from 0. Vnodes and keys are placed on a
+ * circle by their hashes, and a key belongs to the next vnode in clockwise direction:
  *
- * - A new node only takes keys, and a removed one gives each of its keys to the second node of `pickN`.
- * - The largest share is at most 1.10 times the mean, by weight, for 3 to 100 nodes with weights from 1.
+ *   position of a vnode = murmur3(its number in decimal + '#' + the id of its node)
+ *   position of a key   = murmur3(its hash tag, or the whole key if it has none)
  *
- * A node that is down must stay in the list. Otherwise its keys would move, and come back later with values deleted
- * meanwhile. Cost: 18 KB for a node of weight 1. A pick allocates nothing.
+ * - When a node is added, keys move only to that node. When a node is removed, each of its keys moves to the node that
+ *   `pickN` listed second.
+ * - With 3 to 100 nodes and weights of at least 1, no node gets more than 1.10 times its fair share of the keys.
+ *
+ * A node that is down must stay in the list. Otherwise its keys would move to other nodes, and when it returned it
+ * would serve values that had been deleted in the meantime. A node of weight 1 uses 18 KB, and `pick` allocates no
+ * memory.
  */
 import { type Block, hashTagEnd, hashTagStart } from '../../../base/index.js';
 import { type Circle, murmur3, murmur3Text, POSITIONS } from '../../../topology/index.js';
@@ -17,11 +22,14 @@ import { type RingNode, resolveNodes } from './ring-nodes.pure.js';
 import { hashedVnodes } from './virtual-nodes.pure.js';
 
 export class HashRing {
-  /** Sorted. */
+  /** The ids of the nodes, in sorted order. */
   readonly ids: readonly string[];
   readonly #circle: Circle;
 
-  /** 1 to 1024 nodes with different ids. Throws RingNodesError, which lists all problems. */
+  /**
+   * @param nodes Between 1 and 1,024 nodes with distinct ids.
+   * @throws {RingNodesError} If the list is invalid.
+   */
   constructor(nodes: readonly RingNode[]) {
     const resolved = resolveNodes(nodes);
     this.ids = Object.freeze(resolved.map(({ id }) => id));
@@ -33,25 +41,28 @@ export class HashRing {
   }
 
   pick(key: string): string {
-    return this.ids[this.#circle.ownerAt(positionOfText(key))];
+    return this.ids[this.#circle.ownerAt(positionOfString(key))];
   }
 
-  /** `pick` for a key as UTF-8. */
+  /** Works like `pick`, for a key that is given as UTF-8 bytes. */
   pickBytes(block: Block, at: number, length: number): string {
     return this.ids[this.#circle.ownerAt(positionOfBytes(block, at, length))];
   }
 
-  /** `count` different nodes for copies of the key, or all if there are fewer. The first is the one of `pick`. */
+  /**
+   * Returns `count` distinct nodes for a key, or all nodes if there are fewer. The first is the one that `pick`
+   * returns.
+   */
   pickN(key: string, count: number): string[] {
-    return this.#idsAt(positionOfText(key), count);
+    return this.#idsAt(positionOfString(key), count);
   }
 
-  /** `pickN` for a key as UTF-8. */
+  /** Works like `pickN`, for a key that is given as UTF-8 bytes. */
   pickNBytes(block: Block, at: number, length: number, count: number): string[] {
     return this.#idsAt(positionOfBytes(block, at, length), count);
   }
 
-  /** Each node's share of all possible keys; the sum is 1. */
+  /** Returns the fraction of all possible keys that belongs to each node. The fractions add up to 1. */
   shares(): Map<string, number> {
     const positions = this.#circle.positionsOfOwners();
     return new Map(this.ids.map((id, owner) => [id, positions[owner] / POSITIONS]));
@@ -59,13 +70,13 @@ export class HashRing {
 
   #idsAt(position: number, count: number): string[] {
     if (!Number.isInteger(count) || count < 1) {
-      throw new RangeError(`count is ${count}: give an integer from 1 on`);
+      throw new RangeError(`The count must be a positive integer, but is ${count}.`);
     }
     return this.#circle.ownersAt(position, count).map((owner) => this.ids[owner]);
   }
 }
 
-function positionOfText(key: string): number {
+function positionOfString(key: string): number {
   const start = hashTagStart(key, 0, key.length);
   return murmur3Text(key, start, hashTagEnd(key, 0, key.length, start));
 }

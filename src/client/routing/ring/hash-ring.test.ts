@@ -5,7 +5,10 @@ import { Block } from '../../../base/index.js';
 import { HashRing } from './hash-ring.pure.js';
 import { nodesOf } from './ring-shares.testkit.js';
 
-/** Keys and their nodes, by the last number of each host. These never change, since other clients pick them too. */
+/**
+ * Keys and their nodes, identified by the last number of the host. These must never change, as other clients rely on
+ * them.
+ */
 const golden: Record<string, number[]> = {
   '': [2, 3, 1],
   a: [3, 1, 2],
@@ -26,7 +29,7 @@ const goldenNodes = [{ id: '10.0.0.1:7000' }, { id: '10.0.0.2:7000' }, { id: '10
 
 const keys = Array.from({ length: 20_000 }, (_, i) => `key:${i}`);
 
-test('keys have the nodes that examples/consistent-hashing.py defines, in every version', () => {
+test('maps a fixed set of keys to the same nodes as examples/consistent-hashing.py', () => {
   const ring = new HashRing(goldenNodes);
   for (const [key, order] of Object.entries(golden)) {
     const expected = order.map((last) => `10.0.0.${last}:7000`);
@@ -42,7 +45,7 @@ test('keys have the nodes that examples/consistent-hashing.py defines, in every 
   assert.deepEqual(JSON.parse(/^golden = (\{.*?^\})$/ms.exec(example)?.[1] ?? ''), golden);
 });
 
-test('the keys of one hash tag are on one node', () => {
+test('keys with the same hash tag map to the same nodes', () => {
   const ring = new HashRing(nodesOf('hosts', 50));
   for (let i = 0; i < 500; i++) {
     assert.deepEqual(ring.pickN(`cart:{user:${i}}:items`, 3), ring.pickN(`user:${i}`, 3));
@@ -89,7 +92,7 @@ test('when a node is removed, only its keys move, each to its second node', () =
   assert.ok(moved > 0);
 });
 
-test('a node with a new weight exchanges keys with the others, and no key moves between these', () => {
+test('when the weight of a node is raised, keys move only to that node', () => {
   const nodes = nodesOf('hosts', 5);
   const before = new HashRing(nodes);
   const after = new HashRing([...nodes.slice(0, 4), { id: nodes[4].id, weight: 2.5 }]);
@@ -103,7 +106,7 @@ test('a node with a new weight exchanges keys with the others, and no key moves 
   assert.ok(moved > 0);
 });
 
-test('a node has the number of keys that its share predicts', () => {
+test('each node receives about as many keys as its share predicts', () => {
   const ring = new HashRing([...nodesOf('hosts', 9), { id: 'large', weight: 3 }]);
   const counts = new Map(ring.ids.map((id) => [id, 0]));
   for (const key of keys) {
@@ -125,7 +128,8 @@ test('picking a node allocates no memory', () => {
     for (let i = 0; i < picks; i++) ring.pick(some[i % some.length]);
     return process.memoryUsage().heapUsed - before;
   };
-  // The smallest object has 16 bytes. A garbage collection or the compiler can spoil one round, but not all.
+  // Even the smallest object takes 16 bytes. Garbage collection or the JIT compiler can disturb some rounds, but not
+  // all.
   const grown: number[] = [];
   do grown.push(round());
   while (!(grown.at(-1)! >= 0 && grown.at(-1)! < picks) && grown.length < 20);
@@ -133,12 +137,12 @@ test('picking a node allocates no memory', () => {
   assert.ok(last >= 0 && last < picks, `the heap grew by ${grown.join(', ')} bytes`);
 });
 
-test('an invalid number of copies is refused', () => {
+test('pickN rejects a count that is not a positive integer', () => {
   const ring = new HashRing(nodesOf('hosts', 3));
   for (const count of [0, -1, 1.5, Number.NaN, Number.POSITIVE_INFINITY]) {
     assert.throws(() => ring.pickN('a', count), {
       name: 'RangeError',
-      message: `count is ${count}: give an integer from 1 on`,
+      message: `The count must be a positive integer, but is ${count}.`,
     });
   }
 });

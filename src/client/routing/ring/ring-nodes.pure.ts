@@ -1,34 +1,41 @@
 /** Validates the nodes of a ring. */
 import { MAX_OWNERS, shown } from '../../../topology/index.js';
 
+/** A standalone node in a consistent-hashing ring. */
 export interface RingNode {
-  /** Its name, which all clients must write alike: 1 to 255 characters from `!` to `~`. */
+  /**
+   * The name of the node, which must be spelled the same way in all clients. It consists of 1 to 255 printable ASCII
+   * characters, without spaces.
+   */
   readonly id: string;
-  /** Its share of the keys relative to other nodes, from 0.01. Default: 1. */
+  /** The node's share of the keys, relative to the other nodes. The minimum is 0.01, and the default is 1. */
   readonly weight?: number | undefined;
 }
 
-/** Vnodes of a node of weight 1. Shares deviate by 1 / sqrt(vnodes) = 1.8 %; the promised limit is 10 %. */
+/**
+ * The number of virtual nodes (vnodes) for a node of weight 1. A node's share of the keys typically deviates by
+ * 1 / sqrt(3072) = 1.8 %, which is well within the promised limit of 10 %.
+ */
 export const VNODES_PER_WEIGHT = 3072;
 
 export const MAX_NODES = MAX_OWNERS;
-/** Sum of all weights: 3,145,728 vnodes, 19 MB. */
+/** The limit for the sum of all weights. It corresponds to 3,145,728 vnodes, which use 19 MB. */
 export const MAX_TOTAL_WEIGHT = 1024;
-/** 31 vnodes. With fewer the share would be random. */
+/** This weight corresponds to 31 vnodes. With fewer, a node's share of the keys would be mostly a matter of chance. */
 export const MIN_WEIGHT = 0.01;
 
-/** More mostly have the same cause. */
+/** The number of problems that are reported. Further problems usually have the same cause. */
 const MAX_PROBLEMS = 10;
 const idForm = /^[!-~]{1,255}$/;
 
-/** The nodes of a ring are invalid. `problems` has a sentence for each thing to change. */
+/** Thrown if the list of nodes for a ring is invalid. `problems` describes each thing that has to be corrected. */
 export class RingNodesError extends TypeError {
   readonly code = 'RING_NODES';
   readonly retryable = false;
   readonly problems: readonly string[];
 
   constructor(problems: readonly string[]) {
-    super(`nodes: ${problems.join('; ')}`);
+    super(problems.join(' '));
     this.name = 'RingNodesError';
     this.problems = problems;
   }
@@ -39,7 +46,11 @@ export interface ResolvedNode {
   readonly vnodes: number;
 }
 
-/** Sorted by id, whatever the order of the list. Throws RingNodesError. */
+/**
+ * Validates the nodes and returns them sorted by id, so that their order in the list does not matter.
+ *
+ * @throws {RingNodesError} If the list is invalid.
+ */
 export function resolveNodes(nodes: readonly RingNode[]): ResolvedNode[] {
   const problems = problemsOf(nodes);
   if (problems.length > 0) throw new RingNodesError(problems);
@@ -49,9 +60,11 @@ export function resolveNodes(nodes: readonly RingNode[]): ResolvedNode[] {
 }
 
 function problemsOf(nodes: readonly RingNode[]): string[] {
-  if (!Array.isArray(nodes)) return [`they are ${shown(nodes)}: give a list of { id, weight }`];
-  if (nodes.length === 0) return ['the list is empty: give at least one node'];
-  if (nodes.length > MAX_NODES) return [`there are ${nodes.length}: give at most ${MAX_NODES}`];
+  if (!Array.isArray(nodes))
+    return [`nodes must be an array of { id, weight } objects, but is ${shown(nodes)}.`];
+  if (nodes.length === 0) return ['nodes must contain at least one node, but is empty.'];
+  if (nodes.length > MAX_NODES)
+    return [`nodes can contain at most ${MAX_NODES} nodes, but has ${nodes.length}.`];
   return [...problemsOfEach(nodes)].slice(0, MAX_PROBLEMS);
 }
 
@@ -60,22 +73,22 @@ function* problemsOfEach(nodes: readonly RingNode[]): Generator<string> {
   let totalWeight = 0;
   for (const [i, node] of nodes.entries()) {
     if (typeof node !== 'object' || node === null) {
-      yield `[${i}] is ${shown(node)}: give an object { id, weight }`;
+      yield `nodes[${i}] must be an object such as { id, weight }, but is ${shown(node)}.`;
       continue;
     }
     const { id, weight = 1 } = node;
     if (typeof id !== 'string' || !idForm.test(id)) {
-      yield `[${i}].id is ${shown(id)}: give 1 to 255 characters from '!' to '~', without blanks`;
+      yield `nodes[${i}].id must be 1 to 255 printable ASCII characters without spaces, but is ${shown(id)}.`;
       continue;
     }
     if (indexOf.has(id))
-      yield `[${i}].id is ${shown(id)}, as [${indexOf.get(id)}].id is: give each node once, with its weight`;
+      yield `nodes[${indexOf.get(id)}] and nodes[${i}] both have the id ${shown(id)}. List each node once, and set its weight to give it more keys.`;
     indexOf.set(id, i);
     if (typeof weight === 'number' && weight >= MIN_WEIGHT && weight <= MAX_TOTAL_WEIGHT)
       totalWeight += weight;
     else
-      yield `the weight of ${shown(id)} is ${shown(weight)}: give a number from ${MIN_WEIGHT} to ${MAX_TOTAL_WEIGHT}`;
+      yield `The weight of the node ${shown(id)} must be a number from ${MIN_WEIGHT} to ${MAX_TOTAL_WEIGHT}, but is ${shown(weight)}.`;
   }
   if (totalWeight > MAX_TOTAL_WEIGHT)
-    yield `the weights add up to ${totalWeight}: divide all of them by one number, so that they add up to at most ${MAX_TOTAL_WEIGHT}`;
+    yield `The weights of the nodes add up to ${totalWeight}, but the limit is ${MAX_TOTAL_WEIGHT}. Divide all weights by the same number.`;
 }

@@ -8,25 +8,25 @@ function problemsOf(nodes: unknown): readonly string[] {
     new HashRing(nodes as RingNode[]);
   } catch (error) {
     assert.ok(error instanceof RingNodesError);
-    assert.equal(error.message, `nodes: ${error.problems.join('; ')}`);
+    assert.equal(error.message, error.problems.join(' '));
     assert.deepEqual([error.code, error.retryable], ['RING_NODES', false]);
     return error.problems;
   }
   return [];
 }
 
-test('a list without nodes, or with too many, is refused', () => {
-  assert.deepEqual(problemsOf([]), ['the list is empty: give at least one node']);
+test('rejects a list that is empty, too long or not an array', () => {
+  assert.deepEqual(problemsOf([]), ['nodes must contain at least one node, but is empty.']);
   const many = Array.from({ length: 1025 }, (_, i) => ({ id: `n${i}`, weight: 0.01 }));
-  assert.deepEqual(problemsOf(many), ['there are 1025: give at most 1024']);
+  assert.deepEqual(problemsOf(many), ['nodes can contain at most 1024 nodes, but has 1025.']);
   assert.deepEqual(problemsOf(many.slice(1)), []);
   for (const wrong of [undefined, null, 'a:6379', { id: 'a' }]) {
-    assert.match(problemsOf(wrong)[0], /^they are .*: give a list of \{ id, weight \}$/);
+    assert.match(problemsOf(wrong)[0], /^nodes must be an array of \{ id, weight \} objects, but is .*\.$/);
   }
 });
 
-test('a node with an invalid id is refused', () => {
-  const form = "give 1 to 255 characters from '!' to '~', without blanks";
+test('rejects a node that is not an object or has an invalid id', () => {
+  const form = 'must be 1 to 255 printable ASCII characters without spaces';
   for (const [id, shown] of [
     ['', '""'],
     [' 10.0.0.1:6379', '" 10.0.0.1:6379"'],
@@ -37,26 +37,26 @@ test('a node with an invalid id is refused', () => {
     [7, '7'],
     [{}, 'an object'],
   ]) {
-    assert.deepEqual(problemsOf([{ id: 'a' }, { id }]), [`[1].id is ${shown}: ${form}`]);
+    assert.deepEqual(problemsOf([{ id: 'a' }, { id }]), [`nodes[1].id ${form}, but is ${shown}.`]);
   }
   assert.deepEqual(problemsOf(['a', null]), [
-    '[0] is "a": give an object { id, weight }',
-    '[1] is null: give an object { id, weight }',
+    'nodes[0] must be an object such as { id, weight }, but is "a".',
+    'nodes[1] must be an object such as { id, weight }, but is null.',
   ]);
   assert.deepEqual(problemsOf([{ id: '!~' }, { id: 'x'.repeat(255) }]), []);
 });
 
-test('a node listed twice is refused', () => {
+test('rejects a node that is listed twice', () => {
   assert.deepEqual(problemsOf([{ id: 'a' }, { id: 'b' }, { id: 'a', weight: 2 }]), [
-    '[2].id is "a", as [0].id is: give each node once, with its weight',
+    'nodes[0] and nodes[2] both have the id "a". List each node once, and set its weight to give it more keys.',
   ]);
 });
 
-test('a weight out of bounds is refused', () => {
+test('rejects a weight that is out of range', () => {
   for (const weight of [0, -1, 0.009, 1025, Number.NaN, Number.POSITIVE_INFINITY, '2', null]) {
     const shown = typeof weight === 'string' ? '"2"' : weight;
     assert.deepEqual(problemsOf([{ id: 'a', weight }]), [
-      `the weight of "a" is ${shown}: give a number from 0.01 to 1024`,
+      `The weight of the node "a" must be a number from 0.01 to 1024, but is ${shown}.`,
     ]);
   }
   assert.deepEqual(
@@ -68,10 +68,10 @@ test('a weight out of bounds is refused', () => {
   );
 });
 
-test('weights with too many vnodes in total are refused', () => {
+test('rejects weights whose sum is too large', () => {
   const heavy = (weight: number) => Array.from({ length: 5 }, (_, i) => ({ id: `n${i}`, weight }));
   assert.deepEqual(problemsOf(heavy(256)), [
-    'the weights add up to 1280: divide all of them by one number, so that they add up to at most 1024',
+    'The weights of the nodes add up to 1280, but the limit is 1024. Divide all weights by the same number.',
   ]);
 });
 

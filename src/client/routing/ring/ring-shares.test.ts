@@ -1,11 +1,13 @@
-/** How evenly keys are distributed. The figures are exact: another figure means that keys have moved. */
+/** Checks how evenly keys are distributed. The expected numbers are exact, so any change means that keys have moved. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { largestShare, nodesOf } from './ring-shares.testkit.js';
 
 const promised = 1.1;
 
-/** Largest share relative to the mean, for 3, 10, 30 and 100 nodes. All numbers: test/long/ring-shares.long.ts. */
+/**
+ * The largest share relative to the mean, for 3, 10, 30 and 100 nodes. test/long/ring-shares.long.ts covers all sizes.
+ */
 const equalWeights: Record<string, string[]> = {
   addresses: ['1.0037', '1.0278', '1.0422', '1.0435'],
   hosts: ['1.0204', '1.0191', '1.0297', '1.0361'],
@@ -15,7 +17,7 @@ const equalWeights: Record<string, string[]> = {
 };
 
 for (const [set, expected] of Object.entries(equalWeights)) {
-  test(`nodes of equal weight have at most 1.10 times the mean: ${set}`, () => {
+  test(`with equal weights, no node gets more than 1.10 times the average share: ${set}`, () => {
     const largest = [3, 10, 30, 100].map((count) => largestShare(nodesOf(set, count)));
     for (const share of largest) assert.ok(share <= promised);
     assert.deepEqual(
@@ -25,7 +27,7 @@ for (const [set, expected] of Object.entries(equalWeights)) {
   });
 }
 
-/** The same per weight, with nodes of weight 1, 2, 1.5 and 4 in turn. */
+/** The same measure per unit of weight, for 3, 10 and 30 nodes whose weights cycle through 1, 2, 1.5 and 4. */
 const weights = [1, 2, 1.5, 4];
 const differentWeights: Record<string, string[]> = {
   addresses: ['1.0037', '1.0161', '1.0468'],
@@ -34,7 +36,7 @@ const differentWeights: Record<string, string[]> = {
 };
 
 for (const [set, expected] of Object.entries(differentWeights)) {
-  test(`nodes of different weight have at most 1.10 times the share of their weight: ${set}`, () => {
+  test(`with different weights, no node gets more than 1.10 times its fair share: ${set}`, () => {
     const largest = [3, 10, 30].map((count) =>
       largestShare(nodesOf(set, count).map((node, i) => ({ ...node, weight: weights[i % 4] }))),
     );

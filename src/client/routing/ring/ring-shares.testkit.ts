@@ -1,4 +1,4 @@
-/** Lists of nodes with typical names, and how evenly a ring distributes keys over them. */
+/** Creates lists of nodes with typical names, and measures how evenly a ring distributes keys over them. */
 import { Random } from '../../../base/index.js';
 import { HashRing } from './hash-ring.pure.js';
 import type { RingNode } from './ring-nodes.pure.js';
@@ -6,7 +6,7 @@ import type { RingNode } from './ring-nodes.pure.js';
 const random = new Random(7);
 const randomNames = Array.from({ length: 101 }, () => `${random.uint32().toString(36)}:6379`);
 
-/** The name of node `number`, 1 to 100, in different styles. */
+/** Functions that name a node from its number (1 to 100), in several common styles. */
 export const nameSets: Record<string, (number: number) => string> = {
   addresses: (number) => `10.0.0.${number}:6379`,
   hosts: (number) => `cache-${number}.internal:6379`,
@@ -19,7 +19,7 @@ export function nodesOf(set: string, count: number): RingNode[] {
   return Array.from({ length: count }, (_, i) => ({ id: nameSets[set](i + 1) }));
 }
 
-/** The largest share per weight, relative to the mean. */
+/** Returns the largest ratio of a node's actual share of the keys to the share that its weight entitles it to. */
 export function largestShare(nodes: readonly RingNode[]): number {
   const shares = new HashRing(nodes).shares();
   const totalWeight = nodes.reduce((sum, { weight = 1 }) => sum + weight, 0);

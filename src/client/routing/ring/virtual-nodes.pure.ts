@@ -1,6 +1,6 @@
 /**
- * Vnodes placed by the hash of their names NUMBER#ID, such as '0#10.0.0.1:7000'. The number is hashed first: otherwise
- * two ids with equal hashes would share all positions.
+ * Places virtual nodes (vnodes) on the circle by hashing their names, which have the form NUMBER#ID, for example
+ * '0#10.0.0.1:7000'. The number comes first, because otherwise two ids with the same hash would collide at every vnode.
  */
 import { Block } from '../../../base/index.js';
 import { Circle, murmur3 } from '../../../topology/index.js';
@@ -9,7 +9,7 @@ import type { ResolvedNode } from './ring-nodes.pure.js';
 const MAX_DIGITS = 10;
 const DIGIT_ZERO = 0x30;
 
-/** A node's index in the list is its owner number. */
+/** Builds the circle of all vnodes. The circle identifies the owner of each vnode by its index in `nodes`. */
 export function hashedVnodes(nodes: readonly ResolvedNode[]): Circle {
   const total = nodes.reduce((sum, { vnodes }) => sum + vnodes, 0);
   const positions = new Uint32Array(total);
@@ -26,7 +26,7 @@ export function hashedVnodes(nodes: readonly ResolvedNode[]): Circle {
   return new Circle(positions, owners, nodes.length);
 }
 
-/** Writes a decimal number that ends before `end`. Returns its start. */
+/** Writes a number in decimal so that its last digit is just before `end`. Returns the index of its first digit. */
 function writeNumber(bytes: Uint8Array, end: number, number: number): number {
   let at = end;
   do {
