@@ -32,7 +32,7 @@ export {
   RoutedEngine,
   type RoutedEngineOptions,
   redisEngineOver,
-} from './deprecated/engines.js';
+} from './deprecated/standalone-engines.js';
 export {
   type AnswerStatus,
   type Argument,
