@@ -315,7 +315,13 @@ export async function formRedisCluster(nodes: readonly RedisNodeAddress[], prima
     await expectOk(nodes[i], 'CLUSTER', 'REPLICATE', ids[i % primaries]);
 }
 
-/** Resolves when every node knows all others. A handshake can time out on a busy machine, so MEET is retried. */
+/**
+ * Resolves when every node knows all others. The first node meets the others, and gossip does the rest. A handshake can
+ * time out on a busy machine, so MEET is retried.
+ *
+ * Letting all nodes meet each other would be faster, but Redis 7.0 crashes if it reads a MEET from a connection that
+ * its peer has already closed, and more simultaneous handshakes make that more likely.
+ */
 async function introduce(nodes: readonly RedisNodeAddress[], ids: readonly string[]): Promise<void> {
   let nextMeetMs = 0;
   const knowEachOther = async (): Promise<boolean> => {
@@ -325,13 +331,9 @@ async function introduce(nodes: readonly RedisNodeAddress[], ids: readonly strin
     if (lists.every((list) => !list.includes('handshake') && ids.every((id) => list.includes(id))))
       return true;
     if (performance.now() < nextMeetMs) return false;
-    for (const [i, node] of nodes.entries()) {
-      const strangers = nodes.filter(
-        (_, j) => j > i && !(lists[i].includes(ids[j]) && lists[j].includes(ids[i])),
-      );
-      for (const { host, port, busPort } of strangers)
-        await expectOk(node, 'CLUSTER', 'MEET', host, String(port), String(busPort));
-    }
+    const strangers = nodes.filter((_, i) => !(lists[0].includes(ids[i]) && lists[i].includes(ids[0])));
+    for (const { host, port, busPort } of strangers)
+      await expectOk(nodes[0], 'CLUSTER', 'MEET', host, String(port), String(busPort));
     nextMeetMs = performance.now() + MEET_AGAIN_MS;
     return false;
   };
