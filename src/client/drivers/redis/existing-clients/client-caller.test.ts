@@ -105,7 +105,7 @@ test('a standalone client that is connected to a cluster node gets an error that
     throw new Error('MOVED 9899 127.0.0.1:7002');
   };
   const call = (isCluster: boolean) =>
-    new ClientCaller(new FakeClient(answer, isCluster), new ManualTime()).call(COMMAND);
+    new ClientCaller(new FakeClient(answer, { isCluster }), new ManualTime()).call(COMMAND);
   const expected = {
     code: 'UNSUPPORTED_SERVER',
     message: /Pass a cluster client, or the URL of a node\.$/,

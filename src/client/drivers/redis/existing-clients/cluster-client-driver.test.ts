@@ -5,10 +5,11 @@ import { eventually, ManualTime } from '../../../connection/fake-server.testkit.
 import { circuitDefaults } from '../../../routing/circuit-breaker.pure.js';
 import { slotOf } from '../../../routing/cluster/slot-of.js';
 import { jsonSerializer } from '../../../values/serializer.js';
-import { type Answer, returnAnswer } from '../../engine.js';
+import type { Answer } from '../../answer.js';
+import { returnAnswer } from '../../engine.js';
 import { notingHost } from '../../engine-host.testkit.js';
 import { ClusterClientDriver } from './cluster-client-driver.js';
-import { engineOver } from './existing-client-driver.js';
+import { createDriverWithoutBreaker } from './existing-client-driver.js';
 import { FakeClient, type FakeCommand } from './fake-client.testkit.js';
 
 const HALF = 8_192;
@@ -16,31 +17,31 @@ const [LOW, HIGH] = [(slot: number) => slot < HALF, (slot: number) => slot >= HA
   (isWanted) => ['a', 'b', 'c', 'd', 'e', 'f'].find((key) => isWanted(textSlot(key))) as string,
 );
 
-/** A cluster of two servers. The second one answers only while `isWell`. */
+/** A cluster of two servers. The second one replies only while `isWell` is true. */
 class Stage {
   readonly time = new ManualTime();
   readonly told: string[] = [];
   readonly sent: string[] = [];
   isWell = true;
   tellsSlots = true;
-  /** Questions for the slots. */
+  /** The number of requests for the slots. */
   asked = 0;
   second = 'second';
-  readonly engine: ClusterClientDriver;
+  readonly driver: ClusterClientDriver;
 
   constructor() {
-    const client = new FakeClient((command) => this.#answer(command), true);
+    const client = new FakeClient((command) => this.#answer(command), { isCluster: true });
     const options = { serializer: jsonSerializer, leaseMs: 5_000, tracks: false };
-    const host = {
+    const listener = {
       ...notingHost([]),
       onReachability: (problem: Error | undefined, _: number, server = 'all') =>
         this.told.push(`${server} ${problem === undefined ? 'reachable' : 'unreachable'}`),
     };
-    this.engine = new ClusterClientDriver(client, options, host, this.time, engineOver);
+    this.driver = new ClusterClientDriver(client, options, listener, this.time, createDriverWithoutBreaker);
   }
 
   read(key: string): Promise<Answer> {
-    return this.engine.read(key, 'look', 100, returnAnswer);
+    return this.driver.read(key, 'look', 100, returnAnswer);
   }
 
   #answer({ args, key }: FakeCommand): unknown {
@@ -62,11 +63,11 @@ class Stage {
 
 async function withFailedServer(body: (stage: Stage) => Promise<void>): Promise<void> {
   const stage = new Stage();
-  const { engine, time } = stage;
+  const { driver, time } = stage;
   try {
-    await engine.ready();
+    await driver.ready();
     time.advance(1);
-    await eventually(() => engine.nodeOf(LOW) !== engine.nodeOf(HIGH), 'the slots are known');
+    await eventually(() => driver.nodeOf(LOW) !== driver.nodeOf(HIGH), 'the slots are known');
     assert.deepEqual(stage.told.splice(0), ['all reachable']);
     stage.isWell = false;
     for (let i = 0; i < circuitDefaults.maxFailuresInRow; i++) {
@@ -77,11 +78,11 @@ async function withFailedServer(body: (stage: Stage) => Promise<void>): Promise<
     await assert.rejects(stage.read(HIGH), { code: 'NODE_DOWN' });
     await body(stage);
   } finally {
-    engine.close();
+    driver.close();
   }
 }
 
-/** Time passes until something is so. */
+/** Advances the time until a condition holds. */
 function passUntil({ time }: Stage, condition: () => boolean, what: string): Promise<void> {
   return eventually(() => {
     time.advance(100);
@@ -89,7 +90,7 @@ function passUntil({ time }: Stage, condition: () => boolean, what: string): Pro
   }, what);
 }
 
-test('a server that does not answer fails only the calls for its own keys', async () => {
+test('a server that does not reply fails only the calls for its own keys', async () => {
   await withFailedServer(async (stage) => {
     assert.equal((await stage.read(LOW)).status, 'miss');
     await assert.rejects(stage.read(HIGH), { code: 'NODE_DOWN' });
@@ -97,65 +98,65 @@ test('a server that does not answer fails only the calls for its own keys', asyn
   });
 });
 
-test('the tags of a value are read only from servers that answer, but changed on all', async () => {
-  await withFailedServer(async ({ engine, time }) => {
+test('the circuit breaker of a server blocks the use of its tags, but not their invalidation', async () => {
+  await withFailedServer(async ({ driver, time }) => {
     const value = { data: '1', ttlMs: 1_000, freshMs: 1_000, loadMs: 0, isAbsent: false, tags: [HIGH] };
-    await assert.rejects(engine.put(LOW, value, 100), { code: 'NODE_DOWN' });
-    const changed = assert.rejects(engine.invalidateTag(HIGH, 'delete', 100), { code: 'DEADLINE' });
+    await assert.rejects(driver.put(LOW, value, 100), { code: 'NODE_DOWN' });
+    const changed = assert.rejects(driver.invalidateTag(HIGH, 'delete', 100), { code: 'DEADLINE' });
     time.advance(130);
     await changed;
   });
 });
 
-test('a server is reported when it does not answer, and used again as soon as it does', async () => {
+test('a server is reported as unreachable when it does not reply, and is used again as soon as it does', async () => {
   await withFailedServer(async (stage) => {
     const { told } = stage;
-    await passUntil(stage, () => told.length > 0, 'it is away');
+    await passUntil(stage, () => told.length > 0, 'the outage is reported');
     assert.deepEqual(told.splice(0), ['h:2 unreachable']);
     stage.isWell = true;
-    await passUntil(stage, () => told.length > 0, 'it is back');
+    await passUntil(stage, () => told.length > 0, 'the recovery is reported');
     assert.deepEqual(told, ['h:2 reachable']);
     assert.equal((await stage.read(HIGH)).status, 'miss');
   });
 });
 
-test('if no server answers before the slots are known, the cluster is reported as unreachable until they are', async () => {
+test('the whole cluster is reported as unreachable while the first request for the slots receives no reply', async () => {
   const stage = new Stage();
-  const { engine, told } = stage;
+  const { driver, told } = stage;
   stage.tellsSlots = false;
   try {
-    await engine.ready();
-    await passUntil(stage, () => told.length > 1, 'it is away');
+    await driver.ready();
+    await passUntil(stage, () => told.length > 1, 'the outage is reported');
     stage.tellsSlots = true;
-    await passUntil(stage, () => told.length > 2, 'it is back');
+    await passUntil(stage, () => told.length > 2, 'the recovery is reported');
     assert.deepEqual(told, ['all reachable', 'all unreachable', 'all reachable']);
-    assert.notEqual(engine.nodeOf(LOW), engine.nodeOf(HIGH));
+    assert.notEqual(driver.nodeOf(LOW), driver.nodeOf(HIGH));
   } finally {
-    engine.close();
+    driver.close();
   }
 });
 
-test('when another server takes over the slots, that is used at once', async () => {
+test('a server that takes over the slots is used immediately', async () => {
   await withFailedServer(async (stage) => {
-    const before = stage.engine.nodeOf(HIGH);
+    const before = stage.driver.nodeOf(HIGH);
     stage.isWell = true;
     stage.second = 'third';
-    await passUntil(stage, () => stage.engine.nodeOf(HIGH) !== before, 'the slots were read again');
+    await passUntil(stage, () => stage.driver.nodeOf(HIGH) !== before, 'the slots were read again');
     assert.equal((await stage.read(HIGH)).status, 'miss');
   });
 });
 
-test('a closed engine reports nothing about servers that it still pings', async () => {
+test('a closed driver reports nothing about servers whose ping is still in flight', async () => {
   await withFailedServer(async (stage) => {
     stage.time.advance(250);
     await new Promise(setImmediate);
-    stage.engine.close();
+    stage.driver.close();
     await new Promise(setImmediate);
     assert.deepEqual(stage.told, []);
   });
 });
 
-test('when all servers answer, none is pinged any more', async () => {
+test('the health checks stop when all servers reply', async () => {
   await withFailedServer(async (stage) => {
     const passSeconds = async (count: number): Promise<void> => {
       for (let i = 0; i < count; i++) {
@@ -166,7 +167,7 @@ test('when all servers answer, none is pinged any more', async () => {
     await passSeconds(5);
     const before = stage.asked;
     await passSeconds(5);
-    assert.ok(stage.asked > before, 'while one is away');
+    assert.ok(stage.asked > before, 'the checks continue while a server is unreachable');
     stage.isWell = true;
     await passSeconds(5);
     const after = stage.asked;

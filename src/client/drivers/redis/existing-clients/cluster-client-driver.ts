@@ -1,14 +1,14 @@
 /**
- * The engine over a client that does not report the loss of a server: that of a cluster, or one without events. The
- * client finds the server of each key, so one engine serves all. What is added here is a circuit for each primary: when
- * one fails, calls to the others go on.
+ * The driver for an existing client that does not report when it loses a server. This applies to cluster clients, and
+ * to clients without events. The client finds the server for each key itself, so a single `RedisDriver` serves all
+ * keys. This class adds a circuit breaker for each primary, so that calls to the other primaries continue when one
+ * fails.
  *
- *   a call has failed --> look: read the slots again, ask the primaries that fail --- one is away: look again --+
- *                          ^                                                                                    |
- *                          +------------------------------------------------------------------------------------+
+ * A failed call schedules a health check, which reads the slots again and pings each primary that has had a failure.
+ * The check is repeated every POLL_MS until the slots are known and all primaries reply.
  *
- * Before the slots are known there are no circuits. If the question for them is not answered, all servers are reported
- * as away.
+ * There are no circuit breakers until the slots are known. If the requests for the slots receive no reply, all servers
+ * are reported as unreachable.
  */
 import { SLOT_COUNT } from '../../../../base/index.js';
 import { ClientError, ReplyFailure } from '../../../errors.js';
@@ -28,31 +28,34 @@ import { ClientCaller } from './client-caller.js';
 import { readSlots } from './cluster-scan.js';
 import { SlotMap } from './slot-map.js';
 
-type MakeEngine = (
+type CreateDriver = (
   caller: ClientCaller,
   options: EngineOptions,
-  host: EngineListener,
+  listener: EngineListener,
   time: TimeSource,
   guardTag: GuardTag,
 ) => RedisDriver;
 
 const POLL_MS = 250;
-/** A primary that does not answer for this long is away. */
+/** A primary that does not reply for this long counts as unreachable. */
 const SILENCE_MS = 1_000;
-/** After this many unanswered questions for the slots, all servers are away. A client may ask another one each time. */
-const SILENCES = 2;
+/**
+ * After this many unanswered requests for the slots, all servers count as unreachable. One is not enough, because the
+ * client may ask a different server each time.
+ */
+const MAX_SILENCES = 2;
 const ONE_SERVER = new SlotMap([[0, SLOT_COUNT - 1, ['', 1, '']]]);
 
 interface Node {
   readonly id: string;
   readonly number: number;
-  /** Undefined: there is one server. */
+  /** It is undefined if the client is not a cluster client. */
   readonly address: string | undefined;
   readonly engine: ServerNode;
-  /** The key of a call that has failed, until the server answers. */
+  /** The key of a call that has failed. It is cleared when the server replies again. */
   failedKey: string | Uint8Array | undefined;
-  isAway: boolean;
-  /** The client may not know yet that this is a primary. */
+  isUnreachable: boolean;
+  /** True if the client may not know yet that this node is a primary. */
   isNew: boolean;
 }
 
@@ -60,51 +63,51 @@ export class ClusterClientDriver extends DelegatingEngine {
   readonly #caller: ClientCaller;
   readonly #client: ClientAdapter;
   readonly #keyPrefix: string;
-  readonly #host: EngineListener;
+  readonly #listener: EngineListener;
   readonly #home: number;
   readonly #time: TimeSource;
-  readonly #engine: RedisDriver;
+  readonly #driver: RedisDriver;
   readonly #startup: StartupWait;
   #slots: SlotMap | undefined;
-  /** By id. */
+  /** The primaries by their node ID. */
   readonly #nodes = new Map<string, Node>();
   #numbers = 0;
   #timer: Timer | undefined;
-  #isLooking = false;
-  /** Questions for the first slots without an answer, in a row. */
+  #isChecking = false;
+  /** The number of consecutive requests for the first slot map that received no reply. */
   #silences = 0;
-  /** What was last reported to the host. */
-  #areAllAway: boolean | undefined;
+  /** The reachability that was most recently reported for all servers together. */
+  #areAllUnreachable: boolean | undefined;
   #isClosed = false;
 
   constructor(
     client: ClientAdapter,
     options: EngineOptions,
-    host: EngineListener,
+    listener: EngineListener,
     time: TimeSource,
-    make: MakeEngine,
+    createDriver: CreateDriver,
   ) {
     super();
     this.#startup = new StartupWait(time);
-    this.#caller = new ClientCaller(client, time, (key) => this.#checkNode(key));
+    this.#caller = new ClientCaller(client, time, (key) => this.#onCallFailed(key));
     this.#client = client;
     this.#keyPrefix = Buffer.from(client.keyPrefix).toString();
-    this.#host = host;
+    this.#listener = listener;
     this.#home = options.node ?? 0;
     this.#time = time;
-    const told = forwardingListener(host, (problem) => {
+    const driverListener = forwardingListener(listener, (problem) => {
       this.#startup.end();
-      if (problem === undefined) this.#lookLater(0);
+      if (problem === undefined) this.#scheduleCheck(0);
       this.#reportAll(problem);
     });
-    this.#engine = make(this.#caller, options, told, time, (tag, ms, call, isChange) => {
+    this.#driver = createDriver(this.#caller, options, driverListener, time, (tag, ms, call, isChange) => {
       const owner = this.#ownerOf(this.#keyPrefix + tag);
       return owner === undefined ? call() : owner.engine.send(isChange ? 'always' : 'if admitted', ms, call);
     });
   }
 
   get description(): string {
-    return this.#engine.description;
+    return this.#driver.description;
   }
 
   nodeOf(key: string): number {
@@ -116,27 +119,27 @@ export class ClusterClientDriver extends DelegatingEngine {
   }
 
   ready(): Promise<void> {
-    return this.#engine.ready();
+    return this.#driver.ready();
   }
 
-  read<R>(key: string, mode: ReadMode, deadlineMs: number, reading: ReadHandler<R>): Promise<R> {
-    if (this.#startup.isWaiting) return this.#readLater(key, mode, deadlineMs, reading);
-    return this.#engineOf(key).read(key, mode, deadlineMs, reading);
+  read<R>(key: string, mode: ReadMode, deadlineMs: number, handler: ReadHandler<R>): Promise<R> {
+    if (this.#startup.isWaiting) return this.#readLater(key, mode, deadlineMs, handler);
+    return this.#engineOf(key).read(key, mode, deadlineMs, handler);
   }
 
   /** Split out of `read` so that later reads allocate no closure. */
-  #readLater<R>(key: string, mode: ReadMode, deadlineMs: number, reading: ReadHandler<R>): Promise<R> {
-    return this.#startup.run(deadlineMs, () => this.read(key, mode, deadlineMs, reading));
+  #readLater<R>(key: string, mode: ReadMode, deadlineMs: number, handler: ReadHandler<R>): Promise<R> {
+    return this.#startup.run(deadlineMs, () => this.read(key, mode, deadlineMs, handler));
   }
 
   override clear(prefix: string, deadlineMs: number): Promise<number> {
-    return this.#startup.run(deadlineMs, () => this.#engine.clear(prefix, deadlineMs));
+    return this.#startup.run(deadlineMs, () => this.#driver.clear(prefix, deadlineMs));
   }
 
   close(): void {
     this.#isClosed = true;
     this.#timer?.cancel();
-    this.#engine.close();
+    this.#driver.close();
     this.#startup.end();
   }
 
@@ -145,40 +148,40 @@ export class ClusterClientDriver extends DelegatingEngine {
   }
 
   #engineOf(key: string): Engine {
-    return this.#ownerOf(this.#keyPrefix + key)?.engine ?? this.#engine;
+    return this.#ownerOf(this.#keyPrefix + key)?.engine ?? this.#driver;
   }
 
-  /** `key`: with all prefixes. */
+  /** Returns the primary that owns a key. The key must include all prefixes. */
   #ownerOf(key: string | Uint8Array): Node | undefined {
     const primary = this.#slots?.ownerOf(slotOf(key));
     return primary === undefined ? undefined : this.#nodes.get(primary.id);
   }
 
-  /** `key`: of a call that has failed, with all prefixes. */
-  #checkNode(key: string | Uint8Array | undefined): void {
+  /** Schedules a health check after a failed call. The key must include all prefixes. */
+  #onCallFailed(key: string | Uint8Array | undefined): void {
     const node = key === undefined ? undefined : this.#ownerOf(key);
     if (node !== undefined) node.failedKey = key;
-    this.#lookLater(POLL_MS);
+    this.#scheduleCheck(POLL_MS);
   }
 
-  #lookLater(ms: number): void {
-    if (this.#isClosed || this.#isLooking) return;
-    this.#timer ??= this.#time.later(() => void this.#look(), ms, false);
+  #scheduleCheck(ms: number): void {
+    if (this.#isClosed || this.#isChecking) return;
+    this.#timer ??= this.#time.later(() => void this.#checkHealth(), ms, false);
   }
 
-  async #look(): Promise<void> {
+  async #checkHealth(): Promise<void> {
     this.#timer = undefined;
-    this.#isLooking = true;
-    const asked = [...this.#nodes.values()].map((node) => this.#ask(node));
+    this.#isChecking = true;
+    const pings = [...this.#nodes.values()].map((node) => this.#ping(node));
     const isKnown = await this.#readSlots();
-    await Promise.all(asked);
-    this.#isLooking = false;
+    await Promise.all(pings);
+    this.#isChecking = false;
     const isDone = isKnown && [...this.#nodes.values()].every(({ failedKey }) => failedKey === undefined);
-    // Otherwise it looks again as soon as the client is ready.
-    if (!isDone && this.#caller.isReady) this.#lookLater(POLL_MS);
+    // If the client is not ready, the next check starts when it becomes ready.
+    if (!isDone && this.#caller.isReady) this.#scheduleCheck(POLL_MS);
   }
 
-  /** Resolves to false if the slots must be asked for again. */
+  /** Resolves to false if the slots have to be requested again. */
   async #readSlots(): Promise<boolean> {
     try {
       this.#learn(
@@ -189,7 +192,7 @@ export class ClusterClientDriver extends DelegatingEngine {
       if (error instanceof ClientError && !error.retryable) return true;
       const isSilent = this.#slots === undefined && !(error instanceof ReplyFailure);
       this.#silences = isSilent ? this.#silences + 1 : 0;
-      if (this.#silences >= SILENCES && this.#reportAll(error as Error)) this.#engine.disconnected();
+      if (this.#silences >= MAX_SILENCES && this.#reportAll(error as Error)) this.#driver.disconnected();
       return false;
     }
   }
@@ -201,10 +204,10 @@ export class ClusterClientDriver extends DelegatingEngine {
         this.#nodes.set(id, this.#newNode(id, this.#client.isCluster ? address : undefined));
     }
     this.#slots = slots;
-    if (this.#reportAll(undefined)) this.#engine.connected();
+    if (this.#reportAll(undefined)) this.#driver.connected();
     for (const [id, node] of this.#nodes) {
       if (ids.has(id)) continue;
-      // Others have its keys now.
+      // Other primaries have taken over the slots of this node.
       this.#report(node, undefined);
       this.#nodes.delete(id);
       if (node.failedKey !== undefined) this.#redirect(node.failedKey);
@@ -213,8 +216,8 @@ export class ClusterClientDriver extends DelegatingEngine {
 
   #newNode(id: string, address: string | undefined): Node {
     const options = { time: this.#time, random: createRandom() };
-    // All nodes share the one driver, whose reports do not pass through them.
-    const engine = new ServerNode(() => fixedSource(this.#engine), this.#host, options);
+    // All nodes share the same driver, whose notifications do not pass through them.
+    const engine = new ServerNode(() => fixedSource(this.#driver), this.#listener, options);
     engine.onReachable();
     const isNew = this.#slots !== undefined;
     return {
@@ -223,13 +226,13 @@ export class ClusterClientDriver extends DelegatingEngine {
       address,
       engine,
       failedKey: undefined,
-      isAway: false,
+      isUnreachable: false,
       isNew,
     };
   }
 
-  /** Asks a server whether it answers, if a call has failed. */
-  async #ask(node: Node): Promise<void> {
+  /** Checks whether a primary replies again, if a call to it has failed. */
+  async #ping(node: Node): Promise<void> {
     const { failedKey } = node;
     if (failedKey === undefined) return;
     try {
@@ -240,7 +243,7 @@ export class ClusterClientDriver extends DelegatingEngine {
         if (node.isNew) this.#redirect(failedKey);
         return;
       }
-      // It answers, but serves no keys at the moment.
+      // The server replies, but cannot serve keys at the moment.
       if (error.retryable) return;
     }
     node.isNew = false;
@@ -249,7 +252,7 @@ export class ClusterClientDriver extends DelegatingEngine {
     this.#report(node, undefined);
   }
 
-  /** The client may not know yet that the slot of this key has another primary. */
+  /** Provokes a redirection, because the client may not know yet that the slot of this key has a new primary. */
   #redirect(key: string | Uint8Array): void {
     const node = this.#ownerOf(key);
     if (node === undefined || this.#client.redirect === undefined) return;
@@ -259,21 +262,21 @@ export class ClusterClientDriver extends DelegatingEngine {
     if (other !== undefined) this.#client.redirect(key, other);
   }
 
-  /** Returns whether this was not reported before. */
+  /** Reports the reachability of all servers. Returns true if it differs from the previous report. */
   #reportAll(problem: Error | undefined): boolean {
-    const areAway = problem !== undefined;
-    if (this.#isClosed || this.#areAllAway === areAway) return false;
-    this.#areAllAway = areAway;
-    this.#host.onReachability(problem, this.#home);
+    const areUnreachable = problem !== undefined;
+    if (this.#isClosed || this.#areAllUnreachable === areUnreachable) return false;
+    this.#areAllUnreachable = areUnreachable;
+    this.#listener.onReachability(problem, this.#home);
     return true;
   }
 
   #report(node: Node, problem: Error | undefined): void {
     const isGone = this.#isClosed || this.#nodes.get(node.id) !== node;
-    if (isGone || node.isAway === (problem !== undefined)) return;
-    node.isAway = problem !== undefined;
-    this.#host.onReachability(problem, this.#home, node.address);
-    if (problem === undefined) this.#engine.connected();
-    else this.#engine.disconnected();
+    if (isGone || node.isUnreachable === (problem !== undefined)) return;
+    node.isUnreachable = problem !== undefined;
+    this.#listener.onReachability(problem, this.#home, node.address);
+    if (problem === undefined) this.#driver.connected();
+    else this.#driver.disconnected();
   }
 }

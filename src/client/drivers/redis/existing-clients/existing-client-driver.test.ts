@@ -5,7 +5,7 @@ import { jsonSerializer } from '../../../values/serializer.js';
 import { returnAnswer, silentListener } from '../../engine.js';
 import { TAGS_HEAD, writeTagHeader } from '../tags/tag-format.js';
 import { ClientCaller } from './client-caller.js';
-import { engineOver } from './existing-client-driver.js';
+import { createDriverWithoutBreaker } from './existing-client-driver.js';
 import { FakeClient } from './fake-client.testkit.js';
 
 test('values and tags are read only with scripts, because the client may send any other read to a replica', async () => {
@@ -19,7 +19,7 @@ test('values and tags are read only with scripts, because the client may send an
   });
   const time = new ManualTime();
   const options = { serializer: jsonSerializer, leaseMs: 5_000, tracks: false };
-  const driver = engineOver(new ClientCaller(client, time), options, silentListener, time);
+  const driver = createDriverWithoutBreaker(new ClientCaller(client, time), options, silentListener, time);
   for (let i = 0; i < 2; i++) assert.equal((await driver.read('k', 'lease', 5_000, returnAnswer)).value, 'v');
   assert.deepEqual(sent, ['EVAL k', 'EVAL t', 'EVALSHA k', 'EVALSHA t', 'EVALSHA k']);
 });

@@ -30,8 +30,8 @@ export function createExistingClientDriver(
     ]);
   }
   return hasOwnCircuits(adapter)
-    ? new ClusterClientDriver(adapter, options, listener, time, engineOver)
-    : engineOver(new ClientCaller(adapter, time), options, listener, time);
+    ? new ClusterClientDriver(adapter, options, listener, time, createDriverWithoutBreaker)
+    : createDriverWithoutBreaker(new ClientCaller(adapter, time), options, listener, time);
 }
 
 /** Returns true if the driver for this client has its own circuit breakers, so it need not be wrapped in one. */
@@ -40,7 +40,7 @@ export function hasOwnCircuits(adapter: ClientAdapter): boolean {
 }
 
 /** Creates a driver without a circuit breaker. */
-export function engineOver(
+export function createDriverWithoutBreaker(
   caller: ClientCaller,
   options: EngineOptions,
   listener: EngineListener,

@@ -21,7 +21,7 @@ export class FakeClient implements ClientAdapter {
   readonly #answer: (command: FakeCommand) => unknown;
 
   /** @param answer Returns the reply to a command, or undefined to leave the command waiting. */
-  constructor(answer: (command: FakeCommand) => unknown, isCluster = false, keyPrefix = '') {
+  constructor(answer: (command: FakeCommand) => unknown, { isCluster = false, keyPrefix = '' } = {}) {
     this.#answer = answer;
     this.isCluster = isCluster;
     this.keyPrefix = keyPrefix;
