@@ -26,9 +26,10 @@ const namesUs: Readonly<Record<string, number>> = Object.fromEntries(
   ]),
 );
 
+/** The units of a `Duration`: milliseconds, seconds, minutes, hours and days. */
 export type DurationUnit = keyof typeof unitMs;
 
-/** Milliseconds, or a number with one of the units ms, s, m, h, d. */
+/** A length of time: a number of milliseconds, or a string with one of the units ms, s, m, h and d, such as `'5m'`. */
 export type Duration = number | `${number}${DurationUnit}`;
 
 export const DURATION_FORMS = "milliseconds, or a number with ms, s, m, h or d such as '5m'";

@@ -81,7 +81,8 @@ export class TimerWheel<T extends WheelItem<T>> {
     assert(item.wheelSlot === NOT_IN_WHEEL, 'TimerWheel.add: the item waits already, remove it first');
     const tick = Math.max(Math.ceil(dueMs / this.#tickMs), this.#tick + 1);
     // Making the message would cost more than all the rest.
-    if (!(tick > this.#tick)) throw new InvariantError(`TimerWheel.add: due at ${dueMs}; give a time`);
+    if (!(tick > this.#tick))
+      throw new InvariantError(`TimerWheel.add: dueMs must be a time, but is ${dueMs}`);
     item.wheelTick = tick;
     this.#size++;
     this.#link(item, tick & this.#mask);

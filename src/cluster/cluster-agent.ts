@@ -13,6 +13,7 @@
 import { addressText, HolderClock } from '../base/index.js';
 import {
   deposals,
+  describeProposal,
   type NodeLife,
   type Topology,
   type TopologyChange,
@@ -312,16 +313,16 @@ export class ClusterAgent {
     this.#askAtMs = clocks.monotonicMs + ASK_AGAIN_MS;
     const { shard, epoch } = wish;
     const { node, incarnation } = this.#self;
-    const reason = `${node} lost its write lease and needs a new epoch`;
+    const reason = `${node} has lost its write lease`;
     this.#proposeOnce({ kind: 'renew-epoch', shard, epoch, primary: { node, incarnation }, reason }, step);
   }
 
   /** Proposes a change unless the same one is open. */
   #proposeOnce(change: TopologyChange, step: Step): void {
-    const { reason, ...what } = change;
+    const { reason: _, ...what } = change;
     const text = JSON.stringify(what);
     for (const other of this.#own.values()) if (other === text) return;
-    step.outbox.note(`wants ${change.kind}: ${reason}`);
+    step.outbox.note(describeProposal(change));
     this.#own.set(this.#register.propose([change], step), text);
   }
 

@@ -141,7 +141,9 @@ testRule(
       assert.ok(agent.hasEnded);
       assert.equal(agent.writableUntilMs, Number.NEGATIVE_INFINITY);
       assert.ok(
-        notes.some((note) => /another process runs as n01, .* Give one of them an empty folder/.test(note)),
+        notes.some((note) =>
+          /Another process is running as n01 .* Give one of the two an empty data directory/.test(note),
+        ),
       );
     }
     const [one, other] = others;

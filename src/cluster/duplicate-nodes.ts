@@ -54,8 +54,8 @@ export class DuplicateNodeDetector {
     if (incarnation === own || lifeNumber(incarnation) < lifeNumber(own) || this.#other !== undefined) return;
     this.#other = incarnation;
     outbox.note(
-      `another process runs as ${node}, from a copy of the data folder (incarnation ${incarnation}; this is ${own}). ` +
-        'This process stops. Give one of them an empty folder, and start both again',
+      `Another process is running as ${node} from a copy of this data directory (it is incarnation ${incarnation}, and this is ${own}). ` +
+        'This process will stop. Give one of the two an empty data directory, and start both again.',
     );
   }
 
@@ -69,7 +69,7 @@ export class DuplicateNodeDetector {
     } else if (heard?.number === number && !heard.isDuplicated) {
       heard.isDuplicated = true;
       outbox.note(
-        `two processes run as ${node}, from copies of one data folder. Both are ignored; one is incarnation ${incarnation}`,
+        `Two processes are running as ${node} from copies of one data directory, so both are ignored. One of them is incarnation ${incarnation}.`,
       );
     }
   }

@@ -242,7 +242,7 @@ export class ByteLru<Kind extends ValueKind> implements Lru<ValueOfKind[Kind]>, 
 function encodeKey(key: string): number {
   if (typeof key !== 'string') {
     throw new TypeError(
-      `the key is of type ${typeof key}, a cache bounded in bytes has strings: convert it first`,
+      `The key must be a string in a cache with maxBytes, but is of type ${typeof key}. Convert it to a string first.`,
     );
   }
   if (!keyRoom.encodeKey(key, MAX_KEY_BYTES)) return -1;

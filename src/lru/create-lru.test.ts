@@ -148,7 +148,7 @@ test('an invalid lifetime is refused with the valid forms', () => {
   for (const { lru } of caches()) {
     assert.throws(
       () => lru.set('a', 'x', { ttl: '5 min' as '5m' }),
-      /ttl is '5 min': give milliseconds, or a number with ms/,
+      /ttl must be a duration, but is '5 min'\. Pass milliseconds, or a number with ms/,
     );
     assert.throws(() => lru.set('a', 'x', { ttl: Number.NaN }), RangeError);
     assert.equal(lru.size, 0);
@@ -157,7 +157,7 @@ test('an invalid lifetime is refused with the valid forms', () => {
 
 test('undefined is refused as a value', () => {
   for (const { lru } of caches()) {
-    assert.throws(() => lru.set('a', undefined as unknown as string), /value for key 'a' is undefined/);
+    assert.throws(() => lru.set('a', undefined as unknown as string), /value for the key 'a' is undefined/);
   }
   const any = createLru<null | number>({ maxEntries: 2 });
   any.set('a', null);
@@ -188,7 +188,7 @@ test('onEvict may call get and delete, but not set', () => {
       assert.equal(lru.get(key), undefined, 'the removal is complete when onEvict is called');
       assert.equal(lru.get('c'), large('3'), 'the set that caused the eviction is complete, too');
       lru.delete('b');
-      assert.throws(() => lru.set('d', '4'), /set\(\) was called within onEvict/);
+      assert.throws(() => lru.set('d', '4'), /set\(\) must not be called from onEvict/);
     };
     const lru: Lru<string> =
       bound === 'entries'
@@ -275,14 +275,17 @@ test('bytes: values and keys of another type are refused with a remedy', () => {
   const strings = createLru({ maxBytes: '1mb', values: 'string' });
   assert.throws(
     () => bytes.set('a', 'x' as unknown as Uint8Array),
-    /the value is string, this cache holds a Uint8Array/,
+    /This cache stores bytes \(Uint8Array\), but the value is of type string/,
   );
-  assert.throws(() => bytes.set('a', null as unknown as Uint8Array), /the value is null/);
+  assert.throws(() => bytes.set('a', null as unknown as Uint8Array), /the value is of type null/);
   assert.throws(
     () => strings.set('a', new Uint8Array() as unknown as string),
-    /the value is Uint8Array, this cache holds a string/,
+    /This cache stores strings, but the value is of type Uint8Array/,
   );
-  assert.throws(() => strings.get(7 as unknown as string), /the key is of type number/);
+  assert.throws(
+    () => strings.get(7 as unknown as string),
+    /The key must be a string .* but is of type number/,
+  );
 });
 
 test('bytes: a value that cannot fit is not stored, and no other entry is evicted for it', () => {

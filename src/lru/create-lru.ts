@@ -1,4 +1,4 @@
-/** An in-process cache with strict LRU eviction and lifetimes, for any Node program. */
+/** An in-process cache with strict LRU eviction and expiry, which any Node.js program can use. */
 import { ByteLru } from './byte-lru.js';
 import { EntryLru } from './entry-lru.js';
 import type { Lru } from './lru.js';
@@ -13,14 +13,30 @@ import {
 } from './options.js';
 
 /**
- * Makes a cache.
+ * Creates an in-process LRU cache that is limited by memory. It stores strings or bytes outside the JavaScript heap, so
+ * its entries add no work for the garbage collector. Its keys are strings.
  *
- * `createLru<User>({ maxEntries: 10_000, ttl: '5m' })` keeps any values, by reference, bounded in entries. `createLru({
- * maxBytes: '256mb', values: 'string' })` keeps strings (or `'bytes'`) outside the JavaScript heap, bounded in bytes.
- *
- * Throws an `LruOptionsError` that lists all problems.
+ * @param options `maxBytes` and `values` are required.
+ * @returns An empty cache.
+ * @throws {LruOptionsError} If any option is invalid. The error lists all problems.
+ * @example
+ * const pages = createLru({ maxBytes: '256mb', values: 'string', ttl: '5m' });
+ * pages.set('/about', '<h1>About</h1>');
+ * pages.get('/about'); // '<h1>About</h1>'
  */
 export function createLru<Kind extends ValueKind>(options: ByteLruOptions<Kind>): Lru<ValueOfKind[Kind]>;
+/**
+ * Creates an in-process LRU cache that is limited by its number of entries. It stores any value except `undefined`, by
+ * reference.
+ *
+ * @param options `maxEntries` is required.
+ * @returns An empty cache.
+ * @throws {LruOptionsError} If any option is invalid. The error lists all problems.
+ * @example
+ * const users = createLru<{ name: string }>({ maxEntries: 10_000, ttl: '5m' });
+ * users.set('user:1', { name: 'Ada' });
+ * users.get('user:1'); // { name: 'Ada' }
+ */
 export function createLru<V extends {} | null, K = string>(options: EntryLruOptions<V, K>): Lru<V, K>;
 export function createLru(
   options: ByteLruOptions<ValueKind> | EntryLruOptions<{} | null>,

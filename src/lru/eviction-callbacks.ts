@@ -40,7 +40,7 @@ export class Evictions<V, K> {
   refuseWithin(): void {
     if (this.#telling) {
       throw new Error(
-        'set() was called within onEvict: it would evict again, without end. Set after onEvict returns',
+        'set() must not be called from onEvict, because it could evict entries endlessly. Call it after onEvict has returned.',
       );
     }
   }

@@ -1,92 +1,167 @@
-/**
- * What all caches of this package offer.
- *
- * - `undefined` is a miss, and cannot be stored; `null` is a value.
- * - The entry that was read or written longest ago is evicted first (strict LRU).
- * - `get` and `set` make an entry the newest; `has`, `peek`, `remainingTtl` and iterators do not.
- * - An entry whose lifetime is over is never returned.
- */
+/** The interface that both kinds of LRU cache implement. */
 import type { Duration } from '../base/index.js';
 
+/**
+ * An in-process cache, created by `createLru`. All methods are synchronous.
+ *
+ * - When the cache is full, it evicts the entry that was least recently used (strict LRU).
+ * - `get` and `set` count as a use of the entry. `has`, `peek`, `remainingTtl` and the iterators do not.
+ * - An expired entry is never returned.
+ * - `undefined` means a miss and cannot be stored. `null` is an ordinary value.
+ *
+ * If the cache was created with `maxBytes`, every method that takes a key throws a `TypeError` unless it is a string.
+ */
 export interface Lru<V, K = string> extends Iterable<[K, V]> {
-  /** Returns the value, and makes it the newest entry; `undefined` if there is none. Counts a hit or a miss. */
+  /**
+   * Reads a value and marks its entry as the most recently used. The call counts as a hit or a miss in `stats()`.
+   *
+   * @param key The key to look up.
+   * @returns The value, or `undefined` if the key is missing or has expired.
+   * @example
+   * const user = users.get('user:1') ?? (await loadUser(1));
+   */
   get(key: K): V | undefined;
 
   /**
-   * Stores a value as the newest entry, with this lifetime or else the cache's own. Returns false if it was not stored:
-   * it does not fit into an empty cache, or its lifetime is over. The old value is removed even then.
+   * Stores a value as the most recently used entry, and evicts other entries if it needs room.
+   *
+   * @param key The key to store the value under.
+   * @param value The value, which must not be `undefined`.
+   * @param options `ttl` overrides the cache's time to live for this entry.
+   * @returns False if the value was not stored, because it would not fit even into an empty cache or because `ttl` is 0
+   *   or less. The previous value of the key is removed in that case too.
+   * @throws {TypeError} If the value is `undefined`, or is not of the kind that the `values` option names.
+   * @throws {RangeError} If `ttl` is not a duration.
+   * @throws {Error} If it is called from within `onEvict`.
+   * @example
+   * users.set('user:1', { name: 'Ada' }, { ttl: '30s' });
    */
   set(key: K, value: V, options?: SetOptions): boolean;
 
-  /** Does not count as a use, nor as a hit or miss. */
+  /**
+   * Checks whether a key has a value. The call does not change the eviction order or count as a hit or a miss.
+   *
+   * @param key The key to look up.
+   * @returns True if the key exists and has not expired.
+   */
   has(key: K): boolean;
 
-  /** As `get`, but does not count as a use, nor as a hit or miss. */
+  /**
+   * Reads a value like `get`, but does not change the eviction order or count as a hit or a miss.
+   *
+   * @param key The key to look up.
+   * @returns The value, or `undefined` if the key is missing or has expired.
+   */
   peek(key: K): V | undefined;
 
-  /** Returns false if there was no live entry. Does not call `onEvict`. */
+  /**
+   * Removes an entry. `onEvict` is not called for it.
+   *
+   * @param key The key to remove.
+   * @returns False if the key was missing or had already expired.
+   */
   delete(key: K): boolean;
 
-  /** Removes all entries. Does not call `onEvict`, and does not reset the statistics. */
+  /** Removes all entries. It does not call `onEvict` and does not reset the statistics. */
   clear(): void;
 
-  /** Milliseconds until the entry expires; `Infinity` without a lifetime; `undefined` for a miss. Never 0. */
+  /**
+   * Returns how long an entry has left to live.
+   *
+   * @param key The key to look up.
+   * @returns The milliseconds until the entry expires, which are always above 0. The result is `Infinity` if the entry
+   *   never expires, and `undefined` if the key is missing or has expired.
+   */
   remainingTtl(key: K): number | undefined;
 
-  /** Entries in memory, perhaps with some that have expired. */
+  /** The number of entries, including expired entries that have not been removed yet. */
   readonly size: number;
 
-  /** Bytes outside the JavaScript heap. For a cache bounded in bytes that is all it holds. */
+  /**
+   * The bytes that the cache uses outside the JavaScript heap. With `maxBytes`, this includes all keys and values. With
+   * `maxEntries`, it covers only the cache's own bookkeeping.
+   */
   readonly bytes: number;
 
   /**
-   * Live entries, in no particular order. The cache may be changed meanwhile: what stays is visited, what is set or
-   * deleted may be or not. The iteration always ends.
+   * Iterates over the keys that have not expired, in no particular order.
+   *
+   * You may change the cache during the iteration, and the iteration still ends. It visits every entry that stays in the
+   * cache. It may or may not visit entries that are set or deleted in the meantime.
    */
   keys(): IterableIterator<K>;
+  /** Iterates over the values, with the same guarantees as `keys`. */
   values(): IterableIterator<V>;
+  /**
+   * Iterates over `[key, value]` pairs, with the same guarantees as `keys`. Iterating over the cache itself does the same.
+   *
+   * @example
+   * for (const [key, user] of users.entries()) console.log(key, user.name);
+   */
   entries(): IterableIterator<[K, V]>;
 
-  /** Removes some expired entries, as a timer does otherwise. Returns true if there is more to do now. */
+  /**
+   * Removes a limited number of expired entries. A background timer does this too, so you rarely need to call it.
+   *
+   * @returns True if there is more to do, so that calling it again right away is worthwhile.
+   */
   sweep(): boolean;
 
-  /** Since the cache was made. */
+  /**
+   * Returns the cache's current size, and its counters since it was created.
+   *
+   * @example
+   * const { hitRatio, evicted } = users.stats();
+   */
   stats(): LruStats;
 }
 
+/** The options of `Lru.set`. */
 export interface SetOptions {
-  /** Lifetime: milliseconds, or text such as `'5m'`; `Infinity` for none. With 0 or less nothing is stored. */
+  /**
+   * The entry's time to live, in milliseconds or as a string such as `'5m'`. With `Infinity` the entry never expires,
+   * and with 0 or less it is not stored. Default: the cache's `ttl`.
+   */
   ttl?: Duration;
 }
 
-/** For lack of room, or because its lifetime was over. */
+/** Why the cache removed an entry: `'evicted'` to make room, or `'expired'` because its time to live ran out. */
 export type EvictReason = 'evicted' | 'expired';
 
 /**
- * Called for each entry that the cache has removed by itself. It may read from the cache and delete, but `set` throws.
+ * A function that is called for each entry that the cache has evicted or expired. It may read from the cache and delete
+ * entries, but `set` throws while it runs.
+ *
+ * @param key The key of the removed entry.
+ * @param value The value of the removed entry.
+ * @param reason Why the entry was removed.
  */
 export type OnEvict<V, K = string> = (key: K, value: V, reason: EvictReason) => void;
 
+/** The statistics that `Lru.stats` returns. */
 export interface LruStats {
-  /** Calls of `get` that found a value, and that did not. */
+  /** The number of `get` calls that found a value. */
   readonly hits: number;
+  /** The number of `get` calls that found no value. */
   readonly misses: number;
-  /** hits / (hits + misses); 0 before the first `get`. */
+  /** The share of `get` calls that found a value, from 0 to 1. It is 0 before the first `get`. */
   readonly hitRatio: number;
-  /** Entries removed for lack of room, and because their lifetime was over. */
+  /** The number of entries that were removed to make room. */
   readonly evicted: number;
+  /** The number of entries that were removed because they had expired. */
   readonly expired: number;
-  /** As the properties of the same names. */
+  /** The current value of `Lru.size`. */
   readonly size: number;
+  /** The current value of `Lru.bytes`. */
   readonly bytes: number;
 }
 
-/** A microsecond. */
+/** One microsecond. */
 const LEAST_REMAINING_MS = 0.001;
 
 /**
- * For a live entry. At the last instant 0 would be left, which means "gone", and as the `ttl` of a `set` would store
- * nothing.
+ * Returns the remaining time to live of an entry that has not expired. The result is never 0, not even at the entry's
+ * last instant, because a caller who passed 0 to `set` as its `ttl` would store nothing.
  */
 export function remainingOf(endMs: number, nowMs: number): number {
   return Math.max(endMs - nowMs, LEAST_REMAINING_MS);

@@ -35,24 +35,30 @@ test('defaults are filled in, and cannot be changed', () => {
 
 test('all problems are reported together, each with its value and a remedy', () => {
   assert.deepEqual(problemsOf({ maxEntries: 0, ttl: '5 minutes', now: 7, onEvict: 'log', max: 10 }), [
-    'maxEntries is 0: give an integer from 1 to 8388608',
-    "ttl is '5 minutes': give a duration above 0, as milliseconds, or a number with ms, s, m, h or d such as '5m', or leave it out",
-    'now is 7: give a function that returns milliseconds',
-    "onEvict is 'log': give a function, or leave it out",
-    'max is not an option here: remove it (the options are maxEntries, now, onEvict, ttl)',
+    'maxEntries must be an integer from 1 to 8388608, but is 0.',
+    "ttl must be a duration above 0, but is '5 minutes'. Pass milliseconds, or a number with ms, s, m, h or d such as '5m'.",
+    'now must be a function that returns milliseconds, but is 7.',
+    "onEvict must be a function, but is 'log'.",
+    'max is not an option of this kind of cache. The options are maxEntries, now, onEvict, ttl.',
   ]);
   assert.deepEqual(problemsOf({ maxBytes: '10kb', values: 'json', ttl: 0 }), [
-    "maxBytes is '10kb': give a size from 65536 (64kb) to 34359738368 (32gb), as bytes, or a number with b, kb, mb or gb such as '64mb'",
-    "values is 'json': say 'string' or 'bytes', or bound the cache by maxEntries to keep other values",
-    "ttl is 0: give a duration above 0, as milliseconds, or a number with ms, s, m, h or d such as '5m', or leave it out",
+    "maxBytes must be a size from 65536 (64kb) to 34359738368 (32gb), but is '10kb'. Pass bytes, or a number with b, kb, mb or gb such as '64mb'.",
+    "values must be 'string' or 'bytes', but is 'json'. To store other values, use maxEntries instead of maxBytes.",
+    "ttl must be a duration above 0, but is 0. Pass milliseconds, or a number with ms, s, m, h or d such as '5m'.",
   ]);
 });
 
 test('exactly one of maxEntries and maxBytes must be given', () => {
-  assert.match(problemsOf({}).join(), /^neither of maxEntries and maxBytes/);
-  assert.match(problemsOf({ maxEntries: 1, maxBytes: 1e6 }).join(), /^both of maxEntries and maxBytes/);
-  assert.match(problemsOf(undefined).join(), /^options are undefined/);
-  assert.match(problemsOf({ maxEntries: 5, values: 'string' }).join(), /^values is not an option here/);
+  assert.match(problemsOf({}).join(), /^Exactly one of maxEntries and maxBytes must be set, but neither is/);
+  assert.match(
+    problemsOf({ maxEntries: 1, maxBytes: 1e6 }).join(),
+    /^Exactly one of maxEntries and maxBytes must be set, but both are/,
+  );
+  assert.match(problemsOf(undefined).join(), /^The options must be an object, but are undefined/);
+  assert.match(
+    problemsOf({ maxEntries: 5, values: 'string' }).join(),
+    /^values is not an option of this kind of cache/,
+  );
 });
 
 test('values at the limits are accepted, values beyond them are not', () => {

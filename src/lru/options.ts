@@ -1,4 +1,4 @@
-/** Options of a cache, their defaults, and the check that reports all problems at once. */
+/** The options of an LRU cache, their defaults, and the checks that report all problems at once. */
 import {
   BYTE_SIZE_FORMS,
   type ByteSize,
@@ -12,37 +12,53 @@ import { coarseNow } from './coarse-now.js';
 import type { OnEvict } from './lru.js';
 import { runLater } from './run-later.js';
 
-/** Options of all caches. */
+/** The options that both kinds of LRU cache accept. */
 export interface CommonOptions<V, K> {
-  /** Lifetime of an entry from its `set` on: milliseconds, or text such as `'5m'`. Default: `Infinity`, none. */
+  /**
+   * The time to live of an entry, counted from its `set`, in milliseconds or as a string such as `'5m'`. Default:
+   * `Infinity`, so entries never expire.
+   */
   ttl?: Duration;
-  /** Called for each entry that was removed for lack of room or because its lifetime was over. Default: none. */
+  /** A function that is called for each entry that is evicted or expires. It is not called by `delete` or `clear`. */
   onEvict?: OnEvict<V, K>;
-  /** Returns milliseconds on a clock that does not go back. Default: a monotonic clock that may be 5 ms late. */
+  /**
+   * A function that returns the current time in milliseconds. The time must never go backwards. Default: a monotonic
+   * clock that may be up to 5 ms behind.
+   */
   now?: () => number;
 }
 
-/** A cache of any JavaScript values, bounded in entries. */
+/** The options of a cache that stores any JavaScript values and is limited by its number of entries. */
 export interface EntryLruOptions<V, K = string> extends CommonOptions<V, K> {
-  /** Most entries: 1 to 8,388,608. */
+  /** The maximum number of entries, from 1 to 8,388,608. */
   maxEntries: number;
+  /** This option cannot be combined with `maxEntries`. */
   maxBytes?: never;
+  /** This option cannot be combined with `maxEntries`. */
   values?: never;
 }
 
+/** The kinds of values that a cache with `maxBytes` can store. */
 export type ValueKind = 'bytes' | 'string';
 
+/** Maps each setting of the `values` option to the type of the cache's values. */
 export interface ValueOfKind {
+  /** The type of the values with `values: 'bytes'`. */
   bytes: Uint8Array;
+  /** The type of the values with `values: 'string'`. */
   string: string;
 }
 
-/** A cache of strings or bytes outside the JavaScript heap, bounded in bytes. Its keys are strings. */
+/** The options of a cache that stores strings or bytes outside the JavaScript heap and is limited by memory. */
 export interface ByteLruOptions<Kind extends ValueKind> extends CommonOptions<ValueOfKind[Kind], string> {
-  /** All memory it takes: bytes, or text such as `'64mb'`; 64 KB to 32 GB. */
+  /**
+   * The memory limit for keys, values and all overhead, in bytes or as a string such as `'64mb'`. It must be from 64 KB
+   * to 32 GB.
+   */
   maxBytes: ByteSize;
-  /** `'string'`, or `'bytes'` for Uint8Array and Buffer. */
+  /** The kind of values to store: `'string'` for strings, or `'bytes'` for `Uint8Array` and `Buffer`. */
   values: Kind;
+  /** This option cannot be combined with `maxBytes`. */
   maxEntries?: never;
 }
 
@@ -63,19 +79,33 @@ export interface ResolvedByteOptions<Kind extends ValueKind>
   readonly values: Kind;
 }
 
+/** The default values of the `ttl` and `now` options of `createLru`. */
 export const lruDefaults = Object.freeze({ ttl: Number.POSITIVE_INFINITY, now: coarseNow });
 
-/** Half of what a Map can have (2^24), which needs the other half to replace removed entries. */
+/** Half of the 2^24 entries that a Map can hold. The Map needs the other half to replace removed entries. */
 export const MAX_ENTRIES = 2 ** 23;
 
-/** The options of a cache are wrong. `problems` has a sentence for each. */
+/**
+ * The error that `createLru` throws when its options are invalid.
+ *
+ * @example
+ * try {
+ *   createLru({ maxEntries: 0 });
+ * } catch (error) {
+ *   if (error instanceof LruOptionsError) console.error(error.problems);
+ * }
+ */
 export class LruOptionsError extends TypeError {
+  /** A stable code that identifies this error. */
   readonly code = 'LRU_OPTIONS';
+  /** Always false, because the same options would fail again. */
   readonly retryable = false;
+  /** One message for each problem that was found. */
   readonly problems: readonly string[];
 
+  /** @param problems One message for each problem. */
   constructor(problems: readonly string[]) {
-    super(`createLru: ${problems.join('; ')}`);
+    super(`createLru: ${problems.join(' ')}`);
     this.name = 'LruOptionsError';
     this.problems = problems;
   }
@@ -85,7 +115,7 @@ export function resolveEntryOptions<V, K>(options: EntryLruOptions<V, K>): Resol
   const problems: string[] = [];
   const { maxEntries } = options;
   if (!Number.isInteger(maxEntries) || maxEntries < 1 || maxEntries > MAX_ENTRIES) {
-    problems.push(`maxEntries is ${shown(maxEntries)}: give an integer from 1 to ${MAX_ENTRIES}`);
+    problems.push(`maxEntries must be an integer from 1 to ${MAX_ENTRIES}, but is ${shown(maxEntries)}.`);
   }
   const common = resolveCommon(options, ['maxEntries'], problems);
   return finished({ ...common, maxEntries }, problems);
@@ -98,12 +128,14 @@ export function resolveByteOptions<Kind extends ValueKind>(
   const maxBytes = byteCount(options.maxBytes);
   if (!(maxBytes >= MIN_STORE_BYTES && maxBytes <= MAX_STORE_BYTES)) {
     const range = `from ${MIN_STORE_BYTES} (64kb) to ${MAX_STORE_BYTES} (32gb)`;
-    problems.push(`maxBytes is ${shown(options.maxBytes)}: give a size ${range}, as ${BYTE_SIZE_FORMS}`);
+    problems.push(
+      `maxBytes must be a size ${range}, but is ${shown(options.maxBytes)}. Pass ${BYTE_SIZE_FORMS}.`,
+    );
   }
   const { values } = options;
   if (values !== 'bytes' && values !== 'string') {
     problems.push(
-      `values is ${shown(values)}: say 'string' or 'bytes', or bound the cache by maxEntries to keep other values`,
+      `values must be 'string' or 'bytes', but is ${shown(values)}. To store other values, use maxEntries instead of maxBytes.`,
     );
   }
   const common = resolveCommon(options, ['maxBytes', 'values'], problems);
@@ -112,30 +144,34 @@ export function resolveByteOptions<Kind extends ValueKind>(
 
 export function isByteOptions(options: object): boolean {
   if (typeof options !== 'object' || options === null) {
-    throw new LruOptionsError([`options are ${shown(options)}: give { maxEntries } or { maxBytes, values }`]);
+    throw new LruOptionsError([
+      `The options must be an object, but are ${shown(options)}. Pass { maxEntries } or { maxBytes, values }.`,
+    ]);
   }
   const { maxEntries, maxBytes } = options as { maxEntries?: unknown; maxBytes?: unknown };
   if ((maxEntries === undefined) === (maxBytes === undefined)) {
-    const both = maxEntries === undefined ? 'neither' : 'both';
+    const given = maxEntries === undefined ? 'neither is' : 'both are';
     throw new LruOptionsError([
-      `${both} of maxEntries and maxBytes is given: give maxEntries to keep any values, or maxBytes to keep strings or bytes`,
+      `Exactly one of maxEntries and maxBytes must be set, but ${given}. Use maxEntries to store any values, or maxBytes to store strings or bytes.`,
     ]);
   }
   return maxBytes !== undefined;
 }
 
-/** In ms; may be over already. */
+/** Converts the `ttl` of a `set` call to milliseconds. The result may be 0 or negative. */
 export function ttlOfEntry(ttl: Duration): number {
   const ttlMs = durationMs(ttl);
   if (Number.isNaN(ttlMs))
-    throw new RangeError(`ttl is ${shown(ttl)}: give ${DURATION_FORMS}, or Infinity for none`);
+    throw new RangeError(
+      `ttl must be a duration, but is ${shown(ttl)}. Pass ${DURATION_FORMS}. Use Infinity for no expiry.`,
+    );
   return ttlMs;
 }
 
 export function refuseUndefined(key: unknown, value: unknown): void {
   if (value !== undefined) return;
   throw new TypeError(
-    `the value for key ${shown(key)} is undefined, which means a miss: set null, or delete the key`,
+    `The value for the key ${shown(key)} is undefined, which cannot be stored because it means a miss. Store null, or delete the key.`,
   );
 }
 
@@ -147,17 +183,17 @@ function resolveCommon<V, K>(
   const { ttl = lruDefaults.ttl, now = lruDefaults.now, onEvict } = options;
   const ttlMs = durationMs(ttl);
   if (!(ttlMs > 0))
-    problems.push(`ttl is ${shown(ttl)}: give a duration above 0, as ${DURATION_FORMS}, or leave it out`);
+    problems.push(`ttl must be a duration above 0, but is ${shown(ttl)}. Pass ${DURATION_FORMS}.`);
   if (typeof now !== 'function')
-    problems.push(`now is ${shown(now)}: give a function that returns milliseconds`);
+    problems.push(`now must be a function that returns milliseconds, but is ${shown(now)}.`);
   if (onEvict !== undefined && typeof onEvict !== 'function') {
-    problems.push(`onEvict is ${shown(onEvict)}: give a function, or leave it out`);
+    problems.push(`onEvict must be a function, but is ${shown(onEvict)}.`);
   }
   const known = new Set(['ttl', 'now', 'onEvict', ...others]);
   for (const [name, value] of Object.entries(options)) {
     if (value !== undefined && !known.has(name)) {
       problems.push(
-        `${name} is not an option here: remove it (the options are ${[...known].sort().join(', ')})`,
+        `${name} is not an option of this kind of cache. The options are ${[...known].sort().join(', ')}.`,
       );
     }
   }
@@ -169,10 +205,10 @@ function finished<T extends object>(resolved: T, problems: readonly string[]): T
   return Object.freeze(resolved);
 }
 
-/** For messages: short, with strings in quotes. */
+/** Formats a value for an error message. Strings are quoted and shortened. */
 function shown(value: unknown): string {
   if (typeof value === 'string') return value.length > 40 ? `'${value.slice(0, 40)}...'` : `'${value}'`;
-  if (typeof value === 'function' || (typeof value === 'object' && value !== null))
-    return `a ${typeof value}`;
+  if (typeof value === 'function') return 'a function';
+  if (typeof value === 'object' && value !== null) return 'an object';
   return String(value);
 }

@@ -13,7 +13,7 @@ export interface ValueCodec<V> {
 
 const stringCodec: ValueCodec<string> = {
   encode(value, room, maxBytes) {
-    if (typeof value !== 'string') throw new TypeError(refusal(value, 'a string'));
+    if (typeof value !== 'string') throw new TypeError(refusal(value, 'strings'));
     return room.encode(value, maxBytes);
   },
   decode: decodeText,
@@ -23,7 +23,7 @@ const copies = new CopyPool();
 
 const bytesCodec: ValueCodec<Uint8Array> = {
   encode(value, room, maxBytes) {
-    if (!(value instanceof Uint8Array)) throw new TypeError(refusal(value, 'a Uint8Array'));
+    if (!(value instanceof Uint8Array)) throw new TypeError(refusal(value, 'bytes (Uint8Array)'));
     if (value.length > maxBytes) return false;
     room.reserve(value.length);
     room.block.bytes.set(value);
@@ -43,5 +43,5 @@ export const valueCodecs: { readonly [Kind in ValueKind]: ValueCodec<ValueOfKind
 function refusal(value: unknown, wanted: string): string {
   const kind =
     value === null ? 'null' : typeof value === 'object' ? (value as object).constructor?.name : typeof value;
-  return `the value is ${kind}, this cache holds ${wanted}: convert it first, or bound the cache by maxEntries`;
+  return `This cache stores ${wanted}, but the value is of type ${kind}. Convert the value, or use maxEntries instead of maxBytes.`;
 }

@@ -89,7 +89,7 @@ test('without an SDK nothing happens, and what is no meter is refused', async ()
   await cache.getOrLoad('a', () => 1);
   assert.throws(() => openTelemetryMetrics({ cache, meter: {} as Meter }), {
     code: 'OPTIONS',
-    message: /meter is \[object Object\]: give a Meter of @opentelemetry\/api/,
+    message: /meter must be a Meter from @opentelemetry\/api, but is \[object Object\]/,
   });
   await cache.close();
 });

@@ -1,4 +1,4 @@
-/** Metrics of caches as instruments of an OpenTelemetry meter, which the application gives: nothing is imported. */
+/** Reports the metrics of caches to an OpenTelemetry meter. The application passes the meter, so nothing is imported. */
 import { cacheMetrics, durationBounds, loadDuration } from './cache-metrics.js';
 import { checkOptions, type MetricsOptions, ReportedCaches, samplesOf } from './reported-caches.js';
 
@@ -18,17 +18,23 @@ interface Histogram {
   record(value: number, attributes: Attributes): void;
 }
 
-/** A Meter of @opentelemetry/api. */
+/** The methods of a `Meter` from `@opentelemetry/api` that Nuthatch uses. Any `Meter` satisfies this interface. */
 export interface OpenTelemetryMeter {
+  /** Creates the histogram of load durations. */
   createHistogram(name: string, options: InstrumentOptions): Histogram;
+  /** Creates an instrument for a count that only grows, such as hits. */
   createObservableCounter(name: string, options: InstrumentOptions): object;
+  /** Creates an instrument for a value that can be added up across processes, such as running loads. */
   createObservableUpDownCounter(name: string, options: InstrumentOptions): object;
+  /** Creates an instrument for a value that cannot be added up across processes, such as staleness. */
   createObservableGauge(name: string, options: InstrumentOptions): object;
+  /** Registers the callback that reads the statistics of the caches at each collection. */
   addBatchObservableCallback(callback: (result: Observations) => void, instruments: object[]): void;
 }
 
+/** The options of `openTelemetryMetrics`. */
 export interface OpenTelemetryMetricsOptions extends MetricsOptions {
-  /** Such as `metrics.getMeter('nuthatch')` of @opentelemetry/api, taken after the SDK has started. */
+  /** The meter to report to, such as `metrics.getMeter('nuthatch')`. Get it after the OpenTelemetry SDK has started. */
   readonly meter: OpenTelemetryMeter;
 }
 
@@ -40,11 +46,21 @@ interface Instruments {
 const meters = new WeakMap<OpenTelemetryMeter, Instruments>();
 
 /**
- * Reports the metrics of a cache to a meter. The attribute `nuthatch.cache.name` has its name. Values are read when the
- * meter is asked for them, and once more after `close()`.
+ * Reports the metrics of a cache to an OpenTelemetry meter. Call it once for each cache. The attribute
+ * `nuthatch.cache.name` tells the caches apart.
+ *
+ * The statistics of the cache are read whenever the meter collects its metrics. A closed cache is reported one last time.
+ *
+ * @param options The cache, the meter, and optionally a name for the cache.
+ * @throws {ClientOptionsError} If an option is invalid, or another open cache reports to this meter under the same name.
+ * @example
+ * import { metrics } from '@opentelemetry/api';
+ * import { openTelemetryMetrics } from 'nuthatch/metrics';
+ *
+ * openTelemetryMetrics({ cache, meter: metrics.getMeter('nuthatch'), name: 'products' });
  */
 export function openTelemetryMetrics(options: OpenTelemetryMetricsOptions): void {
-  checkOptions(options, 'meter', 'addBatchObservableCallback', 'a Meter of @opentelemetry/api');
+  checkOptions(options, 'meter', 'addBatchObservableCallback', 'a Meter from @opentelemetry/api');
   const { cache, meter, name = cache.prefix } = options;
   let instruments = meters.get(meter);
   if (instruments === undefined) meters.set(meter, (instruments = createInstruments(meter)));

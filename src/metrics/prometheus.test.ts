@@ -88,7 +88,8 @@ test('caches are told apart by their prefix or name', async () => {
   assert.deepEqual(await lines(register, 'loads_total'), expected);
   assert.throws(() => prometheusMetrics({ cache: other, register, name: 'users' }), {
     code: 'OPTIONS',
-    message: /another open cache reports its metrics as 'users': give each a `name` of its own/,
+    message:
+      /Another open cache already reports its metrics as 'users'\. Pass a different `name` for each cache/,
   });
   assert.deepEqual(await lines(register, 'loads_total'), expected);
   await Promise.all([shop, users, other].map((cache) => cache.close()));
@@ -167,11 +168,11 @@ test('wrong options are refused with a remedy', async () => {
   const wrong: [options: object | undefined, message: RegExp][] = [
     [
       undefined,
-      /cache is undefined: give what createCache returned\. register is undefined: give the `register`/,
+      /cache must be the result of createCache, but is undefined\. register must be a prom-client Registry.* but is undefined/,
     ],
-    [{ cache }, /register is undefined: give the `register` of prom-client/],
-    [{ cache, register: {} }, /register is \[object Object\]: give the `register` of prom-client/],
-    [{ cache, register: new Registry(), name: 7 }, /name is 7: give a text/],
+    [{ cache }, /register must be a prom-client Registry, such as its default `register`, but is undefined/],
+    [{ cache, register: {} }, /register must be a prom-client Registry.* but is \[object Object\]/],
+    [{ cache, register: new Registry(), name: 7 }, /name must be a string, but is 7/],
   ];
   for (const [options, message] of wrong) {
     const call = () => prometheusMetrics(options as PrometheusMetricsOptions);

@@ -1,8 +1,8 @@
 /**
- * Metrics of caches in a register of prom-client. A register only calls `get()` of its metrics, whatever their class, so
- * prom-client is not imported.
+ * Reports the metrics of caches to a prom-client registry. A registry only calls `get()` on its metrics, whatever their
+ * class, so prom-client is not imported.
  *
- * The metrics themselves know which caches they report: a register that was cleared begins anew.
+ * The list of reported caches is kept in the metrics themselves, so clearing a registry also clears that list.
  */
 import type { Cache } from '../client/index.js';
 import { cacheMetrics, loadDuration, type MetricName, prometheusName } from './cache-metrics.js';
@@ -16,23 +16,43 @@ import {
   samplesOf,
 } from './reported-caches.js';
 
-/** A Registry of prom-client. */
+/** The methods of a prom-client `Registry` that Nuthatch uses. Any `Registry` satisfies this interface. */
 export interface PrometheusRegister {
+  /** Adds a metric to the registry. */
   registerMetric(metric: never): void;
+  /** Returns the metric with this name, or `undefined` if the registry has none. */
   getSingleMetric(name: string): object | undefined;
 }
 
+/** The options of `prometheusMetrics`. */
 export interface PrometheusMetricsOptions extends MetricsOptions {
-  /** The `register` of prom-client, or a Registry of your own. */
+  /** The registry to report to: the default `register` of prom-client, or a `Registry` of your own. */
   readonly register: PrometheusRegister;
 }
 
 /**
- * Adds the metrics of a cache to a register. The label `cache` has its name. Values are read when the register is
- * asked for them, and once more after `close()`.
+ * Adds the metrics of a cache to a prom-client registry. Call it once for each cache. The label `cache` tells the caches
+ * apart.
+ *
+ * The statistics of the cache are read whenever the registry is scraped. A closed cache is reported one last time.
+ *
+ * @param options The cache, the registry, and optionally a name for the cache.
+ * @throws {ClientOptionsError} If an option is invalid, or another open cache reports to this registry under the same
+ *   name.
+ * @example
+ * import { register } from 'prom-client';
+ * import { prometheusMetrics } from 'nuthatch/metrics';
+ *
+ * prometheusMetrics({ cache, register, name: 'products' });
+ * console.log(await register.metrics());
  */
 export function prometheusMetrics(options: PrometheusMetricsOptions): void {
-  checkOptions(options, 'register', 'registerMetric', 'the `register` of prom-client');
+  checkOptions(
+    options,
+    'register',
+    'registerMetric',
+    'a prom-client Registry, such as its default `register`',
+  );
   const { cache, register, name = cache.prefix } = options;
   const known = register.getSingleMetric(prometheusName(loadDuration)) as RegisteredMetric | undefined;
   const caches = known?.caches ?? registerAll(register);

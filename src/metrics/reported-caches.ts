@@ -7,9 +7,11 @@
 import { type Cache, type CacheStats, ClientOptionsError } from '../client/index.js';
 import type { CacheMetric } from './cache-metrics.js';
 
+/** The options that `prometheusMetrics` and `openTelemetryMetrics` have in common. */
 export interface MetricsOptions {
+  /** The cache to report, as returned by `createCache`. */
   readonly cache: Cache;
-  /** Tells the caches of a process apart. Default: the `prefix` of the cache. */
+  /** The name that tells this cache apart from the other caches of the process. Default: the cache's `prefix`. */
   readonly name?: string;
 }
 
@@ -22,7 +24,7 @@ export interface ReportedCache {
 }
 
 export interface Sample {
-  /** Name of a part of a histogram; undefined: that of the metric. */
+  /** The name of a series of a histogram, such as its buckets. Other samples use the name of their metric. */
   readonly metricName?: string;
   readonly labels: Readonly<Record<string, string>>;
   readonly value: number;
@@ -32,20 +34,20 @@ export class ReportedCaches {
   readonly #caches = new Map<string, Cache>();
   #read: readonly ReportedCache[] | undefined;
 
-  /** Returns whether it is new. */
+  /** Returns false if the cache is already reported under this name. */
   add(name: string, cache: Cache): boolean {
     const other = this.#caches.get(name);
     if (other === cache) return false;
     if (other !== undefined && !other.isClosed) {
       throw new ClientOptionsError([
-        `another open cache reports its metrics as '${name}': give each a \`name\` of its own.`,
+        `Another open cache already reports its metrics as '${name}'. Pass a different \`name\` for each cache.`,
       ]);
     }
     this.#caches.set(name, cache);
     return true;
   }
 
-  /** The same for all who ask within one event, as a scrape does for each of its metrics. */
+  /** Reads the statistics of all caches. The metrics of one scrape call this in the same tick, and share the result. */
   read(): readonly ReportedCache[] {
     if (this.#read !== undefined) return this.#read;
     this.#read = [...this.#caches].map(([name, cache]) => ({
@@ -78,7 +80,7 @@ export function samplesOf(
   }));
 }
 
-/** Throws a ClientOptionsError, which also tells where to get what is missing. */
+/** Throws a ClientOptionsError that lists all invalid options. `source` describes what `options[target]` must be. */
 export function checkOptions<K extends string>(
   options: MetricsOptions & Readonly<Record<K, object>>,
   target: K,
@@ -89,8 +91,10 @@ export function checkOptions<K extends string>(
     typeof (value as Record<string, unknown> | null | undefined)?.[name] === 'function';
   const { cache, name, [target]: given } = options ?? {};
   const problems: string[] = [];
-  if (!has(cache, 'stats')) problems.push(`cache is ${String(cache)}: give what createCache returned.`);
-  if (!has(given, method)) problems.push(`${target} is ${String(given)}: give ${source}.`);
-  if (name !== undefined && typeof name !== 'string') problems.push(`name is ${String(name)}: give a text.`);
+  if (!has(cache, 'stats'))
+    problems.push(`cache must be the result of createCache, but is ${String(cache)}.`);
+  if (!has(given, method)) problems.push(`${target} must be ${source}, but is ${String(given)}.`);
+  if (name !== undefined && typeof name !== 'string')
+    problems.push(`name must be a string, but is ${String(name)}.`);
   if (problems.length > 0) throw new ClientOptionsError(problems);
 }

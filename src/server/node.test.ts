@@ -33,7 +33,10 @@ test('drain answers all requests, then closes the connections; new ones are refu
 test('drain refuses a time that is not a number', async () => {
   const node = await startNode(SMALL);
   for (const withinMs of ['8s', Number.NaN, -5])
-    await assert.rejects(node.drain({ withinMs: withinMs as number }), /withinMs is .*: give milliseconds/);
+    await assert.rejects(
+      node.drain({ withinMs: withinMs as number }),
+      /withinMs must be a number of 0 or more, but is /,
+    );
   await node.stop();
 });
 
@@ -119,12 +122,12 @@ test('all problems of the options are reported together, with value and remedy',
       assert.ok(error instanceof OptionsError);
       assert.equal(error.problems.length, 6);
       for (const part of [
-        'port is 70000',
-        'maxClients is 0',
+        'port must be an integer from 0 to 65535, but is 70000',
+        'maxClients must be an integer from 1 to 1000000, but is 0',
         'host 0.0.0.0',
-        'maxBulkBytes is 1.5',
+        'maxBulkBytes must be an integer from 1048576 to 536870912, but is 1.5',
         'nosuch',
-        'idleTimeoutMs is NaN',
+        'idleTimeoutMs must be an integer from 0 to 2147483647, but is NaN',
       ]) {
         assert.ok(error.message.includes(part), part);
       }

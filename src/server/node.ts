@@ -1,4 +1,4 @@
-/** Starts and ends a node. After `drain` or `stop` it does not keep the process alive. */
+/** Starts and stops a node. After `drain` or `stop`, the node no longer keeps the process alive. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { FirstPlan } from './cluster/cluster-admin.js';
 import { handOverBeforeShutdown } from './cluster/hand-over.js';
@@ -14,69 +14,127 @@ import { type TlsOptions, tlsProblems } from './connection/tls-options.js';
 import { NodeRuntime } from './node-runtime.js';
 import { StopTime } from './shutdown-deadlines.js';
 
-/** Default time beyond `drainTimeoutMs`. */
+/** By default, a shutdown may take this long in addition to `drainTimeoutMs`. */
 const BESIDES_DRAIN_MS = 25_000;
 /** Most clients send a request within this time. */
 const SENDS_AWAY_MS = 1_500;
 
+/** The counters and the memory use of a node, as returned by `RunningNode.traffic`. */
 export interface NodeTraffic {
+  /** The number of commands that the node has executed. */
   readonly commands: number;
+  /** The number of key lookups that found a value. */
   readonly hits: number;
+  /** The number of key lookups that found no value. */
   readonly misses: number;
+  /** The number of keys that were evicted to make room. */
   readonly evicted: number;
+  /** The number of keys that were removed because they had expired. */
   readonly expired: number;
+  /** The number of keys that the node holds now. */
   readonly keys: number;
+  /** The memory that counts towards the limit now, in bytes. */
   readonly usedBytes: number;
+  /** The memory limit, in bytes. */
   readonly maxBytes: number;
+  /** The number of open client connections. */
   readonly clients: number;
 }
 
-/** Controls the node's cluster, as the command `nuthatch cluster` does. */
+/** Controls the cluster of a node, as the `nuthatch cluster` command does. */
 export interface ClusterControl {
-  /** The port for other nodes, also when port 0 was given: `join: ['HOST:' + busPort]`. */
+  /** The port on which this node listens for other nodes, even if you passed 0. Other nodes name it in `join`. */
   readonly busPort: number;
-  /** Begins a cluster of nodes that know each other; possible once. Resolves with the reason if it is refused. */
+  /**
+   * Creates a cluster from nodes that have found each other through `join`. This can be done only once. Only one of the
+   * nodes may do it, and the others refuse with a reason that names that node.
+   *
+   * @param plan The nodes, and the number of shards and replicas.
+   * @returns A promise for `undefined` once the voters have agreed on the cluster, or for the reason why they have not.
+   * @example
+   * const addresses = ['10.0.0.1:6379', '10.0.0.2:6379', '10.0.0.3:6379'];
+   * const problem = await node.cluster.begin({ shards: 1, replicas: 2, addresses });
+   * if (problem !== undefined) throw new Error(problem);
+   */
   begin(plan: FirstPlan): Promise<string | undefined>;
-  /** HOST:PORT of the primary of a key; undefined if this node knows of none. */
+  /**
+   * Looks up the primary for a key in this node's topology.
+   *
+   * @param key The key as the server sees it, including any prefix that a client adds.
+   * @returns The primary's address as `HOST:PORT`, or `undefined` if this node knows of no primary for the key.
+   */
   primaryOf(key: string): string | undefined;
-  /** The state of this node, and of the others as far as it knows. */
+  /** Returns the state of this node, and what it knows about the other nodes. */
   status(): Promise<ClusterStatus>;
-  /** Hands the shard over to the given node, or to any replica in sync. Resolves with the reason if that failed. */
+  /**
+   * Hands this primary's shard over to one of its in-sync replicas.
+   *
+   * @param to The id of the node that should take over. By default, any in-sync replica may.
+   * @returns A promise for `undefined` if the hand-over succeeded, or for the reason why it failed.
+   */
   handOver(to?: string): Promise<string | undefined>;
 }
 
+/** The options of `RunningNode.drain`. */
 export interface DrainOptions {
+  /** Whether a primary hands its shard over first. Pass false when you stop the whole cluster. Default: true. */
   readonly handsOver?: boolean;
+  /** The time limit for the whole shutdown, in milliseconds. Default: `drainTimeoutMs` plus 25 seconds. */
   readonly withinMs?: number;
 }
 
+/** A node that `startNode` has started. */
 export interface RunningNode {
+  /** The address on which the node listens. */
   readonly host: string;
-  /** The actual port, also when port 0 was given. */
+  /** The port on which the node listens. If you passed port 0, this is the port that the system chose. */
   readonly port: number;
-  /** Undefined: the node is in no cluster. */
+  /** The controls of the node's cluster, or `undefined` for a standalone node. */
   readonly cluster: ClusterControl | undefined;
+  /** Returns the node's current counters and memory use. */
   traffic(): NodeTraffic;
   /**
-   * Accepts no more connections, executes the requests that have arrived, sends the replies, and closes all
-   * connections, at the latest after `drainTimeoutMs`.
-   * A primary first hands its shard over, and serves until its only replica has a full copy. Give `handsOver: false`
-   * when the whole cluster ends.
-   * All of that takes at most `withinMs`, by default `drainTimeoutMs` and 25 s. May be called again.
+   * Shuts the node down gracefully. It stops accepting connections, executes the requests that have arrived, sends the
+   * replies, and closes all connections. Clients have `drainTimeoutMs` to read their replies.
+   *
+   * In a cluster, a primary first hands its shard over. If its only replica does not have a full copy yet, the primary
+   * keeps serving until it has. Calling `drain` again is safe, and waits for the same shutdown.
+   *
+   * @param options Whether to hand the shard over, and the time limit for the whole shutdown.
+   * @throws {OptionsError} If `withinMs` is not a number of 0 or more.
+   * @example
+   * process.once('SIGTERM', () => node.drain({ withinMs: 10_000 }));
    */
   drain(options?: DrainOptions): Promise<void>;
   /**
-   * Uses a renewed certificate for new connections. Throws an OptionsError, and keeps the current certificate, when
-   * something is wrong or the node was started without TLS.
+   * Replaces the TLS certificate for new connections. Open connections are not affected.
+   *
+   * @param tls The complete new TLS options.
+   * @throws {OptionsError} If the options are invalid, or the node was started without TLS. The node then keeps its
+   *   current certificate.
+   * @example
+   * node.renewTls({ cert: await readFile('cert.pem', 'utf8'), key: await readFile('key.pem', 'utf8') });
    */
   renewTls(tls: TlsOptions): void;
-  /** Closes everything at once; unsent replies are lost. */
+  /** Stops the node immediately and closes all connections. Replies that have not been sent are lost. */
   stop(): Promise<void>;
 }
 
 /**
- * Rejects with an OptionsError that names all problems of the options, with the system's error (`EADDRINUSE`,
- * `EACCES`, `EADDRNOTAVAIL`) if the node cannot listen, or with a JoinError if it cannot join its cluster.
+ * Starts a Nuthatch node inside this process. The node runs on the application's thread, so anything that blocks that
+ * thread also delays the node's clients.
+ *
+ * @param options The node's options. By default it is a standalone node on 127.0.0.1:6379.
+ * @returns A promise that resolves once the node accepts connections.
+ * @throws {OptionsError} If any option is invalid. The error lists all problems.
+ * @throws {JoinError} If the node cannot start as a member of a cluster.
+ * @throws {Error} The system's error (`EADDRINUSE`, `EACCES` or `EADDRNOTAVAIL`), if the node cannot listen on its port.
+ * @example
+ * const node = await startNode({ port: 0, maxMemoryBytes: 64 * 2 ** 20 });
+ * const cache = createCache(`redis://127.0.0.1:${node.port}`);
+ * // Use the cache, and then shut both down.
+ * await cache.close();
+ * await node.drain();
  */
 export async function startNode(options: NodeOptions = {}): Promise<RunningNode> {
   const node = await startCacheNode(options);
@@ -152,7 +210,9 @@ class Running implements RunningNode {
   renewTls(tls: TlsOptions): void {
     const problems = tlsProblems(tls).map(({ field, problem }) => `tls.${field} ${problem}.`);
     if (this.#node.options.tls === undefined)
-      problems.push('the node was started without tls: restart it with tls.');
+      problems.push(
+        'The node was started without TLS, so there is no certificate to renew. Restart it with the tls option.',
+      );
     if (problems.length > 0) throw new OptionsError(problems);
     this.#listener.renewTls(tls);
   }
@@ -161,7 +221,9 @@ class Running implements RunningNode {
     const { clock, options } = this.#node;
     const ms = withinMs ?? options.drainTimeoutMs + BESIDES_DRAIN_MS;
     if (!(typeof ms === 'number' && ms >= 0))
-      return Promise.reject(new OptionsError([`withinMs is ${String(ms)}: give milliseconds as a number.`]));
+      return Promise.reject(
+        new OptionsError([`withinMs must be a number of 0 or more, but is ${String(ms)}.`]),
+      );
     this.#ended ??= this.#drain(handsOver, new StopTime(clock, ms));
     return this.#ended;
   }
@@ -189,12 +251,12 @@ class Running implements RunningNode {
     this.#end();
   }
 
-  /** False if the hand-over failed; undefined if the node is no primary. */
+  /** Returns whether the hand-over succeeded, or undefined if this node is not a primary. */
   async #handOver(time: StopTime): Promise<boolean | undefined> {
     const member = this.#member;
     if (member?.role !== 'primary') return undefined;
     const problem = await handOverBeforeShutdown(member, time.handOverMs);
-    if (problem !== undefined) this.#node.log.warn(`the shard of this node was not handed over: ${problem}`);
+    if (problem !== undefined) this.#node.log.warn(`The shard of this node was not handed over: ${problem}.`);
     return problem === undefined;
   }
 

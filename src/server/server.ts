@@ -1,12 +1,4 @@
-/**
- * `nuthatch/server`: a node inside an application.
- *
- *   const node = await startNode({ port: 0, maxMemoryBytes: 64 * 2 ** 20 });
- *   createCache(`redis://127.0.0.1:${node.port}`)
- *   await node.drain();
- *
- * It runs on the application's thread, so whatever blocks that thread also delays the node's clients.
- */
+/** The exports of `nuthatch/server`, which runs a node inside an application. Start with `startNode` in node.ts. */
 
 export type { FirstPlan } from './cluster/cluster-admin.js';
 export type { ClusterOptions } from './cluster/cluster-options.js';

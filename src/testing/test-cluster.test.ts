@@ -24,7 +24,7 @@ test('after a kill a replica takes over with all data, and the killed primary re
     await before.close();
 
     await first.kill();
-    assert.throws(() => first.control, /does not run/);
+    assert.throws(() => first.control, /is not running/);
     await cluster.writable('k');
     await cluster.ready();
     const second = cluster.primaryOf('k');
@@ -108,14 +108,14 @@ test('an impossible cluster is refused before any node is started', async () => 
   const wrong = { shard: 1, shards: 0, replicas: -1, witnesses: 1.5 };
   await assert.rejects(startTestCluster(wrong), ({ problems }: { problems: string[] }) => {
     assert.deepEqual(problems, [
-      'shard is not an option of a test cluster; the options are shards, replicas, witnesses, maxMemoryBytes, node.',
-      'shards is 0; give a whole number from 1 to 64.',
-      'replicas is -1; give a whole number from 0 to 64.',
-      'witnesses is 1.5; give a whole number from 0 to 64.',
+      'shard is not an option of a test cluster. The options are shards, replicas, witnesses, maxMemoryBytes, node.',
+      'shards must be an integer from 1 to 64, but is 0.',
+      'replicas must be an integer from 0 to 64, but is -1.',
+      'witnesses must be an integer from 0 to 64, but is 1.5.',
     ]);
     return true;
   });
-  await assert.rejects(startTestCluster({ shards: 33 }), /66 nodes are needed.* at most 64/);
+  await assert.rejects(startTestCluster({ shards: 33 }), /need 66 nodes.* at most 64/);
 });
 
 test('simultaneous requests for a cluster of the same nodes create one cluster', async () => {

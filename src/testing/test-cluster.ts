@@ -1,14 +1,4 @@
-/**
- * `nuthatch/testing`: a whole cluster in the process of a test, with real sockets and failovers.
- *
- *   const cluster = await startTestCluster({ shards: 1, replicas: 2 });
- *   const cache = createCache({ nodes: cluster.urls });
- *   await cluster.primaryOf('user:1').kill();        like a crash; a replica takes over in about 2 s
- *   await cluster.writable('user:1');                resolves when a node may write the key
- *   await cluster.stop();
- *
- * It uses free loopback ports and temporary folders. A node takes about 30 MB besides its data, and a thread.
- */
+/** `nuthatch/testing` runs a whole cluster inside the process of a test, with real sockets and real failovers. */
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -18,27 +8,44 @@ import { initiatorOf } from '../topology/index.js';
 const MIB = 2 ** 20;
 const CHECK_EVERY_MS = 20;
 const READY_WITHIN_MS = 60_000;
-/** More threads are too slow to keep their leases on one machine. */
+/** With more threads than this on one machine, the nodes are too slow to keep their write leases. */
 const MAX_NODES = 64;
 
+/** The options of `startTestCluster`. A test cluster can have at most 64 nodes in total. */
 export interface TestClusterOptions {
-  /** Default: 1. */
+  /** The number of shards. Default: 1. */
   readonly shards?: number;
-  /** Copies of each shard besides its primary. Default: 1. */
+  /** The number of replicas of each shard, not counting its primary. Default: 1. */
   readonly replicas?: number;
   /**
-   * Nodes that vote and hold no data. Default: 1 if there were only two nodes otherwise, so that one can fail; else 0.
+   * The number of witnesses, which are nodes that vote but hold no data. Default: 1 if the cluster would otherwise have
+   * only two nodes, so that a majority remains when one fails, and 0 in all other cases.
    */
   readonly witnesses?: number;
-  /** Per node. Default: 32 MiB. */
+  /** The memory limit of each node, in bytes. Default: 32 MiB. */
   readonly maxMemoryBytes?: number;
-  /** Other options of each node. */
+  /** Further options that are passed to `startNode` for every node. */
   readonly node?: Omit<NodeOptions, 'cluster' | 'host' | 'port' | 'maxMemoryBytes'>;
 }
 
 const optionNames = ['shards', 'replicas', 'witnesses', 'maxMemoryBytes', 'node'];
 
-/** Resolves when all shards can be written and all replicas are in sync. Rejects with an OptionsError. */
+/**
+ * Starts a Nuthatch cluster inside this process. It listens on free loopback ports and uses temporary directories. Each
+ * node takes one thread and about 30 MB in addition to its data. Call `stop` when the test ends.
+ *
+ * @param options The size of the cluster. By default it has one primary, one replica and one witness.
+ * @returns A promise that resolves once all shards accept writes and all replicas are in sync.
+ * @throws {OptionsError} If any option is invalid.
+ * @throws {Error} If the cluster cannot be created, or is not ready within 60 seconds.
+ * @example
+ * const cluster = await startTestCluster({ shards: 1, replicas: 2 });
+ * const cache = createCache({ nodes: cluster.urls });
+ * await cluster.primaryOf('user:1').kill(); // A replica takes over in about 2 seconds.
+ * await cluster.writable('user:1');
+ * await cache.close();
+ * await cluster.stop();
+ */
 export async function startTestCluster(options: TestClusterOptions = {}): Promise<TestCluster> {
   const { shards = 1, replicas = 1 } = options;
   const holding = shards * (1 + replicas);
@@ -60,7 +67,7 @@ export async function startTestCluster(options: TestClusterOptions = {}): Promis
     const id = initiatorOf(statuses.map((status) => ({ ...status, host: '', port: 0, busPort: 0 })));
     const initiator = nodes[statuses.findIndex(({ node }) => node === id)];
     const problem = await initiator?.control.begin({ shards, replicas, addresses });
-    if (problem !== undefined) throw new Error(`the cluster was not created: ${problem}`);
+    if (problem !== undefined) throw new Error(`The test cluster could not be created: ${problem}.`);
     await cluster.ready();
   } catch (error) {
     await cluster.stop();
@@ -74,18 +81,20 @@ function* optionProblems(
   counts: Required<Pick<TestClusterOptions, 'shards' | 'replicas' | 'witnesses'>>,
 ): Generator<string> {
   for (const name of Object.keys(options).filter((name) => !optionNames.includes(name)))
-    yield `${name} is not an option of a test cluster; the options are ${optionNames.join(', ')}.`;
+    yield `${name} is not an option of a test cluster. The options are ${optionNames.join(', ')}.`;
   for (const [name, count] of Object.entries(counts)) {
     const least = name === 'shards' ? 1 : 0;
     if (!Number.isInteger(count) || count < least || count > MAX_NODES)
-      yield `${name} is ${String(count)}; give a whole number from ${least} to ${MAX_NODES}.`;
+      yield `${name} must be an integer from ${least} to ${MAX_NODES}, but is ${String(count)}.`;
   }
   const nodes = counts.shards * (1 + counts.replicas) + counts.witnesses;
   if (nodes > MAX_NODES)
-    yield `${nodes} nodes are needed, and a cluster in one process has at most ${MAX_NODES}: give fewer shards or replicas.`;
+    yield `These options need ${nodes} nodes, but a test cluster can have at most ${MAX_NODES}. Use fewer shards or replicas.`;
 }
 
+/** A cluster that runs inside this process. Use `startTestCluster` to create one. */
 export class TestCluster {
+  /** All nodes of the cluster, including those that have been stopped. Witnesses come last. */
   readonly nodes: readonly TestNode[];
   readonly #folder: string;
 
@@ -94,23 +103,36 @@ export class TestCluster {
     this.nodes = nodes;
   }
 
-  /** redis://HOST:PORT of each running node. */
+  /** The URL of each running node, as `redis://HOST:PORT`. Pass them to `createCache` as `nodes`. */
   get urls(): readonly string[] {
     return this.#running.map(({ address }) => `redis://${address}`);
   }
 
-  /** Throws if the key has no running primary. */
+  /**
+   * Returns the node that is currently the primary for a key.
+   *
+   * @param key The key as the server sees it, including the cache's prefix.
+   * @throws {Error} If no running node is the primary for the key, for example during a failover.
+   */
   primaryOf(key: string): TestNode {
     for (const node of this.#running) {
       const address = node.control.primaryOf(key);
       const primary = this.#running.find((one) => one.address === address);
       if (primary !== undefined) return primary;
     }
-    throw new Error(`no running node is the primary of ${key}`);
+    throw new Error(
+      `No running node is the primary of the key ${key}. After a failure, await writable(key) first.`,
+    );
   }
 
+  /**
+   * Waits until a running primary accepts writes for a key, for example after a failover.
+   *
+   * @param key The key as the server sees it, including the cache's prefix.
+   * @throws {Error} If that takes longer than 60 seconds.
+   */
   async writable(key: string): Promise<void> {
-    await until(`${key} can be written`, async () => {
+    await until(`the key ${key} to become writable`, async () => {
       for (const node of this.#running) {
         const { copy } = await node.control.status();
         if (copy?.role === 'primary' && copy.leaseLeftMs > 0 && node.control.primaryOf(key) === node.address)
@@ -120,9 +142,14 @@ export class TestCluster {
     });
   }
 
-  /** Resolves when each running node is a primary that may write, or a replica that is up to date. */
+  /**
+   * Waits until every running node is ready. A primary is ready when it accepts writes, a replica when it is up to date,
+   * and a witness when it knows the topology.
+   *
+   * @throws {Error} If that takes longer than 60 seconds.
+   */
   async ready(): Promise<void> {
-    await until('all nodes are ready', async () => {
+    await until('all nodes to become ready', async () => {
       const running = this.#running;
       const statuses = await Promise.all(running.map(({ control }) => control.status()));
       const runningIds = new Set(statuses.map(({ node }) => node));
@@ -132,7 +159,7 @@ export class TestCluster {
     });
   }
 
-  /** Stops all nodes and removes their folders. */
+  /** Stops all nodes immediately and removes their data directories. */
   async stop(): Promise<void> {
     await Promise.all(this.nodes.map((node) => node.kill()));
     await rm(this.#folder, { recursive: true, force: true });
@@ -143,7 +170,18 @@ export class TestCluster {
   }
 }
 
+/**
+ * One node of a `TestCluster`, which a test can stop and restart.
+ *
+ * @example
+ * const node = cluster.primaryOf('user:1');
+ * await node.kill();
+ * await cluster.writable('user:1');
+ * await node.start();
+ * await cluster.ready();
+ */
 export class TestNode {
+  /** True if the node only votes and holds no data. */
   readonly isWitness: boolean;
   readonly #options: TestClusterOptions;
   readonly #folder: string;
@@ -158,23 +196,34 @@ export class TestNode {
     this.#others = others;
   }
 
+  /** True from when `start` has resolved until `kill` or `end` is called. */
   get isRunning(): boolean {
     return this.#node !== undefined;
   }
 
-  /** HOST:PORT for clients. */
+  /** The address to which clients connect, as `HOST:PORT`. It stays the same across restarts. */
   get address(): string {
     return `127.0.0.1:${this.#ports.client}`;
   }
 
-  /** What an operator can do with the node. Throws if it is not running. */
+  /**
+   * The node's `ClusterControl`, with which you can read its status or hand its shard over.
+   *
+   * @throws {Error} If the node is not running.
+   */
   get control() {
     const control = this.#node?.cluster;
-    if (control === undefined) throw new Error(`the node on ${this.address} does not run`);
+    if (control === undefined)
+      throw new Error(`The node at ${this.address} is not running. Call start() first.`);
     return control;
   }
 
-  /** Starts or restarts the node. After a restart it has its identity and votes, but no data. */
+  /**
+   * Starts the node, unless it is already running. A restarted node keeps its identity and its votes, but has lost its
+   * data.
+   *
+   * @throws {Error} If the node cannot start, for example because another program has taken its port.
+   */
   async start(): Promise<void> {
     if (this.#node !== undefined) return;
     const { maxMemoryBytes = 32 * MIB, node } = this.#options;
@@ -194,14 +243,14 @@ export class TestNode {
     this.#ports = { client: this.#node.port, bus: this.control.busPort };
   }
 
-  /** Stops it at once, like a crash. */
+  /** Stops the node immediately, as if it had crashed. */
   async kill(): Promise<void> {
     const node = this.#node;
     this.#node = undefined;
     await node?.stop();
   }
 
-  /** Shuts it down as SIGTERM does: it hands its shard over and answers pending requests. */
+  /** Shuts the node down gracefully, as SIGTERM does. It hands its shard over and answers pending requests first. */
   async end(): Promise<void> {
     const node = this.#node;
     this.#node = undefined;
@@ -225,7 +274,8 @@ function isReady(
 async function until(goal: string, isReached: () => Promise<boolean>): Promise<void> {
   const endMs = performance.now() + READY_WITHIN_MS;
   while (!(await isReached())) {
-    if (performance.now() > endMs) throw new Error(`not within ${READY_WITHIN_MS / 1000} s: ${goal}`);
+    if (performance.now() > endMs)
+      throw new Error(`Timed out after ${READY_WITHIN_MS / 1000} s while waiting for ${goal}.`);
     await new Promise((resolve) => setTimeout(resolve, CHECK_EVERY_MS));
   }
 }

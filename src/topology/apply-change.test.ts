@@ -322,13 +322,13 @@ test('a change with an unknown kind or field is refused with the reason', () => 
   const change = { kind: 'promote', ...of, to: at('n03') };
   assert.deepEqual(readChange(change), change);
   const wrong: [value: unknown, says: RegExp][] = [
-    [null, /the kind undefined is not known/],
-    [{ ...change, kind: 'move-slots' }, /the kind "move-slots" is not known/],
-    [{ ...change, kind: 'constructor' }, /the kind "constructor" is not known/],
-    [{ ...change, epoch: '1' }, /change.epoch is "1": it is a number/],
-    [{ ...change, to: { node: 'n03' } }, /change.to.incarnation is undefined/],
+    [null, /has the unknown kind undefined/],
+    [{ ...change, kind: 'move-slots' }, /has the unknown kind "move-slots"/],
+    [{ ...change, kind: 'constructor' }, /has the unknown kind "constructor"/],
+    [{ ...change, epoch: '1' }, /change.epoch must be a number, but is "1"/],
+    [{ ...change, to: { node: 'n03' } }, /change.to.incarnation must be a string, but is undefined/],
     [{ ...change, force: true }, /change has the unknown field "force"/],
-    [{ ...change, reason: 'x'.repeat(1001) }, /change.reason has 1001 characters/],
+    [{ ...change, reason: 'x'.repeat(1001) }, /change.reason may have at most 1000 characters, but has 1001/],
   ];
   for (const [value, says] of wrong) assert.match(refused(readChange(value)), says);
   const unknown = { ...change, kind: 'split' } as unknown as TopologyChange;

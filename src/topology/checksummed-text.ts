@@ -37,7 +37,7 @@ export function checkedText(file: string): { readonly text: string } | Refusal {
   const [line, form, length, crc] = found;
   if (form !== FORM)
     return refusal([
-      `its checksum has format ${form}, and this version reads up to ${FORM}: use a newer Nuthatch`,
+      `its checksum has format ${form}, but this version of Nuthatch reads only formats up to ${FORM}: use a newer Nuthatch`,
     ]);
   const text = file.slice(line.length);
   if (text.length !== Number(length))

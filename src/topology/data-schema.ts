@@ -29,7 +29,7 @@ export function parseData<T extends object>(schema: Schema<T>, text: string, nam
 
 export const aString: Schema<string> = (value, at, problems) => {
   if (typeof value === 'string') return value;
-  problems.push(`${at} is ${shown(value)}: it is a string`);
+  problems.push(`${at} must be a string, but is ${shown(value)}`);
   return '';
 };
 
@@ -37,7 +37,7 @@ export function textOfAtMost(maxLength: number): Schema<string> {
   return (value, at, problems) => {
     const text = aString(value, at, problems);
     if (text.length > maxLength)
-      problems.push(`${at} has ${text.length} characters: it has at most ${maxLength}`);
+      problems.push(`${at} may have at most ${maxLength} characters, but has ${text.length}`);
     return text;
   };
 }
@@ -45,13 +45,13 @@ export function textOfAtMost(maxLength: number): Schema<string> {
 /** A negative zero becomes zero, as in JSON. */
 export const aNumber: Schema<number> = (value, at, problems) => {
   if (typeof value === 'number') return value + 0;
-  problems.push(`${at} is ${shown(value)}: it is a number`);
+  problems.push(`${at} must be a number, but is ${shown(value)}`);
   return 0;
 };
 
 export const aBoolean: Schema<boolean> = (value, at, problems) => {
   if (typeof value === 'boolean') return value;
-  problems.push(`${at} is ${shown(value)}: it is true or false`);
+  problems.push(`${at} must be a boolean, but is ${shown(value)}`);
   return false;
 };
 
@@ -63,11 +63,11 @@ export function optional<T>(schema: Schema<T>): Schema<T | undefined> {
 export function list<T>(schema: Schema<T>, maxLength: number): Schema<readonly T[]> {
   return (value, at, problems) => {
     if (!Array.isArray(value)) {
-      problems.push(`${at} is ${shown(value)}: it is a list`);
+      problems.push(`${at} must be a list, but is ${shown(value)}`);
       return [];
     }
     if (value.length > maxLength) {
-      problems.push(`${at} has ${value.length} items: it has at most ${maxLength}`);
+      problems.push(`${at} may have at most ${maxLength} items, but has ${value.length}`);
       return [];
     }
     const copy: T[] = [];
@@ -85,7 +85,7 @@ export function fields<T extends object>(schemas: { readonly [K in keyof T]-?: S
   return (value, at, problems) => {
     const copy: Partial<T> = {};
     if (typeof value !== 'object' || value === null || Array.isArray(value)) {
-      problems.push(`${at} is ${shown(value)}: it is an object`);
+      problems.push(`${at} must be an object, but is ${shown(value)}`);
       return copy as T;
     }
     const unknown = Object.keys(value).find((name) => !known.has(name));
@@ -114,7 +114,7 @@ export function byKind<T extends { readonly kind: string }>(schemas: KindSchemas
     const { kind } = Object(value) as Partial<T>;
     const schema = known.get(kind);
     if (schema !== undefined) return schema(value, at, problems);
-    problems.push(`${at}: the kind ${shown(kind)} is not known here`);
+    problems.push(`${at} has the unknown kind ${shown(kind)}`);
     return value as T;
   };
 }

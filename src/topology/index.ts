@@ -55,7 +55,7 @@ export {
   readTopology,
   TOPOLOGY_FORMAT,
 } from './topology-codec.js';
-export { describeChanges } from './topology-description.js';
+export { describeChanges, describeProposal, isProposalText } from './topology-description.js';
 export {
   applyDiff,
   diffTopologies,

@@ -33,28 +33,36 @@ test('a shard without a primary has none in the text', () => {
 });
 
 const wrong: [name: string, text: string, says: RegExp][] = [
-  ['nothing', '', /no JSON/],
-  ['half of it', encodeTopology(base).slice(0, 200), /no JSON/],
-  ['another value', '7', /the topology is 7: it is an object/],
-  ['null', 'null', /the topology is null/],
-  ['a list', '[]', /the format of the topology is undefined/],
-  ['no format', changed((value) => delete value['format']), /the format of the topology is undefined/],
-  ['format 0', changed((value) => (value['format'] = 0)), /the format of the topology is 0/],
+  ['nothing', '', /not valid JSON/],
+  ['half of it', encodeTopology(base).slice(0, 200), /not valid JSON/],
+  ['another value', '7', /the topology must be an object, but is 7/],
+  ['null', 'null', /the topology must be an object, but is null/],
+  ['a list', '[]', /the format of the topology must be a positive integer, but is undefined/],
+  [
+    'no format',
+    changed((value) => delete value['format']),
+    /the format of the topology must be a positive integer, but is undefined/,
+  ],
+  [
+    'format 0',
+    changed((value) => (value['format'] = 0)),
+    /the format of the topology must be a positive integer, but is 0/,
+  ],
   [
     'a newer format',
     changed((value) => (value['format'] = 2)),
-    /has format 2, and this version reads up to 1: use the Nuthatch/,
+    /has format 2, but this version reads only formats up to 1: use the Nuthatch/,
   ],
   [
     'a missing field',
     changed((value) => delete value['voters']),
-    /topology.voters is undefined: it is a list/,
+    /topology.voters must be a list, but is undefined/,
   ],
   ['an unknown field', changed((value) => (value['moves'] = [])), /topology has the unknown field "moves"/],
   [
     'a wrong type',
     encodeTopology(base).replace('"epoch":1', '"epoch":"1"'),
-    /topology.shards\[0\].epoch is "1": it is a number/,
+    /topology.shards\[0\].epoch must be a number, but is "1"/,
   ],
   ['a wrong value', encodeTopology(base).replace('"epoch":1', '"epoch":0'), /the epoch of shard 1 is 0/],
   [
@@ -62,7 +70,7 @@ const wrong: [name: string, text: string, says: RegExp][] = [
     encodeTopology(base).replace('"epoch":1', '"epoch":1e999'),
     /the epoch of shard 1 is Infinity/,
   ],
-  ['a text too long', ' '.repeat(MAX_TOPOLOGY_BYTES + 1), /has 4194305 bytes: it has at most 4194304/],
+  ['a text too long', ' '.repeat(MAX_TOPOLOGY_BYTES + 1), /may have at most 4194304 bytes, but has 4194305/],
 ];
 
 for (const [name, text, says] of wrong) {
@@ -76,7 +84,10 @@ test('a text cannot change the prototype of an object', () => {
     const text = encodeTopology(base).replace('{"leaseMs"', `{"${field}":{"polluted":true},"leaseMs"`);
     assert.match(refused(decodeTopology(text)), /topology.lease has the unknown field/);
     const outer = `{"${field}":{"format":1},${encodeTopology(base).slice('{"format":1,'.length)}`;
-    assert.match(refused(decodeTopology(outer)), /format of the topology is undefined/);
+    assert.match(
+      refused(decodeTopology(outer)),
+      /format of the topology must be a positive integer, but is undefined/,
+    );
   }
   assert.equal(({} as Record<string, unknown>)['polluted'], undefined);
 });

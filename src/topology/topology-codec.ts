@@ -33,15 +33,15 @@ export function encodeTopology(topology: Topology): string {
 
 export function decodeTopology(text: string): Topology | Refusal {
   if (text.length > MAX_TOPOLOGY_BYTES)
-    return refusal([`the topology has ${text.length} bytes: it has at most ${MAX_TOPOLOGY_BYTES}`]);
+    return refusal([`the topology may have at most ${MAX_TOPOLOGY_BYTES} bytes, but has ${text.length}`]);
   const value = parseJson(text);
   if (isRefusal(value)) return value;
   const { format } = value as { format?: unknown };
   if (typeof format !== 'number' || !Number.isInteger(format) || format < 1)
-    return refusal([`the format of the topology is ${shown(format)}: it is a whole number from 1 on`]);
+    return refusal([`the format of the topology must be a positive integer, but is ${shown(format)}`]);
   if (format > TOPOLOGY_FORMAT)
     return refusal([
-      `the topology has format ${format}, and this version reads up to ${TOPOLOGY_FORMAT}: use the Nuthatch that wrote it, or a newer one`,
+      `the topology has format ${format}, but this version reads only formats up to ${TOPOLOGY_FORMAT}: use the Nuthatch that wrote it, or a newer one`,
     ]);
   const written = readData(schema, value, 'topology');
   if (isRefusal(written)) return written;
@@ -64,8 +64,8 @@ function parseJson(text: string): object | Refusal {
   try {
     const value: unknown = JSON.parse(text);
     if (typeof value === 'object' && value !== null) return { ...value };
-    return refusal([`the topology is ${shown(value)}: it is an object`]);
+    return refusal([`the topology must be an object, but is ${shown(value)}`]);
   } catch {
-    return refusal([`the topology is no JSON: it begins with ${shown(text)}`]);
+    return refusal([`the topology is not valid JSON: it begins with ${shown(text)}`]);
   }
 }

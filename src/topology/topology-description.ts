@@ -1,10 +1,61 @@
-/** Describes the difference between two topologies for people. */
+/** Describes proposed and committed changes of the topology for the log and the timeline. */
 import { addressText } from '../base/index.js';
+import type { TopologyChange } from './changes.js';
 import { isEqualData } from './data-schema.js';
 import { isSameLife, type Shard, type Topology, type TopologyNode } from './topology.js';
 import { diffTopologies, type TopologyDiff } from './topology-diff.js';
 
-/** For example 'shard 2: primary n1 -> n4 (epoch 7)'. */
+const PROPOSAL = 'Proposing to ';
+
+/** Returns a sentence such as 'Proposing to promote n3: shard 1 has no primary, and n3 has all acknowledged writes.' */
+export function describeProposal(change: TopologyChange): string {
+  return `${PROPOSAL}${actionOf(change)}: ${change.reason}.`;
+}
+
+/** Returns whether an entry of a timeline describes a proposal. Nodes of older versions start these with 'wants'. */
+export function isProposalText(text: string): boolean {
+  return text.startsWith(PROPOSAL) || text.startsWith('wants ');
+}
+
+function actionOf(change: TopologyChange): string {
+  switch (change.kind) {
+    case 'node-joined':
+      return `add node ${change.node.node}`;
+    case 'node-returned':
+      return `readmit node ${change.node.node}`;
+    case 'node-moved':
+      return `update the address of node ${change.node.node}`;
+    case 'node-left':
+      return `remove node ${change.life.node}`;
+    case 'promote':
+      return `promote ${change.to.node}`;
+    case 'hand-over':
+      return `hand shard ${change.shard} over to ${change.to.node}`;
+    case 'renew-epoch':
+      return `start a new epoch of shard ${change.shard}`;
+    case 'replica-in-sync':
+      return `mark ${change.replica.node} as in sync`;
+    case 'replica-out-of-sync':
+      return `mark ${change.replica.node} as out of sync`;
+    case 'add-replica':
+      return `add replica ${change.replica.node} to shard ${change.shard}`;
+    case 'remove-replica':
+      return `remove replica ${change.replica.node} from shard ${change.shard}`;
+    case 'rehome':
+      return `restart shard ${change.shard} without data on ${change.to.node}`;
+    case 'set-voters':
+      return 'change the voters';
+    case 'settle-voters':
+      return 'complete the change of voters';
+    case 'set-lease-terms':
+      return 'lengthen the write lease';
+  }
+}
+
+/**
+ * Returns one line for each difference, such as 'shard 2: primary n1 -> n4 (epoch 7)'. The CLI merges the timelines of
+ * the nodes by comparing these lines, so nodes of different versions must word them alike.
+ */
 export function describeChanges(from: Topology, to: Topology): string[] {
   const diff = diffTopologies(from, to);
   const nodes = new Map(from.nodes.map((node) => [node.node, node]));

@@ -30,7 +30,7 @@ export class Acceptor<V, C, D, R> {
       const value = this.#valueOf(message);
       if (value === undefined) step.outbox.send(from, this.#answer('register/needs-whole', position));
       else if (voterState.isOfThisCluster(value)) this.offer({ position, base, value, leader: from }, step);
-      else step.outbox.note(`ignores ${positionText(position)} of another cluster`);
+      else step.outbox.note(`Ignoring topology ${positionText(position)}, which belongs to another cluster.`);
     }
   }
 
@@ -38,7 +38,9 @@ export class Acceptor<V, C, D, R> {
   offer(pending: Pending<V>, step: Step<V, C, D, R>): void {
     this.#context.voterState.pending = pending;
     if (!this.tryAccept(step))
-      step.outbox.note(`holds ${positionText(pending.position)} back: it may not be accepted yet`);
+      step.outbox.note(
+        `Holding back topology ${positionText(pending.position)}, which this node may not accept yet.`,
+      );
   }
 
   /** Whether the pending value is accepted now. */

@@ -29,7 +29,7 @@ export class CommitTracker<V, C, D, R> {
     const { position, base, value } = positioned;
     if (position.version <= (committed?.position.version ?? -1)) return;
     if (!voterState.isOfThisCluster(value)) {
-      outbox.note('ignores a committed value of another cluster');
+      outbox.note('Ignoring a committed topology that belongs to another cluster.');
       return;
     }
     assert(

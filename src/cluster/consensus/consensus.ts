@@ -114,7 +114,7 @@ export class EmbeddedRegister<V, C, D, R> {
     if (this.#context.voterState.pending !== undefined) this.#acceptor.tryAccept(step);
     const role = this.#role;
     if (role.kind === 'leader') {
-      if (!role.tick(step)) this.#stepDown('no quorum answers', step);
+      if (!role.tick(step)) this.#stepDown('it has lost contact with a majority of the voters', step);
     } else {
       if (role.kind === 'follower') role.electionAtMs ??= step.nowMs + this.#context.electionMs();
       const untilMs = role.kind === 'follower' ? role.electionAtMs! : role.untilMs;
@@ -153,7 +153,9 @@ export class EmbeddedRegister<V, C, D, R> {
    */
   persistFailed(number: number, step: Step<V, C, D, R>): void {
     if (!this.#context.voterState.isBroken)
-      step.outbox.note(`write ${number} to disk failed: neither votes nor accepts until one succeeds`);
+      step.outbox.note(
+        `Disk write ${number} failed. This node will not vote or accept a topology until a write succeeds.`,
+      );
     this.#context.voterState.failed(number);
     this.#retryAtMs = step.nowMs + RETRY_MS;
     if (this.#role.kind !== 'follower') this.#stepDown('its disk failed', step);
@@ -182,14 +184,14 @@ export class EmbeddedRegister<V, C, D, R> {
     assert(kind.votersOf(value).flat().includes(self), 'a cluster is started on one of its voters');
     const position = { term: 0, version: kind.versionOf(value) };
     voterState.accept({ position, base: { version: 0, voterSets: [] }, value }, outbox);
-    outbox.note('starts a cluster');
+    outbox.note('This node is creating a cluster.');
     this.#role = { kind: 'follower', electionAtMs: nowMs };
     return true;
   }
 
   /** Hands leadership over, for a node that is about to stop. */
   resign(step: Step<V, C, D, R>): void {
-    this.#resign('it was told to', step);
+    this.#resign('it was asked to resign', step);
   }
 
   /** No leader was heard, or the election took too long. */
@@ -200,7 +202,8 @@ export class EmbeddedRegister<V, C, D, R> {
     if (!this.#canLead()) {
       this.#becomeFollower(step);
     } else {
-      if (role.kind === 'follower') step.outbox.note('hears no leader: starts a pre-vote');
+      if (role.kind === 'follower')
+        step.outbox.note('This node has no contact with a leader, so it is starting a pre-vote.');
       const preCandidate = new PreCandidate(this.#context, ++this.#rounds, step);
       this.#role = preCandidate;
       if (preCandidate.hasQuorum) this.#becomeCandidate(preCandidate.newestTerm + 1, step);
@@ -243,7 +246,7 @@ export class EmbeddedRegister<V, C, D, R> {
     const role = this.#role;
     this.#becomeFollower(step);
     if (role.kind !== 'leader') return;
-    step.outbox.note(`steps down: ${why}`);
+    step.outbox.note(`This node is stepping down as leader because ${why}.`);
     role.end(step);
   }
 
@@ -252,7 +255,7 @@ export class EmbeddedRegister<V, C, D, R> {
     const { term, successor } = this.#role;
     this.#stepDown(why, step);
     if (successor === undefined) return;
-    step.outbox.note(`asks ${successor} to lead`);
+    step.outbox.note(`Asking ${successor} to take over as leader.`);
     step.outbox.send(successor, { kind: 'register/stand', committed: this.#context.position, term });
     // This node must not compete with its successor.
     this.#role = { kind: 'follower', electionAtMs: step.nowMs + 2 * registerTiming.electionMaxMs };
@@ -274,7 +277,7 @@ export class EmbeddedRegister<V, C, D, R> {
     const role = this.#role;
     if (role.kind === 'candidate' && role.isElected) this.#becomeLeader(role.term, step);
     if (this.#role.kind === 'leader' && this.#role.mustStepDown)
-      this.#resign('it has no vote any more', step);
+      this.#resign('it is no longer a voter', step);
   }
 
   #dispatch(from: NodeId, message: RegisterMessage<V, C, D, R>, step: Step<V, C, D, R>): void {

@@ -71,7 +71,7 @@ export class Candidate<V, C, D, R> {
         outbox,
       );
     }
-    outbox.note(`is a candidate in term ${term}`);
+    outbox.note(`This node is a candidate for leader in term ${term}.`);
   }
 
   get isElected(): boolean {

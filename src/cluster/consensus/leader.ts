@@ -68,12 +68,14 @@ export class Leader<V, C, D, R> {
       !isLater(this.context.position, accepted.position),
       'a leader has accepted all that it knows to be committed',
     );
-    step.outbox.note(`leads in term ${term}`);
+    step.outbox.note(`This node is now the leader in term ${term}.`);
     if (this.isCommitted(accepted)) {
       this.#mustStepDown = !this.context.isVoterOf(accepted.value);
       return;
     }
-    step.outbox.note(`publishes ${positionText(accepted.position)} again: it may be committed`);
+    step.outbox.note(
+      `Publishing topology ${positionText(accepted.position)} again, because it may already be committed.`,
+    );
     const { base, value } = accepted;
     this.#publish(base, value, { kind: 'whole', value }, [], step);
   }
@@ -259,7 +261,7 @@ export class Leader<V, C, D, R> {
     this.#open = undefined;
     this.#parts.commits.learn({ position, base, value }, step);
     this.#mustStepDown = !this.context.isVoterOf(value);
-    step.outbox.note(`commits ${positionText(position)}`);
+    step.outbox.note(`Committed topology ${positionText(position)}.`);
     const all = [
       ...kind.nodesOf(value),
       ...electorate.members,

@@ -119,7 +119,7 @@ export class ProposalQueue<V, C, D, R> {
 
   /** The refusal may be based on a value that is never committed. It is final all the same. */
   #refuse(one: Waiting<C>, why: string, step: Step<V, C, D, R>): void {
-    step.outbox.note(`refuses a change from ${one.from}: ${why}`);
+    step.outbox.note(`Refused a change that ${one.from} proposed: ${why}.`);
     this.decided(one, { kind: 'refused', version: this.#context.position?.version ?? 0, why }, step);
   }
 }

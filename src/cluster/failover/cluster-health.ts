@@ -43,8 +43,8 @@ export const planDefaults: PlanOptions = Object.freeze({
 
 /** Why a node is given up; undefined if it is present or may come back. */
 export function whyGone(node: NodeId, health: ClusterHealth, afterMs: number): string | undefined {
-  if (health.isReplaced(node)) return 'is gone, and another node has its address';
-  return health.goneForMs(node) >= afterMs ? `was not seen for ${afterMs} ms` : undefined;
+  if (health.isReplaced(node)) return 'has been replaced by another node at its address';
+  return health.goneForMs(node) >= afterMs ? `has not been seen for ${afterMs} ms` : undefined;
 }
 
 /** The same, with `leftAfterMs` as the limit for a node that announced its end. */

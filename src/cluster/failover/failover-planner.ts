@@ -118,7 +118,9 @@ export class Planner {
   #planNewNodes(): TopologyChange[] {
     return this.health.alive().flatMap((id) => {
       const node = this.#nodes.has(id) ? undefined : this.health.aliveAs(id);
-      return node === undefined ? [] : [{ kind: 'node-joined', node, reason: `${id} is new` } as const];
+      return node === undefined
+        ? []
+        : [{ kind: 'node-joined', node, reason: `${id} is not in the topology yet` } as const];
     });
   }
 
@@ -129,7 +131,7 @@ export class Planner {
     if (!isSameLife(now, known)) {
       if (this.health.stateOf(known) !== 'dead' || !isLaterLife(now.incarnation, known.incarnation))
         return [];
-      const reason = `${known.node} was restarted as ${now.incarnation}, without data`;
+      const reason = `${known.node} has restarted as incarnation ${now.incarnation} and lost its data`;
       return [{ kind: 'node-returned', former: lifeOf(known), node: now, reason }];
     }
     const isElsewhere = now.host !== known.host || now.port !== known.port || now.busPort !== known.busPort;
@@ -138,7 +140,7 @@ export class Planner {
           {
             kind: 'node-moved',
             node: now,
-            reason: `${known.node} moved to ${addressText(now.host, now.port)}`,
+            reason: `${known.node} has moved to ${addressText(now.host, now.port)}`,
           },
         ]
       : [];
@@ -163,13 +165,13 @@ export class Planner {
     const why =
       primary === undefined
         ? `shard ${id} has no primary`
-        : `no quorum hears ${primary.node}, the primary of shard ${id}`;
+        : `a majority of the voters has lost contact with ${primary.node}, the primary of shard ${id}`;
     const successor = successorOf(this.#nodes, shard, health);
     // A primary that is alive goes on under a new epoch rather than give way to a replica that may be dead.
     const isDoubtful = successor !== undefined && health.stateOf(successor) !== 'alive';
     if (isDoubtful && primary !== undefined && health.stateOf(primary) === 'alive') return [];
     if (successor !== undefined) {
-      const reason = `${why}; ${successor.node} has all acknowledged writes`;
+      const reason = `${why}, and ${successor.node} has all acknowledged writes`;
       return [{ kind: 'promote', shard: id, epoch, to: lifeOf(successor), reason }];
     }
     const copies = [
@@ -181,8 +183,9 @@ export class Planner {
     if (!areGone && health.lostForMs(shard) < rehomeAfterMs) return [];
     const home = this.#emptyHome(shard);
     if (home === undefined) return [];
-    const loss = areGone ? 'all copies in sync are lost' : `no copy was reached for ${rehomeAfterMs} ms`;
-    const reason = `shard ${id} starts empty: ${loss}`;
+    const reason = areGone
+      ? 'all of its in-sync copies are lost'
+      : `none of its copies has been reachable for ${rehomeAfterMs} ms`;
     return [{ kind: 'rehome', shard: id, epoch, to: lifeOf(home), reason }];
   }
 
@@ -199,14 +202,14 @@ export class Planner {
     const dead = replicas.find((replica) => !replica.isInSync && this.isDead(replica));
     if (replicas.length > wanted) {
       const spare = dead ?? replicas.find(({ isInSync }) => !isInSync) ?? (replicas.at(-1) as Replica);
-      return without(spare, `shard ${id} has ${replicas.length} replicas, and ${wanted} are wanted`);
+      return without(spare, `shard ${id} has ${replicaCount(replicas.length)}, but needs only ${wanted}`);
     }
     if (replicas.length === wanted && dead === undefined) return [];
     const free = this.#takeFree(shard);
     if (free === undefined) return [];
     // One change at a time: if the removal is refused, the addition would make one replica too many.
     if (replicas.length === wanted)
-      return without(dead as Replica, `${dead?.node} of shard ${id} is dead, and ${free.node} is free`);
+      return without(dead as Replica, `${dead?.node} is dead, and ${free.node} is free to replace it`);
     const reason = `shard ${id} has ${replicas.length} of ${wanted} replicas, and ${free.node} is free`;
     return [{ kind: 'add-replica', shard: id, epoch, replica: lifeOf(free), reason }];
   }
@@ -239,8 +242,8 @@ export class Planner {
       alive.find(({ isInSync }) => !isInSync) ??
       (inSync.length > 1 || stranded !== undefined ? inSync.at(-1) : undefined);
     if (replica === undefined) return [];
-    const has = stranded === undefined ? `${least.reachable} replicas` : 'no copy';
-    const reason = `shard ${least.shard.id} has ${has}, shard ${id} has ${most.reachable} replicas, and no node is free`;
+    const has = stranded === undefined ? replicaCount(least.reachable) : 'no copy';
+    const reason = `shard ${least.shard.id} has ${has} while shard ${id} has ${replicaCount(most.reachable)}, and no other node is free`;
     return [{ kind: 'remove-replica', shard: id, epoch, replica: lifeOf(replica), reason }];
   }
 
@@ -283,4 +286,8 @@ export function successorOf(
     if (state === 'suspect') suspected ??= replica;
   }
   return suspected;
+}
+
+function replicaCount(count: number): string {
+  return count === 1 ? '1 replica' : `${count} replicas`;
 }

@@ -33,7 +33,7 @@ export class VoterPlanner {
       {
         kind: 'settle-voters',
         voterVersion,
-        reason: `the change to the voters ${voters.join(' ')} is committed`,
+        reason: `the change to the voters ${voters.join(', ')} is committed`,
       },
     ];
   }
@@ -52,8 +52,8 @@ export class VoterPlanner {
     const replaced = voters.filter((id) => !next.includes(id));
     const reason =
       replaced.length > 0
-        ? `${[...whyGone].map(([id, why]) => `${id} ${why}`).join(', ')}: ${added || 'nobody'} votes instead`
-        : `${this.#present.length} nodes are alive: ${added} votes, too`;
+        ? `${[...whyGone].map(([id, why]) => `${id} ${why}`).join(', ')}, and ${added || 'no other node'} will vote instead`
+        : `${this.#present.length} nodes are alive, so ${added} can vote too`;
     return [{ kind: 'set-voters', voterVersion, voters: next, reason }];
   }
 
@@ -88,7 +88,7 @@ export class VoterPlanner {
       const next = chooseVoters(this.#present, voters.length, others);
       const added = next.find((id) => !voters.includes(id));
       if (added === undefined) continue;
-      const reason = `${most} voters have the ${place} '${crowded[place]}': ${added} votes instead of ${crowded.node}`;
+      const reason = `${most} voters share the ${place} '${crowded[place]}', so ${added} will vote instead of ${crowded.node}`;
       return [{ kind: 'set-voters', voterVersion, voters: next, reason }];
     }
     return [];

@@ -94,7 +94,8 @@ export class LeaseGrants {
     const deposed = this.#deposals(current, next);
     const obstacle = deposed.length > 0 ? this.obstacle(deposed, nowMs) : undefined;
     if (obstacle !== undefined) {
-      if (this.#withheld === undefined) outbox.note(`topology ${next.version} must wait: ${obstacle}`);
+      if (this.#withheld === undefined)
+        outbox.note(`Topology ${next.version} must wait because ${obstacle}.`);
       this.#withheld = { from: deposed, untilMs: nowMs + this.graceMs(this.longestTerms) };
       return false;
     }
@@ -222,17 +223,20 @@ export class LeaseGrants {
     if (this.#accepted === undefined || !namesPrimary(this.#accepted, primary)) return;
     if (this.#released.get(primary.shard) === primary.epoch) return;
     this.#released.set(primary.shard, primary.epoch);
-    outbox.note(`${primary.life.node} released shard ${primary.shard} at epoch ${primary.epoch}`);
+    outbox.note(
+      `${primary.life.node} has released the write lease of shard ${primary.shard} at epoch ${primary.epoch}.`,
+    );
   }
 
   /** Why these primaries cannot be deposed yet. */
   protected obstacle(deposed: readonly Deposal[], nowMs: number): string | undefined {
     const waitMs = this.noDeposalUntilMs() - nowMs;
-    if (waitMs > 0) return `this voter accepts no deposal for another ${Math.ceil(waitMs)} ms`;
+    if (waitMs > 0)
+      return `this voter may not agree to replace a primary for another ${Math.ceil(waitMs)} ms`;
     const alive = deposed.find(({ shard }) => this.#grantedUntilMs(shard) > nowMs);
     return (
       alive &&
-      `the grant to ${alive.life.node} for shard ${alive.shard} at epoch ${alive.epoch} has not expired`
+      `the write lease granted to ${alive.life.node} for shard ${alive.shard} at epoch ${alive.epoch} has not expired`
     );
   }
 

@@ -323,7 +323,7 @@ test("all grants are dropped if a voter's clock ran ahead, since this machine wa
   bench.tick(1500);
   bench.answer('b', 1500, { voterClockMs: 1000 + 7e6 + 10_000 });
   assert.equal(bench.mayWrite, false);
-  assert.match(bench.notes.at(-1) ?? '', /the clock of b advanced \d+ ms more than this one/);
+  assert.match(bench.notes.at(-1) ?? '', /the clock of b advanced \d+ ms more than the clock of this node/);
 });
 
 test('slow answers, a restarted voter and clock drift drop no grants', () => {
@@ -336,7 +336,7 @@ test('slow answers, a restarted voter and clock drift drop no grants', () => {
   bench.answer('b', 2000, { voterClockMs: 5 });
   bench.tick(9000);
   bench.answer('a', 9000, { voterClockMs: 2000 + 7e6 + 7700 });
-  assert.equal(bench.notes.filter((note) => note.includes('drops')).length, 0);
+  assert.equal(bench.notes.filter((note) => note.includes('Discarding the grants')).length, 0);
 });
 
 test('a primary reports a newer committed topology, and the voter that has it, until it has learned it', () => {

@@ -129,7 +129,8 @@ export class WriteLease {
     const before = this.role;
     const next = this.#shardIn(topology);
     if (next === undefined) {
-      if (before.kind === 'primary') outbox.note(`no longer primary of shard ${before.shard}`);
+      if (before.kind === 'primary')
+        outbox.note(`This node is no longer the primary of shard ${before.shard}.`);
       this.#become({ kind: 'none' });
       return;
     }
@@ -146,7 +147,8 @@ export class WriteLease {
     const askingSinceMs = mayNotAsk ? before.askingSinceMs : clocks.holderMs;
     const hadLease = isSameEpoch && before.kind === 'primary' && before.hadLease;
     this.#become({ kind: 'primary', ...next, askingSinceMs, droppedMs: NEVER, hadLease, grants: new Map() });
-    if (!isSameEpoch) outbox.note(`primary of shard ${next.shard} at epoch ${next.epoch}`);
+    if (!isSameEpoch)
+      outbox.note(`This node is now the primary of shard ${next.shard} at epoch ${next.epoch}.`);
     this.#sendHeartbeat(clocks, outbox);
   }
 
@@ -154,7 +156,7 @@ export class WriteLease {
     const role = this.role;
     if (role.kind === 'primary' && this.isLost(role, clocks.holderMs)) {
       outbox.note(
-        `no write lease for ${role.terms.leaseMs} ms: releases shard ${role.shard} at epoch ${role.epoch}`,
+        `This node has had no write lease for ${role.terms.leaseMs} ms, so it is giving up shard ${role.shard} at epoch ${role.epoch}.`,
       );
       this.#release(role, role.hadLease, clocks, outbox);
     } else if (role.kind !== 'none' && clocks.holderMs >= this.#heartbeatDueMs) {
@@ -177,14 +179,16 @@ export class WriteLease {
     this.#untilMs = this.grantedMs(role) + role.terms.leaseMs;
     if (had || !this.#holds(clocks.holderMs)) return;
     role.hadLease = true;
-    outbox.note(`has the write lease of shard ${role.shard} at epoch ${role.epoch}`);
+    outbox.note(`This node now holds the write lease of shard ${role.shard} at epoch ${role.epoch}.`);
   }
 
   /** For a planned hand-over: nothing is written at this epoch any more, even if it fails. */
   release(clocks: Clocks, outbox: Outbox<LeaseRelease | LeaseHeartbeat>): void {
     const role = this.role;
     if (role.kind !== 'primary') return;
-    outbox.note(`releases shard ${role.shard} at epoch ${role.epoch} to hand it over`);
+    outbox.note(
+      `Releasing the write lease of shard ${role.shard} at epoch ${role.epoch} to hand the shard over.`,
+    );
     this.#release(role, false, clocks, outbox);
   }
 
@@ -192,7 +196,7 @@ export class WriteLease {
   drop(why: string, clocks: Clocks, outbox: Outbox<never>): void {
     const role = this.role;
     if (role.kind !== 'primary') return;
-    outbox.note(`drops the grants for shard ${role.shard}: ${why}`);
+    outbox.note(`Discarding the grants for the write lease of shard ${role.shard} because ${why}.`);
     role.grants.clear();
     role.droppedMs = clocks.holderMs;
     if (this.#holds(clocks.holderMs)) role.askingSinceMs = clocks.holderMs;
@@ -318,7 +322,7 @@ export class WriteLease {
     const oursMs = ((clocks.holderMs - last.sentAtMs) * (1000 + driftPermille)) / (1000 - driftPermille);
     if (ranMs - oursMs > VOTER_AHEAD_MS)
       this.drop(
-        `the clock of ${from} advanced ${Math.round(ranMs - oursMs)} ms more than this one`,
+        `the clock of ${from} advanced ${Math.round(ranMs - oursMs)} ms more than the clock of this node`,
         clocks,
         outbox,
       );

@@ -238,14 +238,14 @@ export class Membership {
     const lives = compareLives(claim.incarnation, incarnation);
     if (lives > 0) {
       outbox.note(
-        `another process runs as ${claim.node}, with incarnation ${claim.incarnation}; this is ${incarnation}`,
+        `Another process is running as ${claim.node} with incarnation ${claim.incarnation}. This process is incarnation ${incarnation}.`,
       );
     } else if (lives === 0 && state === 'alive' && claim.state !== 'alive' && claim.assertion >= assertion) {
       this.#self = { ...this.#self, assertion: claim.assertion + 1 };
       this.#gossip.add(this.#self);
       this.#prober.raiseSlowness();
       outbox.note(
-        `refuted a claim${claim.by === undefined ? '' : ` of ${claim.by}`} that this node is ${claim.state}`,
+        `Refuted a claim${claim.by === undefined ? '' : ` by ${claim.by}`} that this node is ${claim.state}.`,
       );
     } else if (lives < 0) {
       this.#gossip.add(this.#self);
@@ -272,7 +272,9 @@ export class Membership {
       this.#suspicions.set(node, suspicion);
     }
     if (before?.state !== state || before.incarnation !== claim.incarnation) {
-      outbox.note(`${node} is ${state}${by === undefined || state !== 'suspect' ? '' : `, reports ${by}`}`);
+      outbox.note(
+        `${node} ${state === 'left' ? 'has' : 'is'} ${state}${by === undefined || state !== 'suspect' ? '' : `, according to ${by}`}.`,
+      );
     }
   }
 

@@ -219,7 +219,7 @@ export class PrimaryStream<W> {
     if (!goesOn && isMember) {
       if (!this.#needsFullSync.has(from.node)) {
         outbox.note(
-          `${from.node} needs a full sync of shard ${this.options.shard}, and must leave the in-sync set first`,
+          `${from.node} needs a full sync of shard ${this.options.shard}, and must leave the in-sync set first.`,
         );
       }
       this.#needsFullSync.set(from.node, from);
@@ -227,7 +227,7 @@ export class PrimaryStream<W> {
     }
     this.#needsFullSync.delete(from.node);
     outbox.note(
-      `${from.node} ${goesOn ? `continues shard ${this.options.shard} after offset ${held.offset}` : `gets a full sync of shard ${this.options.shard}`}`,
+      `${from.node} ${goesOn ? `resumes replicating shard ${this.options.shard} after offset ${held.offset}` : `gets a full sync of shard ${this.options.shard}`}.`,
     );
     progress.offset = goesOn ? held.offset : NOTHING;
     progress.isComplete = goesOn;
@@ -307,7 +307,9 @@ export class PrimaryStream<W> {
       if (!backlog.reaches(attached.sentOffset)) {
         // The replica is too slow, and will attach again for a full sync.
         this.#detach(attached.life.node);
-        outbox.note(`${attached.life.node} is too far behind in shard ${this.options.shard}`);
+        outbox.note(
+          `${attached.life.node} has fallen too far behind in replicating shard ${this.options.shard}.`,
+        );
         return;
       }
       const isBeat = attached.batches === 0 || monotonicMs - attached.sentAtMs >= BEAT_MS;

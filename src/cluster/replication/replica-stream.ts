@@ -79,7 +79,7 @@ export class ReplicaStream<W> {
     if (this.#session !== undefined && monotonicMs - this.#heardMs >= SILENT_MS) {
       this.#session = undefined;
       outbox.note(
-        `hears nothing from ${this.#options.primary.node}, the primary of shard ${this.#options.shard}`,
+        `This replica has lost contact with ${this.#options.primary.node}, the primary of shard ${this.#options.shard}.`,
       );
     }
     if (this.#session === undefined) {

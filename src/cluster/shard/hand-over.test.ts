@@ -48,7 +48,7 @@ testRule(
       epoch: 7,
       from: life('p'),
       to: life('r'),
-      reason: 'p was told to hand shard 3 over',
+      reason: 'p was asked to hand it over',
     });
   },
 );

@@ -88,7 +88,7 @@ export class HandOver {
       return { refused: `the replicas of shard ${id} did not catch up within ${CATCH_UP_MS} ms` };
     }
     const { node, incarnation } = successor;
-    const reason = `${this.#from.node} was told to hand shard ${id} over`;
+    const reason = `${this.#from.node} was asked to hand it over`;
     return { kind: 'hand-over', shard: id, epoch, from: this.#from, to: { node, incarnation }, reason };
   }
 

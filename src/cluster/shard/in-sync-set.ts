@@ -175,7 +175,7 @@ export class InSyncSet<W> {
     for (const replica of this.#shard.replicas) {
       if (this.#isLate(replica, cutOffForMs, clocks) && this.isMember(replica)) {
         const lagMs = Math.round(this.stream.lagMs(replica, clocks));
-        out(replica, `${replica.node} has lacked writes of shard ${id} for ${lagMs} ms`);
+        out(replica, `${replica.node} has been missing writes of shard ${id} for ${lagMs} ms`);
       }
     }
     return changes;

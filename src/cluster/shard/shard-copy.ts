@@ -167,7 +167,7 @@ export class ShardCopy<W> {
     const { id, epoch, replicas } = shard;
     if (!replicas.some((one) => one.isInSync && isSameLife(one, this.#options.self))) return [];
     const replica = { node, incarnation };
-    return [{ kind: 'replica-out-of-sync', shard: id, epoch, replica, reason: `${node} is stopping` }];
+    return [{ kind: 'replica-out-of-sync', shard: id, epoch, replica, reason: `${node} is shutting down` }];
   }
 
   requestAnswers(): void {

@@ -1,17 +1,17 @@
 /** Why a connection between nodes was refused or closed. The texts make sense on both sides. */
 export const reasons = {
-  garbage: 'the received data does not follow the protocol of the bus',
+  garbage: 'the received data does not follow the bus protocol',
   version:
-    'it speaks another version of the bus: run one version of Nuthatch in a cluster, or one next to it',
-  secret: 'it has another cluster secret, or none: give all nodes of a cluster the same secret',
-  cluster: 'it belongs to another cluster: correct the addresses that were given to join',
-  'not-me': 'another node is at that address now',
-  self: 'it is this node itself',
+    'the other node uses a different version of the bus protocol; run the same or adjacent versions of Nuthatch on all nodes',
+  secret: 'the other node has a different cluster secret, or none; set the same secret on all nodes',
+  cluster: 'the other node belongs to a different cluster; check the addresses in the join option',
+  'not-me': 'a different node is at that address now',
+  self: 'the address belongs to this node itself',
   'same-id':
-    'another node has the same id: its data folder was copied; remove that folder and start it again',
-  full: 'it has reached its limit of connections',
-  silent: 'it was silent for too long',
-  tampered: 'a frame was changed, repeated or left out on its way',
+    'two nodes have the same id because a data directory was copied; remove the copy and restart its node',
+  full: 'the receiving node has reached its limit of connections or messages',
+  silent: 'the other node was silent for too long',
+  tampered: 'a frame was changed, repeated or dropped in transit',
   lost: 'the connection was lost',
 } as const;
 

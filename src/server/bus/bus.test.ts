@@ -116,13 +116,9 @@ test('a client that sends many kinds of garbage does not fill the log', async (t
 });
 
 const strangers = [
-  [
-    'another secret',
-    { secret: 'a secret of another cluster' },
-    /give all nodes of a cluster the same secret/,
-  ],
-  ['no secret', { secret: undefined }, /give all nodes of a cluster the same secret/],
-  ['another cluster', { cluster: 'two' }, /belongs to another cluster/],
+  ['another secret', { secret: 'a secret of another cluster' }, /set the same secret on all nodes/],
+  ['no secret', { secret: undefined }, /set the same secret on all nodes/],
+  ['another cluster', { cluster: 'two' }, /belongs to a different cluster/],
 ] as const;
 
 for (const [what, form, says] of strangers) {
@@ -156,8 +152,8 @@ test('neither another node at the expected address nor a copy of this node gets 
   a.bus.send('c', {});
   a.bus.send(`@${copy.address}`, {});
   await until(() => a.told().length === 2);
-  assert.match(a.told().join('\n'), /no connection with c: another node is at that address now/);
-  assert.match(a.told().join('\n'), /another node has the same id: its data folder was copied/);
+  assert.match(a.told().join('\n'), /no bus connection with c: a different node is at that address now/);
+  assert.match(a.told().join('\n'), /two nodes have the same id because a data directory was copied/);
   assert.deepEqual([...b.heard, ...copy.heard], []);
 });
 
@@ -174,7 +170,7 @@ test('without a secret the bus listens on loopback only, and a short secret is r
     events: { message() {}, stream() {} },
   });
   await assert.rejects(bus.listen({ host: '0.0.0.0', port: 0, announced: 'b' }), /without a cluster secret/);
-  assert.throws(() => new ClusterSecret('too short'), /has 9 characters: it has at least 16/);
+  assert.throws(() => new ClusterSecret('too short'), /must have at least 16 characters, but has 9/);
   assert.ok(new ClusterSecret(SECRET).isGiven);
 });
 

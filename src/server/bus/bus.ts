@@ -96,8 +96,8 @@ export class Bus {
   async listen({ host, port, announced }: BusAddress): Promise<number> {
     if (!this.#options.secret.isGiven && !isLoopback(host)) {
       throw new Error(
-        `the bus does not listen on ${host} without a cluster secret, since anyone who can connect could take over the cluster: ` +
-          'give all nodes the same secret (openssl rand -hex 32), or listen on 127.0.0.1',
+        `The bus cannot listen on ${host} without a cluster secret, because anyone who can connect could take over the cluster. ` +
+          'Set the same secret on all nodes (openssl rand -hex 32), or listen on 127.0.0.1.',
       );
     }
     const server = this.#server;
@@ -112,7 +112,9 @@ export class Bus {
         await sleep(PORT_RETRY_MS);
       }
     }
-    server.on('error', ({ message }) => this.#options.log.error(`accepting a node failed: ${message}`));
+    server.on('error', ({ message }) =>
+      this.#options.log.error(`Failed to accept a connection from another node: ${message}.`),
+    );
     const bound = server.address();
     const actual = bound !== null && typeof bound === 'object' ? bound.port : port;
     this.#address = addressText(announced, actual);
@@ -133,7 +135,7 @@ export class Bus {
     if (this.#isClosed || to === this.#options.node) return;
     const body = Buffer.from(JSON.stringify(message));
     if (body.length <= MAX_MESSAGE_BYTES) this.#linkTo(to)?.send(body);
-    else this.#options.log.error(`a message of ${body.length} bytes to ${to} is dropped, as it is too long`);
+    else this.#options.log.error(`Dropped a message to ${to} because it is too long (${body.length} bytes).`);
   }
 
   /** Rejects with a BusError if the node is not reached. */
@@ -170,7 +172,7 @@ export class Bus {
   async close(): Promise<void> {
     this.#isClosed = true;
     const closed = new Promise<void>((resolve) => this.#server.close(() => resolve()));
-    const why = new BusError('lost', 'the node shuts down');
+    const why = new BusError('lost', 'this node is shutting down');
     for (const link of this.#links.values()) link.close(why);
     for (const channel of [...this.#handshaking, ...this.#channels]) channel.close(why);
     await closed;
@@ -211,7 +213,7 @@ export class Bus {
     if (older !== undefined) {
       link.take(older.queue);
       this.#remove(older);
-      older.close(new BusError('lost', 'it was dialed again'));
+      older.close(new BusError('lost', 'this node has opened a new connection'));
     }
     for (const one of addresses) {
       link.aliases.add(one);
@@ -277,7 +279,7 @@ export class Bus {
   #receivesFrom({ node, address }: PeerInfo, channel: Channel): void {
     const older = this.#senders.get(node);
     this.#senders.set(node, { channel, address });
-    older?.channel.close(new BusError('lost', 'it has dialed again'));
+    older?.channel.close(new BusError('lost', 'the other node has opened a new connection'));
   }
 
   #receive(from: NodeId, channel: Channel, { type, body }: Frame): void {
@@ -296,7 +298,7 @@ export class Bus {
   #logFailure(peer: string, why: BusError): void {
     const { log } = this.#options;
     const isNormal = why.code === 'lost' || why.code === 'silent' || why.code === 'self';
-    const text = `no connection with ${peer.replace(/^@/, '')}: ${why.message}`;
+    const text = `There is no bus connection with ${peer.replace(/^@/, '')}: ${why.message}.`;
     if (isNormal) log.debug(text);
     else if (this.#logged.passes(`${peer} ${why.code}`, this.#nowMs)) log.warn(text);
   }

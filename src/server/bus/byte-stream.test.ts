@@ -79,7 +79,7 @@ test('a stream that fails in the turn in which it opens reports an error', async
   net.addresses.set('b', wire.address);
   const stream = await a.bus.openStream('b', 'stream');
   await until(() => stream.destroyed);
-  assert.match(String(stream.errored), /changed, repeated or left out/);
+  assert.match(String(stream.errored), /changed, repeated or dropped/);
 });
 
 test('a stream to an unknown node is refused', async (t) => {

@@ -19,7 +19,7 @@ export class ClusterSecret {
   constructor(text: string | undefined) {
     if (text !== undefined && text.length < MIN_SECRET_LENGTH) {
       throw new Error(
-        `the cluster secret has ${text.length} characters: it has at least ${MIN_SECRET_LENGTH}, drawn at random (openssl rand -hex 32)`,
+        `The cluster secret must have at least ${MIN_SECRET_LENGTH} characters, but has ${text.length}. Generate a random one with openssl rand -hex 32.`,
       );
     }
     this.isGiven = text !== undefined;

@@ -10,7 +10,11 @@ const garbage: readonly [what: string, bytes: Buffer, says: RegExp][] = [
   ['a frame of another version', Buffer.from([0, 0, 0, 2, 99, 1]), /version 99, and ours is 1/],
   ['a message before the greeting', Buffer.from([0, 0, 0, 4, 1, 4, 0x7b, 0x7d]), /type 4 instead of a hello/],
   ['a hello that is no JSON', Buffer.from([0, 0, 0, 3, 1, 1, 0x7b]), /not valid JSON/],
-  ['a hello without its fields', Buffer.from([0, 0, 0, 4, 1, 1, 0x7b, 0x7d]), /hello\.node is undefined/],
+  [
+    'a hello without its fields',
+    Buffer.from([0, 0, 0, 4, 1, 1, 0x7b, 0x7d]),
+    /hello\.node must be a string, but is undefined/,
+  ],
 ];
 
 /** The other side may also reset the connection. */
@@ -54,7 +58,7 @@ test('a slow handshake is ended, even if bytes keep coming', async (t) => {
   );
   assert.ok(
     a.log.lines.some(
-      (line) => line.includes('silent for too long') || line.includes('does not follow the protocol'),
+      (line) => line.includes('silent for too long') || line.includes('does not follow the bus protocol'),
     ),
   );
 });
@@ -126,7 +130,7 @@ for (const [what, falsify] of falsifications) {
     net.addresses.set('b', wire.address);
     for (let i = 0; i < 6; i++) a.bus.send('b', { i });
     await until(() => b.told().length > 0);
-    assert.match(b.told()[0] ?? '', /a frame was changed, repeated or left out on its way/);
+    assert.match(b.told()[0] ?? '', /a frame was changed, repeated or dropped in transit/);
     const came = b.heard.map((line) => Number(/\d+/.exec(line)?.[0]));
     assert.deepEqual(
       came,
@@ -155,6 +159,6 @@ test('a recorded handshake is not accepted again', async (t) => {
   for (const frame of recorded) socket.write(frame);
   await closed;
   await until(() => b.told().length > 0);
-  assert.match(b.told()[0] ?? '', /another cluster secret/);
+  assert.match(b.told()[0] ?? '', /a different cluster secret/);
   assert.equal(b.heard.length, 1);
 });

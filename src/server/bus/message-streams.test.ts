@@ -200,7 +200,7 @@ test('a stream of another cluster, of garbage, or over the limits is closed, whi
   a.say('1');
   await settled();
   assert.deepEqual(b.heard, []);
-  assert.match(warnings()[0] ?? '', /replication stream from a is closed.*another cluster/);
+  assert.match(warnings()[0] ?? '', /replication stream from a was closed.*a different cluster/);
   a.advance(200);
   a.say('2');
   await settled();
@@ -218,7 +218,7 @@ test('a stream of another cluster, of garbage, or over the limits is closed, whi
   full.say('1');
   await settled();
   assert.ok(full.opened[0]?.destroyed);
-  assert.match(warnings().at(-1) ?? '', /it sends more than is taken here/);
+  assert.match(warnings().at(-1) ?? '', /the other node sends faster than this node can process/);
 });
 
 test('a node without a cluster sends nothing; idle streams are closed, and all of them when the node stops', async () => {

@@ -140,10 +140,10 @@ export class MessageStreams {
         if (message === undefined) break;
         if (receiver.life === undefined) receiver.life = this.#lifeOf(from, message);
         else if (!this.#options.take(receiver.life, message))
-          throw new BusError('full', 'it sends more than is taken here');
+          throw new BusError('full', 'the other node sends faster than this node can process');
       }
       if (this.#partialBytes > this.#options.kind.maxPartialBytes)
-        throw new BusError('full', 'of large messages');
+        throw new BusError('full', 'too many large messages are in flight');
     } catch (error) {
       if (!(error instanceof BusError)) throw error;
       this.#logFailure(from, error);
@@ -163,7 +163,7 @@ export class MessageStreams {
   #logFailure(from: NodeId, why: BusError): void {
     const { log, kind } = this.#options;
     if (this.#logged.passes(`${from} ${why.code}`))
-      log.warn(`the ${kind.name} stream from ${from} is closed and will be reopened: ${why.message}`);
+      log.warn(`The ${kind.name} stream from ${from} was closed and will be reopened: ${why.message}.`);
   }
 
   get #partialBytes(): number {

@@ -22,10 +22,13 @@ import type { AgentStatus } from './thread/thread-messages.js';
 const WAIT_MS = 10_000;
 const CHECK_EVERY_MS = 50;
 
+/** The initial layout of a cluster, which is passed to `ClusterControl.begin`. */
 export interface FirstPlan {
+  /** The number of shards. */
   readonly shards: number;
+  /** The number of replicas of each shard, not counting its primary. */
   readonly replicas: number;
-  /** HOST:PORT of each node, or HOST:PORT@BUSPORT. */
+  /** The client address of each node, as `HOST:PORT` or `HOST:PORT@BUSPORT`. */
   readonly addresses: readonly string[];
 }
 

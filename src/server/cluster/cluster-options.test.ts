@@ -49,8 +49,8 @@ describe('the options of a cluster node', () => {
       },
     );
     assert.throws(() => resolve({ host: '10.0.0.1', password: 'x', cluster: {} }), /cluster\.secret/);
-    assert.throws(() => resolve({ port: 60_000, cluster: {} }), /name one with cluster\.busPort/);
-    assert.throws(() => resolve({ port: 7, cluster: { busPort: 7 } }), /as port is/);
+    assert.throws(() => resolve({ port: 60_000, cluster: {} }), /not a valid port\. Set cluster\.busPort/);
+    assert.throws(() => resolve({ port: 7, cluster: { busPort: 7 } }), /busPort and port are both 7/);
     assert.throws(
       () => resolve({ host: '::', password: 'x', cluster: { secret: 'x'.repeat(16) } }),
       /announceHost/,

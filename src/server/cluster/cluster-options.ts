@@ -5,20 +5,41 @@ import { MAX_ZONE_LENGTH } from '../../topology/index.js';
 import { MIN_SECRET_LENGTH } from '../bus/cluster-secret.js';
 import { isAnyAddress, isLoopback } from '../connection/addresses.js';
 
+/**
+ * The options of a node that belongs to a cluster.
+ *
+ * @example
+ * const node = await startNode({ port: 7001, cluster: { join: ['127.0.0.1:17000'] } });
+ */
 export interface ClusterOptions {
-  /** Bus addresses of other nodes, HOST:BUSPORT, IPv6 in brackets. One that answers is enough. Default: none. */
+  /**
+   * The bus addresses of other nodes, as `HOST:BUSPORT`, with IPv6 addresses in brackets. It is enough if one of them
+   * answers. Default: none.
+   */
   readonly join?: readonly string[];
-  /** Port for other nodes; 0 takes any free port. Default: port + 10,000, or 0 with port 0. */
+  /**
+   * The port of the bus, over which the nodes talk to each other. Pass 0 for any free port. Default: `port` plus 10,000,
+   * or any free port if `port` is 0.
+   */
   readonly busPort?: number;
-  /** Address of this node for clients and other nodes. Default: `host`, unless that means all addresses. */
+  /**
+   * The address or name by which clients and other nodes reach this node. It is required if `host` stands for all
+   * addresses, such as 0.0.0.0. Default: `host`.
+   */
   readonly announceHost?: string;
-  /** Secret of all nodes, at least 16 characters. Needed unless the node listens on loopback only. Default: ''. */
+  /**
+   * The secret that all nodes of the cluster share, with at least 16 characters. It is required unless the node listens
+   * only on a loopback address. Default: none.
+   */
   readonly secret?: string;
-  /** Folder for the node's identity and votes, never shared by two nodes. Default: './nuthatch-data/PORT'. */
+  /**
+   * The data directory, in which the node keeps its identity and its votes. Each node needs its own. Default:
+   * `'./nuthatch-data/PORT'`.
+   */
   readonly dataFolder?: string;
-  /** Copies and voters are spread over zones. Default: ''. */
+  /** The node's availability zone. The cluster spreads voters and the copies of each shard over zones. Default: none. */
   readonly zone?: string;
-  /** The node votes and holds no data. Default: false. */
+  /** If true, the node is a witness, which votes but holds no data. Default: false. */
   readonly isWitness?: boolean;
 }
 
@@ -56,7 +77,7 @@ export function resolveCluster(
   const resolved: ResolvedClusterOptions = { ...defaults, ...given };
   for (const name of Object.keys(given).filter((name) => !Object.hasOwn(defaults, name)))
     problems.push(
-      `cluster.${name} is not an option of a node; the options are ${Object.keys(defaults).join(', ')}.`,
+      `cluster.${name} is not an option of a node. The cluster options are ${Object.keys(defaults).join(', ')}.`,
     );
   problems.push(...addressProblems(resolved, host, port, 'busPort' in given));
   problems.push(...otherProblems(resolved, host));
@@ -70,23 +91,24 @@ function* addressProblems(
   isPortGiven: boolean,
 ): Generator<string> {
   if (!isPort(busPort) && isPortGiven)
-    yield `cluster.busPort is ${String(busPort)}; give a port from 1 to ${MAX_PORT}, or 0 for any free one.`;
+    yield `cluster.busPort must be a port from 1 to ${MAX_PORT}, or 0 for any free port, but is ${String(busPort)}.`;
   else if (!isPort(busPort))
-    yield `port ${port} leaves no port ${BUS_PORT_OFFSET} above it for other nodes; name one with cluster.busPort.`;
+    yield `The default bus port is ${BUS_PORT_OFFSET} above port ${port}, which is not a valid port. Set cluster.busPort.`;
   else if (busPort === port && port !== 0)
-    yield `cluster.busPort is ${busPort}, as port is; clients and nodes need a port each.`;
+    yield `cluster.busPort and port are both ${busPort}, but they must differ.`;
   if (typeof announceHost !== 'string' || !/^\S{1,253}$/.test(announceHost))
-    yield `cluster.announceHost is ${JSON.stringify(announceHost)}; give the address or name by which others reach this node.`;
+    yield `cluster.announceHost must be the address or name by which others reach this node, but is ${JSON.stringify(announceHost)}.`;
   else if (isAnyAddress(announceHost))
-    yield `${announceHost === host ? 'host' : 'cluster.announceHost'} is ${announceHost}, which means all addresses; give the one by which others reach this node with cluster.announceHost.`;
+    yield `${announceHost === host ? 'host' : 'cluster.announceHost'} is ${announceHost}, which stands for all addresses. Set cluster.announceHost to the address by which others reach this node.`;
   if (!Array.isArray(join)) {
-    yield 'cluster.join is not a list; give a list of HOST:BUSPORT.';
+    yield 'cluster.join must be an array of HOST:BUSPORT strings.';
     return;
   }
-  if (join.length > MAX_JOIN) yield `cluster.join names ${join.length} nodes; name at most ${MAX_JOIN}.`;
+  if (join.length > MAX_JOIN)
+    yield `cluster.join may list at most ${MAX_JOIN} nodes, but lists ${join.length}.`;
   for (const address of join.slice(0, MAX_JOIN)) {
     if (!isBusAddress(address))
-      yield `cluster.join has ${JSON.stringify(address)}; give HOST:BUSPORT, such as '10.0.0.2:16379'.`;
+      yield `Each address in cluster.join must be HOST:BUSPORT, such as '10.0.0.2:16379', but one is ${JSON.stringify(address)}.`;
   }
 }
 
@@ -94,16 +116,17 @@ function* otherProblems(
   { secret, dataFolder, zone, isWitness }: ResolvedClusterOptions,
   host: string,
 ): Generator<string> {
-  if (typeof secret !== 'string') yield 'cluster.secret is not a string; give a string.';
+  if (typeof secret !== 'string') yield 'cluster.secret must be a string.';
   else if (secret !== '' && secret.length < MIN_SECRET_LENGTH)
-    yield `cluster.secret has ${secret.length} characters; it needs at least ${MIN_SECRET_LENGTH}, drawn at random (openssl rand -hex 32).`;
+    yield `cluster.secret must have at least ${MIN_SECRET_LENGTH} characters, but has ${secret.length}. Generate a random one with openssl rand -hex 32.`;
   else if (secret === '' && typeof host === 'string' && !isLoopback(host))
-    yield `host ${host} can be reached from other machines, where anyone could start a node of the cluster; set cluster.secret to the same secret on all nodes (openssl rand -hex 32), or listen on 127.0.0.1.`;
+    yield `host ${host} can be reached from other machines, so anyone there could join the cluster. Set cluster.secret to the same secret on all nodes (openssl rand -hex 32), or listen on 127.0.0.1.`;
   if (typeof dataFolder !== 'string' || dataFolder === '')
-    yield `cluster.dataFolder is ${JSON.stringify(dataFolder)}; give the path of a folder.`;
+    yield `cluster.dataFolder must be the path of a directory, but is ${JSON.stringify(dataFolder)}.`;
   if (typeof zone !== 'string' || zone.length > MAX_ZONE_LENGTH || /\s/.test(zone))
-    yield `cluster.zone is ${JSON.stringify(zone)}; give at most ${MAX_ZONE_LENGTH} characters without blanks.`;
-  if (typeof isWitness !== 'boolean') yield `cluster.isWitness is ${String(isWitness)}; give true or false.`;
+    yield `cluster.zone must be a string of at most ${MAX_ZONE_LENGTH} characters without whitespace, but is ${JSON.stringify(zone)}.`;
+  if (typeof isWitness !== 'boolean')
+    yield `cluster.isWitness must be a boolean, but is ${String(isWitness)}.`;
 }
 
 function isBusAddress(address: unknown): boolean {

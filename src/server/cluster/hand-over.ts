@@ -76,7 +76,7 @@ export async function handOverBeforeShutdown(
       if (problem !== NOT_AGREED) attempt = undefined;
       refusal = problem;
     }
-    if (!hasWaited) agent.log.info('delays the shutdown until a replica is up to date and can take over');
+    if (!hasWaited) agent.log.info('Delaying the shutdown until a replica is up to date and can take over.');
     hasWaited = true;
     await sleep(REPLICA_CHECK_MS);
   }

@@ -15,7 +15,7 @@ import { AgentClient } from './thread/agent-client.js';
 const KNOWN_WITHIN_MS = 2_000;
 
 const BUNDLED =
-  'the thread of a cluster node has a file of its own, which is not in this bundle: leave nuthatch/server and nuthatch/testing out of it, as external packages';
+  'A cluster node runs a worker thread from a separate file, which is missing from this bundle. Mark nuthatch/server and nuthatch/testing as external packages in your bundler.';
 
 export interface Joined {
   /** Port to listen on. */

@@ -280,7 +280,7 @@ export class ShardHost implements ClusterMember {
       message = this.#decoder.decode(bytes);
     } catch (error) {
       if (!(error instanceof BusError)) throw error;
-      this.agent.log.warn(`an invalid replication message of ${from.node} is ignored: ${error.message}`);
+      this.agent.log.warn(`Ignoring an invalid replication message from ${from.node}: ${error.message}.`);
       return;
     }
     if (message.kind === 'replication/attach') this.#queueAttach(from, message);

@@ -1,14 +1,17 @@
-/** What a node decided and why, for people. Only the newest entries are kept. */
+/** Records what a node decided and why, for operators to read. Only the newest entries are kept. */
 
-/** Hours of a quiet cluster, minutes of one in trouble. */
+/** This covers hours in a quiet cluster, and minutes in one that is in trouble. */
 const MAX_ENTRIES = 500;
-/** Notes may quote what other nodes sent. */
+/** Entries are truncated, because they may quote what other nodes sent. */
 const MAX_TEXT_LENGTH = 1_000;
 
+/** One event in `ClusterStatus.timeline`. */
 export interface TimelineEntry {
+  /** When the event happened by the node's wall clock, in milliseconds since 1970. */
   readonly atMs: number;
+  /** A description of the event for people. Its wording may change between versions. */
   readonly text: string;
-  /** Version of the topology that caused it, the same on all nodes. */
+  /** If the event is a change of the topology, the version that contains it. This is the same on all nodes. */
   readonly version?: number;
 }
 

@@ -1,8 +1,4 @@
-/**
- * The options of a node, their defaults, and `resolve`, which checks all and reports all problems together.
- *
- * A limit of 0 means none, unless the field says otherwise. CONFIG SET can change some values later.
- */
+/** The options of a node, their defaults, and `resolve`, which checks them and reports all problems together. */
 import { MAX_STORE_BYTES } from '../../store/index.js';
 import {
   type ClusterOptions,
@@ -12,112 +8,139 @@ import {
 import { isLoopback } from '../connection/addresses.js';
 import { type TlsOptions, tlsProblems } from '../connection/tls-options.js';
 
-/** Limits of unsent output for a class of clients. */
+/** The limits on unsent output for one class of clients, like `client-output-buffer-limit` in Redis. */
 export interface OutputLimit {
-  /** A client above this is closed at once. */
+  /** A client whose unsent output exceeds this is disconnected immediately. 0 means no limit. */
   readonly hardBytes: number;
-  /** A client that stays above this for `softSeconds` is closed. */
+  /** A client whose unsent output stays above this for `softSeconds` is disconnected. 0 means no limit. */
   readonly softBytes: number;
+  /** How many seconds a client's unsent output may stay above `softBytes`. */
   readonly softSeconds: number;
 }
 
+/** The limits on unsent output for each class of clients. */
 export interface OutputLimits {
+  /** The limits for ordinary clients. */
   readonly normal: OutputLimit;
-  /** For MONITOR. */
+  /** The limits for clients that run MONITOR, which Redis puts in the same class as replicas. */
   readonly replica: OutputLimit;
+  /** The limits for clients that have subscribed to channels. */
   readonly pubsub: OutputLimit;
 }
 
+/**
+ * A logger for a node. Each method receives a message and, for some messages, an object with further details.
+ *
+ * @example
+ * const node = await startNode({ log: console });
+ */
 export interface Log {
+  /** Logs a detail that helps with debugging, such as a step of an election. */
   debug(message: string, facts?: Readonly<Record<string, unknown>>): void;
+  /** Logs a normal but notable event, such as a proposed change of the topology. */
   info(message: string, facts?: Readonly<Record<string, unknown>>): void;
+  /** Logs something that may need attention, such as a client that was disconnected for exceeding a limit. */
   warn(message: string, facts?: Readonly<Record<string, unknown>>): void;
+  /** Logs a failure, such as a disk that cannot be written. */
   error(message: string, facts?: Readonly<Record<string, unknown>>): void;
-  /** For CONFIG SET loglevel. */
+  /** Called when a client sends `CONFIG SET loglevel`. */
   setLevel?(level: 'debug' | 'info' | 'warn'): void;
 }
 
+/** The clocks that a node reads. Tests can pass their own to control time. */
 export interface Clock {
-  /** Milliseconds since 1970, an integer. */
+  /** Returns the milliseconds since 1970, as an integer. */
   wallMs(): number;
-  /** Never adjusted, unlike the wall clock. */
+  /** Returns milliseconds on a clock that is never adjusted, for measuring durations. */
   monotonicMs(): number;
 }
 
 export const ackWrites = ['primary', 'replica'] as const;
+/** Which nodes must have a write before it is acknowledged: only the primary, or all in-sync replicas as well. */
 export type AckWrites = (typeof ackWrites)[number];
 
+/** The options of `startNode`. Clients can change some of them at run time with CONFIG SET. */
 export interface NodeOptions {
-  /** Address to listen on. Addresses beyond loopback require a password. Default '127.0.0.1'. */
+  /** The address to listen on. Any address other than loopback requires a `password`. Default: `'127.0.0.1'`. */
   host?: string;
-  /** TCP port, 0 to 65535; 0 takes any free port. Default 6379. */
+  /** The TCP port, from 0 to 65535. Pass 0 for any free port. Default: 6379. */
   port?: number;
-  /** Length of the kernel's queue of new connections. Default 511. */
+  /** The length of the kernel's queue of connections that have not been accepted yet. Default: 511. */
   backlog?: number;
   /**
-   * Memory for keys, values, indexes and all overhead. At least 2 MiB. Default 0: half of what the machine or its
-   * cgroup allows.
+   * The memory limit for keys, values, indexes and all overhead, at least 2 MiB. Default: 0, which means half of the
+   * memory that the machine or its cgroup allows.
    */
   maxMemoryBytes?: number;
-  /** The password of user `default`; '': none. Default ''. */
+  /** The password of the user `default`. Default: `''`, which means that no password is required. */
   password?: string;
-  /** Further clients are answered with an error and closed. Default 10,000. */
+  /** The maximum number of connections. Further clients receive an error and are disconnected. Default: 10,000. */
   maxClients?: number;
-  /** Clients idle for longer are closed, except subscribers and blocked ones; 0: never. Default 0. */
+  /**
+   * Clients that are idle for longer than this are disconnected, except for subscribers and blocked clients. Default: 0,
+   * which means no limit.
+   */
   idleTimeoutMs?: number;
-  /** Time between TCP keep-alive probes; 0: none. Default 300,000. */
+  /** The time between TCP keep-alive probes. Pass 0 to turn them off. Default: 300,000. */
   tcpKeepAliveMs?: number;
-  /** Clients that have not authenticated and are idle for longer are closed. Default 10,000. */
+  /**
+   * Clients that have not authenticated are disconnected when they are idle for longer than this. Pass 0 for no limit.
+   * Default: 10,000.
+   */
   authTimeoutMs?: number;
-  /** Largest argument, and so the largest value. 1 MiB to 512 MiB. Default 512 MiB. */
+  /** The maximum size of an argument, and therefore of a value, from 1 MiB to 512 MiB. Default: 512 MiB. */
   maxBulkBytes?: number;
-  /** Limit of received bytes of one client that are not yet executed. 1 MiB to 1 GiB. Default 1 GiB. */
+  /** The maximum size of one client's requests that wait to be executed, from 1 MiB to 1 GiB. Default: 1 GiB. */
   maxQueryBytes?: number;
-  /** A client's requests wait while its unsent output is larger. Default 16 MiB. */
+  /** The node stops executing a client's requests while its unsent output exceeds this. Default: 16 MiB. */
   outputPauseBytes?: number;
   /**
-   * A client is closed when its unsent output exceeds the limit of its class. Default: no limit for normal clients;
-   * 256 MiB, or 64 MiB for 60 s, for monitors; 32 MiB, or 8 MiB for 60 s, for subscribers.
+   * The limits on unsent output, above which a client is disconnected. By default, normal clients have no limit. Monitors
+   * may have 256 MiB, or 64 MiB for 60 seconds. Subscribers may have 32 MiB, or 8 MiB for 60 seconds.
    */
   outputLimits?: OutputLimits;
   /**
-   * Limit of input, output and state of all clients together; above it the largest client is closed. 0: no limit.
-   * Default -1: half of `maxMemoryBytes`, at least 128 MiB.
+   * The memory limit for the input, output and state of all clients together. When it is exceeded, the client that uses
+   * the most is disconnected. Pass 0 for no limit. Default: -1, which means half of `maxMemoryBytes`, but at least 128 MiB.
    */
   maxClientsBytes?: number;
   /**
-   * Memory for the keys that clients track, part of `maxMemoryBytes`. From 1 MiB to half of it. Default 0: 1/32 of it.
+   * The memory for remembering which clients have cached which keys. It counts towards `maxMemoryBytes`, and may be from
+   * 1 MiB to half of that. Default: 0, which means 1/32 of `maxMemoryBytes`.
    */
   trackingTableBytes?: number;
-  /** Commands that take at least this many microseconds go to the slow log; -1: none, 0: all. Default 10,000. */
+  /**
+   * Commands that take at least this many microseconds are added to the slow log. Pass 0 to log all commands, or -1 to
+   * log none. Default: 10,000.
+   */
   slowlogThresholdUs?: number;
-  /** Length of the slow log. Default 128. */
+  /** The number of entries that the slow log keeps. Default: 128. */
   slowlogMaxEntries?: number;
-  /** Events that take at least this many milliseconds go to LATENCY; 0: none. Default 0. */
+  /** Events that take at least this long are recorded for the LATENCY command. Default: 0, which records none. */
   latencyThresholdMs?: number;
-  /** Uses only documented interfaces of Node.js for sockets, which is a little slower. Default false. */
+  /** If true, the node uses only documented socket APIs of Node.js, which is a little slower. Default: false. */
   publicSocketsOnly?: boolean;
   /**
-   * In a cluster: which nodes must have a write over an existing value before it is answered, `primary` or `replica`
-   * (all that are in sync). Deletes always wait for all of these. Default 'primary'.
+   * In a cluster, which nodes must have a write such as SET before it is acknowledged. With `'replica'`, the reply waits
+   * for all in-sync replicas. Deletes always wait for them. Default: `'primary'`.
    */
   ackWrites?: AckWrites;
   /**
-   * In a cluster: for how long a node that is cut off answers reads, which may be stale by this time; -1: always.
-   * Default 30,000.
+   * How long a node that is cut off from its cluster keeps answering reads, and so how stale those reads may be. Pass -1
+   * for no limit. Default: 30,000.
    */
   maxStaleMs?: number;
-  /** How long `drain` waits for clients to read their replies. Default 5,000. */
+  /** How long `drain` waits for clients to read their replies. Default: 5,000. */
   drainTimeoutMs?: number;
-  /** Accepts only TLS 1.2 or later on the port. Default: no encryption. */
+  /** If set, the client port accepts only TLS 1.2 or later. By default, connections are not encrypted. */
   tls?: TlsOptions | undefined;
-  /** Makes the node a member of a cluster. Default: none. */
+  /** If set, the node runs as a member of a cluster. By default, it is a standalone node. */
   cluster?: ClusterOptions | undefined;
-  /** Receives the messages of the node. Default: none. */
+  /** The logger that receives the node's messages. By default, nothing is logged. */
   log?: Log;
-  /** Default: the clocks of the machine. */
+  /** The clocks that the node reads. Default: the clocks of the machine. */
   clock?: Clock;
-  /** Called when a client sends SHUTDOWN, before the node drains. Default: does nothing. */
+  /** A function that is called when a client sends SHUTDOWN, before the node drains. */
   onShutdown?: () => void;
 }
 
@@ -179,12 +202,25 @@ export const defaults: ResolvedNodeOptions = Object.freeze({
   onShutdown: () => {},
 });
 
-/** `problems` has one sentence for each wrong option. */
+/**
+ * The error for invalid options of a node or a test cluster. It lists all problems at once.
+ *
+ * @example
+ * try {
+ *   await startNode({ port: -1 });
+ * } catch (error) {
+ *   if (error instanceof OptionsError) console.error(error.problems);
+ * }
+ */
 export class OptionsError extends Error {
+  /** A stable code that identifies this error. */
   readonly code = 'NUTHATCH_OPTIONS';
+  /** Always false, because the same options would fail again. */
   readonly retryable = false;
+  /** One message for each problem that was found. */
   readonly problems: readonly string[];
 
+  /** @param problems One message for each problem. */
   constructor(problems: readonly string[]) {
     super(`The node cannot start with these options:\n${problems.map((line) => `  - ${line}`).join('\n')}`);
     this.name = 'OptionsError';
@@ -235,7 +271,7 @@ function numberProblems(options: ResolvedNodeOptions): string[] {
     if (Number.isInteger(value) && (value as number) >= min && (value as number) <= max) continue;
     if (value === also || (name === 'maxClientsBytes' && value === -1)) continue;
     const besides = also === undefined ? '' : `, or ${also}`;
-    problems.push(`${name} is ${String(value)}; give an integer from ${min} to ${max}${besides}.`);
+    problems.push(`${name} must be an integer from ${min} to ${max}${besides}, but is ${String(value)}.`);
   }
   return problems;
 }
@@ -243,16 +279,19 @@ function numberProblems(options: ResolvedNodeOptions): string[] {
 function otherProblems(options: ResolvedNodeOptions): string[] {
   const problems: string[] = [];
   if (typeof options.host !== 'string' || options.host === '') {
-    problems.push(`host is ${JSON.stringify(options.host)}; give an address such as '127.0.0.1' or '::1'.`);
+    problems.push(
+      `host must be an address such as '127.0.0.1' or '::1', but is ${JSON.stringify(options.host)}.`,
+    );
   } else if (!isLoopback(options.host) && options.password === '') {
     problems.push(
-      `host ${options.host} can be reached from other machines, so a password is required; set password, or listen on 127.0.0.1.`,
+      `host ${options.host} can be reached from other machines, so a password is required. Set password, or listen on 127.0.0.1.`,
     );
   }
   if (!ackWrites.includes(options.ackWrites))
-    problems.push(`ackWrites is ${JSON.stringify(options.ackWrites)}; give ${ackWrites.join(' or ')}.`);
-  if (typeof options.password !== 'string')
-    problems.push('password is not a string; give a string, or leave it out.');
+    problems.push(
+      `ackWrites must be ${ackWrites.join(' or ')}, but is ${JSON.stringify(options.ackWrites)}.`,
+    );
+  if (typeof options.password !== 'string') problems.push('password must be a string.');
   if (options.tls !== undefined)
     problems.push(...tlsProblems(options.tls).map(({ field, problem }) => `tls.${field} ${problem}.`));
   for (const [name, limit] of Object.entries(options.outputLimits))
@@ -264,7 +303,8 @@ function limitProblems(name: string, limit: OutputLimit): string[] {
   return Object.entries(limit)
     .filter(([, value]) => !Number.isSafeInteger(value) || value < 0)
     .map(
-      ([field, value]) => `outputLimits.${name}.${field} is ${String(value)}; give an integer of 0 or more.`,
+      ([field, value]) =>
+        `outputLimits.${name}.${field} must be an integer of 0 or more, but is ${String(value)}.`,
     );
 }
 
@@ -272,6 +312,6 @@ function unknownNames(given: Readonly<Record<string, unknown>>): string[] {
   return Object.keys(given)
     .filter((name) => !Object.hasOwn(defaults, name))
     .map(
-      (name) => `${name} is not an option of a node; the options are ${Object.keys(defaults).join(', ')}.`,
+      (name) => `${name} is not an option of a node. The options are ${Object.keys(defaults).join(', ')}.`,
     );
 }

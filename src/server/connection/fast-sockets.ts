@@ -187,7 +187,7 @@ class HandleWire implements Wire {
   readonly #handle: ClientHandle;
   readonly #writes: HandleWrites;
   readonly #done = (status: number): void => {
-    this.onSent(status < 0 ? new Error(`a write failed: ${status}`) : null);
+    this.onSent(status < 0 ? new Error(`A socket write failed with status ${status}.`) : null);
   };
 
   constructor(socket: Socket, handle: ClientHandle, writes: HandleWrites) {

@@ -149,7 +149,7 @@ export class Intake {
     session.out.error(`ERR ${reason}`);
     this.#node.stats.protocolErrors++;
     this.#node.stats.countError('ERR');
-    this.#node.log.debug('client closed: protocol error', {
+    this.#node.log.debug('Disconnected a client because of a protocol error.', {
       client: session.id,
       address: session.address,
       reason,

@@ -57,7 +57,7 @@ export class Limits implements OutputOwner {
     const unsent = unsentBytes(session);
     if (this.#exceedsOutput(session, unsent)) {
       this.#node.stats.outputLimitCloses++;
-      this.#closeFor(session, 'its unsent output exceeds the limit of its class', unsent);
+      this.#closeFor(session, 'its unsent output exceeds its client-output-buffer-limit', unsent);
       return;
     }
     if (unsent > this.#node.config.outputPauseBytes) session.holds |= Hold.OUTPUT;
@@ -86,7 +86,7 @@ export class Limits implements OutputOwner {
     const unsent = unsentBytes(session) + bytes;
     if (unsent <= (hardBytes === 0 ? MAX_PUSHED_BYTES : hardBytes)) return true;
     this.#node.stats.outputLimitCloses++;
-    this.#closeFor(session, 'a message would exceed the output limit of its class', unsent);
+    this.#closeFor(session, 'a message would exceed its client-output-buffer-limit', unsent);
     return false;
   }
 
@@ -112,7 +112,7 @@ export class Limits implements OutputOwner {
       );
     } else if (config.maxClientsBytes > 0 && !session.noEvict && unsent > config.maxClientsBytes) {
       stats.evictedClients++;
-      const reason = `a reply would exceed maxmemory-clients (${config.maxClientsBytes} bytes); request less at once, or raise the limit`;
+      const reason = `a reply would exceed maxmemory-clients (${config.maxClientsBytes} bytes). Request less at once, or raise the limit`;
       this.#closeFor(session, reason, unsent);
     }
     return !session.closed;
@@ -146,7 +146,7 @@ export class Limits implements OutputOwner {
     const most = isUnauthenticated ? UNAUTHENTICATED_QUERY_BYTES : this.#node.config.maxQueryBytes;
     if (pending + queued > most) {
       this.#node.stats.queryLimitCloses++;
-      this.#closeFor(session, 'its requests exceed the limit of the query buffer', pending + queued);
+      this.#closeFor(session, 'its requests exceed client-query-buffer-limit', pending + queued);
       return false;
     }
     if (session.holds !== 0 && pending > this.#mostWaiting(session, most)) session.socket.pause();
@@ -175,7 +175,7 @@ export class Limits implements OutputOwner {
       const largest = this.#largest();
       if (largest === undefined) return;
       this.#node.stats.evictedClients++;
-      const reason = 'all clients together exceed maxmemory-clients, and it is the largest';
+      const reason = 'all clients together exceed maxmemory-clients, and this one uses the most memory';
       this.#closeFor(largest, reason, largest.accountedBytes);
     }
   }
@@ -202,9 +202,9 @@ export class Limits implements OutputOwner {
     for (const session of this.#node.sessions.all()) {
       const silence = now - session.lastActiveMs;
       if (guards && (session.modes & Mode.UNAUTHENTICATED) !== 0 && silence > authTimeoutMs) {
-        this.#closeFor(session, 'it has not authenticated in time', silence);
+        this.#closeFor(session, 'it did not authenticate in time', silence);
       } else if (idleTimeoutMs > 0 && silence > idleTimeoutMs && mayTimeOut(session)) {
-        this.#closeFor(session, 'it has been idle for too long', silence);
+        this.#closeFor(session, 'it was idle for too long', silence);
       } else if (session.softLimitSinceMs !== 0) {
         this.outputGrew(session);
       }
@@ -212,7 +212,11 @@ export class Limits implements OutputOwner {
   }
 
   #closeFor(session: Session, reason: string, amount: number): void {
-    this.#node.log.warn(`client closed: ${reason}`, { client: session.id, address: session.address, amount });
+    this.#node.log.warn(`Disconnected a client because ${reason}.`, {
+      client: session.id,
+      address: session.address,
+      amount,
+    });
     this.#node.sessions.close(session);
   }
 }

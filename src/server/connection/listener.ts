@@ -65,7 +65,7 @@ export class Listener {
         resolve();
       });
     });
-    server.on('error', (error) => this.#node.log.error(`accepting a connection failed: ${error.message}`));
+    server.on('error', (error) => this.#node.log.error(`Failed to accept a connection: ${error.message}.`));
     const handshakes = this.#handshakes;
     if (handshakes !== undefined) server.on('connection', (socket) => handshakes.begin(socket));
     else

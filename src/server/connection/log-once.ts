@@ -13,7 +13,7 @@ export class OnceLog {
   }
 
   refused(address: string | undefined, reason: string): void {
-    const message = `a client at ${address ?? 'an unknown address'} is closed: ${reason}`;
+    const message = `Disconnected a client at ${address ?? 'an unknown address'} because ${reason}.`;
     const isNew = !this.#told.has(message) && this.#told.size < MAX_TOLD;
     if (isNew) this.#told.add(message);
     this.#log[isNew ? 'warn' : 'debug'](message);

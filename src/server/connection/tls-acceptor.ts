@@ -37,7 +37,7 @@ export class Handshakes {
   begin(socket: Socket): void {
     socket.on('error', ignore);
     if (this.underWay >= MAX_HANDSHAKES) {
-      this.#events.refused(undefined, `${MAX_HANDSHAKES} TLS handshakes are in progress`);
+      this.#events.refused(undefined, `${MAX_HANDSHAKES} TLS handshakes are already in progress`);
       socket.destroy();
       return;
     }
@@ -98,11 +98,11 @@ function reasonOf(error: NodeJS.ErrnoException, socket: TLSSocket): string | und
     case 'ERR_SSL_WRONG_VERSION_NUMBER':
     case 'ERR_SSL_HTTP_REQUEST':
     case 'ERR_SSL_UNKNOWN_PROTOCOL':
-      return 'it does not use TLS, which this port requires: set the TLS option of the client (redis-cli --tls, rediss://)';
+      return 'it does not use TLS, which this port requires. Turn on TLS in the client (redis-cli --tls, rediss://)';
     case 'ERR_SSL_UNSUPPORTED_PROTOCOL':
-      return 'it uses a TLS version before 1.2';
+      return 'it uses a TLS version older than 1.2';
     case 'ERR_SSL_PEER_DID_NOT_RETURN_A_CERTIFICATE':
-      return 'it showed no certificate, which is required';
+      return 'it presented no certificate, and this node requires one';
     case 'ERR_TLS_HANDSHAKE_TIMEOUT':
       return `its TLS handshake took longer than ${HANDSHAKE_TIMEOUT_MS / 1000} s`;
     default:
@@ -111,7 +111,7 @@ function reasonOf(error: NodeJS.ErrnoException, socket: TLSSocket): string | und
 }
 
 function certificateReason({ authorizationError }: TLSSocket): string {
-  return `its certificate is not accepted: ${authorizationError}`;
+  return `its certificate was rejected: ${authorizationError}`;
 }
 
 function ignore(): void {}

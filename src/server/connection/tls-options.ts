@@ -1,19 +1,29 @@
-/** The TLS options of a node: PEM text, since applications keep their keys in different places. */
+/** The TLS options of a node. They are PEM strings, not paths, since applications keep their keys in different places. */
 import { createPrivateKey, X509Certificate } from 'node:crypto';
 import { createSecureContext } from 'node:tls';
 
 export const clientCertificates = ['no', 'optional', 'required'] as const;
-/** Whether clients show a certificate: `optional` refuses only wrong ones, `required` also clients without one. */
+/**
+ * Whether clients must present a certificate. With `'no'` they are not asked for one. `'optional'` rejects clients with
+ * an invalid certificate, and `'required'` also rejects clients without one.
+ */
 export type ClientCertificates = (typeof clientCertificates)[number];
 
+/**
+ * The TLS options of a node's client port.
+ *
+ * @example
+ * const tls = { cert: await readFile('cert.pem', 'utf8'), key: await readFile('key.pem', 'utf8') };
+ * const node = await startNode({ tls });
+ */
 export interface TlsOptions {
-  /** The certificate of the node, followed by the intermediate ones: PEM. */
+  /** The node's certificate in PEM format, followed by any intermediate certificates. */
   readonly cert: string;
-  /** The private key of the certificate, without a passphrase: PEM. */
+  /** The certificate's private key in PEM format, without a passphrase. */
   readonly key: string;
-  /** The authorities that may have signed the certificates of clients: PEM. Default: none. */
+  /** The certificate authorities that may sign client certificates, in PEM format. Default: none. */
   readonly ca?: string;
-  /** Whether clients must show a certificate. Default 'no'. */
+  /** Whether clients must present a certificate. Any value but `'no'` requires `ca`. Default: `'no'`. */
   readonly clientCertificates?: ClientCertificates;
 }
 
@@ -23,7 +33,7 @@ export interface TlsProblem {
   readonly problem: string;
 }
 
-/** For an expired certificate see `validityWarning`. */
+/** Checks the options. A certificate that has expired is not a problem here, but see `validityWarning`. */
 export function tlsProblems(tls: TlsOptions): TlsProblem[] {
   const problems: TlsProblem[] = [];
   const check = (isWrong: boolean, field: TlsProblem['field'], problem: string): void => {
@@ -36,23 +46,19 @@ export function tlsProblems(tls: TlsOptions): TlsProblem[] {
   check(
     certificate === undefined,
     'cert',
-    'contains no certificate: give one in PEM form, followed by its chain',
+    'contains no certificate. Pass one in PEM format, followed by its chain',
   );
-  check(key === undefined, 'key', 'contains no private key: give one in PEM form, without a passphrase');
-  check(
-    !belongs,
-    'key',
-    'does not belong to the certificate: give the key that the certificate was made for',
-  );
+  check(key === undefined, 'key', 'contains no private key. Pass one in PEM format, without a passphrase');
+  check(!belongs, 'key', 'does not match the certificate. Pass the key that the certificate was issued for');
   const hasAuthority = ca === undefined || attempt(() => new X509Certificate(ca)) !== undefined;
-  check(!hasAuthority, 'ca', 'contains no certificate: give those of the authorities in PEM form');
+  check(!hasAuthority, 'ca', 'contains no certificate. Pass the CA certificates in PEM format');
   const isKnown = clientCertificates.includes(asked);
   const known = clientCertificates.join(', ');
-  check(!isKnown, 'clientCertificates', `is ${JSON.stringify(asked)}: give ${known}`);
+  check(!isKnown, 'clientCertificates', `must be one of ${known}, but is ${JSON.stringify(asked)}`);
   check(
     isKnown && asked !== 'no' && ca === undefined,
     'clientCertificates',
-    `is ${asked}, and there is no authority to check them against: give its certificate as tls.ca (--tls-ca)`,
+    `is ${asked}, but there is no CA to check client certificates against. Pass its certificate as tls.ca (--tls-ca)`,
   );
   return problems.length > 0 ? problems : contextProblems(tls);
 }
@@ -60,13 +66,14 @@ export function tlsProblems(tls: TlsOptions): TlsProblem[] {
 /** A warning if the certificate is not valid now. */
 export function validityWarning({ cert }: TlsOptions, wallMs: number): string | undefined {
   const { validFrom, validTo } = new X509Certificate(cert);
-  if (Date.parse(validTo) < wallMs) return `the certificate has expired (${validTo}): clients will refuse it`;
+  if (Date.parse(validTo) < wallMs)
+    return `The TLS certificate expired on ${validTo}, so clients will reject it.`;
   if (Date.parse(validFrom) > wallMs)
-    return `the certificate is not valid yet (from ${validFrom} on): clients will refuse it`;
+    return `The TLS certificate is not valid before ${validFrom}, so clients will reject it.`;
   return undefined;
 }
 
-/** Such as a damaged chain or a weak key. */
+/** Finds the problems that only OpenSSL notices, such as a damaged chain or a weak key. */
 function contextProblems({ cert, key, ca }: TlsOptions): TlsProblem[] {
   for (const [field, part] of [
     ['cert', { cert, key }],

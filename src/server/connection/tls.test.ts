@@ -133,7 +133,7 @@ test('a client without TLS is closed, which is logged once', async () => {
     inline.write('GET / HTTP/1.1\r\n\r\n');
     await inline.closed();
     assert.equal(
-      node.logged.filter((line) => /127\.0\.0\.1 is closed: it does not use TLS/.test(line)).length,
+      node.logged.filter((line) => /127\.0\.0\.1 because it does not use TLS/.test(line)).length,
       4,
     );
     assert.equal(new Set(node.logged).size, 1);
@@ -150,7 +150,7 @@ for (const publicSocketsOnly of [false, true]) {
       raw.write(encode(['SET', 'k', 'v']));
       assert.equal(await raw.closed(), '-ERR this port does not speak TLS\r\n');
       await (await node.connect()).exchange('GET k', '$-1\r\n');
-      assert.match(node.logged[0], /127\.0\.0\.1 is closed: it uses TLS, but this node has no certificate/);
+      assert.match(node.logged[0], /127\.0\.0\.1 because it uses TLS, but this node has no certificate/);
     });
   });
 }
@@ -197,10 +197,7 @@ test('client certificates are required: none and a wrong one are refused, a vali
 test('a certificate can be renewed while the node runs', async () => {
   await withNode({ tls: nodeTls }, async (node) => {
     const before = await secure(node);
-    assert.throws(
-      () => node.running.renewTls({ ...nodeTls, key: clientTls.key }),
-      /tls\.key does not belong/,
-    );
+    assert.throws(() => node.running.renewTls({ ...nodeTls, key: clientTls.key }), /tls\.key does not match/);
     node.running.renewTls(selfSigned);
     await before.exchange('PING', '+PONG\r\n');
     assert.equal(await failure(node, trusted), 'DEPTH_ZERO_SELF_SIGNED_CERT');
@@ -219,7 +216,7 @@ test('the number of handshakes is limited, and they end when the node stops', as
     const closed = sockets.map((socket) => once(socket.on('error', () => {}).resume(), 'close'));
     await Promise.race(closed);
     assert.equal(sockets.filter((socket) => socket.closed).length, 1);
-    assert.match(node.logged.join('\n'), /1000 TLS handshakes are in progress/);
+    assert.match(node.logged.join('\n'), /1000 TLS handshakes are already in progress/);
     await node.running.stop();
     await Promise.all(closed);
   });
@@ -238,18 +235,15 @@ test('wrong TLS options are reported before the node starts', async () => {
   assert.equal(
     await problems({ cert: 'x', key: 'y', ca: 'z' }),
     [
-      '  - tls.cert contains no certificate: give one in PEM form, followed by its chain.',
-      '  - tls.key contains no private key: give one in PEM form, without a passphrase.',
-      '  - tls.ca contains no certificate: give those of the authorities in PEM form.',
+      '  - tls.cert contains no certificate. Pass one in PEM format, followed by its chain.',
+      '  - tls.key contains no private key. Pass one in PEM format, without a passphrase.',
+      '  - tls.ca contains no certificate. Pass the CA certificates in PEM format.',
     ].join('\n'),
   );
-  assert.match(
-    await problems({ ...nodeTls, key: clientTls.key }),
-    /tls\.key does not belong to the certificate/,
-  );
+  assert.match(await problems({ ...nodeTls, key: clientTls.key }), /tls\.key does not match the certificate/);
   assert.match(
     await problems({ ...nodeTls, clientCertificates: 'required' }),
-    /tls\.clientCertificates is required, and there is no authority/,
+    /tls\.clientCertificates is required, but there is no CA/,
   );
   const damaged = `${nodeTls.cert}-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n`;
   assert.match(await problems({ ...nodeTls, cert: damaged }), /tls\.cert cannot be used for TLS: /);
@@ -258,8 +252,8 @@ test('wrong TLS options are reported before the node starts', async () => {
 
 test('an expired certificate is used, with a warning', async () => {
   for (const [year, words] of [
-    [2200, /has expired/],
-    [2020, /not valid yet/],
+    [2200, /certificate expired on/],
+    [2020, /is not valid before/],
   ] as const) {
     const clock = { wallMs: () => Date.UTC(year, 0), monotonicMs: () => performance.now() };
     await withNode({ tls: nodeTls, clock }, async (node) => {

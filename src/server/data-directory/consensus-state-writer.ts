@@ -66,13 +66,14 @@ export class RegisterWriter {
       if (!(error instanceof Error && 'code' in error)) throw error;
       if (this.#problem === undefined) {
         this.#log.error(
-          `the votes of this node cannot be saved: ${error.message}. It grants nothing until its disk works again: free some space, or check the disk.`,
+          `This node cannot save its votes: ${error.message}. It grants no votes and no write leases until its disk works again. Free some space, or check the disk.`,
         );
       }
       this.#problem = error.message;
       return false;
     }
-    if (this.#problem !== undefined) this.#log.info('the disk works again: the votes of this node are saved');
+    if (this.#problem !== undefined)
+      this.#log.info('The disk works again, and the votes of this node have been saved.');
     this.#problem = undefined;
     return true;
   }

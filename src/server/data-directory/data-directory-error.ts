@@ -16,8 +16,8 @@ export class MetaError extends Error {
 export function damaged(folder: string, problem: string): MetaError {
   return new MetaError(
     'META_DAMAGED',
-    `${folder}: ${problem}. Its votes may be lost, so this node cannot keep its identity. ` +
-      'Remove the folder and start the node again: it joins the cluster as a new one.',
+    `The directory ${folder} cannot be used: ${problem}. The node's votes may be lost, so it cannot keep its identity. ` +
+      'Remove the directory and start the node again. It will join the cluster as a new node.',
   );
 }
 
@@ -25,6 +25,6 @@ export function unreadable(folder: string, file: string, why: Refusal | NewerFor
   if (!('isNewer' in why)) return damaged(folder, `${file} is damaged: ${why.refused}`);
   return new MetaError(
     'META_NEWER',
-    `${folder}: ${file} ${why.refused}. A newer Nuthatch wrote it: start this node with that version, and keep the folder, which has its votes.`,
+    `The directory ${folder} cannot be used: ${file} ${why.refused}. A newer version of Nuthatch wrote it. Start the node with that version, and keep the directory, because it holds the node's votes.`,
   );
 }

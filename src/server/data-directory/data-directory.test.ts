@@ -63,8 +63,16 @@ const damages: readonly [what: string, damage: (disk: CrashingDisk) => void | Pr
       (disk) => disk.damage('identity', (text) => text.replace('"starts":1', '"starts":0')),
       /identity is damaged/,
     ],
-    ['the register is gone', (disk) => disk.remove('register'), /register is missing beside identity/],
-    ['the identity is gone', (disk) => disk.remove('identity'), /identity is missing beside register/],
+    [
+      'the register is gone',
+      (disk) => disk.remove('register'),
+      /register is missing although identity exists/,
+    ],
+    [
+      'the identity is gone',
+      (disk) => disk.remove('identity'),
+      /identity is missing although register exists/,
+    ],
   ];
 
 for (const [what, damage, says] of damages) {
@@ -78,7 +86,7 @@ for (const [what, damage, says] of damages) {
       assert.match(error.message, says);
       assert.match(
         error.message,
-        /Remove the folder and start the node again: it joins the cluster as a new one/,
+        /Remove the directory and start the node again\. It will join the cluster as a new node/,
       );
       return (error as Error & { code: string }).code === 'META_DAMAGED';
     };
@@ -100,7 +108,7 @@ test('a folder of a newer version is refused, and the error does not suggest to 
     await assert.rejects(MetaFolder.open('meta', disk), {
       code: 'META_NEWER',
       message: new RegExp(
-        `^meta: ${file} has format 2, and this version reads up to 1\\. .* keep the folder`,
+        `^The directory meta cannot be used: ${file} has format 2, but this version reads only formats up to 1\\. .* keep the directory`,
       ),
     });
   }
@@ -119,7 +127,7 @@ test('a full disk at the start causes an error that names the folder', async () 
   disk.failing = { step: 'write', code: 'ENOSPC' };
   await assert.rejects(MetaFolder.open('data/meta', disk), {
     code: 'META_IO',
-    message: /^data\/meta cannot be used: ENOSPC/,
+    message: /^The directory data\/meta cannot be used: ENOSPC/,
   });
 });
 

@@ -68,7 +68,7 @@ export class MetaFolder {
       if (error instanceof MetaError || errorCode(error) === undefined) throw error;
       throw new MetaError(
         'META_IO',
-        `${folder} cannot be used: ${(error as Error).message}. Give a folder with room, which this user may write.`,
+        `The directory ${folder} cannot be used: ${(error as Error).message}. Choose a directory that has free space and that this user may write to.`,
         { cause: error },
       );
     }
@@ -105,11 +105,11 @@ async function readFolder(
   if (saved !== undefined && isRefusal(saved)) throw unreadable(folder, REGISTER, saved);
   if (identityText === undefined) {
     if (saved === undefined || isUntouched(saved)) return { identity: undefined, saved: nothing };
-    throw damaged(folder, `${IDENTITY} is missing beside ${REGISTER}`);
+    throw damaged(folder, `${IDENTITY} is missing although ${REGISTER} exists`);
   }
   const identity = readIdentity(identityText);
   if (isRefusal(identity)) throw unreadable(folder, IDENTITY, identity);
-  if (saved === undefined) throw damaged(folder, `${REGISTER} is missing beside ${IDENTITY}`);
+  if (saved === undefined) throw damaged(folder, `${REGISTER} is missing although ${IDENTITY} exists`);
   return { identity, saved };
 }
 

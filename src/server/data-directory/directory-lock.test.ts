@@ -49,7 +49,7 @@ test('a folder in use is refused, and the error names the process that uses it; 
   assert.match((await child.lines.next()).value ?? '', /^life 1-/);
   await assert.rejects(MetaFolder.open(folder), {
     code: 'META_LOCKED',
-    message: new RegExp(`is in use by process ${child.process.pid}: .* end that process first`),
+    message: new RegExp(`is in use by process ${child.process.pid}\\. .* stop that process first`),
   });
   await killed(child);
   const meta = await MetaFolder.open(folder);

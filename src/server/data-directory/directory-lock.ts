@@ -56,7 +56,7 @@ function locked(folder: string, pid: number, name: string): MetaError {
   const owner = pid === process.pid ? `this process (${pid})` : `process ${pid}`;
   return new MetaError(
     'META_LOCKED',
-    `${folder} is in use by ${owner}: give each node a folder of its own, or end that process first. ` +
-      `If that is not a node, remove ${name} in that folder.`,
+    `The directory ${folder} is in use by ${owner}. Give each node its own data directory, or stop that process first. ` +
+      `If that process is not a node, remove the file ${name} from the directory.`,
   );
 }

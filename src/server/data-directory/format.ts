@@ -21,5 +21,8 @@ export function parseVersioned<T extends object>(
   }
   const { format } = Object(value) as { format?: unknown };
   if (typeof format !== 'number' || format <= FORMAT) return readData(schema, value, name);
-  return { refused: `has format ${format}, and this version reads up to ${FORMAT}`, isNewer: true };
+  return {
+    refused: `has format ${format}, but this version reads only formats up to ${FORMAT}`,
+    isNewer: true,
+  };
 }

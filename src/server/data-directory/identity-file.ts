@@ -35,8 +35,9 @@ export function readIdentity(file: string): Identity | Refusal | NewerFormat {
   const identity = parseVersioned(schema, checked.text, 'identity');
   if (isRefusal(identity)) return identity;
   const { node, starts } = identity;
-  if (!isNodeId(node)) return { refused: `its node is "${node}": 1 to 40 of a-z, 0-9 and '-'` };
+  if (!isNodeId(node))
+    return { refused: `the node id must be 1 to 40 characters from a-z, 0-9 and '-', but is "${node}"` };
   if (!Number.isInteger(starts) || starts < 1 || starts >= MAX_STARTS)
-    return { refused: `it counts ${starts} starts: a whole number from 1 on` };
+    return { refused: `the number of starts must be a positive integer, but is ${starts}` };
   return { node, starts };
 }

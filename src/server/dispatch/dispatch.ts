@@ -286,7 +286,7 @@ function reject(
 function turnAway(session: CommandSession): undefined {
   const { log, sessions } = session.node;
   log.warn(
-    'closed a client that speaks HTTP: a web page may have tried to reach this port through a browser',
+    'Disconnected a client that sent HTTP. A web page may have tried to reach this port through a browser.',
     {
       address: session.address,
     },

@@ -219,7 +219,7 @@ test('a client whose transaction exceeds the limit of the query buffer is closed
     const request = encode(['SET', 'k', 'x'.repeat(1000)]);
     for (let i = 0; i < 3000; i++) client.write(request);
     await client.closed();
-    assert.match(node.logged.join(), /query buffer/);
+    assert.match(node.logged.join(), /client-query-buffer-limit/);
     const other = await node.connect();
     await other.exchange('GET k', '$-1\r\n');
     assert.equal(node.inside.limits.clientsBytes, 0);

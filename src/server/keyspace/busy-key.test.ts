@@ -29,7 +29,7 @@ test('names the key that keeps the node busy for 5 s, and logs it once a minute'
   assert.equal(found(), undefined);
   during(62_000, counter);
   assert.deepEqual(found(), { key: counter, by: 'writes' });
-  const text = 'the writes of one key keep this node busy: nuthatch hotkeys says what to do';
+  const text = 'The writes of one key keep this node busy. Run nuthatch hotkeys for advice.';
   const line = [text, { key: '"count\\ner"', db: 0, readsPerSecond: 100, writesPerSecond: 20_000 }];
   assert.deepEqual(logged, [line, line]);
   assert.deepEqual(told, ['writes', 'writes']);

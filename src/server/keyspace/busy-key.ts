@@ -65,7 +65,7 @@ export class BusyKey {
 
   #warn({ key: { db, key, reads, writes }, by }: BusyWith): void {
     this.#loggedMs = this.#checkedMs;
-    this.#log.warn(`the ${by} of one key keep this node busy: nuthatch hotkeys says what to do`, {
+    this.#log.warn(`The ${by} of one key keep this node busy. Run nuthatch hotkeys for advice.`, {
       key: quotedKey(key),
       db,
       readsPerSecond: Math.round(reads),

@@ -78,7 +78,7 @@ export class Publications {
       return decodePublications(batch);
     } catch (error) {
       if (!(error instanceof BusError)) throw error;
-      this.#log.warn(`publications of ${from} are dropped: ${error.message}`);
+      this.#log.warn(`Dropped Pub/Sub messages from ${from}: ${error.message}.`);
       return [];
     }
   }

@@ -349,7 +349,7 @@ export class SimulatedNode implements Life<Envelope, AgentState, ClusterFact> {
       },
       note: (what: string) => {
         effects.note(what);
-        const term = /^leads in term (\d+)$/.exec(what)?.[1];
+        const term = /^This node is now the leader in term (\d+)\.$/.exec(what)?.[1];
         if (term !== undefined) effects.report({ kind: 'leads', term: Number(term) });
         const mark = markOf(what);
         if (mark !== undefined) effects.mark(mark);

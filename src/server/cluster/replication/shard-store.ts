@@ -362,7 +362,7 @@ export class ShardStore implements ReplicatedStore<EffectGroup>, Capture {
     this.#warnAtMs = tickMs + WARN_EVERY_MS;
     const facts = { dropped: this.dropped, maxBytes: store.maxBytes };
     log.warn(
-      'this replica has less memory than its primary and dropped entries: set the same maxmemory',
+      'This replica has evicted entries because it has less memory than its primary. Set the same maxmemory on both.',
       facts,
     );
   }

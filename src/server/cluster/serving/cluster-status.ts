@@ -1,9 +1,9 @@
-/** The answer to CLUSTER STATUS, as JSON: what this node knows. What all nodes agree on is in CLUSTER TOPOLOGY. */
+/** The JSON reply to CLUSTER STATUS, which is one node's own view. CLUSTER TOPOLOGY returns what all nodes agree on. */
 import type { RegisterRole } from '../../../cluster/index.js';
 import type { Incarnation, NodeId } from '../../../topology/index.js';
 import type { TimelineEntry } from '../timeline.js';
 
-/** Roles in the register have older names here, which other versions read. */
+/** The names of the consensus roles in the reply. Other versions of Nuthatch read them, so they must not change. */
 export const roleNames = {
   follower: 'follower',
   'pre-candidate': 'asking',
@@ -11,57 +11,91 @@ export const roleNames = {
   leader: 'leader',
 } as const satisfies Readonly<Record<RegisterRole, string>>;
 
+/** The state of a node and its view of the cluster, as returned by `ClusterControl.status`. */
 export interface ClusterStatus {
+  /** The node's id, which stays the same across restarts. */
   readonly node: NodeId;
+  /** An identifier of this run of the node. It changes with every restart. */
   readonly incarnation: Incarnation;
+  /** The address to which clients connect, as `HOST:PORT`. */
   readonly address: string;
+  /** The version of Nuthatch that the node runs. */
   readonly nuthatch: string;
+  /** The node's zone, or an empty string if it has none. */
   readonly zone: string;
+  /** False if the node is a witness, which only votes. */
   readonly holdsData: boolean;
-  /** Missing until the node belongs to a cluster. */
+  /** The id of the cluster. It is missing until the node belongs to one. */
   readonly clusterId?: string;
+  /** The node's wall clock when it answered, in milliseconds since 1970. */
   readonly wallMs: number;
+  /**
+   * The node's role in the consensus on the topology. `'asking'` means that it is checking whether it could win an
+   * election, and `'standing'` that it is a candidate. For its role in a shard, see `copy`.
+   */
   readonly role: (typeof roleNames)[RegisterRole];
+  /** The newest election term that the node has entered. */
   readonly term: number;
-  /** The newest committed topology; 0 if there is none. */
+  /** The version of the newest committed topology that the node knows, or 0 if it knows none. */
   readonly version: number;
-  /** The newest accepted topology. Above `version`: a change is in progress. */
+  /** The version of the newest topology that the node has accepted. A change is in progress if it exceeds `version`. */
   readonly acceptedVersion: number;
   /**
-   * The error message, while the node cannot write to its data directory. From the first vote or topology that it fails
-   * to save, it grants no votes and no leases.
+   * The error message, if the node currently cannot write to its data directory. Once it has failed to save a vote or a
+   * topology, it grants no votes and no write leases until the disk works again.
    */
   readonly diskProblem?: string;
+  /** All nodes that this node knows, including itself. */
   readonly members: readonly MemberStatus[];
+  /** The node's copy of a shard. It is missing if the node is neither a primary nor a replica. */
   readonly copy?: CopyStatus;
-  /** What happened, as this node saw it, oldest first. Bounded. */
+  /** The most recent events as this node saw them, oldest first. At most 500 are kept. */
   readonly timeline: readonly TimelineEntry[];
 }
 
+/** What a node knows about one member of its cluster. */
 export interface MemberStatus {
+  /** The member's id. */
   readonly node: NodeId;
+  /** An identifier of the member's latest known run. It changes with every restart. */
   readonly incarnation: Incarnation;
+  /** The address to which clients connect, as `HOST:PORT`. */
   readonly address: string;
+  /**
+   * The verdict of failure detection. A member becomes `'suspect'` when it does not answer a probe, and `'dead'` if it
+   * does not refute the suspicion in time. `'left'` means that it announced its shutdown.
+   */
   readonly state: 'alive' | 'suspect' | 'dead' | 'left';
 }
 
+/** The state of a node's copy of a shard. */
 export interface CopyStatus {
+  /** The id of the shard. */
   readonly shard: number;
+  /** The shard's epoch, which increases whenever the shard gets a new primary or its primary starts over. */
   readonly epoch: number;
+  /** Whether this copy is the shard's primary or one of its replicas. */
   readonly role: 'primary' | 'replica';
-  /** On a primary: how long it may still write; 0 if it may not. */
+  /** The milliseconds that are left of the primary's write lease, or 0 if this node holds no write lease. */
   readonly leaseLeftMs: number;
+  /** The replication offset of the last write that this copy has. */
   readonly offset: number;
-  /** On a primary: all in-sync replicas have every write up to this offset. */
+  /** On a primary, the offset up to which all in-sync replicas have every write. */
   readonly confirmed: number;
-  /** How far data read here may lag behind acknowledged writes. */
+  /** How far reads from this copy may lag behind acknowledged writes, in milliseconds. */
   readonly staleMs: number;
+  /** On a primary, the state of its replicas. */
   readonly followers: readonly FollowerStatus[];
 }
 
+/** What a primary knows about one of its replicas. */
 export interface FollowerStatus {
+  /** The id of the replica's node. */
   readonly node: NodeId;
+  /** The offset up to which the replica has confirmed the primary's writes. */
   readonly offset: number;
+  /** How far the replica is behind the primary, in milliseconds. */
   readonly lagMs: number;
+  /** True if the replica is in the in-sync set. Deletes wait for such replicas, and only they can be promoted. */
   readonly isInSync: boolean;
 }

@@ -118,7 +118,9 @@ test('three worker threads create a cluster, hold leases and replicate in both d
   assert.ok((replica.topology?.version ?? 0) > version);
   await eventually(() => replica.deadNodes.has(primary.self.node));
   const status = await replica.status();
-  assert.ok(status.timeline.some(({ text }) => text.startsWith('has the write lease of shard 1')));
+  assert.ok(
+    status.timeline.some(({ text }) => text.startsWith('This node now holds the write lease of shard 1')),
+  );
   assert.equal(status.lease?.shard, 1);
   assert.ok((status.lease?.leftMs ?? 0) > 0);
 
@@ -137,15 +139,15 @@ test('a worker that cannot start reports why, and leaves no lock behind', async 
   const place = hostOptions(t);
   await assert.rejects(AgentClient.start({ ...place, bus: { ...place.bus, port } }, recordingLog()), {
     code: 'EADDRINUSE',
-    message: `the bus cannot listen on port ${port} of 127.0.0.1: another program or node uses it. Choose another port or bus port`,
+    message: `The bus cannot listen on port ${port} of 127.0.0.1 because another program or node is using it. Choose a different port or bus port.`,
   });
   await assert.rejects(
     AgentClient.start({ ...place, secret: undefined, bus: { host: '0.0.0.0', port: 0 } }, recordingLog()),
-    /does not listen on 0\.0\.0\.0 without a cluster secret/,
+    /cannot listen on 0\.0\.0\.0 without a cluster secret/,
   );
   await assert.rejects(
     AgentClient.start({ ...place, secret: 'short' }, recordingLog()),
-    /has 5 characters: it has at least 16/,
+    /must have at least 16 characters, but has 5/,
   );
   // The folder was released each time.
   const first = await started(t, place);
@@ -182,6 +184,9 @@ test('if two threads use copies of one folder, both end with an error that says 
   const deaths = [first, second].map((thread) => new Promise((resolve) => (thread.onDeath = resolve)));
   for (const error of await Promise.all(deaths)) {
     assert.ok(error instanceof JoinError);
-    assert.match(error.message, /from a copy of the data folder.*Give one of them an empty folder/);
+    assert.match(
+      error.message,
+      /from a copy of this data directory.*Give one of the two an empty data directory/,
+    );
   }
 });

@@ -139,7 +139,10 @@ test('the worker notices when the main thread hangs, and when it responds again'
   await eventually(() => one.host.status().isMainHung);
   one.isSilent = false;
   await eventually(() => !one.host.status().isMainHung);
-  assert.match(one.notes, /hangs: requests no lease until it responds\nthe main thread responds again/);
+  assert.match(
+    one.notes,
+    /will not request a write lease until it does\.\nThe main thread is responding again/,
+  );
 });
 
 test('a restarted node has a later incarnation, and is not the primary of any shard', async (t) => {

@@ -180,12 +180,12 @@ export class AgentHost {
 function listenProblem(error: Error, { bus: { host, port } }: AgentHostOptions): Error {
   const { code = '' } = error as NodeJS.ErrnoException;
   const advice: Record<string, string> = {
-    EADDRINUSE: 'another program or node uses it. Choose another port or bus port',
-    EACCES: 'this user may not use it. Choose a bus port from 1024 on',
-    EADDRNOTAVAIL: 'this machine does not have the address. Choose one of its addresses',
-    ENOTFOUND: 'the name has no address. Give an address, such as 127.0.0.1',
+    EADDRINUSE: 'another program or node is using it. Choose a different port or bus port',
+    EACCES: 'this user is not allowed to use it. Choose a bus port of 1024 or higher',
+    EADDRNOTAVAIL: 'this machine does not have that address. Choose one of its addresses',
+    ENOTFOUND: 'the host name could not be resolved. Use an address such as 127.0.0.1',
   };
   if (!Object.hasOwn(advice, code)) return error;
-  const message = `the bus cannot listen on port ${port} of ${host}: ${advice[code]}`;
+  const message = `The bus cannot listen on port ${port} of ${host} because ${advice[code]}.`;
   return Object.assign(new Error(message, { cause: error }), { code });
 }

@@ -19,7 +19,7 @@ test('a node whose main thread hangs loses its shard, and asks for no lease unti
   assert.deepEqual(asked, []);
   writer.isMainHung = false;
   await world.tick();
-  assert.match(writer.notes, /the main thread hangs.*the main thread responds again/s);
+  assert.match(writer.notes, /The main thread is not responding.*The main thread is responding again/s);
 });
 
 test('while the main thread hangs, a primary without a lease asks for no new epoch', async () => {
@@ -28,9 +28,9 @@ test('while the main thread hangs, a primary without a lease asks for no new epo
   writer.isMainHung = true;
   for (let ticks = 0; ticks < 100; ticks++) await world.tick();
   assert.equal(writer.mayWrite, false);
-  assert.doesNotMatch(writer.notes, /wants renew-epoch/);
+  assert.doesNotMatch(writer.notes, /Proposing to start a new epoch/);
   writer.isMainHung = false;
-  await world.until(() => writer.notes.includes('wants renew-epoch'));
+  await world.until(() => writer.notes.includes('Proposing to start a new epoch'));
 });
 
 test('repeated proposals of an isolated primary are logged once per topology', async () => {
@@ -45,13 +45,13 @@ test('repeated proposals of an isolated primary are logged once per topology', a
     outOfSync(ticks);
   }
   const told = (what: string) => writer.notes.split('\n').filter((note) => note.startsWith(what)).length;
-  assert.equal(told('wants renew-epoch'), 1);
-  assert.equal(told('wants node-left'), 1);
+  assert.equal(told('Proposing to start a new epoch'), 1);
+  assert.equal(told('Proposing to remove node'), 1);
   for (const one of world.nodes.values()) one.isUp = true;
   const { version = 0 } = writer.topology ?? {};
   await world.until(() => (writer.topology?.version ?? 0) > version);
   outOfSync(1);
-  assert.equal(told('wants node-left'), 2);
+  assert.equal(told('Proposing to remove node'), 2);
 });
 
 test('a released lease is removed from shared memory before any message is sent', async () => {
@@ -70,7 +70,10 @@ test('when the main thread sees a clock jump, the worker drops its lease and ask
   world.jump(writer);
   assert.equal(writer.mayWrite, false);
   await world.until(() => writer.mayWrite);
-  assert.match(writer.notes, /drops the grants for shard 1: the clocks of the main thread jumped/);
+  assert.match(
+    writer.notes,
+    /Discarding the grants for the write lease of shard 1 because the clocks of the main thread jumped/,
+  );
 });
 
 test('a message that depends on a write to disk is sent after the write, and never if the write failed', async () => {
@@ -134,7 +137,10 @@ test('invalid messages are ignored, and logged once per sender', async () => {
     writer.loop.receive('n9', garbage);
   }
   assert.equal(warnings().length, 2);
-  assert.match(warnings()[0] ?? '', /invalid messages of n8 are ignored: message\.life is undefined/);
+  assert.match(
+    warnings()[0] ?? '',
+    /Ignoring invalid messages from n8: message\.life must be a string, but is undefined/,
+  );
   assert.equal(writer.notes, before);
   await world.tick();
 });
@@ -170,7 +176,8 @@ test('a well-formed message with impossible contents does not end the node', asy
     leader.loop.receive(`liar-${i}`, lie);
     if (i > 1) follower.loop.receive(`liar-${i}`, lie);
   });
-  const told = (one: LoopNode) => one.log.lines.filter((line) => line.includes('it contradicts')).length;
+  const told = (one: LoopNode) =>
+    one.log.lines.filter((line) => line.includes('a message contradicts')).length;
   assert.deepEqual([told(leader), told(follower)], [5, 3]);
   await world.tick();
   assert.equal(leader.topology.version, version);
@@ -183,7 +190,7 @@ test('a node that finds no other warns once, with the addresses that it tried', 
   await world.until(() => warnings(alone).length > 0);
   for (let ticks = 0; ticks < 300; ticks++) await world.tick();
   assert.equal(warnings(alone).length, 1);
-  assert.match(warnings(alone)[0] ?? '', /no other node answered within 10 s at 127\.0\.0\.1:1;/);
+  assert.match(warnings(alone)[0] ?? '', /No other node has answered at 127\.0\.0\.1:1 within 10 s\./);
   const second = world.start('n2');
   for (let ticks = 0; ticks < 300; ticks++) await world.tick();
   assert.deepEqual(warnings(second), []);
@@ -195,5 +202,8 @@ test('a node ends when it learns of another process with its identity', async ()
   assert.ok(heard !== undefined);
   writer.loop.receive(writer.self.node, { ...JSON.parse(heard.text), life: '1-b' });
   assert.equal(writer.mayWrite, false);
-  assert.throws(() => writer.loop.tick(false), /another process runs as n\d, .* \(incarnation 1-b/);
+  assert.throws(
+    () => writer.loop.tick(false),
+    /Another process is running as n\d .* \(it is incarnation 1-b/,
+  );
 });

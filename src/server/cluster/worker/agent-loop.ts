@@ -18,6 +18,8 @@ import {
 } from '../../../cluster/index.js';
 import {
   describeChanges,
+  describeProposal,
+  isProposalText,
   isRefusal,
   type NodeId,
   type Refusal,
@@ -123,8 +125,8 @@ export class AgentLoop {
       this.#agent.setHung(isMainHung);
       this.#note(
         isMainHung
-          ? 'the main thread hangs: requests no lease until it responds'
-          : 'the main thread responds again: requests a lease',
+          ? 'The main thread is not responding, so this node will not request a write lease until it does.'
+          : 'The main thread is responding again, so this node may request a write lease again.',
       );
     }
     this.#step((reading) => this.#agent.tick(reading, this.#outbox));
@@ -143,7 +145,7 @@ export class AgentLoop {
     const { committed, role, term } = this.#agent;
     const contradiction = contradictionWith(body, { committed, isLeader: role === 'leader', term });
     if (contradiction !== undefined) {
-      this.#warn(from, `it contradicts what this node knows: ${contradiction}`);
+      this.#warn(from, `a message contradicts what this node knows (${contradiction}).`);
       return;
     }
     const sender = { node: from, incarnation: life };
@@ -175,7 +177,7 @@ export class AgentLoop {
 
   /** Proposes changes, all or none. `began` gets the id for the outcome, which may come before this returns. */
   propose(changes: readonly TopologyChange[], began: (id: number) => void): void {
-    for (const { kind, reason } of changes) this.#note(`wants ${kind}: ${reason}`);
+    for (const change of changes) this.#note(describeProposal(change));
     this.#step((reading) => began(this.#agent.propose(changes, reading, this.#outbox)));
   }
 
@@ -276,8 +278,8 @@ export class AgentLoop {
     this.#aloneAtMs = undefined;
     if (isFound) return;
     log.warn(
-      `no other node answered within ${ALONE_WARNING_MS / 1000} s at ${seeds.join(', ')}; still trying. ` +
-        'Check these bus addresses, and whether nodes run there with open bus ports.',
+      `No other node has answered at ${seeds.join(', ')} within ${ALONE_WARNING_MS / 1000} s. This node keeps trying. ` +
+        'Check that these bus addresses are right, that nodes are running there, and that their bus ports are open.',
     );
   }
 
@@ -316,7 +318,7 @@ export class AgentLoop {
 
   #note(text: string): void {
     const { log, clocks } = this.#options;
-    const isProposal = text.startsWith('wants ');
+    const isProposal = isProposalText(text);
     if (isProposal && !this.#notedProposals.passes(text.replace(/\d+ ms/g, ''))) return;
     this.#timeline.add(clocks().wallMs, text);
     if (isProposal) log.info(text);
@@ -328,13 +330,15 @@ export class AgentLoop {
     const { version, nodes, shards } = next;
     const changes = this.#topology
       ? describeChanges(this.#topology, next)
-      : [`knows version ${version} of the topology (shards: ${shards.length}, nodes: ${nodes.length})`];
+      : [
+          `This node has received version ${version} of the topology (shards: ${shards.length}, nodes: ${nodes.length}).`,
+        ];
     for (const text of changes.slice(0, MAX_DESCRIBED_CHANGES))
       this.#timeline.add(wallMs, text, this.#topology && version);
   }
 
   #warn(from: NodeId, problem: string): void {
     if (this.#loggedSenders.passes(from))
-      this.#options.log.warn(`invalid messages of ${from} are ignored: ${problem}`);
+      this.#options.log.warn(`Ignoring invalid messages from ${from}: ${problem}`);
   }
 }

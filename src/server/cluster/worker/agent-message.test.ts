@@ -130,7 +130,8 @@ test('invalid numbers, unknown fields and contradictions are refused', () => {
     const envelope = readEnvelope({ ...rest, body: { ...body, ...part } });
     assert.match(isRefusal(envelope) ? envelope.refused : 'the message was accepted', why);
   };
-  for (const number of [-1, 1.5, 2 ** 60]) refuses('swim/ack', { sequence: number }, /is not a whole number/);
+  for (const number of [-1, 1.5, 2 ** 60])
+    refuses('swim/ack', { sequence: number }, /is not an integer of 0 or more/);
   refuses('swim/ack', { more: 1 }, /has the unknown field "more"/);
   refuses('swim/ask', { target: '@10.0.0.1:80' }, /is not a node id/);
   refuses('swim/ack', { life: 'x' }, /is not an incarnation/);
@@ -139,9 +140,9 @@ test('invalid numbers, unknown fields and contradictions are refused', () => {
     { position: { term: 1, version: 9_999 } },
     /version 9999 has a value of version/,
   );
-  refuses('register/publish', { base: { version: 9_999, voterSets: [] } }, /was made of version 9999/);
-  refuses('register/pre-vote', { kind: 'register/none' }, /the kind "register\/none" is not known here/);
-  refuses('register/pre-vote', { kind: '__proto__' }, /the kind "__proto__" is not known here/);
+  refuses('register/publish', { base: { version: 9_999, voterSets: [] } }, /was derived from version 9999/);
+  refuses('register/pre-vote', { kind: 'register/none' }, /has the unknown kind "register\/none"/);
+  refuses('register/pre-vote', { kind: '__proto__' }, /has the unknown kind "__proto__"/);
   const { body } = of('swim/exchange') as { body: { news: { host: string }[] } };
   refuses('swim/exchange', { news: [{ ...body.news[0], host: 'a b' }] }, /has the host "a b"/);
 });

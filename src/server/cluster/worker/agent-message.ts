@@ -54,7 +54,7 @@ type Content = Of<'register/publish'>['content'];
 
 const aCount: Schema<number> = (value, at, problems) => {
   if (typeof value === 'number' && Number.isSafeInteger(value) && value >= 0) return value + 0;
-  problems.push(`${at} is not a whole number from 0 on`);
+  problems.push(`${at} is not an integer of 0 or more`);
   return 0;
 };
 
@@ -202,17 +202,17 @@ export interface Known {
 /** Why a message cannot be true, as far as this node knows. */
 export function contradictionWith(message: AgentMessage, known: Known): string | undefined {
   if (message.kind === 'register/check' && known.isLeader && message.term === known.term)
-    return `it leads term ${message.term}, as this node does`;
+    return `the sender claims to lead term ${message.term}, which this node leads`;
   if (message.kind === 'register/publish') {
     if (known.isLeader && message.position.term === known.term)
-      return `it leads term ${message.position.term}, as this node does`;
+      return `the sender claims to lead term ${message.position.term}, which this node leads`;
     return contradictionInContent(message.content, known);
   }
   if (message.kind !== 'register/committed' || message.news === undefined) return undefined;
   const { base: of, content: value } = message.news;
   const isNewer = (message.committed?.version ?? 0) > (known.committed?.version ?? 0);
   if (isNewer && of.version < (known.committed?.version ?? 0))
-    return `version ${message.committed?.version} was made of version ${of.version}, and version ${known.committed?.version} is committed`;
+    return `version ${message.committed?.version} was derived from version ${of.version}, but version ${known.committed?.version} is committed`;
   return contradictionInContent(value, known);
 }
 
@@ -230,7 +230,7 @@ function contradictionIn(message: AgentMessage): string | undefined {
   if (message.kind === 'register/publish')
     return contradictionOf(message.position.version, message.base.version, message.content);
   if (message.kind !== 'register/committed' || message.news === undefined) return undefined;
-  if (message.committed === undefined) return 'news of nothing';
+  if (message.committed === undefined) return 'an announcement names no committed version';
   return contradictionOf(message.committed.version, message.news.base.version, message.news.content);
 }
 
@@ -241,7 +241,7 @@ function contradictionOf(
 ): string | undefined {
   const stated = value.kind === 'whole' ? value.value.version : value.diff.to.version;
   if (stated !== version) return `version ${version} has a value of version ${stated}`;
-  if (baseVersion >= version) return `version ${version} was made of version ${baseVersion}`;
+  if (baseVersion >= version) return `version ${version} was derived from version ${baseVersion}`;
   if (value.kind === 'patch' && value.of !== value.diff.from.version)
     return `a patch for version ${value.of} has a diff from version ${value.diff.from.version}`;
   return undefined;
