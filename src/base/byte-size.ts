@@ -26,7 +26,9 @@ const wholeUnits = (['tb', 'gb', 'mb', 'kb'] as const).map((name) => [name, sett
 /** The units of a `ByteSize`. Each is 1024 times the one before. */
 export type ByteUnit = keyof typeof unitBytes;
 
-/** A size: a number of bytes, or a string with one of the units b, kb, mb and gb, such as `'64mb'`. A kb is 1024 bytes. */
+/**
+ * A size: a number of bytes, or a string with one of the units b, kb, mb and gb, such as `'64mb'`. A kb is 1024 bytes.
+ */
 export type ByteSize = number | `${number}${ByteUnit}`;
 
 export const BYTE_SIZE_FORMS = "bytes, or a number with b, kb, mb or gb such as '64mb'";

@@ -1,6 +1,6 @@
 /**
- * Answers the questions of the register during one step. Each answer is computed only if it is needed, since most cost
- * a pass over all shards or nodes.
+ * Answers the questions that the consensus protocol asks its owner during one step. Each answer is computed only when
+ * it is needed, because most of them take a pass over all shards or nodes.
  */
 import type { NodeId, Topology, TopologyChange } from '../topology/index.js';
 import type { VoterReport } from './consensus/leader.js';
@@ -17,7 +17,7 @@ export interface CallbackSources {
   readonly self: NodeId;
   readonly grants: LeaseGrants;
   readonly membership: Membership;
-  /** The last reports of the other voters, on the leader. */
+  /** On the leader, returns the latest report of each other voter. */
   reports(): ReadonlyMap<NodeId, VoterReport<ExpiryReport>>;
   committed(): Topology | undefined;
 }
@@ -54,7 +54,7 @@ export class StepCallbacks implements RegisterCallbacks<Topology, TopologyChange
     return { lapsed: lapsed.map(({ shard, epoch }) => ({ shard, epoch })) };
   }
 
-  /** Not only voters: all of them may have been replaced while this node was cut off. */
+  /** These are not only the voters, because all voters may have been replaced while this node was cut off. */
   get contacts(): readonly NodeId[] {
     const { self, membership } = this.#sources;
     return [...membership.claims()].flatMap(({ node, state }) =>
@@ -62,7 +62,7 @@ export class StepCallbacks implements RegisterCallbacks<Topology, TopologyChange
     );
   }
 
-  /** Whether a quorum of voters has no grant for the primary of this epoch. */
+  /** Returns whether a quorum of voters reports that its write lease grants for this epoch's primary have expired. */
   hasExpired(committed: Topology, shard: number, epoch: number): boolean {
     const { self, reports } = this.#sources;
     if (this.#expired?.of !== committed) {

@@ -44,7 +44,9 @@ const FILL: ReplyWaits = Object.freeze({ replicas: 'never', nearCaches: 'none' }
 
 /** This class has no state. The rule is a method so that the mutants in test/sim/mutants can override it. */
 export class ReplyWaitRule {
-  /** @param ackWrites The node's option of that name, which says who must have a plain write before it is acknowledged. */
+  /**
+   * @param ackWrites The node's option of that name, which says who must have a plain write before it is acknowledged.
+   */
   waitsFor(kind: WriteKind, ackWrites: 'primary' | 'replica'): ReplyWaits {
     if (kind === 'invalidation') return INVALIDATION;
     if (kind === 'fill') return FILL;

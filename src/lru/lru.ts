@@ -86,14 +86,15 @@ export interface Lru<V, K = string> extends Iterable<[K, V]> {
   /**
    * Iterates over the keys that have not expired, in no particular order.
    *
-   * You may change the cache during the iteration, and the iteration still ends. It visits every entry that stays in the
-   * cache. It may or may not visit entries that are set or deleted in the meantime.
+   * You may change the cache during the iteration, and the iteration still ends. It visits every entry that stays in
+   * the cache. It may or may not visit entries that are set or deleted in the meantime.
    */
   keys(): IterableIterator<K>;
   /** Iterates over the values, with the same guarantees as `keys`. */
   values(): IterableIterator<V>;
   /**
-   * Iterates over `[key, value]` pairs, with the same guarantees as `keys`. Iterating over the cache itself does the same.
+   * Iterates over `[key, value]` pairs, with the same guarantees as `keys`. Iterating over the cache itself does the
+   * same.
    *
    * @example
    * for (const [key, user] of users.entries()) console.log(key, user.name);

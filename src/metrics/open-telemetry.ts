@@ -1,4 +1,6 @@
-/** Reports the metrics of caches to an OpenTelemetry meter. The application passes the meter, so nothing is imported. */
+/**
+ * Reports the metrics of caches to an OpenTelemetry meter. The application passes the meter, so nothing is imported.
+ */
 import { cacheMetrics, durationBounds, loadDuration } from './cache-metrics.js';
 import { checkOptions, type MetricsOptions, ReportedCaches, samplesOf } from './reported-caches.js';
 
@@ -49,10 +51,12 @@ const meters = new WeakMap<OpenTelemetryMeter, Instruments>();
  * Reports the metrics of a cache to an OpenTelemetry meter. Call it once for each cache. The attribute
  * `nuthatch.cache.name` tells the caches apart.
  *
- * The statistics of the cache are read whenever the meter collects its metrics. A closed cache is reported one last time.
+ * The statistics of the cache are read whenever the meter collects its metrics. A closed cache is reported one last
+ * time.
  *
  * @param options The cache, the meter, and optionally a name for the cache.
- * @throws {ClientOptionsError} If an option is invalid, or another open cache reports to this meter under the same name.
+ * @throws {ClientOptionsError} If an option is invalid, or another open cache reports to this meter under the same
+ *   name.
  * @example
  * import { metrics } from '@opentelemetry/api';
  * import { openTelemetryMetrics } from 'nuthatch/metrics';

@@ -31,8 +31,8 @@ export interface PrometheusMetricsOptions extends MetricsOptions {
 }
 
 /**
- * Adds the metrics of a cache to a prom-client registry. Call it once for each cache. The label `cache` tells the caches
- * apart.
+ * Adds the metrics of a cache to a prom-client registry. Call it once for each cache. The label `cache` tells the
+ * caches apart.
  *
  * The statistics of the cache are read whenever the registry is scraped. A closed cache is reported one last time.
  *

@@ -128,7 +128,8 @@ export interface RunningNode {
  * @returns A promise that resolves once the node accepts connections.
  * @throws {OptionsError} If any option is invalid. The error lists all problems.
  * @throws {JoinError} If the node cannot start as a member of a cluster.
- * @throws {Error} The system's error (`EADDRINUSE`, `EACCES` or `EADDRNOTAVAIL`), if the node cannot listen on its port.
+ * @throws {Error} The system's error (`EADDRINUSE`, `EACCES` or `EADDRNOTAVAIL`), if the node cannot listen on its
+ *   port.
  * @example
  * const node = await startNode({ port: 0, maxMemoryBytes: 64 * 2 ** 20 });
  * const cache = createCache(`redis://127.0.0.1:${node.port}`);

@@ -1,11 +1,11 @@
 /**
- * The entries that expire, in a dense, unordered list for the active sampler.
+ * A dense, unordered list of the entries that have an expiry time. expiry-sampler.ts draws random entries from it.
  *
  *   list   [ref][ref][ref]...         in segments of one arena page
  *   entry  POSITION = its index in the list; the last entry takes the place of a removed one
  *
- * Adding, removing and drawing a random one are O(1). Takes 4 bytes here and 8 in the entry; nothing for entries
- * without a lifetime.
+ * Adding, removing and drawing an entry take constant time. An entry with an expiry time costs 4 bytes here and 8 in
+ * the entry itself. Other entries cost nothing.
  */
 import { assert, type RandomSource } from '../base/index.js';
 import type { Arena } from './arena.js';

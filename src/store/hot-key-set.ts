@@ -1,14 +1,16 @@
 /**
- * Decides which keys are hot, from their rates a few times a second.
+ * Decides which keys are hot. It is given their current rates a few times a second.
  *
  *   cold ── its load reached the limit in two calls in a row ──> hot
  *   cold <── its load was below half of the limit for 10 s ───── hot
  *
  * - The limit is a share of the node's load, so that few keys are hot, and at least 500 operations a second.
- * - The load of an access is 1, and more with a large value: see `loadOf`.
- * - Reads that clients answer from their near caches count, too. Otherwise a key that is kept near would seem cold.
- * - Clients read hot keys from all copies of a shard, so the node gets only a part of the reads.
- * - At most 128 keys are hot. Then only a key with twice the load of the coolest one takes its place.
+ * - The load of an access is 1, or more if the value is large. See `loadOf`.
+ * - Reads that clients answer from their near caches count too. Otherwise a key in a near cache would appear to be
+ *   cold.
+ * - Clients read hot keys from all copies of a shard, so this node sees only some of the reads.
+ * - At most 128 keys are hot. Once there are that many, a new key needs twice the load of the coolest one to replace
+ *   it.
  */
 
 import { type KeyRate, loadOf } from './key-traffic.js';
@@ -115,8 +117,8 @@ export class HotSet {
   }
 
   /**
-   * `rates`: since the last call; keys below half of the limit may be left out. `copies`: how many nodes share the reads of
-   * hot keys.
+   * `rates`: since the last call; keys below half of the limit may be left out. `copies`: how many nodes share the
+   * reads of hot keys.
    */
   update(nowMs: number, rates: Iterable<KeyRate>, limit: number, copies = 1): void {
     const elapsedMs = nowMs - (this.#updatedMs ?? nowMs);

@@ -1,11 +1,12 @@
 /**
- * Which keys cause the load of a node, as rates per second.
+ * Measures which keys cause the most traffic on a node, as rates per second.
  *
  *   record() ──> TopKeys, by load ──┬─> top(): averages, in which older accesses count less
  *                                   └─> recent(): since the last `advance`
  *
- * The weight of an access is 1/e when it is as old as the window. So the average of a key that is suddenly in demand is
- * too low for about a window. `recent` has no such delay, but is less exact.
+ * The averages decay exponentially: an access that is as old as the window has the weight 1/e. The average of a key
+ * that suddenly becomes popular is therefore too low for about one window. `recent` has no such delay, but is less
+ * exact.
  */
 import type { Block, KeyHash, RandomSource } from '../base/index.js';
 import { TopKeys } from './top-keys.js';

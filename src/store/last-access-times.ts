@@ -1,15 +1,16 @@
 /**
- * When entries were last used. Entries have no room for a time, but the LRU list is in its order, so the times of some
- * entries, the marked ones, are enough.
+ * Estimates when each entry was last used. Entries have no room for a timestamp. But the LRU list is ordered by that
+ * time, so it is enough to store the times of a few marked entries.
  *
  *   newest                                                      oldest
  *     e   e   |   MARK 10:15:03.5   e   e   |   MARK 09:40:00.0   e
  *     now     |   used since 10:15:03.5     |   used since 09:40
  *
- * - A section contains what was used within a quarter of a second. Its newest entry is marked when the next section
- *   begins. When that entry is used again or removed, the mark moves to the next older one of the section.
- * - Too many sections are joined, older ones more coarsely: to 2 % of their age.
- * - One of 256 used entries, at random, also keeps its time, so that a search in a long section ends soon.
+ * - A section contains the entries that were used within a quarter of a second. Its newest entry is marked when the
+ *   next section begins. When that entry is used again or removed, the mark moves to the next older entry of the
+ *   section.
+ * - When there are too many sections, neighbors are merged. A merged section may span 2 % of its age.
+ * - One in 256 used entries, chosen at random, also keeps its time, so that a search in a long section ends soon.
  *
  * Cost: up to 300 KB for sections, and 0.2 bytes per entry for samples.
  */

@@ -1,7 +1,7 @@
 /**
  * The entries as the databases see them, and their removal by expiry (`locate`, `removeGone`) and by eviction
- * (`evictOldest`). The arena also holds expired and flushed entries. They are hidden here, and removed when an operation
- * finds them.
+ * (`evictOldest`). The arena also holds expired and flushed entries. They are hidden here, and removed when an
+ * operation finds them.
  *
  * Entries are added, dropped and reshaped only here, so the counts per database and per slot are always right.
  */

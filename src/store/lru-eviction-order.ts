@@ -4,8 +4,8 @@
  *   newest <-> ... <-> oldest      the word NEWER points to the left, OLDER to the right
  *
  * This file only keeps the order. `Entries` in entries.ts decides when to evict: whenever a reservation needs a page
- * that compaction cannot free. `LiveEntries.evictOldest` in live-entries.ts then removes the oldest entry, and counts it
- * as evicted, or as expired if it had expired already.
+ * that compaction cannot free. `LiveEntries.evictOldest` in live-entries.ts then removes the oldest entry, and counts
+ * it as evicted, or as expired if it had expired already.
  *
  * Using an entry moves it to the front of the list, which writes to three entries.
  *

@@ -143,8 +143,8 @@ export class TestCluster {
   }
 
   /**
-   * Waits until every running node is ready. A primary is ready when it accepts writes, a replica when it is up to date,
-   * and a witness when it knows the topology.
+   * Waits until every running node is ready. A primary is ready when it accepts writes, a replica when it is up to
+   * date, and a witness when it knows the topology.
    *
    * @throws {Error} If that takes longer than 60 seconds.
    */

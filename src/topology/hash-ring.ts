@@ -1,7 +1,8 @@
 /**
- * A circle of 2^32 positions for consistent hashing. A position belongs to the owner of the next point clockwise; of
- * two equal points the one with the smaller owner counts. Owners are numbers from 0. Positions are passed as int32.
- * Cost: 6 bytes a point; a lookup is a binary search.
+ * A consistent hash ring with 2^32 positions. A position belongs to the owner of the next point clockwise. If two
+ * points are equal, the one with the smaller owner wins. Owners are numbered from 0, and positions are passed as int32.
+ *
+ * Each point takes 6 bytes, and a lookup is a binary search.
  */
 import { assert } from '../base/index.js';
 

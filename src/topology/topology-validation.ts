@@ -1,7 +1,8 @@
 /**
- * Validates a topology. All other code can rely on:
+ * Validates a topology, so that all other code can rely on these invariants:
  *
- * - Nodes, shards, replicas and voters are sorted by unique ids, slots by number, so equal topologies are equal texts.
+ * - Nodes, shards, replicas and voters are sorted by unique ids, and slots by number. Equal topologies therefore
+ *   serialize to equal strings.
  * - Copies are on existing nodes that hold data, and each node serves one shard in one role.
  * - Each slot has exactly one owner, which exists.
  * - There are 1, 3 or 5 voters, before and after a change.

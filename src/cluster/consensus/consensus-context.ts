@@ -1,4 +1,4 @@
-/** The state that the parts of a register share. */
+/** The state that the parts of the consensus protocol share. */
 import type { RandomSource } from '../../base/index.js';
 import type { NodeId } from '../../topology/index.js';
 import type { Outbox } from '../step.js';
@@ -18,7 +18,7 @@ export interface RegisterParts<V, C, D> {
   readonly self: NodeId;
   readonly kind: ValueKind<V, C, D>;
   readonly random: RandomSource;
-  /** From the disk, if there was anything. */
+  /** The state that was read from disk, or undefined if there was none. */
   readonly saved: RegisterDisk<V> | undefined;
 }
 
@@ -35,7 +35,7 @@ export class RegisterContext<V, C, D> {
   readonly random: RandomSource;
   readonly voterState: VoterState<V>;
   committed: PositionedValue<V> | undefined;
-  /** The last committed value that was accepted, or is older than what was accepted. */
+  /** The last committed value that this node has accepted, or that is older than the value it has accepted. */
   adopted: PositionedValue<V> | undefined;
   /** The last known leader. */
   leader: LeaderHint | undefined;
@@ -51,17 +51,17 @@ export class RegisterContext<V, C, D> {
     return this.committed?.position;
   }
 
-  /** Whether this node votes in the value, or did before a change of voters that is under way. */
+  /** Returns whether this node is a voter in the value, or was one before a change of voters that is in progress. */
   isVoterOf(value: V): boolean {
     return this.kind.votersOf(value).some((voters) => voters.includes(this.self));
   }
 
-  /** Whether a candidate that accepted this has everything that may be committed. */
+  /** Returns whether a candidate that has accepted this position has everything that may be committed. */
   isUpToDate(accepted: Position | undefined): boolean {
     return !isLater(this.voterState.accepted?.position, accepted);
   }
 
-  /** Whether a patch for this version fits the known committed value. */
+  /** Returns whether a patch for this version can be applied to the known committed value. */
   canPatch(version: number): boolean {
     return this.position?.version === version;
   }

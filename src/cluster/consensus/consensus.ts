@@ -1,7 +1,10 @@
 /**
- * A replicated register: one value, agreed by voters that the value itself names. docs/internals.md draws the roles
- * and lists the rules; terms, votes and quorums are Raft's. This class has all control flow; its parts do not call
- * back. A node without a vote is a follower that never asks for votes.
+ * The consensus protocol by which the nodes agree on the topology. It implements a replicated register, which is a
+ * single value instead of a log. The value itself names the voters that must agree on it. Terms, votes and quorums work
+ * as in Raft, and docs/internals.md draws the roles and lists the rules.
+ *
+ * This class contains all control flow, and its parts never call back into it. A node that is not a voter is a follower
+ * that never asks for votes.
  *
  * Source: D. Ongaro, Consensus: Bridging Theory and Practice (2014), chapters 3, 4, 6 and 9.
  */
@@ -65,30 +68,30 @@ export class EmbeddedRegister<V, C, D, R> {
     return this.#context.committed?.value;
   }
 
-  /** The last accepted value, committed or not; it may still be on its way to disk. */
+  /** The last accepted value, whether or not it is committed. It may not be on disk yet. */
   get accepted(): V | undefined {
     return this.#context.voterState.accepted?.value;
   }
 
-  /** What this voter must stick to: the last accepted value that is on disk or committed. */
+  /** The value to which this voter is bound, which is the last accepted one that is on disk or committed. */
   get binding(): PositionedValue<V> | undefined {
     const { voterState, adopted } = this.#context;
     const { valueOnDisk } = voterState;
     return isLater(valueOnDisk?.position, adopted?.position) ? valueOnDisk : adopted;
   }
 
-  /** A later one that is on its way to disk. */
+  /** A value that is newer than `binding` and is still being written to disk. */
   get accepting(): V | undefined {
     const { accepted } = this.#context.voterState;
     return isLater(accepted?.position, this.binding?.position) ? accepted?.value : undefined;
   }
 
-  /** The term of the newest known committed value; -1 without one. */
+  /** The term of the newest value that is known to be committed, or -1 if there is none. */
   get committedTerm(): number {
     return this.#context.position?.term ?? -1;
   }
 
-  /** What may not be accepted yet. */
+  /** A published value that this node may not accept yet. */
   get pending(): V | undefined {
     return this.#context.voterState.pending?.value;
   }
@@ -101,7 +104,7 @@ export class EmbeddedRegister<V, C, D, R> {
     return this.#role.kind;
   }
 
-  /** The last reports of the other voters in this term; empty unless this node leads. */
+  /** The latest report of each other voter in this term. It is empty unless this node is the leader. */
   get reports(): ReadonlyMap<NodeId, VoterReport<R>> {
     return this.#role.kind === 'leader' ? this.#role.reports : NO_REPORTS;
   }
@@ -130,13 +133,13 @@ export class EmbeddedRegister<V, C, D, R> {
     } else {
       this.#enter(termOf(message), step);
       this.#dispatch(from, message, step);
-      // This message may have carried that very value.
+      // This comes last, because the message may have carried the very value that it names as committed.
       this.#commits.noteCommitted(from, message.committed, step);
     }
     this.#updateRole(step);
   }
 
-  /** A message of another protocol says that this position is committed. */
+  /** Records that this position is committed, according to a message of another protocol. */
   noteCommitted(from: NodeId, position: Position, step: Step<V, C, D, R>): void {
     this.#commits.noteCommitted(from, position, step);
     this.#updateRole(step);
@@ -149,7 +152,8 @@ export class EmbeddedRegister<V, C, D, R> {
   }
 
   /**
-   * The write failed. Until a later one succeeds this node neither votes nor accepts; it still learns committed values.
+   * Handles a failed disk write. Until a later write succeeds, this node neither votes nor accepts values, but it still
+   * learns which values are committed.
    */
   persistFailed(number: number, step: Step<V, C, D, R>): void {
     if (!this.#context.voterState.isBroken)
@@ -161,7 +165,7 @@ export class EmbeddedRegister<V, C, D, R> {
     if (this.#role.kind !== 'follower') this.#stepDown('its disk failed', step);
   }
 
-  /** Returns the id under which `takeOutcomes` reports the outcome. */
+  /** Proposes changes of the value. Returns the id under which `takeOutcomes` reports the outcome. */
   propose(changes: readonly C[], step: Step<V, C, D, R>): number {
     const id = this.#proposals.nextId();
     if (this.#role.kind === 'leader') this.#role.propose(this.#context.self, id, changes, step);
@@ -175,8 +179,9 @@ export class EmbeddedRegister<V, C, D, R> {
   }
 
   /**
-   * Starts a cluster with this value, on one of its voters; false if this node has a cluster. The value is accepted in
-   * term 0, and committed by the first leader like any other. See `VoterState` for why that is safe.
+   * Creates a cluster with this value. It must be called on one of the value's voters, and returns false if this node
+   * already belongs to a cluster. The value is accepted in term 0, and the first leader commits it like any other.
+   * `VoterState` explains why that is safe.
    */
   begin(value: V, { nowMs, outbox }: Pick<Step<V, C, D, R>, 'nowMs' | 'outbox'>): boolean {
     const { voterState, kind, self } = this.#context;
@@ -189,12 +194,12 @@ export class EmbeddedRegister<V, C, D, R> {
     return true;
   }
 
-  /** Hands leadership over, for a node that is about to stop. */
+  /** Hands the leadership over to another voter, because this node is about to stop. */
   resign(step: Step<V, C, D, R>): void {
     this.#resign('it was asked to resign', step);
   }
 
-  /** No leader was heard, or the election took too long. */
+  /** Called when no leader has been in contact for too long, or an election has taken too long. */
   #onTimeout(
     role: Follower | PreCandidate<V, C, D, R> | Candidate<V, C, D, R>,
     step: Step<V, C, D, R>,
@@ -271,7 +276,9 @@ export class EmbeddedRegister<V, C, D, R> {
     if (role.term < this.term) this.#stepDown(`term ${this.term} has begun`, step);
   }
 
-  /** Changes of role after a step: a newer term, a won election, a leader that lost its vote. */
+  /**
+   * Changes the role after a step, if there is a newer term, an election was won, or the leader is no longer a voter.
+   */
   #updateRole(step: Step<V, C, D, R>): void {
     this.#dropOldRole(step);
     const role = this.#role;
@@ -336,17 +343,17 @@ export class EmbeddedRegister<V, C, D, R> {
         return;
       case 'register/outdated':
       case 'register/committed':
-        // Their term and position were handled above.
+        // The term and position of these messages were handled above, and they carry nothing else.
         return;
     }
   }
 
-  /** While this is true, this node gives no pre-vote. */
+  /** Returns whether a leader has recently been in contact. While that is so, this node grants no pre-vote. */
   protected hearsLeader(nowMs: number): boolean {
     return this.#role.kind === 'leader' || nowMs < this.#heardLeaderMs + registerTiming.electionMinMs;
   }
 
-  /** Whether the sender leads this term; a leader of an older term is told about the newer one. */
+  /** Returns whether the sender leads the current term. A leader of an older term is notified of the newer one. */
   #followLeader(from: NodeId, term: number, step: Step<V, C, D, R>): boolean {
     if (this.isOutdated(term)) {
       step.outbox.send(from, {

@@ -1,6 +1,7 @@
 /**
- * The two steps to leadership: a node first asks whether it would be elected, and enters a new term only if a quorum
- * says yes. So a node that was cut off for long disturbs no leader when it is back.
+ * The candidate's side of a leader election, which has two steps. In the pre-vote, a node asks whether it would be
+ * elected. It enters a new term and asks for real votes only if a quorum says yes. This keeps a node that was cut off
+ * for a long time from disturbing the leader when it returns.
  */
 import { assert } from '../../base/index.js';
 import type { NodeId } from '../../topology/index.js';
@@ -29,7 +30,7 @@ export class PreCandidate<V, C, D, R> {
     }
   }
 
-  /** The next candidate's term must be above this. */
+  /** The newest term that is known. The candidate's term must be higher. */
   get newestTerm(): number {
     return Math.max(this.#newestTerm, this.#context.voterState.term);
   }
@@ -53,7 +54,7 @@ export class Candidate<V, C, D, R> {
   readonly #write: number;
   readonly #votes = new Set<NodeId>();
 
-  /** Enters the term and votes for itself. The others are asked when that is on disk. */
+  /** Enters the term and votes for this node. The other voters are asked once that vote is on disk. */
   constructor(context: RegisterContext<V, C, D>, term: number, { nowMs, outbox }: Step<V, C, D, R>) {
     const { voterState, self } = context;
     this.#context = context;

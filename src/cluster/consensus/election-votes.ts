@@ -1,9 +1,9 @@
-/** The voter's answers in elections. */
+/** The voter's side of a leader election. */
 import type { NodeId } from '../../topology/index.js';
 import type { RegisterContext, Step } from './consensus-context.js';
 import type { PreVote, Vote } from './messages.js';
 
-/** Whether this node would vote for the sender. Commits to nothing; no while it hears a leader. */
+/** Answers whether this node would vote for the sender, without committing to it. It says no while it has a leader. */
 export function answerPreVote<V, C, D, R>(
   context: RegisterContext<V, C, D>,
   from: NodeId,
@@ -22,8 +22,8 @@ export function answerPreVote<V, C, D, R>(
 }
 
 /**
- * Whether the candidate got this node's vote; the answer leaves when the vote is on disk. Nodes that do not know that
- * they are voters answer too: the candidate counts only voters.
+ * Answers a request for a vote, and returns whether the candidate got it. The answer is sent once the vote is on disk.
+ * Nodes that do not know that they are voters answer too, since the candidate counts only the votes of voters.
  */
 export function answerVote<V, C, D, R>(
   context: RegisterContext<V, C, D>,

@@ -1,9 +1,9 @@
 /**
- * Who must agree on a value: a majority of *every* voter set in the value and in the one it was derived from. So the
- * quorums of consecutive values always overlap, also when voters change.
+ * Decides which nodes must agree on a value. A quorum is a majority of *every* voter set in the value, and in the value
+ * that it was derived from. The quorums of consecutive values therefore always overlap, even when the voters change.
  *
- * Once a value is known to be committed, it no longer depends on the earlier voters: one that was replaced because it
- * is gone for good must not be missed in the next election.
+ * Once a value is known to be committed, its quorum no longer includes the earlier voters. Otherwise the next election
+ * could depend on a voter that was replaced because it is gone for good.
  */
 import { isQuorum, type NodeId } from '../../topology/index.js';
 import type { VoterSets } from './messages.js';

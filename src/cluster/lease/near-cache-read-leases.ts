@@ -1,24 +1,23 @@
 /**
- * The node's side of read leases: which clients may still serve a value that has changed here, and which replies wait
- * for them. docs/internals.md describes the protocol.
+ * The node's side of the read leases of near caches. It tracks which clients may still serve a value that has changed
+ * on this node, so that the reply to the write can wait for them. docs/internals.md describes the protocol.
  *
- *   push of k ──> remembered ──> forgotten when the client has confirmed it, or when its lease has ended: G after the
- *                                last heartbeat that was answered before the push
+ * - Each invalidation push is remembered until the client confirms it, or until the client's read lease has ended. The
+ *   read lease ends READ_LEASE_GRACE_MS after the last heartbeat that was answered before the push.
+ * - The reply to a write waits for the pushes that are remembered at that moment and concern its keys, or all keys.
  *
- *   reply to a write of k ──> waits for the pushes of k, and of all keys, that are remembered at this moment
+ * Times come from the monotonic clock. If that clock stands still, replies only wait longer, which is safe.
  *
- * G is READ_LEASE_GRACE_MS. Times are those of the monotonic clock: if it stands still, replies only wait longer.
- *
- * All calls are O(1), amortized, but `waitFor` takes a step per key. Up to MAX_PUSHES are remembered. If there are more,
- * all replies wait until the leases of the clients concerned are over.
+ * All calls take amortized constant time, except `waitFor`, which takes one step per key. At most MAX_PUSHES pushes are
+ * remembered. Beyond that, all replies wait until the read leases of the affected clients have ended.
  */
 import { READ_LEASE_MS } from '../../base/index.js';
 import { graceMs } from '../../topology/index.js';
 
-/** When this time has passed on the node since it answered a heartbeat, the lease is over for the client, too. */
+/** This long after the node has answered a heartbeat, the read lease has certainly ended on the client's clock too. */
 export const READ_LEASE_GRACE_MS = graceMs({ leaseMs: READ_LEASE_MS, driftPermille: 50, slackMs: 20 });
 
-/** They take about 15 MB. */
+/** This many remembered pushes take about 15 MB. */
 export const MAX_PUSHES = 100_000;
 
 const NEVER = Number.NEGATIVE_INFINITY;
@@ -27,31 +26,31 @@ const ALL = undefined;
 
 type Key = string | typeof ALL;
 
-/** A connection that has a lease, or had one that may not be over yet. */
+/** A connection that holds a read lease, or held one that may not have ended yet. */
 interface Holder {
   answeredMs: number;
-  /** Its unconfirmed pushes, oldest first. */
+  /** The list of the connection's unconfirmed pushes, oldest first. */
   first: Push | undefined;
   last: Push | undefined;
 }
 
 interface Push {
-  /** Pushes of a connection are numbered from 1. */
+  /** The number of the push within its connection, starting at 1. */
   readonly number: number;
   readonly untilMs: number;
   readonly group: PushGroup;
   next: Push | undefined;
 }
 
-/** Pushes of one key, or all that a reply waits for. */
+/** Either the pushes of one key, or everything that one reply waits for. */
 class PushGroup {
   readonly key: Key;
   readonly isWait: boolean;
-  /** Unconfirmed pushes, and unsettled groups that came before. */
+  /** The number of unconfirmed pushes and unsettled earlier groups that this group waits for. */
   left = 0;
-  /** When the last of them is over. */
+  /** The time at which the last of their read leases ends. */
   untilMs = NEVER;
-  /** Groups that wait for this one. Once there are any, later pushes go into another group. */
+  /** The groups that wait for this one. Once there are any, later pushes go into a new group. */
   readonly waiting: PushGroup[] = [];
 
   constructor(key: Key, isWait: boolean) {
@@ -76,39 +75,46 @@ class PushGroup {
 }
 
 export class ReadLeases {
-  /** Called when a reply has nothing more to wait for, except when a wait ends by time. */
+  /** Called when a reply has nothing left to wait for. It is not called when a wait ends because time has passed. */
   onSettled: () => void = () => {};
-  /** By connection; the one that was answered longest ago is first. */
+  /** The holders by connection, ordered by when their last heartbeat was answered, oldest first. */
   readonly #holders = new Map<number, Holder>();
-  /** The newest group of each key with unconfirmed pushes. */
+  /** The newest group of each key that has unconfirmed pushes. */
   readonly #groups = new Map<Key, PushGroup>();
-  /** Oldest first. */
+  /** The waits of replies by their number, oldest first. */
   readonly #waits = new Map<number, PushGroup>();
   #lastWait = 0;
   #pushes = 0;
-  /** Until then clients may have leases from the former primary or process. */
+  /** The time until which clients may hold read leases from the previous primary or process. */
   #formerLeasesUntilMs = NEVER;
-  /** Until then every reply waits. */
+  /** The time until which every reply has to wait. */
   #allWaitUntilMs = NEVER;
-  /** Until then clients whose connections are closed may have a lease. */
+  /** The time until which clients whose connections are closed may still hold a read lease. */
   #closedUntilMs = NEVER;
 
   /**
-   * Clients of the former process may have leases, so at first all replies wait. `startMs`: when that process had
-   * certainly ended, such as the start of this one.
+   * Clients may still hold read leases from the previous process, so replies have to wait at first.
+   *
+   * @param startMs A time by which the previous process had certainly exited, such as the start of this one.
    */
   constructor(startMs: number) {
     this.begin(startMs);
   }
 
-  /** This node becomes primary, or gets a new epoch. Clients and replicas may have leases from the last primary. */
+  /**
+   * Must be called when this node becomes a primary or starts a new epoch. Clients and replicas may still hold read
+   * leases from the previous primary.
+   */
   begin(nowMs: number): void {
     this.#formerLeasesUntilMs = Math.max(this.#formerLeasesUntilMs, nowMs + READ_LEASE_GRACE_MS);
   }
 
   /**
-   * A client says in a heartbeat (LEASE.PUSHES) how many pushes it has read. `isGranted`: the answer is a number, which
-   * extends its lease. Only a lone node, or a primary under its write lease, may grant that.
+   * Records a client's heartbeat (LEASE.PUSHES).
+   *
+   * @param pushes The number of pushes that the client has read.
+   * @param isGranted True if the answer extends the client's read lease. Only a standalone node, or a primary that
+   *   holds its write lease, may grant that.
    */
   heartbeat(connection: number, pushes: number, isGranted: boolean, nowMs: number): void {
     this.forgetLapsed(nowMs);
@@ -123,8 +129,10 @@ export class ReadLeases {
   }
 
   /**
-   * A push has told a client that a key has changed (undefined: all keys). `number`: how many pushes its connection was
-   * sent, including this one.
+   * Records that a push has notified a client of a change.
+   *
+   * @param key The key that has changed, or undefined for all keys.
+   * @param number The number of pushes that were sent on this connection, including this one.
    */
   pushed(connection: number, key: string | undefined, number: number, nowMs: number): void {
     const holder = this.#holders.get(connection);
@@ -143,17 +151,17 @@ export class ReadLeases {
     this.#pushes++;
   }
 
-  /** All keys were removed. To be called in addition to `pushed` for each open connection. */
+  /** Must be called when all keys are removed, in addition to calling `pushed` for each open connection. */
   flushed(): void {
     this.#allWaitUntilMs = Math.max(this.#allWaitUntilMs, this.#closedUntilMs);
   }
 
-  /** The client may serve what it read over this connection until its lease ends. */
+  /** Records that a connection was closed. Its client may serve what it read until its read lease ends. */
   closed(connection: number): void {
     this.#closedUntilMs = Math.max(this.#closedUntilMs, this.untilMs(this.#holders.get(connection)));
   }
 
-  /** The client serves nothing any more that it read over this connection. */
+  /** Records that the client no longer serves anything that it read over this connection. */
   released(connection: number): void {
     const holder = this.#holders.get(connection);
     this.#holders.delete(connection);
@@ -164,20 +172,22 @@ export class ReadLeases {
     return this.#holders.size > 0;
   }
 
-  /** Whether the client of this connection, which may be closed, may have a lease. */
+  /** Returns whether the client of this connection may hold a read lease, even if the connection is closed. */
   isHolder(connection: number): boolean {
     return this.#holders.has(connection);
   }
 
-  /** False: no reply has to wait. */
+  /** Returns false if no reply currently has to wait. */
   mustWait(nowMs: number): boolean {
     return this.#groups.size > 0 || nowMs < this.#allWaitUntilMs || nowMs < this.#formerLeasesUntilMs;
   }
 
   /**
-   * What the reply to a write of these keys waits for, as a number for `isSettled`; 0 if it need not wait. Without `keys`
-   * it waits for all pushes so far. To be called when the pushes of the write have been written. `knownOnly`: it does not
-   * wait for leases from before `begin`.
+   * Starts the wait for the reply to a write. Must be called after the pushes for that write have been written.
+   *
+   * @param keys The keys of the write. If undefined, the reply waits for all pushes so far.
+   * @param knownOnly If true, the reply does not wait for read leases from before `begin`.
+   * @returns A number to pass to `isSettled`, or 0 if the reply need not wait.
    */
   waitFor(keys: Iterable<string> | undefined, nowMs: number, knownOnly = false): number {
     if (!this.mustWait(nowMs)) return 0;
@@ -187,7 +197,7 @@ export class ReadLeases {
       wait.waitFor(this.#groups.get(ALL));
       for (const key of keys) wait.waitFor(this.#groups.get(key));
     }
-    // No client confirms these, so the wait ends by time.
+    // No client confirms these read leases, so the wait ends only when they have expired.
     const untilMs = knownOnly
       ? this.#allWaitUntilMs
       : Math.max(this.#allWaitUntilMs, this.#formerLeasesUntilMs);
@@ -197,7 +207,10 @@ export class ReadLeases {
     return this.#lastWait;
   }
 
-  /** To be asked after `onSettled`, and every few ms, since a wait also ends by time: READ_LEASE_GRACE_MS at most. */
+  /**
+   * Returns whether a wait is over. Call this after `onSettled`, and also every few milliseconds, because a wait ends
+   * without any event after at most READ_LEASE_GRACE_MS.
+   */
   isSettled(wait: number, nowMs: number): boolean {
     const group = this.#waits.get(wait);
     if (group === undefined) return true;
@@ -206,7 +219,7 @@ export class ReadLeases {
     return true;
   }
 
-  /** Forgets leases that are over, and waits that are no longer asked about. To be called a few times a second. */
+  /** Forgets read leases that have ended, and waits that nobody asks about any more. Call it a few times a second. */
   forgetLapsed(nowMs: number): void {
     for (const [connection, holder] of this.#holders) {
       if (this.untilMs(holder) > nowMs) break;
@@ -219,7 +232,7 @@ export class ReadLeases {
     }
   }
 
-  /** When the lease of this client is over. */
+  /** Returns the time at which this client's read lease has certainly ended. */
   protected untilMs(holder: Holder | undefined): number {
     return holder === undefined ? NEVER : holder.answeredMs + READ_LEASE_GRACE_MS;
   }
@@ -233,7 +246,9 @@ export class ReadLeases {
     return group;
   }
 
-  /** Forgets pushes up to this number, and those that are over. Returns whether a reply has nothing more to wait for. */
+  /**
+   * Forgets the pushes up to this number, and those that have expired. Returns whether that ended the wait of a reply.
+   */
   #confirm(holder: Holder, number: number, nowMs: number): boolean {
     let hasSettled = false;
     let push = holder.first;
@@ -248,7 +263,7 @@ export class ReadLeases {
 
   #settleOneOf(group: PushGroup): boolean {
     if (--group.left > 0) return false;
-    // No recursion: a key that changes often has a long chain of groups.
+    // This avoids recursion, because a key that changes often has a long chain of groups.
     const settled = [group];
     let hasSettled = false;
     for (let one = settled.pop(); one !== undefined; one = settled.pop()) {

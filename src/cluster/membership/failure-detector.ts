@@ -1,10 +1,12 @@
 /**
- * Probes one member per period and returns those that did not answer, not even to the helpers that are asked after a
- * timeout. A helper forwards the ack, or sends a nack shortly before the period ends. A node that gets neither has
- * reason to doubt itself: each missing nack raises its slowness, each ack lowers it. Periods and timeouts are slowness
- * + 1 times as long.
+ * The failure detector of SWIM. It pings one member per period. If the member does not answer in time, it asks other
+ * members, the helpers, to ping it too. A member that answers neither is reported as unreachable.
  *
- * Members are probed in a random order that is drawn again each round.
+ * A helper forwards the member's ack, or sends a nack shortly before the period ends. If neither arrives, this node may
+ * itself be the slow one. So each missing nack raises its slowness, and each ack lowers it. Periods and timeouts are
+ * multiplied by the slowness plus 1.
+ *
+ * Members are probed in a random order, which is shuffled again for each round.
  */
 import type { RandomSource } from '../../base/index.js';
 import type { Incarnation, NodeId, NodeLife } from '../../topology/index.js';
@@ -13,9 +15,9 @@ import type { UnsentMessage } from './messages.js';
 import { membershipTiming } from './timing.js';
 
 const MAX_SLOWNESS = 8;
-/** Part of the probe's time after which a helper sends a nack. */
+/** A helper sends a nack when this share of the probe's time has passed. */
 const NACK_SHARE = 0.8;
-/** More requests of other members at a time are ignored. */
+/** The maximum number of pings that this node relays at a time. Further requests are ignored. */
 const MAX_RELAYED = 64;
 
 interface Probe extends NodeLife {
@@ -26,14 +28,14 @@ interface Probe extends NodeLife {
   nacksMissing: number;
 }
 
-/** A ping for another member. */
+/** A ping that this node sends on behalf of another member. */
 interface RelayedPing {
   readonly asker: NodeId;
   readonly sequence: number;
   readonly endAtMs: number;
 }
 
-/** A function, since the list is seldom needed. */
+/** Returns the members that are alive. This is a function because the list is seldom needed. */
 type Alive = () => readonly Claim[];
 type Send = (to: NodeId, message: UnsentMessage) => void;
 
@@ -54,12 +56,12 @@ export class Prober {
     return this.#slowness;
   }
 
-  /** This node may be slow itself. */
+  /** Records a sign that this node may itself be slow. */
   raiseSlowness(by = 1): void {
     this.#slowness = Math.min(MAX_SLOWNESS, this.#slowness + by);
   }
 
-  /** Returns a member that could not be reached. */
+  /** Advances the current probe. Returns its member if that could not be reached. */
   tick(nowMs: number, alive: Alive, send: Send): NodeLife | undefined {
     for (const [own, relayed] of this.#relayed) {
       if (nowMs < relayed.endAtMs) continue;
@@ -81,7 +83,7 @@ export class Prober {
     return undefined;
   }
 
-  /** An answer to a probe of this node, or to one that it made for another member. */
+  /** Handles the answer to one of this node's own probes, or to a ping that it relayed. */
   acked(sequence: number, life: Incarnation, send: Send): void {
     const relayed = this.#relayed.get(sequence);
     if (relayed !== undefined) {
@@ -138,7 +140,7 @@ export class Prober {
     const helpers = others.slice(0, membershipTiming.helpers);
     const { sequence, node: target, incarnation: life } = probe;
     for (const { node } of helpers) send(node, { kind: 'swim/ask', sequence, target, life });
-    // So that helpers are asked once, even if there are none.
+    // The count is at least 1 so that this step is not repeated when there are no helpers.
     probe.helpers = Math.max(1, helpers.length);
     probe.nacksMissing = helpers.length;
   }

@@ -1,59 +1,61 @@
 /**
- * The hot keys of a primary that clients may read from its replicas, and the writes that must wait for these.
+ * Tracks which hot keys of a primary clients may read from its replicas, and which writes must wait for the replicas.
  *
- *   a key becomes hot      its writes wait for the replicas. When these have all earlier writes, it is readable there
- *   it is no longer hot    it is not readable. LINGER_MS later its writes stop waiting
- *   this node takes over   all writes wait for LINGER_MS: clients may still read the hot keys of the former primary
+ * - When a key becomes hot, its writes start to wait for the replicas. It becomes readable on the replicas once they
+ *   have all earlier writes.
+ * - When a key is no longer hot, it stops being readable there. Its writes stop waiting LINGER_MS later.
+ * - When this node takes over as primary, all writes wait for the replicas during the next LINGER_MS, because clients
+ *   may still be reading the previous primary's hot keys there.
  *
- * Clients must hear of each change of the readable keys before any later reply. Times are monotonic.
+ * Clients must be notified of each change of the readable keys before they get any later reply. Times are monotonic.
  */
 
-/** Longer than a client trusts its list of hot keys: KNOWN_MS in client/routing/cluster/known-hot-keys.pure.ts. */
+/** This must be longer than a client trusts its list of hot keys (KNOWN_MS in the client's known-hot-keys.pure.ts). */
 const LINGER_MS = 5_000;
 
 export interface ReplicationProgress {
   readonly epoch: number;
-  /** Of the last write. */
+  /** The offset of the last write. */
   readonly offset: number;
-  /** All replicas that answer reads have the writes up to here. */
+  /** The offset up to which all replicas that answer reads have every write. */
   readonly confirmed: number;
 }
 
 interface SharedKey {
-  /** Writes up to here may have been acknowledged by the primary alone. */
+  /** The offset at which the key became hot. Writes up to it may have been acknowledged by the primary alone. */
   readonly offset: number;
-  /** Infinity while it is hot. */
+  /** When writes of the key stop waiting. This is Infinity while the key is hot. */
   endsMs: number;
 }
 
 export class SharedKeys {
   readonly #keys = new Map<string, SharedKey>();
-  /** The epoch of `#keys`. */
+  /** The epoch to which `#keys` belongs. */
   #epoch = 0;
-  /** Until then all writes wait; undefined afterwards. */
+  /** The time until which the writes of all keys wait, or undefined once it has passed. */
   #allWaitUntilMs: number | undefined;
 
-  /** This node has become primary in place of another one. */
+  /** Must be called when this node has replaced another primary. */
   tookOver(nowMs: number): void {
     this.#allWaitUntilMs = nowMs + LINGER_MS;
   }
 
-  /** Whether any write must wait. If not, callers need not look at its keys. */
+  /** False if no write has to wait, so that callers need not decode its keys. */
   get mayWait(): boolean {
     return this.#allWaitUntilMs !== undefined || this.#keys.size > 0;
   }
 
-  /** Whether the reply to a write of the key must wait for the replicas. */
+  /** Returns whether the reply to a write of the key must wait for the replicas. */
   mustWait(key: string): boolean {
     return this.#allWaitUntilMs !== undefined || this.#keys.has(key);
   }
 
-  /** As of the last update. */
+  /** Returns whether the key was hot at the last update. */
   isHot(key: string): boolean {
     return this.#keys.get(key)?.endsMs === Number.POSITIVE_INFINITY;
   }
 
-  /** To be called about ten times a second. Returns the keys that clients may read from replicas. */
+  /** Must be called about ten times a second. Returns the keys that clients may read from replicas. */
   update(
     hot: ReadonlySet<string>,
     { epoch, offset, confirmed }: ReplicationProgress,
@@ -61,7 +63,7 @@ export class SharedKeys {
   ): string[] {
     if (nowMs >= (this.#allWaitUntilMs ?? 0)) this.#allWaitUntilMs = undefined;
     if (epoch !== this.#epoch && this.#keys.size > 0) {
-      // Clients hear only now that these are no longer readable.
+      // Clients are only now notified that these keys are no longer readable.
       this.#allWaitUntilMs = nowMs + LINGER_MS;
       this.#keys.clear();
     }

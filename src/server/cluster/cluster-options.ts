@@ -18,8 +18,8 @@ export interface ClusterOptions {
    */
   readonly join?: readonly string[];
   /**
-   * The port of the bus, over which the nodes talk to each other. Pass 0 for any free port. Default: `port` plus 10,000,
-   * or any free port if `port` is 0.
+   * The port of the bus, over which the nodes talk to each other. Pass 0 for any free port. Default: `port` plus
+   * 10,000, or any free port if `port` is 0.
    */
   readonly busPort?: number;
   /**
@@ -37,7 +37,9 @@ export interface ClusterOptions {
    * `'./nuthatch-data/PORT'`.
    */
   readonly dataFolder?: string;
-  /** The node's availability zone. The cluster spreads voters and the copies of each shard over zones. Default: none. */
+  /**
+   * The node's availability zone. The cluster spreads voters and the copies of each shard over zones. Default: none.
+   */
   readonly zone?: string;
   /** If true, the node is a witness, which votes but holds no data. Default: false. */
   readonly isWitness?: boolean;

@@ -77,8 +77,8 @@ export interface NodeOptions {
   /** The maximum number of connections. Further clients receive an error and are disconnected. Default: 10,000. */
   maxClients?: number;
   /**
-   * Clients that are idle for longer than this are disconnected, except for subscribers and blocked clients. Default: 0,
-   * which means no limit.
+   * Clients that are idle for longer than this are disconnected, except for subscribers and blocked clients. Default:
+   * 0, which means no limit.
    */
   idleTimeoutMs?: number;
   /** The time between TCP keep-alive probes. Pass 0 to turn them off. Default: 300,000. */
@@ -95,18 +95,19 @@ export interface NodeOptions {
   /** The node stops executing a client's requests while its unsent output exceeds this. Default: 16 MiB. */
   outputPauseBytes?: number;
   /**
-   * The limits on unsent output, above which a client is disconnected. By default, normal clients have no limit. Monitors
-   * may have 256 MiB, or 64 MiB for 60 seconds. Subscribers may have 32 MiB, or 8 MiB for 60 seconds.
+   * The limits on unsent output, above which a client is disconnected. By default, normal clients have no limit.
+   * Monitors may have 256 MiB, or 64 MiB for 60 seconds. Subscribers may have 32 MiB, or 8 MiB for 60 seconds.
    */
   outputLimits?: OutputLimits;
   /**
    * The memory limit for the input, output and state of all clients together. When it is exceeded, the client that uses
-   * the most is disconnected. Pass 0 for no limit. Default: -1, which means half of `maxMemoryBytes`, but at least 128 MiB.
+   * the most is disconnected. Pass 0 for no limit. Default: -1, which means half of `maxMemoryBytes`, but at least 128
+   * MiB.
    */
   maxClientsBytes?: number;
   /**
-   * The memory for remembering which clients have cached which keys. It counts towards `maxMemoryBytes`, and may be from
-   * 1 MiB to half of that. Default: 0, which means 1/32 of `maxMemoryBytes`.
+   * The memory for remembering which clients have cached which keys. It counts towards `maxMemoryBytes`, and may be
+   * from 1 MiB to half of that. Default: 0, which means 1/32 of `maxMemoryBytes`.
    */
   trackingTableBytes?: number;
   /**
@@ -121,13 +122,13 @@ export interface NodeOptions {
   /** If true, the node uses only documented socket APIs of Node.js, which is a little slower. Default: false. */
   publicSocketsOnly?: boolean;
   /**
-   * In a cluster, which nodes must have a write such as SET before it is acknowledged. With `'replica'`, the reply waits
-   * for all in-sync replicas. Deletes always wait for them. Default: `'primary'`.
+   * In a cluster, which nodes must have a write such as SET before it is acknowledged. With `'replica'`, the reply
+   * waits for all in-sync replicas. Deletes always wait for them. Default: `'primary'`.
    */
   ackWrites?: AckWrites;
   /**
-   * How long a node that is cut off from its cluster keeps answering reads, and so how stale those reads may be. Pass -1
-   * for no limit. Default: 30,000.
+   * How long a node that is cut off from its cluster keeps answering reads, and so how stale those reads may be. Pass
+   * -1 for no limit. Default: 30,000.
    */
   maxStaleMs?: number;
   /** How long `drain` waits for clients to read their replies. Default: 5,000. */

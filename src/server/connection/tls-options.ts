@@ -1,4 +1,6 @@
-/** The TLS options of a node. They are PEM strings, not paths, since applications keep their keys in different places. */
+/**
+ * The TLS options of a node. They are PEM strings, not paths, since applications keep their keys in different places.
+ */
 import { createPrivateKey, X509Certificate } from 'node:crypto';
 import { createSecureContext } from 'node:tls';
 

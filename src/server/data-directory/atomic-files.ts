@@ -1,6 +1,7 @@
 /**
- * File system calls of the meta folder, which tests replace. A file is replaced by writing and syncing `name.new`,
- * renaming it, and syncing the folder: after a crash it has its old or its new content.
+ * Replaces files in the data directory atomically, through file system calls that tests can substitute. The new content
+ * is written to `name.new` and synced, that file is renamed, and then the directory is synced. After a crash, the file
+ * therefore has either its old or its new content.
  */
 import { type FileHandle, open, readdir, readFile, rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -10,14 +11,14 @@ export interface MetaFiles {
   /** Also creates missing parents. */
   makeFolder(folder: string): Promise<void>;
   list(folder: string): Promise<readonly string[]>;
-  /** Undefined if there is no such file. */
+  /** Resolves with undefined if there is no such file. */
   read(path: string): Promise<string | undefined>;
   /** Returns false if the file exists. */
   createEmpty(path: string): Promise<boolean>;
   /** Resolves when the content is on disk. */
   writeSynced(path: string, text: string): Promise<void>;
   rename(from: string, to: string): Promise<void>;
-  /** Resolves when the names in the folder are on disk. */
+  /** Resolves when the entries of the directory are on disk. */
   syncFolder(folder: string): Promise<void>;
   /** Does nothing if the file does not exist. */
   remove(path: string): Promise<void>;
@@ -25,7 +26,7 @@ export interface MetaFiles {
 
 const NEW = '.new';
 
-/** Readable for this user only. */
+/** Only this user may read the files. */
 const FILE_MODE = 0o600;
 const FOLDER_MODE = 0o700;
 
@@ -42,7 +43,7 @@ export async function replaceFile(
   await files.syncFolder(folder);
 }
 
-/** Left by a crash during `replaceFile`. */
+/** Returns whether this is a temporary file that a crash during `replaceFile` left behind. */
 export function isLeftover(name: string): boolean {
   return name.endsWith(NEW);
 }
@@ -92,7 +93,7 @@ async function withFile(path: string, flags: string, use: (file: FileHandle) => 
   }
 }
 
-/** For example 'ENOSPC'. */
+/** Returns the code of a system error, such as 'ENOSPC'. */
 export function errorCode(error: unknown): string | undefined {
   return error instanceof Error && 'code' in error ? String(error.code) : undefined;
 }

@@ -1,6 +1,6 @@
 /**
- * The state of the register as text with a checksum: a line with term, vote, and position and base of the accepted
- * topology, then the topology.
+ * The file format of the consensus state, which is text with a checksum. One line holds the term, the vote, and the
+ * position and base of the accepted topology. The topology itself follows.
  */
 import type { AgentState } from '../../cluster/index.js';
 import {

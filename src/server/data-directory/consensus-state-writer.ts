@@ -1,6 +1,6 @@
 /**
- * Writes the states of the register to disk, one at a time, and reports the result of each. While one is being written,
- * newer states replace each other: the last one includes the promises of all before it.
+ * Writes the consensus state to disk, one state at a time, and reports the result of each. While a write is in flight,
+ * only the newest waiting state is kept, because it includes the promises of all earlier ones.
  */
 import type { AgentState } from '../../cluster/index.js';
 import type { Log } from '../config/options.js';
@@ -20,7 +20,7 @@ export class RegisterWriter {
   readonly #events: WriterEvents;
   #waiting: { readonly state: AgentState; readonly first: number; readonly last: number } | undefined;
   #running: Promise<void> | undefined;
-  /** The last error; undefined after a success. */
+  /** The message of the last error, or undefined if the last write succeeded. */
   #problem: string | undefined;
 
   constructor(disk: StateDisk, log: Log, events: WriterEvents) {
@@ -33,19 +33,19 @@ export class RegisterWriter {
     return this.#problem;
   }
 
-  /** Numbers increase by one. The result is never reported within the call. */
+  /** Queues a state. `number` must increase by one with each call. The result is always reported asynchronously. */
   persist(state: AgentState, number: number): void {
     this.#waiting = { state, first: this.#waiting?.first ?? number, last: number };
     this.#running ??= this.#run();
   }
 
-  /** Resolves when everything was written. */
+  /** Resolves when no write is waiting or in flight. */
   async idle(): Promise<void> {
     await this.#running;
   }
 
   async #run(): Promise<void> {
-    // States of the same step are written together.
+    // Yielding first lets all states of the same step share one write.
     await Promise.resolve();
     while (this.#waiting !== undefined) {
       const { state, first, last } = this.#waiting;

@@ -1,16 +1,18 @@
-/** Creates a folder that survives a power failure: the parent is synced after each new name. */
+/** Creates a directory that survives a power failure, by syncing the parent of each new directory. */
 import { closeSync, existsSync, fsyncSync, mkdirSync, openSync } from 'node:fs';
 import { dirname } from 'node:path';
 
-/** Replaced in tests by a disk that forgets what was not synced. */
+/** The file system calls, which tests replace by a disk that forgets what was not synced. */
 export interface FolderCalls {
   exists(path: string): boolean;
-  /** Throws EEXIST if it exists. */
+  /** Throws EEXIST if the directory already exists. */
   make(path: string, mode: number | undefined): void;
   sync(path: string): void;
 }
 
-/** Also creates missing parents. `recursive` of Node.js 20 never returns for some paths in /proc. */
+/**
+ * Also creates missing parents. It avoids the `recursive` option, which hangs in Node.js 20 for some paths in /proc.
+ */
 export function makeFolder(path: string, mode?: number, calls: FolderCalls = hostCalls): void {
   if (calls.exists(path)) return;
   const above = dirname(path);
@@ -18,7 +20,7 @@ export function makeFolder(path: string, mode?: number, calls: FolderCalls = hos
   try {
     calls.make(path, mode);
   } catch (error) {
-    // Another process was faster, and may not have synced it yet.
+    // EEXIST means that another process was faster. It may not have synced the parent yet, so this one still does.
     if ((error as NodeJS.ErrnoException).code !== 'EEXIST') throw error;
   }
   calls.sync(above);
@@ -30,13 +32,14 @@ const hostCalls: FolderCalls = {
     mkdirSync(path, { ...(mode !== undefined && { mode }) });
   },
   sync(path) {
-    // Windows cannot sync folders; NTFS journals the names.
+    // Windows cannot sync directories, but NTFS journals their entries.
     if (process.platform === 'win32') return;
     let folder: number;
     try {
       folder = openSync(path, 'r');
     } catch (error) {
-      // A user may create folders in a parent that it cannot read. The system writes the names within seconds.
+      // A user may create directories in a parent that it cannot read. The system writes the entries within seconds
+      // anyway.
       if ((error as NodeJS.ErrnoException).code === 'EACCES') return;
       throw error;
     }

@@ -1,7 +1,7 @@
 import type { Refusal } from '../../topology/index.js';
 import type { NewerFormat } from './format.js';
 
-/** Why a meta folder cannot be used. The message says what to do. */
+/** The error for a data directory that cannot be used. Its message says what to do. */
 export class MetaError extends Error {
   override readonly name = 'MetaError';
   readonly code: 'META_LOCKED' | 'META_DAMAGED' | 'META_NEWER' | 'META_IO';

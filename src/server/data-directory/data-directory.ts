@@ -1,13 +1,13 @@
 /**
- * What a node keeps on disk:
+ * The files that a cluster node keeps in the `meta` subdirectory of its data directory. Cached data is never on disk.
  *
- *   identity     the node's id, drawn at its first start, and a counter of starts
- *   register     the state of the register: term, vote, accepted topology
- *   lock.*       the process that uses the folder (directory-lock.ts)
- *   *.new        a file that is being written, or was left by a crash
+ *   identity     the node's id, which is chosen at random at its first start, and the number of starts
+ *   register     the state of the consensus protocol: the term, the vote and the accepted topology
+ *   lock.*       the process that uses the directory (see directory-lock.ts)
+ *   *.new        a file that is being written, or was left behind by a crash
  *
- * If one of the first two is missing or damaged, votes may have been lost, so the folder is refused. At the first start
- * the register is written first, so an identity without a register is never the result of a crash.
+ * If `identity` or `register` is missing or damaged, votes may have been lost, so the node refuses to use the
+ * directory. The first start writes `register` first, so a crash never leaves an `identity` without a `register`.
  */
 import { randomBytes } from 'node:crypto';
 import { join } from 'node:path';
@@ -22,9 +22,9 @@ import { type Identity, readIdentity, writeIdentity } from './identity-file.js';
 const IDENTITY = 'identity';
 const REGISTER = 'register';
 
-/** Among 1,000 nodes two have the same id once in 560 million clusters. */
+/** With ids of this length, two of 1,000 nodes have the same id in one of 560 million clusters. */
 const NODE_ID_BYTES = 6;
-/** Distinguishes two starts from copies of one folder. */
+/** The random part of an incarnation, which tells apart two processes that start from copies of one directory. */
 const LIFE_BYTES = 4;
 
 const nothing: AgentState = { term: 0, votedFor: undefined, accepted: undefined };
@@ -32,7 +32,7 @@ const nothing: AgentState = { term: 0, votedFor: undefined, accepted: undefined 
 export class MetaFolder {
   readonly node: NodeId;
   readonly incarnation: Incarnation;
-  /** What the register had promised before this start. */
+  /** The consensus state that this node had saved before this start. */
   readonly saved: AgentState;
   readonly #folder: string;
   readonly #files: MetaFiles;
@@ -53,7 +53,7 @@ export class MetaFolder {
     this.#lock = lock;
   }
 
-  /** Opens the folder and counts the start. Throws MetaError. */
+  /** Opens the directory and increments the number of starts. Throws a MetaError if the directory cannot be used. */
   static async open(folder: string, files: MetaFiles = hostFiles): Promise<MetaFolder> {
     try {
       await files.makeFolder(folder);
@@ -113,7 +113,7 @@ async function readFolder(
   return { identity, saved };
 }
 
-/** As written by a first start, before the identity. */
+/** Returns whether this is the empty state that a first start writes before it writes the identity. */
 function isUntouched({ term, votedFor, accepted }: AgentState): boolean {
   return term === 0 && votedFor === undefined && accepted === undefined;
 }

@@ -1,10 +1,11 @@
 /**
- * Ensures that only one process uses a meta folder. A lock is an empty file that names its process and when that
- * started (process-start.ts): lock.4711.d0c1f2a9e377-81230412
+ * Ensures that only one process uses a data directory. A lock is an empty file whose name contains the id and the start
+ * time of its process (see process-start.ts), such as lock.4711.d0c1f2a9e377-81230412. Node.js has no flock() or
+ * fcntl() locks.
  *
- * Each process creates its file before it lists the others. So of two that start together at least one sees the other:
- * both may be refused, but both never succeed. Node.js has no flock() or fcntl() locks. Processes on other machines or
- * in other containers look dead.
+ * Each process creates its own file before it lists the others. If two start together, at least one therefore sees the
+ * other. Both may be refused, but both can never succeed. The lock does not protect against processes on other machines
+ * or in other containers, because those appear to be dead.
  */
 import { join } from 'node:path';
 import type { MetaFiles } from './atomic-files.js';
@@ -22,7 +23,7 @@ export class FolderLock {
     this.#path = path;
   }
 
-  /** Throws MetaError META_LOCKED if a live process, this one included, has the lock. */
+  /** @throws {MetaError} With the code META_LOCKED, if a running process holds the lock, including this one. */
   static async take(files: MetaFiles, folder: string): Promise<FolderLock> {
     const own = `lock.${process.pid}.${processStart(process.pid) ?? ''}`;
     const path = join(folder, own);

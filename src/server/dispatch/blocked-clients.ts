@@ -1,4 +1,4 @@
-/** Sessions that are blocked in a command. */
+/** Tracks the clients that are blocked in a command, such as WAIT. */
 import type { Outbox } from '../connection/outbox.js';
 import { type BlockedCommand, Hold, type Session } from '../connection/session.js';
 
@@ -35,7 +35,7 @@ export class Waits {
     if (command.deadlineMs !== Number.POSITIVE_INFINITY) this.#node.cron.wakeAt(command.deadlineMs);
   }
 
-  /** CLIENT UNBLOCK. Returns whether the session was blocked. */
+  /** Implements CLIENT UNBLOCK. Returns whether the session was blocked. */
   unblock(session: Session, withError: boolean): boolean {
     const { blocked } = session;
     if (blocked === undefined) return false;

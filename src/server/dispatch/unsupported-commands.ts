@@ -1,4 +1,4 @@
-/** Explains why this node does not have a command of Redis. */
+/** The Redis commands that Nuthatch does not support, with the reason that the error reply gives for each. */
 
 const absent: Readonly<Record<string, string>> = {
   'Nuthatch has no lists':

@@ -1,7 +1,7 @@
 /**
  * A model of how a node serves its clients. It stands in for gate.ts, acknowledgements.ts and held-replies.ts in
- * src/server/cluster/serving, which need sockets and RESP. The agent, the shard copy and the rule for which replies must
- * wait (src/cluster/reply-wait-rule.ts) are the product's own code.
+ * src/server/cluster/serving, which need sockets and RESP. The agent, the shard copy and the rule for which replies
+ * must wait (src/cluster/reply-wait-rule.ts) are the product's own code.
  *
  * The node answers `moved` for a key of another shard. It answers `down` to a write if it lacks the write lease, or
  * while an in-sync replica is silent. A read that may be stale is marked as such. A write that has to wait is

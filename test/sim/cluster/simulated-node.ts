@@ -1,9 +1,9 @@
 /**
- * A node of the simulated cluster, with its agent, its copy of a shard and a service for clients. n1 starts the
- * cluster when it knows all nodes.
+ * A node of the simulated cluster. It combines the product's agent and shard copy with a model that serves clients
+ * (node-service.ts). The node n1 creates the cluster once it knows all other nodes.
  *
- * As in the product the agent has its own thread and goes on while the main thread hangs. When that recovers it takes
- * its inputs in the worst order: timers and clients, committed topologies, then other nodes.
+ * As in the product, the agent keeps running while the main thread hangs. When the main thread recovers, it handles its
+ * inputs in the worst possible order: first timers and clients, then committed topologies, and then other nodes.
  */
 import {
   type AgentMessage,
@@ -35,27 +35,27 @@ import { reportHeard, reportSaid, VoterFacts } from './voter-facts.js';
 export interface ClusterShape {
   readonly shards: number;
   readonly replicasPerShard: number;
-  /** Whether nodes that are gone are removed, sooner than in the product. */
+  /** Whether nodes that are gone are removed from the topology. That happens sooner than in the product. */
   readonly forgets: boolean;
-  /** A node that lost its disk has the same address as before. */
+  /** Whether a node that has lost its disk comes back at the same address. */
   readonly keepsAddress: boolean;
   readonly hasHotKeys: boolean;
 }
 
-/** Small, so that replicas fall behind and a full sync takes several steps. */
+/** These limits are small, so that replicas fall behind and a full sync takes several steps. */
 const BACKLOG_BYTES = 40;
 const WINDOW_BYTES = 12;
 const HOLDS_EVERY_MS = 500;
 const BUS_PORT = 2;
-/** As in the product. */
+/** As in the product, the main thread counts as hung after this time. */
 const HUNG_MS = 1_000;
-/** Time in which clients of a stopping node are redirected. */
+/** The longest time for which a node that is shutting down keeps redirecting clients. */
 const MOST_DRAIN_MS = 1_500;
-/** As in the product: time for the register to remove a replica, and for all nodes to hear of it. */
+/** As in the product, the time for the voters to remove a replica, and for all nodes to be notified of it. */
 const RETIRES_MS = 2_000;
 const HEARS_MS = 250;
 const NOTHING: History = { epoch: 0, offset: 0 };
-/** Shorter than in the product. */
+/** These delays are shorter than in the product, so that runs reach them. */
 const PLAN = { rehomeAfterMs: 3_000, replaceVoterAfterMs: 3_000, leftAfterMs: 2_000 };
 const FORGET_AFTER_MS = 4_000;
 
@@ -71,18 +71,18 @@ export class SimulatedNode implements Life<Envelope, AgentState, ClusterFact> {
   readonly #service: NodeService;
   readonly #clusterId: string;
   readonly #voter: VoterFacts;
-  /** The last committed topology, and those that the copy and the service have not learnt yet. */
+  /** The last committed topology, and those that the shard copy and the service have not received yet. */
   #committed: Topology | undefined;
   #news: Topology[] = [];
-  /** After SIGTERM. */
+  /** This is set once the node has received SIGTERM. */
   #leaving: GracefulStop | undefined;
   #endsAtMs = 0;
   readonly #drainMs: number;
-  /** The proposal to leave the in-sync set, while it is open. */
+  /** The id of this node's proposal to leave the in-sync set, while that has no outcome. */
   #retirement: number | undefined;
   #isRetired = false;
   #holdsAtMs = 0;
-  /** Since then the main thread hangs, and messages wait. */
+  /** The time since which the main thread has been hanging. Messages wait until it recovers. */
   #hungAtMs: number | undefined;
   #unread: { readonly from: NodeId; readonly envelope: Envelope }[] = [];
 
@@ -153,7 +153,7 @@ export class SimulatedNode implements Life<Envelope, AgentState, ClusterFact> {
   receive(from: NodeId, envelope: Envelope, clocks: HostClocks, effects: ClusterEffects): void {
     const { life, cluster, body } = envelope;
     if (this.#hungAtMs !== undefined && (isQuestion(body) || isNear(body) || isReplication(body))) {
-      // Only the last attach counts.
+      // Only the last request to attach counts.
       const isAttach = (one: Envelope): boolean => one.body.kind === 'replication/attach';
       if (isAttach(envelope))
         this.#unread = this.#unread.filter((one) => one.from !== from || !isAttach(one.envelope));
@@ -203,7 +203,7 @@ export class SimulatedNode implements Life<Envelope, AgentState, ClusterFact> {
       this.#service.settled(id);
       if (id === this.#retirement) {
         this.#retirement = undefined;
-        // If it was refused, the shard has a new epoch of which this node will hear.
+        // If the proposal was refused, the shard has a new epoch, of which this node will be notified.
         this.#endsAtMs = clocks.monotonicMs + (outcome.kind === 'done' ? this.#drainMs : HEARS_MS);
       }
       if (outcome.kind !== 'done')
@@ -357,7 +357,7 @@ export class SimulatedNode implements Life<Envelope, AgentState, ClusterFact> {
     };
   }
 
-  /** '@n3:2' is an address. */
+  /** Returns the id of a recipient, which may be given as an address such as '@n3:2'. */
   #idOf(to: NodeId): NodeId {
     if (!to.startsWith('@')) return to;
     const place = to.split(':')[0] as NodeId;

@@ -1,4 +1,4 @@
-/** The rules of the register. */
+/** Mutants of the rules of the consensus protocol. */
 import { Acceptor } from '#src/cluster/consensus/acceptor.js';
 import { CommitTracker } from '#src/cluster/consensus/commit-tracker.js';
 import { EmbeddedRegister } from '#src/cluster/consensus/consensus.js';

@@ -1,11 +1,12 @@
 /**
- * A mutant leaves out a rule, to prove that the tests notice it. Each rule is a method of its own. The mutant overrides it in a subclass,
- * whose methods `withMutants` puts into the base class while something runs; `super` calls the original ones:
+ * A mutant removes one rule, to prove that the tests notice when that rule is missing. Each rule is a method of its
+ * own, which the mutant overrides in a subclass. While `withMutants` runs a function, it copies the methods of that
+ * subclass into the base class. `super` still calls the original methods.
  *
  *   'no-gate': mutant('a voter accepts only what its grants allow', always(Acceptor, 'mayAccept', true))
  *   withMutants([registerMutants['no-gate']], () => runSeed(1))
  *
- * So the product has no switches for tests. This folder is not published.
+ * This way the product needs no switches for tests.
  */
 import { assert } from '#layers/base';
 
@@ -25,7 +26,7 @@ export function mutant(rule: string, ...classes: readonly AnyClass[]): Mutant {
   return { rule, classes };
 }
 
-/** A class whose method or getter always returns this. */
+/** Returns a subclass in which the named method or getter always returns `value`. */
 export function always(base: AnyClass, name: string, value: unknown): AnyClass {
   const original = Object.getOwnPropertyDescriptor(base.prototype, name);
   assert(original !== undefined, `a mutant overrides a method: ${name}`);
@@ -33,7 +34,7 @@ export function always(base: AnyClass, name: string, value: unknown): AnyClass {
   return { prototype: Object.create(base.prototype, { [name]: { ...original, ...replaced } }) as object };
 }
 
-/** Runs this without the rules. It must not return a promise: others would run without them, too. */
+/** Calls `run` with the mutants installed. It must be synchronous, because the mutants affect the whole process. */
 export function withMutants<T>(mutants: Iterable<Mutant>, run: () => T): T {
   const restores: (() => void)[] = [];
   try {
@@ -44,7 +45,7 @@ export function withMutants<T>(mutants: Iterable<Mutant>, run: () => T): T {
   }
 }
 
-/** Returns what undoes it. */
+/** Copies the methods of a subclass into its base class. Returns a function that restores the originals. */
 function install({ prototype }: AnyClass): () => void {
   const base: object = Object.getPrototypeOf(prototype);
   const { constructor: _, ...methods }: PropertyDescriptorMap = Object.getOwnPropertyDescriptors(prototype);
@@ -55,7 +56,7 @@ function install({ prototype }: AnyClass): () => void {
     originals[name] = original;
   }
   Object.defineProperties(base, methods);
-  // `super` looks here.
+  // `super` looks methods up in this object, so it finds the originals.
   Object.setPrototypeOf(prototype, Object.create(base, originals) as object);
   return () => {
     Object.defineProperties(base, originals);

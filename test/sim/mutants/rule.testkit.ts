@@ -1,9 +1,9 @@
-/** Tests of rules. Each also checks that it fails when the rule is left out. */
+/** Defines tests of rules. Each test also checks that it fails when its rule is removed. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { without } from './mutants.js';
 
-/** `rules`: names of mutants. `check` must be synchronous. */
+/** Tests that `check` passes, and that it fails with each of the mutants that `rules` names. It must be synchronous. */
 export function testRule(rules: string | readonly string[], what: string, check: () => void): void {
   test(what, () => {
     check();

@@ -1,18 +1,19 @@
 /**
- * Holds back replies to writes until replicas and near caches have the change. acknowledgements.ts decides which of them
- * a reply waits for.
+ * Holds back the replies to writes until replicas and near caches have confirmed them. acknowledgements.ts tells this
+ * class what each reply waits for.
  *
  *   output of a session   [ +OK | :1 | $5 hello | push | +OK ]
  *                           ^     ^                      ^
  *                   marks   └ SET └ DEL, offset 7        └ SET      a mark: start, end, and what the reply waits for
  *
- * Output before the first mark that waits is sent. All output behind it waits too, pushes included. Before a marked
- * reply leaves, the lease is checked: a node that held it before the write and still holds it was the only writer. If
- * it is lost, each marked reply becomes -UNCERTAIN: the write was executed, but may not last.
+ * The output before the first waiting mark is sent. All output after it waits too, including pushes. The write lease is
+ * checked before a marked reply is sent, because a node that held it before the write and still holds it was the only
+ * writer. If the write lease has been lost, each marked reply is replaced by -UNCERTAIN, which tells the client that
+ * the write was executed but may not last.
  *
- * Held output counts as unsent output, so the same limits apply. Cost of a write: four numbers.
+ * Held output counts as unsent output, so the same limits apply to it. Each write costs four numbers.
  *
- * Clients that asked for it get such replies at once instead, and their acknowledgement as a push: pushed-acks.ts.
+ * A client can ask to get these replies immediately, and the acknowledgement later as a push. See pushed-acks.ts.
  */
 import { assert } from '../../../base/index.js';
 import type { ReadLeases } from '../../../cluster/index.js';
@@ -25,17 +26,17 @@ import { PushedAcks, type PushedAcksNode } from './pushed-acks.js';
 const UNCERTAIN =
   'UNCERTAIN the write was done here, but this node lost its lease before its replicas confirmed it: it may or may not last';
 const MINUS = 0x2d;
-/** An offset that every replica has: the reply waits for no replica. */
+/** An offset that every replica has, for replies that need not wait for replicas. */
 export const NO_REPLICA = -1;
-/** The reply waits for no near cache. */
+/** Marks a reply that need not wait for near caches. */
 export const NO_HOLDER = 0;
-/** Layout of a mark. */
+/** The positions of the fields within a mark. */
 const FROM = 0;
 const TO = 1;
 const OFFSET = 2;
 const HOLDERS = 3;
 const FIELDS = 4;
-/** Initial capacity, and the largest that is kept after use. */
+/** The initial number of marks per session, and the largest capacity that is kept after use. */
 const FIRST_MARKS = 16;
 const KEPT_MARKS = 512;
 
@@ -48,9 +49,9 @@ export class HeldReplies {
   readonly member: Pick<ClusterMember, 'holdsLease' | 'confirmed'>;
   readonly #node: HeldRepliesNode;
   readonly #acks: PushedAcks;
-  /** Marks that outlived their turn of the event loop. */
+  /** The sessions whose marks were still waiting at the end of their turn of the event loop. */
   readonly #lingering = new Set<SessionMarks>();
-  /** The flush of the outbox in which the lease was held, if no reply was marked since. */
+  /** The outbox flush in which the write lease was last found valid. It is reset whenever a reply is marked. */
   #checkedFlush: number | undefined = undefined;
 
   constructor(member: HeldReplies['member'], node: HeldRepliesNode) {
@@ -59,7 +60,7 @@ export class HeldReplies {
     this.#acks = new PushedAcks(node);
   }
 
-  /** Whether any reply waits. */
+  /** True if any reply is waiting. */
   get isWaiting(): boolean {
     return this.#lingering.size > 0 || this.#acks.count > 0;
   }
@@ -68,10 +69,16 @@ export class HeldReplies {
     return this.#lingering.size;
   }
 
-  /** The reply to a write begins at `from`. `holders`: near caches that must drop its keys, from `ReadLeases.waitFor`. */
+  /**
+   * Marks the reply to a write, which is the last thing in the session's output.
+   *
+   * @param from The position at which the reply starts.
+   * @param offset The replication offset that the replicas must confirm, or NO_REPLICA.
+   * @param holders The wait for near caches that `ReadLeases.waitFor` returned, or NO_HOLDER.
+   */
   mark(session: Session, from: number, offset: number, holders: number): void {
     const { out } = session;
-    // The reply is dropped, or is an error: nothing was written.
+    // There is nothing to hold if the reply is discarded, or if it is an error, in which case nothing was written.
     if (
       session.closed ||
       session.unmuted !== undefined ||
@@ -95,7 +102,9 @@ export class HeldReplies {
     return readLeases.isSettled(holders, clock.monotonicMs());
   }
 
-  /** Checks the write lease once for each flush: all writes whose replies it sends were executed before that check. */
+  /**
+   * Checks the write lease once per flush. That is enough, since all writes in a flush were executed before the check.
+   */
   holdsLease(): boolean {
     const { currentFlush } = this.#node.outbox;
     if (currentFlush !== undefined && currentFlush === this.#checkedFlush) return true;
@@ -104,7 +113,7 @@ export class HeldReplies {
     return true;
   }
 
-  /** Sends replies that have been confirmed meanwhile. */
+  /** Sends the replies that have been confirmed since the last call. */
   release(): void {
     for (const marks of this.#lingering) if (marks.mayGoOn) this.#node.outbox.release(marks.session);
     if (this.#acks.count === 0) return;
@@ -112,17 +121,18 @@ export class HeldReplies {
     else this.#acks.fail(UNCERTAIN);
   }
 
-  /** Lease, epoch or role are lost: held replies can no longer be confirmed. */
+  /** Fails all held replies. They can no longer be confirmed once the node has lost its write lease, epoch or role. */
   fail(): void {
     for (const session of this.#node.outbox.dirtySessions) session.marks?.lingers();
     const failed = [...this.#lingering];
     for (const marks of failed) marks.fail(marks.session.out);
     this.#acks.fail(UNCERTAIN);
-    // Only now: a released session may go on at once, and then sends the output of all others under the new lease.
+    // Sessions are released only after all have failed. A released session may continue immediately, and would then
+    // send the output of the others under the new write lease.
     for (const { session } of failed) this.#node.outbox.release(session);
   }
 
-  /** Fails replies whose lease has ended. */
+  /** Fails all held replies if the write lease has ended. */
   check(): void {
     if (this.isWaiting && !this.member.holdsLease()) this.fail();
   }
@@ -131,7 +141,7 @@ export class HeldReplies {
     this.#lingering.add(marks);
   }
 
-  /** No marks are left, or the session is closed. */
+  /** Called when a session has no marks left, or is closed. */
   settled(marks: SessionMarks): void {
     if (this.#lingering.size > 0) this.#lingering.delete(marks);
   }
@@ -146,7 +156,7 @@ class SessionMarks implements ReplyMarks {
   readonly session: Session;
   readonly #all: HeldReplies;
   #marks = new Float64Array(FIRST_MARKS * FIELDS);
-  /** Positions in `#marks`: behind the last mark, and at the first one that still waits. */
+  /** Positions in `#marks`. `#end` is just after the last mark, and `#first` is the first mark that still waits. */
   #end = 0;
   #first = 0;
   /** The highest offset that a mark waits for. */
@@ -162,7 +172,7 @@ class SessionMarks implements ReplyMarks {
     return this.#marks.byteLength - FIRST_MARKS * FIELDS * 8;
   }
 
-  /** Whether the first mark waits no more. */
+  /** True if the first mark no longer has to wait. */
   get mayGoOn(): boolean {
     return this.#end === 0 || this.#isConfirmed(this.#first);
   }
@@ -222,7 +232,7 @@ class SessionMarks implements ReplyMarks {
     if (this.#end > 0) this.#all.lingers(this);
   }
 
-  /** Every marked reply becomes -UNCERTAIN. */
+  /** Replaces every marked reply by -UNCERTAIN. */
   fail(out: ReplyWriter): void {
     const replies: [from: number, to: number][] = [];
     for (let at = this.#first; at < this.#end; at += FIELDS) {

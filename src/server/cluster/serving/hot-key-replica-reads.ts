@@ -1,9 +1,9 @@
 /**
- * Lets clients read hot keys from all copies of their shard: chooses the keys, and tells the clients. SharedKeys decides
- * from when a key may be read there, and which writes wait for the replicas.
+ * Lets clients read hot keys from the replicas of their shard. This class chooses the keys and notifies the clients.
+ * `SharedKeys` decides when a key becomes readable on replicas, and which writes must wait for them.
  *
- * The clients are those that asked for topologies (CLUSTER TOPOLOGY PUSH). They get a push [copies, keys] with all such
- * keys of this primary whenever these change.
+ * Only clients that subscribe to the topology (CLUSTER TOPOLOGY PUSH) are notified. Whenever the set of keys changes,
+ * they receive a push [copies, keys] that lists all such keys of this primary.
  */
 import { SharedKeys } from '../../../cluster/index.js';
 import { CommandKeys, type Request } from '../../../resp/index.js';
@@ -16,7 +16,7 @@ import type { CommandTraits } from '../../dispatch/command-traits.js';
 import type { ClusterMember } from '../cluster-member.js';
 import type { TopologySubscribers } from './topology-subscribers.js';
 
-/** Longer keys are read from the primary alone. */
+/** Longer keys are read only from the primary. */
 const MAX_KEY_LENGTH = 1_024;
 
 export interface CopyReadsNode {
@@ -29,7 +29,7 @@ export interface CopyReadsNode {
   };
 }
 
-/** Rates are those at this node. */
+/** A key with its rates of reads and writes at this node. */
 type ReadKey = Pick<HotKey, 'db' | 'key' | 'reads' | 'writes'>;
 
 export class CopyReads {
@@ -38,7 +38,7 @@ export class CopyReads {
   readonly #clients: Pick<TopologySubscribers, 'sessions'>;
   readonly #keys = new CommandKeys();
   readonly #shared = new SharedKeys();
-  /** The keys that clients are told, and the clients that know them. */
+  /** The current list of keys for clients, and the clients that have already received it. */
   #told: readonly string[] = [];
   #informed = new WeakSet<Session>();
 
@@ -48,12 +48,12 @@ export class CopyReads {
     this.#clients = clients;
   }
 
-  /** This node has become primary in place of another one. */
+  /** Must be called when this node has replaced another primary. */
   tookOver(): void {
     this.#shared.tookOver(this.#node.clock.monotonicMs());
   }
 
-  /** Whether the reply to a write must wait for the replicas, since clients read one of its keys there. */
+  /** Returns whether clients may read one of the write's keys from replicas, so that its reply must wait for them. */
   mustWait({ spec }: CommandTraits, request: Request): boolean {
     if (!this.#shared.mayWait) return false;
     const count = this.#keys.locate(spec, request);
@@ -74,14 +74,16 @@ export class CopyReads {
     );
   }
 
-  /** How many nodes answer reads of hot keys: only this one if no client asks the others. */
+  /** Returns how many nodes answer reads of hot keys. This is 1 if no client would ask a replica. */
   #copies(): number {
     const { role, followers } = this.#member;
     if (role !== 'primary' || this.#clients.sessions.size === 0) return 1;
     return 1 + followers.filter(({ isInSync }) => isInSync).length;
   }
 
-  /** Each write waits, so the key must be read more often than it is written. A cluster has one database. */
+  /**
+   * Every write of such a key must wait, so it has to be read more often than written. A cluster has only database 0.
+   */
   #isWorthIt({ db, key, reads, writes }: ReadKey): boolean {
     if (db !== 0 || key.length > MAX_KEY_LENGTH) return false;
     return this.#shared.isHot(key) ? 2 * reads * this.#node.hotKeys.copies >= writes : reads >= writes;
