@@ -58,7 +58,7 @@ export const cacheMetrics: readonly CacheMetric[] = [
     name: 'nuthatch.cache.waits',
     kind: 'counter',
     unit: '{wait}',
-    help: 'Reads that waited for a load in another process',
+    help: 'Times that a read waited for a load in another process',
     read: (stats) => stats.waits,
   },
   {

@@ -205,7 +205,7 @@ test('a certificate can be renewed while the node runs', async () => {
     await after.exchange('PING', '+PONG\r\n');
   });
   await withNode({}, async (node) => {
-    assert.throws(() => node.running.renewTls(nodeTls), /started without tls/);
+    assert.throws(() => node.running.renewTls(nodeTls), /started without TLS/);
   });
 });
 

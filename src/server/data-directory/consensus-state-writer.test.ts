@@ -67,7 +67,7 @@ test('a full disk is reported to the agent each time, but logged once; its recov
   assert.deepEqual(told, ['failed 1', 'failed 2', 'persisted 3', 'persisted 4', 'failed 5']);
   assert.equal(log.lines.length, 3);
   assert.match(log.lines[0] ?? '', /^error: .*ENOSPC: no space left on device.*Free some space/);
-  assert.match(log.lines[1] ?? '', /^info: the disk works again/);
+  assert.match(log.lines[1] ?? '', /^info: The disk works again/);
   assert.equal(log.lines[2], log.lines[0]);
 });
 
