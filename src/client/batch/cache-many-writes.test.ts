@@ -26,7 +26,10 @@ test('setMany and deleteMany process all keys and report the ones that failed', 
   assert.deepEqual(await cache.getMany(['a', 'b', 'c']), [undefined, undefined, 'C']);
   const unwritable = await failure(world, cache.setMany({ d: 1n, e: 'E' }));
   assert.deepEqual([...unwritable.errors.keys()], ['d']);
-  assert.match(unwritable.message, /^The call failed for 'd': The json serializer cannot encode the value of 'd'/);
+  assert.match(
+    unwritable.message,
+    /^The call failed for 'd': The json serializer cannot encode the value of 'd'/,
+  );
   assert.equal(await cache.get('e'), 'E');
   world.failure = noAnswer;
   const pending = await failure(world, cache.deleteMany(['c', 'e']), 3_000);

@@ -30,8 +30,6 @@
  */
 import type { RandomSource } from '../../base/index.js';
 
-export { jitteredTtl } from './jitter.pure.js';
-
 export interface EarlyRefresh {
   /** The weight of the random term. The paper finds that 1 works best, and 0 turns the random term off. */
   readonly beta: number;
