@@ -310,7 +310,8 @@ function createCodec({ prefix, serializer, near, load }: ResolvedBehavior, repor
   return {
     prefix,
     serializer,
-    // Clones are decoded from the serialized form, so the cache needs that form. Only JSON values can be cloned directly.
+    // Clones are decoded from the serialized form, so the cache needs that form. Only JSON values can be cloned
+    // directly.
     decodes: near?.copy === true || serializer !== jsonSerializer,
     losses: new ValueLosses(reporter.events, { isJson: serializer === jsonSerializer }),
     reporter,

@@ -1,6 +1,6 @@
 /**
- * The class that applications use. It validates arguments, answers near-cache hits, and delegates everything else to the
- * components of its CacheCore:
+ * The class that applications use. It validates arguments, answers near-cache hits, and delegates everything else to
+ * the components of its CacheCore:
  *
  *   getOrLoad, getOrLoadMany                         load/get-or-load.ts
  *   get, getMany                                     load/get.ts
@@ -71,8 +71,8 @@ export class Cache {
   }
 
   /**
-   * Returns the cached value of a key. If there is none, it runs the loader and stores the result. Across all processes,
-   * only one loader runs for a key at a time, and the other callers wait for its result.
+   * Returns the cached value of a key. If there is none, it runs the loader and stores the result. Across all
+   * processes, only one loader runs for a key at a time, and the other callers wait for its result.
    *
    * If the server is unreachable, the loader runs and its result is not stored. The call does not fail for that reason.
    * On a near-cache hit, the options are not validated unless the value is due for a refresh.
@@ -96,8 +96,8 @@ export class Cache {
     options?: ReadOptions,
   ): Promise<T>;
   /**
-   * Returns the cached value of a key, or loads and stores it. This overload accepts a loader that may find nothing, and
-   * otherwise behaves like the first one.
+   * Returns the cached value of a key, or loads and stores it. This overload accepts a loader that may find nothing,
+   * and otherwise behaves like the first one.
    *
    * @param key The key to read.
    * @param loader The function that loads the value. It returns `undefined` or `ctx.notFound()` if there is none.
@@ -149,8 +149,8 @@ export class Cache {
    * @param loader The function that loads the missing keys. It returns a `Map` or an object that maps keys to values.
    * @param options Options that override the defaults of the cache for this call.
    * @returns The values in the order of `keys`, with `undefined` for each key that the loader did not return.
-   * @throws {KeysFailed} If some keys fail. A key fails if the loader returns an `Error` as its value, or for any of the
-   *   reasons that apply to `getOrLoad`. The other keys are stored first, and their values are in `error.values`.
+   * @throws {KeysFailed} If some keys fail. A key fails if the loader returns an `Error` as its value, or for any of
+   *   the reasons that apply to `getOrLoad`. The other keys are stored first, and their values are in `error.values`.
    * @throws The reason of `options.signal` if it aborts.
    * @example
    * const users = await cache.part('user:').getOrLoadMany(['1', '2', '3'], async (ids) => {
@@ -228,8 +228,8 @@ export class Cache {
   }
 
   /**
-   * Returns the entry that the server has for a key, whether it is fresh or stale, together with its remaining lifetime.
-   * It does not use the near cache.
+   * Returns the entry that the server has for a key, whether it is fresh or stale, together with its remaining
+   * lifetime. It does not use the near cache.
    *
    * @param key The key to look at.
    * @returns The entry, or `undefined` if there is none.
@@ -246,8 +246,8 @@ export class Cache {
    * Stores a value. Loads of the key that are in progress will not overwrite it. If `ttl` is 0 or less, the key is
    * deleted instead.
    *
-   * If the value cannot be stored, the key is deleted as by `delete`, so that the previous value is no longer served. The
-   * `cacheError` event reports the reason.
+   * If the value cannot be stored, the key is deleted as by `delete`, so that the previous value is no longer served.
+   * The `cacheError` event reports the reason.
    *
    * A `set` that has timed out may still take effect later, and overwrite a newer value. After you change the database,
    * use `delete` or `writeThrough` instead.
@@ -268,11 +268,11 @@ export class Cache {
   }
 
   /**
-   * Deletes a key. A read that starts after the promise has resolved never returns the previous value, and loads that are
-   * in progress cannot store that value again.
+   * Deletes a key. A read that starts after the promise has resolved never returns the previous value, and loads that
+   * are in progress cannot store that value again.
    *
-   * If the server does not acknowledge the delete, the client keeps retrying until it does or the cache is closed. In the
-   * meantime, this process bypasses the cache for the key, but other processes may still read the previous value.
+   * If the server does not acknowledge the delete, the client keeps retrying until it does or the cache is closed. In
+   * the meantime, this process bypasses the cache for the key, but other processes may still read the previous value.
    *
    * You do not have to await `set`, `delete`, `expire` or `clear`. Their failures are also reported as events or
    * warnings, and never become unhandled rejections. Calls for one key take effect in the order in which you make them.
@@ -333,8 +333,8 @@ export class Cache {
    * @param by The integer to add, which may be negative. The default is 1.
    * @param options The lifetime and the tags of a new counter, and whether to combine calls.
    * @returns The new value of the counter.
-   * @throws {ClientError} If the server is unreachable, or the key holds a value that is not an integer. The increment is
-   *   not retried. If `error.mayHaveRun` is true, the server may have counted it anyway.
+   * @throws {ClientError} If the server is unreachable, or the key holds a value that is not an integer. The increment
+   *   is not retried. If `error.mayHaveRun` is true, the server may have counted it anyway.
    * @example
    * const attempts = await cache.increment(`logins:${ip}`, 1, { ttl: '1m' });
    * if (attempts > 10) throw new Error('Too many attempts.');
@@ -348,9 +348,9 @@ export class Cache {
   }
 
   /**
-   * Marks a key as stale, so that the next `getOrLoad` reloads it. Unlike after `delete`, the previous value may still be
-   * served within `staleWhileRevalidate` and `staleIfError`. Unlike the Redis command EXPIRE, this method takes effect
-   * immediately and does not set a lifetime.
+   * Marks a key as stale, so that the next `getOrLoad` reloads it. Unlike after `delete`, the previous value may still
+   * be served within `staleWhileRevalidate` and `staleIfError`. Unlike the Redis command EXPIRE, this method takes
+   * effect immediately and does not set a lifetime.
    *
    * @param key The key to mark as stale.
    * @param options With `allowPending`, the call resolves instead of rejecting while it is being retried.
@@ -477,7 +477,8 @@ export class Cache {
    * @param load The function whose results are cached.
    * @param options The options for `getOrLoad`, and a `key` function that computes the key from the arguments.
    * @returns A function that takes the same arguments as `load`, and returns a promise for its result.
-   * @throws {ClientError} `ARGUMENT` if `load` or `options.key` is not a function, or `OPTIONS` if an option is invalid.
+   * @throws {ClientError} `ARGUMENT` if `load` or `options.key` is not a function, or `OPTIONS` if an option is
+   *   invalid.
    * @example
    * const findUser = cache.wrap((id: number) => db.findUser(id), { key: (id) => `user:${id}`, ttl: '10m' });
    * const user = await findUser(7);
@@ -565,8 +566,9 @@ export class Cache {
   }
 
   /**
-   * Waits for the work that continues in the background after calls have resolved, such as refreshing values and storing
-   * loaded ones. In a serverless function, await this before you return, because the process may then be frozen.
+   * Waits for the work that continues in the background after calls have resolved, such as refreshing values and
+   * storing loaded ones. In a serverless function, await this before you return, because the process may then be
+   * frozen.
    *
    * @returns A promise that resolves when that work has finished. It never rejects.
    * @example
@@ -579,8 +581,8 @@ export class Cache {
 
   /**
    * Closes the cache. It releases the load leases of running loads, waits for the writes and invalidations in flight,
-   * and closes the connections. After that, `getOrLoad` bypasses the cache and runs the loader. Await this method before
-   * you call `process.exit()`.
+   * and closes the connections. After that, `getOrLoad` bypasses the cache and runs the loader. Await this method
+   * before you call `process.exit()`.
    *
    * On a part, this method closes nothing, and only waits as `settled` does.
    *
@@ -620,7 +622,9 @@ export class Cache {
   }
 }
 
-/** Extracts `allowPending`, and ignores anything else, such as the index that `keys.map(cache.delete, cache)` passes. */
+/**
+ * Extracts `allowPending`, and ignores anything else, such as the index that `keys.map(cache.delete, cache)` passes.
+ */
 function onlyPending(options: InvalidationOptions | undefined): LoadOptions | undefined {
   const isGiven = typeof options === 'object' && options !== null && 'allowPending' in options;
   return isGiven ? { allowPending: options.allowPending } : undefined;

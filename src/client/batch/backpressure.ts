@@ -1,6 +1,6 @@
 /**
- * Retries commands that fail with OVERLOADED because the connection has too many others in flight. That error comes from
- * a limit in this process and does not indicate an outage. The command was not sent, so it is safe to retry.
+ * Retries commands that fail with OVERLOADED because the connection has too many others in flight. That error comes
+ * from a limit in this process and does not indicate an outage. The command was not sent, so it is safe to retry.
  */
 import { ClientError } from '../errors.js';
 import type { TimeSource } from '../time.js';

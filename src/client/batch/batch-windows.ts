@@ -2,8 +2,8 @@
  * Runs `getMany`, `setMany` and `deleteMany`. A large batch is split into windows, and each window is sent when the
  * previous one has been answered. This way, a batch neither overloads the connection nor delays other calls.
  *
- * A batch must still take effect before any call that is made after it. So if a later call uses a key that the batch has
- * not sent yet, that key is sent immediately, ahead of its window.
+ * A batch must still take effect before any call that is made after it. So if a later call uses a key that the batch
+ * has not sent yet, that key is sent immediately, ahead of its window.
  */
 import { keyOf } from '../key-names.js';
 import { KeysFailed } from './keys-failed.js';

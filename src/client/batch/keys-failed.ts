@@ -7,8 +7,8 @@ const MAX_NAMED = 3;
  * The error with which `getOrLoadMany`, `setMany` and `deleteMany` reject if some of their keys failed. All other keys
  * were processed normally.
  *
- * Its `code` is `KEYS_FAILED`, and its `cause` is the first error. It is `retryable` if all errors are, and `mayHaveRun`
- * is true if that is true for any of them.
+ * Its `code` is `KEYS_FAILED`, and its `cause` is the first error. It is `retryable` if all errors are, and
+ * `mayHaveRun` is true if that is true for any of them.
  *
  * @example
  * try {

@@ -9,8 +9,8 @@
  *                        | acknowledged within `invalidationDeadline` ------> resolve
  *                        | otherwise ---------------------------------------> reject with InvalidationPending
  *
- * Once a node is known to be down (outages.ts), callers only wait for one attempt, which takes at most the `deadline` of
- * the cache. retry-queue.pure.ts limits the number of pending invalidations, and chooses the delays between retries.
+ * Once a node is known to be down (outages.ts), callers only wait for one attempt, which takes at most the `deadline`
+ * of the cache. retry-queue.pure.ts limits the number of pending invalidations, and chooses the delays between retries.
  */
 
 import type { RandomSource } from '../../base/index.js';
@@ -108,8 +108,8 @@ export class Invalidator {
     this.#pending = new RetryQueue(options.random, {
       ...retryQueueDefaults,
       mostPauseMs: MAX_PAUSE_MS,
-      // A cache without a prefix must not delete by prefix, because that could hit the keys of other programs. A pending
-      // prefix then lasts until all values under it have expired.
+      // A cache without a prefix must not delete by prefix, because that could hit the keys of other programs. A
+      // pending prefix then lasts until all values under it have expired.
       get mostPrefixMs() {
         return prefix === '' ? longestMs() : Number.POSITIVE_INFINITY;
       },
@@ -189,14 +189,18 @@ export class Invalidator {
     }
   }
 
-  /** Retries a pending invalidation of the key now. Call it before writing the key, or the retry would undo the write. */
+  /**
+   * Retries a pending invalidation of the key now. Call it before writing the key, or the retry would undo the write.
+   */
   retryFirst(name: string): void {
     if (this.count === 0) return;
     const attempt = this.#pending.attemptFor(this.#engine.homeOf(name), name, this.#time.now());
     if (attempt !== undefined) void this.#retryKey(attempt);
   }
 
-  /** Deletes all keys with a prefix after the `earlier` writes. It continues for as long as the server makes progress. */
+  /**
+   * Deletes all keys with a prefix after the `earlier` writes. It continues for as long as the server makes progress.
+   */
   async clear(prefix: string, earlier: readonly Promise<unknown>[]): Promise<number> {
     this.#reporter.counts.invalidations++;
     this.#regions?.clear(prefix);
@@ -290,7 +294,9 @@ export class Invalidator {
     });
   }
 
-  /** Returns the time at which a waiting caller is rejected: `endMs`, or earlier if the node has been failing already. */
+  /**
+   * Returns the time at which a waiting caller is rejected: `endMs`, or earlier if the node has been failing already.
+   */
   #callerEndMs(node: number, endMs: number): number {
     const sinceMs = this.#outages.sinceMs(node, this.#time.now());
     if (sinceMs === undefined) return endMs;

@@ -9,8 +9,9 @@
  * - The second invalidation removes a stale value that a reader there may have loaded from a lagging database replica.
  * - After a reconnection or a failover, everything pending is sent immediately. This includes invalidations that were
  *   acknowledged within the last `databaseLagMs`, because the new primary may not have received them.
- * - At most MAX_KEYS keys can be pending. Beyond that, retry-queue.pure.ts replaces keys by their common prefixes, which
- *   are cleared. A cache without a `prefix` must not clear anything, so such keys stay in the region until they expire.
+ * - At most MAX_KEYS keys can be pending. Beyond that, retry-queue.pure.ts replaces keys by their common prefixes,
+ *   which are cleared. A cache without a `prefix` must not clear anything, so such keys stay in the region until they
+ *   expire.
  */
 
 import type { RandomSource } from '../../base/index.js';
@@ -152,7 +153,9 @@ export class Region {
     return { pendingInvalidations, oldestPendingMs: Math.round(nowMs - sinceMs) };
   }
 
-  /** Resolves when all invalidations that were queued before this call are done, or after `waitMs`. It never rejects. */
+  /**
+   * Resolves when all invalidations that were queued before this call are done, or after `waitMs`. It never rejects.
+   */
   async settled(): Promise<void> {
     const { time, waitMs } = this.#options;
     const startMs = time.now();

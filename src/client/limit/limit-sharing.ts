@@ -1,6 +1,6 @@
 /**
- * Divides the concurrency limit of each loader group among the processes that use it. Every process gets an equal share,
- * which is adjusted when processes start or stop.
+ * Divides the concurrency limit of each loader group among the processes that use it. Every process gets an equal
+ * share, which is adjusted when processes start or stop.
  *
  * Caches in one process count as a single process if they have the same servers, prefix and groups. This matters for a
  * development server, for example, which creates a new cache after every edit and never closes the previous ones.

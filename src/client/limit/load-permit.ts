@@ -1,14 +1,14 @@
 /**
  * A permit is the right of a loader to run in its loader group. It lasts from admission until the loader has finished.
  *
- *   active --the loader waits for another load--> paused --that load has finished, and there is room--> active --> ended
+ *   active --the loader waits for another load--> paused --that load is done, and there is room--> active --> ended
  *
  * A loader may read other keys through the cache, and their loads need permits too. If the waiting loaders kept their
  * permits active, the group could fill up with them and deadlock. A read that takes less than GRACE_MS, as a hit does,
  * does not pause the permit.
  *
- * An AsyncLocalStorage tells whether a read is made inside a loader. Up to Node.js 22, it slows down every promise in the
- * process, so it is only enabled while loaders are running.
+ * An AsyncLocalStorage tells whether a read is made inside a loader. Up to Node.js 22, it slows down every promise in
+ * the process, so it is only enabled while loaders are running.
  */
 import { AsyncLocalStorage } from 'node:async_hooks';
 import type { Timer, TimeSource } from '../time.js';

@@ -25,7 +25,8 @@ export interface LoaderGroupOptions {
    */
   readonly cap?: number;
   /**
-   * The maximum number of loads that may wait in the queue of this process. Further loads are rejected with `LOAD_SHED`.
+   * The maximum number of loads that may wait in the queue of this process. Further loads are rejected with
+   * `LOAD_SHED`.
    *
    * @defaultValue 10000
    */
@@ -69,7 +70,7 @@ export class LoaderGroup implements PermitGroup {
   /** LimitSharing may replace the queue, but only before the first load. */
   queue: LoadQueue;
   readonly #time: TimeSource;
-  /** These count the loads of this cache only, even if the queue is shared. */
+  /** The counts cover only the loads of this cache, even if the queue is shared. */
   readonly #counts = { running: 0, queued: 0, shed: 0, expired: 0, peakRunning: 0, peakQueued: 0 };
   #timer: Timer | undefined;
 
@@ -86,7 +87,8 @@ export class LoaderGroup implements PermitGroup {
   }
 
   /**
-   * Resolves to a permit when the load may start. It rejects with LoadShed if the queue is full or the wait is too long.
+   * Resolves to a permit when the load may start. It rejects with LoadShed if the queue is full or the wait is too
+   * long.
    *
    * @param holders The number of loads that share the permit. It is more than 1 for a batch of keys.
    */

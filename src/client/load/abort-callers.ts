@@ -1,4 +1,6 @@
-/** Implements the `signal` option. A caller whose signal aborts stops waiting, but the load continues for the others. */
+/**
+ * Implements the `signal` option. A caller whose signal aborts stops waiting, but the load continues for the others.
+ */
 import { type Caller, whenSettled } from './load-request.js';
 import type { SingleFlight } from './single-flight.pure.js';
 

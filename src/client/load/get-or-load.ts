@@ -527,8 +527,8 @@ class FirstRead extends KeyRead<void> {
 }
 
 /**
- * A value is 'shared' if a loader or a later caller may still need it. If it is 'exclusive', the last caller can receive
- * the value itself instead of a clone.
+ * A value is 'shared' if a loader or a later caller may still need it. If it is 'exclusive', the last caller can
+ * receive the value itself instead of a clone.
  */
 type ValueUse = 'shared' | 'exclusive';
 

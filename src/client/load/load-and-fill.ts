@@ -1,6 +1,6 @@
 /**
- * Runs a loader when its loader group has room, and then stores the result under the load lease, which is called a fill.
- * The outcome of the loader decides what happens to the load lease:
+ * Runs a loader when its loader group has room, and then stores the result under the load lease, which is called a
+ * fill. The outcome of the loader decides what happens to the load lease:
  *
  *   a value, or ctx.notFound()    The result is filled. If the server accepts it, it may also enter the near cache.
  *   undefined, or a ttl of 0      The stale entry, if there is one, is deleted, and the lease is released.
@@ -173,8 +173,8 @@ export class LoadAndFill {
   /**
    * Reports a failed load, and releases its load lease.
    *
-   * @returns 'abandoned' if the caller that started the load has aborted. Its signal may have caused the failure, so the
-   *   other callers should load again instead of receiving the error.
+   * @returns 'abandoned' if the caller that started the load has aborted. Its signal may have caused the failure, so
+   *   the other callers should load again instead of receiving the error.
    */
   handleFailure(
     { key: name, request }: LoadTarget,

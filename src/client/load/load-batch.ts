@@ -214,8 +214,8 @@ class ManyContext implements LoadManyContext {
 }
 
 /**
- * Validates the result of a loader. An array of rows, or a Map with numeric keys, is rejected. Otherwise every key would
- * silently count as not found.
+ * Validates the result of a loader. An array of rows, or a Map with numeric keys, is rejected. Otherwise every key
+ * would silently count as not found.
  */
 function checked(result: unknown, keys: readonly string[]): ReadonlyMap<unknown, unknown> {
   const values = asMap(result);

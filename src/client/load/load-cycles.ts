@@ -91,7 +91,9 @@ export class LoadCycles {
     return own.hasEnded ? undefined : own;
   }
 
-  /** Returns the keys that lead from the key that the caller reads back to the caller's own loader, if there are any. */
+  /**
+   * Returns the keys that lead from the key that the caller reads back to the caller's own loader, if there are any.
+   */
   #cycleOf(caller: Caller): readonly string[] | undefined {
     const { within } = caller.request;
     const wanted = this.#awaitedLoader(caller);

@@ -1,6 +1,6 @@
 /**
- * The load leases that this process holds. A load lease is the right to store the next value of a key. The server grants
- * it to one process at a time, and revokes it when the key is deleted or written.
+ * The load leases that this process holds. A load lease is the right to store the next value of a key. The server
+ * grants it to one process at a time, and revokes it when the key is deleted or written.
  *
  * A load lease is renewed three times per lease duration while its loader runs. It always ends explicitly, with either
  * `fill` or `release`, so that other processes do not have to wait for it to expire.
@@ -52,7 +52,9 @@ export class LoadLeases {
     return lease;
   }
 
-  /** Like `accept`, but for `writeThrough`. This load lease is held until the write has finished, even after `close`. */
+  /**
+   * Like `accept`, but for `writeThrough`. This load lease is held until the write has finished, even after `close`.
+   */
   acceptForWrite(name: string, token: string | undefined): LoadLease | undefined {
     if (token !== undefined)
       return new LoadLease(this.#options, name, token, this.#options.leaseMs, this.#onEnd);

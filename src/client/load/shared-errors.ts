@@ -1,7 +1,7 @@
 /**
- * When a loader fails, the server passes its error on to other readers for `errorTtl`, and they reject with LOAD_FAILED.
- * The server stores only the message. This process therefore remembers the error objects of its own loaders for the
- * same time, so that it can set them as the `cause`.
+ * When a loader fails, the server passes its error on to other readers for `errorTtl`, and they reject with
+ * LOAD_FAILED. The server stores only the message. This process therefore remembers the error objects of its own
+ * loaders for the same time, so that it can set them as the `cause`.
  */
 import type { ResolvedLoadOptions } from '../call-options.js';
 

@@ -124,7 +124,8 @@ export class NearValues {
     this.#rereadLeadMs = refreshLeadMs(READ_MS, options.ttlMs);
     this.#serializer = serializer;
     const freezer = new Freezer();
-    // Every value has been through the serializer. JSON only produces trees of plain objects, which are faster to freeze.
+    // Every value has been through the serializer. JSON only produces trees of plain objects, which are faster to
+    // freeze.
     this.#freeze =
       serializer === jsonSerializer
         ? (value) => freezer.freezeJson(value)
@@ -148,7 +149,9 @@ export class NearValues {
     return this.#leasing === undefined || this.#leasing.size > 0;
   }
 
-  /** Call this before a read is sent. It counts the read, and returns the time, or 0 if the value will not be cached. */
+  /**
+   * Call this before a read is sent. It counts the read, and returns the time, or 0 if the value will not be cached.
+   */
   askedAt(key: string): number {
     if (this.#hot !== undefined && !(this.isUsed && this.#hot.readRemote(key))) return 0;
     return this.#time.now();
@@ -197,8 +200,8 @@ export class NearValues {
   }
 
   /**
-   * Caches a value, unless its key has been invalidated since the ticket was drawn or its node is untrusted. If `shared`
-   * is undefined, the value cannot be cached, and any previous value of the key is dropped.
+   * Caches a value, unless its key has been invalidated since the ticket was drawn or its node is untrusted. If
+   * `shared` is undefined, the value cannot be cached, and any previous value of the key is dropped.
    */
   enter(key: string, shared: SharedValue | undefined, near: NearTimes, ticket: number): void {
     const now = this.#leaseNow();
@@ -229,7 +232,9 @@ export class NearValues {
     this.#near.invalidateAll();
   }
 
-  /** Drops the entries of a node whose invalidations may have been lost, and caches none of its values until `trust`. */
+  /**
+   * Drops the entries of a node whose invalidations may have been lost, and caches none of its values until `trust`.
+   */
   distrust(node: number): void {
     this.#staleness.unsound(node, this.#time.now(), this.#near.stats().hits);
     this.#near.flushNode(node);
@@ -295,7 +300,8 @@ export class NearValues {
     try {
       return inStoredForm(this.#serializer.encode(value));
     } catch {
-      // JSON.stringify throws for a value that is nested thousands of levels deep, which another program may have stored.
+      // JSON.stringify throws for a value that is nested thousands of levels deep, which another program may have
+      // stored.
       return undefined;
     }
   }

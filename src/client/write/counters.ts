@@ -74,7 +74,9 @@ export class Counters {
     return dispatcher.writes.add(sum);
   }
 
-  /** Queues the waiting increments of a key. Call it before any other change of the key, which must not overtake them. */
+  /**
+   * Queues the waiting increments of a key. Call it before any other change of the key, which must not overtake them.
+   */
   sendPending(name: string): void {
     const batch = this.#batches.get(name);
     this.#batches.delete(name);
@@ -109,7 +111,8 @@ export class Counters {
     dispatcher.write<number | true>(name, 'increment', send, tags).then(
       (last) => {
         close();
-        // The result is true if the increment was never sent, because it followed a delete and a later write replaced it.
+        // The result is true if the increment was never sent, because it followed a delete and a later write replaced
+        // it.
         let sum = last === true ? 0 : last - batch.sum;
         for (const { by, resolve } of batch.calls) resolve((sum += by));
       },
@@ -133,7 +136,8 @@ export class Counters {
         if (!isEncoded || !isNotAnInteger(error) || conversions === MAX_CONVERSIONS) throw error;
         const answer = await engine.read(name, 'look', deadlineMs, returnAnswer);
         decoded = decodeInteger(codec, answer);
-        // Only a fresh value that is not an integer is an error. If the value is gone or stale by now, counting restarts.
+        // Only a fresh value that is not an integer is an error. If the value is gone or stale by now, counting
+        // restarts.
         if (decoded === undefined && answer.status === 'hit' && answer.value !== undefined) throw error;
       }
     }

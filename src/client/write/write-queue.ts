@@ -11,14 +11,14 @@
  *   begin ...           begin            Both are sent together. Overlapping writers store nothing, in either order.
  *   fill ...            fill             Both are sent together. The server refuses a fill that a write has overtaken.
  *
- * counters.ts adds up consecutive increments. Some kinds of write cannot be merged when they alternate, so the length of
- * the queue is also limited.
+ * counters.ts adds up consecutive increments. Some kinds of write cannot be merged when they alternate, so the length
+ * of the queue is also limited.
  */
 import { ClientError } from '../errors.js';
 
 /**
- * `begin` starts a `writeThrough`, and `fill` stores a value under a load lease. A `set`, `delete` or `expire` resolves to
- * a boolean; for the last two, it says whether the key had an entry. A write that is replaced resolves to true.
+ * `begin` starts a `writeThrough`, and `fill` stores a value under a load lease. A `set`, `delete` or `expire` resolves
+ * to a boolean; for the last two, it says whether the key had an entry. A write that is replaced resolves to true.
  */
 export type WriteKind = 'set' | 'delete' | 'expire' | 'begin' | 'fill' | 'increment' | 'other';
 

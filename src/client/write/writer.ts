@@ -2,9 +2,9 @@
  * The entry point for all calls that change the cache. It implements `set` and `writeThrough`, and passes increments on
  * to counters.ts and invalidations to invalidator.ts.
  *
- * Calls for one key must take effect in the order in which they were made. The Dispatcher guarantees that for the writes
- * that it receives, but two kinds of call reach it late: the keys of a large batch, and increments that are waiting for
- * `combineWithin`. So each method here first sends any such earlier calls for its key.
+ * Calls for one key must take effect in the order in which they were made. The Dispatcher guarantees that for the
+ * writes that it receives, but two kinds of call reach it late: the keys of a large batch, and increments that are
+ * waiting for `combineWithin`. So each method here first sends any such earlier calls for its key.
  *
  * The invalidation of a tag or a prefix waits for the earlier writes that it covers. Later calls do not wait for it.
  */
