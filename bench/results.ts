@@ -8,7 +8,6 @@
  */
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { cpus, loadavg, release, totalmem } from 'node:os';
-import { basename } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { pinning } from './processes.js';
 import { median, ratioSpread } from './statistics.js';
@@ -56,11 +55,6 @@ export function describeMachine(): Machine {
     pinned: pinning,
     loadBefore,
   };
-}
-
-/** Returns the line above a table, which says how it was measured and names the file with the summary. */
-export function origin(howOften: string, file: string): string {
-  return `_${today()}, ${howOften}: bench/results/${basename(file)}_`;
 }
 
 /**
@@ -161,11 +155,11 @@ function format(value: unknown, indent: string): string {
   return `${isArray ? '[' : '{'}\n${lines.join(',\n')}\n${indent}${isArray ? ']' : '}'}`;
 }
 
-/** Replaces a table in its page, or adds a section for it. `from` is the line that `origin` returned. */
-export function writeTable(name: string, title: string, from: string, table: string): void {
+/** Replaces a table in its page, or adds a section for it. */
+export function writeTable(name: string, title: string, table: string): void {
   const [bench = name] = name.split(':');
   const page = new URL(`docs/${otherPages[bench] ?? 'performance.md'}`, repository);
-  writeFileSync(page, replaceTable(readFileSync(page, 'utf8'), name, title, `${from}\n\n${table}`));
+  writeFileSync(page, replaceTable(readFileSync(page, 'utf8'), name, title, table));
 }
 
 /** Replaces the text between the markers of `name`, or adds a section at the end. */

@@ -9,7 +9,7 @@ import type { RedisCluster } from '../../test/harness/redis-cluster.js';
 import { AdminClient } from '../load/admin-client.js';
 import { findContender, type RunningServer, startRedisCluster, startServer } from '../node/servers.js';
 import { pinning, preferChildren } from '../processes.js';
-import { describeMachine, origin, watchSteal, writeResults, writeTable } from '../results.js';
+import { describeMachine, watchSteal, writeResults, writeTable } from '../results.js';
 import { RIVALS_REMEDY, rivalVersion } from '../rival-packages.js';
 import type { ClientBenchOptions } from './options.js';
 import {
@@ -152,8 +152,7 @@ function save(
     const measured = figures.filter((one) => one.scenario === scenario);
     if (measured.length === 0) continue;
     const table = scenarioTable(measured);
-    const from = origin('medians', file);
-    writeTable(`client:${scenario}`, scenarios[scenario].title, from, table);
+    writeTable(`client:${scenario}`, scenarios[scenario].title, table);
   }
   console.log(`Saved ${file}, and updated docs/client-performance.md.`);
 }

@@ -11,7 +11,7 @@ import { startNuthatch } from '../hotkey/clusters.js';
 import { findContender, startServer } from '../node/servers.js';
 import { type OptionChecks, type Parsed, resolved } from '../options.js';
 import { preferChildren, sleep, startScript, stopChild } from '../processes.js';
-import { describeMachine, markdownTable, origin, writeResults, writeTable } from '../results.js';
+import { describeMachine, markdownTable, writeResults, writeTable } from '../results.js';
 import { median } from '../statistics.js';
 import type { HolderTask } from './holder-process.js';
 
@@ -89,7 +89,7 @@ export async function run(options: DeletesBenchOptions): Promise<number> {
   console.log(table);
   if (options.save === undefined) return 0;
   const file = writeResults(options.save, { machine, options, node, cluster });
-  writeTable('deletes', 'Deletes of near keys', origin('one run', file), table);
+  writeTable('deletes', 'Deletes of near keys', table);
   console.log(`Written: ${file} and docs/client-performance.md`);
   return 0;
 }

@@ -8,7 +8,7 @@ import { writeFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { textSlot } from '#layers/base';
 import { preferChildren, startScript } from '../processes.js';
-import { describeMachine, origin, watchSteal, writeResults, writeTable } from '../results.js';
+import { describeMachine, watchSteal, writeResults, writeTable } from '../results.js';
 import { type BenchCluster, SHAPE, type Shard, shardsOf, startNuthatch, startRedis } from './clusters.js';
 import { heatOf, readRates } from './heat.js';
 import { NodeLoads } from './node-loads.js';
@@ -139,6 +139,6 @@ function save(
   const legend = [0, 1, 3].map((line): [string, number] => [NODE_NAMES[line] as string, line]);
   const plots = measured.map(({ plot }) => plot);
   writeFileSync(plotFile, svgPlot(plots, most, legend));
-  writeTable('hotkey', 'A hot key', origin('one run', file), heatTable(measured));
+  writeTable('hotkey', 'A hot key', heatTable(measured));
   console.log(`Written: ${file}, docs/client-performance.md and docs/hot-key.svg`);
 }

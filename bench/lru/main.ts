@@ -8,7 +8,7 @@
 import { fileURLToPath } from 'node:url';
 import { runSpin } from '../load/spin.js';
 import { spawnPinned } from '../processes.js';
-import { describeMachine, origin, watchSteal, writeResults, writeTable } from '../results.js';
+import { describeMachine, watchSteal, writeResults, writeTable } from '../results.js';
 import { RIVALS_REMEDY, rivalVersion } from '../rival-packages.js';
 import { type Answer, type ContenderName, contenderNames, type Question } from './contenders.js';
 import type { LruBenchOptions, ValueKind } from './options.js';
@@ -54,7 +54,7 @@ export async function run(options: LruBenchOptions): Promise<number> {
   if (options.save !== undefined) {
     const measured = { ...machine, stolen: stolenShare() };
     const file = writeResults(options.save, { machine: measured, rival, options, noiseMs, figures: all });
-    writeTable('lru', 'nuthatch/lru beside lru-cache', origin('medians', file), table);
+    writeTable('lru', 'nuthatch/lru beside lru-cache', table);
     console.log(`Written: ${file} and docs/lru.md`);
   }
   return 0;

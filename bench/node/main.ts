@@ -6,7 +6,7 @@
  * A run with default options saves its results and tables. Other runs only print them, unless --save names a file.
  */
 import { pinning, preferChildren } from '../processes.js';
-import { describeMachine, origin, watchSteal, writeResults, writeTable } from '../results.js';
+import { describeMachine, watchSteal, writeResults, writeTable } from '../results.js';
 import { countingTable, runCounting } from './counting.js';
 import { runCpu } from './cpu.js';
 import { runExpiry } from './expiry.js';
@@ -44,7 +44,7 @@ export async function run(options: NodeBenchOptions): Promise<number> {
     const servers = contenders.map(({ name, version }) => ({ name, version }));
     const file = writeResults(options.save, { machine: { ...machine, stolen }, servers, options, scenarios });
     for (const { name, text } of tables) {
-      writeTable(`node:${name}`, titles[name], origin(howOften[name], file), text);
+      writeTable(`node:${name}`, titles[name], text);
     }
     console.log(`Saved ${file}, and updated docs/performance.md.`);
   }
@@ -59,17 +59,6 @@ const titles: Record<ScenarioName, string> = {
   limit: 'The memory limit',
   expiry: 'Expiry',
   start: 'Start',
-};
-
-/** Shown above each table. */
-const howOften: Record<ScenarioName, string> = {
-  cpu: 'medians',
-  counting: 'medians',
-  memory: 'one run',
-  pauses: 'one run',
-  limit: 'one run',
-  expiry: 'one run',
-  start: 'medians',
 };
 
 /**

@@ -189,7 +189,7 @@ class Chaos {
     this.#history.cost = undefined;
     this.#history.check(Math.min(...this.#clients.map(({ toldNs }) => toldNs)));
     const told = await this.#product.timeline(this.#cluster.nodes.all, fromWallMs);
-    const beganAnew = told.some((line) => line.includes('wants rehome'));
+    const beganAnew = told.some((line) => line.includes('Proposing to restart shard'));
     const fault: Fault = { name, shard, node: primary.number, fromNs, toNs, healedNs, hadHeir, beganAnew };
     const gapMs = cost.gapMs(healedNs);
     this.#counted.push({ fault, gapMs, readMs: cost.readMs });

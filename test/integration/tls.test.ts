@@ -122,7 +122,7 @@ describe('a node with a certificate', { skip }, () => {
       copyFileSync(path('other.crt'), path('used.crt'));
       node.signal('SIGHUP');
       await node.printed(
-        /The certificate was not reloaded, so the node keeps using the old one\. --tls-key \S+ does not belong to the certificate/,
+        /The certificate was not reloaded, so the node keeps using the old one\. --tls-key \S+ does not match the certificate/,
       );
       assert.equal(await nameAt(port), 'node');
       copyFileSync(path('other.key'), path('used.key'));
@@ -140,11 +140,8 @@ describe('a node with a certificate', { skip }, () => {
         ['--tls-cert', path('none.crt'), '--tls-key', path('node.key')],
         /--tls-cert \S+none\.crt cannot be read \(no such file or directory\)/,
       ],
-      [['--tls-cert', path('node.crt'), '--tls-key', path('other.key')], /--tls-key \S+ does not belong/],
-      [
-        [...files(), '--tls-clients', 'required'],
-        /--tls-clients required is required, and there is no authority/,
-      ],
+      [['--tls-cert', path('node.crt'), '--tls-key', path('other.key')], /--tls-key \S+ does not match/],
+      [[...files(), '--tls-clients', 'required'], /--tls-clients required is required, but there is no CA/],
       [[...files(), '--host', '0.0.0.0'], /so a password is required/],
     ] as const) {
       const { code, stderr } = await nuthatch(['start', '--port', '0', ...args]);

@@ -100,7 +100,7 @@ describe('nuthatch up', { timeout: 120_000 }, () => {
       ring.stdout,
       new RegExp(`shard 1: primary 127\\.0\\.0\\.1:${primary} -> 127\\.0\\.0\\.1:${newPrimary} \\(epoch`),
     );
-    assert.match(ring.stdout, /wants promote: /);
+    assert.match(ring.stdout, /Proposing to promote \S+: /);
 
     const handed = await nuthatch(['cluster', 'failover', '1', '--json', '-p', String(witness)]);
     assert.equal(handed.code, 0, handed.stderr);

@@ -44,6 +44,6 @@ export function readTlsFiles(
     ...(settings['tls-ca'] === '' ? {} : { ca: read('tls-ca') }),
   };
   if (problems.length === 0)
-    problems.push(...tlsProblems(tls).map(({ field, problem }) => `${placeOf(optionOf[field])} ${problem}`));
+    problems.push(...tlsProblems(tls).map(({ field, problem }) => `${placeOf(optionOf[field])} ${problem}.`));
   return { tls: problems.length > 0 ? undefined : tls, problems };
 }

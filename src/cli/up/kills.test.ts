@@ -38,7 +38,7 @@ it('kills at most one primary per shard until a replica has taken over, and repo
     'There is no primary to kill, because no shard is accepting writes right now.',
   ]);
 
-  const old = { text: 'has the write lease of shard 1 at epoch 1', atMs: 1000, by: 0 };
+  const old = { text: 'This node now holds the write lease of shard 1 at epoch 1', atMs: 1000, by: 0 };
   update([old]);
   for (let i = 0; i < 3; i++) kills.killPrimary();
   assert.deepEqual(killed.toSorted(), [1000, 1001]);
@@ -51,8 +51,8 @@ it('kills at most one primary per shard until a replica has taken over, and repo
   printed.length = 0;
   update([old]);
   assert.deepEqual(printed, []);
-  update([old, { text: 'has the write lease of shard 1 at epoch 2', atMs: 7345, by: 2 }]);
+  update([old, { text: 'This node now holds the write lease of shard 1 at epoch 2', atMs: 7345, by: 2 }]);
   assert.deepEqual(printed.splice(0), ['shard 1: 7002 took over 2,345 ms after 7000 was killed']);
-  update([old, { text: 'has the write lease of shard 1 at epoch 2', atMs: 7345, by: 2 }]);
+  update([old, { text: 'This node now holds the write lease of shard 1 at epoch 2', atMs: 7345, by: 2 }]);
   assert.deepEqual(printed, []);
 });

@@ -73,7 +73,8 @@ function newPrimary(
   { history, summary }: UpFacts,
 ): { readonly port: string; readonly atMs: number } | undefined {
   for (const { text, nodes, atMs } of history) {
-    const [, id, since] = /^has the write lease of shard (\d+) at epoch (\d+)/.exec(text) ?? [];
+    const [, id, since] =
+      /^This node now holds the write lease of shard (\d+) at epoch (\d+)/.exec(text) ?? [];
     if (Number(id) !== shard || Number(since) <= epoch) continue;
     const node = summary.nodes.find((one) => one.node === nodes[0]);
     return { port: node === undefined ? '?' : portOf(node.address), atMs };
