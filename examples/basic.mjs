@@ -1,4 +1,4 @@
-// Shows the two things that Nuthatch does for you. Run it with: npm run build && node examples/basic.mjs
+// Shows the two things that Nuthatch does for you. Run it with: npm run example
 import { setTimeout as sleep } from 'node:timers/promises';
 import { createCache } from 'nuthatch';
 import { startNode } from 'nuthatch/server';

@@ -16,6 +16,7 @@ import {
 import { MemoryDriver } from './drivers/memory/memory-driver.js';
 import { ClientError } from './errors.js';
 import { resolveBehavior } from './options.js';
+import { fixedSource } from './routing/engine-source.js';
 import { jsonSerializer } from './values/serializer.js';
 
 test('close waits for fills, sets and deletes that are in flight', async () => {
@@ -168,7 +169,7 @@ test('a load lease that is granted during close is released before the connectio
     }
   }
   const startEngine = (host: EngineListener, options: EngineOptions) =>
-    new SlowEngine(world.memory, options, host);
+    fixedSource(new SlowEngine(world.memory, options, host));
   const cache = new Cache(new CacheCore(resolveBehavior({}, []), startEngine, world.time, 1));
   const loaded = watch(cache.getOrLoad('k', () => world.after(1_000, () => 1)));
   await world.pass(10);

@@ -17,7 +17,7 @@ import { Backpressure } from './batch/backpressure.js';
 import { BatchWindows } from './batch/batch-windows.js';
 import type { ResolvedLoadOptions } from './call-options.js';
 import { Dispatcher } from './dispatcher.js';
-import type { Engine, EngineListener, EngineOptions } from './drivers/engine.js';
+import type { EngineListener, EngineOptions } from './drivers/engine.js';
 import { InvalidateEvent } from './invalidate/invalidate-event.js';
 import { Invalidator } from './invalidate/invalidator.js';
 import { PendingTags } from './invalidate/pending-tags.pure.js';
@@ -27,9 +27,9 @@ import { LimitSharing } from './limit/limit-sharing.js';
 import { LoaderGroup } from './limit/loader-group.js';
 import { Get } from './load/get.js';
 import { GetOrLoad } from './load/get-or-load.js';
+import { LoadLeases } from './load/lease-holder.js';
 import { LoadAndFill } from './load/load-and-fill.js';
 import { LoadCycles } from './load/load-cycles.js';
-import { LoadLeases } from './load/load-lease.js';
 import { LoadWaiters } from './load/load-waiters.js';
 import { Inspector } from './load/peek-and-explain.js';
 import { LocalState } from './local-state.js';
@@ -37,6 +37,7 @@ import { HotKeyTracker } from './near/hot-key-tracker.js';
 import { NearValues } from './near/near-values.js';
 import type { ResolvedBehavior } from './options.js';
 import { Reporter } from './reporter.js';
+import type { EngineSource } from './routing/engine-source.js';
 import type { FeedSources } from './routing/feed-sources.js';
 import { UnreachableNodes, warnUnreachable } from './routing/unreachable-nodes.js';
 import type { CacheStats, HotKeyStats } from './stats.js';
@@ -55,7 +56,8 @@ export class CacheCore {
   /** The default options of calls. A part has its own defaults. */
   readonly defaults: ResolvedLoadOptions;
   readonly groups: ReadonlyMap<string, LoaderGroup>;
-  readonly engine: Engine;
+  /** Yields the engine: the router for the servers, or the driver for memory or for an existing client. */
+  readonly source: EngineSource;
   readonly near: NearValues | undefined;
   readonly reporter: Reporter;
   readonly getOrLoad: GetOrLoad;
@@ -79,10 +81,10 @@ export class CacheCore {
   /** @param keyPrefix The prefix that an existing Redis client prepends to every key by itself. */
   constructor(
     behavior: ResolvedBehavior,
-    startEngine: (listener: EngineListener, options: EngineOptions) => Engine,
+    startEngine: (listener: EngineListener, options: EngineOptions) => EngineSource,
     time: TimeSource,
     seed: number,
-    sources: FeedSources = {},
+    feeds: FeedSources = {},
     regionStorages: readonly RegionStorage[] = [],
     keyPrefix = '',
   ) {
@@ -109,18 +111,18 @@ export class CacheCore {
 
     // The way to the server.
     const pendingTags = new PendingTags();
-    const engine = startEngine(this.#createEngineListener(), {
+    const source = startEngine(this.#createEngineListener(), {
       serializer: codec.decodes ? asStored(serializer) : new CacheSerializer(serializer),
       leaseMs,
       pendingTags,
-      isKeptNear: hot === undefined ? undefined : (name) => hot.keys.isKept(name),
+      isKeptNear: hot === undefined ? undefined : (name) => hot.keys.belongsInNearCache(name),
       tracks: near !== undefined && nearOptions?.keys !== 'hot if exact',
     });
     const backpressure = new Backpressure(time, waitMs, batchWindow.keys);
     const batches = new BatchWindows(batchWindow);
     const isBypassed = (name: string): boolean => this.isClosed || this.#invalidator.isPending(name);
     const dispatcher = new Dispatcher({
-      engine,
+      source,
       batches,
       backpressure,
       time,
@@ -130,7 +132,7 @@ export class CacheCore {
     });
     const local = new LocalState(near, dispatcher, pendingTags);
     const leases = new LoadLeases({ dispatcher, batches, reporter, time, leaseMs });
-    this.engine = engine;
+    this.source = source;
     this.#batches = batches;
     this.#dispatcher = dispatcher;
     this.#local = local;
@@ -160,7 +162,7 @@ export class CacheCore {
     });
     this.#regions = regions;
     this.#invalidator = invalidator;
-    this.#invalidateEvent = new InvalidateEvent(prefix, sources, reporter);
+    this.#invalidateEvent = new InvalidateEvent(prefix, feeds, reporter);
     this.writer = new Writer({
       dispatcher,
       batches,
@@ -179,9 +181,9 @@ export class CacheCore {
       [...behavior.groups].map(([name, options]) => [name, new LoaderGroup(name, options, time)]),
     );
     const cycles = new LoadCycles(local.flights, reporter, time);
-    const loads = new LoadAndFill({ engine, groups, leases, cycles, local, codec, reporter, time, random });
+    const loads = new LoadAndFill({ source, groups, leases, cycles, local, codec, reporter, time, random });
     this.groups = groups;
-    this.#limitSharing = new LimitSharing(prefix, groups, sources, reporter, time);
+    this.#limitSharing = new LimitSharing(prefix, groups, feeds, reporter, time);
     this.getOrLoad = new GetOrLoad({
       dispatcher,
       local,
@@ -204,7 +206,8 @@ export class CacheCore {
 
   /** See `Cache.stats`. */
   stats(): CacheStats {
-    const { engine, groups } = this;
+    const { groups } = this;
+    const { engine } = this.source;
     const near = this.near?.stats();
     const cluster = engine.cluster?.stats();
     return {
@@ -251,7 +254,7 @@ export class CacheCore {
     await this.#waitForReads(() => this.getOrLoad.leaseRequestsInFlight === 0);
     this.#leases.releaseAll();
     await this.#dispatcher.writes.settled();
-    this.engine.close();
+    this.source.close();
     await this.#regions?.close();
   }
 
@@ -283,7 +286,7 @@ export class CacheCore {
       },
       drawTicket: () => near?.drawTicket() ?? 0,
       takeNearReads: (node, limit) =>
-        near?.takeReads(limit, (name) => this.engine.nodeOf(name) === node) ?? [],
+        near?.takeReads(limit, (name) => this.source.engine.nodeOf(name) === node) ?? [],
       onReachability: (problem, home, node) => {
         // The connection has changed, so the node no longer knows which reads are waiting for a load.
         this.#waiters.wakeAll();

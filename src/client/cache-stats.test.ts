@@ -8,6 +8,7 @@ import type { EngineListener } from './drivers/engine.js';
 import { MemoryDriver } from './drivers/memory/memory-driver.js';
 import { ClientError } from './errors.js';
 import { resolveBehavior } from './options.js';
+import { fixedSource } from './routing/engine-source.js';
 
 test('get counts hits, stale hits and misses', async () => {
   const world = new CacheWorld();
@@ -49,7 +50,7 @@ test('stats lists the servers that are unreachable', () => {
     resolveBehavior({}, []),
     (host, options) => {
       hosts.push(host);
-      return new MemoryDriver(memory, options, host);
+      return fixedSource(new MemoryDriver(memory, options, host));
     },
     time,
     1,
@@ -66,5 +67,5 @@ test('stats lists the servers that are unreachable', () => {
   assert.deepEqual(reported(problem, 'b:1'), ['a:1', 'b:1']);
   assert.deepEqual(reported(undefined, 'a:1'), ['b:1']);
   assert.deepEqual(reported(undefined, 'b:1'), []);
-  assert.deepEqual(reported(problem), [core.engine.description]);
+  assert.deepEqual(reported(problem), [core.source.engine.description]);
 });

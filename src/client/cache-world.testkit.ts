@@ -21,6 +21,7 @@ import {
 import { CacheMemory } from './drivers/memory/cache-memory.js';
 import { MemoryDriver } from './drivers/memory/memory-driver.js';
 import { type CacheBehavior, resolveBehavior, throwProblems } from './options.js';
+import { fixedSource } from './routing/engine-source.js';
 import type { Timer, TimeSource } from './time.js';
 
 /** The methods of an engine that send nothing to a server. */
@@ -88,7 +89,7 @@ export class CacheWorld {
     return new Cache(
       new CacheCore(
         resolved,
-        (listener, options) => this.#engine(listener, options),
+        (listener, options) => fixedSource(this.#engine(listener, options)),
         this.time,
         this.#seed++,
       ),

@@ -19,7 +19,7 @@ import {
   checkLoader,
   checkPrefix,
   checkWrapped,
-  warnOfLifetime,
+  warnIfTtlPassed,
 } from './check-arguments.js';
 import type { CacheEventName, CacheListener } from './events.js';
 import type { InvalidationKind } from './invalidate/retry-queue.pure.js';
@@ -361,7 +361,7 @@ export class Cache {
    */
   expire(key: string, options?: InvalidationOptions): Promise<boolean>;
   expire(key: string, ...rest: [(InvalidationOptions | undefined)?]): Promise<boolean> {
-    warnOfLifetime('expire', rest);
+    warnIfTtlPassed('expire', rest);
     return this.#invalidate('expire', key, rest[0]);
   }
 
@@ -395,7 +395,7 @@ export class Cache {
    */
   expireByTag(tag: string, options?: InvalidationOptions): Promise<void>;
   expireByTag(tag: string, ...rest: [(InvalidationOptions | undefined)?]): Promise<void> {
-    warnOfLifetime('expireByTag', rest);
+    warnIfTtlPassed('expireByTag', rest);
     return this.#invalidateTag('expire', tag, rest[0]);
   }
 
@@ -503,7 +503,7 @@ export class Cache {
    * await cache.ready();
    */
   ready(): Promise<void> {
-    return this.#core.engine.ready();
+    return this.#core.source.ready();
   }
 
   /**

@@ -49,7 +49,7 @@ export function checkWrapped(load: unknown, options: { readonly key?: unknown } 
  * holds the arguments after the key. Two of them cause no warning, because `keys.map(...)` passes an index and an
  * array.
  */
-export function warnOfLifetime(method: string, rest: readonly unknown[]): void {
+export function warnIfTtlPassed(method: string, rest: readonly unknown[]): void {
   const [given] = rest;
   const isDuration = typeof given === 'number' || typeof given === 'string';
   if (rest.length !== 1 || !(isDuration || Object(given).ttl !== undefined)) return;

@@ -15,7 +15,7 @@ import { shown } from './call-options.js';
 import { type CacheConnection, connectionNames } from './connection/cache-connection.js';
 import { type CacheSentinel, sentinelUrlOf } from './connection/cache-sentinel.js';
 import { CacheMemory } from './drivers/memory/cache-memory.js';
-import type { ExistingClient } from './drivers/redis/existing-clients/existing-client.js';
+import type { ExistingClient } from './drivers/redis/existing-clients/supported-clients.js';
 import { ClientOptionsError } from './errors.js';
 import { resolveRegions } from './invalidate/region-options.js';
 import type { CacheBehavior } from './options.js';

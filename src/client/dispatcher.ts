@@ -26,11 +26,12 @@ import type { Engine, ReadHandler, ReadMode } from './drivers/engine.js';
 import { ClientError, isOutOfMemory, isUnanswered } from './errors.js';
 import { keyOf } from './key-names.js';
 import { OngoingWork } from './ongoing-work.js';
+import type { EngineSource } from './routing/engine-source.js';
 import type { TimeSource } from './time.js';
 import { enqueue, isProtectedForRead, Write, type WriteKind } from './write/write-queue.js';
 
 export interface DispatcherOptions {
-  readonly engine: Engine;
+  readonly source: EngineSource;
   readonly batches: BatchWindows;
   readonly backpressure: Backpressure;
   readonly time: TimeSource;
@@ -43,12 +44,12 @@ export interface DispatcherOptions {
 }
 
 export class Dispatcher {
-  readonly engine: Engine;
   readonly deadlineMs: number;
   /** See {@link DispatcherOptions.isBypassed}. */
   readonly isBypassed: (name: string) => boolean;
   /** The writes that `settled` and `close` wait for. The code that starts a write adds it here. */
   readonly writes = new OngoingWork();
+  readonly #source: EngineSource;
   readonly #batches: BatchWindows;
   readonly #backpressure: Backpressure;
   readonly #time: TimeSource;
@@ -59,13 +60,18 @@ export class Dispatcher {
   readonly #tagged = new Map<string, Set<Promise<unknown>>>();
 
   constructor(options: DispatcherOptions) {
-    this.engine = options.engine;
+    this.#source = options.source;
     this.deadlineMs = options.deadlineMs;
     this.isBypassed = options.isBypassed;
     this.#batches = options.batches;
     this.#backpressure = options.backpressure;
     this.#time = options.time;
     this.#prefix = options.prefix;
+  }
+
+  /** The engine for the next call. Do not keep it across an `await`, because discovery may replace it. */
+  get engine(): Engine {
+    return this.#source.engine;
   }
 
   /** Sends a read once the earlier writes of its key have finished. Resolves to what the read makes of the outcome. */

@@ -25,15 +25,6 @@ export {
   type Reading,
 } from './deprecated/engine-types.js';
 export {
-  DetectEngine,
-  MemoryEngine,
-  makeRedisEngine,
-  NuthatchEngine,
-  RoutedEngine,
-  type RoutedEngineOptions,
-  redisEngineOver,
-} from './deprecated/standalone-engines.js';
-export {
   type AnswerStatus,
   type Argument,
   type CacheNode,
@@ -57,6 +48,15 @@ export {
   type TimeSource,
   utf8Text,
 } from './deprecated/internals.js';
+export {
+  DetectEngine,
+  MemoryEngine,
+  makeRedisEngine,
+  NuthatchEngine,
+  RoutedEngine,
+  type RoutedEngineOptions,
+  redisEngineOver,
+} from './deprecated/standalone-engines.js';
 export type { ClusterStats, KeyPlace } from './drivers/engine.js';
 export { CacheMemory, type CacheMemoryOptions } from './drivers/memory/cache-memory.js';
 export type {
@@ -66,7 +66,7 @@ export type {
   NodeRedisClient,
   NodeRedisCluster,
   NodeRedisSentinel,
-} from './drivers/redis/existing-clients/existing-client.js';
+} from './drivers/redis/existing-clients/supported-clients.js';
 export {
   ClientError,
   type ClientErrorCode,

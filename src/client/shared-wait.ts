@@ -5,7 +5,7 @@ interface WaitDeadline {
   readonly time: TimeSource;
   readonly ms: number;
   /** Creates the error with which the wait is rejected when the deadline passes. */
-  readonly late: () => Error;
+  readonly createError: () => Error;
 }
 
 /**
@@ -30,9 +30,9 @@ export class SharedWait {
         else reject(error);
       };
       if (this.#deadline === undefined) return;
-      const { time, ms, late } = this.#deadline;
+      const { time, ms, createError } = this.#deadline;
       // The timer keeps the process alive while a caller is waiting.
-      timer = responsiveTimer(time, () => this.end(late()), ms, true);
+      timer = responsiveTimer(time, () => this.end(createError()), ms, true);
     });
     return this.#promise;
   }

@@ -153,3 +153,8 @@ class LocalCoarseClock extends CoarseClock {
     return areTimersFake() ? this.exact() : super.now();
   }
 }
+
+/** Returns the time that is left until `endMs`, as the deadline for the next call. It is at least 1 ms. */
+export function leftMs(endMs: number, time: TimeSource): number {
+  return Math.max(1, Math.ceil(endMs - time.now()));
+}

@@ -11,7 +11,7 @@
 import { assert, type Block, copyBytes } from '../base/index.js';
 import { Arena } from './arena.js';
 import { Bodies } from './bodies.js';
-import { Lifetimes } from './expiry-list.js';
+import { ExpiryList } from './expiry-list.js';
 import { KeyIndex } from './key-index.js';
 import {
   ATTRIBUTED,
@@ -34,7 +34,7 @@ import {
   type Ref,
   STATE,
 } from './layout.js';
-import { LruOrder } from './lru-eviction-order.js';
+import { LruEvictionOrder } from './lru-eviction-order.js';
 import type { PagesOptions } from './pages.js';
 
 const LONGEST = HEADER_MASK;
@@ -47,8 +47,8 @@ export class Entries {
   declare readonly arena: Arena;
   declare readonly bodies: Bodies;
   declare readonly index: KeyIndex;
-  declare readonly recency: LruOrder;
-  declare readonly lifetimes: Lifetimes;
+  declare readonly recency: LruEvictionOrder;
+  declare readonly lifetimes: ExpiryList;
   cellsMoved = 0;
   /** STATE of the entry that `find` has just returned. */
   foundState = 0;
@@ -62,8 +62,8 @@ export class Entries {
     this.arena.pages.limit = pageLimit;
     this.bodies = new Bodies(this.arena);
     this.index = new KeyIndex(this.arena);
-    this.recency = new LruOrder(this.arena);
-    this.lifetimes = new Lifetimes(this.arena);
+    this.recency = new LruEvictionOrder(this.arena);
+    this.lifetimes = new ExpiryList(this.arena);
     this.#evictOldest = evictOldest;
   }
 

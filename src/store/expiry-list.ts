@@ -11,7 +11,7 @@ import { assert, type RandomSource } from '../base/index.js';
 import type { Arena } from './arena.js';
 import { EXPIRES, POSITION, type Ref, readExpiry, STATE, writeExpiry } from './layout.js';
 
-export class Lifetimes {
+export class ExpiryList {
   count = 0;
   readonly #arena: Arena;
   readonly #segmentShift: number = 0;

@@ -23,7 +23,7 @@ export interface LruWalk {
   last: Ref;
 }
 
-export class LruOrder {
+export class LruEvictionOrder {
   newest: Ref = 0;
   oldest: Ref = 0;
   readonly #times: UseTimes;

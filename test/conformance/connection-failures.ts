@@ -22,7 +22,7 @@ export const connectionFailures: Cases = {
         engine.renew(key, 'token', 50),
         engine.put(key, payload(1), 50),
         engine.remove(key, 50),
-        engine.soften(key, 50),
+        engine.markStale(key, 50),
         engine.beginWrite(key, 50),
         engine.clear(key, 50),
       ];

@@ -47,7 +47,7 @@ export const counters: Cases = {
     const client = await stage.client();
     const key = stage.key();
     await add(client, key, 5);
-    await client.engine.soften(key, DEADLINE_MS);
+    await client.engine.markStale(key, DEADLINE_MS);
     assert.equal(await add(client, key, 1, 2 * TTL_MS), 1);
     const { status, ms } = await client.read(key, 'look');
     assert.ok(status === 'hit' && ms > TTL_MS, `${status} for ${ms} ms`);

@@ -28,7 +28,7 @@ export const invalidations: Cases = {
     await a.put(key, 'old');
     assert.equal(await b.markStale(key), true);
     await stage.world.pass(300);
-    assert.equal(await b.engine.soften(key, DEADLINE_MS), true, 'the earlier name of the method');
+    assert.equal(await b.engine.markStale(key, DEADLINE_MS), true);
     const answer = await a.read(key);
     assert.deepEqual([answer.status, answer.value, answer.loadMs], ['refresh', 'old', 7]);
     assert.ok(answer.ms >= 200, `stale for ${answer.ms} ms`);

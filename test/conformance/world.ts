@@ -10,8 +10,8 @@
  */
 import assert from 'node:assert/strict';
 import { ClientError, jsonSerializer } from '#layers/client';
+import type { Answer } from '#src/client/drivers/answer.js';
 import {
-  type Answer,
   type Engine,
   type EngineListener,
   type EngineOptions,

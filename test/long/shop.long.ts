@@ -17,7 +17,7 @@ import { startPostgres, type TestPostgres } from '../harness/postgres.js';
 const checkout = fileURLToPath(new URL('../../../', import.meta.url));
 const folder = join(checkout, 'demo', 'shop');
 const isInstalled = existsSync(join(folder, 'node_modules', '@electric-sql', 'pglite'));
-const skip = !isInstalled && 'demo/shop is not installed: npm run example';
+const skip = !isInstalled && 'demo/shop is not installed: npm run demo:install';
 
 /** Who looks all the time takes the processor from what is looked at. */
 const LOOK_MS = 20;

@@ -9,7 +9,8 @@
  *
  * Simultaneous reads of one key are not distinguished: an answer to one counts for all.
  */
-import type { Answer, ReadHandler, ReadMode } from '#src/client/drivers/engine.js';
+import type { Answer } from '#src/client/drivers/answer.js';
+import type { ReadHandler, ReadMode } from '#src/client/drivers/engine.js';
 import { NuthatchDriver } from '#src/client/drivers/nuthatch/nuthatch-driver.js';
 import { ClusterRouter } from '#src/client/routing/cluster/cluster-router.js';
 

@@ -8,7 +8,7 @@
 import type { Socket } from 'node:net';
 import { addressText, type Block, readableSeconds } from '../../base/index.js';
 import { openSocket } from '../../client/connection/open-socket.js';
-import { Outlet } from '../../client/connection/outlet.js';
+import { SocketWriter } from '../../client/connection/socket-writer.js';
 import { NEED_MORE, READY, type Reply, ReplyReader } from '../../resp/index.js';
 import { escaped } from '../terminal/safe-text.js';
 
@@ -54,7 +54,7 @@ export class NodeConnection {
   sent = 0;
   readonly #target: NodeTarget;
   readonly #socket: Socket;
-  readonly #outlet: Outlet;
+  readonly #writer: SocketWriter;
   readonly #reader = ReplyReader.ofBytes();
   readonly #replies: Reply[] = [];
   #waiter: { readonly resolve: (reply: Reply) => void; readonly reject: (error: Error) => void } | undefined;
@@ -70,18 +70,18 @@ export class NodeConnection {
     this.#socket = openSocket(
       { host, port, address, tls: tls && { ...tls, rejectUnauthorized: tls.isChecked } },
       {
-        opened: () => {
+        onOpen: () => {
           this.#isOpen = true;
           // `connect` is waiting in `next`, so this placeholder reply lets it continue.
           this.#received(null);
         },
-        receive: (block, end) => this.#read(block, end),
-        failed: ({ cause }) =>
+        onData: (block, end) => this.#read(block, end),
+        onError: ({ cause }) =>
           this.#fail(cause === undefined ? this.#closed() : this.#problem(cause as Error)),
       },
     );
-    this.#outlet = new Outlet(this.#socket);
-    this.#outlet.onFree = () => this.#outlet.flush();
+    this.#writer = new SocketWriter(this.#socket);
+    this.#writer.onFree = () => this.#writer.flush();
   }
 
   /** Rejects with a ConnectionError. */
@@ -94,8 +94,8 @@ export class NodeConnection {
   /** Sends a command. Each element of `words` contains the bytes of one argument. */
   send(words: readonly Uint8Array[]): void {
     this.sent++;
-    this.#outlet.encoder.encode(words, Number.MAX_SAFE_INTEGER);
-    this.#outlet.flush();
+    this.#writer.encoder.encode(words, Number.MAX_SAFE_INTEGER);
+    this.#writer.flush();
   }
 
   /**

@@ -233,7 +233,7 @@ export function resolveConnectionOptions(options: ConnectionOptions = {}): Resol
     ...all,
     tls,
     random,
-    address: all.endpoint?.name ?? serverText(all.host, all.port),
+    address: all.endpoint?.name ?? formatAddress(all.host, all.port),
   });
 }
 
@@ -242,11 +242,11 @@ export function optionsAt(
   options: ResolvedConnectionOptions,
   { host, port }: ServerPlace,
 ): ResolvedConnectionOptions {
-  return { ...options, host, port, address: `${serverText(host, port)} (${options.address})` };
+  return { ...options, host, port, address: `${formatAddress(host, port)} (${options.address})` };
 }
 
 /** Formats an address for messages, such as "10.0.0.1:6379", "[::1]:6379" or "/run/redis.sock". */
-export function serverText(host: string, port: number): string {
+export function formatAddress(host: string, port: number): string {
   return isSocketPath(host) ? host : addressText(host, port);
 }
 

@@ -143,7 +143,7 @@ export class Connection {
       onFailure: (link, error) => this.#onFailure(link, error),
     };
     const late = (): Error => this.#readyTimeoutError();
-    this.#readiness = new SharedWait({ time: all.time, ms: all.connectDeadlineMs, late });
+    this.#readiness = new SharedWait({ time: all.time, ms: all.connectDeadlineMs, createError: late });
     this.#unavailableError = notConnected(
       `Not connected to ${this.#address}. Call connect() or ready() first.`,
     );

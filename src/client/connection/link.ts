@@ -40,7 +40,6 @@ import { ACK, AwaitedAcks } from './awaited-acks.js';
 import { type Argument, argumentProblem, TOO_LARGE } from './command-encoder.js';
 import type { ResolvedConnectionOptions } from './connection-options.js';
 import { dropSocket, isWithoutTls, openSocket } from './open-socket.js';
-import { Outlet } from './outlet.js';
 import {
   failCall,
   type LinkCallOptions,
@@ -48,6 +47,7 @@ import {
   PendingCalls,
   type Settle,
 } from './pending-calls.js';
+import { SocketWriter } from './socket-writer.js';
 import { skipBulk, utf8Text } from './string-decoders.js';
 
 const TICK_MS = 10;
@@ -84,7 +84,7 @@ export class Link {
   #owner: LinkOwner;
   readonly #address: string;
   readonly #socket: Socket;
-  readonly #outlet: Outlet;
+  readonly #writer: SocketWriter;
   readonly #reader: ReplyReader<unknown>;
   readonly #pending = new PendingCalls();
   readonly #wheel: TimerWheel<PendingCall>;
@@ -116,14 +116,14 @@ export class Link {
     this.#unacknowledged = new AwaitedAcks(this.#wheel);
     this.#reader = ReplyReader.of((block, at, length, owned) => this.#bulk(block, at, length, owned));
     this.#socket = openSocket(options, {
-      opened: () => {
+      onOpen: () => {
         if (!this.#isClosed) this.#owner.onOpen(this);
       },
-      receive: (block, end) => this.#receive(block, end),
-      failed: (error) => this.fail(error),
+      onData: (block, end) => this.#receive(block, end),
+      onError: (error) => this.fail(error),
     });
-    this.#outlet = new Outlet(this.#socket);
-    this.#outlet.onFree = this.#write;
+    this.#writer = new SocketWriter(this.#socket);
+    this.#writer.onFree = this.#write;
   }
 
   get options(): ResolvedConnectionOptions {
@@ -161,7 +161,7 @@ export class Link {
       failCall(callOptions, resolve, reject, this.#fullError());
       return;
     }
-    const { encoder } = this.#outlet;
+    const { encoder } = this.#writer;
     const bytes = encoder.encode(args, options.maxPendingBytes - this.#pendingBytes);
     if (bytes < 0) {
       failCall(callOptions, resolve, reject, this.#unsendable(args, bytes));
@@ -193,7 +193,7 @@ export class Link {
 
   /** Writes a command immediately and tells the server not to reply. It is dropped if too much data is still unsent. */
   sendNow(args: readonly Argument[]): void {
-    if (this.#outlet.encodeUnanswered(args, this.#options.maxPendingBytes)) this.#write();
+    if (this.#writer.encodeUnanswered(args, this.#options.maxPendingBytes)) this.#write();
   }
 
   /** Closes the socket, rejects all calls in flight, and notifies the owner. */
@@ -227,7 +227,7 @@ export class Link {
       this.#untimed = 0;
       if (this.#timer === undefined) this.#startTimer();
     }
-    if (this.#outlet.flush()) this.#unwritten = 0;
+    if (this.#writer.flush()) this.#unwritten = 0;
   };
 
   #receive(block: Block, end: number): void {

@@ -16,11 +16,11 @@ const KEEP_ALIVE_MS = 10_000;
 
 export interface SocketEvents {
   /** Called when the socket has connected and the TLS handshake, if any, is done. */
-  opened(): void;
+  onOpen(): void;
   /** Called with new data, which is in the first `end` bytes of `block`. The data is valid only during this call. */
-  receive(block: Block, end: number): void;
+  onData(block: Block, end: number): void;
   /** Called when the socket fails or closes. It may be called more than once. */
-  failed(error: ClientError): void;
+  onError(error: ClientError): void;
 }
 
 export type SocketOptions = Pick<ResolvedConnectionOptions, 'host' | 'port' | 'address' | 'tls'> & {
@@ -39,7 +39,7 @@ export function openSocket(options: SocketOptions, events: SocketEvents): Socket
     onread: {
       buffer: block.bytes,
       callback: (length: number): boolean => {
-        events.receive(block, length);
+        events.onData(block, length);
         return true;
       },
     },
@@ -48,12 +48,12 @@ export function openSocket(options: SocketOptions, events: SocketEvents): Socket
   const name = tls?.servername ?? (isIP(host) === 0 && !isSocketPath(host) ? host : undefined);
   const secure = { ...common, ...tls, ...(name !== undefined && { servername: name }) };
   const socket = tls === undefined ? connectPlain(common) : connectSecure(secure);
-  socket.once(tls === undefined ? 'connect' : 'secureConnect', events.opened);
+  socket.once(tls === undefined ? 'connect' : 'secureConnect', events.onOpen);
   // Wait with `unref` until the socket has connected, because Node.js may replace its handle to try another address.
   socket.once('connect', () => socket.unref());
-  socket.on('error', (cause) => events.failed(socketError(socket, address, cause)));
+  socket.on('error', (cause) => events.onError(socketError(socket, address, cause)));
   socket.once('close', () => {
-    events.failed(new ClientError('CONNECTION_LOST', `The server at ${address} closed the connection.`));
+    events.onError(new ClientError('CONNECTION_LOST', `The server at ${address} closed the connection.`));
   });
   return socket;
 }

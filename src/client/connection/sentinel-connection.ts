@@ -6,9 +6,9 @@ import { type Reply, ReplyMap } from '../../resp/index.js';
 import { ClientError, ReplyFailure } from '../errors.js';
 import { Connection } from './connection.js';
 import type { ConnectionEvent, ServerGreeting } from './connection-event.js';
-import { type ConnectionOptions, serverText } from './connection-options.js';
+import { type ConnectionOptions, formatAddress } from './connection-options.js';
 import type { ServerPlace } from './endpoint.js';
-import { replyText } from './reply-text.js';
+import { replyToString } from './reply-text.js';
 import { utf8Text } from './string-decoders.js';
 
 const ANSWER_MS = 1_000;
@@ -35,7 +35,7 @@ export class SentinelConnection {
   constructor(server: SentinelServer, group: string, onPrimary: () => void) {
     this.server = server;
     this.#group = group;
-    this.#address = serverText(server.host, server.port);
+    this.#address = formatAddress(server.host, server.port);
     this.#onPrimary = onPrimary;
     this.#question = ['SENTINEL', 'GET-MASTER-ADDR-BY-NAME', group];
     this.#connection = new Connection({
@@ -133,7 +133,7 @@ export class SentinelConnection {
 
   async #unknownGroup(): Promise<ClientError> {
     const info = await this.#connection.call(['INFO', 'sentinel'], { decode: utf8Text });
-    const text = replyText(info);
+    const text = replyToString(info);
     const groups = [...text.matchAll(/^master\d+:name=([^,]+)/gm)].map(([, name]) => `'${name}'`);
     const known = groups.length === 0 ? 'no groups' : groups.join(', ');
     return unusable(

@@ -15,7 +15,7 @@
 import { ClientError } from '../errors.js';
 import { hostTime, pause, type Timer, type TimeSource } from '../time.js';
 import type { ServerGreeting } from './connection-event.js';
-import { type ConnectionOptions, connectionDefaults, serverText } from './connection-options.js';
+import { type ConnectionOptions, connectionDefaults, formatAddress } from './connection-options.js';
 import type { Endpoint, ServerPlace } from './endpoint.js';
 import { retryRoundsOf } from './retry-rounds.js';
 import { SentinelConnection, type SentinelServer } from './sentinel-connection.js';
@@ -42,7 +42,7 @@ export let sentinelAddresses: (group: SentinelGroup) => string[];
  */
 export class SentinelGroup implements Endpoint {
   static {
-    sentinelAddresses = (group) => group.#servers.map(({ host, port }) => serverText(host, port));
+    sentinelAddresses = (group) => group.#servers.map(({ host, port }) => formatAddress(host, port));
   }
 
   /** The name of the group, such as `'mymaster'`. */
@@ -202,8 +202,8 @@ export class SentinelGroup implements Endpoint {
   }
 
   #add(others: readonly ServerPlace[]): void {
-    const known = new Set(this.#servers.map(({ host, port }) => serverText(host, port)));
-    const added = others.filter(({ host, port }) => !known.has(serverText(host, port)));
+    const known = new Set(this.#servers.map(({ host, port }) => formatAddress(host, port)));
+    const added = others.filter(({ host, port }) => !known.has(formatAddress(host, port)));
     const [first] = this.#servers;
     this.#servers = [...this.#servers, ...added.map((place) => ({ ...first, ...place }))].slice(
       0,

@@ -14,14 +14,14 @@ export const utf8Text: BulkDecoder<string> = (block, at, length) => {
 };
 
 /** Decodes the bytes from `at` to `end` as Latin-1, so that each byte becomes one character. */
-export function latin1Text({ buffer, byteOffset }: Uint8Array, at: number, end: number): string {
+export function latin1String({ buffer, byteOffset }: Uint8Array, at: number, end: number): string {
   return Buffer.from(buffer, byteOffset + at, end - at).toString('latin1');
 }
 
 const SHORT_BYTES = 64;
 
 /** Decodes a short bulk string as UTF-8, and returns null for a longer one. */
-export const shortText: BulkDecoder<string | null> = (block, at, length, owned) =>
+export const shortString: BulkDecoder<string | null> = (block, at, length, owned) =>
   length <= SHORT_BYTES ? utf8Text(block, at, length, owned) : null;
 
 export const skipBulk: BulkDecoder<null> = () => null;

@@ -216,7 +216,6 @@ export function toInternalEngine(engine: Engine): InternalEngine {
     put: (...args) => engine.put(...args),
     remove: (...args) => engine.remove(...args),
     markStale: (...args) => engine.soften(...args),
-    soften: (...args) => engine.soften(...args),
     beginWrite: (...args) => engine.beginWrite(...args),
     clear: (...args) => engine.clear(...args),
     invalidateTag: (...args) => engine.invalidateTag?.(...args) ?? unsupported('tags'),

@@ -8,13 +8,12 @@
  */
 import { bulkBytes, type Reply } from '../../resp/index.js';
 import { isOverloaded } from '../batch/backpressure.js';
-import { replyText } from '../connection/reply-text.js';
+import { replyToString } from '../connection/reply-text.js';
 import { utf8Text } from '../connection/string-decoders.js';
 import { ClientError, isUnanswered } from '../errors.js';
 import { allOrError } from '../routing/all-or-error.js';
-import { pause, type TimeSource } from '../time.js';
+import { leftMs, pause, type TimeSource } from '../time.js';
 import type { CommandSender } from './command-sender.js';
-import { leftMs } from './left-ms.js';
 
 /** The number of keys that the server examines for one page, which takes it a fraction of a millisecond. */
 const PAGE_KEYS = 1_000;
@@ -111,7 +110,7 @@ class Scan {
 
   async #askRunId(): Promise<string | undefined> {
     const info = await this.#caller.call(['INFO', 'server'], { deadlineMs: this.#callMs, decode: utf8Text });
-    return /^run_id:(\S+)/m.exec(replyText(info))?.[1];
+    return /^run_id:(\S+)/m.exec(replyToString(info))?.[1];
   }
 
   #noteProgress(): void {

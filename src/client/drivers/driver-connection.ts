@@ -19,7 +19,11 @@ import type { Reply } from '../../resp/index.js';
 import type { Argument } from '../connection/command-encoder.js';
 import { Connection } from '../connection/connection.js';
 import type { ConnectionEvent } from '../connection/connection-event.js';
-import { type ConnectionOptions, connectionDefaults, serverText } from '../connection/connection-options.js';
+import {
+  type ConnectionOptions,
+  connectionDefaults,
+  formatAddress,
+} from '../connection/connection-options.js';
 import { hostTime } from '../time.js';
 import { type EngineListener, type EngineOptions, mayUseNearCache } from './engine.js';
 import { Heartbeat } from './heartbeat.js';
@@ -79,7 +83,7 @@ export function openDriverConnection(
     if ((tracks || isOnDemand) && items[0] === 'invalidate') {
       pushes++;
       if (needs.isOwn?.(items[1]) === true) return;
-      tellInvalidated(items[1], (key) => listener.onInvalidated(key, node));
+      forEachInvalidatedKey(items[1], (key) => listener.onInvalidated(key, node));
       leases.pushed();
     }
     needs.onPush(items);
@@ -88,8 +92,8 @@ export function openDriverConnection(
   const { setup, optionalSetup = [] } = needs;
   const connection = new Connection({ ...server, setup, optionalSetup, onReached, onEvent, onPush });
   const heartbeat = new Heartbeat(connection, time, {
-    question: needs.heartbeat,
-    answered: (reply, sentMs) => {
+    command: needs.heartbeat,
+    onReply: (reply, sentMs) => {
       if (typeof reply === 'number' && reply !== pushes) {
         pushes = reply;
         listener.onUntrusted(node);
@@ -98,7 +102,7 @@ export function openDriverConnection(
       if (reply === null) listener.onUntrusted(node);
       else listener.onTrusted(sentMs, node);
     },
-    lapsed: () => listener.onUntrusted(node),
+    onLapse: () => listener.onUntrusted(node),
   });
   const startUnleased = (): void => {
     heartbeat.start();
@@ -122,7 +126,7 @@ export function openDriverConnection(
  * Calls `onKey` for each key of an `invalidate` push. If the push names no keys, which means that all keys have
  * changed, it calls `onKey` once with undefined.
  */
-export function tellInvalidated(keys: Reply<string> | undefined, onKey: (key?: string) => void): void {
+export function forEachInvalidatedKey(keys: Reply<string> | undefined, onKey: (key?: string) => void): void {
   if (!Array.isArray(keys)) onKey(undefined);
   else for (const key of keys) onKey(String(key));
 }
@@ -136,5 +140,5 @@ export function addressOf({
   port = connectionDefaults.port,
   endpoint,
 }: DriverServer): string {
-  return endpoint?.name ?? serverText(host, port);
+  return endpoint?.name ?? formatAddress(host, port);
 }

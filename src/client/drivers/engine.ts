@@ -21,8 +21,6 @@ import type { InvalidationKind } from '../invalidate/retry-queue.pure.js';
 import type { Serializer } from '../values/serializer.js';
 import type { Answer } from './answer.js';
 
-export type { Answer, AnswerStatus } from './answer.js';
-
 /** Turns the outcome of a read into the result of its promise. Compared with `then`, this saves a promise per read. */
 export interface ReadHandler<R> {
   /** Called as soon as the reply has been read, before any later push is handled. If it throws, `onError` is called. */
@@ -145,8 +143,6 @@ export interface EngineListener {
    * `most` keys, starting with the one that was read most often.
    */
   takeNearReads?(node: number, most: number): readonly [key: string, reads: number][];
-  /** Calls can go to this engine from now on, instead of the one that reports it. It is not to be closed. */
-  redirected?(engine: Engine): void;
   /**
    * Called after each attempt to connect.
    *
@@ -281,13 +277,8 @@ export interface Engine {
   put(key: string, payload: Payload, deadlineMs: number): Promise<void>;
   /** Deletes a key, and voids any load lease on it. Resolves to true if there was an entry. */
   remove(key: string, deadlineMs: number): Promise<boolean>;
-  /** Makes the entry stale. Resolves to whether there was one. */
+  /** Marks an entry as stale. Resolves to true if there was an entry. */
   markStale(key: string, deadlineMs: number): Promise<boolean>;
-  /**
-   * @deprecated The earlier name of `markStale`. All engines need it, and the cache calls it: subclasses that were
-   * written for the first release override only this method.
-   */
-  soften(key: string, deadlineMs: number): Promise<boolean>;
   /**
    * Deletes a key and requests the load lease for a write-through. Resolves to the token, or to undefined if no load
    * lease was granted. In that case the caller should write to the database, but not fill the cache.
@@ -301,7 +292,7 @@ export interface Engine {
 
   /**
    * Deletes or expires all values that have a tag. Loads with that tag that are in flight will have their fills
-   * refused. With several nodes, the call rejects if any of them fails. Not every server supports tags.
+   * refused. With several nodes, the call rejects if any of them fails.
    */
   invalidateTag(tag: string, kind: InvalidationKind, deadlineMs: number): Promise<void>;
 
@@ -321,37 +312,6 @@ export interface Engine {
   close(): void;
 }
 
-export function invalidateTag(
-  engine: Engine,
-  tag: string,
-  kind: InvalidationKind,
-  deadlineMs: number,
-): Promise<void> {
-  return engine.invalidateTag?.(tag, kind, deadlineMs) ?? Promise.reject(withoutTags(engine));
-}
-
-export function withoutTags({ description }: Pick<Engine, 'description'>): ClientError {
-  return new ClientError(
-    'UNSUPPORTED_SERVER',
-    `The server (${description}) does not support tags. Use a Nuthatch server, or do not use tags.`,
-  );
-}
-
-export function increment(
-  engine: Engine,
-  key: string,
-  by: number,
-  ttlMs: number,
-  deadlineMs: number,
-  options?: CounterOptions,
-): Promise<number> {
-  const message = `The server (${engine.description}) does not support counters.`;
-  return (
-    engine.increment?.(key, by, ttlMs, deadlineMs, options) ??
-    Promise.reject(new ClientError('UNSUPPORTED_SERVER', message))
-  );
-}
-
 export const NOT_AN_INTEGER = 'ERR value is not an integer or out of range';
 
 export function isNotAnInteger(error: unknown): boolean {
@@ -365,10 +325,6 @@ export function isNotAnInteger(error: unknown): boolean {
 export function tagIsPending(): ClientError {
   const message = 'The value may have a tag whose invalidation the server has not acknowledged yet.';
   return new ClientError('INVALIDATION_PENDING', message);
-}
-
-export function markStale(engine: Engine, key: string, deadlineMs: number): Promise<boolean> {
-  return engine.soften(key, deadlineMs);
 }
 
 /** The options that every engine accepts. */

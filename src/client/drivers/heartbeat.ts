@@ -26,11 +26,11 @@ export const PING = ['PING'] as const;
 
 export interface HeartbeatOptions {
   /** The command to send. If the server refuses it, PING is sent from then on. */
-  readonly question: readonly Argument[];
+  readonly command: readonly Argument[];
   /** Receives the reply, or undefined if the command was refused. The command was sent at or after `sentMs`. */
-  readonly answered: (reply: Reply<unknown> | undefined, sentMs: number) => void;
+  readonly onReply: (reply: Reply<unknown> | undefined, sentMs: number) => void;
   /** Called once each time the server has been silent for LAPSE_BEATS. */
-  readonly lapsed: () => void;
+  readonly onLapse: () => void;
 }
 
 export class Heartbeat {
@@ -55,7 +55,7 @@ export class Heartbeat {
 
   start(): void {
     this.stop();
-    this.#question = this.#options.question;
+    this.#question = this.#options.command;
     this.#isInFlight = false;
     this.#isLapsed = false;
     this.#beats = 0;
@@ -74,7 +74,7 @@ export class Heartbeat {
     if (!this.#isInFlight) this.#ask();
     if (this.#isLapsed || this.#beats - this.#answeredBeat < LAPSE_BEATS) return;
     this.#isLapsed = true;
-    this.#options.lapsed();
+    this.#options.onLapse();
   };
 
   #ask(): void {
@@ -89,7 +89,7 @@ export class Heartbeat {
     if (this.#beats - this.#sentBeat >= LAPSE_BEATS) return;
     this.#isLapsed = false;
     this.#answeredBeat = this.#sentBeat;
-    this.#options.answered(reply, this.#sentMs);
+    this.#options.onReply(reply, this.#sentMs);
   };
 
   readonly #failed = (error: unknown): void => {

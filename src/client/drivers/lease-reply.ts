@@ -22,7 +22,7 @@ import { type Block, byteString, InvariantError } from '../../base/index.js';
 import { bulkBytes, type Reply } from '../../resp/index.js';
 import type { ConnectionCallOptions } from '../connection/connection.js';
 import type { LateAnswer } from '../connection/pending-calls.js';
-import { shortText, utf8Text } from '../connection/string-decoders.js';
+import { shortString, utf8Text } from '../connection/string-decoders.js';
 import { ClientError } from '../errors.js';
 import { CacheSerializer, type Serializer, Unreadable } from '../values/serializer.js';
 import {
@@ -103,7 +103,7 @@ class LeaseReply<R> implements ConnectionCallOptions<unknown, R> {
     }
     if (place !== valueIndexes[this.#status]) return utf8Text(block, at, length, owned);
     this.#valueBytes = length;
-    if (this.#status === 'refresh') this.#second = shortText(block, at, length, owned) ?? '';
+    if (this.#status === 'refresh') this.#second = shortString(block, at, length, owned) ?? '';
     const value = decodeValue(this.#all.serializer, block, at, length, owned);
     return value === null ? NULL : value;
   };
@@ -208,7 +208,7 @@ function unasked(): never {
 /** Creates a decoder for a reply that arrives after its deadline. It calls `onGranted` if the reply has a token. */
 export function lateToken(onGranted: (token: string) => void): LateAnswer {
   return {
-    decode: shortText,
+    decode: shortString,
     take: (reply) => {
       const token = grantedToken(reply);
       if (token !== undefined) onGranted(token);

@@ -12,6 +12,7 @@ import { CacheMemory } from '../drivers/memory/cache-memory.js';
 import { MemoryDriver } from '../drivers/memory/memory-driver.js';
 import { ClientOptionsError } from '../errors.js';
 import { resolveBehavior } from '../options.js';
+import { fixedSource } from '../routing/engine-source.js';
 
 const REGION = 'redis://far';
 
@@ -22,7 +23,7 @@ function twoRegions() {
   const memory = new CacheMemory({ maxBytes: 2 ** 24, time, random: new Random(3) });
   const behavior = resolveBehavior({ prefix: 'p:', ttl: '1h' }, []);
   const engineOver = (where: CacheMemory) => (host: EngineListener, options: EngineOptions) =>
-    new MemoryDriver(where, options, host);
+    fixedSource(new MemoryDriver(where, options, host));
   const region = { name: REGION, databaseLagMs: 2_000, startEngine: engineOver(memory) };
   const near = new Cache(new CacheCore(behavior, engineOver(world.memory), time, 1, {}, [region]));
   const far = new Cache(new CacheCore(behavior, engineOver(memory), time, 2));

@@ -13,7 +13,7 @@
 
 import { Connection } from '../connection/connection.js';
 import { utf8Text } from '../connection/string-decoders.js';
-import { type DriverServer, tellInvalidated } from '../drivers/driver-connection.js';
+import { type DriverServer, forEachInvalidatedKey } from '../drivers/driver-connection.js';
 import { silentListener } from '../drivers/engine.js';
 import { Heartbeat, PING } from '../drivers/heartbeat.js';
 import { type CacheMemory, MemoryClient } from '../drivers/memory/cache-memory.js';
@@ -81,7 +81,7 @@ function changesOf(
       onChange(undefined);
     },
     onPush: ([kind, keys]) => {
-      if (kind === 'invalidate') tellInvalidated(keys, onInvalidated);
+      if (kind === 'invalidate') forEachInvalidatedKey(keys, onInvalidated);
     },
   });
   const onInvalidated = (key: string | undefined): void => {
@@ -90,9 +90,9 @@ function changesOf(
   };
   // The heartbeat needs no callbacks, because an unanswered PING makes the connection close and reconnect by itself.
   const heartbeat = new Heartbeat(connection, server.time ?? hostTime, {
-    question: PING,
-    answered: () => {},
-    lapsed: () => {},
+    command: PING,
+    onReply: () => {},
+    onLapse: () => {},
   });
   connection.connect();
   return connection;

@@ -16,7 +16,6 @@
 import type { RandomSource } from '../../base/index.js';
 import { MAX_TIMER_MS } from '../call-options.js';
 import type { Dispatcher } from '../dispatcher.js';
-import type { Engine } from '../drivers/engine.js';
 import { ClientError, InvalidationPending, printable } from '../errors.js';
 import type { LocalState } from '../local-state.js';
 import { OngoingWork } from '../ongoing-work.js';
@@ -74,7 +73,6 @@ interface Failure {
 }
 
 export class Invalidator {
-  readonly #engine: Engine;
   readonly #dispatcher: Dispatcher;
   readonly #local: LocalState;
   readonly #pendingTags: PendingTags;
@@ -96,7 +94,6 @@ export class Invalidator {
 
   constructor(options: InvalidatorOptions) {
     const { prefix, longestMs } = options;
-    this.#engine = options.dispatcher.engine;
     this.#dispatcher = options.dispatcher;
     this.#local = options.local;
     this.#pendingTags = options.pendingTags;
@@ -107,10 +104,10 @@ export class Invalidator {
     this.#waitMs = options.waitMs;
     this.#pending = new RetryQueue(options.random, {
       ...retryQueueDefaults,
-      mostPauseMs: MAX_PAUSE_MS,
+      maxPauseMs: MAX_PAUSE_MS,
       // A cache without a prefix must not delete by prefix, because that could hit the keys of other programs. A
       // pending prefix then lasts until all values under it have expired.
-      get mostPrefixMs() {
+      get maxPrefixAgeMs() {
         return prefix === '' ? longestMs() : Number.POSITIVE_INFINITY;
       },
     });
@@ -119,7 +116,7 @@ export class Invalidator {
 
   isPending(name: string): boolean {
     if (this.count === 0) return false;
-    return this.#pending.isPending(this.#engine.homeOf(name), name);
+    return this.#pending.isPending(this.#dispatcher.engine.homeOf(name), name);
   }
 
   /** The number of pending invalidations. */
@@ -138,7 +135,7 @@ export class Invalidator {
     earlier: readonly Promise<unknown>[] = [],
   ): Promise<boolean> {
     const { name, key, kind, allowPending } = request;
-    const { engine, writes, deadlineMs } = this.#dispatcher;
+    const { writes, deadlineMs } = this.#dispatcher;
     const { counts, events } = this.#reporter;
     const pendingTags = this.#pendingTags;
     const time = this.#time;
@@ -159,7 +156,7 @@ export class Invalidator {
     const attemptMs = Math.min(ATTEMPT_MS, this.#waitMs, Math.max(deadlineMs, leftMs));
     if (isTag) pendingTags.begin(name);
     try {
-      const send = (): Promise<boolean> => sendInvalidation(engine, name, kind, attemptMs);
+      const send = (): Promise<boolean> => sendInvalidation(this.#dispatcher.engine, name, kind, attemptMs);
       const wasThere = await writes.add(this.#dispatcher.write(name, kind, send));
       this.#outages.acknowledged(node);
       this.#local.forget(name);
@@ -169,7 +166,7 @@ export class Invalidator {
       if (this.#isClosed || canNeverSucceed(error, name)) throw error;
       this.#recordFailure(node, sentMs, error);
       // Another process may have stored the key with a longer lifetime, so it stays pending until it is acknowledged.
-      const home = isTag ? ALL_NODES : engine.homeOf(name);
+      const home = isTag ? ALL_NODES : this.#dispatcher.engine.homeOf(name);
       const attempt = this.#pending.add(home, name, kind, time.now(), Number.POSITIVE_INFINITY);
       if (isTag && attempt !== undefined) pendingTags.failed(name);
       // The retry queue is full and has replaced the tags by a prefix, which makes all reads bypass the cache.
@@ -194,7 +191,7 @@ export class Invalidator {
    */
   retryFirst(name: string): void {
     if (this.count === 0) return;
-    const attempt = this.#pending.attemptFor(this.#engine.homeOf(name), name, this.#time.now());
+    const attempt = this.#pending.attemptFor(this.#dispatcher.engine.homeOf(name), name, this.#time.now());
     if (attempt !== undefined) void this.#retryKey(attempt);
   }
 
@@ -222,7 +219,7 @@ export class Invalidator {
       this.#local.forgetAll();
       try {
         const pageMs = Math.max(Math.min(ATTEMPT_MS, this.#waitMs), endMs - time.now());
-        return await this.#dispatcher.sendUnordered(() => this.#engine.clear(prefix, pageMs));
+        return await this.#dispatcher.sendUnordered(() => this.#dispatcher.engine.clear(prefix, pageMs));
       } catch (error) {
         this.#reporter.rejection('clear', undefined, error);
         const isOver = time.now() + pauseMs > endMs || this.#isClosed;
@@ -238,7 +235,7 @@ export class Invalidator {
   /** Retries the pending invalidations of a node without further delay, because it has become reachable. */
   retryNow(home: number): void {
     if (this.count === 0) return;
-    this.#pending.hasten(home, this.#time.now());
+    this.#pending.retryNow(home, this.#time.now());
     this.#timer.set(this.#pending.nextDueMs);
   }
 
@@ -256,7 +253,7 @@ export class Invalidator {
   }
 
   #nodeOf(name: string): number {
-    return isTagName(name) ? ALL_NODES : this.#engine.nodeOf(name);
+    return isTagName(name) ? ALL_NODES : this.#dispatcher.engine.nodeOf(name);
   }
 
   /** Resolves when a retry has been acknowledged. It rejects at `endMs`, or earlier if the node is known to be down. */
@@ -300,7 +297,7 @@ export class Invalidator {
   #callerEndMs(node: number, endMs: number): number {
     const sinceMs = this.#outages.sinceMs(node, this.#time.now());
     if (sinceMs === undefined) return endMs;
-    const minMs = this.#engine.cluster === undefined ? 0 : FAILOVER_MS;
+    const minMs = this.#dispatcher.engine.cluster === undefined ? 0 : FAILOVER_MS;
     return Math.min(endMs, sinceMs + Math.max(this.#waitMs, minMs));
   }
 
@@ -322,7 +319,7 @@ export class Invalidator {
   }
 
   async #retryKey(attempt: InvalidationAttempt): Promise<void> {
-    const { engine, writes } = this.#dispatcher;
+    const { writes } = this.#dispatcher;
     const { name, kind, node: home } = attempt;
     const node = this.#nodeOf(name);
     const sentMs = this.#time.now();
@@ -335,7 +332,7 @@ export class Invalidator {
     const send = async (): Promise<void> => {
       // If an earlier retry has succeeded, the key may have been written since, and must not be invalidated again.
       if (this.#pending.attemptFor(home, name, sentMs) === undefined) return;
-      await sendInvalidation(engine, name, kind, ATTEMPT_MS);
+      await sendInvalidation(this.#dispatcher.engine, name, kind, ATTEMPT_MS);
       this.#outages.acknowledged(node);
       finish();
     };
@@ -356,7 +353,7 @@ export class Invalidator {
     this.#clearing.add(id);
     let refusal: ClientError | undefined;
     try {
-      await clearPending(this.#engine, name, this.#prefix, RECOVERY_PAGE_MS);
+      await clearPending(this.#dispatcher.engine, name, this.#prefix, RECOVERY_PAGE_MS);
     } catch (error) {
       if (!canNeverSucceed(error, name)) return this.#outages.allFailed(this.#time.now());
       refusal = error;

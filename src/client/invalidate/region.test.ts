@@ -8,6 +8,7 @@ import { CacheMemory } from '../drivers/memory/cache-memory.js';
 import { MemoryDriver } from '../drivers/memory/memory-driver.js';
 import { ClientError, ReplyFailure } from '../errors.js';
 import { type CacheEvents, Events } from '../events.js';
+import { fixedSource } from '../routing/engine-source.js';
 import { tagName } from '../tag-names.js';
 import { Region } from './region.js';
 
@@ -58,7 +59,7 @@ class Stage {
         startEngine: (listener, options) => {
           this.#listener = listener;
           this.#engine = new MemoryDriver(memory, options, listener);
-          return this.#delayed(this.#engine);
+          return fixedSource(this.#delayed(this.#engine));
         },
       },
       regionOptions,
@@ -116,7 +117,7 @@ test('invalidations are sent in the background, and sent again if the key change
   assert.deepEqual(stage.region.stats(), { pendingInvalidations: 2, oldestPendingMs: 41 });
   for (let i = 0; i < 9; i++) stage.region.invalidate('p:a', 'delete');
   await stage.pass(1_000);
-  assert.deepEqual(stage.calls, ['remove p:a', 'soften p:b', 'remove p:a']);
+  assert.deepEqual(stage.calls, ['remove p:a', 'markStale p:b', 'remove p:a']);
   assert.deepEqual(stage.region.stats(), { pendingInvalidations: 0, oldestPendingMs: 0 });
 });
 

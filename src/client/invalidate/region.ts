@@ -16,11 +16,12 @@
 
 import type { RandomSource } from '../../base/index.js';
 import type { Backpressure } from '../batch/backpressure.js';
-import { type Engine, type EngineListener, type EngineOptions, silentListener } from '../drivers/engine.js';
+import { type EngineListener, type EngineOptions, silentListener } from '../drivers/engine.js';
 import { ReplyFailure } from '../errors.js';
 import type { Events } from '../events.js';
 import { keyOf } from '../key-names.js';
 import { behaviorDefaults } from '../options.js';
+import type { EngineSource } from '../routing/engine-source.js';
 import { UnreachableNodes } from '../routing/unreachable-nodes.js';
 import { pause, type TimeSource } from '../time.js';
 import { jsonSerializer } from '../values/serializer.js';
@@ -52,7 +53,7 @@ const HOME = 0;
 export interface RegionStorage {
   /** The URL without credentials. */
   readonly name: string;
-  readonly startEngine: (listener: EngineListener, options: EngineOptions) => Engine;
+  readonly startEngine: (listener: EngineListener, options: EngineOptions) => EngineSource;
   readonly databaseLagMs: number;
 }
 
@@ -89,7 +90,7 @@ export class Region {
   readonly #options: RegionOptions;
   readonly #pending: RetryQueue;
   readonly #timer: RetryTimer;
-  readonly #engine: Engine;
+  readonly #source: EngineSource;
   readonly #unreachable = new UnreachableNodes();
   /** The prefixes that are currently being scanned. */
   readonly #clearing = new Set<string>();
@@ -106,10 +107,10 @@ export class Region {
       maxBytes: MAX_BYTES,
       maxPrefixes: MAX_PREFIXES,
       firstPauseMs: FIRST_PAUSE_MS,
-      mostPauseMs: MAX_PAUSE_MS,
+      maxPauseMs: MAX_PAUSE_MS,
       isUnsent: true,
       againMs: databaseLagMs,
-      get mostPrefixMs() {
+      get maxPrefixAgeMs() {
         return options.prefix === '' ? options.longestMs() : Number.POSITIVE_INFINITY;
       },
     });
@@ -119,7 +120,7 @@ export class Region {
       if (problem === undefined) this.#retryNow();
     };
     const engineOptions = { serializer: jsonSerializer, leaseMs: behaviorDefaults.leaseMs, tracks: false };
-    this.#engine = startEngine({ ...silentListener, onReachability }, engineOptions);
+    this.#source = startEngine({ ...silentListener, onReachability }, engineOptions);
   }
 
   /** Queues the invalidation of the key or the tag with this name. */
@@ -171,7 +172,7 @@ export class Region {
     await this.settled();
     this.#isClosed = true;
     this.#timer.close();
-    this.#engine.close();
+    this.#source.close();
     const left = [...this.#pending.records()];
     const keys = left.filter(({ scope }) => scope === 'key').map(({ name }) => name);
     const prefixes = left.filter(({ scope }) => scope !== 'key').map(({ name }) => name);
@@ -192,7 +193,7 @@ export class Region {
       if (scope === 'key')
         void this.#attempt(
           attempt,
-          this.#options.backpressure.run(() => sendInvalidation(this.#engine, name, kind, ATTEMPT_MS)),
+          this.#options.backpressure.run(() => sendInvalidation(this.#source.engine, name, kind, ATTEMPT_MS)),
         );
       else void this.#clearRegion(attempt);
     }
@@ -207,7 +208,7 @@ export class Region {
     this.#clearing.add(name);
     await this.#attempt(
       attempt,
-      this.#options.backpressure.run(() => clearPending(this.#engine, name, prefix, CLEAR_PAGE_MS)),
+      this.#options.backpressure.run(() => clearPending(this.#source.engine, name, prefix, CLEAR_PAGE_MS)),
     );
     this.#clearing.delete(name);
   }
@@ -234,7 +235,7 @@ export class Region {
 
   #retryNow(): void {
     this.#isFailing = false;
-    this.#pending.hasten(HOME, this.#options.time.now());
+    this.#pending.retryNow(HOME, this.#options.time.now());
     this.#schedule();
   }
 

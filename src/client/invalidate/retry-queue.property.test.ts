@@ -67,7 +67,7 @@ const step = fc.oneof(
     weight: 3,
     arbitrary: fc.record({ op: fc.constant('wait' as const), ms: fc.integer({ min: 1, max: 100 }) }),
   },
-  fc.record({ op: fc.constant('hasten' as const), node: fc.constantFrom(...NODES) }),
+  fc.record({ op: fc.constant('retryNow' as const), node: fc.constantFrom(...NODES) }),
   fc.record({
     op: fc.constant('clear' as const),
     node: fc.constantFrom(...NODES),
@@ -115,8 +115,8 @@ function run(options: RetryQueueOptions, seed: number, steps: readonly Step[], i
           asked.push({ node, key, kind: 'delete', atStep, staleUntilMs });
         break;
       }
-      case 'hasten':
-        pending.hasten(step.node, nowMs);
+      case 'retryNow':
+        pending.retryNow(step.node, nowMs);
     }
     check(
       pending,
@@ -165,7 +165,7 @@ test('a key stays pending until its invalidation is acknowledged, for any order 
       steps,
       (maxKeys, maxPrefixes, records, isUnsent, seed, steps) => {
         const maxBytes = records * (RECORD_BYTES + 10);
-        const pauses = { firstPauseMs: 20, mostPauseMs: 100, mostPrefixMs: Number.POSITIVE_INFINITY };
+        const pauses = { firstPauseMs: 20, maxPauseMs: 100, maxPrefixAgeMs: Number.POSITIVE_INFINITY };
         run({ maxKeys, maxBytes, maxPrefixes, isUnsent, againMs: 0, ...pauses }, seed, steps, false);
       },
     ),
@@ -174,7 +174,7 @@ test('a key stays pending until its invalidation is acknowledged, for any order 
 });
 
 test('if all keys fit, a key is pending only while its invalidation is unacknowledged', () => {
-  const pauses = { firstPauseMs: 20, mostPauseMs: 100, mostPrefixMs: Number.POSITIVE_INFINITY };
+  const pauses = { firstPauseMs: 20, maxPauseMs: 100, maxPrefixAgeMs: Number.POSITIVE_INFINITY };
   const options = { maxKeys: 100, maxBytes: 1e6, maxPrefixes: 1, againMs: 0, ...pauses };
   fc.assert(
     fc.property(fc.boolean(), fc.integer(), steps, (isUnsent, seed, steps) => {
@@ -220,7 +220,7 @@ class LateRegion {
     if (!this.#isCut) return;
     this.#isCut = false;
     this.#healedMs = this.#nowMs;
-    this.#pending.hasten(0, this.#nowMs);
+    this.#pending.retryNow(0, this.#nowMs);
   }
 
   pass(ms: number): void {
@@ -257,7 +257,7 @@ const regionStep = fc.oneof(
 );
 
 test('in a region with a lagging database replica, only pending keys can have stale values', () => {
-  const pauses = { firstPauseMs: 20, mostPauseMs: 100, mostPrefixMs: Number.POSITIVE_INFINITY };
+  const pauses = { firstPauseMs: 20, maxPauseMs: 100, maxPrefixAgeMs: Number.POSITIVE_INFINITY };
   const options = { maxBytes: 1e6, maxPrefixes: 1, isUnsent: true, againMs: LAG_MS, ...pauses };
   const steps = fc.array(regionStep, { maxLength: 80, size: 'max' });
   fc.assert(

@@ -67,9 +67,9 @@ export interface RetryQueueOptions {
   /** The delay before the first retry. It doubles with each attempt, and jitter shortens it by up to half. */
   readonly firstPauseMs: number;
   /** The longest delay between two attempts. */
-  readonly mostPauseMs: number;
+  readonly maxPauseMs: number;
   /** The longest time for which a record with the scope 'prefix' stays in the queue after its last change. */
-  readonly mostPrefixMs: number;
+  readonly maxPrefixAgeMs: number;
   /** True if invalidations are added before they have ever been sent. The first attempt is then due immediately. */
   readonly isUnsent: boolean;
   /** If this is greater than 0, each invalidation is sent a second time, this long after the attempt that succeeded. */
@@ -81,8 +81,8 @@ export const retryQueueDefaults: RetryQueueOptions = Object.freeze({
   maxBytes: 4 * 1024 * 1024,
   maxPrefixes: 64,
   firstPauseMs: 100,
-  mostPauseMs: 5_000,
-  mostPrefixMs: Number.POSITIVE_INFINITY,
+  maxPauseMs: 5_000,
+  maxPrefixAgeMs: Number.POSITIVE_INFINITY,
   isUnsent: false,
   againMs: 0,
 });
@@ -261,7 +261,7 @@ export class RetryQueue {
    * Makes all records of a node, and those of tags, due immediately. Call this when the node has recovered or has been
    * replaced. If `againMs` is set, each record again needs two acknowledgements.
    */
-  hasten(node: number, nowMs: number): void {
+  retryNow(node: number, nowMs: number): void {
     for (const record of [...this.#listRecords(node), ...this.#listRecords(ALL_NODES)]) {
       record.finalAfterMs = this.#initialFinalAfterMs;
       this.#dueAt(record, Math.min(record.dueMs, nowMs));
@@ -277,7 +277,7 @@ export class RetryQueue {
   }
 
   #addAgain(record: QueueRecord, kind: InvalidationKind, nowMs: number, staleUntilMs: number): void {
-    const limitMs = record.scope === 'prefix' ? nowMs + this.#options.mostPrefixMs : staleUntilMs;
+    const limitMs = record.scope === 'prefix' ? nowMs + this.#options.maxPrefixAgeMs : staleUntilMs;
     record.sequence = ++this.#sequence;
     record.staleUntilMs = Math.max(record.staleUntilMs, Math.min(staleUntilMs, limitMs));
     record.unknownSinceMs = Math.min(record.unknownSinceMs, nowMs);
@@ -300,7 +300,7 @@ export class RetryQueue {
       sinceMs = Math.min(sinceMs, record.unknownSinceMs);
       this.#drop(record);
     }
-    const untilMs = Math.min(lastMs, nowMs + this.#options.mostPrefixMs);
+    const untilMs = Math.min(lastMs, nowMs + this.#options.maxPrefixAgeMs);
     const added = this.#newRecord(node, 'prefix', prefix, 'delete', nowMs, untilMs, addedMs);
     added.unknownSinceMs = sinceMs;
     this.#recordsFor(node).prefixes.push(added);
@@ -394,6 +394,6 @@ function attemptOf(
   return { node, scope, name, kind, attempt, sequence, sentMs };
 }
 
-function backoffOf({ firstPauseMs, mostPauseMs }: RetryQueueOptions): BackoffShape {
-  return { firstMs: firstPauseMs, maxMs: mostPauseMs, jitter: 'equal' };
+function backoffOf({ firstPauseMs, maxPauseMs }: RetryQueueOptions): BackoffShape {
+  return { firstMs: firstPauseMs, maxMs: maxPauseMs, jitter: 'equal' };
 }

@@ -75,9 +75,9 @@ test('retries back off exponentially with jitter, and are due immediately when t
     nowMs = pending.nextDueMs;
   }
   pending.takeDue(nowMs, 1);
-  pending.hasten(1, nowMs + 1);
+  pending.retryNow(1, nowMs + 1);
   assert.deepEqual(pending.takeDue(nowMs + 1, 1), []);
-  pending.hasten(0, nowMs + 1);
+  pending.retryNow(0, nowMs + 1);
   assert.equal(pending.takeDue(nowMs + 1, 1)[0].attempt, 1);
   assert.ok(pending.nextDueMs <= nowMs + 201);
 });
@@ -189,7 +189,7 @@ test('with `againMs`, an invalidation is sent a second time, that long after the
   assert.equal(pending.acknowledge(answered), false);
   assert.deepEqual(unknownSince(), [FOREVER]);
   assert.equal(pending.nextDueMs, 6_000);
-  pending.hasten(0, 5_500);
+  pending.retryNow(0, 5_500);
   const [afterReturn] = pending.takeDue(5_500, 9);
   assert.equal(
     pending.acknowledge(afterReturn),

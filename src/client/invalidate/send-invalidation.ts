@@ -1,5 +1,5 @@
 /** Sends one attempt of an invalidation, and classifies its errors. Both Invalidator and Region use these functions. */
-import { type Engine, invalidateTag, markStale } from '../drivers/engine.js';
+import type { Engine } from '../drivers/engine.js';
 import { ClientError, isUnknownCommand, ReplyFailure } from '../errors.js';
 import { isTagName } from '../tag-names.js';
 import type { InvalidationKind } from './retry-queue.pure.js';
@@ -11,8 +11,8 @@ export function sendInvalidation(
   kind: InvalidationKind,
   deadlineMs: number,
 ): Promise<boolean> {
-  if (isTagName(name)) return invalidateTag(engine, name, kind, deadlineMs).then(() => true);
-  return kind === 'delete' ? engine.remove(name, deadlineMs) : markStale(engine, name, deadlineMs);
+  if (isTagName(name)) return engine.invalidateTag(name, kind, deadlineMs).then(() => true);
+  return kind === 'delete' ? engine.remove(name, deadlineMs) : engine.markStale(name, deadlineMs);
 }
 
 /**

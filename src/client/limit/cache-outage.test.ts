@@ -8,6 +8,7 @@ import type { Engine } from '../drivers/engine.js';
 import { MemoryDriver } from '../drivers/memory/memory-driver.js';
 import { ClientError, InvalidationPending } from '../errors.js';
 import { type CacheBehavior, resolveBehavior, throwProblems } from '../options.js';
+import { fixedSource } from '../routing/engine-source.js';
 
 const noAnswer = new ClientError('DEADLINE', 'no answer');
 
@@ -56,7 +57,12 @@ class SeveralNodes {
         },
       });
     this.cache = new Cache(
-      new CacheCore(resolved, (host, options) => engineOf(new MemoryDriver(memory, options, host)), time, 1),
+      new CacheCore(
+        resolved,
+        (host, options) => fixedSource(engineOf(new MemoryDriver(memory, options, host))),
+        time,
+        1,
+      ),
     );
   }
 

@@ -114,7 +114,7 @@ test('behaves like a plain queue: it respects the share, starts loads in order a
         const group: ConcurrencyLimit<Task> = new ConcurrencyLimit<Task>({
           share,
           maxQueued,
-          start: (task) => {
+          onStart: (task) => {
             assert.equal(task.state, 'waits');
             assert.ok(task.deadlineMs > nowMs, 'no load starts after its deadline');
             const { running, share } = group.stats();
@@ -122,7 +122,7 @@ test('behaves like a plain queue: it respects the share, starts loads in order a
             task.state = 'runs';
             if (!isInFront(task)) order.push(task);
           },
-          expired: (task) => {
+          onExpired: (task) => {
             assert.equal(task.state, 'waits');
             assert.ok(task.deadlineMs <= nowMs, 'no load expires before its deadline');
             task.state = 'expired';

@@ -23,11 +23,11 @@ export interface ConcurrencyLimitOptions<Task> {
   readonly share: number;
   readonly maxQueued: number;
   /** Called when a queued load may start. It is safe to call the methods of the limit from this callback. */
-  readonly start: (task: Task) => void;
+  readonly onStart: (task: Task) => void;
   /**
    * Called when a queued load has passed its deadline. It is safe to call the methods of the limit from this callback.
    */
-  readonly expired: (task: Task) => void;
+  readonly onExpired: (task: Task) => void;
 }
 
 /** With a share of 50 and loads that take 20 ms, the last load in a full queue waits for 4 s. */
@@ -158,7 +158,7 @@ export class ConcurrencyLimit<Task> {
     const deadlines = [...this.#urgent, ...this.#others].map(({ deadlineMs }) => deadlineMs);
     this.#earliestMs = deadlines.reduce((a, b) => Math.min(a, b), Number.POSITIVE_INFINITY);
     this.#expired += expired.length;
-    for (const task of expired) this.#options.expired(task);
+    for (const task of expired) this.#options.onExpired(task);
   }
 
   setShare(limit: number, processes: number, nowMs: number): void {
@@ -196,10 +196,10 @@ export class ConcurrencyLimit<Task> {
         if (isResumed) this.#paused--;
         if (deadlineMs <= nowMs) {
           this.#expired++;
-          this.#options.expired(task);
+          this.#options.onExpired(task);
         } else {
           this.#run();
-          this.#options.start(task);
+          this.#options.onStart(task);
         }
       }
     } finally {

@@ -10,8 +10,8 @@ function newGroup(share: number, maxQueued: number) {
   const group = new ConcurrencyLimit<string>({
     share,
     maxQueued,
-    start: (task) => started.push(task),
-    expired: (task) => expired.push(task),
+    onStart: (task) => started.push(task),
+    onExpired: (task) => expired.push(task),
   });
   return { group, started, expired };
 }
@@ -107,11 +107,11 @@ test('loads that finish inside the callback that starts them do not overflow the
   const group: ConcurrencyLimit<number> = new ConcurrencyLimit<number>({
     share: 1,
     maxQueued: LOADS,
-    start: () => {
+    onStart: () => {
       started++;
       group.leave(0);
     },
-    expired: () => assert.fail('no deadline passed'),
+    onExpired: () => assert.fail('no deadline passed'),
   });
   group.enter(-1, NEVER, 0);
   for (let i = 0; i < LOADS; i++) group.enter(i, NEVER, 0);
@@ -125,8 +125,8 @@ test('a load that enters from inside a callback goes to the end of the queue', (
   const group: ConcurrencyLimit<string> = new ConcurrencyLimit<string>({
     share: 1,
     maxQueued: 9,
-    start: (task) => started.push(task),
-    expired: () => assert.equal(group.enter('after', NEVER, 10), 'queued'),
+    onStart: (task) => started.push(task),
+    onExpired: () => assert.equal(group.enter('after', NEVER, 10), 'queued'),
   });
   group.enter('running', NEVER, 0);
   group.enter('over', 10, 0);

@@ -40,14 +40,14 @@ export class LimitSharing {
   constructor(
     prefix: string,
     groupsByName: ReadonlyMap<string, LoaderGroup>,
-    { startFleet, fleetId }: FeedSources,
+    { startProcessCounter, serversId }: FeedSources,
     reporter: Reporter,
     time: TimeSource,
   ) {
-    if (startFleet === undefined) return;
+    if (startProcessCounter === undefined) return;
     const groups = new Map<string, LoaderGroup>();
     for (const group of groupsByName.values()) groups.set(CHANNEL + prefix + group.name, group);
-    const id = JSON.stringify([fleetId, [...groups].map(([channel, { options }]) => [channel, options])]);
+    const id = JSON.stringify([serversId, [...groups].map(([channel, { options }]) => [channel, options])]);
     const shares = ((globalThis as { [SHARES]?: Map<string, ProcessShare> })[SHARES] ??= new Map());
     const share: ProcessShare = shares.get(id) ?? { groups: new Map(), members: [], fleet: undefined };
     shares.set(id, share);
@@ -61,13 +61,13 @@ export class LimitSharing {
         });
     }
     const subscribe = (): { close(): void } =>
-      startFleet([...groups.keys()], {
+      startProcessCounter([...groups.keys()], {
         onCount: (channel, processes) => {
           const size = share.groups.get(channel)?.size;
-          if (size?.heard(processes, time.now()) === true) groups.get(channel)?.setProcesses(size.size);
+          if (size?.recordCount(processes, time.now()) === true) groups.get(channel)?.setProcesses(size.size);
         },
         onCountUnknown: () => {
-          for (const { size } of share.groups.values()) size.silence();
+          for (const { size } of share.groups.values()) size.recordOutage();
         },
         onRefused: (error) => reporter.cacheError('fleet', undefined, error),
       });

@@ -81,8 +81,8 @@ export class LoaderGroup implements PermitGroup {
     this.queue = new ConcurrencyLimit<QueuedLoad>({
       share: Math.max(1, Math.floor(options.cap / options.processes)),
       maxQueued: options.maxQueued,
-      start: (load) => load.begin(),
-      expired: (load) => load.expire(),
+      onStart: (load) => load.begin(),
+      onExpired: (load) => load.expire(),
     });
   }
 

@@ -30,7 +30,7 @@ export class ProcessCountEstimate {
   }
 
   /** Records a process count that a server has reported. Returns true if the estimate has changed. */
-  heard(count: number, nowMs: number): boolean {
+  recordCount(count: number, nowMs: number): boolean {
     const before = this.#size;
     if (count >= before) {
       this.#lowerSinceMs = undefined;
@@ -49,7 +49,7 @@ export class ProcessCountEstimate {
   }
 
   /** Records that no server is responding. If a lower count was reported before, its delay starts over. */
-  silence(): void {
+  recordOutage(): void {
     this.#lowerSinceMs = undefined;
   }
 }

@@ -12,6 +12,7 @@ import { ClusterRouter } from '../routing/cluster/cluster-router.js';
 import { timePasses } from '../routing/cluster/cluster-stage.testkit.js';
 import { array, FakeCluster, type FakeNode } from '../routing/cluster/fake-cluster.testkit.js';
 import { nuthatchCluster } from '../routing/cluster/nuthatch-cluster.js';
+import { fixedSource } from '../routing/engine-source.js';
 import { RETENTION_MS } from './unstored-values.pure.js';
 
 const CUT_OFF = '-CUTOFF this node may not write at present\r\n';
@@ -49,7 +50,7 @@ async function withCutOff(
   const cache = new Cache(
     new CacheCore(
       resolved,
-      (host, options) => new ClusterRouter({ ...options, ...ofCluster }, host),
+      (host, options) => fixedSource(new ClusterRouter({ ...options, ...ofCluster }, host)),
       time,
       1,
     ),

@@ -11,19 +11,20 @@
 
 import { assert, type RandomSource } from '../../base/index.js';
 import type { Answer, FailedAnswer } from '../drivers/answer.js';
-import type { Engine, Payload } from '../drivers/engine.js';
+import type { Payload } from '../drivers/engine.js';
 import { ClientError, LoadShed } from '../errors.js';
 import type { LoadPermit } from '../limit/load-permit.js';
 import type { LoaderGroup } from '../limit/loader-group.js';
 import type { LocalState } from '../local-state.js';
 import type { SharedValue } from '../near/near-values.js';
 import type { Reporter } from '../reporter.js';
+import type { EngineSource } from '../routing/engine-source.js';
 import type { TimeSource } from '../time.js';
 import { encodeLoaded, readAnswer, type Stored, storedAs, type ValueCodec } from '../values/stored-value.js';
 import { jitteredTtl } from './jitter.pure.js';
+import type { LoadLease, LoadLeases } from './lease-holder.js';
 import { LoadBatch } from './load-batch.js';
 import type { LoadCycles } from './load-cycles.js';
-import type { LoadLease, LoadLeases } from './load-lease.js';
 import type { Caller } from './load-request.js';
 import { isToBeStored, type Loaded, type LoadMode, runLoader } from './run-loader.js';
 import { isToBeShared, messageOf, SharedErrors } from './shared-errors.js';
@@ -33,7 +34,7 @@ import type { Load } from './single-flight.pure.js';
 const UNSTORED_OVERHEAD_BYTES = 128;
 
 export interface LoadAndFillOptions {
-  readonly engine: Engine;
+  readonly source: EngineSource;
   readonly groups: ReadonlyMap<string, LoaderGroup>;
   readonly leases: LoadLeases;
   readonly cycles: LoadCycles;
@@ -63,7 +64,7 @@ export interface Fill {
 }
 
 export class LoadAndFill {
-  readonly #engine: Engine;
+  readonly #source: EngineSource;
   readonly #groups: ReadonlyMap<string, LoaderGroup>;
   readonly #leases: LoadLeases;
   readonly #cycles: LoadCycles;
@@ -75,7 +76,7 @@ export class LoadAndFill {
   readonly #sharedErrors = new SharedErrors();
 
   constructor(options: LoadAndFillOptions) {
-    this.#engine = options.engine;
+    this.#source = options.source;
     this.#groups = options.groups;
     this.#leases = options.leases;
     this.#cycles = options.cycles;
@@ -157,7 +158,7 @@ export class LoadAndFill {
     }
     const { freshMs, loadMs } = payload;
     const refreshes = request.options.earlyRefresh;
-    const node = this.#engine.nodeOf(name);
+    const node = this.#source.engine.nodeOf(name);
     if (this.#local.mayFillEnterNear(name, payload))
       near?.enter(name, shared, { node, sentMs, freshMs, loadMs, refreshes }, ticket);
     return true;
@@ -266,6 +267,6 @@ export class LoadAndFill {
   #rememberUnstored(name: string, { since, ttlMs }: Loaded, payload: Payload): void {
     if (since === undefined || ttlMs === 0) return;
     const bytes = UNSTORED_OVERHEAD_BYTES + 2 * payload.data.length;
-    this.#local.unstored.keep(name, payload, bytes, since, this.#time.now());
+    this.#local.unstored.remember(name, payload, bytes, since, this.#time.now());
   }
 }

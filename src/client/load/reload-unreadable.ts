@@ -15,7 +15,6 @@
 
 import type { Dispatcher } from '../dispatcher.js';
 import type { Answer } from '../drivers/answer.js';
-import { markStale } from '../drivers/engine.js';
 import type { TimeSource } from '../time.js';
 import { readAnswer, type ValueCodec } from '../values/stored-value.js';
 import type { LoadWaiters } from './load-waiters.js';
@@ -34,7 +33,7 @@ interface ReloadOptions {
 /** Resolves to the answer that the read should follow instead of the unreadable hit. */
 export async function reloadUnreadable(name: string, options: ReloadOptions): Promise<Answer> {
   const { ask, codec, time, waiters } = options;
-  const { engine, deadlineMs } = options.dispatcher;
+  const { deadlineMs } = options.dispatcher;
   for (const pauseMs of PAUSES_MS) {
     const since = waiters.sequence;
     const answer = await ask('early');
@@ -51,11 +50,11 @@ export async function reloadUnreadable(name: string, options: ReloadOptions): Pr
     if (isStale) return answer;
     if (isReadable) {
       // Another process has stored a readable value in the meantime, so the load lease is released.
-      await engine.fail(name, token, '', 0, deadlineMs);
+      await options.dispatcher.engine.fail(name, token, '', 0, deadlineMs);
       return ask('lease');
     }
     break;
   }
-  await markStale(engine, name, deadlineMs);
+  await options.dispatcher.engine.markStale(name, deadlineMs);
   return ask('lease');
 }

@@ -40,7 +40,7 @@ export class UnstoredValues<V extends {}> {
     return { startMs: nowMs, ticket: this.#cache.drawTicket() };
   }
 
-  keep(key: string, value: V, valueBytes: number, { startMs, ticket }: LoadStart, nowMs: number): void {
+  remember(key: string, value: V, valueBytes: number, { startMs, ticket }: LoadStart, nowMs: number): void {
     const entry = {
       handle: { value, startMs },
       valueBytes,

@@ -7,30 +7,30 @@ test('remembers a value until RETENTION_MS after its load began', () => {
   const unstored = new UnstoredValues<string>();
   assert.equal(unstored.get('a', RETENTION_MS, 0), undefined);
   const start = unstored.begin(100);
-  unstored.keep('a', 'v', 10, start, 700);
+  unstored.remember('a', 'v', 10, start, 700);
   assert.equal(unstored.get('a', RETENTION_MS, 99 + RETENTION_MS), 'v');
   assert.equal(unstored.get('b', RETENTION_MS, 99 + RETENTION_MS), undefined);
   assert.equal(unstored.get('a', RETENTION_MS, 100 + RETENTION_MS), undefined);
-  unstored.keep('a', 'late', 10, start, 100 + RETENTION_MS);
+  unstored.remember('a', 'late', 10, start, 100 + RETENTION_MS);
   assert.equal(unstored.get('a', RETENTION_MS, 0), undefined, 'a load that took too long is not kept');
 });
 
 test("returns a value only if it is no older than the node's own data may be", () => {
   const unstored = new UnstoredValues<string>();
-  unstored.keep('a', 'v', 10, unstored.begin(100), 150);
+  unstored.remember('a', 'v', 10, unstored.begin(100), 150);
   assert.equal(unstored.get('a', 99, 200), undefined);
   assert.equal(unstored.get('a', 100, 200), 'v');
 });
 
 test('evicts old values to stay within its memory limit, and ignores very large values', () => {
   const unstored = new UnstoredValues<number>();
-  for (let i = 0; i < 100; i++) unstored.keep(`k${i}`, i, 100_000, unstored.begin(0), 0);
+  for (let i = 0; i < 100; i++) unstored.remember(`k${i}`, i, 100_000, unstored.begin(0), 0);
   const left = Array.from({ length: 100 }, (_, i) => i).filter(
     (i) => unstored.get(`k${i}`, RETENTION_MS, 1) !== undefined,
   );
   assert.ok(left.length * 100_000 <= 4 * 2 ** 20 && left.length > 30, `${left.length} are kept`);
   assert.equal(left.at(-1), 99, 'the newest value remains');
-  unstored.keep('large', 1, 2 ** 20, unstored.begin(0), 0);
+  unstored.remember('large', 1, 2 ** 20, unstored.begin(0), 0);
   assert.equal(unstored.get('large', RETENTION_MS, 1), undefined);
 });
 
@@ -58,7 +58,7 @@ test('never returns a value whose load began before an invalidation or too long 
           inFlight.set(one.key, [...(inFlight.get(one.key) ?? []), start]);
         } else if (one.what === 'keep') {
           const start = inFlight.get(one.key)?.shift();
-          if (start !== undefined) unstored.keep(one.key, start, 10, start, now);
+          if (start !== undefined) unstored.remember(one.key, start, 10, start, now);
         } else if (one.what === 'get') {
           const start = unstored.get(one.key, RETENTION_MS, now);
           if (start === undefined) continue;

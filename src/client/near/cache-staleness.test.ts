@@ -7,6 +7,7 @@ import { CacheWorld } from '../cache-world.testkit.js';
 import { eventually, type FakePeer, FakeServer, ManualTime } from '../connection/fake-server.testkit.js';
 import { NuthatchDriver } from '../drivers/nuthatch/nuthatch-driver.js';
 import { resolveBehavior } from '../options.js';
+import { fixedSource } from '../routing/engine-source.js';
 
 /** The interval between heartbeats, and the length of the read lease that each answered heartbeat grants. */
 const BEAT_MS = 250;
@@ -33,7 +34,7 @@ class Stage {
     const cache = new Cache(
       new CacheCore(
         behavior,
-        (host, options) => new NuthatchDriver({ port: server.port, time }, options, host),
+        (host, options) => fixedSource(new NuthatchDriver({ port: server.port, time }, options, host)),
         time,
         1,
       ),

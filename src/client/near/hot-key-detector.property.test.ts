@@ -20,8 +20,8 @@ class World {
     };
     const host = {
       now: () => this.nowMs,
-      heated: (key: HotKey) => note(key, false),
-      cooled: (key: HotKey) => note(key, true),
+      onHot: (key: HotKey) => note(key, false),
+      onCooled: (key: HotKey) => note(key, true),
     };
     this.keys = new HotKeyDetector(host, new Random(1));
   }
@@ -191,7 +191,7 @@ test('a hot key that changes too often is excluded from the near cache for a whi
     counted.changes += changes;
     world.read('k', remote);
     world.tick();
-    return world.keys.isKept('k');
+    return world.keys.belongsInNearCache('k');
   };
   for (let i = 0; i < 10; i++) assert.ok(second(100, 20, 20));
   assert.ok(second(0, 100, 0), 'a short time without near-cache hits does not exclude the key');

@@ -106,8 +106,8 @@ class CountedKey implements HotKey {
 export interface HotKeysHost {
   /** Returns the time of a monotonic clock in milliseconds. */
   now(): number;
-  heated(key: HotKey): unknown;
-  cooled(key: HotKey): unknown;
+  onHot(key: HotKey): unknown;
+  onCooled(key: HotKey): unknown;
 }
 
 export class HotKeyDetector {
@@ -141,7 +141,7 @@ export class HotKeyDetector {
    *
    * @param valueBytes The size of the value, if a new one has just been read.
    */
-  isKept(key: string, valueBytes?: number): boolean {
+  belongsInNearCache(key: string, valueBytes?: number): boolean {
     const hot = this.#hot.size === 0 ? undefined : this.#hot.get(key);
     if (hot === undefined) return false;
     if (valueBytes !== undefined) hot.valueBytes = valueBytes;
@@ -245,7 +245,7 @@ export class HotKeyDetector {
     const hot = new CountedKey(ownText(key), this.#host.now(), samples * this.#sampleEvery);
     this.#hot.set(hot.key, hot);
     this.#findColdest();
-    this.#host.heated(hot);
+    this.#host.onHot(hot);
     return true;
   }
 
@@ -282,7 +282,7 @@ export class HotKeyDetector {
 
   #cool(hot: CountedKey): void {
     this.#hot.delete(hot.key);
-    this.#host.cooled(hot);
+    this.#host.onCooled(hot);
   }
 }
 

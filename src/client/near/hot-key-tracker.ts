@@ -19,8 +19,8 @@ export class HotKeyTracker {
   constructor(cache: { readonly prefix: string }, events: Events, time: TimeSource, random: RandomSource) {
     const listener: HotKeysHost = {
       now: () => time.now(),
-      heated: ({ key }) => events.emit('hot', { key: keyOf(cache, key) }),
-      cooled: ({ key, sinceMs }) =>
+      onHot: ({ key }) => events.emit('hot', { key: keyOf(cache, key) }),
+      onCooled: ({ key, sinceMs }) =>
         events.emit('cooled', { key: keyOf(cache, key), hotMs: time.now() - sinceMs }),
     };
     this.keys = new HotKeyDetector(listener, random);

@@ -22,7 +22,7 @@ test('a clone equals the value, and shares no object with it or with another clo
       const cloner = JsonCloner.of(value);
       if (cloner === undefined) return;
       cloned++;
-      const [first, second] = [cloner.copy(), cloner.copy()];
+      const [first, second] = [cloner.clone(), cloner.clone()];
       const all = [value, first, second].flatMap(objectsIn);
       assert.equal(new Set(all).size, all.length);
       for (const object of objectsIn(first)) empty(object);
@@ -47,7 +47,7 @@ test('creates no cloner for values that are faster to parse again', () => {
   for (const value of [named(65, (i) => `k${i}`), { rows: named(2, String) }, deep(66), deep(100_000)])
     assert.equal(JsonCloner.of(value), undefined);
   for (const value of [named(64, (i) => `k${i}`), { rows: Array.from({ length: 1_000 }, String) }, deep(65)])
-    assert.deepEqual(JsonCloner.of(value)?.copy(), value);
+    assert.deepEqual(JsonCloner.of(value)?.clone(), value);
 });
 
 /** Serializes a generated tree as JSON. Each Map becomes an object, so that names such as `__proto__` are possible. */

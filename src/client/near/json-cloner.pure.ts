@@ -48,7 +48,7 @@ export class JsonCloner {
     return this.#template.bytes;
   }
 
-  copy(): unknown {
+  clone(): unknown {
     return cloneOf(this.#template);
   }
 }

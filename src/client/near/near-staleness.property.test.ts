@@ -63,12 +63,12 @@ test('the bound comes from the trusted node with the oldest heartbeat, and no hi
           // The heartbeat was sent `ms` ago.
           const sinceMs = model.nowMs - one.ms;
           model.ends(node, sinceMs);
-          staleness.sound(node, sinceMs, model.nowMs, model.hits);
-          assert.ok(staleness.isSound(node));
+          staleness.markTrusted(node, sinceMs, model.nowMs, model.hits);
+          assert.ok(staleness.isTrusted(node));
         } else if (one.kind === 'untrusted') {
           model.ends(node, undefined);
-          staleness.unsound(node, model.nowMs, model.hits);
-          assert.ok(!staleness.isSound(node));
+          staleness.markUntrusted(node, model.nowMs, model.hits);
+          assert.ok(!staleness.isTrusted(node));
         } else {
           for (let each = 0; each < NODES; each++) model.measure(each);
           const { stalenessMs, largestStalenessMs } = staleness.stats(model.nowMs, model.hits);
@@ -83,6 +83,6 @@ test('the bound comes from the trusted node with the oldest heartbeat, and no hi
 
 test('a node that has not reported anything counts as trusted and up to date', () => {
   const staleness = new NearStaleness(TTL_MS);
-  assert.ok(staleness.isSound(0));
+  assert.ok(staleness.isTrusted(0));
   assert.deepEqual(staleness.stats(1_000, 5), { stalenessMs: 0, largestStalenessMs: 0 });
 });

@@ -47,7 +47,7 @@ export class NearStaleness {
     this.#ttlMs = ttlMs;
   }
 
-  isSound(node: number): boolean {
+  isTrusted(node: number): boolean {
     return this.#nodes[node] !== 'untrusted';
   }
 
@@ -56,13 +56,13 @@ export class NearStaleness {
    *
    * @param hits The total number of near-cache hits so far.
    */
-  sound(node: number, sinceMs: number, nowMs: number, hits: number, isLeased = false): void {
+  markTrusted(node: number, sinceMs: number, nowMs: number, hits: number, isLeased = false): void {
     this.#measure(this.#nodes[node], nowMs, hits);
     const limitMs = isLeased ? Math.min(this.#ttlMs, READ_LEASE_MS) : this.#ttlMs;
     this.#nodes[node] = { sinceMs, limitMs, hits };
   }
 
-  unsound(node: number, nowMs: number, hits: number): void {
+  markUntrusted(node: number, nowMs: number, hits: number): void {
     this.#measure(this.#nodes[node], nowMs, hits);
     this.#nodes[node] = 'untrusted';
   }

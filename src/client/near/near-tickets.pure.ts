@@ -3,7 +3,7 @@
  *
  *   data on a connection:      reply for k (old)    invalidation of k    reply for k (new)
  *                                     |                     |                   |
- *   tickets and events            ticket 7               event 8            ticket 8
+ *   tickets and events            ticket = 7             event = 8          ticket = 8
  *   may the value be stored?    no, since 8 > 7                                yes
  *
  * There are three kinds of events: a key is invalidated, the invalidations from a node may have been lost, or all keys

@@ -17,7 +17,7 @@
 import type { CoarseClock, RandomSource } from '../../base/index.js';
 import { drawRefreshAt, refreshLeadMs } from '../load/early-refresh.pure.js';
 import { eventClock, leaseClock, type TimeSource } from '../time.js';
-import { decodeOrText, jsonSerializer, ownData, type Serializer } from '../values/serializer.js';
+import { decodeOrString, jsonSerializer, ownData, type Serializer } from '../values/serializer.js';
 import type { Frozen } from './freezer.pure.js';
 import { Freezer } from './freezer.pure.js';
 import type { HotKey } from './hot-key-detector.pure.js';
@@ -159,7 +159,7 @@ export class NearValues {
 
   /** Returns whether a value of this size that was read from the server should be cached. */
   wants(key: string, valueBytes: number): boolean {
-    return this.#hot === undefined || this.#hot.keys.isKept(key, valueBytes);
+    return this.#hot === undefined || this.#hot.keys.belongsInNearCache(key, valueBytes);
   }
 
   /** Returns whether the key is cached. Unlike `get`, this does not count as a hit or trigger a refresh. */
@@ -209,7 +209,7 @@ export class NearValues {
       if (this.#near.has(key, now)) this.#near.invalidate(key);
       return;
     }
-    if (!this.#staleness.isSound(near.node) || !this.#isExact(near.node)) return;
+    if (!this.#staleness.isTrusted(near.node) || !this.#isExact(near.node)) return;
     const { ttlMs } = this.#options;
     const { node, sentMs, freshMs, loadMs, refreshes } = near;
     const { handle, valueBytes } = shared;
@@ -236,7 +236,7 @@ export class NearValues {
    * Drops the entries of a node whose invalidations may have been lost, and caches none of its values until `trust`.
    */
   distrust(node: number): void {
-    this.#staleness.unsound(node, this.#time.now(), this.#near.stats().hits);
+    this.#staleness.markUntrusted(node, this.#time.now(), this.#near.stats().hits);
     this.#near.flushNode(node);
   }
 
@@ -254,7 +254,7 @@ export class NearValues {
     const isLeased = leasedUntilMs !== undefined;
     if (isLeased) this.#leasing?.set(node, true);
     this.#near.lease(node, leasedUntilMs);
-    this.#staleness.sound(node, sinceMs, this.#time.now(), this.#near.stats().hits, isLeased);
+    this.#staleness.markTrusted(node, sinceMs, this.#time.now(), this.#near.stats().hits, isLeased);
   }
 
   /** Returns the hot keys, with the hottest first. */
@@ -308,8 +308,8 @@ export class NearValues {
 
   #copied(handle: Handle | undefined): Promise<unknown> | undefined {
     if (handle === undefined || handle instanceof Promise) return handle;
-    if (handle instanceof JsonCloner) return Promise.resolve(handle.copy());
-    return Promise.resolve(decodeOrText(this.#serializer, ownData(handle.data)));
+    if (handle instanceof JsonCloner) return Promise.resolve(handle.clone());
+    return Promise.resolve(decodeOrString(this.#serializer, ownData(handle.data)));
   }
 }
 

@@ -88,7 +88,7 @@ test('behaves like a model that stores the whole history, for any sequence of ca
               nowMs += step.ms;
               break;
             case 'heard':
-              circuit.heard(nowMs);
+              circuit.recordSignOfLife(nowMs);
               if (model.state === 'open') model.heardMs = Math.min(model.heardMs, nowMs);
               break;
             case 'call': {

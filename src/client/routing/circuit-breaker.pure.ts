@@ -137,7 +137,7 @@ export class CircuitBreaker {
   }
 
   /** Reports a sign of life from the node other than the result of a call. It ends the pause of an open circuit. */
-  heard(nowMs: number): void {
+  recordSignOfLife(nowMs: number): void {
     if (this.#state === 'open') this.#pausedUntilMs = Math.min(this.#pausedUntilMs, nowMs);
   }
 

@@ -141,13 +141,13 @@ test('a probe that never reports is replaced, and its late report is ignored', (
 
 test('a sign of life ends the pause, but a probe is still needed', () => {
   const circuit = newCircuit();
-  circuit.heard(0);
+  circuit.recordSignOfLife(0);
   failAt(circuit, 0);
-  circuit.heard(10);
+  circuit.recordSignOfLife(10);
   assert.equal(circuit.state, 'open');
   const probe = circuit.admits(10);
   assert.notEqual(probe, 0);
-  circuit.heard(10);
+  circuit.recordSignOfLife(10);
   assert.equal(circuit.admits(10), 0, 'there is still only one probe at a time');
   circuit.failed(probe, 11);
   assert.equal(circuit.admits(11), 0);

@@ -1,5 +1,4 @@
 import type { CounterOptions, Engine, Payload, ReadHandler, ReadMode } from '../drivers/engine.js';
-import { increment, invalidateTag, markStale } from '../drivers/engine.js';
 import type { InvalidationKind } from '../invalidate/retry-queue.pure.js';
 
 /**
@@ -51,12 +50,7 @@ export abstract class DelegatingEngine implements Engine {
   }
 
   markStale(key: string, deadlineMs: number): Promise<boolean> {
-    return this.delegate(key, deadlineMs, (engine, ms) => markStale(engine, key, ms));
-  }
-
-  /** @deprecated Call `markStale`. */
-  soften(key: string, deadlineMs: number): Promise<boolean> {
-    return this.markStale(key, deadlineMs);
+    return this.delegate(key, deadlineMs, (engine, ms) => engine.markStale(key, ms));
   }
 
   beginWrite(key: string, deadlineMs: number): Promise<string | undefined> {
@@ -68,7 +62,7 @@ export abstract class DelegatingEngine implements Engine {
   }
 
   invalidateTag(tag: string, kind: InvalidationKind, deadlineMs: number): Promise<void> {
-    return this.delegate(tag, deadlineMs, (engine, ms) => invalidateTag(engine, tag, kind, ms));
+    return this.delegate(tag, deadlineMs, (engine, ms) => engine.invalidateTag(tag, kind, ms));
   }
 
   increment(
@@ -78,6 +72,6 @@ export abstract class DelegatingEngine implements Engine {
     deadlineMs: number,
     options?: CounterOptions,
   ): Promise<number> {
-    return this.delegate(key, deadlineMs, (engine, ms) => increment(engine, key, by, ttlMs, ms, options));
+    return this.delegate(key, deadlineMs, (engine, ms) => engine.increment(key, by, ttlMs, ms, options));
   }
 }

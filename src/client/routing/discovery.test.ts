@@ -5,7 +5,7 @@ import type { Cache } from '../cache.js';
 import { eventually, ManualTime } from '../connection/fake-server.testkit.js';
 import { createCache } from '../create-cache.js';
 import { returnAnswer } from '../drivers/engine.js';
-import { notingHost } from '../drivers/engine-host.testkit.js';
+import { recordingListener } from '../drivers/recording-listener.testkit.js';
 import { ClientError } from '../errors.js';
 import { jsonSerializer } from '../values/serializer.js';
 import { ClusterRouter } from './cluster/cluster-router.js';
@@ -78,7 +78,7 @@ test('the first reads of a process wait until the kind of the servers is known',
   const server = { port: cluster.nodes[0].port, time, random };
   const discovery = new Discovery(
     { ...options, servers: [server], reads: 'primary', time, random },
-    notingHost([]),
+    recordingListener([]),
   );
   try {
     let value: unknown;

@@ -77,8 +77,8 @@ export class PerServer<T extends { close(): void }> {
   }
 }
 
-/** See `FeedSources.fleetId`. */
-export function fleetIdOf(servers: readonly DriverServer[]): string {
+/** See `FeedSources.serversId`. */
+export function serversIdOf(servers: readonly DriverServer[]): string {
   const ids = servers.map((server) => {
     const { username, clientName, endpoint } = server;
     // The address of a Sentinel group is only its name, and unrelated groups are often all called `mymaster`.

@@ -8,7 +8,7 @@
  *   'sentinel'            a Sentinel, which cannot be used because it stores no keys
  *   'old-redis'           a version of Redis that cannot be used
  */
-import { replyText } from '../connection/reply-text.js';
+import { replyToString } from '../connection/reply-text.js';
 import type { DriverServer } from '../drivers/driver-connection.js';
 import type { Engine, EngineListener, EngineOptions } from '../drivers/engine.js';
 
@@ -32,7 +32,7 @@ export interface FoundServer {
 }
 
 /** Creates the driver for a standalone server. */
-export type EngineMaker = (
+export type DriverFactory = (
   server: DriverServer,
   options: EngineOptions,
   listener: EngineListener,
@@ -58,7 +58,7 @@ export function isClusterKind(kind: ServerKind): kind is ClusterServerKind {
 
 /** Parses the reply to INFO server. `mode` comes from the server's reply to HELLO. */
 export function parseServerInfo(info: unknown, mode: string): FoundServer {
-  const text = replyText(info);
+  const text = replyToString(info);
   const field = (name: string): string | undefined => new RegExp(`^${name}:(\\S+)`, 'm').exec(text)?.[1];
   const nuthatch = field('nuthatch_version');
   if (nuthatch !== undefined)

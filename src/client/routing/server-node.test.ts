@@ -3,8 +3,8 @@ import { test } from 'node:test';
 import { type FakePeer, FakeServer, ManualTime } from '../connection/fake-server.testkit.js';
 import { code } from '../connection/staged-connection.testkit.js';
 import { returnAnswer } from '../drivers/engine.js';
-import { notingHost } from '../drivers/engine-host.testkit.js';
 import { NuthatchDriver } from '../drivers/nuthatch/nuthatch-driver.js';
+import { recordingListener } from '../drivers/recording-listener.testkit.js';
 import { jsonSerializer } from '../values/serializer.js';
 import { circuitDefaults } from './circuit-breaker.pure.js';
 import { fixedSource } from './engine-source.js';
@@ -33,7 +33,7 @@ async function withNode(body: (stage: Stage) => Promise<void>): Promise<void> {
       fixedSource(
         new NuthatchDriver({ port: server.port, time, random, maxSilenceMs: 60_000 }, options, host),
       ),
-    notingHost([]),
+    recordingListener([]),
     { time, random },
   );
   try {
@@ -65,7 +65,7 @@ test('the first calls wait for a connection until their deadline, and fail when 
   const start = () =>
     new ServerNode(
       (host) => fixedSource(new NuthatchDriver({ port: server.port, time, random }, options, host)),
-      notingHost([]),
+      recordingListener([]),
       { time, random },
     );
   const [engine, closed] = [start(), start()];

@@ -12,7 +12,8 @@
  * A new node holds back its calls until its first attempt to connect has succeeded or failed (startup-wait.ts).
  */
 import { CoarseClock, type RandomSource } from '../../base/index.js';
-import type { Answer, EngineListener, Payload, ReadHandler, ReadMode } from '../drivers/engine.js';
+import type { Answer } from '../drivers/answer.js';
+import type { EngineListener, Payload, ReadHandler, ReadMode } from '../drivers/engine.js';
 import { forwardingListener, handleRead } from '../drivers/engine.js';
 import { ClientError, type ClientErrorCode, ReplyFailure } from '../errors.js';
 import type { TimeSource } from '../time.js';
@@ -129,7 +130,7 @@ export class ServerNode<Source extends EngineSource = EngineSource> extends Dele
   /** Notes that the server has just answered, for example to the handshake of a new connection. */
   readonly onReachable = (): void => {
     if (this.#startup.isWaiting) this.#startup.end();
-    this.#breaker.heard(this.#time.now());
+    this.#breaker.recordSignOfLife(this.#time.now());
   };
 
   close(): void {

@@ -10,9 +10,9 @@ import {
 } from '../connection/fake-server.testkit.js';
 import { code } from '../connection/staged-connection.testkit.js';
 import { type Engine, type EngineListener, returnAnswer } from '../drivers/engine.js';
-import { notingHost } from '../drivers/engine-host.testkit.js';
 import { CacheMemory } from '../drivers/memory/cache-memory.js';
 import { MemoryDriver } from '../drivers/memory/memory-driver.js';
+import { recordingListener } from '../drivers/recording-listener.testkit.js';
 import { jsonSerializer } from '../values/serializer.js';
 import { ForwardingEngine } from './engine-source.js';
 import type { FoundServer } from './server-kind.js';
@@ -41,13 +41,18 @@ async function withProbe(
   const found: FoundServer[] = [];
   const hosts: EngineListener[] = [];
   const options = { serializer: jsonSerializer, leaseMs: 5_000, tracks: true, node: 2 };
-  const probe = new ServerProbe({ ...connection, port: server.port, time }, options, notingHost(told), {
-    createRedisDriver: (_server, all, host, what) => {
-      found.push(what);
-      hosts.push(host);
-      return new MemoryDriver(new CacheMemory({ maxBytes: 2 ** 20, time }), all, host);
+  const probe = new ServerProbe(
+    { ...connection, port: server.port, time },
+    options,
+    recordingListener(told),
+    {
+      createRedisDriver: (_server, all, host, what) => {
+        found.push(what);
+        hosts.push(host);
+        return new MemoryDriver(new CacheMemory({ maxBytes: 2 ** 20, time }), all, host);
+      },
     },
-  });
+  );
   const engine = new ForwardingEngine(probe);
   try {
     await body({ server, engine, time, told, found, hosts });
@@ -260,7 +265,7 @@ test('after a reconnect the server is asked again, and a different kind of serve
     await eventually(() => engine.description.startsWith('nuthatch'), 'the other engine was made');
     await engine.ready();
     assert.equal(engine.description, `nuthatch 0.3.1 at 127.0.0.1:${server.port}`);
-    assert.deepEqual(told, ['unsound 2', 'reachable 2'], 'what the other has read is told of no more');
+    assert.deepEqual(told, ['untrusted 2', 'reachable 2'], 'what the other has read is told of no more');
   });
 });
 

@@ -20,7 +20,7 @@ import { SharedWait } from '../shared-wait.js';
 import { hostTime, type Timer } from '../time.js';
 import { type EngineSource, RejectingEngine } from './engine-source.js';
 import {
-  type EngineMaker,
+  type DriverFactory,
   type FoundServer,
   OLDEST_REDIS,
   parseServerInfo,
@@ -37,7 +37,7 @@ export interface ServerProbeHooks {
   /** Called when a driver has been created, and with undefined when it has been dropped for another server. */
   readonly onDriverChanged?: (driver: Engine | undefined) => void;
   /** Creates the driver for Redis and Valkey instead of the built-in function. */
-  readonly createRedisDriver?: EngineMaker;
+  readonly createRedisDriver?: DriverFactory;
 }
 
 export class ServerProbe implements EngineSource {

@@ -1,13 +1,13 @@
-import type { Engine, EngineListener } from '../drivers/engine.js';
+import type { EngineListener } from '../drivers/engine.js';
 import type { ClientAdapter } from '../drivers/redis/existing-clients/client-adapter.js';
-import { adapterFor, type ExistingClient } from '../drivers/redis/existing-clients/existing-client.js';
 import {
   createExistingClientDriver,
-  hasOwnCircuits,
+  hasOwnCircuitBreakers,
 } from '../drivers/redis/existing-clients/existing-client-driver.js';
+import { adapterFor, type ExistingClient } from '../drivers/redis/existing-clients/supported-clients.js';
 import type { CacheBehavior } from '../options.js';
 import { createRandom } from '../random.js';
-import { fixedSource } from '../routing/engine-source.js';
+import { type EngineSource, fixedSource } from '../routing/engine-source.js';
 import { ServerNode } from '../routing/server-node.js';
 import { hostTime } from '../time.js';
 import { problemsOf, type Storage } from './storage.js';
@@ -32,13 +32,10 @@ export function clientStorage(
   }
   return {
     startEngine: (listener, options) => {
-      const createDriver = (inner: EngineListener): Engine =>
-        createExistingClientDriver(client, options, inner);
-      if (hasOwnCircuits(adapter)) return createDriver(listener);
-      return new ServerNode((inner) => fixedSource(createDriver(inner)), listener, {
-        time: hostTime,
-        random: createRandom(),
-      });
+      const connect = (inner: EngineListener): EngineSource =>
+        fixedSource(createExistingClientDriver(client, options, inner));
+      if (hasOwnCircuitBreakers(adapter)) return connect(listener);
+      return fixedSource(new ServerNode(connect, listener, { time: hostTime, random: createRandom() }));
     },
     feeds: {},
     keyPrefix: Buffer.from(adapter.keyPrefix).toString(),

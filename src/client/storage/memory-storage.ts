@@ -3,6 +3,7 @@ import { shown } from '../call-options.js';
 import { CacheMemory } from '../drivers/memory/cache-memory.js';
 import { MemoryDriver } from '../drivers/memory/memory-driver.js';
 import { changesOfMemory } from '../invalidate/change-feed.js';
+import { fixedSource } from '../routing/engine-source.js';
 import { problemsOf, type Storage } from './storage.js';
 
 /** Storage in new memory of this process. If the size is invalid, this adds to `problems` instead. */
@@ -22,7 +23,7 @@ export function createMemoryStorage(given: ByteSize, problems: string[]): Storag
 
 export function memoryStorage(memory: CacheMemory): Storage {
   return {
-    startEngine: (listener, engineOptions) => new MemoryDriver(memory, engineOptions, listener),
+    startEngine: (listener, engineOptions) => fixedSource(new MemoryDriver(memory, engineOptions, listener)),
     feeds: { startFeed: (prefix, changed) => changesOfMemory(memory, prefix, changed) },
   };
 }

@@ -10,8 +10,7 @@ import { checkObject } from '../options.js';
 import { createRandom } from '../random.js';
 import type { ReadsFrom } from '../routing/cluster/cluster-routes.pure.js';
 import { Discovery } from '../routing/discovery.js';
-import { ForwardingEngine } from '../routing/engine-source.js';
-import { FeedServers, fleetIdOf } from '../routing/feed-servers.js';
+import { FeedServers, serversIdOf } from '../routing/feed-servers.js';
 import { HashRing } from '../routing/ring/hash-ring.pure.js';
 import type { RingNode } from '../routing/ring/ring-nodes.pure.js';
 import { hostTime } from '../time.js';
@@ -84,17 +83,16 @@ function discoveredStorage(
 ): Storage {
   const feedServers = new FeedServers(servers);
   const startEngine: Storage['startEngine'] = (listener, options) =>
-    new ForwardingEngine(
-      new Discovery(
-        { ...options, servers, ring, reads, time: hostTime, random: createRandom(), feedServers },
-        listener,
-      ),
+    new Discovery(
+      { ...options, servers, ring, reads, time: hostTime, random: createRandom(), feedServers },
+      listener,
     );
   return {
     startEngine,
     feeds: {
-      fleetId: fleetIdOf(servers),
-      startFleet: (channels, listener) => new ProcessCounter(feedServers, channels, listener, hostTime),
+      serversId: serversIdOf(servers),
+      startProcessCounter: (channels, listener) =>
+        new ProcessCounter(feedServers, channels, listener, hostTime),
       startFeed: (prefix, changed, refused) => changesOfServers(feedServers, prefix, changed, refused),
     },
   };

@@ -117,15 +117,15 @@ export function ownData(data: string | Uint8Array): string | Uint8Array {
 }
 
 /** Decodes the data. If that fails, another program probably stored it with SET, so it is returned as a string. */
-export function decodeOrText(serializer: Serializer, data: string | Uint8Array): unknown {
+export function decodeOrString(serializer: Serializer, data: string | Uint8Array): unknown {
   try {
     return serializer.decode(data);
   } catch {
-    return textOf(data);
+    return dataToString(data);
   }
 }
 
-export function textOf(data: string | Uint8Array): string {
+export function dataToString(data: string | Uint8Array): string {
   return typeof data === 'string' ? data : Buffer.from(data).toString('utf8');
 }
 

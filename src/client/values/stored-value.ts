@@ -10,7 +10,8 @@
  * - Counters have no load time either. They consist of decimal digits, whichever serializer the cache uses.
  */
 import type { ResolvedLoadOptions } from '../call-options.js';
-import type { Answer, CounterOptions, Payload } from '../drivers/engine.js';
+import type { Answer } from '../drivers/answer.js';
+import type { CounterOptions, Payload } from '../drivers/engine.js';
 import { ClientError } from '../errors.js';
 import { refreshLeadMs } from '../load/early-refresh.pure.js';
 import type { Loaded } from '../load/run-loader.js';
@@ -19,7 +20,7 @@ import type { NearValue } from '../near/near-values.js';
 import type { Reporter } from '../reporter.js';
 import { tagNames } from '../tag-names.js';
 import { isThenable } from '../watched-promise.js';
-import { asRead, jsonSerializer, ownData, type Serializer, textOf, Unreadable } from './serializer.js';
+import { asRead, dataToString, jsonSerializer, ownData, type Serializer, Unreadable } from './serializer.js';
 import { structuredSerializer } from './structured-serializer.js';
 import type { ValueLosses } from './value-losses.js';
 
@@ -62,7 +63,7 @@ class Parsed implements Stored {
   forReader(isLast = false): unknown {
     const { value } = this;
     if (isLast || this.isFrozen || typeof value !== 'object' || value === null) return value;
-    return JsonCloner.of(value)?.copy() ?? structuredClone(value);
+    return JsonCloner.of(value)?.clone() ?? structuredClone(value);
   }
 }
 
@@ -105,7 +106,7 @@ export function readAnswer(codec: ValueCodec, answer: Answer): Stored | undefine
       const decoded = new Decoded(data, codec.serializer);
       return counter === undefined || isPassedThrough(decoded.value, counter) ? decoded : new Parsed(counter);
     } catch {
-      return loadMs > 0 ? undefined : new Parsed(counter ?? textOf(data));
+      return loadMs > 0 ? undefined : new Parsed(counter ?? dataToString(data));
     }
   }
   if (!(value instanceof Unreadable)) return new Parsed(value);
@@ -126,11 +127,13 @@ export function decodeInteger(codec: ValueCodec, answer: Answer): CounterOptions
  * strings or bytes, so the application does not expect a number from it.
  */
 function isPassedThrough(value: unknown, integer: number): boolean {
-  return (typeof value === 'string' || value instanceof Uint8Array) && textOf(value) === String(integer);
+  return (
+    (typeof value === 'string' || value instanceof Uint8Array) && dataToString(value) === String(integer)
+  );
 }
 
 function integerIn(data: string | Uint8Array): number | undefined {
-  const text = data.length <= MAX_INTEGER_CHARS ? textOf(data) : '';
+  const text = data.length <= MAX_INTEGER_CHARS ? dataToString(data) : '';
   return INTEGER.test(text) && Number.isSafeInteger(Number(text)) ? Number(text) : undefined;
 }
 

@@ -13,7 +13,7 @@
  */
 import { types } from 'node:util';
 import { jsonSerializer, type Serializer } from './serializer.js';
-import { pathText } from './value-path.js';
+import { formatPath } from './value-path.js';
 
 const MARK = '~';
 const MARK_CODE = 126;
@@ -74,7 +74,7 @@ class Writer {
     } catch (error) {
       if (error instanceof RangeError) throw new TypeError('The value is circular or nested too deeply.');
       if (!(error instanceof UnsupportedValue)) throw error;
-      const part = error.path.length === 0 ? 'The value' : `The value at the path ${pathText(error.path)}`;
+      const part = error.path.length === 0 ? 'The value' : `The value at the path ${formatPath(error.path)}`;
       throw new TypeError(`${part} is ${error.message}, which cannot be stored.`);
     }
   }

@@ -10,7 +10,7 @@
 import { types } from 'node:util';
 import type { Events } from '../events.js';
 import { warnOnce } from '../warnings.js';
-import { pathText } from './value-path.js';
+import { formatPath } from './value-path.js';
 
 const FIRST_VALUES = 100;
 const SAMPLE_EVERY = 64;
@@ -42,7 +42,7 @@ export class ValueLosses {
     if (loss === undefined) return;
     const { becomes, kind } = loss;
     this.#reported.add(kind);
-    const path = pathText(loss.path.reverse());
+    const path = formatPath(loss.path.reverse());
     if (this.#events.emit('lossyValue', { key, path, kind, becomes })) return;
     const remedy = this.#isJson
       ? 'Set `serializer: structuredSerializer` to preserve most types.'

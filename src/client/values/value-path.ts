@@ -1,5 +1,5 @@
 /** Formats the path to a part of a value as JavaScript, such as `rows[0].createdAt`. */
-export function pathText(path: readonly (string | number)[]): string {
+export function formatPath(path: readonly (string | number)[]): string {
   let text = '';
   for (const step of path) {
     if (typeof step === 'number') text += `[${step}]`;

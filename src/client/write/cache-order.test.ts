@@ -14,7 +14,7 @@ function slowWorld(): CacheWorld {
 }
 
 const sent = (world: CacheWorld): string[] =>
-  world.calls.filter((call) => ['put', 'remove', 'read', 'increment', 'soften'].includes(call));
+  world.calls.filter((call) => ['put', 'remove', 'read', 'increment', 'markStale'].includes(call));
 
 test('only one write per key is in flight, and other keys do not wait for it', async () => {
   const world = slowWorld();
@@ -59,7 +59,7 @@ test('when a write times out, the writes that are queued behind it fail without 
   await world.pass(ANSWER_MS);
   const { code, cause, mayHaveRun } = counted.error as ClientError;
   assert.deepEqual([code, cause, mayHaveRun], ['DEADLINE', world.failure, false]);
-  assert.deepEqual(sent(world), ['soften']);
+  assert.deepEqual(sent(world), ['markStale']);
 });
 
 test('an increment that is queued behind a timed-out increment is still sent', async () => {

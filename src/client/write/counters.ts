@@ -14,7 +14,7 @@
 
 import type { ResolvedIncrement } from '../call-options.js';
 import type { Dispatcher } from '../dispatcher.js';
-import { type CounterOptions, increment, isNotAnInteger, returnAnswer } from '../drivers/engine.js';
+import { type CounterOptions, isNotAnInteger, returnAnswer } from '../drivers/engine.js';
 import type { Invalidator } from '../invalidate/invalidator.js';
 import type { LocalState } from '../local-state.js';
 import type { Reporter } from '../reporter.js';
@@ -126,15 +126,19 @@ export class Counters {
 
   async #send(name: string, { sum, options }: Batch, tags: CounterOptions['tags']): Promise<number> {
     const { codec, dispatcher } = this.#options;
-    const { engine, deadlineMs } = dispatcher;
+    const { deadlineMs } = dispatcher;
     const isEncoded = !isBuiltIn(codec.serializer);
     let decoded: CounterOptions['decoded'];
     for (let conversions = 0; ; conversions++) {
       try {
-        return await increment(engine, name, sum, options.ttlMs, deadlineMs, { tags, isEncoded, decoded });
+        return await dispatcher.engine.increment(name, sum, options.ttlMs, deadlineMs, {
+          tags,
+          isEncoded,
+          decoded,
+        });
       } catch (error) {
         if (!isEncoded || !isNotAnInteger(error) || conversions === MAX_CONVERSIONS) throw error;
-        const answer = await engine.read(name, 'look', deadlineMs, returnAnswer);
+        const answer = await dispatcher.engine.read(name, 'look', deadlineMs, returnAnswer);
         decoded = decodeInteger(codec, answer);
         // Only a fresh value that is not an integer is an error. If the value is gone or stale by now, counting
         // restarts.

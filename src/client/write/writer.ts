@@ -21,7 +21,7 @@ import type { InvalidationKind } from '../invalidate/retry-queue.pure.js';
 import { canNeverSucceed } from '../invalidate/send-invalidation.js';
 import { checkKey, escapeName, nameOf } from '../key-names.js';
 import { jitteredTtl } from '../load/jitter.pure.js';
-import type { LoadLease, LoadLeases } from '../load/load-lease.js';
+import type { LoadLease, LoadLeases } from '../load/lease-holder.js';
 import type { LocalState } from '../local-state.js';
 import { throwProblems } from '../options.js';
 import type { Reporter } from '../reporter.js';
@@ -198,15 +198,15 @@ export class Writer {
   }
 
   async #put(name: string, key: string, payload: Payload): Promise<void> {
-    const { engine, deadlineMs } = this.#dispatcher;
+    const { deadlineMs } = this.#dispatcher;
     const send = async (): Promise<boolean> => {
       try {
-        await engine.put(name, payload, deadlineMs);
+        await this.#dispatcher.engine.put(name, payload, deadlineMs);
         return true;
       } catch (error) {
         if (isUnanswered(error)) throw error;
         // The previous value is deleted before the next write of the key is sent. A later delete could undo that write.
-        await engine.remove(name, deadlineMs);
+        await this.#dispatcher.engine.remove(name, deadlineMs);
         this.#reporter.cacheError('put', key, error);
         return false;
       }
@@ -224,11 +224,13 @@ export class Writer {
 
   /** Deletes the key and takes its load lease, as the first step of `writeThrough`. */
   async #beginWrite(name: string): Promise<LoadLease | undefined> {
-    const { engine, deadlineMs } = this.#dispatcher;
+    const { deadlineMs } = this.#dispatcher;
     this.#local.forget(name);
     this.#invalidator.retryFirst(name);
     try {
-      const token = await this.#dispatcher.write(name, 'begin', () => engine.beginWrite(name, deadlineMs));
+      const token = await this.#dispatcher.write(name, 'begin', () =>
+        this.#dispatcher.engine.beginWrite(name, deadlineMs),
+      );
       return this.#leases.acceptForWrite(name, token);
     } catch (error) {
       this.#reporter.cacheError('beginWrite', this.#reporter.keyOf(name), error);

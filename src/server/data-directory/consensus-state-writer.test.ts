@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { AgentState } from '../../cluster/index.js';
-import { RegisterWriter } from './consensus-state-writer.js';
+import { ConsensusStateWriter } from './consensus-state-writer.js';
 import { recordingLog, stateOf } from './states.testkit.js';
 
 /** A disk on which the test ends each write. */
@@ -18,7 +18,7 @@ function started() {
   const disk = steppedDisk();
   const log = recordingLog();
   const told: string[] = [];
-  const writer = new RegisterWriter(disk, log, {
+  const writer = new ConsensusStateWriter(disk, log, {
     persisted: (number) => told.push(`persisted ${number}`),
     persistFailed: (number) => told.push(`failed ${number}`),
   });
@@ -74,7 +74,7 @@ test('a full disk is reported to the agent each time, but logged once; its recov
 test('a state that a callback passes to persist() is written next', async () => {
   const disk = steppedDisk();
   const told: number[] = [];
-  const writer: RegisterWriter = new RegisterWriter(disk, recordingLog(), {
+  const writer: ConsensusStateWriter = new ConsensusStateWriter(disk, recordingLog(), {
     persisted: (number) => {
       told.push(number);
       if (number === 1) writer.persist(stateOf(2), 2);

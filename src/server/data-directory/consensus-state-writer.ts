@@ -14,7 +14,7 @@ export interface WriterEvents {
   persistFailed(number: number): void;
 }
 
-export class RegisterWriter {
+export class ConsensusStateWriter {
   readonly #disk: StateDisk;
   readonly #log: Log;
   readonly #events: WriterEvents;

@@ -9,7 +9,7 @@ import { checkedText, isRefusal, withChecksum } from '../../topology/index.js';
 import type { MetaFiles } from './atomic-files.js';
 import { CrashingDisk, PowerCut } from './crashing-disk.testkit.js';
 import { makeFolder } from './create-directory.js';
-import { MetaFolder } from './data-directory.js';
+import { DataDirectory } from './data-directory.js';
 import { stateOf } from './states.testkit.js';
 
 function temporaryFolder(t: TestContext): string {
@@ -20,7 +20,7 @@ function temporaryFolder(t: TestContext): string {
 
 test('a node keeps its id and its votes, and has a new incarnation after each start', async (t) => {
   const folder = temporaryFolder(t);
-  const first = await MetaFolder.open(folder);
+  const first = await DataDirectory.open(folder);
   assert.match(first.node, /^n-[0-9a-f]{12}$/);
   assert.match(first.incarnation, /^1-[0-9a-f]{8}$/);
   assert.deepEqual(first.saved, { term: 0, votedFor: undefined, accepted: undefined });
@@ -28,7 +28,7 @@ test('a node keeps its id and its votes, and has a new incarnation after each st
   await first.write(stateOf(5));
   await first.close();
 
-  const second = await MetaFolder.open(folder);
+  const second = await DataDirectory.open(folder);
   assert.equal(second.node, first.node);
   assert.match(second.incarnation, /^2-/);
   assert.deepEqual(second.saved, stateOf(5));
@@ -38,9 +38,9 @@ test('a node keeps its id and its votes, and has a new incarnation after each st
 
 test('files of an unfinished write are removed', async (t) => {
   const folder = temporaryFolder(t);
-  await (await MetaFolder.open(folder)).close();
+  await (await DataDirectory.open(folder)).close();
   writeFileSync(join(folder, 'register.new'), 'half of a');
-  const meta = await MetaFolder.open(folder);
+  const meta = await DataDirectory.open(folder);
   assert.ok(!readdirSync(folder).includes('register.new'));
   await meta.close();
 });
@@ -78,7 +78,7 @@ const damages: readonly [what: string, damage: (disk: CrashingDisk) => void | Pr
 for (const [what, damage, says] of damages) {
   test(`${what}: the folder is refused, and the error says what to do`, async () => {
     const disk = new CrashingDisk(new Random(1));
-    const meta = await MetaFolder.open('meta', disk);
+    const meta = await DataDirectory.open('meta', disk);
     await meta.write(stateOf(2));
     await meta.close();
     await damage(disk);
@@ -90,22 +90,22 @@ for (const [what, damage, says] of damages) {
       );
       return (error as Error & { code: string }).code === 'META_DAMAGED';
     };
-    await assert.rejects(MetaFolder.open('meta', disk), isRefused);
+    await assert.rejects(DataDirectory.open('meta', disk), isRefused);
     // The lock is free again: it is refused for the same reason, not as a folder in use.
-    await assert.rejects(MetaFolder.open('meta', disk), isRefused);
+    await assert.rejects(DataDirectory.open('meta', disk), isRefused);
   });
 }
 
 test('a folder of a newer version is refused, and the error does not suggest to remove it', async () => {
   for (const file of ['identity', 'register']) {
     const disk = new CrashingDisk(new Random(1));
-    await (await MetaFolder.open('meta', disk)).close();
+    await (await DataDirectory.open('meta', disk)).close();
     disk.damage(file, (text) => {
       const unsealed = checkedText(text);
       assert.ok(!isRefusal(unsealed));
       return withChecksum(unsealed.text.replace('"format":1', '"format":2'));
     });
-    await assert.rejects(MetaFolder.open('meta', disk), {
+    await assert.rejects(DataDirectory.open('meta', disk), {
       code: 'META_NEWER',
       message: new RegExp(
         `^The directory meta cannot be used: ${file} has format 2, but this version reads only formats up to 1\\. .* keep the directory`,
@@ -117,15 +117,15 @@ test('a folder of a newer version is refused, and the error does not suggest to 
 test('a failed start leaves no lock behind', async () => {
   const disk = new CrashingDisk(new Random(1));
   disk.failing = { step: 'list', code: 'EMFILE' };
-  await assert.rejects(MetaFolder.open('meta', disk), { code: 'META_IO' });
+  await assert.rejects(DataDirectory.open('meta', disk), { code: 'META_IO' });
   disk.failing = undefined;
-  await (await MetaFolder.open('meta', disk)).close();
+  await (await DataDirectory.open('meta', disk)).close();
 });
 
 test('a full disk at the start causes an error that names the folder', async () => {
   const disk = new CrashingDisk(new Random(1));
   disk.failing = { step: 'write', code: 'ENOSPC' };
-  await assert.rejects(MetaFolder.open('data/meta', disk), {
+  await assert.rejects(DataDirectory.open('data/meta', disk), {
     code: 'META_IO',
     message: /^The directory data\/meta cannot be used: ENOSPC/,
   });
@@ -142,7 +142,7 @@ async function livesThroughCuts(seed: number, files: (disk: CrashingDisk) => Met
   for (let life = 0; life < 4; life++) {
     disk.stepsLeft = random.below(40);
     try {
-      const meta = await MetaFolder.open('srv/data/meta', files(disk));
+      const meta = await DataDirectory.open('srv/data/meta', files(disk));
       const counter = Number(meta.incarnation.split('-')[0]);
       assert.ok(counter > lastLife, `incarnation ${counter} follows ${lastLife}`);
       lastLife = counter;

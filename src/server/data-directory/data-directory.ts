@@ -16,7 +16,7 @@ import { type Incarnation, isRefusal, type NodeId } from '../../topology/index.j
 import { errorCode, hostFiles, isLeftover, type MetaFiles, replaceFile } from './atomic-files.js';
 import { readRegister, writeRegister } from './consensus-state-file.js';
 import { damaged, MetaError, unreadable } from './data-directory-error.js';
-import { FolderLock } from './directory-lock.js';
+import { DirectoryLock } from './directory-lock.js';
 import { type Identity, readIdentity, writeIdentity } from './identity-file.js';
 
 const IDENTITY = 'identity';
@@ -29,19 +29,19 @@ const LIFE_BYTES = 4;
 
 const nothing: AgentState = { term: 0, votedFor: undefined, accepted: undefined };
 
-export class MetaFolder {
+export class DataDirectory {
   readonly node: NodeId;
   readonly incarnation: Incarnation;
   /** The consensus state that this node had saved before this start. */
   readonly saved: AgentState;
   readonly #folder: string;
   readonly #files: MetaFiles;
-  readonly #lock: FolderLock;
+  readonly #lock: DirectoryLock;
 
   private constructor(
     folder: string,
     files: MetaFiles,
-    lock: FolderLock,
+    lock: DirectoryLock,
     { node, starts }: Identity,
     saved: AgentState,
   ) {
@@ -54,10 +54,10 @@ export class MetaFolder {
   }
 
   /** Opens the directory and increments the number of starts. Throws a MetaError if the directory cannot be used. */
-  static async open(folder: string, files: MetaFiles = hostFiles): Promise<MetaFolder> {
+  static async open(folder: string, files: MetaFiles = hostFiles): Promise<DataDirectory> {
     try {
       await files.makeFolder(folder);
-      const lock = await FolderLock.take(files, folder);
+      const lock = await DirectoryLock.take(files, folder);
       try {
         return await begin(folder, files, lock);
       } catch (error) {
@@ -72,7 +72,7 @@ export class MetaFolder {
         { cause: error },
       );
     }
-    async function begin(folder: string, files: MetaFiles, lock: FolderLock): Promise<MetaFolder> {
+    async function begin(folder: string, files: MetaFiles, lock: DirectoryLock): Promise<DataDirectory> {
       for (const name of await files.list(folder)) {
         if (isLeftover(name)) await files.remove(join(folder, name));
       }
@@ -81,7 +81,7 @@ export class MetaFolder {
       const node = identity?.node ?? `n-${randomBytes(NODE_ID_BYTES).toString('hex')}`;
       const current = { node, starts: (identity?.starts ?? 0) + 1 };
       await replaceFile(files, folder, IDENTITY, writeIdentity(current));
-      return new MetaFolder(folder, files, lock, current, saved);
+      return new DataDirectory(folder, files, lock, current, saved);
     }
   }
 

@@ -8,8 +8,8 @@ import { createInterface } from 'node:readline';
 import { type TestContext, test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { hostFiles } from './atomic-files.js';
-import { MetaFolder } from './data-directory.js';
-import { FolderLock } from './directory-lock.js';
+import { DataDirectory } from './data-directory.js';
+import { DirectoryLock } from './directory-lock.js';
 import { processStart } from './process-start.js';
 import { stateOf } from './states.testkit.js';
 
@@ -47,12 +47,12 @@ test('a folder in use is refused, and the error names the process that uses it; 
   const folder = temporaryFolder(t);
   const child = startWriter(t, folder);
   assert.match((await child.lines.next()).value ?? '', /^life 1-/);
-  await assert.rejects(MetaFolder.open(folder), {
+  await assert.rejects(DataDirectory.open(folder), {
     code: 'META_LOCKED',
     message: new RegExp(`is in use by process ${child.process.pid}\\. .* stop that process first`),
   });
   await killed(child);
-  const meta = await MetaFolder.open(folder);
+  const meta = await DataDirectory.open(folder);
   assert.match(meta.incarnation, /^2-/);
   assert.equal(readdirSync(folder).filter((name) => name.startsWith('lock.')).length, 1);
   await meta.close();
@@ -60,10 +60,13 @@ test('a folder in use is refused, and the error names the process that uses it; 
 
 test('a process can use a folder only once', async (t) => {
   const folder = temporaryFolder(t);
-  const meta = await MetaFolder.open(folder);
-  await assert.rejects(MetaFolder.open(folder), { code: 'META_LOCKED', message: /in use by this process/ });
+  const meta = await DataDirectory.open(folder);
+  await assert.rejects(DataDirectory.open(folder), {
+    code: 'META_LOCKED',
+    message: /in use by this process/,
+  });
   await meta.close();
-  await (await MetaFolder.open(folder)).close();
+  await (await DataDirectory.open(folder)).close();
 });
 
 test('a lock of an earlier process with the same id is stale', async (t) => {
@@ -71,13 +74,13 @@ test('a lock of an earlier process with the same id is stale', async (t) => {
   const other = `lock.${process.ppid}.000000000000-1`;
   mkdirSync(folder, { recursive: true });
   writeFileSync(join(folder, other), '');
-  const lock = await FolderLock.take(hostFiles, folder);
+  const lock = await DirectoryLock.take(hostFiles, folder);
   assert.ok(!readdirSync(folder).includes(other));
   await lock.release();
 
   // The same process, with its real start time, has it.
   writeFileSync(join(folder, `lock.${process.ppid}.${processStart(process.ppid)}`), '');
-  await assert.rejects(FolderLock.take(hostFiles, folder), { code: 'META_LOCKED' });
+  await assert.rejects(DirectoryLock.take(hostFiles, folder), { code: 'META_LOCKED' });
 });
 
 test('if many processes start together, at most one gets the folder', async (t) => {
@@ -96,7 +99,7 @@ test('after a kill during writes, a node finds the last confirmed state', async 
     // A start, then some writes. Another write is in progress when the signal arrives.
     for (let line = 0; line <= 3 * round; line++) await child.lines.next();
     const kept = Number(/^kept (\d+)$/.exec((await killed(child)) ?? '')?.[1] ?? term + 3 * round);
-    const meta = await MetaFolder.open(folder);
+    const meta = await DataDirectory.open(folder);
     term = meta.saved.term;
     assert.ok(term === kept || term === kept + 1, `found state ${term}, although ${kept} was confirmed`);
     assert.deepEqual(meta.saved, stateOf(term));

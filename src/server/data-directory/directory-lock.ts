@@ -14,7 +14,7 @@ import { processStart } from './process-start.js';
 
 const form = /^lock\.(\d{1,10})\.([a-z0-9-]*)$/;
 
-export class FolderLock {
+export class DirectoryLock {
   readonly #files: MetaFiles;
   readonly #path: string;
 
@@ -24,7 +24,7 @@ export class FolderLock {
   }
 
   /** @throws {MetaError} With the code META_LOCKED, if a running process holds the lock, including this one. */
-  static async take(files: MetaFiles, folder: string): Promise<FolderLock> {
+  static async take(files: MetaFiles, folder: string): Promise<DirectoryLock> {
     const own = `lock.${process.pid}.${processStart(process.pid) ?? ''}`;
     const path = join(folder, own);
     if (!(await files.createEmpty(path))) throw locked(folder, process.pid, own);
@@ -35,7 +35,7 @@ export class FolderLock {
         if (isAlive(Number(pid), mark ?? '')) throw locked(folder, Number(pid), name);
         await files.remove(join(folder, name));
       }
-      return new FolderLock(files, path);
+      return new DirectoryLock(files, path);
     } catch (error) {
       await files.remove(path);
       throw error;

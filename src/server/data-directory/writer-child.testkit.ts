@@ -4,10 +4,10 @@
  *   node writer-child.testkit.js FOLDER
  */
 import { writeSync } from 'node:fs';
-import { MetaFolder } from './data-directory.js';
+import { DataDirectory } from './data-directory.js';
 import { stateOf } from './states.testkit.js';
 
-const meta = await MetaFolder.open(process.argv[2] as string);
+const meta = await DataDirectory.open(process.argv[2] as string);
 writeSync(1, `life ${meta.incarnation}\n`);
 for (let number = meta.saved.term + 1; ; number++) {
   await meta.write(stateOf(number));

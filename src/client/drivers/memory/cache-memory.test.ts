@@ -5,7 +5,7 @@ import { code } from '../../connection/staged-connection.testkit.js';
 import { jsonSerializer } from '../../values/serializer.js';
 import type { Answer } from '../answer.js';
 import { type Payload, returnAnswer } from '../engine.js';
-import { notingHost } from '../engine-host.testkit.js';
+import { recordingListener } from '../recording-listener.testkit.js';
 import { CacheMemory } from './cache-memory.js';
 import { MemoryDriver } from './memory-driver.js';
 
@@ -21,13 +21,13 @@ function memoryAndEngine(maxBytes = MIB) {
   const time = new ManualTime();
   const memory = new CacheMemory({ maxBytes, time });
   const told: string[] = [];
-  const listener = notingHost(told);
+  const listener = recordingListener(told);
   return { time, memory, told, listener, driver: new MemoryDriver(memory, options, listener) };
 }
 
 test('expired entries are removed, and expired load leases wake their readers, even if no further call is made', async () => {
   const { time, memory, told, driver } = memoryAndEngine();
-  const other = new MemoryDriver(memory, options, notingHost([]));
+  const other = new MemoryDriver(memory, options, recordingListener([]));
   for (let i = 0; i < 10; i++) await driver.put(`k${i}`, payload(i, 1_000));
   assert.equal((await other.read('loading', 'lease', 0, returnAnswer)).status, 'load');
   assert.equal((await driver.read('loading', 'lease', 0, returnAnswer)).status, 'wait');
@@ -89,7 +89,7 @@ test('a listener may use the memory from within a notification', async () => {
     memory,
     { ...options, tracks: true },
     {
-      ...notingHost(order),
+      ...recordingListener(order),
       onLoadFinished: (key) => {
         order.push('woken');
         answers.push(

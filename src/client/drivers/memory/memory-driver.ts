@@ -132,11 +132,6 @@ export class MemoryDriver implements Engine {
     });
   }
 
-  /** @deprecated Call `markStale`. */
-  soften(key: string): Promise<boolean> {
-    return this.markStale(key);
-  }
-
   beginWrite(key: string): Promise<string | undefined> {
     return this.#runOn(key, (block, length, nowMs) => {
       this.#remove(key, block);

@@ -7,7 +7,7 @@ import { test } from 'node:test';
 import { eventually, type FakePeer, FakeServer, ManualTime } from '../../connection/fake-server.testkit.js';
 import { jsonSerializer } from '../../values/serializer.js';
 import { type EngineListener, returnAnswer, UNTRACKED } from '../engine.js';
-import { notingHost } from '../engine-host.testkit.js';
+import { recordingListener } from '../recording-listener.testkit.js';
 import { NuthatchDriver } from './nuthatch-driver.js';
 
 const TRACKING = ['CLIENT', 'TRACKING', 'ON', 'NOLOOP', 'OPTIN'];
@@ -38,7 +38,7 @@ async function withDriver(
   const told: string[] = [];
   const leases: number[] = [];
   const listener: EngineListener = {
-    ...notingHost(told, leases),
+    ...recordingListener(told, leases),
     drawTicket: () => 7,
     onReadLeasesOffered: (isOffered, node) => told.push(`${isOffered ? 'leases' : 'no leases'} of ${node}`),
   };
@@ -140,6 +140,6 @@ test('the node becomes untrusted if it refuses CLIENT CACHING', async () => {
     assert.deepEqual(await peer.request(), CACHING);
     peer.write(`-NOPERM no\r\n${MISS}`);
     await read;
-    await eventually(() => told.includes('unsound 0'), 'the listener was notified');
+    await eventually(() => told.includes('untrusted 0'), 'the listener was notified');
   });
 });

@@ -4,7 +4,7 @@ import { eventually, type FakePeer, FakeServer, ManualTime } from '../../connect
 import { jsonSerializer } from '../../values/serializer.js';
 import type { Answer } from '../answer.js';
 import { type ReadMode, returnAnswer } from '../engine.js';
-import { notingHost } from '../engine-host.testkit.js';
+import { recordingListener } from '../recording-listener.testkit.js';
 import { NuthatchDriver } from './nuthatch-driver.js';
 
 const ASKED = ['LEASE.PUSHES'];
@@ -28,7 +28,7 @@ async function withDriver(
   const time = new ManualTime();
   const told: string[] = [];
   const sinceMs: number[] = [];
-  const listener = notingHost(told, sinceMs);
+  const listener = recordingListener(told, sinceMs);
   const options = { serializer: jsonSerializer, leaseMs: 5_000, tracks, node: 3 };
   const driver = new NuthatchDriver({ port: server.port, time }, options, listener);
   try {
@@ -69,11 +69,11 @@ test('a node is reported as untrusted once after 1 s of silence, before the conn
     time.advance(749);
     assert.deepEqual(told, []);
     time.advance(1);
-    assert.deepEqual(told, ['unsound 3']);
+    assert.deepEqual(told, ['untrusted 3']);
     time.advance(200);
-    assert.deepEqual(told, ['unsound 3'], 'once');
+    assert.deepEqual(told, ['untrusted 3'], 'once');
     time.advance(100);
-    assert.deepEqual(told, ['unsound 3', 'unsound 3', 'unreachable 3'], 'the connection is dropped');
+    assert.deepEqual(told, ['untrusted 3', 'untrusted 3', 'unreachable 3'], 'the connection is dropped');
   });
 });
 
@@ -97,7 +97,7 @@ test('a lost push makes the node untrusted once, after which the client adopts t
   await withDriver({ tracks: true }, async (stage) => {
     const { peer, told } = stage;
     await beat(stage, `${PUSH}${PUSH}:3\r\n`);
-    assert.deepEqual(told.splice(0), ['invalidated k of 3', 'invalidated k of 3', 'unsound 3']);
+    assert.deepEqual(told.splice(0), ['invalidated k of 3', 'invalidated k of 3', 'untrusted 3']);
     await beat(stage, ':3\r\n');
     assert.deepEqual(told, [], 'the count was adopted');
     await beat(stage, `>2\r\n$10\r\ninvalidate\r\n_\r\n:4\r\n`);
@@ -112,7 +112,7 @@ test('a lost push makes the node untrusted once, after which the client adopts t
     assert.deepEqual(told.splice(0), ['woken k'], 'other pushes are not counted');
     // The node did not count this push. It was duplicated in transit, or came from somewhere else.
     await beat(stage, `${PUSH}:5\r\n`);
-    assert.deepEqual(told.splice(0), ['invalidated k of 3', 'unsound 3']);
+    assert.deepEqual(told.splice(0), ['invalidated k of 3', 'untrusted 3']);
     peer.write(PUSH);
     await beat(stage, ':6\r\n');
     assert.deepEqual(told.splice(0), ['invalidated k of 3'], 'the push arrived before the heartbeat');
@@ -125,7 +125,7 @@ test('the count of pushes restarts with each new connection', async () => {
   const told: string[] = [];
   const sinceMs: number[] = [];
   const options = { serializer: jsonSerializer, leaseMs: 5_000, tracks: true, node: 3 };
-  const driver = new NuthatchDriver({ port: server.port, time }, options, notingHost(told, sinceMs));
+  const driver = new NuthatchDriver({ port: server.port, time }, options, recordingListener(told, sinceMs));
   try {
     for (const pushes of [2, 1, 0]) {
       const peer = await server.peer();
@@ -134,10 +134,10 @@ test('the count of pushes restarts with each new connection', async () => {
       await refuseLeases(peer, sinceMs);
       sinceMs.length = 0;
       await beat({ driver, peer, time, told, sinceMs }, `${PUSH.repeat(pushes)}:${pushes}\r\n`);
-      assert.ok(!told.includes('unsound 3'));
+      assert.ok(!told.includes('untrusted 3'));
       peer.close();
       await eventually(() => told.includes('unreachable 3'), 'it is broken');
-      assert.equal(told.filter((one) => one === 'unsound 3').length, 1);
+      assert.equal(told.filter((one) => one === 'untrusted 3').length, 1);
       told.length = 0;
       time.advance(2_000);
     }
@@ -158,7 +158,7 @@ test('a node that does not know LEASE.PUSHES receives PING instead, and its sile
     time.advance(500);
     assert.deepEqual(told, []);
     time.advance(250);
-    assert.deepEqual(told, ['unsound 3'], 'one second after the last heartbeat that was answered');
+    assert.deepEqual(told, ['untrusted 3'], 'one second after the last heartbeat that was answered');
   });
 });
 
@@ -173,13 +173,13 @@ test('replies to earlier commands do not hide an unanswered heartbeat, since pus
     assert.equal((await read).status, 'miss');
     assert.deepEqual(told.splice(0), ['ticket']);
     time.advance(250);
-    assert.deepEqual(told.splice(0), ['unsound 3']);
+    assert.deepEqual(told.splice(0), ['untrusted 3']);
     peer.write(`${PUSH}:1\r\n`);
     await eventually(() => sinceMs.length === 1, 'it was answered');
     assert.deepEqual(told.splice(0), ['invalidated k of 3']);
     time.advance(250);
     assert.deepEqual(await peer.request(), ASKED, 'the heartbeat continues');
-    assert.deepEqual(told.splice(0), ['unsound 3'], 'the answered heartbeat is a second old by now');
+    assert.deepEqual(told.splice(0), ['untrusted 3'], 'the answered heartbeat is a second old by now');
     time.advance(750);
     assert.deepEqual(told.splice(0), [], 'the node is still untrusted');
   });
@@ -194,7 +194,7 @@ test('a heartbeat reply that arrives after the lapse does not make the node trus
     time.advance(259);
     assert.deepEqual(await peer.request(), ASKED);
     time.advance(995);
-    assert.deepEqual(told, ['unsound 3']);
+    assert.deepEqual(told, ['untrusted 3']);
     peer.write(':1\r\n:0\r\n');
     assert.equal(await removed, true);
     assert.deepEqual(sinceMs, []);
@@ -202,7 +202,7 @@ test('a heartbeat reply that arrives after the lapse does not make the node trus
     assert.deepEqual(await peer.request(), ASKED);
     peer.write(':0\r\n');
     await eventually(() => sinceMs.length === 1, 'the next reply makes the node trusted');
-    assert.deepEqual(told, ['unsound 3']);
+    assert.deepEqual(told, ['untrusted 3']);
   });
 });
 
@@ -213,7 +213,7 @@ test('a heartbeat that timed out is sent again while a call with a long deadline
     time.advance(250);
     assert.deepEqual(await peer.request(), ASKED);
     time.advance(1_100);
-    assert.deepEqual(told.splice(0), ['unsound 3']);
+    assert.deepEqual(told.splice(0), ['untrusted 3']);
     // The deadline of the heartbeat has passed, but its rejection is handled in a microtask.
     await Promise.resolve();
     time.advance(250);

@@ -194,11 +194,6 @@ export class NuthatchDriver implements Engine {
     return this.#ask(['LEASE.EXPIRE', key], deadlineMs, isOne);
   }
 
-  /** @deprecated Call `markStale`. */
-  soften(key: string, deadlineMs: number): Promise<boolean> {
-    return this.markStale(key, deadlineMs);
-  }
-
   beginWrite(key: string, deadlineMs: number): Promise<string | undefined> {
     const args = ['LEASE.GET', key, 'WRITE', 'LEASE', this.#leaseMs];
     const late = lateToken((token) => this.#release(key, token));

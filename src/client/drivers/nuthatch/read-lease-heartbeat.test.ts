@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import { eventually, type FakePeer, FakeServer, ManualTime } from '../../connection/fake-server.testkit.js';
 import { jsonSerializer } from '../../values/serializer.js';
 import { returnAnswer } from '../engine.js';
-import { notingHost } from '../engine-host.testkit.js';
+import { recordingListener } from '../recording-listener.testkit.js';
 import { NuthatchDriver } from './nuthatch-driver.js';
 
 const BEAT_MS = 250;
@@ -27,7 +27,7 @@ async function withLeases(body: (stage: Stage) => Promise<void>): Promise<void> 
   const told: string[] = [];
   const untilMs: (number | undefined)[] = [];
   const listener = {
-    ...notingHost(told),
+    ...recordingListener(told),
     onTrusted: (_: number, __: number, until?: number) => untilMs.push(until),
   };
   const options = { serializer: jsonSerializer, leaseMs: 5_000, tracks: true };
@@ -97,17 +97,17 @@ test('a lost invalidation or a missing write lease makes the node untrusted unti
     assert.deepEqual(await peer.request(), asked(0));
     peer.write(':2\r\n');
     await eventually(() => told.length === 1, 'the loss was noticed');
-    assert.deepEqual([told.splice(0), untilMs], [['unsound 0'], []]);
+    assert.deepEqual([told.splice(0), untilMs], [['untrusted 0'], []]);
     time.advance(BEAT_MS);
     assert.deepEqual(await peer.request(), asked(2));
     peer.write('_\r\n');
     await eventually(() => told.length === 1, 'the node grants nothing');
-    assert.deepEqual([told.splice(0), untilMs], [['unsound 0'], []]);
+    assert.deepEqual([told.splice(0), untilMs], [['untrusted 0'], []]);
     time.advance(BEAT_MS);
     assert.deepEqual(await peer.request(), asked(2));
     peer.write('-ERR out of order\r\n');
     await eventually(() => told.length === 1, 'the error made the node untrusted');
-    assert.deepEqual([told.splice(0), untilMs], [['unsound 0'], []]);
+    assert.deepEqual([told.splice(0), untilMs], [['untrusted 0'], []]);
     time.advance(BEAT_MS);
     assert.deepEqual(await peer.request(), asked(2));
     peer.write(`${PUSH}:3\r\n`);

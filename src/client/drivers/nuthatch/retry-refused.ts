@@ -1,8 +1,7 @@
 /** Retries commands that a cluster node refuses because it is temporarily not allowed to write. */
 import { ReplyFailure } from '../../errors.js';
-import { pause, type TimeSource } from '../../time.js';
+import { leftMs, pause, type TimeSource } from '../../time.js';
 import type { CommandSender } from '../command-sender.js';
-import { leftMs } from '../left-ms.js';
 
 export const PAUSE_MS = 25;
 

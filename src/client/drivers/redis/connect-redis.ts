@@ -8,10 +8,15 @@ import type { Argument } from '../../connection/command-encoder.js';
 import type { Connection } from '../../connection/connection.js';
 import type { ClientError } from '../../errors.js';
 import { createRandom } from '../../random.js';
-import type { EngineMaker } from '../../routing/server-kind.js';
+import type { DriverFactory } from '../../routing/server-kind.js';
 import { hostTime } from '../../time.js';
 import type { CommandSender } from '../command-sender.js';
-import { addressOf, type DriverServer, openDriverConnection, tellInvalidated } from '../driver-connection.js';
+import {
+  addressOf,
+  type DriverServer,
+  forEachInvalidatedKey,
+  openDriverConnection,
+} from '../driver-connection.js';
 import { type EngineListener, type EngineOptions, forwardingListener } from '../engine.js';
 import { EitherWaits, PolledWaits, PushedWaits } from './lease-waits.js';
 import { OwnInvalidations } from './own-invalidations.js';
@@ -20,7 +25,7 @@ import { ServerTracking, SWAPDB_COUNT_COMMAND } from './server-tracking.js';
 import type { TagTracker } from './tags/tag-tracker.js';
 
 /** The additional options for a node of a Redis Cluster. */
-export interface RedisNodeNeeds {
+export interface RedisClusterNodeOptions {
   /** The tag tracker that all nodes of the cluster share. */
   readonly tags: TagTracker;
   /** The commands to send at the start of each new connection. */
@@ -35,13 +40,13 @@ export interface RedisNodeNeeds {
 }
 
 export interface ConnectedRedis {
-  readonly engine: RedisDriver;
+  readonly driver: RedisDriver;
   readonly connection: Connection;
 }
 
 /** Throws a ClientOptionsError if the connection options are invalid. */
-export const createRedisDriver: EngineMaker = (server, options, listener, found) =>
-  connectRedis(server, options, listener, `${found.kind} ${found.version}`, undefined, found.isDirect).engine;
+export const createRedisDriver: DriverFactory = (server, options, listener, found) =>
+  connectRedis(server, options, listener, `${found.kind} ${found.version}`, undefined, found.isDirect).driver;
 
 /**
  * @param name The kind and version of the server, for use in messages.
@@ -53,7 +58,7 @@ export function connectRedis(
   options: EngineOptions,
   listener: EngineListener,
   name: string,
-  needs?: RedisNodeNeeds,
+  needs?: RedisClusterNodeOptions,
   isDirect = false,
 ): ConnectedRedis {
   const { tracks, node = 0 } = options;
@@ -89,7 +94,7 @@ export function connectRedis(
     setup: needs?.setup ?? [],
     onPush: ([what, keys]) => {
       if (what !== 'invalidate') return;
-      tellInvalidated(keys, (key) => {
+      forEachInvalidatedKey(keys, (key) => {
         driver.waits.changed(key);
         driver.tags.reported(key);
       });
@@ -121,5 +126,5 @@ export function connectRedis(
     options,
     listener,
   );
-  return { engine: driver, connection };
+  return { driver: driver, connection };
 }

@@ -1,8 +1,9 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { FakePeer } from '../../connection/fake-server.testkit.js';
+import type { Answer } from '../answer.js';
 import type { Engine } from '../engine.js';
-import { type Answer, returnAnswer } from '../engine.js';
+import { returnAnswer } from '../engine.js';
 import { readScript } from './lua/read.js';
 import { called, hit, withDriver } from './redis-driver.testkit.js';
 

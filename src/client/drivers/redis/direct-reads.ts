@@ -15,13 +15,13 @@
 import type { Block } from '../../../base/index.js';
 import type { Reply } from '../../../resp/index.js';
 import type { ConnectionCallOptions } from '../../connection/connection.js';
-import { latin1Text, utf8Text } from '../../connection/string-decoders.js';
+import { latin1String, utf8Text } from '../../connection/string-decoders.js';
 import { ReplyFailure } from '../../errors.js';
+import { leftMs } from '../../time.js';
 import type { Serializer } from '../../values/serializer.js';
 import { type Answer, hitAnswer, missAnswer } from '../answer.js';
 import type { EngineListener, ReadHandler, ReadMode } from '../engine.js';
 import { decodeValue } from '../lease-reply.js';
-import { leftMs } from '../left-ms.js';
 import type { RedisDriverParts } from './redis-driver-parts.js';
 import { MAGIC, TAGS_HEAD, tagsEnd } from './tags/tag-format.js';
 import type { AskScript, ExpectedTags, TaggedReads } from './tags/tagged-reads.js';
@@ -167,7 +167,7 @@ class DirectRead<R> implements ConnectionCallOptions<unknown, R> {
     const first = this.#isCurrent ? currentEnd : tagsEnd(bytes, at, end);
     const value = isHeader(block, first, end) ? this.#decodeEntry(block, first, end, owned) : null;
     if (first > at && !(this.#isHit && this.#isCurrent))
-      this.#tagHeader = latin1Text(bytes, at + TAGS_HEAD.length, first - 1);
+      this.#tagHeader = latin1String(bytes, at + TAGS_HEAD.length, first - 1);
     return value;
   };
 

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { eventually, type FakePeer } from '../../connection/fake-server.testkit.js';
 import { code } from '../../connection/staged-connection.testkit.js';
-import { markStale, returnAnswer } from '../engine.js';
+import { returnAnswer } from '../engine.js';
 import { beginWriteScript } from './lua/begin-write.js';
 import { failScript } from './lua/fail.js';
 import { putScript } from './lua/put.js';
@@ -70,11 +70,11 @@ test('a script that the server does not know is retried once with EVAL and the s
 
 test('both attempts together stay within the deadline', async () => {
   await withDriver({ tracks: false }, async ({ driver, peer, time }) => {
-    const first = markStale(driver, 'k', 200);
+    const first = driver.markStale('k', 200);
     await peer.request();
     peer.write(':0\r\n');
     await first;
-    const late = assert.rejects(markStale(driver, 'k', 200), code('DEADLINE'));
+    const late = assert.rejects(driver.markStale('k', 200), code('DEADLINE'));
     await peer.request();
     time.advance(150);
     peer.write('-NOSCRIPT no\r\n');
@@ -151,7 +151,7 @@ test('a connection that breaks wakes all waiting readers', async () => {
     await read;
     peer.close();
     await eventually(() => told.includes('woken k'), 'the reader was woken');
-    assert.deepEqual(told, ['ticket', 'unsound 0', 'unreachable 0', 'woken k']);
+    assert.deepEqual(told, ['ticket', 'untrusted 0', 'unreachable 0', 'woken k']);
   });
 });
 

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { type FakePeer, FakeServer, ManualTime } from '../../connection/fake-server.testkit.js';
 import { jsonSerializer } from '../../values/serializer.js';
 import { type Engine, returnAnswer } from '../engine.js';
-import { notingHost } from '../engine-host.testkit.js';
+import { recordingListener } from '../recording-listener.testkit.js';
 import { createRedisDriver } from './connect-redis.js';
 import type { LuaScript } from './lua/lua-script.js';
 import { readScript } from './lua/read.js';
@@ -49,7 +49,7 @@ export async function withDriver(
     { port: server.port, time },
     { serializer: jsonSerializer, leaseMs, tracks },
     {
-      ...notingHost(told, trustedSinceMs),
+      ...recordingListener(told, trustedSinceMs),
       ...{ onTrackingRefused: ({ message }: Error) => told.push(message) },
     },
     { kind: 'valkey', version: '8.1.0', mode: 'standalone', isDirect },

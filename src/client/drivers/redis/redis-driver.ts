@@ -13,6 +13,7 @@ import { utf8Text } from '../../connection/string-decoders.js';
 import { ClientError, ReplyFailure } from '../../errors.js';
 import type { InvalidationKind } from '../../invalidate/retry-queue.pure.js';
 import { tagOffset } from '../../tag-names.js';
+import { leftMs } from '../../time.js';
 import type { Answer } from '../answer.js';
 import { withTicket } from '../answer.js';
 import { callDeadline, deleteByPrefix } from '../delete-by-prefix.js';
@@ -27,7 +28,6 @@ import type {
 } from '../engine.js';
 import { EARLY_LEASE_MS, UNTRACKED } from '../engine.js';
 import { LeaseReplyPool } from '../lease-reply.js';
-import { leftMs } from '../left-ms.js';
 import { ValueLimit } from '../value-limit.js';
 import { DirectReads } from './direct-reads.js';
 import { createdAtMs, LeaseTokens } from './lease-tokens.js';
@@ -261,11 +261,6 @@ export class RedisDriver implements Engine {
 
   async markStale(key: string, deadlineMs: number): Promise<boolean> {
     return (await this.#write(markStaleScript, key, [], deadlineMs)) === 1;
-  }
-
-  /** @deprecated Call `markStale`. */
-  soften(key: string, deadlineMs: number): Promise<boolean> {
-    return this.markStale(key, deadlineMs);
   }
 
   async increment(

@@ -7,8 +7,8 @@ import type { Argument } from '../../connection/command-encoder.js';
 import type { CallOptions } from '../../connection/connection.js';
 import { ClientError, ReplyFailure } from '../../errors.js';
 import type { TimeSource } from '../../time.js';
+import { leftMs } from '../../time.js';
 import type { CommandSender } from '../command-sender.js';
-import { leftMs } from '../left-ms.js';
 import type { LuaScript } from './lua/lua-script.js';
 import { UnsentValues } from './tags/unsent-values.js';
 

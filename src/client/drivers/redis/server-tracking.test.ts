@@ -58,7 +58,7 @@ test('if tracking is refused, the node stays untrusted and the listener receives
     async ({ driver, peer, time, told, trustedSinceMs }) => {
       await eventually(() => told.length === 4, 'the listener was notified');
       const [, unsound, why] = told;
-      assert.equal(unsound, 'unsound 0');
+      assert.equal(unsound, 'untrusted 0');
       assert.match(
         why,
         /^The server at 127\.0\.0\.1:\d+ does not report changes .*NOPERM.*Allow this user to call CLIENT TRACKING.*remove the near option\.$/,
@@ -85,7 +85,7 @@ test('CLIENT TRACKING is retried on a busy or slow server, which stays untrusted
   await withDriver(
     { tracks: true, trackingReply: '-BUSY Redis is busy running a script.' },
     async ({ peer, time, told, trustedSinceMs }) => {
-      await eventually(() => told.includes('unsound 0'), 'the listener was notified');
+      await eventually(() => told.includes('untrusted 0'), 'the listener was notified');
       assert.deepEqual(trustedSinceMs, []);
       time.advance(250);
       assert.deepEqual(await peer.request(), SWAPS);
@@ -150,7 +150,7 @@ test('the heartbeat detects SWAPDB, and reports the node as untrusted', async ()
       assert.deepEqual(await peer.request(), SWAPS);
       peer.write(`${SWAPPED}:${calls}\r\n`);
       await eventually(() => trustedSinceMs.length === 1, 'it was answered');
-      assert.equal(told.filter((one) => one === 'unsound 0').length, unsound, `${calls} calls`);
+      assert.equal(told.filter((one) => one === 'untrusted 0').length, unsound, `${calls} calls`);
     }
   });
 });
@@ -183,7 +183,7 @@ test('a server that fails to report a write by this client is untrusted until th
     await called(peer, renewScript, 'k');
     peer.write(':1\r\n:1\r\n');
     await renewed;
-    assert.equal(told[0], 'unsound 0');
+    assert.equal(told[0], 'untrusted 0');
     assert.match(told[1], /does not report changes by other clients: a change made over this connection/);
     time.advance(250);
     await peer.request();

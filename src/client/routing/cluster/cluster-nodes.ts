@@ -88,7 +88,7 @@ export class ClusterNodes {
     const { time } = this.#options;
     for (const [number, { source }] of this.#nodes) {
       const sentMs = time.now();
-      const take = (): void => this.#routes.tookMs(number, time.now() - sentMs);
+      const take = (): void => this.#routes.recordRoundTrip(number, time.now() - sentMs);
       source.caller?.call(['PING'], { deadlineMs: PING_DEADLINE_MS, take }).catch(() => {});
     }
   }

@@ -16,10 +16,9 @@
 import { isOverloaded } from '../../batch/backpressure.js';
 import { type Answer, withoutLease, withToken } from '../../drivers/answer.js';
 import type { Engine, ReadHandler, ReadMode } from '../../drivers/engine.js';
-import { leftMs } from '../../drivers/left-ms.js';
 import { isRefusedForNow, PAUSE_MS } from '../../drivers/nuthatch/retry-refused.js';
 import { ClientError } from '../../errors.js';
-import { pause, type TimeSource } from '../../time.js';
+import { leftMs, pause, type TimeSource } from '../../time.js';
 import type { ClusterRoutes } from './cluster-routes.pure.js';
 
 export const MAX_REDIRECTIONS = 3;

@@ -3,8 +3,8 @@ import { test } from 'node:test';
 import { Random } from '../../../base/index.js';
 import { firstTopology, isRefusal, topologyDefaults } from '../../../topology/index.js';
 import { eventually, ManualTime } from '../../connection/fake-server.testkit.js';
-import type { Answer } from '../../drivers/engine.js';
-import { notingHost } from '../../drivers/engine-host.testkit.js';
+import type { Answer } from '../../drivers/answer.js';
+import { recordingListener } from '../../drivers/recording-listener.testkit.js';
 import { type ClientError, ReplyFailure } from '../../errors.js';
 import { jsonSerializer } from '../../values/serializer.js';
 import { ClusterRouter } from './cluster-router.js';
@@ -206,7 +206,7 @@ test('a failover drops both primaries from the near cache, wakes waiting readers
       cluster.agree(withPrimary(cluster.first(), 1));
       await stage.passes(() => engine.cluster.stats()?.version === 2, 'the topology is learnt');
       const heir = engine.nodeOf(KEY);
-      assert.ok(told.includes(`unsound ${1 - heir}`) && told.includes(`unsound ${heir}`), told.join());
+      assert.ok(told.includes(`untrusted ${1 - heir}`) && told.includes(`untrusted ${heir}`), told.join());
       assert.ok(told.includes('reachable 0') && told.includes('unreachable 0'), told.join());
       const { value } = await outcome(read());
       assert.deepEqual([value?.node, value?.staleMs], [heir, undefined]);
@@ -226,7 +226,7 @@ test('a node that cannot report changes is not trusted by the near cache', async
         [],
       );
       p.pushes = null;
-      await stage.passes(() => told.includes('unsound 0') || told.includes('unsound 1'), 'it says so');
+      await stage.passes(() => told.includes('untrusted 0') || told.includes('untrusted 1'), 'it says so');
       const heard = sinceMs.length;
       p.pushes = 0;
       await stage.passes(() => sinceMs.length > heard, 'it is sound again');
@@ -276,7 +276,7 @@ test('until a node has sent the topology, calls are rejected, and ready() waits'
   const random = new Random(1);
   const engine = new ClusterRouter(
     { ...options, kind: nuthatchCluster, seeds: [{ port, time, random }], time, random },
-    notingHost(told),
+    recordingListener(told),
   );
   try {
     let problem: ClientError | undefined;

@@ -28,21 +28,20 @@ import type {
   ReadMode,
 } from '../../drivers/engine.js';
 import { forwardingListener, handleRead, mayUseNearCache } from '../../drivers/engine.js';
-import { leftMs } from '../../drivers/left-ms.js';
 import { PAUSE_MS } from '../../drivers/nuthatch/retry-refused.js';
 import type { TagKeys } from '../../drivers/redis/tags/tag-keys.js';
 import type { TagTracker } from '../../drivers/redis/tags/tag-tracker.js';
 import { ClientError, ReplyFailure } from '../../errors.js';
 import type { InvalidationKind } from '../../invalidate/retry-queue.pure.js';
 import { SharedWait } from '../../shared-wait.js';
-import { pause } from '../../time.js';
+import { leftMs, pause } from '../../time.js';
 import { DelegatingEngine, type EngineCall } from '../delegating-engine.js';
 import type { FeedServers } from '../feed-servers.js';
 import { AllPrimaries } from './all-primaries.js';
 import type { AskedNode, ClusterKind, MemberContext } from './cluster-kind.js';
 import { type ClusterNode, ClusterNodes, type ClusterNodesOptions } from './cluster-nodes.js';
 import { ClusterRead, MAX_REDIRECTIONS, type ReadContext, unwrapToken, wrapToken } from './cluster-read.js';
-import { ClusterRoutes, type LearntTopology, type ReadsFrom } from './cluster-routes.pure.js';
+import { ClusterRoutes, type ReadsFrom, type TopologyChanges } from './cluster-routes.pure.js';
 import { HotKeyReplicaReads } from './hot-key-replica-reads.js';
 import { redirectionOf } from './redirection.js';
 import { slotOf } from './slot-of.js';
@@ -110,7 +109,7 @@ export class ClusterRouter extends DelegatingEngine {
       const message = `The cluster was not ready within ${ms} ms. ${this.#noTopology.message}`;
       return new ClientError('CONNECT_FAILED', message, { cause: this.#noTopology });
     };
-    this.#firstTopology = new SharedWait({ time, ms, late });
+    this.#firstTopology = new SharedWait({ time, ms, createError: late });
     this.#tags = this.#createTagTracker();
     const nodeListener = forwardingListener(listener, (problem, node, server) =>
       this.#onNodeReachability(node, problem, server),
@@ -354,7 +353,7 @@ export class ClusterRouter extends DelegatingEngine {
   // -- Changes of nodes and of the topology
 
   #onNodeReachability(node: number, problem: Error | undefined, server: string | undefined): void {
-    this.#routes.setAway(node, problem !== undefined);
+    this.#routes.setUnreachable(node, problem !== undefined);
     if (problem !== undefined) {
       this.#hotKeyReads.setHotKeys(node, []);
       this.#suspect(node);
@@ -372,7 +371,7 @@ export class ClusterRouter extends DelegatingEngine {
       if (primary === node) for (const copy of copies) this.#nodes.get(copy);
   }
 
-  #onTopology({ moved, gone }: LearntTopology): void {
+  #onTopology({ moved, gone }: TopologyChanges): void {
     const isFirst = !this.#hasTopology;
     this.#hasTopology = true;
     const primaries = new Set(this.#currentPrimaries());
@@ -439,7 +438,7 @@ export class ClusterRouter extends DelegatingEngine {
       version: topology.version,
       shards: topology.shards.length,
       nodes: nodes.map(addressOf),
-      away: nodes.filter(({ number }) => routes.isAway(number)).map(addressOf),
+      away: nodes.filter(({ number }) => routes.isUnreachable(number)).map(addressOf),
       ...this.#counts,
     };
   }

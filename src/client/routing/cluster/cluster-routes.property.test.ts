@@ -44,8 +44,8 @@ test('after any sequence of changes, the routes follow the newest topology and e
         } else if (step <= 3) {
           const [...nodes] = routes.nodes;
           const { number } = nodes[random.below(nodes.length)];
-          if (step === 1) routes.tookMs(number, random.below(100));
-          else routes.setAway(number, random.below(2) === 0);
+          if (step === 1) routes.recordRoundTrip(number, random.below(100));
+          else routes.setUnreachable(number, random.below(2) === 0);
         } else {
           applyNextTopology(routes, history, random);
         }
@@ -87,7 +87,7 @@ function checkRoutes(routes: ClusterRoutes, reads: string, drawn: number): void 
   for (const slot of SLOTS) {
     const route = routes.shardOf(slot)!;
     const { shard, primary, copies } = route;
-    const isAway = (number: number): boolean => routes.isAway(number);
+    const isAway = (number: number): boolean => routes.isUnreachable(number);
     const order = routes.readersOf(slot, drawn);
     const inSync = shard.replicas.filter(({ isInSync }) => isInSync).length + (primary === undefined ? 0 : 1);
     assert.deepEqual(

@@ -48,7 +48,7 @@ export interface ClusterNode {
   readonly port: number;
 }
 
-export interface LearntTopology {
+export interface TopologyChanges {
   /**
    * The nodes whose near-cache entries must be discarded, because they have left or their shard, epoch or role changed.
    */
@@ -151,18 +151,18 @@ export class ClusterRoutes {
     return owned.map(({ first, last }) => `${first}-${last}`).join(' ');
   }
 
-  isAway(number: number): boolean {
+  isUnreachable(number: number): boolean {
     return this.#unreachable.has(number);
   }
 
-  setAway(number: number, isUnreachable: boolean): void {
+  setUnreachable(number: number, isUnreachable: boolean): void {
     if (this.#unreachable.has(number) === isUnreachable) return;
     if (isUnreachable) this.#unreachable.add(number);
     else this.#unreachable.delete(number);
     this.#reorder(number);
   }
 
-  tookMs(number: number, ms: number): void {
+  recordRoundTrip(number: number, ms: number): void {
     const before = this.#roundTripsMs.get(number) ?? ms;
     this.#roundTripsMs.set(number, before + (ms - before) * LATEST_SAMPLE_WEIGHT);
     if (this.#reads === 'nearest') this.#reorder(number);
@@ -178,7 +178,7 @@ export class ClusterRoutes {
    *
    * @param acceptsAny Pass true to accept the topology of a different cluster too.
    */
-  learn(topology: ClusterTopology, acceptsAny = false): LearntTopology | undefined {
+  learn(topology: ClusterTopology, acceptsAny = false): TopologyChanges | undefined {
     const before = this.#topology;
     if (before !== undefined) {
       const isSame = before.clusterId === topology.clusterId;

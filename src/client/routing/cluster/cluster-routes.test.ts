@@ -28,9 +28,9 @@ test('a read tries the primary first, unless it is unreachable', () => {
   routes.learn(cluster(2, 2));
   const { primary, replicas } = portsOfShard(routes);
   assert.deepEqual(ports(routes), [primary, ...replicas]);
-  routes.setAway(numberAt(routes, primary), true);
+  routes.setUnreachable(numberAt(routes, primary), true);
   assert.deepEqual(ports(routes), [...replicas, primary]);
-  routes.setAway(numberAt(routes, primary), false);
+  routes.setUnreachable(numberAt(routes, primary), false);
   assert.deepEqual(ports(routes), [primary, ...replicas]);
 });
 
@@ -41,7 +41,7 @@ test('with `any`, each reachable copy is equally likely to be tried first', () =
   assert.deepEqual(ports(routes, 0), [primary, ...replicas]);
   assert.deepEqual(ports(routes, 0.34), [replicas[0], replicas[1], primary]);
   assert.deepEqual(ports(routes, 0.99), [replicas[1], primary, replicas[0]]);
-  routes.setAway(numberAt(routes, replicas[0]), true);
+  routes.setUnreachable(numberAt(routes, replicas[0]), true);
   assert.deepEqual(ports(routes, 0), [primary, replicas[1], replicas[0]]);
   assert.deepEqual(ports(routes, 0.99), [replicas[1], primary, replicas[0]]);
 });
@@ -51,10 +51,10 @@ test('with `nearest`, the copy with the lowest average round-trip time is tried 
   routes.learn(cluster(1, 1));
   const { primary, replicas } = portsOfShard(routes);
   assert.deepEqual(ports(routes), [primary, ...replicas]);
-  routes.tookMs(numberAt(routes, primary), 5);
-  routes.tookMs(numberAt(routes, replicas[0]), 1);
+  routes.recordRoundTrip(numberAt(routes, primary), 5);
+  routes.recordRoundTrip(numberAt(routes, replicas[0]), 1);
   assert.deepEqual(ports(routes), [...replicas, primary]);
-  for (let i = 0; i < 10; i++) routes.tookMs(numberAt(routes, replicas[0]), 9);
+  for (let i = 0; i < 10; i++) routes.recordRoundTrip(numberAt(routes, replicas[0]), 9);
   assert.deepEqual(ports(routes), [primary, ...replicas]);
 });
 

@@ -4,8 +4,9 @@ import assert from 'node:assert/strict';
 import { setTimeout as sleep, setImmediate as turn } from 'node:timers/promises';
 import { Random } from '../../../base/index.js';
 import { ManualTime } from '../../connection/fake-server.testkit.js';
-import { type Answer, type ReadMode, returnAnswer } from '../../drivers/engine.js';
-import { notingHost } from '../../drivers/engine-host.testkit.js';
+import type { Answer } from '../../drivers/answer.js';
+import { type ReadMode, returnAnswer } from '../../drivers/engine.js';
+import { recordingListener } from '../../drivers/recording-listener.testkit.js';
 import type { ClientError } from '../../errors.js';
 import { jsonSerializer } from '../../values/serializer.js';
 import { ClusterRouter } from './cluster-router.js';
@@ -66,7 +67,7 @@ export async function withCluster(
   const seeds = cluster.nodes.map(({ port }) => ({ port, time, random: new Random(1) }));
   const engine = new ClusterRouter(
     { ...options, kind: nuthatchCluster, seeds, reads, time, random: new Random(1) },
-    notingHost(told, sinceMs),
+    recordingListener(told, sinceMs),
   );
   const passes: Stage['passes'] = (until, what) => timePasses(time, until, what);
   try {

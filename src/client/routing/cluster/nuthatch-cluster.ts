@@ -4,7 +4,7 @@
  */
 import { type Reply, ReplyMap } from '../../../resp/index.js';
 import { decodeTopology, isRefusal, type Topology } from '../../../topology/index.js';
-import { replyText } from '../../connection/reply-text.js';
+import { replyToString } from '../../connection/reply-text.js';
 import { NuthatchDriver } from '../../drivers/nuthatch/nuthatch-driver.js';
 import { isRefusedForNow } from '../../drivers/nuthatch/retry-refused.js';
 import { ClientError } from '../../errors.js';
@@ -49,7 +49,7 @@ const reader: TopologyReader = {
 };
 
 function versionOf(reply: Reply<string>): number | undefined {
-  const version = /^cluster_topology_version:(\d+)/m.exec(replyText(reply))?.[1];
+  const version = /^cluster_topology_version:(\d+)/m.exec(replyToString(reply))?.[1];
   return version === undefined ? undefined : Number(version);
 }
 

@@ -21,7 +21,7 @@ import { addressOf, type DriverServer } from '../../drivers/driver-connection.js
 import { ClientError } from '../../errors.js';
 import type { Timer, TimeSource } from '../../time.js';
 import type { AskedNode, TopologyReader } from './cluster-kind.js';
-import type { ClusterRoutes, LearntTopology } from './cluster-routes.pure.js';
+import type { ClusterRoutes, TopologyChanges } from './cluster-routes.pure.js';
 
 const CHECK_MS = 1_000;
 const FAST_CHECK_MS = 100;
@@ -40,7 +40,7 @@ export interface TopologyWatchOptions {
   readonly reader: TopologyReader;
   /** Returns the connected nodes, in an order that rotates with each call. */
   connectedNodes(): readonly AskedNode[];
-  onTopology(learnt: LearntTopology): void;
+  onTopology(learnt: TopologyChanges): void;
   /** Called when a node has not answered. It may be the only connected node, so the router should connect to others. */
   onNoAnswer(node: AskedNode): void;
   /** Called when none of the seeds can provide a first topology. */
@@ -156,7 +156,7 @@ export class TopologyWatch {
   #isBroken(): boolean {
     const { routes } = this.#options;
     const isLost = (node: number | undefined): boolean =>
-      node === undefined || routes.isAway(node) || this.#unconfirming.has(node);
+      node === undefined || routes.isUnreachable(node) || this.#unconfirming.has(node);
     const shards = [...routes.shards];
     const nodes = shards.flatMap(({ copies }) => copies);
     const lost = nodes.filter(isLost).length;

@@ -3,10 +3,10 @@ import { test } from 'node:test';
 import { Random } from '../../../base/index.js';
 import { code } from '../../connection/staged-connection.testkit.js';
 import { type Engine, type EngineListener, returnAnswer } from '../../drivers/engine.js';
-import { notingHost } from '../../drivers/engine-host.testkit.js';
 import { CacheMemory } from '../../drivers/memory/cache-memory.js';
 import { MemoryDriver } from '../../drivers/memory/memory-driver.js';
 import { NuthatchDriver } from '../../drivers/nuthatch/nuthatch-driver.js';
+import { recordingListener } from '../../drivers/recording-listener.testkit.js';
 import { ClientError } from '../../errors.js';
 import { hostTime } from '../../time.js';
 import { jsonSerializer } from '../../values/serializer.js';
@@ -33,7 +33,7 @@ function routed(memories: ReadonlyMap<string, CacheMemory>, told: string[]): Rin
   const nodes = ids.map((id) => ({ id }));
   return new RingRouter(
     { nodes, connect: (...args) => fixedSource(make(...args)), time: hostTime, random: new Random(1) },
-    notingHost(told),
+    recordingListener(told),
   );
 }
 

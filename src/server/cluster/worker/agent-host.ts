@@ -10,7 +10,7 @@ import { ClusterSecret } from '../../bus/cluster-secret.js';
 import { MessageStreams } from '../../bus/message-streams.js';
 import { PUBLICATIONS, REPLICATION } from '../../bus/stream-kinds.js';
 import type { Log } from '../../config/options.js';
-import { MetaFolder } from '../../data-directory/data-directory.js';
+import { DataDirectory } from '../../data-directory/data-directory.js';
 import { publicationCount } from '../../pubsub/publication-codec.js';
 import { PublicationFan } from '../../pubsub/publication-fan.js';
 import { hostClocks } from '../host-clocks.js';
@@ -39,7 +39,7 @@ export class AgentHost {
   readonly self: TopologyNode;
   readonly loop: AgentLoop;
   readonly bus: Bus;
-  readonly #folder: MetaFolder;
+  readonly #folder: DataDirectory;
   readonly replication: MessageStreams;
   readonly #publications: MessageStreams;
   readonly #fan: PublicationFan;
@@ -54,7 +54,7 @@ export class AgentHost {
     events: AgentHostEvents,
   ): Promise<AgentHost> {
     const secret = new ClusterSecret(options.secret);
-    const folder = await MetaFolder.open(options.folder);
+    const folder = await DataDirectory.open(options.folder);
     let host: AgentHost | undefined;
     const bus = new Bus({
       node: folder.node,
@@ -91,7 +91,7 @@ export class AgentHost {
     self: TopologyNode,
     { seeds }: AgentHostOptions,
     bus: Bus,
-    folder: MetaFolder,
+    folder: DataDirectory,
     shared: SharedState,
     log: Log,
     events: AgentHostEvents,

@@ -30,7 +30,7 @@ import {
 } from '../../../topology/index.js';
 import { RepeatFilter } from '../../bus/repeat-filter.js';
 import type { Log } from '../../config/options.js';
-import { RegisterWriter, type StateDisk } from '../../data-directory/consensus-state-writer.js';
+import { ConsensusStateWriter, type StateDisk } from '../../data-directory/consensus-state-writer.js';
 import type { HostClocks } from '../host-clocks.js';
 import { JoinError } from '../join-error.js';
 import type { SharedState } from '../thread/shared-state.js';
@@ -73,7 +73,7 @@ interface DeferredSend {
 export class AgentLoop {
   readonly #options: AgentLoopOptions;
   readonly #agent: ClusterAgent;
-  readonly #writer: RegisterWriter;
+  readonly #writer: ConsensusStateWriter;
   readonly #timeline = new Timeline();
   readonly #outbox: AgentOutbox;
   readonly #loggedSenders = new RepeatFilter();
@@ -96,7 +96,7 @@ export class AgentLoop {
     this.#options = options;
     const { self, saved, disk, clocks, random, seeds, log } = options;
     this.#agent = new ClusterAgent({ self, saved, random, seeds }, clocks());
-    this.#writer = new RegisterWriter(disk, log, {
+    this.#writer = new ConsensusStateWriter(disk, log, {
       persisted: (number) => this.#persisted(number),
       persistFailed: (number) => this.#persistFailed(number),
     });

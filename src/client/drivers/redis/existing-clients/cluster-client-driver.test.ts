@@ -7,7 +7,7 @@ import { slotOf } from '../../../routing/cluster/slot-of.js';
 import { jsonSerializer } from '../../../values/serializer.js';
 import type { Answer } from '../../answer.js';
 import { returnAnswer } from '../../engine.js';
-import { notingHost } from '../../engine-host.testkit.js';
+import { recordingListener } from '../../recording-listener.testkit.js';
 import { ClusterClientDriver } from './cluster-client-driver.js';
 import { createDriverWithoutBreaker } from './existing-client-driver.js';
 import { FakeClient, type FakeCommand } from './fake-client.testkit.js';
@@ -33,7 +33,7 @@ class Stage {
     const client = new FakeClient((command) => this.#answer(command), { isCluster: true });
     const options = { serializer: jsonSerializer, leaseMs: 5_000, tracks: false };
     const listener = {
-      ...notingHost([]),
+      ...recordingListener([]),
       onReachability: (problem: Error | undefined, _: number, server = 'all') =>
         this.told.push(`${server} ${problem === undefined ? 'reachable' : 'unreachable'}`),
     };

@@ -11,7 +11,7 @@ import type { GuardTag } from '../redis-driver-parts.js';
 import type { ClientAdapter } from './client-adapter.js';
 import { ClientCaller } from './client-caller.js';
 import { ClusterClientDriver } from './cluster-client-driver.js';
-import { adapterFor, type ExistingClient } from './existing-client.js';
+import { adapterFor, type ExistingClient } from './supported-clients.js';
 
 const READY_MS = 2_000;
 const POLL_MS = 20;
@@ -29,13 +29,13 @@ export function createExistingClientDriver(
       `A near cache needs its own connection, because ${adapter.library} does not pass on invalidations. Pass a URL, or turn off the near cache.`,
     ]);
   }
-  return hasOwnCircuits(adapter)
+  return hasOwnCircuitBreakers(adapter)
     ? new ClusterClientDriver(adapter, options, listener, time, createDriverWithoutBreaker)
     : createDriverWithoutBreaker(new ClientCaller(adapter, time), options, listener, time);
 }
 
 /** Returns true if the driver for this client has its own circuit breakers, so it need not be wrapped in one. */
-export function hasOwnCircuits(adapter: ClientAdapter): boolean {
+export function hasOwnCircuitBreakers(adapter: ClientAdapter): boolean {
   return adapter.isCluster || adapter.events === undefined;
 }
 

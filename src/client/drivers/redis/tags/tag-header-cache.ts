@@ -12,7 +12,7 @@
  * whose key has not been read recently.
  */
 import { Block, copyBytes, equalBytes } from '../../../../base/index.js';
-import { latin1Text } from '../../../connection/string-decoders.js';
+import { latin1String } from '../../../connection/string-decoders.js';
 import type { SeenTags } from './seen-tags.js';
 import { MAGIC, readTagHeader, TAGS_HEAD, tagsEnd } from './tag-format.js';
 
@@ -51,7 +51,7 @@ export class TagHeaderCache {
     }
     const lineEnd = tagsEnd(block.bytes, at, end);
     if (lineEnd === at) return at;
-    const tags = readTagHeader(latin1Text(block.bytes, at + TAGS_HEAD.length, lineEnd));
+    const tags = readTagHeader(latin1String(block.bytes, at + TAGS_HEAD.length, lineEnd));
     if (!tags.every((tag) => this.#seen.isCurrent(tag))) return at;
     for (const { tag } of tags) if (this.#seen.takeIdle(tag)) this.#onIdle(tag);
     this.#add(hash, block, at, lineEnd - at);

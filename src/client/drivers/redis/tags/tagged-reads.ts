@@ -10,10 +10,10 @@
 import { isOverloaded } from '../../../batch/backpressure.js';
 import { ReplyFailure } from '../../../errors.js';
 import type { TimeSource } from '../../../time.js';
+import { leftMs } from '../../../time.js';
 import type { Answer } from '../../answer.js';
 import { withTicket } from '../../answer.js';
 import type { ReadHandler, ReadMode } from '../../engine.js';
-import { leftMs } from '../../left-ms.js';
 import { RecentMap } from './recent-map.js';
 import { type CheckedTags, CURRENT, type TagTracker } from './tag-tracker.js';
 

@@ -6,8 +6,9 @@
  */
 import { Random } from '../../../../base/index.js';
 import { ManualTime } from '../../../connection/fake-server.testkit.js';
-import { type Answer, type ReadMode, returnAnswer } from '../../../drivers/engine.js';
-import { notingHost } from '../../../drivers/engine-host.testkit.js';
+import type { Answer } from '../../../drivers/answer.js';
+import { type ReadMode, returnAnswer } from '../../../drivers/engine.js';
+import { recordingListener } from '../../../drivers/recording-listener.testkit.js';
 import { beginWriteScript } from '../../../drivers/redis/lua/begin-write.js';
 import { failScript } from '../../../drivers/redis/lua/fail.js';
 import { fillScript } from '../../../drivers/redis/lua/fill.js';
@@ -172,7 +173,7 @@ export async function withRedisCluster(
       ...{ serializer: jsonSerializer, leaseMs: 5_000, tracks, seeds, reads, time, random: new Random(1) },
       kind: redisCluster('redis', reads),
     },
-    notingHost(told),
+    recordingListener(told),
   );
   const passes: RedisStage['passes'] = (until, what) => timePasses(time, until, what);
   try {

@@ -41,7 +41,7 @@ export interface RedisClusterMemberOptions {
 }
 
 interface RoleConnection {
-  readonly engine: Engine;
+  readonly driver: Engine;
   readonly connection: Connection;
 }
 
@@ -73,14 +73,14 @@ export class RedisClusterMember implements ClusterMember {
         prepare: (key, caller) => this.#sendAsking(key, caller),
         isPrepared: () => this.#importing.size > 0,
       });
-      if (this.#isClosed) connected.engine.close();
+      if (this.#isClosed) connected.driver.close();
       return connected;
     };
     this.#forCurrentRole();
   }
 
   get engine(): Engine {
-    return this.#forCurrentRole().engine;
+    return this.#forCurrentRole().driver;
   }
 
   get caller(): CommandSender | undefined {
@@ -109,7 +109,7 @@ export class RedisClusterMember implements ClusterMember {
   }
 
   takeFills(): ReadonlyMap<string, string> {
-    return this.#asPrimary?.engine.takeFills() ?? new Map();
+    return this.#asPrimary?.driver.takeFills() ?? new Map();
   }
 
   removeBytes(key: Uint8Array, deadlineMs: number): Promise<boolean> {
@@ -131,12 +131,12 @@ export class RedisClusterMember implements ClusterMember {
 
   close(): void {
     this.#isClosed = true;
-    this.#asPrimary?.engine.close();
-    this.#asReplica?.engine.close();
+    this.#asPrimary?.driver.close();
+    this.#asReplica?.driver.close();
   }
 
   get #primaryDriver(): RedisDriver {
-    return (this.#asPrimary ??= this.#connect('primary')).engine;
+    return (this.#asPrimary ??= this.#connect('primary')).driver;
   }
 
   #forCurrentRole(): RoleConnection {
@@ -146,8 +146,8 @@ export class RedisClusterMember implements ClusterMember {
   }
 
   #connectAsReplica(): RoleConnection {
-    const { engine, connection } = this.#connect('replica');
-    return { engine: new ReplicaDriver(engine, () => this.#primaryDriver), connection };
+    const { driver, connection } = this.#connect('replica');
+    return { driver: new ReplicaDriver(driver, () => this.#primaryDriver), connection };
   }
 
   #sendAsking(key: string | Uint8Array, caller: CommandSender): void {

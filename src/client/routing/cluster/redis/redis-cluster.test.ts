@@ -179,7 +179,7 @@ test('the near cache drops the values of a primary when it is replaced, and when
         const number = engine.nodeOf('k');
         told.length = 0;
         agree(next);
-        await passes(() => told.includes(`unsound ${number}`), former);
+        await passes(() => told.includes(`untrusted ${number}`), former);
         assert.ok(told.includes('reachable 0'), 'who waits is woken');
       },
       { tracks: true },

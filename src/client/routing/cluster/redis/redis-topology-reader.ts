@@ -1,6 +1,6 @@
 /** Asks a node of a Redis or Valkey cluster for the topology, and ignores the answer of a node that lags behind. */
 import type { Reply } from '../../../../resp/index.js';
-import { replyText } from '../../../connection/reply-text.js';
+import { replyToString } from '../../../connection/reply-text.js';
 import type { CommandSender } from '../../../drivers/command-sender.js';
 import { ClientError, ReplyFailure } from '../../../errors.js';
 import type { AskedNode, TopologyQuestion, TopologyReader } from '../cluster-kind.js';
@@ -59,13 +59,13 @@ export class RedisTopologyReader implements TopologyReader {
 /** Returns the fields of CLUSTER INFO that change with the topology and rarely otherwise. */
 function stateOf(reply: Reply<string>): string {
   const fields = /^cluster_(state|known_nodes|size|current_epoch):.*$/gm;
-  return (replyText(reply).match(fields) ?? []).join();
+  return (replyToString(reply).match(fields) ?? []).join();
 }
 
 /** Resolves to the reply to CLUSTER NODES, or to an empty list if the user may not call that command. */
 export async function readClusterNodes(caller: CommandSender): Promise<string> {
   try {
-    return replyText(await caller.call(['CLUSTER', 'NODES'], TOPOLOGY_CALL));
+    return replyToString(await caller.call(['CLUSTER', 'NODES'], TOPOLOGY_CALL));
   } catch (error) {
     if (error instanceof ReplyFailure && !error.retryable) return '';
     throw error;

@@ -10,7 +10,7 @@ import { type Argument, CommandEncoder } from './command-encoder.js';
 const skipReply = ['CLIENT', 'REPLY', 'SKIP'];
 const NOTHING = new Uint8Array(0);
 
-export class Outlet {
+export class SocketWriter {
   encoder = new CommandEncoder();
   #spare: CommandEncoder | undefined;
   #held: CommandEncoder | undefined;

@@ -1,7 +1,7 @@
 /** An EngineListener that records its calls as strings. The frequent calls of `onTrusted` go to a separate list. */
 import type { EngineListener } from './engine.js';
 
-export function notingHost(told: string[], sinceMs: number[] = []): EngineListener {
+export function recordingListener(told: string[], sinceMs: number[] = []): EngineListener {
   return {
     onLoadFinished: (key) => told.push(`woken ${key}`),
     onInvalidated: (key, node) => told.push(`invalidated ${key} of ${node}`),

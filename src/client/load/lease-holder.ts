@@ -108,10 +108,11 @@ export class LoadLease {
   async fill(payload: Payload): Promise<boolean> {
     this.#end();
     const { batches, dispatcher, reporter } = this.#options;
-    const { engine, deadlineMs, writes } = dispatcher;
+    const { deadlineMs, writes } = dispatcher;
     try {
       batches.sendAhead(this.#name);
-      const send = (): Promise<boolean> => engine.fill(this.#name, this.#token, payload, deadlineMs);
+      const send = (): Promise<boolean> =>
+        dispatcher.engine.fill(this.#name, this.#token, payload, deadlineMs);
       const isAccepted = await writes.add(dispatcher.write(this.#name, 'fill', send));
       if (isAccepted) reporter.counts.fills++;
       else reporter.counts.refusedFills++;
@@ -128,9 +129,15 @@ export class LoadLease {
   async release(failure?: SharedFailure): Promise<boolean> {
     this.#end();
     const { dispatcher } = this.#options;
-    const { engine, deadlineMs, writes } = dispatcher;
+    const { deadlineMs, writes } = dispatcher;
     const send = (): Promise<boolean> =>
-      engine.fail(this.#name, this.#token, failure?.message ?? '', failure?.ttlMs ?? 0, deadlineMs);
+      dispatcher.engine.fail(
+        this.#name,
+        this.#token,
+        failure?.message ?? '',
+        failure?.ttlMs ?? 0,
+        deadlineMs,
+      );
     try {
       return await writes.add(dispatcher.sendUnordered(send));
     } catch (error) {
@@ -146,10 +153,10 @@ export class LoadLease {
    */
   async removeEntry(): Promise<void> {
     const { dispatcher } = this.#options;
-    const { engine, deadlineMs, writes } = dispatcher;
+    const { deadlineMs, writes } = dispatcher;
     const send = async (): Promise<void> => {
-      if (await engine.renew(this.#name, this.#token, deadlineMs))
-        await engine.remove(this.#name, deadlineMs);
+      if (await dispatcher.engine.renew(this.#name, this.#token, deadlineMs))
+        await dispatcher.engine.remove(this.#name, deadlineMs);
     };
     try {
       await writes.add(dispatcher.write(this.#name, 'other', send));
@@ -170,13 +177,13 @@ export class LoadLease {
 
   async #renew(): Promise<void> {
     const { dispatcher, leaseMs } = this.#options;
-    const { engine, deadlineMs } = dispatcher;
+    const { deadlineMs } = dispatcher;
     // The next renewal is scheduled before this one is answered, because an application's test may advance fake timers
     // by several lease durations without letting promises settle.
     if (!this.#hasEnded) this.#renewLater(leaseMs);
     try {
       // Renewals continue after the lease has been revoked, because the server must know that a writer is still active.
-      await dispatcher.sendUnordered(() => engine.renew(this.#name, this.#token, deadlineMs));
+      await dispatcher.sendUnordered(() => dispatcher.engine.renew(this.#name, this.#token, deadlineMs));
     } catch (error) {
       this.#report('renew', error);
     }
