@@ -39,7 +39,7 @@ test('a process without a listener gets one warning if its caches cannot be reac
     warnings.map(({ code }) => code),
     ['NUTHATCH_UNREACHABLE'],
   );
-  assert.match(String(warnings[0]), new RegExp(`so reads go to the database: .*${port}`));
+  assert.match(String(warnings[0]), new RegExp(`so reads go to the database\\. .*${port}`));
 });
 
 test('awaited writes reject with their error', async (t) => {

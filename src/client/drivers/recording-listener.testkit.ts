@@ -5,7 +5,7 @@ export function recordingListener(told: string[], sinceMs: number[] = []): Engin
   return {
     onLoadFinished: (key) => told.push(`woken ${key}`),
     onInvalidated: (key, node) => told.push(`invalidated ${key} of ${node}`),
-    onUntrusted: (node) => told.push(`unsound ${node}`),
+    onUntrusted: (node) => told.push(`untrusted ${node}`),
     onTrusted: (since) => sinceMs.push(since),
     drawTicket: () => told.push('ticket'),
     onReachability: (problem, node) =>
