@@ -21,7 +21,7 @@ import type { EngineListener, EngineOptions } from './drivers/engine.js';
 import { InvalidateEvent } from './invalidate/invalidate-event.js';
 import { Invalidator } from './invalidate/invalidator.js';
 import { PendingTags } from './invalidate/pending-tags.pure.js';
-import type { RegionStorage } from './invalidate/region.js';
+import type { RegionStorage } from './invalidate/region-invalidator.js';
 import { type RegionSet, startRegions } from './invalidate/region-set.js';
 import { LimitSharing } from './limit/limit-sharing.js';
 import { LoaderGroup } from './limit/loader-group.js';

@@ -78,7 +78,7 @@ export {
 } from './errors.js';
 export type { CacheEventName, CacheEvents, CacheListener } from './events.js';
 export type { CacheRegion } from './invalidate/cache-region.js';
-export type { RegionStats } from './invalidate/region.js';
+export type { RegionStats } from './invalidate/region-invalidator.js';
 export type { LoaderGroupOptions } from './limit/loader-group.js';
 export type { LoaderOfMany, LoadManyContext } from './load/load-batch.js';
 export type { LoadContext, Loader } from './load/load-request.js';

@@ -8,8 +8,8 @@ import {
   forwardingListener,
   type ReadMode,
 } from '../drivers/engine.js';
+import { TagTracker, type TagTrackerParts } from '../drivers/redis/tags/tag-invalidation.js';
 import type { TagKeys } from '../drivers/redis/tags/tag-keys.js';
-import { TagTracker, type TagTrackerParts } from '../drivers/redis/tags/tag-tracker.js';
 import type { CircuitOptions } from '../routing/circuit-breaker.pure.js';
 import type {
   AskedNode,

@@ -5,7 +5,7 @@ import { type CacheConnection, connectionNames } from '../connection/cache-conne
 import { checkObject } from '../options.js';
 import type { Storage } from '../storage/storage.js';
 import type { CacheRegion } from './cache-region.js';
-import type { RegionStorage } from './region.js';
+import type { RegionStorage } from './region-invalidator.js';
 
 /** Creates the storage for a URL. If the options are invalid, it adds a sentence to `problems`. */
 type CreateStorage = (

@@ -1,4 +1,4 @@
-import { Region, type RegionOptions, type RegionStats, type RegionStorage } from './region.js';
+import { Region, type RegionOptions, type RegionStats, type RegionStorage } from './region-invalidator.js';
 import type { InvalidationKind } from './retry-queue.pure.js';
 
 /** Forwards each invalidation to all caches of the `alsoInvalidate` option. */

@@ -11,10 +11,10 @@
 import { addressText, assert, type RandomSource } from '../../base/index.js';
 import type { NodeId, NodeLife, TopologyNode } from '../../topology/index.js';
 import type { Clocks, Outbox } from '../step.js';
-import { Prober } from './failure-detector.js';
 import { Gossip } from './gossip.js';
 import { type Claim, compareLives, isDuplicate, isNewer, type MemberState } from './member.js';
 import type { SwimMessage, UnsentMessage } from './messages.js';
+import { Prober } from './prober.js';
 import { Suspicion } from './suspicion.js';
 import { membershipTiming } from './timing.js';
 

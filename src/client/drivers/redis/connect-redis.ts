@@ -22,7 +22,7 @@ import { EitherWaits, PolledWaits, PushedWaits } from './lease-waits.js';
 import { OwnInvalidations } from './own-invalidations.js';
 import { RedisDriver } from './redis-driver.js';
 import { ServerTracking, SWAPDB_COUNT_COMMAND } from './server-tracking.js';
-import type { TagTracker } from './tags/tag-tracker.js';
+import type { TagTracker } from './tags/tag-invalidation.js';
 
 /** The additional options for a node of a Redis Cluster. */
 export interface RedisClusterNodeOptions {

@@ -3,7 +3,7 @@ import type { TimeSource } from '../../time.js';
 import type { CommandSender } from '../command-sender.js';
 import type { LeaseWaits, Watch } from './lease-waits.js';
 import type { OwnInvalidations } from './own-invalidations.js';
-import type { TagTracker } from './tags/tag-tracker.js';
+import type { TagTracker } from './tags/tag-invalidation.js';
 
 export interface RedisDriverParts {
   readonly caller: CommandSender;

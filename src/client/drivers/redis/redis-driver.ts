@@ -45,8 +45,8 @@ import { renewScript } from './lua/renew.js';
 import { watchScript } from './lua/watch.js';
 import type { RedisDriverParts } from './redis-driver-parts.js';
 import { ScriptCalls } from './script-calls.js';
+import { type OpenTags, TagTracker } from './tags/tag-invalidation.js';
 import { TagKeys } from './tags/tag-keys.js';
-import { type OpenTags, TagTracker } from './tags/tag-tracker.js';
 import {
   type AskedTags,
   type AskScript,

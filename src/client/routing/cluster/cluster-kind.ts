@@ -9,8 +9,8 @@
 import type { CommandSender } from '../../drivers/command-sender.js';
 import type { DriverServer } from '../../drivers/driver-connection.js';
 import type { EngineListener, EngineOptions } from '../../drivers/engine.js';
+import type { TagTracker, TagTrackerParts } from '../../drivers/redis/tags/tag-invalidation.js';
 import type { TagKeys } from '../../drivers/redis/tags/tag-keys.js';
-import type { TagTracker, TagTrackerParts } from '../../drivers/redis/tags/tag-tracker.js';
 import type { EngineSource } from '../engine-source.js';
 import type { ClusterTopology } from './cluster-routes.pure.js';
 

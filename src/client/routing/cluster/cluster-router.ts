@@ -29,8 +29,8 @@ import type {
 } from '../../drivers/engine.js';
 import { forwardingListener, handleRead, mayUseNearCache } from '../../drivers/engine.js';
 import { PAUSE_MS } from '../../drivers/nuthatch/retry-refused.js';
+import type { TagTracker } from '../../drivers/redis/tags/tag-invalidation.js';
 import type { TagKeys } from '../../drivers/redis/tags/tag-keys.js';
-import type { TagTracker } from '../../drivers/redis/tags/tag-tracker.js';
 import { ClientError, ReplyFailure } from '../../errors.js';
 import type { InvalidationKind } from '../../invalidate/retry-queue.pure.js';
 import { SharedWait } from '../../shared-wait.js';
@@ -43,7 +43,7 @@ import { type ClusterNode, ClusterNodes, type ClusterNodesOptions } from './clus
 import { ClusterRead, MAX_REDIRECTIONS, type ReadContext, unwrapToken, wrapToken } from './cluster-read.js';
 import { ClusterRoutes, type ReadsFrom, type TopologyChanges } from './cluster-routes.pure.js';
 import { HotKeyReplicaReads } from './hot-key-replica-reads.js';
-import { redirectionOf } from './redirection.js';
+import { redirectionOf } from './parse-redirection.js';
 import { slotOf } from './slot-of.js';
 import { TopologyWatch } from './topology-watch.js';
 

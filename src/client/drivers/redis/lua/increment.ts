@@ -1,4 +1,4 @@
-import { compareTags } from './compare-tags.js';
+import { compareTags } from './apply-tag-changes.js';
 import { luaScript } from './lua-script.js';
 import { openKey, readValue } from './open-key.js';
 import { saveKey } from './save-key.js';
@@ -13,7 +13,7 @@ export const UNOPENED_TAGS = 'UNOPENED';
  *   2, 3  The TTL and tag header of a new counter. With UNOPENED_TAGS, a missing counter yields an error of that name.
  *   4     1 if the values that a cache has stored, which have a load duration, are not written as decimal digits.
  *   5, 6  One such value and the integer that it represents, or empty strings if none is known.
- *   7...  The arguments of compare-tags.ts.
+ *   7...  The arguments of apply-tag-changes.ts.
  */
 export const incrementScript = luaScript(
   openKey,

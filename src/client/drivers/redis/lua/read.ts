@@ -1,11 +1,11 @@
-import { compareTags } from './compare-tags.js';
+import { compareTags } from './apply-tag-changes.js';
 import { luaScript } from './lua-script.js';
 import { openKey, readValue } from './open-key.js';
 import { saveKey } from './save-key.js';
 
 /**
  * The equivalent of LEASE.GET. The arguments are the mode (lease, early or look), the token, the duration of the load
- * lease, and the arguments of compare-tags.ts.
+ * lease, and the arguments of apply-tag-changes.ts.
  *
  * A hit returns before the functions for writing are defined, so it does not pay for them. A server that is out of
  * memory grants no load lease. A replica that has no value replies with an error. If the entry records that the loader

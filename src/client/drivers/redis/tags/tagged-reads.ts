@@ -15,7 +15,7 @@ import type { Answer } from '../../answer.js';
 import { withTicket } from '../../answer.js';
 import type { ReadHandler, ReadMode } from '../../engine.js';
 import { RecentMap } from './recent-map.js';
-import { type CheckedTags, CURRENT, type TagTracker } from './tag-tracker.js';
+import { type CheckedTags, CURRENT, type TagTracker } from './tag-invalidation.js';
 
 /** The checked tags of a value that is about to be read with the script. */
 export interface AskedTags extends CheckedTags {
@@ -113,7 +113,7 @@ export class TaggedReads {
   }
 
   /**
-   * Runs a script that both reads and writes a key. `call` receives the arguments for compare-tags.ts. They are empty
+   * Runs a script that both reads and writes a key. `call` receives the arguments for apply-tag-changes.ts. They are empty
    * at first, and are filled in if the script reports that the value has tags.
    */
   async write<R>(
@@ -145,7 +145,7 @@ export function tagHeaderIn(error: unknown): string | undefined {
 }
 
 /**
- * Converts a comparison to the arguments of compare-tags.ts. Infinity cannot be passed to a script, so it is 'gone'.
+ * Converts a comparison to the arguments of apply-tag-changes.ts. Infinity cannot be passed to a script, so it is 'gone'.
  */
 export function tagArguments({ header, staleMs, newHeader }: CheckedTags): (string | number)[] {
   return [header, staleMs === Number.POSITIVE_INFINITY ? 'gone' : staleMs, newHeader];

@@ -23,8 +23,8 @@ import type {
 } from '../../../drivers/engine.js';
 import { type ConnectedRedis, connectRedis } from '../../../drivers/redis/connect-redis.js';
 import type { RedisDriver } from '../../../drivers/redis/redis-driver.js';
+import type { TagTracker } from '../../../drivers/redis/tags/tag-invalidation.js';
 import type { TagKeys } from '../../../drivers/redis/tags/tag-keys.js';
-import type { TagTracker } from '../../../drivers/redis/tags/tag-tracker.js';
 import { ClientError } from '../../../errors.js';
 import type { EngineCall } from '../../delegating-engine.js';
 import { ForwardingEngine, fixedSource } from '../../engine-source.js';

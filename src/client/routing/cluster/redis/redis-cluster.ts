@@ -1,5 +1,5 @@
 /** What is special about a cluster of Valkey, or of Redis 6.2 or later. */
-import { TagTracker } from '../../../drivers/redis/tags/tag-tracker.js';
+import { TagTracker } from '../../../drivers/redis/tags/tag-invalidation.js';
 import { ReplyFailure } from '../../../errors.js';
 import type { ClusterKind } from '../cluster-kind.js';
 import type { ReadsFrom } from '../cluster-routes.pure.js';

@@ -17,7 +17,7 @@ import {
   type RoutedShard,
   serverName,
 } from '../cluster-routes.pure.js';
-import { NAMELESS } from '../redirection.js';
+import { NAMELESS } from '../parse-redirection.js';
 
 export interface RedisTopologyOptions {
   /** True if replicas may answer reads. */

@@ -6,8 +6,8 @@ import type { InvalidationKind } from '../../../invalidate/retry-queue.pure.js';
 import type { TimeSource } from '../../../time.js';
 import { silentListener } from '../../engine.js';
 import type { TagState } from './tag-format.js';
+import { type CheckedTags, TagTracker, type TagTrackerParts } from './tag-invalidation.js';
 import type { OpenedTag, TagCommands, TagStateCallback } from './tag-keys.js';
-import { type CheckedTags, TagTracker, type TagTrackerParts } from './tag-tracker.js';
 
 const END_MS = 100_000;
 const LIFE_MS = 60_000;

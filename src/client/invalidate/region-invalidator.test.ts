@@ -10,7 +10,7 @@ import { ClientError, ReplyFailure } from '../errors.js';
 import { type CacheEvents, Events } from '../events.js';
 import { fixedSource } from '../routing/engine-source.js';
 import { tagName } from '../tag-names.js';
-import { Region } from './region.js';
+import { Region } from './region-invalidator.js';
 
 const notConnected = new ClientError('NOT_CONNECTED', 'There is no connection.');
 const payload = { data: '1', ttlMs: 3_600_000, freshMs: 3_600_000, loadMs: 0, isAbsent: false };
