@@ -1,4 +1,4 @@
-/** The exported engine for clusters, and the exported description of a kind of cluster. Both are adapters. */
+/** The exported `ClusterEngine` and `ClusterKind`. Both are adapters for their internal counterparts. */
 import type { RandomSource } from '../../base/index.js';
 import type { CommandSender } from '../drivers/command-sender.js';
 import type { DriverServer } from '../drivers/driver-connection.js';
@@ -50,7 +50,7 @@ export interface ClusterEngineOptions extends EngineOptions {
 
 /** @deprecated Use `createCache({ url })` with the address of any node. */
 export class ClusterEngine extends InterceptableEngine {
-  /** Calls wait for the first topology, which is otherwise the job of Discovery. */
+  /** Makes calls wait for the first topology. A regular cache relies on Discovery for this wait. */
   readonly #startup: StartupWait;
 
   constructor(options: ClusterEngineOptions, host: EngineHost) {
@@ -80,7 +80,7 @@ export class ClusterEngine extends InterceptableEngine {
     this.#startup.end();
   }
 
-  // Subclasses of the released class can use and override the following members.
+  // The following members exist because applications can use and override them in subclasses.
 
   protected get startup(): ExportedStartupWait {
     const startup = this.#startup;
@@ -123,7 +123,7 @@ interface ExportedStartupWait {
   over(): void;
 }
 
-/** @deprecated Use `createCache({ url })`, which finds out by itself what kind of cluster it is. */
+/** @deprecated Use `createCache({ url })`, which detects the kind of cluster automatically. */
 export interface ClusterKind {
   readonly name: string;
   readonly movesKeys: boolean;
@@ -133,7 +133,7 @@ export interface ClusterKind {
   isRefusedForNow(error: unknown): boolean;
 }
 
-/** A `TagTracker` that also has the earlier form of its method `wrapListener`. */
+/** A `TagTracker` with the method `hostOf`, which is the earlier form of `wrapListener`. */
 type TagStates = Omit<TagTracker, 'wrapListener'> & { hostOf(host: EngineHost): EngineHost };
 
 interface TopologyReader {
@@ -164,7 +164,7 @@ interface NodeEngine extends Engine {
   removeBytes?(key: Uint8Array, deadlineMs: number): Promise<boolean>;
 }
 
-/** @deprecated Use `createCache({ url })`, which finds out by itself what kind of cluster it is. */
+/** @deprecated Use `createCache({ url })`, which detects the kind of cluster automatically. */
 export function redisCluster(name: string, reads: ReadsFrom): ClusterKind {
   const kind = internalRedisCluster(name, reads);
   return {

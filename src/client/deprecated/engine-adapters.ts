@@ -1,4 +1,4 @@
-/** Converts in both directions between the exported interface of engines (engine-types.ts) and the one that the client uses. */
+/** Converts between the exported engine interface (engine-types.ts) and the internal one, in both directions. */
 import type { Answer as InternalAnswer } from '../drivers/answer.js';
 import type {
   CounterOptions,
@@ -12,10 +12,10 @@ import { ClientError } from '../errors.js';
 import type { InvalidationKind } from '../invalidate/retry-queue.pure.js';
 import type { Engine, EngineHost, Reading } from './engine-types.js';
 
-/** The methods of `MemoryEngine` can be called without a deadline, because it answers at once. */
+/** The methods of `MemoryEngine` can be called without a deadline, because that engine responds immediately. */
 const NO_DEADLINE: number = Number.POSITIVE_INFINITY;
 
-/** Presents an internal engine with the exported interface. All exported engine classes extend it. */
+/** Adapts an internal engine to the exported interface. All exported engine classes extend this class. */
 export class ExportedEngine implements Engine {
   readonly #engine: InternalEngine;
 
@@ -186,7 +186,7 @@ export class InterceptableEngine extends ExportedEngine {
   }
 }
 
-/** Presents an engine that an application has written, or has subclassed, with the internal interface. */
+/** Adapts an application's own engine, or its subclass of an exported engine, to the internal interface. */
 export function toInternalEngine(engine: Engine): InternalEngine {
   const unsupported = (feature: string): Promise<never> =>
     Promise.reject(

@@ -1,5 +1,5 @@
 /**
- * The interface of engines as it was exported. The client now uses another one (drivers/engine.ts), and
+ * The exported engine interface. The client itself uses a different interface (drivers/engine.ts), and
  * engine-adapters.ts converts between the two. The members of these types must not change.
  */
 
@@ -90,7 +90,7 @@ export interface Engine {
   put(key: string, payload: Payload, deadlineMs: number): Promise<void>;
   remove(key: string, deadlineMs: number): Promise<boolean>;
   markStale?(key: string, deadlineMs: number): Promise<boolean>;
-  /** The earlier name of `markStale`. Routers call this one, because a subclass may override only this one. */
+  /** The earlier name of `markStale`. Routers call `soften`, because a subclass may override it but not `markStale`. */
   soften(key: string, deadlineMs: number): Promise<boolean>;
   beginWrite(key: string, deadlineMs: number): Promise<string | undefined>;
   clear(prefix: string, deadlineMs: number): Promise<number>;

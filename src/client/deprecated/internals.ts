@@ -1,4 +1,7 @@
-/** Internals that were exported, and that the client still uses. Only their exported names are deprecated. */
+/**
+ * Internal types and functions that the package exports. The client still uses them, so only the exports are
+ * deprecated.
+ */
 export type {
   /** @deprecated It is internal. To send commands to a server, use a Redis client such as node-redis or ioredis. */
   Argument,

@@ -64,7 +64,7 @@ export function redisEngineOver(
   return new ExportedEngine(createExistingClientDriver(client, options, toListener(host), time));
 }
 
-/** @deprecated Use `createCache({ url })`, which finds out by itself what the server is. */
+/** @deprecated Use `createCache({ url })`, which detects the kind of server automatically. */
 export class DetectEngine extends InterceptableEngine {
   constructor(server: DriverServer, options: EngineOptions, host: EngineHost, makers: EngineMakers) {
     const probe = new ServerProbe(server, options, toListener(host), {

@@ -1,5 +1,6 @@
 /**
- * Reports every change that any client makes to the keys with a prefix. It is the source of the `invalidate` event.
+ * Watches the keys that start with a prefix, and reports every change by any client. This feed is the source of the
+ * `invalidate` event.
  *
  *   CLIENT TRACKING ON BCAST PREFIX prefix ──> push message `invalidate [keys]` ──> onChange(key)
  *   connected or reconnected ──> onChange(undefined), because earlier changes are unknown
@@ -7,8 +8,8 @@
  * The feed opens a separate connection to each server, because it receives a message for every write. In a cluster, it
  * connects to the primaries. If a server refuses CLIENT TRACKING, the feed tries again from time to time.
  *
- * On Redis and Valkey, the key of a tag is also written when the first value with that tag is stored. This is not an
- * invalidation, so the feed does not report it.
+ * On Redis and Valkey, each tag has its own key, which is created when the first value with that tag is stored.
+ * Creating this key is not an invalidation, so the feed does not report it.
  */
 
 import { Connection } from '../connection/connection.js';

@@ -1,6 +1,6 @@
 /**
- * Emits the `invalidate` event whenever any client changes a key of the cache. The change feed is only connected while
- * the event has a listener, and during that time it keeps the process alive.
+ * Emits the `invalidate` event whenever any client changes a key of the cache. The change feed is connected only while
+ * the event has a listener. During that time, the process is kept alive.
  */
 
 import { ClientError } from '../errors.js';

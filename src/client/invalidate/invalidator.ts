@@ -9,8 +9,9 @@
  *                        | acknowledged within `invalidationDeadline` ------> resolve
  *                        | otherwise ---------------------------------------> reject with InvalidationPending
  *
- * Once a node is known to be down (outages.ts), callers only wait for one attempt, which takes at most the `deadline`
- * of the cache. retry-queue.pure.ts limits the number of pending invalidations, and chooses the delays between retries.
+ * Once a node is known to be down (outages.ts), callers wait for just one attempt, which takes no longer than the
+ * cache's `deadline`. retry-queue.pure.ts limits the number of pending invalidations, and chooses the delays between
+ * retries.
  */
 
 import type { RandomSource } from '../../base/index.js';
@@ -37,7 +38,7 @@ const MAX_PAUSE_MS = 1_000;
 const MAX_ATTEMPTS_AT_ONCE = 128;
 /** The deadline for each page of a background scan. It is long, so that a short outage does not restart the scan. */
 const RECOVERY_PAGE_MS = 60_000;
-/** In a cluster, a node only counts as down after at least this time, because a failover takes about 2 s. */
+/** In a cluster, a node must fail for at least this long to count as down, because a failover takes about 2 s. */
 const FAILOVER_MS = 5_000;
 
 export interface InvalidatorOptions {
@@ -52,7 +53,7 @@ export interface InvalidatorOptions {
   readonly prefix: string;
   /** The `invalidationDeadline` option of the cache. */
   readonly waitMs: number;
-  /** Returns the time within which every value that this cache has stored expires. */
+  /** Returns the longest lifetime of any value that this cache has stored. */
   readonly longestMs: () => number;
 }
 
@@ -68,7 +69,9 @@ export interface InvalidationRequest {
 /** The failure of the first attempt of an invalidation. */
 interface Failure {
   readonly cause: unknown;
-  /** False if too many invalidations are pending, and the cache has no prefix that it could clear instead. */
+  /**
+   * False if the invalidation is not retried. This happens if the queue is full and the cache has no prefix to clear.
+   */
   readonly isRetried: boolean;
 }
 
@@ -84,9 +87,9 @@ export class Invalidator {
   readonly #pending: RetryQueue;
   readonly #timer: RetryTimer;
   readonly #outages = new Outages();
-  /** For each name, the callbacks of the calls that are waiting for its acknowledgement. */
+  /** For each key or tag name, the callbacks of the calls that are waiting for the server's acknowledgement. */
   readonly #waiting = new Map<string, Set<(error?: ClientError) => void>>();
-  /** The waits of calls that have already resolved because of `allowPending`. */
+  /** Tracks the invalidations that are still unacknowledged after their calls have resolved with `allowPending`. */
   readonly #backgroundWaits = new OngoingWork();
   /** The prefixes that are currently being scanned. */
   readonly #clearing = new Set<string>();
@@ -105,8 +108,8 @@ export class Invalidator {
     this.#pending = new RetryQueue(options.random, {
       ...retryQueueDefaults,
       maxPauseMs: MAX_PAUSE_MS,
-      // A cache without a prefix must not delete by prefix, because that could hit the keys of other programs. A
-      // pending prefix then lasts until all values under it have expired.
+      // A cache without a prefix must not delete by prefix, because that could delete the keys of other programs. In
+      // such a cache, a prefix stays pending until all values under it have expired.
       get maxPrefixAgeMs() {
         return prefix === '' ? longestMs() : Number.POSITIVE_INFINITY;
       },
@@ -128,7 +131,7 @@ export class Invalidator {
    * Invalidates a key or a tag.
    *
    * @param earlier The writes that must finish before the invalidation is sent.
-   * @returns Whether the key had an entry. If the first attempt failed, that is unknown, and the result is true.
+   * @returns Whether the key had an entry. If the first attempt failed, this cannot be known, so the result is true.
    */
   async invalidate(
     request: InvalidationRequest,
@@ -165,7 +168,8 @@ export class Invalidator {
       this.#reporter.rejection(kind, key, error);
       if (this.#isClosed || canNeverSucceed(error, name)) throw error;
       this.#recordFailure(node, sentMs, error);
-      // Another process may have stored the key with a longer lifetime, so it stays pending until it is acknowledged.
+      // The key stays pending until the server acknowledges the invalidation, with no time limit. Another process may
+      // have stored the key with a longer lifetime than this cache uses.
       const home = isTag ? ALL_NODES : this.#dispatcher.engine.homeOf(name);
       const attempt = this.#pending.add(home, name, kind, time.now(), Number.POSITIVE_INFINITY);
       if (isTag && attempt !== undefined) pendingTags.failed(name);
@@ -187,7 +191,8 @@ export class Invalidator {
   }
 
   /**
-   * Retries a pending invalidation of the key now. Call it before writing the key, or the retry would undo the write.
+   * Immediately retries a pending invalidation of the key. Call this before writing the key, because a later retry
+   * would undo the write.
    */
   retryFirst(name: string): void {
     if (this.count === 0) return;
@@ -196,13 +201,14 @@ export class Invalidator {
   }
 
   /**
-   * Deletes all keys with a prefix after the `earlier` writes. It continues for as long as the server makes progress.
+   * Waits for the `earlier` writes, and then deletes all keys with a prefix. The deletion continues for as long as the
+   * server makes progress.
    */
   async clear(prefix: string, earlier: readonly Promise<unknown>[]): Promise<number> {
     this.#reporter.counts.invalidations++;
     this.#regions?.clear(prefix);
-    // A scan that waits for a connection does not keep the process alive, because scans also run in the background.
-    // Here a caller is waiting, so this timer does it.
+    // This timer keeps the process alive while the caller waits. A scan that is waiting for a connection does not keep
+    // the process alive by itself, because scans also run in the background.
     const keepAlive = this.#time.later(() => {}, MAX_TIMER_MS, true);
     try {
       if (earlier.length > 0) await Promise.allSettled(earlier);
@@ -232,14 +238,16 @@ export class Invalidator {
     }
   }
 
-  /** Retries the pending invalidations of a node without further delay, because it has become reachable. */
+  /** Called when a node has become reachable. Retries the node's pending invalidations immediately. */
   retryNow(home: number): void {
     if (this.count === 0) return;
     this.#pending.retryNow(home, this.#time.now());
     this.#timer.set(this.#pending.nextDueMs);
   }
 
-  /** Resolves when the calls with `allowPending` have been acknowledged, or have reached `invalidationDeadline`. */
+  /**
+   * Resolves when each invalidation with `allowPending` has been acknowledged or has reached `invalidationDeadline`.
+   */
   settled(): Promise<void> {
     return this.#backgroundWaits.settled();
   }
@@ -292,7 +300,8 @@ export class Invalidator {
   }
 
   /**
-   * Returns the time at which a waiting caller is rejected: `endMs`, or earlier if the node has been failing already.
+   * Returns the time at which a waiting caller is rejected. This is `endMs`, or an earlier time if the node was already
+   * failing.
    */
   #callerEndMs(node: number, endMs: number): number {
     const sinceMs = this.#outages.sinceMs(node, this.#time.now());
@@ -307,7 +316,7 @@ export class Invalidator {
       this.#outages.refused(node, nowMs);
       return;
     }
-    // An attempt only takes longer than ATTEMPT_MS if this process was paused. That time does not count as an outage.
+    // An attempt takes longer than ATTEMPT_MS only if this process was paused. The excess does not count as an outage.
     this.#outages.failed(node, Math.max(sentMs, nowMs - ATTEMPT_MS), nowMs);
   }
 
@@ -368,7 +377,7 @@ export class Invalidator {
     );
   }
 
-  /** Resolves the calls that are waiting for these names, or rejects them if the server has refused for good. */
+  /** Resolves the calls that are waiting for these names, or rejects them if the server has refused permanently. */
   #settleWaiting(names: readonly string[], refusal: ClientError | undefined): void {
     for (const name of names) {
       const waiting = this.#waiting.get(name) ?? [];
@@ -381,7 +390,7 @@ export class Invalidator {
 
 const CLOSED_WHILE_PENDING = 'The cache was closed before the server acknowledged the invalidation.';
 
-/** Creates the error of a `writeThrough` whose database write succeeded, but whose invalidation failed with `error`. */
+/** Creates the error that `writeThrough` throws if the database write succeeded but the invalidation failed. */
 export function errorAfterWrite(error: unknown): ClientError {
   const written = 'The database was written, but the cache may still have the previous value.';
   if (error instanceof InvalidationPending) return withMessage(error, `${written} ${error.message}`);
@@ -389,8 +398,8 @@ export function errorAfterWrite(error: unknown): ClientError {
 }
 
 /**
- * @param outageMs How long the node has been failing, if that is why the caller is rejected before `waitMs` has passed.
- *   It is Infinity if the node refuses this client.
+ * @param outageMs How long the node has been failing. It is set only if the outage causes the caller to be rejected
+ *   before `waitMs` has passed. It is Infinity if the node refuses this client.
  */
 function pendingError(
   key: string,

@@ -1,8 +1,8 @@
 /**
  * Tracks how long each node has been failing to acknowledge invalidations. A caller normally waits for retries, because
- * the next one may succeed. Once a node has been failing for longer than a caller would wait, it is known to be down,
- * and further callers are rejected after one attempt. A node that refuses the client, for example because of a wrong
- * password, is known to be down immediately.
+ * the next retry may succeed. Once a node has been failing for longer than a caller would wait, the node counts as
+ * down. Further callers are then rejected after one attempt. A node counts as down immediately if it refuses the
+ * client, for example because of a wrong password.
  *
  * - An outage starts with a failed attempt. It ends with an acknowledgement, or after FORGOTTEN_MS without any attempt.
  * - A new process does not know about an existing outage, so its first invalidations wait for the full time.
@@ -29,7 +29,9 @@ export class Outages {
     this.#outages.set(node, { sinceMs: Number.NEGATIVE_INFINITY, lastFailureMs: nowMs });
   }
 
-  /** Records the failure of a command for all nodes. This extends the known outages, but does not start new ones. */
+  /**
+   * Records that a command that was sent to all nodes has failed. This extends known outages, but starts no new ones.
+   */
   allFailed(nowMs: number): void {
     for (const node of [...this.#outages.keys()]) {
       const known = this.#current(node, nowMs);

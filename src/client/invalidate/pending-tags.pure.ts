@@ -1,8 +1,9 @@
 /**
  * Tracks the tags whose invalidation has failed and is being retried. Until a retry succeeds, this process must not
- * read values with such a tag from the cache. Other values stay readable, as far as the engine can tell them apart:
+ * read values with such a tag from the cache. Other values stay readable if the engine can tell that they are not
+ * affected:
  *
- * - On Redis and Valkey, each value is stored with the names of its tags, so the engine calls `has` for each of them.
+ * - On Redis and Valkey, each value is stored with the names of its tags, so the engine calls `has` for each tag.
  * - A Nuthatch node does not report the tags of a value. However, each node manages its own tags, so it is safe to read
  *   from any node that has confirmed all pending invalidations. One failed shard therefore does not block reads from
  *   the other shards.

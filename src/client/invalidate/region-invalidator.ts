@@ -1,17 +1,18 @@
 /**
- * Sends the invalidations of this cache to one other cache from the `alsoInvalidate` option, typically in another
- * region. This happens in the background, so no caller waits for it.
+ * Sends this cache's invalidations to one of the caches that are listed in the `alsoInvalidate` option. That cache is
+ * typically in another region. The invalidations are sent in the background, so no caller waits for them.
  *
  *   invalidate(key) --> pending --> send --acknowledged--> wait `databaseLagMs`, send again --acknowledged--> done
  *                          ^          |
  *                          '- failed -'
  *
- * - The second invalidation removes a stale value that a reader there may have loaded from a lagging database replica.
+ * - The second invalidation is needed because a reader in that region may have loaded a stale value from a lagging
+ *   database replica.
  * - After a reconnection or a failover, everything pending is sent immediately. This includes invalidations that were
  *   acknowledged within the last `databaseLagMs`, because the new primary may not have received them.
- * - At most MAX_KEYS keys can be pending. Beyond that, retry-queue.pure.ts replaces keys by their common prefixes,
- *   which are cleared. A cache without a `prefix` must not clear anything, so such keys stay in the region until they
- *   expire.
+ * - At most MAX_KEYS keys can be pending. Beyond that limit, retry-queue.pure.ts replaces keys by their common
+ *   prefixes, and those prefixes are cleared. A cache without a `prefix` must not clear anything, so in that case the
+ *   replaced keys stay in the region until they expire.
  */
 
 import type { RandomSource } from '../../base/index.js';
@@ -58,7 +59,7 @@ export interface RegionStorage {
 }
 
 /**
- * Shows how far one cache from the `alsoInvalidate` option is behind.
+ * Shows how far behind a cache is in receiving invalidations. Each cache in `alsoInvalidate` has its own statistics.
  *
  * @example
  * for (const [url, { oldestPendingMs }] of Object.entries(cache.stats().regions)) {
@@ -73,15 +74,15 @@ export interface RegionStats {
 }
 
 export interface RegionOptions {
-  /** The prefix with which the keys of the cache are stored in the region. */
+  /** The prefix of this cache's keys in the region. */
   readonly prefix: string;
   readonly events: Events;
   readonly time: TimeSource;
   readonly random: RandomSource;
   readonly backpressure: Backpressure;
-  /** The longest time for which `settled` and `close` wait. */
+  /** The maximum time that `settled` and `close` wait. */
   readonly waitMs: number;
-  /** Returns the time within which every value that this cache has stored expires. */
+  /** Returns the longest lifetime of any value that this cache has stored. */
   readonly longestMs: () => number;
 }
 
@@ -180,7 +181,7 @@ export class Region {
   }
 
   #schedule(): void {
-    // At the limit no timer is needed, because every attempt calls this method again when it finishes.
+    // At the limit, no timer is needed, because every attempt calls this method again when it finishes.
     if (this.#inFlight >= MAX_IN_FLIGHT) return;
     const dueMs = this.#pending.nextDueMs;
     this.#timer.set(this.#isFailing ? Math.max(dueMs, this.#options.time.now() + TRIAL_MS) : dueMs);
@@ -221,7 +222,7 @@ export class Region {
       this.#pending.acknowledge(attempt);
       this.#reportReachability(undefined, undefined);
     } catch (error) {
-      // No value can be cached under such a key, so there is nothing to invalidate.
+      // If the invalidation can never succeed, no value can be cached under that name, so nothing needs invalidating.
       if (canNeverSucceed(error, attempt.name)) this.#pending.acknowledge(attempt);
       else {
         this.#isFailing = true;

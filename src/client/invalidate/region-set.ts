@@ -1,7 +1,7 @@
 import { Region, type RegionOptions, type RegionStats, type RegionStorage } from './region-invalidator.js';
 import type { InvalidationKind } from './retry-queue.pure.js';
 
-/** Forwards each invalidation to all caches of the `alsoInvalidate` option. */
+/** Forwards each invalidation to all caches that are listed in the `alsoInvalidate` option. */
 export class RegionSet {
   readonly #regions: readonly Region[];
   readonly #keyPrefix: string;
@@ -36,8 +36,8 @@ export class RegionSet {
 /**
  * Connects to the regions, or returns undefined if there are none.
  *
- * @param keyPrefix The prefix that an existing Redis client prepends to every key by itself. The regions are reached
- *   without that client, so the prefix has to be added explicitly.
+ * @param keyPrefix The prefix that the application's own Redis client automatically prepends to every key. The
+ *   connections to the regions do not use that client, so the prefix has to be added explicitly.
  */
 export function startRegions(
   storages: readonly RegionStorage[],

@@ -11,15 +11,16 @@
  * A record is removed when it is acknowledged, or when every value that it could affect has expired anyway. If
  * `againMs` is set, the record must be acknowledged twice.
  *
- * - If a key has both a delete and a soft expiry, the delete wins, whichever came first.
- * - An acknowledgement only covers the invalidations that were added before its attempt was sent, because another
+ * - If a key has both a delete and a soft expiry, the delete takes precedence, regardless of their order.
+ * - An acknowledgement covers only the invalidations that were added before the attempt was sent, because another
  *   process may fill the key between two deletes. Each `add` therefore gives the record a new sequence number, and an
  *   attempt with an older number does not remove the record.
  * - The number of keys and their total size are limited. When a key does not fit, the queue stores its prefix (up to
  *   the last ':') instead, and that record replaces the records of all keys with this prefix. When there are too many
  *   prefixes, the new prefix is shortened step by step: 'user:7:cart:', 'user:7:', 'user:', ''.
- * - An attempt for a prefix deletes all keys with that prefix on the node. Once the attempt has been sent, new keys are
- *   stored individually again. Otherwise, the prefix would be deleted over and over for as long as its keys change.
+ * - An attempt for a prefix deletes all keys with that prefix on the node. Once the attempt has been sent, new keys get
+ *   their own records again. If they were merged into the prefix, the prefix would be cleared over and over for as long
+ *   as its keys kept changing.
  *
  * The records are lost when the process exits. A `node` number stands either for one standalone node or for a whole
  * cluster, since keys move between the nodes of a cluster. While the queue is empty, `isPending` costs one comparison.
@@ -72,7 +73,7 @@ export interface RetryQueueOptions {
   readonly maxPrefixAgeMs: number;
   /** True if invalidations are added before they have ever been sent. The first attempt is then due immediately. */
   readonly isUnsent: boolean;
-  /** If this is greater than 0, each invalidation is sent a second time, this long after the attempt that succeeded. */
+  /** If this is greater than 0, each invalidation is sent twice. The value is the delay after the first success. */
   readonly againMs: number;
 }
 
@@ -158,9 +159,9 @@ export class RetryQueue {
    * Queues an invalidation that has failed, has timed out or has not been sent yet.
    *
    * @param staleUntilMs The time by which any cached value of the key will have expired, or Infinity if there is no
-   * TTL.
+   *   TTL.
    * @returns The failed attempt, which can still be acknowledged if its reply arrives late. The result is undefined if
-   *   the key is only covered by a prefix.
+   *   the key has no record of its own and is covered by a prefix instead.
    */
   add(
     node: number,
@@ -170,8 +171,8 @@ export class RetryQueue {
     staleUntilMs: number,
   ): InvalidationAttempt | undefined {
     const nodeRecords = this.#recordsFor(node);
-    // A 'clear' never stands in for a key. The "key" may be the name of a tag, which can start with the cleared prefix
-    // even though the keys of the tagged values do not.
+    // A 'clear' record must not replace the record of a key, because `key` may be the name of a tag. A tag's name can
+    // start with the cleared prefix even though the keys of the tagged values do not.
     const covering = nodeRecords.prefixes.find(
       ({ scope, wasSent, name }) => scope === 'prefix' && !wasSent && key.startsWith(name),
     );
@@ -258,8 +259,8 @@ export class RetryQueue {
   }
 
   /**
-   * Makes all records of a node, and those of tags, due immediately. Call this when the node has recovered or has been
-   * replaced. If `againMs` is set, each record again needs two acknowledgements.
+   * Makes the records of a node and all tag records due immediately. Call this when the node has recovered or has been
+   * replaced. If `againMs` is set, each record needs two new acknowledgements.
    */
   retryNow(node: number, nowMs: number): void {
     for (const record of [...this.#listRecords(node), ...this.#listRecords(ALL_NODES)]) {

@@ -14,8 +14,8 @@ export class RetryTimer {
   }
 
   /**
-   * Makes the timer fire no later than `dueMs`, which is Infinity if nothing is due. If the timer is already set to
-   * fire earlier, nothing changes, so `onDue` has to set it again.
+   * Makes the timer fire no later than `dueMs`. Pass Infinity if nothing is due. If the timer is already set to fire
+   * earlier, this call has no effect. For that reason, `onDue` must call `set` again.
    */
   set(dueMs: number): void {
     if (this.#isClosed || dueMs === Number.POSITIVE_INFINITY) return;

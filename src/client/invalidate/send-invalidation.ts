@@ -1,10 +1,15 @@
-/** Sends one attempt of an invalidation, and classifies its errors. Both Invalidator and Region use these functions. */
+/**
+ * Functions that make one attempt to send an invalidation, and classify the errors. Invalidator and Region use them.
+ */
 import type { Engine } from '../drivers/engine.js';
 import { ClientError, isUnknownCommand, ReplyFailure } from '../errors.js';
 import { isTagName } from '../tag-names.js';
 import type { InvalidationKind } from './retry-queue.pure.js';
 
-/** Invalidates the key or the tag with this name. Resolves to whether the key had an entry, and to true for a tag. */
+/**
+ * Invalidates the key or the tag with this name. For a key, the result says whether the key had an entry. For a tag,
+ * the result is always true.
+ */
 export function sendInvalidation(
   engine: Engine,
   name: string,
@@ -16,8 +21,8 @@ export function sendInvalidation(
 }
 
 /**
- * Deletes the keys that a pending prefix from retry-queue.pure.ts covers. These are normally the keys that start with
- * `name`. If `name` stands for tags, or is shorter than the `prefix` of the cache, all keys of the cache are deleted.
+ * Deletes the keys for a pending prefix (see retry-queue.pure.ts). Normally, these are the keys that start with `name`.
+ * If `name` is a prefix of tag names, or is shorter than the cache's `prefix`, all keys of the cache are deleted.
  */
 export function clearPending(
   engine: Engine,

@@ -5,21 +5,21 @@
  *     |                                             ^
  *     +------- at the limit ---> queue (FIFO) ------+      shed if the queue is full or the deadline passes
  *
- * The limit applies to all processes together. Each process gets a share of it, which is the limit divided by the
- * number of processes that the nodes last reported, but at least 1. Lowering the share does not interrupt running
- * loads.
+ * The limit applies to all processes together, and each process gets a share of it. The share is the limit divided by
+ * the number of processes, as last reported by the nodes. It is always at least 1. Lowering the share does not
+ * interrupt running loads.
  *
- * When a loader waits for another load (a nested load), the outer load is paused. Its place can be used by nested loads
- * and by paused loads that resume, but not by new loads. Nested and resuming loads also go ahead of new loads in the
- * queue. As an exception, a new load may start if all loads are paused. A resuming load is never shed.
+ * When a loader waits for another load (a nested load), the outer load is paused. A nested load or a resuming load can
+ * then take its place. A new load cannot take that place, unless all loads are paused. Nested and resuming loads also
+ * go ahead of new loads in the queue. A resuming load is never shed.
  *
- * Invariant: a load only waits in the queue while running and paused loads use up the whole share. All operations take
- * O(1) time, except for `expire`, which scans the queue.
+ * Invariant: a load waits in the queue only while the running and paused loads use up the whole share. All operations
+ * take O(1) time, except for `expire`, which scans the queue.
  */
 import { assert } from '../../base/index.js';
 
 export interface ConcurrencyLimitOptions<Task> {
-  /** The number of loads that may run at once until `setShare` is called. It must be at least 1. */
+  /** The number of loads that may run concurrently until `setShare` is called. It must be at least 1. */
   readonly share: number;
   readonly maxQueued: number;
   /** Called when a queued load may start. It is safe to call the methods of the limit from this callback. */
@@ -84,8 +84,8 @@ export class ConcurrencyLimit<Task> {
   /**
    * Asks for permission to run a load.
    *
-   * @returns 'run' if the load may start now, 'queued' if one of the two callbacks will be called for it later, or
-   *   'shed' if it is rejected. Call `leave` when a load that has started finishes.
+   * @returns 'run' if the load may start now, 'shed' if it is rejected, or 'queued' if it has to wait. For a queued
+   *   load, either `onStart` or `onExpired` is called later. Every load that starts must call `leave` when it finishes.
    */
   enter(task: Task, deadlineMs: number, nowMs: number, isNested = false): LoadAdmission {
     assert(!this.#queued.has(task), 'The task is already in the queue.');
@@ -104,7 +104,8 @@ export class ConcurrencyLimit<Task> {
   }
 
   /**
-   * Pauses a load that waits for a nested load. Later, call `resume` if it continues, or `endPaused` if it does not.
+   * Pauses a load that is waiting for a nested load. Later, call `resume` to continue the paused load, or `endPaused`
+   * to end it.
    */
   pause(nowMs: number): void {
     this.#paused++;
@@ -117,7 +118,10 @@ export class ConcurrencyLimit<Task> {
     this.#startQueued(nowMs);
   }
 
-  /** Resumes a paused load. It may continue immediately if the result is 'run', and otherwise when it is started. */
+  /**
+   * Resumes a paused load. If the result is 'run', the load may continue immediately. Otherwise, it must wait for
+   * `onStart`.
+   */
   resume(task: Task): 'run' | 'queued' {
     assert(!this.#queued.has(task), 'The task is already in the queue.');
     if (this.#running < this.#share && this.#urgent.length === 0) {
@@ -180,8 +184,8 @@ export class ConcurrencyLimit<Task> {
   }
 
   /**
-   * Starts queued loads while there is room. If a load finishes inside the callback that starts it, the running loop
-   * starts the next one, so that a long queue cannot overflow the stack.
+   * Starts queued loads while there is room. This method does not recurse, so a long queue cannot overflow the stack.
+   * If a load finishes inside its `onStart` callback, the loop that is already running starts the next load.
    */
   #startQueued(nowMs: number): void {
     if (this.#isStarting) return;

@@ -20,15 +20,16 @@ const CHANNEL = 'nuthatch:group:';
 
 /**
  * A hot reload may evaluate this module again, so its state is kept on the global object. Other versions of the library
- * may find it there: increase the number whenever `ProcessShare`, or a type that it uses, changes.
+ * may find the state there. Increase the number in the symbol's name whenever you change `ProcessShare` or a type that
+ * it uses.
  */
 const SHARES: unique symbol = Symbol.for('nuthatch.processShares.1');
 
-/** The state that is shared by the caches that count as one process. */
+/** The state that several caches share when they count as one process. */
 interface ProcessShare {
-  /** The queue and the estimated number of processes of each loader group, by the name of its channel. */
+  /** Maps the channel name of each loader group to the group's queue and its estimated number of processes. */
   readonly groups: Map<string, { readonly queue: LoadQueue; readonly size: ProcessCountEstimate }>;
-  /** For each open cache, from the oldest to the newest, a function that subscribes with that cache's connection. */
+  /** One function for each open cache, oldest first. Each function subscribes using its cache's connection. */
   readonly members: (() => { close(): void })[];
   /** The subscription of the newest member. */
   fleet: { close(): void } | undefined;

@@ -1,14 +1,15 @@
 /**
- * A permit is the right of a loader to run in its loader group. It lasts from admission until the loader has finished.
+ * A permit allows a loader to run in its loader group. It is valid from when the load is admitted until the loader has
+ * finished.
  *
  *   active --the loader waits for another load--> paused --that load is done, and there is room--> active --> ended
  *
- * A loader may read other keys through the cache, and their loads need permits too. If the waiting loaders kept their
- * permits active, the group could fill up with them and deadlock. A read that takes less than GRACE_MS, as a hit does,
- * does not pause the permit.
+ * A loader may read other keys through the cache, and the loads of those keys need permits too. If the waiting loaders
+ * kept their permits active, they could fill up the group and cause a deadlock. The permit is not paused for a read
+ * that takes less than GRACE_MS, such as a hit.
  *
- * An AsyncLocalStorage tells whether a read is made inside a loader. Up to Node.js 22, it slows down every promise in
- * the process, so it is only enabled while loaders are running.
+ * An AsyncLocalStorage detects whether a read is made inside a loader. It is enabled only while loaders are running,
+ * because in Node.js 22 and earlier it slows down every promise in the process.
  */
 import { AsyncLocalStorage } from 'node:async_hooks';
 import type { Timer, TimeSource } from '../time.js';
@@ -33,7 +34,7 @@ const GRACE_MS = 5;
 const permits = new AsyncLocalStorage<LoadPermit>();
 let loaders = 0;
 
-/** Returns the permit of the loader that the calling code runs in, or undefined outside of a loader. */
+/** Returns the permit of the current loader, or undefined if the calling code is not running inside a loader. */
 export function currentPermit(): LoadPermit | undefined {
   return loaders === 0 ? undefined : permits.getStore();
 }
@@ -68,14 +69,15 @@ export class LoadPermit {
   /**
    * Records a key that the loader is loading.
    *
-   * @param nestedReads The live map of the key's cache that counts, for each name, the reads made by loaders.
+   * @param nestedReads For each name, the number of reads that loaders are making. The key's cache owns this map and
+   *   keeps it up to date.
    */
   addKey(name: string, nestedReads: ReadonlyMap<string, number>): void {
     this.#names.push(name);
     this.#nestedReads = nestedReads;
   }
 
-  /** True if a loader is reading one of the keys that this loader is loading. */
+  /** True if some loader is reading a key that is being loaded under this permit. */
   get hasNestedReaders(): boolean {
     return this.#names.some((name) => this.#nestedReads?.has(name));
   }

@@ -1,5 +1,5 @@
 /**
- * A loader group limits how many of its loads run at once, and how many may wait in its queue. The rules are in
+ * A loader group limits how many of its loads run concurrently, and how many may wait in its queue. The rules are in
  * concurrency-limit.pure.ts, and this file adds the promises and timers.
  */
 
@@ -10,7 +10,7 @@ import { LoadPermit, type PermitGroup, type PermitState } from './load-permit.js
 
 /**
  * The limits of a loader group. They protect the source of the values, such as a database, when many keys are missing
- * at once or the cache is unreachable.
+ * at the same time or the cache is unreachable.
  *
  * @example
  * const cache = createCache({ url, groups: { reports: { cap: 4, maxQueuedMs: 30_000 } } });
@@ -18,7 +18,7 @@ import { LoadPermit, type PermitGroup, type PermitState } from './load-permit.js
  */
 export interface LoaderGroupOptions {
   /**
-   * The concurrency limit: the maximum number of loads that run at once in all processes together. Each process gets an
+   * The concurrency limit, which is the maximum number of concurrent loads across all processes. Each process gets an
    * equal share, but can always run at least one load.
    *
    * @defaultValue 100
@@ -32,7 +32,7 @@ export interface LoaderGroupOptions {
    */
   readonly maxQueued?: number;
   /**
-   * The number of processes that are assumed to share `cap` until the server reports the actual number.
+   * The assumed number of processes that share `cap`. It is used until the server reports the actual number.
    *
    * @defaultValue 1
    */
@@ -171,7 +171,7 @@ export class LoaderGroup implements PermitGroup {
 
   #countDequeued(): void {
     if (--this.#counts.queued > 0) return;
-    // Otherwise the timer would keep the process alive after it has finished its work.
+    // The timer is canceled so that it does not keep an otherwise idle process alive.
     this.#timer?.cancel();
     this.#timer = undefined;
   }

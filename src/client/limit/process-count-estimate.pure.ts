@@ -1,14 +1,14 @@
 /**
- * Estimates how many processes share a concurrency limit. An estimate that is too high is safe, but with one that is
- * too low the processes together would exceed the limit. A higher count is therefore accepted immediately, and a lower
- * count only after it has lasted for DECREASE_DELAY_MS.
+ * Estimates how many processes share a concurrency limit. Overestimating is safe, but underestimating would let the
+ * processes together exceed the limit. A higher count is therefore accepted immediately, whereas a lower count must
+ * first last for DECREASE_DELAY_MS.
  *
  *   reported    8     8     2     5     8          8     5 ......... 5       -         5
  *   estimate    8     8     8     8     8          8     8           5       5         5
  *                           '-- a short dip is ignored               '-- lower for DECREASE_DELAY_MS
  *
- * The delay matters after a server outage, when clients reconnect one by one. Without it, the first client would assume
- * that it is alone, just when there is the most to load.
+ * The delay matters after a server outage, when clients reconnect one by one. Without the delay, the first client would
+ * assume that it is alone, just when the most values have to be loaded.
  */
 import { assert } from '../../base/index.js';
 
@@ -48,7 +48,7 @@ export class ProcessCountEstimate {
     return this.#size !== before;
   }
 
-  /** Records that no server is responding. If a lower count was reported before, its delay starts over. */
+  /** Records that no server is responding. This restarts the delay before a lower count is accepted. */
   recordOutage(): void {
     this.#lowerSinceMs = undefined;
   }

@@ -28,9 +28,9 @@ const ANSWER_MS = 1_000;
 
 export interface ProcessCountListener {
   onCount(channel: string, processes: number): void;
-  /** Called when no server can be asked any more. */
+  /** Called when no server is available to report a count. */
   onCountUnknown(): void;
-  /** Called when a server refuses the subscription for good, for example because the user lacks the permission. */
+  /** Called when a server permanently refuses the subscription, for example because the user lacks the permission. */
   onRefused(error: ClientError): void;
 }
 
@@ -81,7 +81,7 @@ interface SubscriberListener {
 
 /** Subscribes to the channels on one server, and counts their subscribers there. */
 class Subscriber {
-  /** The number of subscribers of each channel. It is undefined while the server cannot be asked. */
+  /** The number of subscribers of each channel, or undefined while the server is unavailable. */
   counts: ReadonlyMap<string, number> | undefined;
   readonly #channels: readonly string[];
   readonly #time: TimeSource;

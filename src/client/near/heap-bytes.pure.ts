@@ -1,7 +1,7 @@
 /**
  * Estimates how much heap memory a decoded value uses. The estimate is close for JSON values, and errs on the high side
- * for others. The length of the JSON string would be a poor estimate: the real size ranges from 1.1 times that length
- * (an object with 20 short properties) to 28 times (`{}`).
+ * for others. The length of the JSON string would be a poor estimate. An object with 20 short properties uses 1.1 times
+ * that length, whereas `{}` uses 28 times that length.
  *
  * The numbers follow the memory layout of V8 in Node.js, where a word has 8 bytes and can hold a 32-bit integer
  * directly.
@@ -31,11 +31,11 @@ const COLLECTION_ENTRY_BYTES = 56;
 const VIEW_HEAD_BYTES = 224;
 /** V8 stores an object with more properties than this as a hash table. */
 const MAX_FAST_PROPERTIES = 128;
-/** A slot of a hash table takes three words, and one to two thirds of the slots are empty. */
+/** The size of a property in a hash table. A slot takes three words, and 1/3 to 2/3 of the slots are empty. */
 const TABLE_PROPERTY_BYTES = 72;
 /** The memory that V8 uses for each property of a new shape, not counting the name of the property. */
 const SHAPE_PROPERTY_BYTES = 132;
-/** The number of shapes that are remembered, which takes 16 KB. If there are more, some are counted more than once. */
+/** How many shapes the meter remembers, using 16 KB. If more shapes occur, some of them are counted repeatedly. */
 const SHAPES = 4096;
 
 const beyondLatin1 = /[^\x00-\xff]/;
@@ -65,8 +65,8 @@ export function arrayBytes(elements: number): number {
 
 /**
  * Estimates the size of objects. In V8, objects with the same property names in the same order share a shape (a hidden
- * class), which is stored only once. An object with unique names, such as a lookup table by id, has a shape of its own,
- * which is far larger than the object itself. To tell these cases apart, the meter remembers a hash of each shape.
+ * class), which is stored only once. An object with unique names, such as a lookup table by id, needs its own shape.
+ * That shape is far larger than the object itself. To tell these cases apart, the meter remembers a hash of each shape.
  */
 export class HeapMeter {
   readonly #shapes = new Uint32Array(SHAPES);

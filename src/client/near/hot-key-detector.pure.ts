@@ -1,6 +1,6 @@
 /**
- * Finds the keys that this process reads most often. To keep this cheap, the detector only samples the remote reads
- * (those that go to a server) of keys that are not hot yet. A key passes through these stages:
+ * Finds the keys that this process reads most often. To keep this cheap, the detector samples only the reads that go to
+ * a server (remote reads), and skips keys that are already hot. A key passes through these stages:
  *
  *   read ──1 in `sampleEvery`──> cell (shared by hash) ──CELL_SAMPLES──> candidate (by name) ──HOT_SAMPLES──> hot
  *                                                                                                              │
@@ -19,23 +19,23 @@ const SAMPLES_PER_SECOND = 8_000;
 /** The number of counters that keys are hashed to. Under uniform traffic, each one holds 2 to 4 samples. */
 const CELLS = 4_096;
 const CELL_SAMPLES = 16;
-/** The number of further samples that a key needs to become hot once its cell is full. */
+/** How many more samples a key needs to become hot after its cell has reached CELL_SAMPLES. */
 const HOT_SAMPLES = 32;
 const COOL_READS_PER_SECOND = 8;
 const COOL_SECONDS = 3;
 /**
- * The number of near-cache hits per change below which a key is not worth having in the near cache. Each change costs
- * the node more than these few reads would, because it has to track the key, push the invalidation, and delay its reply
- * to the writer until the client confirms.
+ * A key is only worth keeping in the near cache if it gets at least this many hits per change. With fewer hits, a
+ * change costs the node more than the hits save. For each change, the node has to track the key, push the invalidation,
+ * and delay its reply to the writer until the client confirms.
  */
 const MIN_READS_PER_CHANGE = 3;
-/** The number of changes per second from which MIN_READS_PER_CHANGE applies. Rarer changes cost almost nothing. */
+/** MIN_READS_PER_CHANGE applies only to keys with at least this many changes per second. Rarer changes are cheap. */
 const FREQUENT_CHANGES = 4;
 /** How long a key that changes too often is excluded from the near cache. */
 const EXCLUSION_SECONDS = 30;
 export const MAX_HOT_KEYS = 256;
 const MAX_CANDIDATES = 256;
-/** After a shift by one bit, this mask completes the halving of four 8-bit cells at once. */
+/** Four 8-bit cells are halved together by shifting them right by one bit and then applying this mask. */
 const HALVING_MASK = 0x7f7f7f7f;
 
 /** A hot key and its read rates, which are moving averages over the last few seconds. */
@@ -65,7 +65,7 @@ class CountedKey implements HotKey {
   valueBytes = 0;
   /** The size of a value that the near cache has refused. Values of this size or larger are not offered again. */
   refusedBytes = Number.POSITIVE_INFINITY;
-  /** The number of changes since the last tick that removed the value from the near cache. */
+  /** How many times a change has removed the value from the near cache since the last tick. */
   changes = 0;
   #excludedSeconds = 0;
 
@@ -155,7 +155,8 @@ export class HotKeyDetector {
   }
 
   /**
-   * Returns the counters of a hot key, which the near cache increments directly, or undefined if the key is not hot.
+   * Returns the counters of a hot key, or undefined if the key is not hot. The near cache increments these counters
+   * directly.
    */
   find(key: string): { nearReads: number; changes: number } | undefined {
     return this.#hot.size === 0 ? undefined : this.#hot.get(key);
@@ -190,9 +191,9 @@ export class HotKeyDetector {
   }
 
   /**
-   * Returns the number of near-cache hits that each key has had since this method last returned it. The result contains
-   * up to `maxKeys` keys, starting with the one that has the most hits. Keys for which `isWanted` returns false keep
-   * their counts for a later call.
+   * Returns the new near-cache hits of each key. A hit is new if no earlier call of this method has reported it. The
+   * result contains up to `maxKeys` keys, starting with the one that has the most hits. If `isWanted` returns false for
+   * a key, that key keeps its count for a later call.
    */
   takeNearReads(maxKeys: number, isWanted: (key: string) => boolean): [key: string, reads: number][] {
     const read = [...this.#hot.values()].filter((hot) => hot.nearReads > hot.nearTaken && isWanted(hot.key));
@@ -273,8 +274,8 @@ export class HotKeyDetector {
     for (const hot of this.#hot.values()) {
       if (coldest === undefined || hot.perSecond < coldest.perSecond) coldest = hot;
     }
-    // A candidate must be read twice as often as the coldest key. Because counts are halved and not reset, it also
-    // holds up to two seconds' worth of samples. Together, this gives the factor of 4.
+    // The factor of 4 is 2 × 2. A candidate must be read twice as often as the coldest key. Its count also includes up
+    // to two seconds' worth of samples, because counts are halved instead of being reset.
     const replacing = coldest === undefined ? 0 : (4 * coldest.perSecond) / this.#sampleEvery;
     this.#neededSamples = Math.max(HOT_SAMPLES, replacing);
     return coldest;

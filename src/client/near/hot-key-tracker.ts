@@ -1,6 +1,6 @@
 /**
- * Connects the hot-key detector to the cache. It emits the `hot` and `cooled` events, and runs the timer that lets read
- * counts decay. The timer only runs while the detector has counts.
+ * Connects the hot-key detector to the cache. The tracker emits the `hot` and `cooled` events, and runs the timer that
+ * makes read counts decay. The timer stops when the detector has no counts left.
  */
 import type { RandomSource } from '../../base/index.js';
 import type { Events } from '../events.js';

@@ -24,7 +24,7 @@ type Container = Record<string | number, unknown>;
 interface Template {
   /** A shallow clone of the object or array, in which all nested objects and arrays are replaced by null. */
   readonly flat: Container;
-  /** The property name or index at which each of the `children` belongs. */
+  /** For each element of `children`, its property name or index in `flat`. */
   readonly childKeys: readonly (string | number)[];
   readonly children: readonly Template[];
   /** The size of the template on the heap, including its children. */

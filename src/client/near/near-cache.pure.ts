@@ -7,10 +7,10 @@
  *   ------|----- fresh ----------|--------- fresh ---------| expired
  *                                ^ the first hit after this time reports that a refresh is due
  *
- * An entry is removed before it expires if it is invalidated, replaced or evicted, or if its node is flushed because
- * invalidations may have been lost. While the read lease of its node has expired, the entry is hidden (see
- * base/read-lease.ts). To store a value, the caller needs a ticket, which shows that the key has not been invalidated
- * since the value was read (see near-tickets.pure.ts).
+ * An entry is removed before it expires if it is invalidated, replaced or evicted. It is also removed if its node is
+ * flushed, which happens when invalidations may have been lost. If the read lease of a node expires, the node's entries
+ * are hidden until the read lease is renewed (see base/read-lease.ts). To store a value, the caller needs a ticket. The
+ * ticket shows that the key has not been invalidated since the value was read (see near-tickets.pure.ts).
  *
  * `maxBytes` covers the keys, the values and the overhead of all data structures. Expired and flushed entries are
  * removed lazily: by a read, by eviction, or by a sweep that checks SWEEP_SLOTS slots whenever an entry is stored.
@@ -28,7 +28,7 @@ import { bucketsWithin, MAX_NODES, NearTickets, type Ticket } from './near-ticke
 const ENTRY_BYTES = 184;
 /** The largest fraction of `maxBytes` that a single entry may use. */
 const LARGEST_SHARE = 1 / 8;
-/** The smallest allowed size of a near cache. At this size, fixed tables such as the tickets take a fifth of it. */
+/** The smallest allowed size of a near cache. Fixed tables, such as those for tickets, use a fifth of this size. */
 export const MIN_NEAR_BYTES = 65_536;
 
 const FIRST_SLOTS = 64;
@@ -144,7 +144,8 @@ export class NearCache<H extends {}> {
   }
 
   /**
-   * Returns a ticket for `enter`, for any key and node. Call this no later than when the reply is read from the socket.
+   * Returns a ticket to pass to `enter`. The ticket works for any key and node. Call this method before or while the
+   * reply is read from the socket, but never later.
    */
   drawTicket(): Ticket {
     return this.#tickets.draw();

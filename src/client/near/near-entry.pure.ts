@@ -1,4 +1,4 @@
-/** An entry of the near cache. Its times refer to the same clock as the `nowMs` that is passed to `NearCache.get`. */
+/** An entry of the near cache. Its times use the same clock as the `nowMs` argument of `NearCache.get`. */
 export interface NearEntry<H> {
   /** The object that a hit returns. Readers must not be able to modify it (see freezer.pure.ts). */
   readonly handle: H;
@@ -18,7 +18,7 @@ export interface NearEntry<H> {
 
 /** Statistics about the near cache. The counters are totals since the cache was created, unless stated otherwise. */
 export interface NearStats {
-  /** The number of reads that the near cache has answered. */
+  /** The number of reads that were served from the near cache. */
   readonly hits: number;
   /** The number of reads that found no usable entry in the near cache. */
   readonly misses: number;

@@ -1,21 +1,23 @@
 /**
  * Computes an upper bound on how stale a near-cache hit can be, compared with the data on the nodes.
  *
- *   node     k changes .... pushes the invalidation of k .... answers the heartbeat
- *   client   ........ sends a heartbeat at t0 ........................... receives the answer ...... hit
+ *   node     k changes .... pushes the invalidation of k .... replies to the heartbeat
+ *   client   ........ sends a heartbeat at t0 ........................... receives the reply ...... hit
  *
- * A node pushes its invalidations before it answers a later heartbeat. Once the answer has arrived, the client
+ * A node pushes its invalidations before it replies to a later heartbeat. Once the reply has arrived, the client
  * therefore knows about all changes before t0, and a hit can be stale by at most now - t0.
  *
  *   bound of one node = min(near-cache TTL, now - t0), where t0 is when the latest answered heartbeat was sent
  *   overall bound     = the largest bound of any node
  *
- * With a read lease, the bound is also limited to the length of that lease, because nothing is served after it expires.
- * For in-memory storage the bound is 0, because changes are reported immediately.
+ * With a read lease, the bound is also limited to the length of that lease, because nothing is served after the lease
+ * expires. For in-memory storage the bound is 0, because changes are reported immediately.
  *
- * The bound grows until the next answer arrives, so its peak is recorded at that moment, but only if there has been a
- * hit since the previous answer. A node is untrusted while its invalidations may have been lost. An untrusted node has
- * no entries in the near cache, and callers must not add any until it is trusted again.
+ * The bound peaks just before the next heartbeat reply arrives. This peak is recorded only if there has been a hit
+ * since the previous reply.
+ *
+ * A node is untrusted while its invalidations may have been lost. An untrusted node has no entries in the near cache,
+ * and callers must not add any until the node is trusted again.
  */
 
 import { READ_LEASE_MS } from '../../base/index.js';
@@ -23,8 +25,8 @@ import { READ_LEASE_MS } from '../../base/index.js';
 /** Upper bounds on how stale the values from the near cache can be, in milliseconds. */
 export interface StalenessStats {
   /**
-   * How far a near-cache hit can currently lag behind its node. This is the time since the latest answered heartbeat
-   * was sent, but no more than `near.ttl`. It is 0 for an in-memory cache.
+   * How far a near-cache hit can currently lag behind its node. This is the time since the client sent the last
+   * heartbeat that got a reply, but no more than `near.ttl`. It is 0 for an in-memory cache.
    */
   readonly stalenessMs: number;
   /** The highest value that `stalenessMs` has reached while the near cache was serving hits. */
@@ -39,7 +41,9 @@ interface TrustedNode {
 
 export class NearStaleness {
   readonly #ttlMs: number;
-  /** The state of each node. A node that has not reported anything yet is undefined, and counts as trusted. */
+  /**
+   * The state of each node. Until a node's first report, its state is undefined and it counts as trusted.
+   */
   readonly #nodes: (TrustedNode | 'untrusted' | undefined)[] = [];
   #largestMs = 0;
 
@@ -52,7 +56,7 @@ export class NearStaleness {
   }
 
   /**
-   * Marks a node as trusted, and records that the client knows about all of its changes before `sinceMs`.
+   * Marks a node as trusted, and records that the client knows about every change on that node before `sinceMs`.
    *
    * @param hits The total number of near-cache hits so far.
    */

@@ -10,8 +10,8 @@
  * are invalidated. Events are numbered consecutively, and a ticket is simply the number of the latest event. A ticket
  * stops being valid for a key when a later event affects that key, its node or all keys.
  *
- * The ticket must be drawn no later than when the reply is read, before any asynchronous step. A ticket that is drawn
- * after that could let a deleted value into the near cache.
+ * The ticket must be drawn before or while the reply is read, with no asynchronous step after the reply. A ticket that
+ * is drawn any later could let a deleted value into the near cache.
  *
  * Events are recorded per hash bucket and not per key, so the memory use is fixed at 8 bytes per bucket and per node. A
  * hash collision can cause a valid value to be rejected, but never a stale value to be accepted.
@@ -25,7 +25,10 @@ export type Ticket = number;
 export const MAX_NODES = 1024;
 
 const BUCKETS_SHARE = 1 / 64;
-/** With this many buckets and 10,000 invalidations per second, collisions reject 1 in 65 tickets that are 0.1 s old. */
+/**
+ * The maximum number of buckets. With this many buckets and 10,000 invalidations per second, a ticket that is 0.1 s old
+ * has a 1 in 65 chance of being rejected because of a collision.
+ */
 const MAX_BUCKETS = 65_536;
 
 export function bucketsWithin(maxBytes: number): number {

@@ -1,18 +1,19 @@
 /**
- * The near cache as the rest of the client sees it. It adds values, clocks and hot keys to near-cache.pure.ts. What a
- * hit returns depends on the `near` option:
+ * The interface through which the rest of the client uses the near cache. It wraps near-cache.pure.ts, and adds the
+ * handling of values, clocks and hot keys. What a hit returns depends on the `near` option:
  *
  *   { maxBytes }     All readers share one frozen value, in a promise that is already resolved.
  *   { copy: true }   Each reader gets a clone, which is decoded from the serialized value.
  *   'hot'            Each reader gets a clone (json-cloner.pure.ts), unless the value is a primitive. Only hot keys are
  *                    cached, and only after a read, because in this mode the server does not track filled keys.
  *
- * An entry lives for as long as its value is fresh on the server, and for at most `ttlMs`. Both times count from when
- * the read was sent, because the answer may have waited in a buffer while this process was paused. So a value in the
- * near cache is never older than that, even if its invalidation does not arrive.
+ * An entry expires when its value stops being fresh on the server, or after `ttlMs`, whichever comes first. Both times
+ * are measured from when the read was sent, because the reply may have waited in a buffer while this process was
+ * paused. These limits hold even if an invalidation never arrives.
  *
  * With 'hot', which is the default, every hit reads the clock. In the other modes, reading the clock would take as long
- * as the rest of the hit. It is therefore read once per 64 hits, and at least once per event-loop callback.
+ * as the rest of the hit. Those modes therefore read the clock once per 64 hits, and at least once per event-loop
+ * callback.
  */
 import type { CoarseClock, RandomSource } from '../../base/index.js';
 import { drawRefreshAt, refreshLeadMs } from '../load/early-refresh.pure.js';
@@ -40,12 +41,12 @@ export interface NearOptions {
   readonly keys: 'all' | 'hot' | 'hot if exact';
 }
 
-/** The method that is reading. Only `getOrLoad` has a loader, so only it can be asked to reload a value early. */
+/** The cache method that is reading. Only `getOrLoad` can reload a value early, because `get` has no loader. */
 export type NearReader = 'get' | 'getOrLoad';
 
 type Handle = Promise<unknown> | JsonCloner | { readonly data: string | Uint8Array };
 
-/** A value in a form that readers can share, because none of them can modify it for the others. */
+/** A value in a form that is safe to share, because one reader cannot change what the other readers see. */
 export interface SharedValue {
   readonly handle: Handle;
   readonly valueBytes: number;
@@ -54,18 +55,23 @@ export interface SharedValue {
 /** The expected duration of a read from the server. */
 const READ_MS = 5;
 /**
- * A loop that only awaits near-cache hits never yields to the event loop. Once it has run for this long, hot keys are
- * read from the server again, so that the loop yields just as it did before the keys became hot.
+ * Limits how long near-cache hits can block the event loop. A loop that awaits nothing but near-cache hits never
+ * yields. After this time, hot keys are therefore read from the server again, which makes the loop yield as it did
+ * before the keys became hot.
  */
 const MAX_EVENT_MS = 10;
 /**
- * The number of invalidation buckets for hot keys (see near-tickets.pure.ts). It is small because every cache allocates
- * them, and most have few hot keys. If a collision keeps a hot value out, the next read soon brings it in.
+ * The number of invalidation buckets for hot keys (see near-tickets.pure.ts). The number is small because every cache
+ * allocates these buckets, and most caches have few hot keys. A hash collision may keep a hot value out of the near
+ * cache, but the next read soon stores it.
  */
 const HOT_BUCKETS = 1_024;
-/** A larger JsonCloner might not fit into the near cache, so the value is cached in serialized form instead. */
+/**
+ * The size limit for a JsonCloner. A larger one might not fit into the near cache, so its value is cached in serialized
+ * form instead.
+ */
 const MAX_CLONER_BYTES = 512 * 1024;
-/** The memory that the object or promise around a value needs. */
+/** The memory overhead of the object or promise that wraps a value. */
 const HANDLE_BYTES = 64;
 
 export interface NearValue {
@@ -79,7 +85,7 @@ export interface NearTimes {
   readonly node: number;
   /** The time at which the read or the fill was sent. */
   readonly sentMs: number;
-  /** How much longer the value was going to be fresh when the server answered. */
+  /** The remaining time for which the value was fresh when the server replied. */
   readonly freshMs: number;
   readonly loadMs: number;
   /** The `earlyRefresh` option of the call. */
@@ -93,21 +99,24 @@ export class NearValues {
   readonly #copies: boolean;
   readonly #hot: HotKeyTracker | undefined;
   /**
-   * The nodes that offer read leases, and whether each has granted one yet. It is only used with 'hot if exact'. In the
-   * other modes it is undefined, and values from all nodes are cached.
+   * For each node that offers read leases, whether it has granted one yet. This map exists only in the mode 'hot if
+   * exact'. The other modes cache values from all nodes.
    */
   readonly #leasing: Map<number, boolean> | undefined;
   readonly #serializer: Serializer;
   readonly #time: TimeSource;
   readonly #random: RandomSource;
-  /** The clock to which all times in the near cache refer. */
+  /** The clock that is used for all times in the near cache. */
   readonly #leaseNow: () => number;
   readonly #clock: CoarseClock;
   readonly #freeze: (value: unknown) => Frozen;
-  /** The lead time for reading a value again when its entry reaches `ttlMs` while it is still fresh on the server. */
+  /**
+   * The lead time for reading a value again before its entry reaches `ttlMs`. It applies if the value stays fresh on
+   * the server for longer than `ttlMs`.
+   */
   readonly #rereadLeadMs: number;
 
-  /** @param hot If this is given, only hot keys are cached. */
+  /** @param hot If this is set, only hot keys are cached. */
   constructor(
     options: NearOptions,
     serializer: Serializer,
@@ -150,14 +159,14 @@ export class NearValues {
   }
 
   /**
-   * Call this before a read is sent. It counts the read, and returns the time, or 0 if the value will not be cached.
+   * Counts a read. Call this before the read is sent. Returns the current time, or 0 if the value will not be cached.
    */
   askedAt(key: string): number {
     if (this.#hot !== undefined && !(this.isUsed && this.#hot.readRemote(key))) return 0;
     return this.#time.now();
   }
 
-  /** Returns whether a value of this size that was read from the server should be cached. */
+  /** Returns whether a value should be cached after it has been read from the server, given its size. */
   wants(key: string, valueBytes: number): boolean {
     return this.#hot === undefined || this.#hot.keys.belongsInNearCache(key, valueBytes);
   }
@@ -167,7 +176,7 @@ export class NearValues {
     return this.#near.has(key, this.#clock.now());
   }
 
-  /** True if the caller of the last `get` should refresh the value. This is only true for one hit per entry. */
+  /** True if the caller of the last `get` should refresh the value. This is true for at most one hit per entry. */
   get isRefreshDue(): boolean {
     return this.#near.isRefreshDue;
   }
@@ -233,7 +242,8 @@ export class NearValues {
   }
 
   /**
-   * Drops the entries of a node whose invalidations may have been lost, and caches none of its values until `trust`.
+   * Drops the entries of a node whose invalidations may have been lost. No values from that node are cached until
+   * `trust` is called.
    */
   distrust(node: number): void {
     this.#staleness.markUntrusted(node, this.#time.now(), this.#near.stats().hits);
@@ -290,7 +300,7 @@ export class NearValues {
     return this.#copied(handle);
   }
 
-  /** Prepares an object for cloning. `data` is its serialized form, which is only known if the cache decoded it. */
+  /** Prepares an object for cloning. `data` is the serialized object, and is set only if the cache decoded it. */
   #copyable(value: object, data: NearValue['data']): SharedValue | undefined {
     if (data !== undefined) return inStoredForm(data);
     const cloner = JsonCloner.of(value);

@@ -15,10 +15,10 @@
  *   has changed in the meantime. A hundred calls that time out together therefore open the circuit only once, and none
  *   of them can be mistaken for the probe.
  * - If a probe has not reported its result after `probeMs`, the next call becomes a new probe.
- * - The pause doubles each time, up to a limit, and has jitter so that clients do not all probe at once. It is reset
- *   once the circuit has stayed closed for `windowMs`.
- * - Invalidations are sent in every state. When one is answered, or a new connection is established, the caller reports
- *   this sign of life, which ends the pause early.
+ * - The pause doubles each time the circuit opens, up to a limit. Jitter keeps clients from all probing at the same
+ *   time. The pause is reset once the circuit has stayed closed for `windowMs`.
+ * - Invalidations are sent in every state. A reply to an invalidation is a sign of life, and so is a new connection.
+ *   The caller reports such a sign with `recordSignOfLife`, which ends the pause early.
  */
 import { assert, backoffMs, type RandomSource } from '../../base/index.js';
 
@@ -27,8 +27,8 @@ export interface CircuitOptions {
   /** The number of consecutive failures that opens the circuit. The default is 5. */
   readonly maxFailuresInRow: number;
   /**
-   * The fraction of failed calls within `windowMs` that opens the circuit. It must be greater than 0 and at most 1. The
-   * default is 0.5.
+   * The circuit opens when this fraction of the calls within `windowMs` has failed. The value must be greater than 0
+   * and at most 1. The default is 0.5.
    */
   readonly failureShare: number;
   /** The number of calls that the window must contain before `failureShare` applies. The default is 20. */
@@ -136,7 +136,9 @@ export class CircuitBreaker {
     if (this.#failuresInRow >= this.#options.maxFailuresInRow || this.#isFailing()) this.#open(nowMs);
   }
 
-  /** Reports a sign of life from the node other than the result of a call. It ends the pause of an open circuit. */
+  /**
+   * Ends the pause of an open circuit. Call this when something other than an admitted call shows that the node is up.
+   */
   recordSignOfLife(nowMs: number): void {
     if (this.#state === 'open') this.#pausedUntilMs = Math.min(this.#pausedUntilMs, nowMs);
   }

@@ -2,14 +2,15 @@ import type { CounterOptions, Engine, Payload, ReadHandler, ReadMode } from '../
 import type { InvalidationKind } from '../invalidate/retry-queue.pure.js';
 
 /**
- * One call of an `Engine` method, which can be made on whichever engine a router picks. A router that wraps the tokens
- * of load leases passes the unwrapped token as `driverToken`.
+ * A call of an `Engine` method, as a function that a router can apply to the engine that it picks. Some routers wrap
+ * the tokens of load leases. Such a router passes the unwrapped token as `driverToken`.
  */
 export type EngineCall<T> = (engine: Engine, deadlineMs: number, driverToken?: string) => Promise<T>;
 
 /**
- * The base class of engines that pass their calls on to other engines. It funnels all methods into `delegate`, so that a
- * subclass writes its routing once. Subclasses implement `read` themselves, because it must not allocate a closure.
+ * The base class for engines that forward their calls to other engines. All methods go through `delegate`, so a
+ * subclass implements its routing in one place. The exception is `read`, which subclasses implement themselves because
+ * it must not allocate a closure.
  */
 export abstract class DelegatingEngine implements Engine {
   abstract readonly description: string;
@@ -18,7 +19,7 @@ export abstract class DelegatingEngine implements Engine {
   abstract ready(): Promise<void>;
   abstract read<R>(key: string, mode: ReadMode, deadlineMs: number, handler: ReadHandler<R>): Promise<R>;
   abstract close(): void;
-  /** Makes `call` on the engine that is responsible for `key`. `token` is set if the call concerns a load lease. */
+  /** Runs `call` on the engine that is responsible for `key`. `token` is set if the call concerns a load lease. */
   protected abstract delegate<T>(
     key: string,
     deadlineMs: number,

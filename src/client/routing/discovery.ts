@@ -1,16 +1,18 @@
 /**
- * Finds out what the servers behind the configured addresses are, and yields the router for them:
+ * Finds out what kind of servers are at the configured addresses, and provides the matching router:
  *
  *   one standalone server                       its ServerNode
  *   several standalone servers                  a RingRouter
  *   nodes of one cluster                        a ClusterRouter, which uses the addresses as seeds
  *   a mixture, or nodes of several clusters     no router: calls are rejected with UNSUPPORTED_SERVER
  *
- * Each address has a ServerProbe. All of them are asked, whatever the first one answers, so that all processes with the
- * same list of addresses choose the same router. If one process used a ring and the others a cluster, it would delete
- * keys in the wrong places. The choice is made again when a probe finds a different kind of server at its address.
+ * Each address has a ServerProbe. Every server is probed, regardless of the first reply, so that all processes with the
+ * same list of addresses choose the same router. If one process used a ring while the others used a cluster, that
+ * process would delete keys on the wrong servers. The router is chosen again when a probe finds a different kind of
+ * server at its address.
  *
- * Calls wait until the first server has answered, and for a cluster until its topology is known (startup-wait.ts).
+ * Calls wait until the first server has replied. With a cluster, they also wait until the topology is known
+ * (startup-wait.ts).
  */
 import type { RandomSource } from '../../base/index.js';
 import { addressOf, type DriverServer } from '../drivers/driver-connection.js';
@@ -33,20 +35,20 @@ import { ServerProbe } from './server-probe.js';
 import { StartupWait, WaitingEngine } from './startup-wait.js';
 
 export interface DiscoveryOptions extends EngineOptions {
-  /** The configured servers. With `ring` they must be sorted by their ids, which is how a ring numbers its nodes. */
+  /** The configured servers. If `ring` is set, they must be sorted by id, because a ring numbers its nodes that way. */
   readonly servers: readonly DriverServer[];
   /** The ids and weights of the servers, if the application passed a list. */
   readonly ring?: readonly RingNode[] | undefined;
   readonly reads: ReadsFrom;
   readonly time: TimeSource;
   readonly random: RandomSource;
-  /** Is notified of the primaries if the servers turn out to be a cluster. */
+  /** Receives the list of primaries if the servers turn out to be a cluster. */
   readonly feedServers?: FeedServers;
 }
 
 type Deployment = 'standalone' | ClusterServerKind;
 
-/** What one of the configured servers has answered. */
+/** What a probe has found out about one of the configured servers. */
 interface Finding {
   readonly deployment: Deployment;
   readonly clusterId: string | undefined;
@@ -65,9 +67,9 @@ export class Discovery implements EngineSource {
   /** The router for standalone servers. It exists from the start, because its nodes own the probes. */
   readonly #standalone: Engine;
   #cluster: { readonly kind: ClusterServerKind; readonly router: ClusterRouter } | undefined;
-  /** Set while the list of servers is refused. */
+  /** The engine that rejects all calls while the configured servers cannot be used together. */
   #refusal: RejectingEngine | undefined;
-  /** For each server, what it has answered so far. */
+  /** The latest finding for each server, or undefined if the server has not replied yet. */
   readonly #findings: (Finding | undefined)[];
   /** The servers whose first attempt to connect has succeeded or failed. */
   readonly #attempted = new Set<number>();
@@ -142,10 +144,10 @@ export class Discovery implements EngineSource {
   #createClusterRouter({ kind: product }: FoundServer): ClusterRouter {
     const { servers: seeds, reads } = this.#options;
     const kind = product === 'nuthatch' ? nuthatchCluster : redisCluster(product, reads);
-    // A key has the same home with every router, so that its pending invalidations are found again after a change.
+    // A key keeps the same home with every router, so that its pending invalidations survive a change of router.
     const homeOf = (key: string): number => this.#standalone.homeOf(key);
     const listener = forwardingListener(this.#listener, (problem, _home, server) => {
-      // The first success that a cluster router reports is its first topology.
+      // A cluster router first reports success when it has received its first topology.
       if (problem === undefined) this.#startup.end();
       this.#reportForAllHomes(problem, server);
     });
@@ -175,7 +177,7 @@ export class Discovery implements EngineSource {
     return this.#findings.length === 1 || finding.clusterId !== undefined;
   }
 
-  /** Returns an error if the servers that have answered cannot be used together. */
+  /** Returns an error if the servers that have replied so far cannot be used together. */
   #findConflict(): ClientError | undefined {
     const addressesOf = (isMeant: (finding: Finding) => boolean): string[] =>
       this.#findings.flatMap((finding, index) =>
@@ -215,7 +217,7 @@ export class Discovery implements EngineSource {
   #refuse(error: ClientError): void {
     this.#refusal = new RejectingEngine(error, this.#standalone);
     this.#closeCluster();
-    // Changes of the values in the near cache are no longer reported.
+    // Clear the near cache, because no server reports changes to its values any more.
     if (mayUseNearCache(this.#options)) this.#listener.onInvalidated(undefined, 0);
     this.#reportForAllHomes(error);
     this.#routerChanged.end();
@@ -227,7 +229,10 @@ export class Discovery implements EngineSource {
     this.#cluster = undefined;
   }
 
-  /** A report about a cluster or about the whole list concerns the pending invalidations of every home. */
+  /**
+   * Notifies the listener once for each home. A report about a cluster, or about the whole list of servers, affects the
+   * pending invalidations of every home.
+   */
   #reportForAllHomes(problem: Error | undefined, server?: string): void {
     for (const home of this.#findings.keys()) this.#listener.onReachability(problem, home, server);
   }
@@ -238,7 +243,7 @@ export class Discovery implements EngineSource {
     const areAllAttempted = this.#attempted.size === this.#findings.length;
     if (areAllAttempted) this.#startup.end();
     const hasAnyAnswered = this.#findings.some((finding) => finding !== undefined);
-    // There is nothing to report until one server has answered or all have failed.
+    // There is nothing to report until one server has replied or all servers have failed.
     if (hasAnyAnswered || areAllAttempted)
       this.#listener.onReachability(problem, home, hasAnyAnswered ? server : undefined);
   }

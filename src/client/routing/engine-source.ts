@@ -1,7 +1,8 @@
 /**
- * The engine that should get a call can change over time: `Discovery` yields another router when a different kind of
- * server appears, and a `ServerProbe` yields another driver. So callers hold on to the source and take its current
- * engine for each call. That way a call does not pass through the object that made the choice.
+ * Provides the engine for the next call, which can change over time. `Discovery` switches to another router when a
+ * different kind of server appears, and a `ServerProbe` switches to another driver. Callers therefore keep the source
+ * and get its current engine for each call. The call then goes directly to that engine, without passing through the
+ * source.
  */
 import type { Engine, EngineCluster, ReadHandler, ReadMode } from '../drivers/engine.js';
 import { handleRead } from '../drivers/engine.js';
@@ -11,18 +12,18 @@ import { DelegatingEngine, type EngineCall } from './delegating-engine.js';
 export interface EngineSource {
   /** The engine for the next call. Do not keep it, and do not close it. */
   readonly engine: Engine;
-  /** Resolves when the first call can be made. Rejects if that is not possible in time. */
+  /** Resolves when the source is ready for its first call. Rejects if the source does not become ready in time. */
   ready(): Promise<void>;
-  /** Closes all engines of the source, which rejects their calls in flight. */
+  /** Closes all engines of the source. Their calls in flight are rejected. */
   close(): void;
 }
 
-/** Returns a source that always yields the same engine. */
+/** Returns a source that always provides the same engine. */
 export function fixedSource(engine: Engine): EngineSource {
   return { engine, ready: () => engine.ready(), close: () => engine.close() };
 }
 
-/** Presents a source as one engine, which forwards each call to the current engine of the source. */
+/** Wraps a source as an engine. Each call is forwarded to the source's current engine. */
 export class ForwardingEngine extends DelegatingEngine {
   protected readonly source: EngineSource;
 
@@ -64,12 +65,12 @@ export class ForwardingEngine extends DelegatingEngine {
   }
 }
 
-/** What a source yields while it has no usable engine: one that rejects each call with the reason. */
+/** An engine that rejects every call with the same error. A source provides it while no usable engine exists. */
 export class RejectingEngine extends DelegatingEngine {
   readonly error: ClientError;
   readonly #identity: Pick<Engine, 'description' | 'nodeOf' | 'homeOf'>;
 
-  /** `identity` describes the servers that cannot be used, and says which of them a key belongs to. */
+  /** @param identity Describes the unusable servers, and maps each key to one of them. */
   constructor(error: ClientError, identity: Pick<Engine, 'description' | 'nodeOf' | 'homeOf'>) {
     super();
     this.error = error;

@@ -1,6 +1,6 @@
 /**
- * The servers on which a cache counts other processes and listens for changed keys. These are the configured servers, or
- * the primaries if the servers turn out to be a cluster.
+ * The servers that a cache uses to count other processes and to listen for changed keys. These are the configured
+ * servers, or the primaries if the servers turn out to be a cluster.
  */
 import { SentinelGroup, sentinelAddresses } from '../connection/sentinel-group.js';
 import { addressOf, type DriverServer } from '../drivers/driver-connection.js';
@@ -18,7 +18,10 @@ export class FeedServers {
     return this.#all;
   }
 
-  /** Returns the servers on which caches subscribe to these channels: in a cluster their primaries, and otherwise all. */
+  /**
+   * Returns the servers on which to subscribe to these channels. In a cluster, these are the primaries that own the
+   * channels' slots. Otherwise, all servers are returned.
+   */
   serversOf(channels: readonly string[]): readonly DriverServer[] {
     const holderOf = this.#holderOf;
     if (holderOf === undefined) return this.#all;
@@ -40,7 +43,7 @@ export class FeedServers {
   }
 }
 
-/** Keeps one object for each server. It is created when the server is added, and closed when the server is removed. */
+/** Keeps one object for each server. The object is created when the server is added, and closed when it is removed. */
 export class PerServer<T extends { close(): void }> {
   readonly #make: (server: DriverServer) => T;
   readonly #kept = new Map<string, T>();
@@ -53,7 +56,7 @@ export class PerServer<T extends { close(): void }> {
     return [...this.#kept.values()];
   }
 
-  /** Replaces the list of servers, and returns the objects that were created for the new ones. */
+  /** Replaces the list of servers, and returns the objects that were created for the new servers. */
   keep(servers: readonly DriverServer[]): readonly T[] {
     const names = new Set(servers.map(nameOf));
     for (const [name, kept] of this.#kept) {

@@ -1,8 +1,8 @@
 /**
- * Tells from a server's reply to INFO what kind of server it is. To support another kind of server, start here.
+ * Determines the kind of a server from its reply to INFO. To support another kind of server, start here.
  *
  *   'nuthatch'            a standalone Nuthatch node
- *   'redis'               a standalone server of Valkey, or of Redis 6.2 or later
+ *   'redis'               a standalone server that runs Valkey, or Redis 6.2 or later
  *   'nuthatch-cluster'    a node of a Nuthatch cluster
  *   'redis-cluster'       a node of a Redis or Valkey cluster
  *   'sentinel'            a Sentinel, which cannot be used because it stores no keys
@@ -22,7 +22,9 @@ export interface FoundServer {
   readonly version: string;
   /** 'standalone', 'cluster' or 'sentinel'. */
   readonly mode: string;
-  /** The id of a Nuthatch cluster. It is undefined for Redis and Valkey, and until a node has joined its cluster. */
+  /**
+   * The id of a Nuthatch cluster. It is undefined for Redis, for Valkey, and for a node that has not joined a cluster.
+   */
   readonly clusterId?: string | undefined;
   /**
    * True if the client talks to Redis or Valkey directly. Otherwise there may be a proxy in between, and replies can
@@ -56,7 +58,7 @@ export function isClusterKind(kind: ServerKind): kind is ClusterServerKind {
   return kind === 'nuthatch-cluster' || kind === 'redis-cluster';
 }
 
-/** Parses the reply to INFO server. `mode` comes from the server's reply to HELLO. */
+/** Parses the reply to `INFO server`. `mode` comes from the server's reply to HELLO. */
 export function parseServerInfo(info: unknown, mode: string): FoundServer {
   const text = replyToString(info);
   const field = (name: string): string | undefined => new RegExp(`^${name}:(\\S+)`, 'm').exec(text)?.[1];
@@ -64,7 +66,7 @@ export function parseServerInfo(info: unknown, mode: string): FoundServer {
   if (nuthatch !== undefined)
     return { kind: 'nuthatch', version: nuthatch, mode, clusterId: field('nuthatch_cluster_id') };
   const valkey = field('valkey_version');
-  // Proxies, such as the one of Redis Cloud, do not report an executable.
+  // Proxies, such as the Redis Cloud proxy, do not report an executable.
   const isDirect = field('executable') !== undefined;
   if (valkey !== undefined) return { kind: 'valkey', version: valkey, mode, isDirect };
   return { kind: 'redis', version: field('redis_version') ?? 'unknown', mode, isDirect };

@@ -1,15 +1,17 @@
 /**
- * One server as a router sees it: a circuit breaker around the server's driver. While the server does not answer, calls
- * fail at once instead of waiting for their deadline. For a single standalone server, its node is the whole router.
+ * Represents one server for a router, by wrapping the server's driver in a circuit breaker. While the server is not
+ * responding, calls fail immediately instead of waiting for their deadline. If there is only one standalone server, its
+ * ServerNode also serves as the router.
  *
- *   read, fill, renew    need the admission of the circuit breaker. If it is open, they reject with NODE_DOWN unsent.
+ *   read, fill, renew    are sent only if the circuit breaker admits them. Otherwise they reject with NODE_DOWN.
  *   all other calls      are always sent, because they release load leases or invalidate keys.
  *
- * A missed deadline and a missing or broken connection count as failures. An error reply counts as a success, and an
- * error that arose in this process does not count at all. A new connection, or a reply to a call that needed no
- * admission, lets an open circuit breaker try the server again at once.
+ * A call counts as a failure if it misses its deadline, or if the connection is missing or broken. An error reply
+ * counts as a success, and an error that arose in this process does not count at all. An open circuit breaker ends its
+ * pause early when a new connection is established, or when the server replies to one of the calls that are always
+ * sent.
  *
- * A new node holds back its calls until its first attempt to connect has succeeded or failed (startup-wait.ts).
+ * A new node delays its calls until its first connection attempt has succeeded or failed (startup-wait.ts).
  */
 import { CoarseClock, type RandomSource } from '../../base/index.js';
 import type { Answer } from '../drivers/answer.js';
@@ -33,7 +35,7 @@ export interface ServerNodeOptions {
   readonly circuit?: CircuitOptions;
 }
 
-/** Whether a call needs the admission of the circuit breaker, or is sent in any state. */
+/** Whether a call is sent only if the circuit breaker admits it, or is always sent. */
 export type Admission = 'if admitted' | 'always';
 
 const NO_ANSWER: ReadonlySet<ClientErrorCode> = new Set([
@@ -46,7 +48,7 @@ const NO_ANSWER: ReadonlySet<ClientErrorCode> = new Set([
 ]);
 
 export class ServerNode<Source extends EngineSource = EngineSource> extends DelegatingEngine {
-  /** Yields the driver of the server. */
+  /** Provides the current driver for the server. */
   readonly source: Source;
   readonly #time: TimeSource;
   readonly #startup: StartupWait;
@@ -54,7 +56,7 @@ export class ServerNode<Source extends EngineSource = EngineSource> extends Dele
   readonly #outcomes: Outcomes;
   #openCircuitError: ClientError | undefined;
 
-  /** `connect` starts connecting. The listener that it is passed informs this node as well as `listener`. */
+  /** @param connect Starts connecting. It receives a listener that forwards events to both this node and `listener`. */
   constructor(
     connect: (listener: EngineListener) => Source,
     listener: EngineListener,
@@ -105,7 +107,7 @@ export class ServerNode<Source extends EngineSource = EngineSource> extends Dele
     return this.source.engine.read(key, mode, deadlineMs, new CountedRead(this.#outcomes, ticket, handler));
   }
 
-  /** Split out of `read` so that later reads allocate no closure. */
+  /** This is a separate method so that `read` does not allocate a closure once the startup wait has ended. */
   #readLater<R>(key: string, mode: ReadMode, deadlineMs: number, handler: ReadHandler<R>): Promise<R> {
     return this.#startup.run(deadlineMs, () => this.read(key, mode, deadlineMs, handler));
   }
@@ -120,14 +122,14 @@ export class ServerNode<Source extends EngineSource = EngineSource> extends Dele
     return this.#sendIfAdmitted(() => this.source.engine.renew(key, token, deadlineMs));
   }
 
-  /** Makes any call to the server under the rules of this node, including calls that are not methods of `Engine`. */
+  /** Sends a call through this node's startup wait and circuit breaker. The call need not be a method of `Engine`. */
   send<T>(admission: Admission, deadlineMs: number, call: () => Promise<T>): Promise<T> {
     return this.#startup.run(deadlineMs, () =>
       admission === 'always' ? this.#sendAlways(call) : this.#sendIfAdmitted(call),
     );
   }
 
-  /** Notes that the server has just answered, for example to the handshake of a new connection. */
+  /** Records that the server has just replied, for example to the handshake of a new connection. */
   readonly onReachable = (): void => {
     if (this.#startup.isWaiting) this.#startup.end();
     this.#breaker.recordSignOfLife(this.#time.now());
@@ -179,7 +181,7 @@ export class ServerNode<Source extends EngineSource = EngineSource> extends Dele
 class Outcomes {
   readonly #breaker: CircuitBreaker;
   readonly #time: TimeSource;
-  /** Successes are frequent and only counted per second, so a cheap clock is exact enough for them. */
+  /** A cheap, coarse clock for timing successes. They are frequent, and are only counted per second. */
   readonly #clock: CoarseClock;
 
   constructor(breaker: CircuitBreaker, time: TimeSource) {
@@ -202,7 +204,7 @@ class Outcomes {
   }
 }
 
-/** Reports the outcome of a read to the circuit breaker before the caller's handler gets it. */
+/** Reports the outcome of a read to the circuit breaker, and then passes the outcome to the caller's handler. */
 class CountedRead<R> implements ReadHandler<R> {
   readonly #outcomes: Outcomes;
   readonly #ticket: CircuitTicket;

@@ -1,10 +1,10 @@
 /**
- * Asks one server what it is, reports that to `Discovery`, and yields the driver for it if it is a standalone server.
- * While there is no driver, calls are rejected with NOT_CONNECTED.
+ * Finds out what kind of server is at an address, and reports the result to `Discovery`. For a standalone server, the
+ * probe also provides the driver. While there is no driver, calls are rejected with NOT_CONNECTED.
  *
- * The probe sends INFO together with the handshake of a connection, and the driver then takes over that connection, so
- * asking costs no extra round trip. A server that cannot answer yet is asked again after RETRY_MS. It is also asked again
- * whenever the driver has reconnected, because a different kind of server may have taken over the address.
+ * The probe costs no extra round trip, because it sends INFO together with the handshake and the driver then takes over
+ * the connection. If the server cannot provide its INFO yet, the probe retries after RETRY_MS. The probe also sends
+ * INFO again whenever the driver has reconnected, because a different kind of server may have taken over the address.
  */
 import { Connection } from '../connection/connection.js';
 import type { ConnectionEvent, ServerGreeting } from '../connection/connection-event.js';
@@ -32,11 +32,13 @@ const RETRY_MS = 1_000;
 const INFO = ['INFO', 'server'] as const;
 
 export interface ServerProbeHooks {
-  /** Called with each answer of the server, before a driver is created for it. */
+  /** Called each time the server has identified itself, before a driver is created for the server. */
   readonly onFound?: (found: FoundServer) => void;
-  /** Called when a driver has been created, and with undefined when it has been dropped for another server. */
+  /**
+   * Called with each new driver. It is called with undefined when a driver is dropped because the server has changed.
+   */
   readonly onDriverChanged?: (driver: Engine | undefined) => void;
-  /** Creates the driver for Redis and Valkey instead of the built-in function. */
+  /** Replaces the built-in function that creates the driver for Redis and Valkey. */
   readonly createRedisDriver?: DriverFactory;
 }
 
@@ -49,13 +51,13 @@ export class ServerProbe implements EngineSource {
   #driver: Engine | undefined;
   /** The server that `#driver` was created for. */
   #found: FoundServer | undefined;
-  /** Gets the calls while there is no driver. */
+  /** The engine that receives the calls while there is no driver. */
   #noDriver: RejectingEngine;
-  /** The connection over which the server is being asked. */
+  /** The connection on which the probe sends INFO. */
   #connection: Connection | undefined;
   #retryTimer: Timer | undefined;
   readonly #answer = new SharedWait();
-  /** Set if the server has answered, but cannot be used. */
+  /** The reason why the server cannot be used, although it has replied. */
   #refusal: ClientError | undefined;
   #isClosed = false;
 
@@ -83,7 +85,7 @@ export class ServerProbe implements EngineSource {
   async ready(): Promise<void> {
     if (this.#driver === undefined) {
       if (this.#isClosed) throw this.#noDriver.error;
-      // The reply to INFO arrives with the handshake, so the wait for it has to begin before the connection is ready.
+      // The reply to INFO arrives with the handshake, so start waiting for the reply before the connection is ready.
       const answer = this.#answer.promise;
       answer.catch(() => {});
       await this.#connection?.ready().catch((error: ClientError) => {
@@ -140,7 +142,7 @@ export class ServerProbe implements EngineSource {
     this.#retryTimer = time.later(ask, RETRY_MS, false);
   }
 
-  /** `info` is the reply to INFO, or the error of that call. */
+  /** @param info The reply to INFO, or the error if the command failed. */
   #onInfo(info: unknown, connection: Connection, greeting: ServerGreeting): void {
     // A Nuthatch node lets every user call INFO, so a server that forbids it is Redis or Valkey.
     if (info instanceof ReplyFailure && info.replyCode === 'NOPERM') {
@@ -177,7 +179,8 @@ export class ServerProbe implements EngineSource {
       this.#answer.end();
       return;
     }
-    // The connection stays open. When it breaks, another server may have taken over the address, and is asked.
+    // The connection stays open so that the probe notices when it breaks. The probe then sends INFO again, because
+    // another server may have taken over the address.
     if (kind === 'nuthatch-cluster' && found.clusterId === undefined)
       this.#askAgainLater(connection, greeting);
     this.#refusal = unsupportedServer(kind, found, this.#server);
@@ -206,7 +209,7 @@ export class ServerProbe implements EngineSource {
     this.#found = undefined;
     this.#hooks.onDriverChanged?.(undefined);
     if (!mayUseNearCache(this.#options)) return;
-    // The server no longer reports changes of the keys that were read over the closed connection.
+    // The server no longer reports changes to the keys that were read over the closed connection.
     this.#listener.onUntrusted(this.#node);
     this.#listener.onReadLeasesOffered?.(false, this.#node);
   }
@@ -243,7 +246,10 @@ function unsupportedServer(
   return new ClientError('UNSUPPORTED_SERVER', message);
 }
 
-/** If the URL names a database, a node of a Redis Cluster refuses the handshake before it can say what it is. */
+/**
+ * Explains the error that occurs if the URL names a database and the server is a Redis Cluster node. Such a node
+ * refuses the handshake, so the probe never receives its INFO.
+ */
 function explainDatabaseError(error: ClientError, server: DriverServer): ClientError {
   const { database = 0 } = server;
   if (database === 0 || !error.message.includes('not allowed in cluster mode')) return error;

@@ -1,10 +1,10 @@
 /**
- * Holds back the first calls of a process until it is known whether the cache can be reached. Without this wait, every
- * new process would go to the database for values that are cached. A call waits for as long as its own deadline, counted
- * from the start, but at least:
+ * Delays the first calls of a process until the client knows whether the cache is reachable. Without this wait, every
+ * new process would query the database for values that are cached. The wait is measured from startup. Its limit is the
+ * deadline of the call, or the following minimum if that is longer:
  *
  *   UNCONNECTED_WAIT_MS    while no server has accepted a connection
- *   CONNECTED_WAIT_MS      once a server has, because it may be far away and TLS takes more round trips
+ *   CONNECTED_WAIT_MS      once a server has accepted one, because it may be far away and TLS needs more round trips
  *
  * Time in which the event loop is blocked does not count, because the client cannot connect then.
  */
@@ -43,19 +43,19 @@ export class StartupWait {
     this.#minWaitMs = CONNECTED_WAIT_MS;
   }
 
-  /** Makes the call now if the wait has ended, and otherwise when it ends. */
+  /** Runs the call immediately if the wait has ended. Otherwise, the call runs when the wait ends. */
   run<T>(deadlineMs: number, call: () => Promise<T>): Promise<T> {
     return this.#isWaiting ? this.#runLater(deadlineMs, call) : call();
   }
 
-  /** Starts the wait from the beginning. Calls that are waiting go on waiting. */
+  /** Restarts the wait from the beginning. Calls that are already waiting continue to wait. */
   restart(): void {
     this.#isWaiting = true;
     this.#stopwatch.stop();
     this.#stopwatch = new ResponsiveStopwatch(this.#time);
   }
 
-  /** Lets all calls through. This also happens as soon as any one call has waited long enough. */
+  /** Ends the wait and lets all calls proceed. The wait also ends as soon as one call has reached its time limit. */
   end(): void {
     this.#isWaiting = false;
     this.#stopwatch.stop();
@@ -67,7 +67,7 @@ export class StartupWait {
 
   async #runLater<T>(deadlineMs: number, call: () => Promise<T>): Promise<T> {
     if (this.#remainingMs(deadlineMs) <= 0) this.end();
-    // A call that has just ended the wait must not overtake the calls that it has released, so it awaits too.
+    // Even a call that has just ended the wait must await here. Otherwise it would overtake the calls that it released.
     await (this.#isWaiting ? this.#ended(deadlineMs) : undefined);
     return call();
   }
@@ -82,7 +82,7 @@ export class StartupWait {
       this.#waiters.push(waiter);
       const check = (): void => {
         const remainingMs = this.#remainingMs(deadlineMs);
-        // The timer keeps the process alive, which must not exit while a call waits.
+        // The timer keeps the process alive, because the process must not exit while a call is waiting.
         if (remainingMs > 0) waiter.timer = this.#time.later(check, Math.ceil(remainingMs), true);
         else this.end();
       };
@@ -91,7 +91,7 @@ export class StartupWait {
   }
 }
 
-/** Holds back each call until a start-up wait has ended, and then forwards it to the engine that a source yields then. */
+/** Delays each call until the startup wait has ended, and then forwards the call to the source's current engine. */
 export class WaitingEngine extends ForwardingEngine {
   readonly #startup: StartupWait;
 

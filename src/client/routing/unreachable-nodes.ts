@@ -1,6 +1,6 @@
 /**
- * Remembers which nodes cannot be reached. Engines report every attempt to connect, but the application only gets an event
- * when a node becomes unreachable or comes back.
+ * Remembers which nodes are unreachable. Engines report every connection attempt, but the application receives an event
+ * only when a node becomes unreachable or comes back.
  */
 
 import { ClientError } from '../errors.js';
@@ -16,8 +16,9 @@ export class UnreachableNodes {
   }
 
   /**
-   * Notes the outcome of an attempt to reach a node. If the state of the node has changed, this calls `emit`, which returns
-   * whether the event has a listener. If it has none, and no node has ever been reached, this calls `warn`.
+   * Records the outcome of an attempt to reach a node. If the node's state has changed, this method calls `emit`, which
+   * returns whether the event has a listener. If there is no listener and no node has ever been reached, the method
+   * also calls `warn`.
    */
   note(
     node: string | undefined,
@@ -40,7 +41,10 @@ export class UnreachableNodes {
   }
 }
 
-/** Warns once per process. The application keeps working without a cache, so a wrong address would otherwise go unnoticed. */
+/**
+ * Warns once per process. The application keeps working without a cache, so a wrong address would otherwise go
+ * unnoticed.
+ */
 export function warnUnreachable(problem: Error): void {
   warnOnce({
     code: 'UNREACHABLE',

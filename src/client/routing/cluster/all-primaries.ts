@@ -1,6 +1,6 @@
 /**
- * Sends a call to all primaries of a cluster at once, to invalidate the keys with a prefix or with a tag. If a shard gets
- * another primary in the meantime, some keys may have been missed, so the call does not report success.
+ * Sends a call to all primaries of a cluster in parallel. This is used to invalidate keys by prefix or by tag. If the
+ * primary of a shard changes during the call, some keys may have been missed, so the call does not report success.
  */
 import { ClientError } from '../../errors.js';
 import type { InvalidationKind } from '../../invalidate/retry-queue.pure.js';
@@ -11,7 +11,9 @@ export interface AllPrimariesOptions {
   /** See `ClusterKind.movesKeys`. */
   readonly movesKeys: boolean;
   readonly nodes: ClusterNodes;
-  /** Returns the primary of each shard, or undefined for a shard that has none. Throws while no topology is known. */
+  /**
+   * Returns the primary of each shard, or undefined for a shard without a primary. Throws if the topology is unknown.
+   */
   primaries(): readonly (number | undefined)[];
   /** Names the cluster in error messages. */
   description(): string;
@@ -32,7 +34,8 @@ export class AllPrimaries {
     const moves = this.#moves;
     const deleted = await this.#clear(prefix, deadlineMs);
     if (this.#moves === moves) return deleted;
-    // A key that migrated during the scan may have been missed on both nodes. It is unlikely to migrate twice.
+    // Scan again, because a key that migrated during the scan may have been missed on both nodes. The key is unlikely
+    // to migrate twice.
     if (this.#options.movesKeys) return deleted + (await this.#clear(prefix, deadlineMs));
     throw primaryChanged(`the keys that begin with '${prefix}' were being deleted`);
   }
@@ -43,7 +46,7 @@ export class AllPrimaries {
     if (this.#moves !== moves) throw primaryChanged('a tag was being invalidated');
   }
 
-  /** Called when a shard gets another primary, or when keys migrate. */
+  /** Called when the primary of a shard changes, or when keys migrate. */
   onKeysMoved(): void {
     this.#moves++;
   }
@@ -75,7 +78,7 @@ export class AllPrimaries {
     return allOrError(calls);
   }
 
-  /** Rejects as soon as the node is no longer a primary, because it may hang while its successor already answers. */
+  /** Rejects as soon as the node is no longer a primary, because the node may hang while its successor is available. */
   #untilReplaced<T>(primary: number, call: Promise<T>): Promise<T> {
     return new Promise((resolve, reject) => {
       const inFlight = { primary, onReplaced: () => reject(this.#noPrimary()) };

@@ -1,5 +1,6 @@
 /**
- * What differs between the kinds of clusters. ClusterRouter does everything that they have in common.
+ * Describes the differences between the kinds of clusters. ClusterRouter implements everything that they have in
+ * common.
  *
  *   Nuthatch (nuthatch-cluster.ts)             Topologies have version numbers, and a replica says how stale its answer
  *                                              may be.
@@ -15,7 +16,7 @@ import type { EngineSource } from '../engine-source.js';
 import type { ClusterTopology } from './cluster-routes.pure.js';
 
 export interface ClusterKind {
-  /** The name of the product, for error messages. */
+  /** The name of the server software, such as 'nuthatch' or 'redis'. It is used in error messages. */
   readonly name: string;
   /**
    * True if keys migrate between nodes one at a time, together with their load leases. A redirection may then name a node
@@ -23,7 +24,10 @@ export interface ClusterKind {
    */
   readonly movesKeys: boolean;
   createTopologyReader(): TopologyReader;
-  /** Present if a tag lives on one node for the whole cluster. Otherwise each shard keeps the tags of its own values. */
+  /**
+   * Present if each tag is stored on a single node of the cluster. Otherwise, each shard stores the tags of its own
+   * values.
+   */
   createTagTracker?(parts: TagTrackerParts): TagTracker;
   /** Starts connecting to one node of the cluster. */
   connect(
@@ -36,23 +40,23 @@ export interface ClusterKind {
   isRefusedForNow(error: unknown): boolean;
 }
 
-/** The connection to one node of a cluster. It yields the driver for the node's current role. */
+/** The connection to one node of a cluster. It provides the driver for the node's current role. */
 export interface ClusterMember extends EngineSource {
-  /** Sends other commands to the node. It is undefined while the node is not connected. */
+  /** Sends commands that are not part of `Engine` to the node. It is undefined while the node is not connected. */
   readonly caller: CommandSender | undefined;
-  /** Sends the commands for the tags that live on this node. */
+  /** Sends the commands for the tags that are stored on this node. */
   readonly tagKeys?: TagKeys;
   /** Skips the pause before the next attempt to connect. */
   hurry(): void;
-  /** Deletes the keys with a prefix from this node, and resolves to their number. */
+  /** Deletes the keys with a prefix from this node, and resolves to the number of deleted keys. */
   clear(prefix: string, deadlineMs: number): Promise<number>;
-  /** Sends ASKING before each command for this slot, because an ASK redirection has named this node. */
+  /** From now on, sends ASKING before each command for this slot. Called after an ASK redirection to this node. */
   startImporting?(slot: number): void;
   /** Stops sending ASKING, because there is a new topology. */
   stopImporting?(): void;
   /**
-   * Returns the keys that were filled a moment ago, by the token of their load lease, and forgets them. If this node has
-   * just failed, its successor may have replicated such a lease, but not the fill that ended it.
+   * Returns and forgets the keys that were filled a moment ago, as a map from load lease token to key. This is needed
+   * when the node has just failed. Its successor may have received such a load lease, but not the fill that ended it.
    */
   takeFills?(): ReadonlyMap<string, string>;
   /** Deletes a key that may not be valid UTF-8. */
@@ -79,7 +83,9 @@ export interface MemberContext {
 
 /** A connected node that can be asked for the topology. */
 export interface AskedNode {
-  /** The node's number in the known topology. It is undefined for a seed, which is an address that the application passed. */
+  /**
+   * The node's number in the known topology. It is undefined for a seed (an address that the application configured).
+   */
   readonly number: number | undefined;
   readonly host: string;
   readonly caller: CommandSender;
@@ -90,7 +96,7 @@ export interface TopologyQuestion {
   readonly known: ClusterTopology | undefined;
   /** True if the node probably has a newer topology. */
   readonly expectsNewer: boolean;
-  /** True if no node has confirmed `known` for so long that even the topology of another cluster may replace it. */
+  /** True if `known` has gone unconfirmed for so long that even the topology of another cluster may replace it. */
   readonly acceptsAny: boolean;
 }
 

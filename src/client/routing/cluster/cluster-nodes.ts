@@ -1,4 +1,4 @@
-/** The nodes of a cluster, each with its own circuit breaker. The client connects to a node when it first needs it. */
+/** The nodes of a cluster, each with its own circuit breaker. The client connects to a node on first use. */
 import { isIP } from 'node:net';
 import { checkServerIdentity } from 'node:tls';
 import type { DriverServer } from '../../drivers/driver-connection.js';
@@ -11,7 +11,7 @@ const PING_DEADLINE_MS = 1_000;
 
 export interface ClusterNodesOptions extends EngineOptions, ServerNodeOptions {
   readonly kind: ClusterKind;
-  /** The addresses that the application passed. The connections to all nodes use the options of the first. */
+  /** The addresses that the application configured. Every connection to a node uses the first seed's options. */
   readonly seeds: readonly DriverServer[];
 }
 
@@ -108,8 +108,8 @@ export class ClusterNodes {
 }
 
 /**
- * Some clusters announce their nodes by IP address, but have a certificate for the host name that the application
- * connects to. In that case a certificate for either of the two is accepted.
+ * Returns the TLS options for a node. Some clusters announce their nodes by IP address, but have a certificate for the
+ * seed's host name. In that case, the client accepts a certificate for either the IP address or the host name.
  */
 function tlsOptionsFor(host: string, { tls, host: seedName = host }: DriverServer): DriverServer['tls'] {
   if (!tls || isIP(host) === 0 || isIP(seedName) !== 0) return tls;

@@ -1,5 +1,5 @@
 /**
- * One read of a key in a cluster. It asks one node after another until it has an answer that the caller can use.
+ * A single read of a key in a cluster. The read tries one node after another until it gets a usable answer.
  *
  *   what happens                                     what the read does
  *   a hit, or any answer of a primary                passes it to the caller
@@ -9,9 +9,10 @@
  *   MOVED or ASK                                     asks the node that the reply names
  *   no answer, or CLUSTERDOWN                        asks the next copy; in a Redis Cluster, the primary after a pause
  *
- * It is safe to retry a read, because the driver releases a load lease that is granted too late. As long as there are other
- * copies to ask, a node gets half of the remaining time. So a primary that hangs costs half of the deadline until its
- * circuit breaker opens. If no primary answers, the caller loads the value without a lease and does not store it.
+ * It is safe to retry a read, because the driver releases a load lease that is granted too late. Each node gets half of
+ * the remaining time, unless it is the last one to try. A hanging primary therefore uses up half of each read's
+ * deadline until its circuit breaker opens. If no primary replies, the caller loads the value without a load lease and
+ * does not store it.
  */
 import { isOverloaded } from '../../batch/backpressure.js';
 import { type Answer, withoutLease, withToken } from '../../drivers/answer.js';
@@ -28,15 +29,21 @@ export interface ReadContext {
   readonly time: TimeSource;
   readonly routes: ClusterRoutes;
   nodeOf(number: number): Engine;
-  /** Called when a node that the topology lists as a primary answers without a write lease, in the given role. */
+  /**
+   * Called when the topology lists a node as a primary, but the node replies without a write lease. `role` is the role
+   * in which the node replied.
+   */
   onWriteLeaseMissing(node: number, role: 'primary' | 'replica'): void;
   onWriteLeaseHeld(node: number): void;
   /**
-   * Returns true if a primary lost its write lease only a moment ago. Its hits then wait for its successor, which may have
-   * accepted deletes since.
+   * Returns true if a primary lost its write lease only a moment ago. In that case, a read does not use a hit from this
+   * node right away. It waits for the node's successor, which may have accepted deletes in the meantime.
    */
   hasJustLostWriteLease(node: number): boolean;
-  /** Called when a read fails at a node. Returns whether another node may be able to answer, and which one the error names. */
+  /**
+   * Called when a read fails on a node. Returns whether it is worth trying another node. If the error is a redirection,
+   * the result also contains the target node.
+   */
   onError(
     node: number,
     error: ClientError,
@@ -44,7 +51,7 @@ export interface ReadContext {
   ): { readonly mayTryNext: boolean; readonly redirectedTo: number | undefined };
   /** Called when the caller gets a hit from a node without a write lease. */
   onUnleasedHit(staleMs: number): void;
-  /** Returns true if the primary will soon answer again, and no other copy will until then. */
+  /** Returns true if the primary should be available again soon, and no other copy can serve the read until then. */
   shouldRetryPrimary(error: unknown): boolean;
 }
 
@@ -52,7 +59,7 @@ export interface ReadPlan<R> {
   /** The nodes to ask, one after another. */
   readonly order: readonly number[];
   readonly handler: ReadHandler<R>;
-  /** True if the key is hot. A replica then either has its current value, or says that it does not. */
+  /** True if the key is hot. For a hot key, a replica either returns the current value or reports that it lacks it. */
   readonly isHotKey: boolean;
 }
 
@@ -68,12 +75,12 @@ export class ClusterRead<R> implements ReadHandler<R> {
   /** The position in `#order`. */
   #index = 0;
   #redirections = 0;
-  /** The node whose answer is awaited. */
+  /** The node that the read is currently waiting for. */
   #node = 0;
   #hasAskedPrimary = false;
   /** True if `#node` is a replica that is being asked for a hot key. */
   #isHotKeyReplica = false;
-  /** The answer to use if no primary answers. */
+  /** The answer to use if no primary replies. */
   #fallback: Answer | undefined;
   #formerPrimary: number | undefined;
 
@@ -117,17 +124,17 @@ export class ClusterRead<R> implements ReadHandler<R> {
       if (isListedAsPrimary && this.#context.hasJustLostWriteLease(this.#node)) return this.#giveUpOn(answer);
       return this.#handler.onAnswer(this.#withoutPrimary(answer));
     }
-    // Even a primary that is cut off from the others grants load leases, and knows who holds one.
+    // Even a primary that is cut off from the other nodes grants load leases and tracks their holders.
     if (!isFromReplica) return this.#handler.onAnswer(withWrappedToken(answer, this.#node));
     if (isListedAsPrimary && this.#mode !== 'look') return this.#giveUpOn(answer);
     return this.#askPrimary(answer);
   }
 
   onError(error: unknown): R | Promise<R> {
-    // The node is healthy and only the connection is full, so the caller waits for room instead of asking a replica.
+    // The node is healthy, but the connection is overloaded. The caller waits for capacity instead of asking a replica.
     if (isOverloaded(error)) return this.#handler.onError(error);
     if (this.#formerPrimary !== undefined && isRefusedForNow(error)) return this.#askSuccessor();
-    // A replica of an older version refuses reads of hot keys.
+    // Fall back to the primary, because a replica that runs an older version refuses reads of hot keys.
     const primary = this.#isHotKeyReplica ? this.#primary : undefined;
     const next = this.#nextNodeAfter(error) ?? primary;
     const remainingMs = next === undefined ? 0 : this.#endMs - this.#context.time.now();
@@ -162,14 +169,20 @@ export class ClusterRead<R> implements ReadHandler<R> {
     return this.#ask(primary, remainingMs);
   }
 
-  /** Treats the node that gave this answer as a former primary, and uses the answer only if no successor appears in time. */
+  /**
+   * Treats the node that has just replied as a former primary. Its answer, `fallback`, is used only if no successor
+   * appears in time.
+   */
   #giveUpOn(fallback: Answer): Promise<R> {
     this.#fallback = fallback;
     this.#formerPrimary = this.#node;
     return this.#askSuccessor();
   }
 
-  /** Waits for the new primary. Until it may write, no node grants load leases, so every reader would run its loader. */
+  /**
+   * Waits for the new primary. No node grants load leases until the new primary can write, so without this wait every
+   * reader would run its loader.
+   */
   async #askSuccessor(): Promise<R> {
     const { time } = this.#context;
     while (time.now() + PAUSE_MS < this.#endMs) {
@@ -202,7 +215,7 @@ export class ClusterRead<R> implements ReadHandler<R> {
     return undefined;
   }
 
-  /** Adapts an answer for the case that no primary is available: the caller may use a hit, or load without a lease. */
+  /** Adapts an answer when no primary is available. The caller may use a hit, or else load without a load lease. */
   #withoutPrimary(answer: Answer): Answer {
     if (answer.status === 'hit') {
       this.#context.onUnleasedHit(answer.staleMs ?? 0);
@@ -212,7 +225,7 @@ export class ClusterRead<R> implements ReadHandler<R> {
   }
 }
 
-/** Adds the number of the node that granted a load lease to its token, because the lease has to be ended at that node. */
+/** Adds the number of the granting node to a load lease token, because the load lease must be ended on that node. */
 export function wrapToken(granter: number, driverToken: string): string {
   return `${granter}:${driverToken}`;
 }

@@ -1,19 +1,20 @@
 /**
- * The router for a cluster of Nuthatch nodes, or of Redis or Valkey servers. cluster-kind.ts describes how these differ.
+ * The router for a Nuthatch, Redis or Valkey cluster. For the differences between them, see cluster-kind.ts.
  *
- *   read                 goes to the copies of the key's shard, in order, until one answers (cluster-read.ts)
+ *   read                 goes to the copies of the key's shard, in order, until one replies (cluster-read.ts)
  *   clear                goes to all primaries (all-primaries.ts)
  *   all other calls      go to the primary, or to the node that a MOVED or ASK reply names
  *
- * topology-watch.ts keeps the topology current, and cluster-routes.pure.ts maps a slot to its nodes. The router connects
- * to primaries at once, and to replicas when a read needs them.
+ * topology-watch.ts keeps the topology up to date, and cluster-routes.pure.ts maps a slot to its nodes. The router
+ * connects to primaries immediately, and to replicas when a read needs them.
  *
- * - A call that was certainly not executed (MOVED, CLUSTERDOWN) is retried within its deadline. A call that may have been
- *   executed (UNCERTAIN, a broken connection) is not. The cache retries invalidations itself, because those are idempotent.
- * - When a shard gets another primary or epoch, the near cache drops the values from its old and its new primary, waiting
- *   reads are woken, and pending invalidations are retried.
- * - A node without a write lease says so in each answer and heartbeat, and its values do not enter the near cache. So a
- *   value in the near cache always belongs to the epoch of the shard in which it was read.
+ * - A call that was certainly not executed (MOVED, CLUSTERDOWN) is retried within its deadline. The router does not
+ *   retry a call that may have been executed (UNCERTAIN, a broken connection). The cache itself does retry such a call
+ *   if it is an invalidation, because invalidations are idempotent.
+ * - When the primary or epoch of a shard changes, the near cache drops the values from both the old and the new
+ *   primary. In addition, waiting reads are woken and pending invalidations are retried.
+ * - A node that has no write lease reports this in each reply and heartbeat, and its values do not enter the near
+ *   cache. As a result, a value in the near cache always belongs to the shard epoch in which it was read.
  */
 import { textSlot } from '../../../base/index.js';
 import { isOverloaded } from '../../batch/backpressure.js';
@@ -49,14 +50,14 @@ import { TopologyWatch } from './topology-watch.js';
 
 const RELEASE_DEADLINE_MS = 1_000;
 /**
- * For this long after a primary has lost its write lease, its hits wait for its successor. That is enough to learn the
- * successor after a planned failover.
+ * For this long after a primary has lost its write lease, reads wait for its successor instead of using its hits. This
+ * is long enough to discover the successor after a planned failover.
  */
 const SUCCESSOR_WAIT_MS = 300;
 
 export interface ClusterRouterOptions extends ClusterNodesOptions {
   readonly reads: ReadsFrom;
-  /** Is notified of the primaries of each new topology. */
+  /** Receives the list of primaries whenever the topology changes. */
   readonly feedServers?: FeedServers | undefined;
   /** Implements `Engine.homeOf`. By default all keys have the same home. */
   readonly homeOf?: (key: string) => number;
@@ -68,7 +69,7 @@ export class ClusterRouter extends DelegatingEngine {
   readonly #listener: EngineListener;
   /** The listener that the nodes report to. */
   readonly #nodeListener: EngineListener;
-  /** The home for which the router makes its reports. */
+  /** The home (see `Engine.homeOf`) that the router passes to its listener. */
   readonly #home: number;
   readonly #routes: ClusterRoutes;
   readonly #watch: TopologyWatch;
@@ -79,9 +80,9 @@ export class ClusterRouter extends DelegatingEngine {
   readonly #readContext: ReadContext;
   readonly #counts = { changes: 0, redirections: 0, unleasedHits: 0, largestStaleMs: 0 };
   readonly #firstTopology: SharedWait;
-  /** Since when each node that the topology lists as a primary has been answering without a write lease. */
+  /** For each primary in the topology, the time at which it started to reply without a write lease. */
   readonly #withoutWriteLeaseSinceMs = new Map<number, number>();
-  /** The error for calls while no topology is known. */
+  /** The error with which calls are rejected while the topology is unknown. */
   #noTopology: ClientError;
   #primaries: ReadonlySet<number> = new Set();
   #hasTopology = false;
@@ -221,7 +222,10 @@ export class ClusterRouter extends DelegatingEngine {
     return this.#sendToPrimary(textSlot(key), deadlineMs, (node, ms) => call(node, ms, driverToken), first);
   }
 
-  /** Sends a call to the primary of a slot, or to the node `first`. Follows redirections, and retries refused calls. */
+  /**
+   * Sends a call to the primary of a slot, or to the node `first` if that is set. The method follows redirections, and
+   * retries calls that are temporarily refused.
+   */
   async #sendToPrimary<T>(
     slot: number,
     deadlineMs: number,
@@ -247,7 +251,7 @@ export class ClusterRouter extends DelegatingEngine {
     }
   }
 
-  /** Looks for a newer topology if the error suggests one. If the error is a redirection, returns the node that it names. */
+  /** Checks for a newer topology if the error suggests that one exists. For a redirection, returns the target node. */
   #onCallFailed(node: number, error: unknown, slot?: number): number | undefined {
     if (!(error instanceof ClientError) || isOverloaded(error)) return undefined;
     const redirection = redirectionOf(error, this.#routes.node(node)?.host ?? '');
@@ -282,7 +286,7 @@ export class ClusterRouter extends DelegatingEngine {
     return new ClientError('NODE_DOWN', message);
   }
 
-  // -- What the parts need from the router
+  // -- Callbacks for the components of the router
 
   #createReadContext(): ReadContext {
     const { time, reads } = this.#options;
@@ -362,8 +366,10 @@ export class ClusterRouter extends DelegatingEngine {
   }
 
   /**
-   * Looks for a newer topology, because a node has a problem. If that node is a primary, this also connects to its
-   * replicas, which may know its successor. `informed` is a node that certainly knows.
+   * Checks for a newer topology, because a node has a problem. If that node is a primary, this method also connects to
+   * its replicas, which may know the new primary.
+   *
+   * @param informed A node that is known to have the newer topology.
    */
   #suspect(node: number, informed?: AskedNode): void {
     this.#watch.checkSoon(informed);
@@ -392,7 +398,8 @@ export class ClusterRouter extends DelegatingEngine {
     if (moved.length > 0) this.#allPrimaries.onKeysMoved();
     this.#allPrimaries.onPrimariesReplaced(replaced);
     for (const [token, key] of recentFills) this.#releaseLease(key, token);
-    // The old primary will never wake the reads that wait there, and pending invalidations may succeed now.
+    // Notify the listener, because reads that are waiting on the old primary would otherwise never be woken. Pending
+    // invalidations may also succeed now.
     if (isFirst || moved.length > 0) this.#listener.onReachability(undefined, this.#home);
   }
 
@@ -408,7 +415,7 @@ export class ClusterRouter extends DelegatingEngine {
   #releaseLease(key: string, token: string): void {
     const release = (node: ClusterNode, ms: number): Promise<boolean> => node.fail(key, token, '', 0, ms);
     this.#sendToPrimary(textSlot(key), RELEASE_DEADLINE_MS, release).catch(() => {
-      // The lease expires by itself.
+      // The error can be ignored, because the load lease expires by itself.
     });
   }
 

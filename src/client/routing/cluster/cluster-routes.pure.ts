@@ -14,9 +14,9 @@
  * recovered. Replicas that are out of sync are left out, because deletes are acknowledged without waiting for them.
  *
  * Each node gets a small number, which the near cache uses to record where an entry came from. A node keeps its number
- * as long as its id and address stay the same, and the numbers of nodes that have left are reused. All values that were
- * read from one number belong to the same shard and epoch, until `learn` reports that number as moved. The topology of
- * a cluster is only ever replaced by a newer version.
+ * as long as its id and address stay the same. When a node leaves, its number can be reused. All values that were read
+ * from a node belong to the same shard and epoch, until `learn` lists the node's number in `moved`. The topology of a
+ * cluster is only ever replaced by a newer version.
  */
 import { assert, SLOT_COUNT } from '../../../base/index.js';
 import {
@@ -50,7 +50,7 @@ export interface ClusterNode {
 
 export interface TopologyChanges {
   /**
-   * The nodes whose near-cache entries must be discarded, because they have left or their shard, epoch or role changed.
+   * The nodes that have left, or whose shard, epoch or role has changed. Their near-cache entries must be discarded.
    */
   readonly moved: readonly number[];
   /** The numbers of the nodes that have left. These numbers can be reused. */
@@ -66,7 +66,8 @@ export interface ShardRoute {
 
 interface Route extends ShardRoute {
   /**
-   * The orders in which a read can try the copies. With `reads: 'any'` there is one per reachable copy, otherwise one.
+   * The orders in which a read can try the copies. With `reads: 'any'`, there is one order for each reachable copy.
+   * Otherwise, there is a single order.
    */
   readonly orders: readonly (readonly number[])[];
 }
@@ -114,8 +115,8 @@ export class ClusterRoutes {
   }
 
   /**
-   * Returns the number of the node at an address that a redirection has named. If the node is not in the topology yet,
-   * it is added until the next topology arrives. Use this only for clusters whose node ids are addresses.
+   * Returns the node number for the target address of a redirection. If the node is not in the topology yet, it is
+   * added temporarily, until the next topology arrives. Use this only for clusters whose node ids are addresses.
    */
   numberAt(host: string, port: number): number {
     return this.nodeAt(host, port)?.number ?? this.#numberOf({ node: serverName(host, port), host, port });
@@ -201,7 +202,10 @@ export class ClusterRoutes {
     return { moved: [...moved], gone };
   }
 
-  /** Returns the primaries in `of` whose shard has a different primary, epoch or set of slots in `other`. */
+  /**
+   * Compares two topologies. For each shard whose primary, epoch or slots differ, the result contains the primary that
+   * the shard has in the topology `of`.
+   */
   #movedBetween(of: ClusterTopology, other: ClusterTopology): Set<number> {
     const isSameCluster = of.clusterId === other.clusterId;
     const others = new Map(isSameCluster ? other.shards.map((shard) => [shard.id, shard]) : []);

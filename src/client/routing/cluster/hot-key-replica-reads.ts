@@ -1,6 +1,7 @@
 /**
- * Spreads the reads of hot keys over all copies of their shard. The primary announces which keys are hot, and holds back
- * its reply to a write of such a key until the replicas have the change. That is why this never causes stale reads.
+ * Spreads the reads of hot keys over all copies of their shard. The primary announces which keys are hot. Reading them
+ * from a replica never returns stale values, because the primary does not acknowledge a write to a hot key until the
+ * replicas have the change.
  *
  *   read of a hot key ──> two random copies ──> the one to which this client has fewer reads in flight
  */
@@ -19,7 +20,7 @@ export interface HotKeyReplicaReadsOptions extends Pick<EngineOptions, 'isKeptNe
 
 export class HotKeyReplicaReads {
   readonly #options: HotKeyReplicaReadsOptions;
-  /** Returns true if the node is connected. Otherwise it starts connecting, if that has not begun yet. */
+  /** Returns true if the node is connected. Otherwise, it starts a connection attempt unless one has already begun. */
   readonly #isReady: (node: number) => boolean;
   readonly #now: () => number;
   readonly #known = new KnownHotKeys();
@@ -38,8 +39,8 @@ export class HotKeyReplicaReads {
   }
 
   /**
-   * Plans the read of a hot key. `copies` begins with the primary. Returns undefined if the key is not hot, or if only the
-   * primary can be asked.
+   * Plans the read of a hot key. The first element of `copies` is the primary. Returns undefined if the key is not hot,
+   * or if only the primary can serve the read.
    */
   plan<R>(key: string, copies: readonly number[], handler: ReadHandler<R>): ReadPlan<R> | undefined {
     const [primary] = copies;
@@ -64,7 +65,7 @@ export class HotKeyReplicaReads {
     return nodes[this.#readsAt(nodes[other]) < this.#readsAt(nodes[one]) ? other : one];
   }
 
-  /** Counts the read as in flight until it has an outcome. An answer of the primary also confirms its list of hot keys. */
+  /** Counts the read as in flight until it finishes. A reply from the primary also confirms the primary's hot keys. */
   #countInFlight<R>(node: number, primary: number, sentMs: number, handler: ReadHandler<R>): ReadHandler<R> {
     this.#reads.set(node, this.#readsAt(node) + 1);
     const end = (): void => void this.#reads.set(node, this.#readsAt(node) - 1);

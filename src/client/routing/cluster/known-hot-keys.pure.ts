@@ -1,11 +1,11 @@
 /**
  * Tracks the keys that primaries have announced as hot, and decides whether they may currently be read from replicas.
  *
- * While a key is hot, writes to it wait for the replicas. When it is no longer hot, the primary pushes a message to its
- * clients, and a few seconds later writes stop waiting. A client that was suspended, or whose connection hangs, may not
- * have read that message by then. However, the message arrives before any later reply from the primary. A client is
- * therefore safe as long as it has a recent reply, and after KNOWN_MS without one it reads only from the primary. All
- * times come from a HolderClock (see base/holder-clock.ts).
+ * While a key is hot, writes to it wait for the replicas. When the key is no longer hot, the primary pushes a message
+ * to its clients. A few seconds later, writes stop waiting. A client may not have read the message by then, if it was
+ * suspended or its connection hangs. However, the message arrives before any later reply from the primary, so a client
+ * with a recent reply can safely read from replicas. After KNOWN_MS without a reply, the client reads only from the
+ * primary. All times come from a HolderClock (see base/holder-clock.ts).
  */
 
 /**
@@ -32,7 +32,10 @@ export class KnownHotKeys {
     return this.#keys.size === 0 ? undefined : this.#keys.get(key);
   }
 
-  /** Records that the primary has replied while holding its write lease, on the connection that carries its pushes. */
+  /**
+   * Records that the primary has replied while holding its write lease. The reply must have arrived on the same
+   * connection as the primary's push messages.
+   */
   answered(primary: number, sentMs: number): void {
     this.#knownUntilMs.set(primary, sentMs + KNOWN_MS);
   }

@@ -1,6 +1,6 @@
 /**
- * What is special about a Nuthatch cluster. Its topologies have version numbers, so the client asks a node for its version
- * first, and fetches the topology only if that differs.
+ * The behavior that is specific to a Nuthatch cluster. Its topologies have version numbers. The client first asks a
+ * node for the version, and fetches the topology only if that version differs from the known one.
  */
 import { type Reply, ReplyMap } from '../../../resp/index.js';
 import { decodeTopology, isRefusal, type Topology } from '../../../topology/index.js';

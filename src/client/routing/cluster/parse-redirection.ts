@@ -1,11 +1,14 @@
-/** Parses the MOVED and ASK replies with which a node of a cluster redirects a command to another node. */
+/** Parses MOVED and ASK replies. A cluster node sends these replies to redirect a command to another node. */
 import { type ClientError, ReplyFailure } from '../../errors.js';
 
-/** Redis sends this as the host if the cluster announces host names, and the node has none. */
+/** Redis sends this as the host if the cluster announces host names, but the node has no host name. */
 export const NAMELESS = '?';
 
 export interface Redirection {
-  /** MOVED: the slot belongs to the other node. ASK: the slot is migrating, and only this command should go there. */
+  /**
+   * MOVED means that the slot belongs to the other node. ASK means that the slot is migrating, and that only this
+   * command should go to the other node.
+   */
   readonly kind: 'MOVED' | 'ASK';
   /** The host of the other node, or undefined if the reply does not name one. */
   readonly host: string | undefined;

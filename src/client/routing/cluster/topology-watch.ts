@@ -1,5 +1,5 @@
 /**
- * Keeps the topology current, by asking one node after another whether there is a newer one.
+ * Keeps the topology up to date by polling the nodes in turn for a newer topology.
  *
  *   when                                                   it asks
  *   normally                                               the next node, every CHECK_MS
@@ -8,10 +8,13 @@
  *   no node is connected                                   the seeds
  *   the cluster has been broken for a while                the seeds as well, every CHECK_MS
  *
- * Older topologies are ignored. The topology of a different cluster is accepted only after OTHER_CLUSTER_AFTER_MS: from
- * any node if none has confirmed the known topology in that time, and from a seed if the cluster has been broken for that
- * long. The second rule is needed because, when a cluster is replaced, some of its old nodes may stay up and keep
- * confirming a topology that no longer works.
+ * Older topologies are ignored. The topology of a different cluster is accepted in two cases:
+ *
+ * - It comes from any node, and no node has confirmed the known topology for OTHER_CLUSTER_AFTER_MS.
+ * - It comes from a seed, and the known cluster has been broken for OTHER_CLUSTER_AFTER_MS.
+ *
+ * The second rule is needed when a cluster is replaced. Some of the old nodes may stay up and keep confirming a
+ * topology that no longer works.
  */
 
 import { Connection } from '../../connection/connection.js';
@@ -41,7 +44,7 @@ export interface TopologyWatchOptions {
   /** Returns the connected nodes, in an order that rotates with each call. */
   connectedNodes(): readonly AskedNode[];
   onTopology(learnt: TopologyChanges): void;
-  /** Called when a node has not answered. It may be the only connected node, so the router should connect to others. */
+  /** Called when a node has not replied. It may be the only connected node, so the router should connect to others. */
   onNoAnswer(node: AskedNode): void;
   /** Called when none of the seeds can provide a first topology. */
   onNoTopology(problem: ClientError): void;
@@ -73,13 +76,17 @@ export class TopologyWatch {
     for (const seed of this.#seeds) seed.open();
   }
 
-  /** Checks more often for a while, because a newer topology may solve a problem. `informed` is a node that should know it. */
+  /**
+   * Checks more often for a while, because a newer topology may solve a problem.
+   *
+   * @param informed A node that probably has the newer topology.
+   */
   checkSoon(informed?: AskedNode): void {
     const now = this.#options.time.now();
     const isScheduled = now < this.#fastUntilMs && this.#timer !== undefined;
     this.#fastUntilMs = now + FAST_CHECKS_FOR_MS;
     this.#informedNode = informed ?? this.#informedNode;
-    // This runs for each failed call, so it must not reset the timer every time.
+    // This method runs for each failed call, so it must not reset the timer every time.
     if (!isScheduled) this.#schedule();
   }
 
@@ -152,7 +159,10 @@ export class TopologyWatch {
     this.#schedule();
   }
 
-  /** True if a shard has no working primary, or if half of the nodes are lost, so that the rest may have no quorum. */
+  /**
+   * Returns true if a shard has no working primary, or if at least half of the nodes are lost. In the second case, the
+   * remaining nodes may have no quorum.
+   */
   #isBroken(): boolean {
     const { routes } = this.#options;
     const isLost = (node: number | undefined): boolean =>
@@ -193,7 +203,10 @@ export class TopologyWatch {
     seed.closeIfOld();
   }
 
-  /** Resolves to whether the node belongs to the cluster that the client uses from now on. */
+  /**
+   * Reads a node's topology and applies it if appropriate. Resolves to true if the node belongs to the cluster that the
+   * client is now using.
+   */
   async #readTopology(
     node: AskedNode,
     { expectsNewer, mayBeReplaced }: { expectsNewer: boolean; mayBeReplaced: boolean },
@@ -215,7 +228,10 @@ export class TopologyWatch {
   }
 }
 
-/** An address that the application has configured. The client connects to it only while the known nodes are of no help. */
+/**
+ * An address that the application has configured. The client connects to it only while no known node is connected, or
+ * while the cluster is broken.
+ */
 class Seed {
   problem: ClientError | undefined;
   readonly #server: DriverServer;

@@ -9,12 +9,13 @@
  *   position of a key   = murmur3(its hash tag, or the whole key if it has none)
  *
  * - When a node is added, keys move only to that node. When a node is removed, each of its keys moves to the node that
- *   `pickN` listed second.
+ *   was second in the key's `pickN` list.
  * - With 3 to 100 nodes and weights of at least 1, no node gets more than 1.10 times its fair share of the keys.
  *
- * A node that is down must stay in the list. Otherwise its keys would move to other nodes, and when it returned it
- * would serve values that had been deleted in the meantime. A node of weight 1 uses 18 KB, and `pick` allocates no
- * memory.
+ * A node that is down must stay in the list. Otherwise its keys would move to other nodes, and the node would later
+ * come back with values that had been deleted in the meantime.
+ *
+ * A node of weight 1 uses 18 KB, and `pick` allocates no memory.
  */
 import { type Block, hashTagEnd, hashTagStart } from '../../../base/index.js';
 import { type Circle, murmur3, murmur3Text, POSITIONS } from '../../../topology/index.js';
@@ -50,8 +51,8 @@ export class HashRing {
   }
 
   /**
-   * Returns `count` distinct nodes for a key, or all nodes if there are fewer. The first is the one that `pick`
-   * returns.
+   * Returns `count` distinct nodes for a key, or all nodes if the ring has fewer than `count`. The first node is the
+   * one that `pick` returns.
    */
   pickN(key: string, count: number): string[] {
     return this.#idsAt(positionOfString(key), count);

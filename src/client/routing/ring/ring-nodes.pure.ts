@@ -24,7 +24,7 @@ export const MAX_TOTAL_WEIGHT = 1024;
 /** This weight corresponds to 31 vnodes. With fewer, a node's share of the keys would be mostly a matter of chance. */
 export const MIN_WEIGHT = 0.01;
 
-/** The number of problems that are reported. Further problems usually have the same cause. */
+/** The maximum number of problems to report. Further problems usually have the same cause. */
 const MAX_PROBLEMS = 10;
 const idForm = /^[!-~]{1,255}$/;
 

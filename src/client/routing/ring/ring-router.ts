@@ -1,8 +1,8 @@
 /**
  * The router for several standalone servers. It distributes the keys among them by consistent hashing.
  *
- * - The keys of a server that is down do not move to other servers, because it would come back with values that were
- *   deleted in the meantime. Calls for those keys fail with a retryable error instead.
+ * - When a server is down, calls for its keys fail with a retryable error. The keys do not move to other servers,
+ *   because the server would later come back with values that had been deleted in the meantime.
  * - Nodes are numbered in the order of their sorted ids.
  * - `clear` and `invalidateTag` go to all nodes, and succeed only if they succeed on all of them.
  */
@@ -17,7 +17,7 @@ import { HashRing } from './hash-ring.pure.js';
 import type { RingNode } from './ring-nodes.pure.js';
 
 export interface RingRouterOptions extends ServerNodeOptions {
-  /** The ids and weights of the servers. All clients must use the same ones. */
+  /** The ids and weights of the servers. All clients must use the same ids and weights. */
   readonly nodes: readonly RingNode[];
   /** Starts connecting to the server with this id and node number. */
   readonly connect: (id: string, node: number, listener: EngineListener) => EngineSource;

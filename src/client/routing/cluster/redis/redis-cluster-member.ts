@@ -1,14 +1,16 @@
 /**
- * The connections to one node of a Redis or Valkey cluster. There is one for each role that the node has had:
+ * The connections to one node of a Redis or Valkey cluster. There is one connection for each role that the node has
+ * had:
  *
  *   as a primary    for load leases, writes, and reads whose values may enter the near cache
  *   as a replica    in READONLY mode, for reads that never ask for a load lease and whose answers are marked as stale
  *
- * When a primary has become a replica, it replies with MOVED on the first connection. So a replica's value is never
- * mistaken for a current one.
+ * When a primary becomes a replica, it replies with MOVED on the primary connection. As a result, a replica's value is
+ * never mistaken for a current value.
  *
- * While a slot migrates, its old node answers for the keys that it still has, and redirects the others to the new node
- * with ASK. The new node accepts a command for that slot only if it comes directly after ASKING.
+ * While a slot is migrating, the old node serves the keys that it still has. For the other keys, it redirects the
+ * client to the new node with ASK. The new node accepts a command for that slot only if the command directly follows
+ * ASKING.
  */
 import type { Connection } from '../../../connection/connection.js';
 import { withStaleMs } from '../../../drivers/answer.js';
@@ -34,7 +36,7 @@ import { ownLine } from './redis-topology.js';
 import { readClusterNodes } from './redis-topology-reader.js';
 
 export interface RedisClusterMemberOptions {
-  /** The name of the product, for error messages. */
+  /** The name of the server software, such as 'redis' or 'valkey'. It is used in error messages. */
   readonly name: string;
   readonly readsReplicas: boolean;
   readonly cluster: MemberContext;
@@ -53,7 +55,7 @@ export class RedisClusterMember implements ClusterMember {
   readonly #cluster: MemberContext;
   #asPrimary: ConnectedRedis | undefined;
   #asReplica: RoleConnection | undefined;
-  /** The slots for which an ASK redirection has named this node. */
+  /** The slots for which an ASK reply has redirected the client to this node. */
   readonly #importing = new Set<number>();
   #isClosed = false;
 
@@ -116,7 +118,10 @@ export class RedisClusterMember implements ClusterMember {
     return this.#primaryDriver.removeBytes(key, deadlineMs);
   }
 
-  /** A scan is complete only if the node has remained the primary of the same slots, so this checks that afterwards. */
+  /**
+   * Deletes the keys with a prefix, and then checks that the node is still the primary of the same slots. If it is not,
+   * the scan may have missed keys.
+   */
   async clear(prefix: string, deadlineMs: number): Promise<number> {
     const slots = this.#cluster.slots();
     const removed = await this.#primaryDriver.clear(prefix, deadlineMs, this.#cluster.remove);
@@ -152,14 +157,14 @@ export class RedisClusterMember implements ClusterMember {
 
   #sendAsking(key: string | Uint8Array, caller: CommandSender): void {
     if (this.#importing.size === 0 || !this.#importing.has(slotOf(key))) return;
-    // If ASKING fails, so does the command that follows it, and that one reports the error.
+    // The error can be ignored. If ASKING fails, the next command fails too and reports the error.
     caller.call(['ASKING'], { deadlineMs: ASKING_DEADLINE_MS }).catch(() => {});
   }
 }
 
 /**
- * The driver for a node that the topology lists as a replica. Reads use the READONLY connection. Other calls only come
- * here when a redirection says that the node has been promoted, so they use the connection for a primary.
+ * The driver for a node that the topology lists as a replica. Reads use the READONLY connection. Other calls use the
+ * primary connection, because they reach this driver only after a redirection has shown that the node was promoted.
  */
 class ReplicaDriver extends ForwardingEngine {
   readonly #primaryDriver: () => Engine;

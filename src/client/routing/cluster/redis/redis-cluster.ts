@@ -1,4 +1,4 @@
-/** What is special about a cluster of Valkey, or of Redis 6.2 or later. */
+/** The behavior that is specific to Redis Cluster (6.2 or later) and to Valkey clusters. */
 import { TagTracker } from '../../../drivers/redis/tags/tag-invalidation.js';
 import { ReplyFailure } from '../../../errors.js';
 import type { ClusterKind } from '../cluster-kind.js';
@@ -7,8 +7,9 @@ import { RedisClusterMember } from './redis-cluster-member.js';
 import { RedisTopologyReader } from './redis-topology-reader.js';
 
 /**
- * These errors are temporary, and say that the command was not executed. A redirection is followed first, and the command
- * is only retried if the nodes keep disagreeing. Other temporary errors, such as OOM, are handled as on a standalone server.
+ * These errors are temporary, and mean that the command was not executed. For MOVED and ASK, the client first follows
+ * the redirection, and retries only if the nodes keep disagreeing about the slot's owner. Other temporary errors, such
+ * as OOM, are handled as on a standalone server.
  */
 const refusedForNow: ReadonlySet<string> = new Set([
   'ASK',

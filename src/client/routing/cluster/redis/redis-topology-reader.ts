@@ -1,4 +1,4 @@
-/** Asks a node of a Redis or Valkey cluster for the topology, and ignores the answer of a node that lags behind. */
+/** Reads the topology from a node of a Redis or Valkey cluster. The reply is ignored if the node is out of date. */
 import type { Reply } from '../../../../resp/index.js';
 import { replyToString } from '../../../connection/reply-text.js';
 import type { CommandSender } from '../../../drivers/command-sender.js';
@@ -8,7 +8,7 @@ import type { ClusterTopology } from '../cluster-routes.pure.js';
 import { TOPOLOGY_CALL } from '../topology-watch.js';
 import { isOtherCluster, isOutdated, type RedisTopologyOptions, redisTopology } from './redis-topology.js';
 
-/** Replicas join and leave without a new epoch, so every tenth check reads the whole topology regardless. */
+/** Every tenth check reads the whole topology, because replicas can join and leave without changing the epoch. */
 const FULL_READ_EVERY = 10;
 
 export class RedisTopologyReader implements TopologyReader {
@@ -45,8 +45,9 @@ export class RedisTopologyReader implements TopologyReader {
     const text = JSON.stringify({ ...topology, version: 0 });
     const isSame = known !== undefined && text === this.#known;
     if (!isSame && known !== undefined && !acceptsAny) {
-      // The epochs of two clusters cannot be compared. A seed is only asked when the known cluster does not work, so if it
-      // belongs to another cluster, that one has replaced the known one.
+      // The epochs of two different clusters cannot be compared. However, the client asks a seed only when the known
+      // cluster is not working. If the seed belongs to another cluster, that cluster has therefore replaced the known
+      // one.
       const isReplacement = number === undefined && isOtherCluster(topology, known);
       if (!isReplacement && isOutdated(topology, known)) return undefined;
     }
@@ -56,13 +57,13 @@ export class RedisTopologyReader implements TopologyReader {
   }
 }
 
-/** Returns the fields of CLUSTER INFO that change with the topology and rarely otherwise. */
+/** Extracts the CLUSTER INFO fields that change when the topology changes, and rarely at other times. */
 function stateOf(reply: Reply<string>): string {
   const fields = /^cluster_(state|known_nodes|size|current_epoch):.*$/gm;
   return (replyToString(reply).match(fields) ?? []).join();
 }
 
-/** Resolves to the reply to CLUSTER NODES, or to an empty list if the user may not call that command. */
+/** Resolves to the reply to CLUSTER NODES, or to an empty string if the user is not allowed to run that command. */
 export async function readClusterNodes(caller: CommandSender): Promise<string> {
   try {
     return replyToString(await caller.call(['CLUSTER', 'NODES'], TOPOLOGY_CALL));

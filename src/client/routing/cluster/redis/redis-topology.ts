@@ -1,11 +1,12 @@
 /**
  * Builds the topology of a Redis or Valkey cluster from the replies to CLUSTER SLOTS and CLUSTER NODES.
  *
- * Such a topology has no version number. But each primary has a config epoch, and a slot belongs to the claimant with the
- * highest one. So a node lags behind if it names an owner with a lower epoch than the owner that the client knows. If the
- * user may not call CLUSTER NODES, all epochs are 0, and the topology that was read last is used.
+ * These topologies have no version number. Instead, each primary has a config epoch. If several primaries claim a slot,
+ * the one with the highest epoch owns it. A node is therefore out of date if it reports a slot owner with a lower epoch
+ * than the owner that the client already knows. If the user is not allowed to run CLUSTER NODES, all epochs are 0, and
+ * the client uses the most recently read topology.
  *
- * A node is identified by its address, as in MOVED and ASK, and a shard by its first slot.
+ * A node is identified by its address, as in MOVED and ASK replies. A shard is identified by its first slot.
  */
 import { SLOT_COUNT } from '../../../../base/index.js';
 import { type Reply, ReplyMap } from '../../../../resp/index.js';
@@ -20,7 +21,7 @@ import {
 import { NAMELESS } from '../parse-redirection.js';
 
 export interface RedisTopologyOptions {
-  /** True if replicas may answer reads. */
+  /** True if replicas may serve reads. */
   readonly readsReplicas: boolean;
 }
 
@@ -60,12 +61,12 @@ export function redisTopology(
 export interface SlotCopies {
   readonly first: number;
   readonly last: number;
-  /** The primary, followed by its replicas. A node whose address is unknown is undefined. */
+  /** The primary, followed by its replicas. An element is undefined if the address of that node is unknown. */
   readonly copies: readonly (RoutedNode | undefined)[];
 }
 
 /**
- * Parses a reply to CLUSTER SLOTS, and sorts it by slot. `host` is the host of the node that sent it.
+ * Parses a reply to CLUSTER SLOTS, and sorts the ranges by slot. `host` is the host of the node that sent the reply.
  *
  * @throws {ClientError} If the reply is invalid.
  */
@@ -78,13 +79,16 @@ export function slotRanges(slots: Reply<string>, host: string): SlotCopies[] {
   return ranges.sort((a, b) => a.first - b.first);
 }
 
-/** Returns true if `topology` gives some slot to an owner that the owner in `known` has already replaced. */
+/** Returns true if the owner of any slot has a lower epoch in `topology` than in `known`. */
 export function isOutdated(topology: ClusterTopology, known: ClusterTopology): boolean {
   const epochs = epochsBySlot(topology);
   return epochsBySlot(known).some((epoch, slot) => epochs[slot] < epoch);
 }
 
-/** A Redis Cluster has no id of its own, but the ids of its nodes are random, so two clusters have none in common. */
+/**
+ * Returns true if the two topologies have no node id in common. A Redis Cluster has no id of its own, but node ids are
+ * random, so different clusters never share one.
+ */
 export function isOtherCluster(topology: ClusterTopology, known: ClusterTopology): boolean {
   const ids = new Set(known.nodes.map(({ incarnation }) => incarnation));
   return !topology.nodes.some(({ incarnation }) => ids.has(incarnation));
