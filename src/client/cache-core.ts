@@ -1,13 +1,13 @@
 /**
- * Creates the components of a cache, connects them to each other and to the engine, and shuts them down. A cache and
- * all caches that `cache.part()` derives from it share one CacheCore.
+ * Creates the components of a cache, connects them to each other and to the engine, and shuts them down. A cache shares
+ * its CacheCore with its parts, which are the views that `cache.part()` returns.
  *
  *   Cache ─┬─> GetOrLoad ─> LoadAndFill ─┬─> Dispatcher ─> engine
  *          ├─> Get, Inspector ───────────┤
  *          └─> Writer ────> Invalidator ─┘
  *
- * Most components also use LocalState, which holds the near cache and the loads in flight, and Reporter, which holds
- * the events and counters.
+ * Most components also use LocalState and Reporter. LocalState holds the near cache and the loads in flight. Reporter
+ * holds the events and counters.
  *
  * Throughout the client, a `key` is what the application passes, and a `name` is what the server stores: the key with
  * the prefix of the cache (see key-names.ts).
@@ -47,16 +47,19 @@ import type { ValueCodec } from './values/stored-value.js';
 import { ValueLosses } from './values/value-losses.js';
 import { Writer } from './write/writer.js';
 
-/** How often `settled` and `close` check whether the reads in flight have been answered. */
+/** The interval at which `settled` and `close` check whether the reads in flight have finished. */
 const POLL_MS = 5;
 
 export class CacheCore {
   /** The `prefix` option of the cache. */
   readonly prefix: string;
-  /** The default options of calls. A part has its own defaults. */
+  /** The default options for calls. A part (see `Cache.part`) has its own defaults. */
   readonly defaults: ResolvedLoadOptions;
   readonly groups: ReadonlyMap<string, LoaderGroup>;
-  /** Yields the engine: the router for the servers, or the driver for memory or for an existing client. */
+  /**
+   * Provides the current engine. For servers, the engine is a router. For an in-memory cache or an existing Redis
+   * client, it is a driver.
+   */
   readonly source: EngineSource;
   readonly near: NearValues | undefined;
   readonly reporter: Reporter;
@@ -78,7 +81,7 @@ export class CacheCore {
   readonly #invalidateEvent: InvalidateEvent;
   #closing: Promise<void> | undefined;
 
-  /** @param keyPrefix The prefix that an existing Redis client prepends to every key by itself. */
+  /** @param keyPrefix The prefix that an existing Redis client automatically prepends to every key. */
   constructor(
     behavior: ResolvedBehavior,
     startEngine: (listener: EngineListener, options: EngineOptions) => EngineSource,
@@ -109,7 +112,7 @@ export class CacheCore {
       nearOptions === undefined ? undefined : new NearValues(nearOptions, serializer, time, random, hot);
     this.near = near;
 
-    // The way to the server.
+    // The engine, and the components that send commands to it.
     const pendingTags = new PendingTags();
     const source = startEngine(this.#createEngineListener(), {
       serializer: codec.decodes ? asStored(serializer) : new CacheSerializer(serializer),
@@ -258,7 +261,7 @@ export class CacheCore {
     await this.#regions?.close();
   }
 
-  /** Polls `isDone` for at most the `deadline` of the cache. By then, every read has been answered or has failed. */
+  /** Polls `isDone` for at most the cache's `deadline`. By then, every read has received a reply or has failed. */
   async #waitForReads(isDone: () => boolean): Promise<void> {
     const endMs = this.#time.now() + this.#dispatcher.deadlineMs;
     while (!isDone() && this.#time.now() < endMs) await pause(this.#time, POLL_MS);
@@ -313,8 +316,8 @@ function createCodec({ prefix, serializer, near, load }: ResolvedBehavior, repor
   return {
     prefix,
     serializer,
-    // Clones are decoded from the serialized form, so the cache needs that form. Only JSON values can be cloned
-    // directly.
+    // The cache decodes values itself if it needs their serialized form to create clones. Only JSON values can be
+    // cloned without that form.
     decodes: near?.copy === true || serializer !== jsonSerializer,
     losses: new ValueLosses(reporter.events, { isJson: serializer === jsonSerializer }),
     reporter,

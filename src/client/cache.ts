@@ -1,6 +1,6 @@
 /**
- * The class that applications use. It validates arguments, answers near-cache hits, and delegates everything else to
- * the components of its CacheCore:
+ * The class that applications use. It validates arguments, serves near-cache hits, and delegates everything else to the
+ * components of its CacheCore:
  *
  *   getOrLoad, getOrLoadMany                         load/get-or-load.ts
  *   get, getMany                                     load/get.ts
@@ -34,17 +34,18 @@ import type { NearValues } from './near/near-values.js';
 import type { CacheStats } from './stats.js';
 import type { Writer } from './write/writer.js';
 
-/** A number is accepted and ignored, so that `keys.map(cache.delete, cache)` works although `map` passes an index. */
+/** A number is accepted and ignored, because `keys.map(cache.delete, cache)` passes an index as the options. */
 type InvalidationOptions = Pick<LoadOptions, 'allowPending'> | number;
 
 /**
  * A cache that is shared by all processes that use the same server. Create one with `createCache()`.
  *
  * Reads keep working when the server is unreachable: `getOrLoad` runs the loader, and `get` resolves to `undefined`.
- * Invalidations reject in that case, because other processes may still be reading the stale value.
+ * Invalidations such as `delete` reject while the server is unreachable, because other processes may still be reading
+ * the stale value.
  *
- * All methods that return a promise report errors by rejecting it, and never throw synchronously. They reject with a
- * `ClientError` whose code is `ARGUMENT` if an argument is invalid, and `OPTIONS` if an option is invalid.
+ * All methods that return a promise report errors by rejecting it, and never throw synchronously. An invalid argument
+ * causes a `ClientError` with the code `ARGUMENT`, and an invalid option causes one with the code `OPTIONS`.
  *
  * @example
  * const cache = createCache('redis://localhost:6379');
@@ -74,14 +75,15 @@ export class Cache {
    * Returns the cached value of a key. If there is none, it runs the loader and stores the result. Across all
    * processes, only one loader runs for a key at a time, and the other callers wait for its result.
    *
-   * If the server is unreachable, the loader runs and its result is not stored. The call does not fail for that reason.
+   * If the server is unreachable, the call does not fail. It runs the loader and returns the result without storing it.
+   *
    * On a near-cache hit, the options are not validated unless the value is due for a refresh.
    *
    * @param key The key to read.
    * @param loader The function that loads the value from its source, such as a database.
    * @param options Options that override the defaults of the cache for this call.
    * @returns The value, or `undefined` if the loader found nothing.
-   * @throws The error of the loader, or the reason of `options.signal` if it aborts.
+   * @throws The loader's error, or the abort reason if `options.signal` aborts.
    * @throws {ClientError} `LOAD_FAILED` if a load of this key has failed within the last `errorTtl`.
    * @throws {ClientError} `LOAD_TIMEOUT` if the loader does not finish within `hardTimeout`.
    * @throws {LoadShed} `LOAD_SHED` if the loader group is full.
@@ -96,8 +98,8 @@ export class Cache {
     options?: ReadOptions,
   ): Promise<T>;
   /**
-   * Returns the cached value of a key, or loads and stores it. This overload accepts a loader that may find nothing,
-   * and otherwise behaves like the first one.
+   * Returns the cached value of a key, or loads and stores it. This overload accepts a loader that may find no value.
+   * In every other respect, it behaves like the first overload.
    *
    * @param key The key to read.
    * @param loader The function that loads the value. It returns `undefined` or `ctx.notFound()` if there is none.
@@ -122,7 +124,8 @@ export class Cache {
   /**
    * This is split out of `getOrLoad` so that near-cache hits allocate no closure.
    *
-   * @param hit The value from the near cache, if there is one and it is due for a refresh.
+   * @param hit The value from the near cache, or undefined after a miss. A hit only gets here if it is due for a
+   *   refresh.
    */
   #readOrRefresh(
     name: string,
@@ -143,7 +146,8 @@ export class Cache {
 
   /**
    * Returns the values of several keys, and loads the missing ones together. The loader is called with up to 1,000 keys
-   * at a time. Keys that are already being loaded elsewhere are awaited instead of being passed to the loader.
+   * at a time. If another call is already loading a key, this call waits for that load and does not pass the key to the
+   * loader.
    *
    * @param keys The keys to read.
    * @param loader The function that loads the missing keys. It returns a `Map` or an object that maps keys to values.
@@ -151,7 +155,7 @@ export class Cache {
    * @returns The values in the order of `keys`, with `undefined` for each key that the loader did not return.
    * @throws {KeysFailed} If some keys fail. A key fails if the loader returns an `Error` as its value, or for any of
    *   the reasons that apply to `getOrLoad`. The other keys are stored first, and their values are in `error.values`.
-   * @throws The reason of `options.signal` if it aborts.
+   * @throws The abort reason if `options.signal` aborts.
    * @example
    * const users = await cache.part('user:').getOrLoadMany(['1', '2', '3'], async (ids) => {
    *   const rows = await db.findUsers(ids);
@@ -194,7 +198,8 @@ export class Cache {
   }
 
   /**
-   * Returns the cached value of a key, without loading it. The value must be fresh, or within `staleWhileRevalidate`.
+   * Returns the cached value of a key, without loading it. A stale value is returned only within the
+   * `staleWhileRevalidate` period.
    *
    * @param key The key to read.
    * @returns The value, or `undefined` if there is none or the server is unreachable.
@@ -243,14 +248,14 @@ export class Cache {
   }
 
   /**
-   * Stores a value. Loads of the key that are in progress will not overwrite it. If `ttl` is 0 or less, the key is
-   * deleted instead.
+   * Stores a value. If a load of the key is in progress, its result will not overwrite this value. If `ttl` is 0 or
+   * less, the key is deleted instead.
    *
-   * If the value cannot be stored, the key is deleted as by `delete`, so that the previous value is no longer served.
-   * The `cacheError` event reports the reason.
+   * If the value cannot be stored, this method deletes the key, so that the previous value is no longer served. The
+   * `cacheError` event reports why the value could not be stored.
    *
-   * A `set` that has timed out may still take effect later, and overwrite a newer value. After you change the database,
-   * use `delete` or `writeThrough` instead.
+   * A `set` that has timed out may still take effect later, and overwrite a newer value. To update the cache after a
+   * database change, use `delete` or `writeThrough` instead of `set`.
    *
    * @param key The key to write.
    * @param value The value to store. It is serialized before this method returns.
@@ -268,18 +273,19 @@ export class Cache {
   }
 
   /**
-   * Deletes a key. A read that starts after the promise has resolved never returns the previous value, and loads that
-   * are in progress cannot store that value again.
+   * Deletes a key. A read that starts after the promise has resolved never returns the previous value. Loads that are
+   * in progress cannot store that value again.
    *
-   * If the server does not acknowledge the delete, the client keeps retrying until it does or the cache is closed. In
-   * the meantime, this process bypasses the cache for the key, but other processes may still read the previous value.
+   * If the server does not acknowledge the delete, the client keeps retrying until it succeeds or the cache is closed.
+   * In the meantime, this process bypasses the cache for the key, but other processes may still read the previous
+   * value.
    *
    * You do not have to await `set`, `delete`, `expire` or `clear`. Their failures are also reported as events or
    * warnings, and never become unhandled rejections. Calls for one key take effect in the order in which you make them.
    *
    * @param key The key to delete.
    * @param options With `allowPending`, the call resolves instead of rejecting while the delete is being retried.
-   * @returns True if the key had an entry. The result is also true if the first attempt failed.
+   * @returns True if the key had an entry. If the delete had to be retried, the result is always true.
    * @throws {InvalidationPending} If the server does not acknowledge the delete within `invalidationDeadline`. If the
    *   server is already known to be down, the call rejects after one attempt.
    * @throws {ClientError} `CLOSED` if the cache is closed before the server has acknowledged the delete.
@@ -325,9 +331,9 @@ export class Cache {
   }
 
   /**
-   * Atomically adds to a counter. If the key is missing or stale, a new counter starts from 0, and gets the tags of the
-   * cache and of the call. A counter expires `ttl` after it was created, however often it is incremented. You can read,
-   * set and delete a counter like any other key.
+   * Atomically adds to a counter. If the key is missing or stale, a new counter starts from 0. The new counter gets the
+   * cache's tags as well as the tags in `options`. A counter expires `ttl` after it was created, and later increments
+   * do not extend that time. You can read, set and delete a counter like any other key.
    *
    * @param key The key of the counter.
    * @param by The integer to add, which may be negative. The default is 1.
@@ -348,13 +354,13 @@ export class Cache {
   }
 
   /**
-   * Marks a key as stale, so that the next `getOrLoad` reloads it. Unlike after `delete`, the previous value may still
-   * be served within `staleWhileRevalidate` and `staleIfError`. Unlike the Redis command EXPIRE, this method takes
-   * effect immediately and does not set a lifetime.
+   * Marks a key as stale, so that the next `getOrLoad` reloads it. The difference from `delete` is that the previous
+   * value may still be served, as far as `staleWhileRevalidate` and `staleIfError` allow. Unlike the Redis command
+   * EXPIRE, this method takes effect immediately and does not set a lifetime.
    *
    * @param key The key to mark as stale.
-   * @param options With `allowPending`, the call resolves instead of rejecting while it is being retried.
-   * @returns True if the key had an entry. The result is also true if the first attempt failed.
+   * @param options With `allowPending`, the call resolves instead of rejecting while the invalidation is being retried.
+   * @returns True if the key had an entry. If the invalidation had to be retried, the result is always true.
    * @throws {InvalidationPending} If the server does not acknowledge the call in time. See `delete`.
    * @example
    * await cache.expire('front-page');
@@ -370,7 +376,7 @@ export class Cache {
    * and its parts share the same tags.
    *
    * @param tag The tag whose values are deleted.
-   * @param options With `allowPending`, the call resolves instead of rejecting while it is being retried.
+   * @param options With `allowPending`, the call resolves instead of rejecting while the invalidation is being retried.
    * @returns A promise that resolves when all nodes have acknowledged the invalidation.
    * @throws {InvalidationPending} If a node does not acknowledge the call in time. See `delete`.
    * @throws {ClientError} `UNSUPPORTED_SERVER` if the server does not support tags.
@@ -386,7 +392,7 @@ export class Cache {
    * Marks all values that were stored with a tag as stale, as `expire` does for one key.
    *
    * @param tag The tag whose values are marked as stale.
-   * @param options With `allowPending`, the call resolves instead of rejecting while it is being retried.
+   * @param options With `allowPending`, the call resolves instead of rejecting while the invalidation is being retried.
    * @returns A promise that resolves when all nodes have acknowledged the invalidation.
    * @throws {InvalidationPending} If a node does not acknowledge the call in time. See `delete`.
    * @throws {ClientError} `UNSUPPORTED_SERVER` if the server does not support tags.
@@ -416,8 +422,8 @@ export class Cache {
   }
 
   /**
-   * Deletes the keys of this cache that start with a prefix. The server has to scan its keys for this, so prefer tags
-   * for frequent invalidations.
+   * Deletes all keys in this cache that start with a prefix. The server has to scan its keys to find them, so prefer
+   * tags for frequent invalidations.
    *
    * @param prefix A non-empty prefix. The prefix of the cache is prepended to it.
    * @returns The number of deleted keys.
@@ -453,8 +459,8 @@ export class Cache {
 
   /**
    * Changes the database and the cache together. It deletes the key, runs `write`, and stores the value that `write`
-   * returns. If the key was changed elsewhere in the meantime, or `write` returns `undefined`, the key is deleted again
-   * instead.
+   * returns. If the key was changed elsewhere in the meantime, no value is stored and the key is deleted again. The
+   * same happens if `write` returns `undefined`.
    *
    * @param key The key whose value changes.
    * @param write The function that writes to the database and returns the new value. It is not called if the key or the
@@ -463,7 +469,8 @@ export class Cache {
    * @returns The result of `write`.
    * @throws The error of `write`.
    * @throws {InvalidationPending} If the database was written, but the server has not acknowledged the invalidation.
-   * @throws {ClientError} `CLOSED` if the database was written, but the cache was closed before the acknowledgement.
+   * @throws {ClientError} `CLOSED` if the database was written, but the cache was closed before the server acknowledged
+   *   the invalidation.
    * @example
    * const user = await cache.writeThrough('user:7', () => db.updateUser(7, { name: 'Ada' }));
    */
@@ -494,8 +501,8 @@ export class Cache {
   }
 
   /**
-   * Waits until the server is reachable. You can use the cache without calling this, but it lets a program detect a
-   * wrong address or password at startup.
+   * Waits until the server is reachable. Calling this method is optional, but it lets a program detect a wrong address
+   * or password at startup.
    *
    * @returns A promise that resolves when the cache can send commands.
    * @throws {ClientError} If the server cannot be reached in time, or refuses the connection.
@@ -566,9 +573,9 @@ export class Cache {
   }
 
   /**
-   * Waits for the work that continues in the background after calls have resolved, such as refreshing values and
-   * storing loaded ones. In a serverless function, await this before you return, because the process may then be
-   * frozen.
+   * Waits for background work that continues after calls have resolved, such as refreshing values and storing the
+   * results of loaders. In a serverless function, await this method before you return, because the platform may freeze
+   * the process afterwards.
    *
    * @returns A promise that resolves when that work has finished. It never rejects.
    * @example
@@ -623,7 +630,8 @@ export class Cache {
 }
 
 /**
- * Extracts `allowPending`, and ignores anything else, such as the index that `keys.map(cache.delete, cache)` passes.
+ * Extracts `allowPending` from the options. Anything else is ignored, such as the index passed by
+ * `keys.map(cache.delete, cache)`.
  */
 function onlyPending(options: InvalidationOptions | undefined): LoadOptions | undefined {
   const isGiven = typeof options === 'object' && options !== null && 'allowPending' in options;

@@ -1,4 +1,4 @@
-/** The options of single calls such as `getOrLoad`, `set` and `increment`, and their validation. */
+/** The options of individual calls such as `getOrLoad`, `set` and `increment`, and their validation. */
 import { DURATION_FORMS, type Duration, durationMs, nearestName } from '../base/index.js';
 import { ClientOptionsError } from './errors.js';
 import { warnOnce } from './warnings.js';
@@ -12,9 +12,9 @@ import { warnOnce } from './warnings.js';
  */
 export interface LoadOptions {
   /**
-   * How long the value stays fresh. `jitter` shortens this time by a random amount. If it is less than 1 ms, the value
-   * is not stored, and more than a year is treated as a year. You can therefore pass a computed time, such as the
-   * remaining lifetime of a token, without checking it. Default: `'5m'`.
+   * How long the value stays fresh. `jitter` shortens this time by a random amount. If `ttl` is less than 1 ms, the
+   * value is not stored. A `ttl` of more than a year is treated as a year. You can therefore pass a computed time, such
+   * as the remaining lifetime of a token, without checking it. Default: `'5m'`.
    */
   readonly ttl?: Duration;
   /**
@@ -37,7 +37,7 @@ export interface LoadOptions {
    * function returns. By default, all other errors are cached.
    */
   readonly unsharedErrors?: (error: unknown) => boolean;
-  /** If true, a read shortly before a value becomes stale reloads it in the background. Default: `true`. */
+  /** If true, reading a value shortly before it becomes stale reloads it in the background. Default: `true`. */
   readonly earlyRefresh?: boolean;
   /**
    * How long to wait for the loader before returning a stale value instead. This applies only if there is a stale value
@@ -55,20 +55,20 @@ export interface LoadOptions {
    */
   readonly waitTimeout?: Duration;
   /**
-   * The name of the loader group, which limits how many loaders run at once. Groups are defined in the cache's `groups`
-   * option. Default: `'default'`.
+   * The name of the loader group, which limits how many loaders run concurrently. Groups are defined in the cache's
+   * `groups` option. Default: `'default'`.
    */
   readonly group?: string;
   /**
-   * Tags by which `deleteByTag` and `expireByTag` can find the value. Each tag is a string of 1 to 256 bytes. A value
-   * gets the tags of the cache, of the part (see `cache.part`), of the call and of the loader, and can have at most 32
-   * in total. Default: none.
+   * Tags by which `deleteByTag` and `expireByTag` can find the value. Each tag is a string of 1 to 256 bytes. Tags can
+   * be set on the cache, on a part (see `cache.part`), on the call and in the loader. A value gets all of these tags,
+   * and can have at most 32 in total. Default: none.
    */
   readonly tags?: readonly string[];
   /**
    * If true, `set`, `delete`, `expire` and `writeThrough` resolve even if the server has not acknowledged the
-   * invalidation, provided that this process has queued it for retrying. Other processes may read the stale value until
-   * a retry succeeds. Default: `false`.
+   * invalidation. They do so only if this process has queued the invalidation for retrying. Other processes may read
+   * the stale value until a retry succeeds. Default: `false`.
    */
   readonly allowPending?: boolean;
 }
@@ -77,7 +77,7 @@ export interface LoadOptions {
 export interface ReadOptions extends LoadOptions {
   /**
    * Aborting this signal rejects the call with the signal's reason. A running loader continues, because other callers
-   * may need its result. A value in the near cache is returned even if the signal is already aborted.
+   * may need its result. If the signal is already aborted, `getOrLoad` rejects even if the value is in the near cache.
    */
   readonly signal?: AbortSignal | undefined;
 }
@@ -106,7 +106,7 @@ export interface ResolvedIncrement {
   readonly tags: readonly string[];
 }
 
-/** The name of the loader group that always exists, and that loads use unless they set `group`. */
+/** The name of the default loader group. This group always exists, and is used by calls that do not set `group`. */
 export const DEFAULT_GROUP = 'default';
 
 const defaultOptions = {
@@ -134,7 +134,7 @@ export const MAX_TIMER_MS = 2_147_483_647;
 const MAX_ERROR_TTL_MS = 60_000;
 const MAX_JITTER = 0.9;
 const MAX_TAGS = 32;
-/** A server accepts tag names of 512 bytes, but that includes the cache's prefix. */
+/** A server accepts tag names of up to 512 bytes, but the cache's prefix counts toward that limit. */
 const MAX_TAG_BYTES = 256;
 
 interface DurationRule {
@@ -177,7 +177,8 @@ export function unknownGroup(group: string): string {
 }
 
 /**
- * Validates the options of a call and merges them with `defaults`. Only a 'read' accepts a `signal`.
+ * Validates the options of a call and merges them with `defaults`. The `signal` option is allowed only if `call` is
+ * 'read'.
  *
  * @throws {ClientOptionsError} If any option is invalid.
  */
@@ -245,8 +246,8 @@ function checkSignal({ signal }: ReadOptions, problems: string[]): void {
 }
 
 /**
- * Validates the values of the load options, and ignores unknown names. This runs for every read that has options, so it
- * parses only the durations that the caller passed.
+ * Validates the values of the load options, and ignores unknown names. For speed, it parses only the durations that the
+ * caller passed, because it runs for every read that has options.
  */
 export function checkLoadOptions(
   options: LoadOptions,
@@ -286,7 +287,8 @@ export function checkLoadOptions(
 }
 
 /**
- * Converts a lifetime to milliseconds, clamped to a year. Less than 1 ms becomes 0. Adds a problem if it is invalid.
+ * Converts a lifetime to milliseconds, clamped to a year. Less than 1 ms becomes 0. If the lifetime is invalid, a
+ * message is added to `problems`.
  */
 export function checkLifetime(name: string, given: Duration, problems: string[]): number {
   const ms = typeof given === 'number' ? given : parseDurationMs(given);
@@ -309,7 +311,10 @@ function warnIfSeconds(name: string, given: Duration): void {
   warnOnce({ code: 'TTL_IN_SECONDS', message });
 }
 
-/** Returns the union of both lists of tags. If `given` is invalid, adds a problem and returns `earlier`. */
+/**
+ * Returns the union of both lists of tags. If `given` is invalid, it adds a message to `problems` and returns
+ * `earlier`.
+ */
 export function addTags(
   name: string,
   earlier: readonly string[],
@@ -325,8 +330,8 @@ export function addTags(
 }
 
 /**
- * Adds the `tags` option of a cache, a part or a call to the inherited tags. The total is checked later, by
- * `checkTagCount`. A list that exceeds the limit on its own can never work, so it is rejected here.
+ * Adds the `tags` option of a cache, a part or a call to the inherited tags. `checkTagCount` checks the total number
+ * later. However, if `given` alone has too many tags, it can never work, so it is rejected here.
  */
 function resolveTags(
   earlier: readonly string[],
@@ -344,7 +349,7 @@ function invalidTags(name: string, given: unknown): string {
   return `${name} must be an array of at most ${MAX_TAGS} strings, each 1 to ${MAX_TAG_BYTES} bytes long, but is ${shown(given)}.`;
 }
 
-/** Adds a problem if the tags from all sources together are too many for one value. */
+/** Adds a message to `problems` if the combined tags exceed the limit for one value. */
 export function checkTagCount(tags: readonly string[], problems: string[]): void {
   if (tags.length <= MAX_TAGS) return;
   problems.push(
@@ -352,14 +357,20 @@ export function checkTagCount(tags: readonly string[], problems: string[]): void
   );
 }
 
-/** Lone surrogates are rejected because UTF-8 cannot encode them, so two different tags could become the same. */
+/**
+ * Lone surrogates are rejected because UTF-8 cannot encode them. Two different tags could otherwise get the same name
+ * on the server.
+ */
 function isTag(tag: unknown): tag is string {
   return (
     typeof tag === 'string' && tag !== '' && tag.isWellFormed() && Buffer.byteLength(tag) <= MAX_TAG_BYTES
   );
 }
 
-/** Converts a duration to milliseconds. If it is not between `min` and `max`, adds a problem and returns `min`. */
+/**
+ * Converts a duration to milliseconds. If the duration is not between `min` and `max`, the function adds a message to
+ * `problems` and returns `min`.
+ */
 export function checkDuration(
   name: string,
   given: Duration,

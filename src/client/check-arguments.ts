@@ -45,9 +45,9 @@ export function checkWrapped(load: unknown, options: { readonly key?: unknown } 
 }
 
 /**
- * Warns if the caller seems to pass a TTL. Redis's EXPIRE command takes one, but `expire` of a cache does not. `rest`
- * holds the arguments after the key. Two of them cause no warning, because `keys.map(...)` passes an index and an
- * array.
+ * Warns if the caller seems to pass a TTL. Redis's EXPIRE command takes a TTL, but `cache.expire` does not. `rest`
+ * holds the arguments after the key. There is no warning if `rest` has two elements, because `keys.map(...)` passes an
+ * index and an array.
  */
 export function warnIfTtlPassed(method: string, rest: readonly unknown[]): void {
   const [given] = rest;

@@ -1,10 +1,10 @@
 /**
- * Creates a cache from the options of the application. They choose one of these kinds of storage:
+ * Creates a cache from the application's options. The options select one of these kinds of storage:
  *
- *   'redis://10.0.0.1:6379'                  one server, or the whole cluster if that server is a node of one
+ *   'redis://10.0.0.1:6379'                  one server, or the whole cluster if the server belongs to a cluster
  *   { nodes: ['redis://a', 'redis://b'] }    a ring of standalone servers, or several nodes of one cluster
- *   { sentinel: { hosts, group } }           the primary that Redis Sentinel names
- *   { redis: client }                        an existing client, such as one of ioredis
+ *   { sentinel: { hosts, group } }           the current primary, as reported by Redis Sentinel
+ *   { redis: client }                        an existing client, such as an ioredis instance
  *   { memory: { maxBytes: '64mb' } }         the memory of this process
  */
 
@@ -40,16 +40,17 @@ export interface CacheOptions extends CacheBehavior {
    */
   readonly url?: string;
   /**
-   * Several servers. If they are standalone servers, the keys are distributed among them by consistent hashing, and all
-   * clients must use the same ids and weights. If they are nodes of one cluster, the client uses them to find the others.
+   * A list of servers. If they are standalone servers, the keys are distributed among them by consistent hashing. In
+   * that case, all clients must use the same ids and weights. If the servers belong to one cluster, the client uses
+   * them to discover the other nodes.
    */
   readonly nodes?: readonly (string | CacheServer)[];
   /** The Sentinels to ask for the current primary. This is an alternative to a `redis+sentinel://` URL. */
   readonly sentinel?: CacheSentinel;
   /**
-   * An existing client of ioredis, iovalkey, node-redis or `@valkey/valkey-glide` that is connected to Redis or Valkey, or
-   * to a cluster of them. Closing the cache does not close the client. The near cache is not available with this option,
-   * and a read that waits for another process's load polls the server.
+   * An existing ioredis, iovalkey, node-redis or `@valkey/valkey-glide` client. It must be connected to a Redis or
+   * Valkey server or cluster. Closing the cache does not close the client. With this option, the near cache is not
+   * available, and a read has to poll the server while it waits for another process to load the key.
    */
   readonly redis?: ExistingClient;
   /**
@@ -60,8 +61,9 @@ export interface CacheOptions extends CacheBehavior {
   /** Settings for the connections to the servers, such as TLS certificates and timeouts. */
   readonly connection?: CacheConnection;
   /**
-   * Which copy of a shard answers reads in a cluster: the `'primary'`, `'any'` copy at random, or the `'nearest'` one. A
-   * replica may lack the latest changes. The default is `'primary'`.
+   * Selects where reads go in a cluster. `'primary'` reads from the primary of the shard. `'any'` picks the primary or
+   * a replica at random, and `'nearest'` picks the nearest of them. A replica may lack the latest changes. The default
+   * is `'primary'`.
    */
   readonly reads?: ReadsFrom;
 }
@@ -69,11 +71,11 @@ export interface CacheOptions extends CacheBehavior {
 const storageNames = ['url', 'nodes', 'sentinel', 'redis', 'memory', 'connection', 'reads'] as const;
 
 /**
- * Creates a cache. It connects in the background, so you can use it at once. Whenever the servers cannot be reached,
- * `getOrLoad` runs the loader instead of failing.
+ * Creates a cache. It connects in the background, so you can use it immediately. Whenever the servers cannot be
+ * reached, `getOrLoad` runs the loader instead of failing.
  *
  * @param where The URL of a server, or an object with options.
- * @throws {ClientOptionsError} If the options are invalid. The error lists all problems at once.
+ * @throws {ClientOptionsError} If the options are invalid. A single error lists all problems.
  * @example
  * ```js
  * const cache = createCache({ url: 'redis://127.0.0.1:6379', prefix: 'shop:', ttl: '10m' });
@@ -99,7 +101,7 @@ export function createCache(where: string | CacheOptions): Cache {
   const regions = resolveRegions(options.alsoInvalidate, options.connection, storageOf, problems);
   throwProblems(problems);
   const { startEngine, feeds, keyPrefix } = storage as Storage;
-  // Only a cache that never waits for a server can follow the fake timers of a test.
+  // Fake timers are followed only by a purely in-memory cache, because a server keeps running in real time.
   const time = options.memory !== undefined && regions.length === 0 ? localTime : hostTime;
   return new Cache(
     new CacheCore(behavior, startEngine, time, createRandom().uint32(), feeds, regions, keyPrefix),

@@ -1,10 +1,11 @@
 /**
- * Sends the reads and writes of a cache to its engine, keeping the order in which the application made the calls for
- * each key.
+ * Sends the reads and writes of a cache to its engine. For each key, it preserves the order in which the application
+ * made the calls.
  *
- * A connection keeps the order of its commands, but that is not enough. A command is sent again after NOSCRIPT or a
+ * A connection preserves the order of its commands, but that is not enough. A command is sent again after NOSCRIPT or a
  * redirection, and some client libraries reorder concurrent commands. A `set` could then arrive after a later `delete`.
- * So each key has at most one write in flight. Later writes wait in a queue, and reads wait for the writes before them.
+ * To prevent this, each key has at most one write in flight. Later writes wait in a queue, and reads wait for the
+ * writes before them.
  *
  *   set(k, 1)   ──sent────────answered
  *   set(k, 2)     waits, and is never sent
@@ -13,11 +14,12 @@
  *
  * write/write-queue.ts keeps each queue short by merging the writes that wait in it.
  *
- * If a write gets no answer, the writes behind it fail without being sent. The cache follows such a failure with a
- * delete, which would undo them. This does not apply to a failed increment, because no delete follows it.
+ * If a write gets no reply, the writes queued behind it fail without being sent. The reason is that the cache deletes
+ * the key after such a failure, and that delete would undo those writes. A failed increment is an exception, because no
+ * delete follows it.
  *
- * Commands are retried while the connection is overloaded (batch/backpressure.ts). A read waits for at most the
- * `deadline` of the cache for earlier writes, and for at most as long again for room on the connection.
+ * Commands are retried while the connection is overloaded (batch/backpressure.ts). The cache's `deadline` limits how
+ * long a read waits for earlier writes. The same limit applies separately to the wait for room on the connection.
  */
 import { type Backpressure, isOverloaded } from './batch/backpressure.js';
 import type { BatchWindows } from './batch/batch-windows.js';
@@ -39,7 +41,9 @@ export interface DispatcherOptions {
   readonly prefix: string;
   /** The `deadline` option of the cache. */
   readonly deadlineMs: number;
-  /** Returns true if a key must not be read from the engine: its invalidation is pending, or the cache is closed. */
+  /**
+   * Returns true if a key must not be read from the engine, because its invalidation is pending or the cache is closed.
+   */
   readonly isBypassed: (name: string) => boolean;
 }
 
@@ -56,7 +60,7 @@ export class Dispatcher {
   readonly #prefix: string;
   /** The queue of each key that has unfinished writes. The first write of a queue is in flight. */
   readonly #queues = new Map<string, Write[]>();
-  /** For the name of each tag, the unfinished writes that store a value with that tag. */
+  /** Maps the name of each tag to the unfinished writes that store a value with that tag. */
   readonly #tagged = new Map<string, Set<Promise<unknown>>>();
 
   constructor(options: DispatcherOptions) {
@@ -74,7 +78,10 @@ export class Dispatcher {
     return this.#source.engine;
   }
 
-  /** Sends a read once the earlier writes of its key have finished. Resolves to what the read makes of the outcome. */
+  /**
+   * Sends a read once the earlier writes of its key have finished. Resolves to the result of `read.onAnswer` or
+   * `read.onNoAnswer`.
+   */
   read<R>(read: KeyRead<R>): Promise<R> {
     const { name } = read;
     this.#batches.sendAhead(name);
@@ -84,12 +91,12 @@ export class Dispatcher {
     return this.#readAfter(lastWrite.outcome, read);
   }
 
-  /** Like `read`, but resolves to the answer itself, and rejects if there is none. */
+  /** Like `read`, but resolves to the answer itself, and rejects if the read fails. */
   ask(name: string, mode: ReadMode): Promise<Answer> {
     return this.read(new PlainRead(this, name, mode));
   }
 
-  /** Retries a read that failed because the connection is overloaded, and passes any other error on to the read. */
+  /** Retries a read that failed because the connection is overloaded. Any other error goes to `read.onNoAnswer`. */
   retryRead<R>(read: KeyRead<R>, error: unknown): R | Promise<R> {
     if (!isOverloaded(error)) return read.onNoAnswer(error);
     read.giveUpMs ||= this.#time.now() + this.deadlineMs;
@@ -100,7 +107,7 @@ export class Dispatcher {
   /**
    * Calls `send` when the earlier writes of the key have finished, or immediately if there are none.
    *
-   * @param tags The names of the tags that the write gives to the value.
+   * @param tags The names of the tags with which the value is stored.
    */
   write<T>(name: string, kind: WriteKind, send: () => Promise<T>, tags?: readonly string[]): Promise<T> {
     const write = new Write(kind, send);
@@ -121,7 +128,10 @@ export class Dispatcher {
     return (this.#queues.size > 0 && this.#queues.has(name)) || this.#batches.has(name);
   }
 
-  /** Returns false if a read is waiting for the last write of the key, and would see anything that is added to it. */
+  /**
+   * Returns whether more increments may be merged into the last write of the key. They must not be merged if a read is
+   * waiting for that write, because the read would see increments that were made after it.
+   */
   mayExtendLastWrite(name: string): boolean {
     const queue = this.#queues.get(name);
     return queue === undefined || !isProtectedForRead(queue, queue.length - 1);
@@ -205,8 +215,9 @@ export class Dispatcher {
 }
 
 /**
- * One read of a key. A subclass says what to do with the answer, which saves the closures and the second promise that
- * `then` would need. The class avoids field initializers and private members, because they slow down its constructor.
+ * One read of a key. A subclass defines what to do with the answer. Compared with calling `then`, this saves the
+ * closures and a second promise. The class avoids field initializers and `#private` members, because they slow down its
+ * constructor.
  */
 export abstract class KeyRead<R> implements ReadHandler<R> {
   declare private readonly dispatcher: Dispatcher;

@@ -9,8 +9,8 @@ const retry = (meaning: string): ErrorKind => ({ retryable: true, meaning });
 const final = (meaning: string): ErrorKind => ({ retryable: false, meaning });
 
 /**
- * All error codes of the client. Each entry says what the code means, and whether errors with that code are
- * `retryable` by default.
+ * All error codes of the client. Each entry says what the code means, and whether errors with that code are `retryable`
+ * by default.
  *
  * @example
  * clientErrors.DEADLINE; // { retryable: true, meaning: 'The server did not answer within the deadline.' }
@@ -134,8 +134,9 @@ export class ClientOptionsError extends ClientError {
 }
 
 /**
- * Reports that a loader was not run, in order to protect the database. The code is `LOAD_SHED`. It happens when the
- * loader group is at its concurrency limit, and either its queue is full or the load has waited for `maxQueuedMs`.
+ * Reports that a loader was not run, in order to protect the database. The code is `LOAD_SHED`. This error occurs only
+ * while the loader group is at its concurrency limit. The load is rejected if the group's queue is full, or if the load
+ * has waited in the queue for `maxQueuedMs`.
  *
  * @example
  * try {
@@ -191,8 +192,8 @@ export class InvalidationPending extends ClientError {
 const KEY_TOO_LONG = 'ERR key is too long';
 
 /**
- * Reports that the server answered a command with an error. The code is `REPLY`, or `TOO_LARGE` if the server rejected
- * a key as too long. `retryable` and `mayHaveRun` are derived from `replyCode`.
+ * Reports that the server replied to a command with an error. The code is `REPLY`, or `TOO_LARGE` if the server
+ * rejected a key as too long. `retryable` and `mayHaveRun` are derived from `replyCode`.
  *
  * @example
  * cache.on('cacheError', ({ error }) => {
@@ -203,7 +204,10 @@ export class ReplyFailure extends ClientError {
   override readonly name = 'ReplyFailure';
   /** The server's complete error reply, such as "WRONGTYPE Operation against ...". */
   readonly reply: string;
-  /** The first word of the reply, such as "MOVED". If a command in a Lua script failed, it is that command's code. */
+  /**
+   * The first word of the reply, such as "MOVED". If a command inside a Lua script failed, this is the error code of
+   * that command.
+   */
   readonly replyCode: string;
 
   /**
@@ -224,7 +228,7 @@ export class ReplyFailure extends ClientError {
   }
 }
 
-/** Returns true if the error means that the server did not answer, so that another call would probably fail too. */
+/** Returns true if the error means that the server did not reply. Another call would then probably fail too. */
 export function isUnanswered(error: unknown): boolean {
   return error instanceof ClientError && error.retryable && !(error instanceof ReplyFailure);
 }

@@ -33,9 +33,9 @@ export interface CacheEvents {
   /** Emitted when a loader group is overloaded and rejects a load with `LOAD_SHED`. */
   shed: { readonly key: string; readonly group: string };
   /**
-   * Emitted when `jsonSerializer` or `structuredSerializer` changes a value by storing it, as when JSON turns a `Date`
-   * into a string. Only a sample of the values is checked, and each `kind` is reported once. If there is no listener,
-   * the process emits a warning instead.
+   * Emitted when `jsonSerializer` or `structuredSerializer` cannot store a value unchanged. For example, JSON turns a
+   * `Date` into a string. Only a sample of the values is checked, and each `kind` is reported once. If there is no
+   * listener, the process emits a warning instead.
    */
   lossyValue: {
     /** The key under which the value was stored. */
@@ -48,22 +48,22 @@ export interface CacheEvents {
     readonly becomes: string;
   };
   /**
-   * Emitted when this process reads a key so often that it starts to keep the value in its near cache, if the value
-   * fits. It is never emitted with `near: false`.
+   * Emitted when a key becomes hot, which means that this process reads it often. The process then keeps the value in
+   * its near cache, if the value fits. This event is never emitted with `near: false`.
    */
   hot: { readonly key: string };
-  /** Emitted when a hot key is no longer read that often. `hotMs` is how long the key was hot, in milliseconds. */
+  /** Emitted when a key is no longer read often enough to be hot. `hotMs` is how long it was hot, in milliseconds. */
   cooled: { readonly key: string; readonly hotMs: number };
   /**
-   * Emitted when the reads or the writes of a single key keep a Nuthatch server busy, and once a minute for as long as
-   * they do. `node` is the server's address, as `HOST:PORT`.
+   * Emitted when the reads or the writes of a single key keep a Nuthatch server busy. The event is repeated once a
+   * minute while the key stays busy. `node` is the server's address, as `HOST:PORT`.
    */
   busyKey: { readonly key: string; readonly by: 'reads' | 'writes'; readonly node: string };
   /** Emitted when a loaded value is not stored because its key was invalidated while the loader was running. */
   refused: { readonly key: string };
   /**
-   * Emitted when any client changes or deletes a key of this cache. `key` is `undefined` if any key may have changed,
-   * for example after a reconnection.
+   * Emitted when any client changes or deletes a key of this cache. If the client cannot tell which keys have changed,
+   * for example after a reconnection, `key` is `undefined`.
    */
   invalidate: { readonly key: string | undefined };
   /** Emitted when the server has not acknowledged an invalidation in time. The client keeps retrying it. */
@@ -71,8 +71,8 @@ export interface CacheEvents {
   /** Emitted when the last pending invalidation has been acknowledged. */
   invalidationsDone: Record<string, never>;
   /**
-   * Emitted when a server becomes unreachable, and when it is reachable again. Failed attempts to reconnect do not emit
-   * it again, unless the problem turns into a permanent one, such as a wrong password.
+   * Emitted when a server becomes unreachable, and when it is reachable again. A failed attempt to reconnect emits the
+   * event again only if the problem has turned into a permanent one, such as a wrong password.
    */
   reachable: {
     /** The server's address as `HOST:PORT`, or `undefined` if the event concerns the cache as a whole. */

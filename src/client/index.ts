@@ -1,4 +1,4 @@
-/** The public names of the client library. Every export is a promise to users, so export only what the docs describe. */
+/** The public names of the client library. Every export must stay compatible, so export only what the docs describe. */
 export type { ByKey } from './batch/by-key.js';
 export { KeysFailed } from './batch/keys-failed.js';
 export { Cache } from './cache.js';
@@ -8,7 +8,7 @@ export type { CacheSentinel } from './connection/cache-sentinel.js';
 export type { PasswordSource, TlsOptions } from './connection/connection-options.js';
 export type { CacheOptions } from './create-cache.js';
 export { createCache } from './create-cache.js';
-// Internals that released versions have exported. They keep working, and are marked as deprecated.
+// Earlier releases exported these internals. They keep working, but are marked as deprecated.
 export {
   ClusterEngine,
   type ClusterEngineOptions,

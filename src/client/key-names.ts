@@ -22,7 +22,10 @@ export function nameOf(prefix: string, key: string): string {
   return escapeName(unescapedNameOf(prefix, key));
 }
 
-/** Like `nameOf`, but skips the escaping. That is enough for near-cache lookups, because it stores no escaped names. */
+/**
+ * Like `nameOf`, but skips the escaping. Near-cache lookups can use this function, because the near cache never stores
+ * escaped names.
+ */
 export function unescapedNameOf(prefix: string, key: string): string {
   checkKey(key);
   return prefix === '' ? key : prefix + key;
@@ -36,13 +39,19 @@ export function isEscaped(name: string): boolean {
   return name.includes(ESCAPED);
 }
 
-/** Converts a name back to the key that events and messages show. It removes the cache's prefix, but not a part's. */
+/**
+ * Converts a name back to the key that events and messages show. The cache's prefix is removed, but the prefix of a
+ * part is kept.
+ */
 export function keyOf({ prefix }: { readonly prefix: string }, name: string): string {
   const unescaped = isEscaped(name) ? name.replaceAll(ESCAPED, RESERVED) : name;
   return prefix === '' ? unescaped : unescaped.slice(prefix.length);
 }
 
-/** Rejects anything but a well-formed string. UTF-8 cannot encode lone surrogates, so such keys could share a name. */
+/**
+ * Rejects anything but a well-formed string. UTF-8 cannot encode lone surrogates, so two keys that contain them could
+ * get the same name.
+ */
 export function checkKey(key: string, noun = 'key'): void {
   if (typeof key === 'string' && key.isWellFormed()) return;
   throw new ClientError('ARGUMENT', invalidKeyMessage(key, noun));

@@ -1,6 +1,7 @@
 /**
- * Everything in this process that can answer a read without asking the server: the near cache, the loads in flight that
- * a caller can join, and recently loaded values that could not be stored. When a key changes, all three must forget it.
+ * Holds everything in this process that can serve a read without asking the server. There are three such sources: the
+ * near cache, the loads in flight, and recently loaded values that could not be stored. When a key changes, it must be
+ * removed from all three.
  */
 import type { ResolvedLoadOptions } from './call-options.js';
 import type { Dispatcher } from './dispatcher.js';
@@ -18,7 +19,7 @@ export class LocalState {
   /** The near cache, or undefined if it is turned off. */
   readonly near: NearValues | undefined;
   readonly flights = new SingleFlight<Caller>();
-  /** The values that this process has loaded while their node could not store anything. */
+  /** Values that this process loaded but could not store, because the node for their keys was cut off. */
   readonly unstored = new UnstoredValues<Payload>();
   readonly #dispatcher: Dispatcher;
   readonly #pendingTags: PendingTags;
@@ -29,7 +30,10 @@ export class LocalState {
     this.#pendingTags = pendingTags;
   }
 
-  /** Forgets a key that has changed. For the name of a tag it forgets everything, because any key may have the tag. */
+  /**
+   * Forgets a key that has changed. If `name` is the name of a tag, all keys are forgotten, because any key may have
+   * that tag.
+   */
   forget(name: string): void {
     if (isTagName(name)) {
       this.forgetAll();
@@ -44,7 +48,10 @@ export class LocalState {
     this.forgetWhere(() => true);
   }
 
-  /** Drops all values, whatever their keys, and stops new callers from joining the loads of the matching keys. */
+  /**
+   * Drops all values, regardless of `isInvalid`. For the keys that match `isInvalid`, it also stops new callers from
+   * joining the loads in flight.
+   */
   forgetWhere(isInvalid: (name: string) => boolean): void {
     this.near?.invalidateAll();
     this.unstored.invalidateAll();
@@ -67,14 +74,15 @@ export class LocalState {
     near.enterRead(name, value, { node, sentMs, freshMs, loadMs, refreshes: options.earlyRefresh }, ticket);
   }
 
-  /** Returns whether a value that the server has just accepted as a fill may enter the near cache. */
+  /** Returns whether a value may enter the near cache after the server has accepted it as a fill. */
   mayFillEnterNear(name: string, { tags }: Payload): boolean {
     return this.#mayEnterNear(name) && !tags?.some((tag) => this.#pendingTags.has(tag));
   }
 
   /**
    * A value must not enter the near cache while this cache has an unfinished write or invalidation of its key, because
-   * it may be stale already. Escaped names never enter, so that a near-cache lookup does not have to escape the key.
+   * the value may already be stale. Keys with escaped names never enter the near cache, so that a lookup does not have
+   * to escape the key.
    */
   #mayEnterNear(name: string): boolean {
     return !isEscaped(name) && !this.#dispatcher.isBypassed(name) && !this.#dispatcher.hasWrite(name);

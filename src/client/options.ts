@@ -1,5 +1,6 @@
 /**
- * The options that decide how a cache behaves, and their validation. Options of single calls are in call-options.ts.
+ * The options that decide how a cache behaves, and their validation. For the options of individual calls, see
+ * call-options.ts.
  */
 import { BYTE_SIZE_FORMS, type ByteSize, byteCount, type Duration } from '../base/index.js';
 import type { BatchWindow } from './batch/batch-windows.js';
@@ -43,14 +44,15 @@ export interface NearCacheOptions {
   readonly ttl?: Duration;
   /**
    * If true, each reader gets its own clone of a value and may modify it. If false, all readers share one deeply frozen
-   * value. Values that contain bytes cannot be frozen, so they are kept only if this is true. Default: `false`.
+   * value. Values that contain bytes cannot be frozen, so the near cache keeps them only if `copy` is true. Default:
+   * `false`.
    */
   readonly copy?: boolean;
 }
 
 /**
- * The options that decide how a cache behaves, wherever its values are stored. The {@link LoadOptions} that you set
- * here become the defaults for every call. A duration is a number of milliseconds or a string such as `'5m'`.
+ * The options that decide how a cache behaves, regardless of where it stores its values. The {@link LoadOptions} that
+ * you set here become the defaults for every call. A duration is a number of milliseconds or a string such as `'5m'`.
  */
 export interface CacheBehavior extends LoadOptions {
   /** A string that is prepended to every key on the server. It must not contain `'\0tag'`. Default: `''`. */
@@ -59,10 +61,10 @@ export interface CacheBehavior extends LoadOptions {
    * Selects which values are also kept in the memory of this process, in the near cache.
    *
    * - `false` turns the near cache off.
-   * - `'hot'` keeps only the values of keys that this process reads often, in at most 8 MB. Each reader gets a clone.
+   * - `'hot'` keeps only the values of frequently read keys, and uses at most 8 MB. Each reader gets a clone.
    * - An object keeps all values that are read, up to its `maxBytes`.
    *
-   * Default: `'hot'` on Nuthatch servers, where this never causes stale reads, and `false` everywhere else.
+   * Default: `'hot'` on Nuthatch servers, where that setting never causes stale reads, and `false` everywhere else.
    */
   readonly near?: false | 'hot' | NearCacheOptions;
   /** How long a read waits for the server before it continues without the cache. Default: `'200ms'`. */
@@ -84,8 +86,8 @@ export interface CacheBehavior extends LoadOptions {
    */
   readonly lease?: Duration;
   /**
-   * The loader groups, by name. Each group limits how many loaders run at once, and a call selects one with its `group`
-   * option. The group `'default'` always exists.
+   * The loader groups, by name. Each group limits how many loaders run concurrently. A call selects a group with its
+   * `group` option. The group `'default'` always exists.
    *
    * @example
    * createCache({ url: 'redis://localhost', groups: { reports: { cap: 5 } } });
@@ -121,11 +123,11 @@ export const behaviorDefaults = Object.freeze({
 /** The size of a near cache that holds only hot keys. A single value may use up to an eighth of it. */
 const HOT_BYTES = 8 * 1024 * 1024;
 
-/** A busy process might not renew a shorter load lease in time. */
+/** The shortest allowed load lease. A busy process might not renew a shorter one in time. */
 const MIN_LEASE_MS = 100;
 const MAX_LEASE_MS = 60_000;
 
-/** The most that a batch has in flight at once. A server answers this much well within the default deadline. */
+/** The limits on what a batch has in flight. A server processes this amount well within the default deadline. */
 const MAX_WINDOW_KEYS = 1_000;
 const MAX_WINDOW_BYTES = 2 * 1024 * 1024;
 
@@ -142,7 +144,7 @@ const behaviorNames: readonly (keyof CacheBehavior)[] = [
 const nearNames: readonly (keyof NearCacheOptions)[] = ['maxBytes', 'ttl', 'copy'];
 const groupNames = ['cap', 'maxQueued', 'processes', 'maxQueuedMs'] as const;
 
-/** Options of other Redis clients that this client expects in the URL. */
+/** Other Redis clients have these options, but this client expects their values in the URL. */
 const urlOptionNames: ReadonlySet<string> = new Set([
   'host',
   'port',
@@ -153,7 +155,7 @@ const urlOptionNames: ReadonlySet<string> = new Set([
 ]);
 const URL_HINT = "Put it in the URL, as in 'redis://USER:PASSWORD@HOST:PORT/DATABASE'.";
 
-/** Adds a problem for each option that is neither a behavior option nor listed in `others`. */
+/** Adds a message to `problems` for each option that is neither a behavior option nor listed in `others`. */
 export function checkNames(options: object, others: readonly string[], problems: string[]): void {
   const known: readonly string[] = [...others, ...behaviorNames, ...loadOptionNames];
   for (const name of Object.keys(options)) {
@@ -165,8 +167,8 @@ export function checkNames(options: object, others: readonly string[], problems:
 }
 
 /**
- * Checks that the option at `path` is an object, and adds a problem for each of its properties that is not `known`.
- * Returns false if it is not an object.
+ * Checks that the option at `path` is an object, and returns false if it is not. For each property that is not listed
+ * in `known`, it adds a message to `problems`.
  */
 export function checkObject(
   path: string,
@@ -175,7 +177,7 @@ export function checkObject(
   problems: string[],
 ): boolean {
   if (typeof options !== 'object' || options === null || Array.isArray(options)) {
-    // A string or an array is not quoted, because it may contain a password.
+    // The message does not show the contents of a string or an array, because they may include a password.
     const actual = Array.isArray(options)
       ? 'an array'
       : typeof options === 'string'
@@ -228,7 +230,7 @@ export function resolveBehavior(
   };
 }
 
-/** Limits a batch to a quarter of what the connection allows in flight, which leaves room for other calls. */
+/** Limits a batch to a quarter of the connection's in-flight limits, to leave room for other calls. */
 function batchWindowOf(connection: CacheConnection | undefined): BatchWindow {
   const quarter = (limit: number | undefined, most: number): number =>
     limit === undefined ? most : Math.min(most, Math.ceil(limit / 4));

@@ -2,8 +2,8 @@
  * Tells the application what happens inside a cache, through events, the counters of `stats()` and process warnings.
  *
  * No failure goes unreported. Each one is counted and emitted as a `cacheError` event. If that event has no listener,
- * two kinds of failure cause a process warning instead: those that will not go away by themselves, and rejections that
- * the application does not await.
+ * two kinds of failure cause a process warning instead: permanent failures, and rejections of calls that the
+ * application does not await.
  */
 import { ClientError, ReplyFailure } from './errors.js';
 import { Events } from './events.js';
@@ -34,7 +34,7 @@ export class Reporter {
     return keyOf(this, name);
   }
 
-  /** Reports a failure that the cache handles itself, so that no caller receives it as an error. */
+  /** Reports a failure that the cache handles itself. No caller receives such a failure as an error. */
   cacheError(operation: string, key: string | undefined, error: unknown): void {
     const hasListener = this.rejection(operation, key, error);
     if (hasListener || !isPermanent(error)) return;
@@ -44,7 +44,7 @@ export class Reporter {
   }
 
   /**
-   * Reports a failure that a caller may also receive as a rejection, and that therefore needs no warning.
+   * Reports a failure that a caller may also receive as a rejection. Such a failure needs no warning.
    *
    * @returns True if the `cacheError` event has a listener.
    */
@@ -54,15 +54,18 @@ export class Reporter {
     return this.events.emit('cacheError', { operation, key, error: error as Error });
   }
 
-  /** Reports a failed read, unless it failed because a tag invalidation is pending, which has been reported already. */
+  /**
+   * Reports a failed read. A read that failed because of a pending tag invalidation is skipped, since that invalidation
+   * has already been reported.
+   */
   readError(name: string, error: unknown): void {
     if (error instanceof ClientError && error.code === 'INVALIDATION_PENDING') return;
     this.cacheError('read', this.keyOf(name), error);
   }
 
   /**
-   * Wraps the promise of a call that the application does not have to await. If the promise is rejected without a
-   * handler, the result is a warning instead of an unhandled rejection, which would stop the process.
+   * Wraps the promise of a call that the application does not have to await. An unhandled rejection would stop the
+   * process, so the wrapper emits a warning instead if the promise is rejected without a handler.
    */
   mayGoUnawaited<T>(call: Promise<T>): Promise<T> {
     let isAwaited = false;
@@ -85,8 +88,8 @@ function isPermanent(error: unknown): error is ClientError {
 }
 
 /**
- * Classifies an error, so that each kind causes only one warning. All invalid options have the same error code, so they
- * are told apart by the first words of the message, which name the option but not its value.
+ * Classifies an error, so that each kind causes only one warning. All errors about invalid options have the same code,
+ * so they are told apart by the first words of the message. Those words name the option but not its value.
  */
 function kindOf(error: Error): string {
   if (!(error instanceof ClientError)) return error.name;

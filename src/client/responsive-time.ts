@@ -34,7 +34,10 @@ export function responsiveTimer(time: TimeSource, run: () => void, ms: number, k
   };
 }
 
-/** Measures the time since its creation, except while the event loop is blocked. It does not keep the process alive. */
+/**
+ * Measures the time since its creation, excluding periods in which the event loop is blocked. The stopwatch does not
+ * keep the process alive.
+ */
 export class ResponsiveStopwatch {
   readonly #time: TimeSource;
   #countedMs = 0;

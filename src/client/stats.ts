@@ -9,7 +9,7 @@ import type { StalenessStats } from './near/near-staleness.pure.js';
 export class CacheCounts {
   /** The number of reads that found a fresh value on the server. */
   hits = 0;
-  /** The number of reads that returned a stale value, as `staleWhileRevalidate` or `staleIfError` allows. */
+  /** The number of reads that returned a stale value because `staleWhileRevalidate` or `staleIfError` allowed it. */
   staleHits = 0;
   /** The number of reads that found no usable value, and either ran the loader or returned `undefined`. */
   misses = 0;
@@ -23,13 +23,13 @@ export class CacheCounts {
   earlyRefreshes = 0;
   /** The number of times that a read waited for a load in another process. */
   waits = 0;
-  /** The number of results of loaders and of `writeThrough` that the server stored. */
+  /** How many times the server has stored the result of a loader or of `writeThrough`. */
   fills = 0;
   /** The number of results that the server refused to store, usually because the key had changed in the meantime. */
   refusedFills = 0;
   /**
-   * The number of reads that returned a value which this process had loaded within the last second. This only happens
-   * while a node is cut off from its cluster and cannot store values.
+   * How many reads have reused a value that this process had loaded within the previous second. This happens only while
+   * a node is cut off from its cluster and cannot store values.
    */
   keptHits = 0;
   /** The number of loads that were rejected with `LOAD_SHED` because their loader group was full. */
@@ -41,9 +41,9 @@ export class CacheCounts {
   around = 0;
   /** The number of cache operations that failed. Each of them also emits a `cacheError` event. */
   cacheErrors = 0;
-  /** The number of `cacheErrors` that occurred because the server did not answer within the deadline. */
+  /** The number of `cacheErrors` that occurred because the server did not reply within the deadline. */
   deadlineMisses = 0;
-  /** The number of invalidations of keys, tags and prefixes that this cache has started. */
+  /** How many times this cache has started to invalidate a key, a tag or a prefix. */
   invalidations = 0;
 }
 
@@ -53,7 +53,7 @@ export interface HotKeyStats {
   readonly key: string;
   /** How long the key has been hot, in milliseconds. */
   readonly hotMs: number;
-  /** The number of reads per second that the near cache answered. */
+  /** The number of reads per second that were served from the near cache. */
   readonly nearPerSecond: number;
   /** The number of reads per second that went to the server. */
   readonly remotePerSecond: number;
@@ -67,7 +67,7 @@ export interface HotKeyStats {
  * console.log('hit ratio:', (hits + nearHits) / (hits + nearHits + misses));
  */
 export interface CacheStats extends Readonly<CacheCounts> {
-  /** The number of reads that the near cache answered. They are not included in `hits`. */
+  /** The number of reads that were served from the near cache. These reads are not included in `hits`. */
   readonly nearHits: number;
   /**
    * The statistics of the near cache, or `undefined` if it is off. If you do not set the `near` option, the near cache

@@ -23,11 +23,14 @@ export interface TimeSource {
   /** Returns the time of a monotonic clock, in milliseconds. */
   now(): number;
   /**
-   * Returns the time by which read leases expire, in milliseconds. Unlike `now`, this clock must also count the time
-   * during which the machine was suspended. If the method is missing, `now` is used.
+   * Returns the time of the clock that is used for read leases, in milliseconds. Unlike `now`, this clock must also
+   * count the time during which the machine was suspended. If the method is missing, `now` is used.
    */
   leaseNow?(): number;
-  /** Returns the wall-clock time in milliseconds since 1970. It is used to detect a suspension that `now` missed. */
+  /**
+   * Returns the wall-clock time in milliseconds since 1970. It is used to detect that the machine was suspended, which
+   * `now` may not show.
+   */
   wallMs?(): number;
   /**
    * Calls a function once, after a delay.
@@ -69,7 +72,10 @@ const realNow: () => number = (Object.getPrototypeOf(realPerformance).now ?? rea
 );
 const usualSetTimeout = unfaked(globalThis, 'setTimeout');
 
-/** Timers run in this async context. In the context of the request that started them, they would keep it in memory. */
+/**
+ * Timers run in this separate async context. A timer that ran in the context of a request would keep that request in
+ * memory.
+ */
 const noScope = new AsyncResource('nuthatch/client');
 
 class HostTimer implements Timer {
@@ -132,13 +138,16 @@ function fakeOrRealTimer(run: () => void, ms: number, keepsAlive: boolean): Time
   };
   const real = hostTime.later(fire, ms, keepsAlive);
   const fake = setTimeout(fire, ms);
-  // `setTimeout` may be a wrapper that starts a real timer. In a simulated browser it returns a number, without
-  // `unref`.
+  // `setTimeout` may be a wrapper that starts a real timer, which must not keep the process alive. In a simulated
+  // browser, `setTimeout` returns a number, which has no `unref`.
   fake.unref?.();
   return { cancel };
 }
 
-/** Returns a cheaper version of the lease clock, which reuses one reading until the current event has been handled. */
+/**
+ * Returns a cheaper version of `leaseClock`. It reads the time once, and reuses that reading until the current event
+ * has been handled.
+ */
 export function eventClock(time: TimeSource): CoarseClock {
   const Clock = time === localTime ? LocalCoarseClock : CoarseClock;
   return new Clock(leaseClock(time), (run, ms) => {

@@ -1,4 +1,6 @@
-/** The name and version of the library, which the client sends with `CLIENT SETINFO` and the server reports. */
+/**
+ * The name and version of the library. The client sends them with `CLIENT SETINFO`, and the server reports them too.
+ */
 
 export const LIBRARY_NAME = 'nuthatch';
 

@@ -1,7 +1,7 @@
 /** Emits process warnings about mistakes that would otherwise go unnoticed. Each kind is emitted once per process. */
 import { printable } from './errors.js';
 
-/** Limits the memory of `warned`. Once this many kinds have been emitted, further warnings are dropped. */
+/** Limits the size of the `warned` set. Once this many kinds have been emitted, further warnings are dropped. */
 const MAX_KINDS = 256;
 const warned = new Set<string>();
 

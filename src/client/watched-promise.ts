@@ -1,13 +1,13 @@
 /**
- * A promise that reports when somebody awaits it. This works because `await`, `catch` and `Promise.all` all call the
- * `then` method of a promise if it is an instance of a subclass of Promise.
+ * A promise that reports when somebody awaits it. This works because the promise is an instance of a subclass of
+ * Promise. For such a promise, `await`, `catch` and `Promise.all` all call the `then` method.
  */
 
 const ignore = (): void => {};
 
 /**
- * Returns a promise that settles like `promise`, and calls `onAwaited` whenever a handler is attached to it. If it is
- * rejected, Node.js never reports an unhandled rejection.
+ * Returns a promise that settles like `promise`, and calls `onAwaited` whenever a handler is attached to it. The
+ * returned promise never causes an unhandled rejection.
  */
 export function watchPromise<T>(promise: Promise<T>, onAwaited: () => void): Promise<T> {
   const watched = new WatchedPromise<T>((resolve, reject) => promise.then(resolve, reject));

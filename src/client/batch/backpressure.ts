@@ -1,5 +1,5 @@
 /**
- * Retries commands that fail with OVERLOADED because the connection has too many others in flight. That error comes
+ * Retries commands that fail with OVERLOADED because the connection has too many commands in flight. That error comes
  * from a limit in this process and does not indicate an outage. The command was not sent, so it is safe to retry.
  */
 import { ClientError } from '../errors.js';
@@ -42,8 +42,9 @@ export class Backpressure {
   }
 
   /**
-   * Resolves when the call may be retried. Only a limited number of calls are retried at a time. Otherwise they could
-   * fill the connection with their first commands, and leave no room for the second command that some calls need.
+   * Resolves when the call may be retried. Only a limited number of calls are retried at a time, because some calls
+   * need two commands. If all calls were retried together, their first commands could fill the connection and leave no
+   * room for the second ones.
    */
   pause(): Promise<void> {
     return new Promise((resolve) => {

@@ -1,6 +1,7 @@
 /**
- * Runs `getMany`, `setMany` and `deleteMany`. A large batch is split into windows, and each window is sent when the
- * previous one has been answered. This way, a batch neither overloads the connection nor delays other calls.
+ * Runs `getMany`, `setMany` and `deleteMany`. A large batch is split into groups of keys, called windows. Each window
+ * is sent when all replies to the previous one have arrived. This way, a batch neither overloads the connection nor
+ * delays other calls.
  *
  * A batch must still take effect before any call that is made after it. So if a later call uses a key that the batch
  * has not sent yet, that key is sent immediately, ahead of its window.
@@ -8,7 +9,7 @@
 import { keyOf } from '../key-names.js';
 import { KeysFailed } from './keys-failed.js';
 
-/** The limits on what a batch may have in flight. A window ends with the key that reaches either limit. */
+/** The limits on what a batch may have in flight. Keys are added to a window until it reaches either limit. */
 export interface BatchWindow {
   readonly keys: number;
   readonly bytes: number;
@@ -21,9 +22,9 @@ export interface StartedCall {
 }
 
 export interface BatchRequest<V> {
-  /** The prefix of the keys, including that of the cache. */
+  /** The full prefix of the keys, including the `prefix` option of the cache. */
   readonly prefix: string;
-  /** The tags that the batch gives to its values. */
+  /** The tags with which the batch stores its values. */
   readonly tags: readonly string[];
   /** The keys that have not been sent yet, with their data. The batch removes each key when it calls `start` for it. */
   readonly unsent: Map<string, V>;
@@ -41,7 +42,10 @@ export class BatchWindows {
     this.window = window;
   }
 
-  /** Resolves to the number of truthy results. If any key fails, it rejects with KeysFailed once all have finished. */
+  /**
+   * Resolves to the number of truthy results. If any key fails, the promise rejects with KeysFailed after all keys have
+   * finished.
+   */
   run<V>(request: BatchRequest<V>): Promise<number> {
     const batch = new Batch(request);
     this.#sendWindow(batch);
@@ -51,18 +55,21 @@ export class BatchWindows {
     return done;
   }
 
-  /** Sends this key now for every batch that has not sent it yet. Call it before any other command for the key. */
+  /**
+   * Immediately sends this key for every batch that has not sent it yet. Call this method before you send any other
+   * command for the key.
+   */
   sendAhead(name: string): void {
     if (this.#open.size > 0 && !this.#isStarting) this.#sendAhead(keyOf({ prefix: '' }, name));
   }
 
-  /** Returns true if a batch has yet to send this key. It only works for names that are not escaped. */
+  /** Returns true if a batch has yet to send this key. This method does not work for escaped names. */
   has(name: string): boolean {
     if (this.#open.size === 0) return false;
     return [...this.#open.keys()].some((batch) => batch.unsentKey(name) !== undefined);
   }
 
-  /** Returns the promises of the matching batches that have not sent all of their keys yet. */
+  /** Returns a promise for each batch that satisfies `matches` and still has unsent keys. */
   unfinished(matches: (request: BatchRequest<unknown>) => boolean = () => true): Promise<unknown>[] {
     return [...this.#open].flatMap(([{ request }, done]) => (matches(request) ? done : []));
   }
@@ -106,7 +113,7 @@ export class BatchWindows {
 
 class Batch<V> {
   readonly request: BatchRequest<V>;
-  /** All windows share one iterator, because a new one would have to skip over all deleted entries of the Map again. */
+  /** All windows share one iterator, because a new iterator would have to skip the Map's deleted entries again. */
   readonly keys: Iterator<string>;
   readonly #errors = new Map<string, unknown>();
   #inFlight: Promise<void>[] = [];

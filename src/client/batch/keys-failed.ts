@@ -4,11 +4,11 @@ import { ClientError } from '../errors.js';
 const MAX_NAMED = 3;
 
 /**
- * The error with which `getOrLoadMany`, `setMany` and `deleteMany` reject if some of their keys failed. All other keys
- * were processed normally.
+ * `getOrLoadMany`, `setMany` and `deleteMany` reject with this error if some of their keys failed. All other keys were
+ * processed normally.
  *
- * Its `code` is `KEYS_FAILED`, and its `cause` is the first error. It is `retryable` if all errors are, and
- * `mayHaveRun` is true if that is true for any of them.
+ * Its `code` is `KEYS_FAILED`, and its `cause` is the first error. `retryable` is true if all of the errors are
+ * retryable. `mayHaveRun` is true if at least one of the errors has `mayHaveRun` set.
  *
  * @example
  * try {
@@ -24,8 +24,8 @@ export class KeysFailed extends ClientError {
   /** The error of each key that failed. */
   readonly errors: ReadonlyMap<string, unknown>;
   /**
-   * For `getOrLoadMany`, the values in the order of the keys, with `undefined` for each key that failed. For the other
-   * methods, the array is empty.
+   * For `getOrLoadMany`, this array holds the values in the order of the keys, with `undefined` for each key that
+   * failed. For the other methods, the array is empty.
    */
   readonly values: readonly unknown[];
 

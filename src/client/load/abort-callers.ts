@@ -1,10 +1,14 @@
 /**
- * Implements the `signal` option. A caller whose signal aborts stops waiting, but the load continues for the others.
+ * Implements the `signal` option. A caller whose signal aborts stops waiting, but the load continues for the other
+ * callers.
  */
 import { type Caller, whenSettled } from './load-request.js';
 import type { SingleFlight } from './single-flight.pure.js';
 
-/** All callers with the same signal share one listener, because Node.js warns of a leak above 10 listeners. */
+/**
+ * All callers with the same signal share one listener, because Node.js warns of a leak if a signal has more than 10
+ * listeners.
+ */
 class AbortListener {
   readonly leaves = new Set<() => void>();
 
@@ -15,7 +19,7 @@ class AbortListener {
 
 const listeners = new WeakMap<AbortSignal, AbortListener>();
 
-/** Rejects the caller with the reason of the signal when the signal aborts. */
+/** When the signal aborts, the caller is removed from its load and rejected with the signal's reason. */
 export function leaveOnAbort(flights: SingleFlight<Caller>, caller: Caller, signal: AbortSignal): void {
   const listener = listeners.get(signal) ?? new AbortListener();
   const { leaves } = listener;

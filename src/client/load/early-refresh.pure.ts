@@ -9,9 +9,9 @@
  *   window = lead * (2 + min(2, beta * Exp(1)))   two to four leads, and therefore at most half of the TTL
  *
  * The random term is XFetch, also known as probabilistic early expiration. It makes it unlikely that many readers
- * refresh at once, and it starts slow loads earlier than fast ones. By itself, XFetch only works if a key is read many
- * times during the time that one load takes. The table shows how often a reader had to wait in 1,000 TTLs of 10 s, for
- * a key that is read 100 times a second:
+ * refresh simultaneously, and it starts slow loads earlier than fast ones. By itself, XFetch only works if a key is
+ * read many times within the duration of one load. The table is for a key that has a TTL of 10 s and is read 100 times
+ * a second. It shows how often a reader had to wait over 1,000 TTLs:
  *
  *   load time      10 ms   50 ms   100 ms   200 ms
  *   XFetch alone     455     129       40        8
@@ -23,8 +23,8 @@
  *   than the last.
  * - A fraction of the TTL, because at least one read must fall into the window, however fast the load is.
  *
- * The process that fills the key computes the lead, because it knows which TTL the loader chose. Since the window
- * covers at most half of the TTL, a key is loaded at most twice per TTL.
+ * The lead is computed by the process that stores the value, because that process knows which TTL the loader chose.
+ * Since the window covers at most half of the TTL, a key is loaded at most twice per TTL.
  *
  * Source: A. Vattani, F. Chierichetti, K. Lowenstein, Optimal Probabilistic Cache Stampede Prevention, VLDB 2015.
  */
@@ -33,7 +33,7 @@ import type { RandomSource } from '../../base/index.js';
 export interface EarlyRefresh {
   /** The weight of the random term. The paper finds that 1 works best, and 0 turns the random term off. */
   readonly beta: number;
-  /** The fraction of its TTL by which every value is refreshed early, from 0 to 0.5. */
+  /** Every value is refreshed early by this fraction of its TTL. The range is 0 to 0.5. */
   readonly earlyShare: number;
 }
 
@@ -41,7 +41,7 @@ export const earlyRefreshDefaults: EarlyRefresh = Object.freeze({ beta: 1, early
 
 /** The longest lead, as a fraction of the TTL. */
 const LARGEST_LEAD = 1 / 8;
-/** A read that comes within this many leads of the expiry always starts a refresh. */
+/** A read always starts a refresh if the remaining lifetime is at most this many times the lead. */
 const CERTAIN_LEADS = 2;
 
 /** Returns the lead for a value that took `loadMs` to load and is stored for `ttlMs`. */

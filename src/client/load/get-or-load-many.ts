@@ -1,7 +1,7 @@
 /**
- * Implements `getOrLoadMany`. Each key has its own caller and goes through GetOrLoad as usual, but the resulting loads
- * share calls of the loader (load-batch.ts). A key costs one object here, because all keys share one promise, one set
- * of options and one async context.
+ * Implements `getOrLoadMany`. Each key has its own Caller object and goes through GetOrLoad as usual. The keys that
+ * miss are then passed to the loader together (load-batch.ts). This file allocates only one object per key, because all
+ * keys share one promise, one set of options and one async context.
  */
 
 import { KeysFailed } from '../batch/keys-failed.js';
@@ -14,7 +14,10 @@ import type { Load } from './single-flight.pure.js';
 /** Keys are read in chunks of this size, so that the first load leases do not expire before the last answer arrives. */
 const KEYS_AT_ONCE = 2_000;
 
-/** Resolves to the values in the order of the keys. If any key fails, it rejects with KeysFailed at the end. */
+/**
+ * Resolves to the values in the order of the keys. If any key fails, the promise rejects with KeysFailed after all keys
+ * have finished.
+ */
 export async function getOrLoadMany(
   near: NearValues | undefined,
   reader: GetOrLoad,

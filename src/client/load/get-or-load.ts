@@ -1,6 +1,6 @@
 /**
- * Implements `getOrLoad` after the near cache has missed. It reads the key from the server once for all concurrent
- * callers, and then returns the value, loads it, or waits for another process to load it.
+ * Implements `getOrLoad` after a near-cache miss. It reads the key from the server once for all concurrent callers. It
+ * then returns the value, loads it, or waits for another process to load it.
  *
  * A plain miss runs through `read`, `#begin`, `onFirstAnswer`, `#followAnswer`, `#load` and `#fill`, in that order.
  * In general, the answer of the server decides what happens:
@@ -16,8 +16,8 @@
  *   failed           Return a stale value within `staleIfError` or `staleWhileRevalidate`, or reject with LOAD_FAILED.
  *   no answer        Bypass the cache: run the loader once for all callers, and do not store its result.
  *
- * A node that is cut off from its cluster cannot store anything. If such a node has no fresh value, a value that this
- * process loaded within the last second is returned (unstored-values.pure.ts).
+ * A node that is cut off from its cluster cannot store anything. If such a node has no fresh value, the read falls back
+ * to a value that this process loaded within the last second (unstored-values.pure.ts).
  *
  * single-flight.pure.ts decides which callers may share a load, and which must read again. Every wait has a limit:
  * `deadline` for the server, `waitTimeout` for other processes, `maxQueuedMs` for the loader group, and `hardTimeout`
@@ -46,13 +46,17 @@ import { reloadUnreadable } from './reload-unreadable.js';
 import type { Loaded } from './run-loader.js';
 import type { Load, LoadEnding, SingleFlight } from './single-flight.pure.js';
 
-/** A callback on this promise runs at the end of the current tick, in the async context that added it. */
+/** A callback on this promise runs at the end of the current tick, in the async context in which it was added. */
 const endOfTick = Promise.resolve();
-/** Added to the wait for another process's load lease, because the server rounds its duration to milliseconds. */
+/**
+ * A read waits this much longer for another process's load lease to expire, because the server rounds the duration of
+ * the lease to milliseconds.
+ */
 const SLACK_MS = 5;
 /**
- * Some values are never stored, for example because their `ttl` is 0. Without this limit, the readers of such a key
- * would load one after another, and each would wait for all of those before it.
+ * A read stops waiting after more than this many loads by other processes have stored nothing. Some values are never
+ * stored, for example because their `ttl` is 0. Without this limit, the readers of such a key would load one after
+ * another, and each reader would wait for all earlier ones.
  */
 const MAX_AWAITED_LOADS = 2;
 
@@ -75,7 +79,7 @@ interface ReadStart {
   readonly sequence: number;
   /** The time from which `waitTimeout` counts. */
   readonly startMs: number;
-  /** True if the read follows an unreadable value, which has been reported already. */
+  /** True if an earlier read of this load found an unreadable value. That value has already been reported. */
   readonly wasUnreadable: boolean;
 }
 
@@ -150,7 +154,10 @@ export class GetOrLoad {
     return this.#work.settled();
   }
 
-  /** Adds the caller to the key's load in flight. If there is none, it returns a new load, which has to be started. */
+  /**
+   * Adds the caller to the key's load in flight. If the key has no such load, this method returns a new load, which
+   * still has to be started.
+   */
   #enter(name: string, caller: Caller): Load<Caller> | undefined {
     const flights = this.#flights;
     const load = flights.join(name, caller) ? undefined : flights.begin(name, caller);
@@ -180,7 +187,7 @@ export class GetOrLoad {
     void dispatcher.read(new FirstRead(dispatcher, this, load, this.#waiters.sequence, sentMs));
   }
 
-  /** Called by FirstRead. Almost all answers are hits, so they are handled without the cost of an async function. */
+  /** Called by FirstRead. Almost all answers are hits, so a hit is handled without the cost of an async function. */
   onFirstAnswer(load: Load<Caller>, answer: Answer, sequence: number, sentMs: number): void {
     this.#leaseRequests--;
     if (answer.status === 'hit') {
@@ -198,7 +205,7 @@ export class GetOrLoad {
     batchOf(load.request)?.readFinished();
   }
 
-  /** Called by FirstRead if the server does not answer. */
+  /** Called by FirstRead if the server does not reply. */
   onFirstReadFailed(load: Load<Caller>, error: unknown): Promise<void> {
     this.#leaseRequests--;
     const loaded = this.#bypassAfterError(load, error);
@@ -271,8 +278,8 @@ export class GetOrLoad {
     this.#reporter.counts.misses++;
     const lease = this.#leases.accept(load.key, answer);
     const mayServeStale = stale !== undefined && answer.ms < staleIfErrorMs;
-    // Callers that join before the loader starts may share its result. They must not share the stale value, because the
-    // key may have been deleted between the server's answer and their call.
+    // Callers that join before the loader starts may share the loader's result. However, they must not receive the
+    // stale value, because the key may have been deleted after the server replied and before they joined.
     const isForAllSoFar = lease === undefined && !mayServeStale;
     const onStart = (permit: LoadPermit): void => {
       this.#cycles.setLoader(load, permit);
@@ -296,7 +303,10 @@ export class GetOrLoad {
     else await this.#fill(load, lease, loaded, answer);
   }
 
-  /** Stores the result. Callers that joined after the server was asked only receive it if the fill is accepted. */
+  /**
+   * Stores the result. Callers that joined after the read was sent receive the result only if the server accepts the
+   * fill.
+   */
   async #fill(
     load: Load<Caller>,
     lease: LoadLease,
@@ -313,7 +323,8 @@ export class GetOrLoad {
     }
     const { stored, accepted } = fill;
     const resolveFirstCallers = (): void => resolveEach(this.#flights.takeFirst(load), stored, 'shared');
-    // The fill must reach the socket first. Once the callers have their value, the process may exit or be frozen.
+    // The fill must be written to the socket before the callers get their value, because the process may exit or be
+    // frozen right after that.
     if (this.#time.endOfEvent === undefined) resolveFirstCallers();
     else this.#time.endOfEvent(resolveFirstCallers);
     this.#settle(load, (await accepted) ? 'accepted' : 'refused', stored);
@@ -324,7 +335,8 @@ export class GetOrLoad {
     this.#reporter.counts.hits++;
     this.#local.offerHit(load.key, stored, hit, sentMs, options);
     this.#settle(load, 'hit', stored, 'exclusive');
-    // A hit on a replica is refreshed through its primary. A primary that is cut off could not store the new value.
+    // There is no early refresh if the hit came from a primary that is cut off, because that primary could not store
+    // the new value. A hit on a replica can be refreshed, because the refresh goes to its primary.
     const isCutOff = hit.staleMs !== undefined && hit.node === this.#dispatcher.engine.nodeOf(load.key);
     if (options.earlyRefresh && !isCutOff && refreshesEarly(hit.ms, hit.loadMs, this.#random))
       this.#startEarlyRefresh(load);
@@ -350,7 +362,9 @@ export class GetOrLoad {
     this.#fail(load, 'failed', this.#loads.sharedErrorOf(load.key, answer));
   }
 
-  /** Reloads a value in the background before it becomes stale. The load lease ensures that only one process does. */
+  /**
+   * Reloads a value in the background before it becomes stale. The load lease ensures that only one process reloads it.
+   */
   #startEarlyRefresh(load: Load<Caller>): void {
     const { key } = load;
     if (this.#refreshing.has(key)) return;
@@ -412,7 +426,7 @@ export class GetOrLoad {
   /**
    * Runs the loader without a load lease, and does not store its result.
    *
-   * @param ending 'unfenced' if the server has not answered, and 'unfilled' if it has (see single-flight.pure.ts).
+   * @param ending 'unfenced' if the server has not replied, or 'unfilled' if it has (see single-flight.pure.ts).
    */
   #bypassCache(load: Load<Caller>, ending: 'unfenced' | 'unfilled'): Promise<void> {
     return this.#work.add(this.#loadWithoutLease(load, ending));
@@ -479,7 +493,7 @@ export class GetOrLoad {
     if (next !== undefined) this.#startAgain(next);
   }
 
-  /** Starts the load of the callers that joined too late to share the result of the previous one. */
+  /** Starts a new load for the callers that joined too late to share the result of the previous load. */
   #startAgain(load: Load<Caller>): void {
     if (load.isUnanswered) void this.#bypassCache(load, 'unfenced');
     else this.#start(load);
@@ -496,7 +510,7 @@ export class GetOrLoad {
   }
 }
 
-/** The read with which every load begins. One object per read is cheaper than two closures. */
+/** The first read of every load. It is a class because one object per read is cheaper than two closures. */
 class FirstRead extends KeyRead<void> {
   readonly #owner: GetOrLoad;
   readonly #load: Load<Caller>;

@@ -1,6 +1,6 @@
 /**
- * Implements `get` and `getMany` after the near cache has missed. They return a value that is fresh or within
- * `staleWhileRevalidate`, and never run a loader. A read allocates one object here, in addition to its promise.
+ * Implements `get` and `getMany` after a near-cache miss. These methods return a value that is fresh or within
+ * `staleWhileRevalidate`, and never run a loader. This file allocates one object per read, in addition to the promise.
  */
 import type { BatchWindows, StartedCall } from '../batch/batch-windows.js';
 import type { ResolvedLoadOptions } from '../call-options.js';
@@ -26,7 +26,7 @@ export class Get {
     this.#options = options;
   }
 
-  /** Resolves to the value of a key, or to undefined if there is none or the server does not answer. */
+  /** Resolves to the value of a key, or to undefined if the key has no value or the server does not reply. */
   read(name: string, options: ResolvedLoadOptions): Promise<unknown> {
     const { dispatcher } = this.#options;
     if (dispatcher.isBypassed(name)) return Promise.resolve(undefined);

@@ -1,11 +1,11 @@
 /**
  * TTL jitter shortens each TTL by a random amount, so that keys that were stored at the same time do not all expire at
- * the same time. By default, a TTL becomes up to 10 % shorter. Jitter never makes a TTL longer, because the TTL is the
- * limit on the age of the values that the cache returns.
+ * the same time. By default, a TTL becomes up to 10 % shorter. Jitter never makes a TTL longer, because applications
+ * rely on the TTL as the maximum age of a fresh value.
  */
 import { assert, type RandomSource } from '../../base/index.js';
 
-/** The default for the largest fraction by which a TTL is shortened. */
+/** By default, a TTL is shortened by at most this fraction. */
 export const TTL_JITTER = 0.1;
 
 /**

@@ -2,8 +2,8 @@
  * The load leases that this process holds. A load lease is the right to store the next value of a key. The server
  * grants it to one process at a time, and revokes it when the key is deleted or written.
  *
- * A load lease is renewed three times per lease duration while its loader runs. It always ends explicitly, with either
- * `fill` or `release`, so that other processes do not have to wait for it to expire.
+ * While a loader runs, its load lease is renewed three times per lease duration. The lease is always ended explicitly,
+ * with either `fill` or `release`, so that other processes do not have to wait for it to expire.
  */
 
 import type { BatchWindows } from '../batch/batch-windows.js';
@@ -43,7 +43,8 @@ export class LoadLeases {
    */
   accept(name: string, answer: Answer, leaseMs = this.#options.leaseMs): LoadLease | undefined {
     if (answer.token === undefined) {
-      // A replica may answer without a load lease while its primary is down, but the `reachable` event reports that.
+      // A replica may grant no load lease while its primary is down. That case is not reported here, because the
+      // `reachable` event already reports it.
       if (answer.staleMs === undefined) this.#reportMissing(name);
       return undefined;
     }
@@ -75,7 +76,7 @@ export class LoadLeases {
   }
 }
 
-/** The error of a loader, which the server passes on to all readers of the key for `ttlMs`. */
+/** The error of a loader. For the next `ttlMs`, the server passes this error on to all readers of the key. */
 interface SharedFailure {
   readonly message: string;
   readonly ttlMs: number;
@@ -104,7 +105,7 @@ export class LoadLease {
     this.#renewLater(leaseMs);
   }
 
-  /** Stores a value, which ends the load lease. Resolves to false if the server refused it or did not answer. */
+  /** Stores a value, which ends the load lease. Resolves to false if the server refused the value or did not reply. */
   async fill(payload: Payload): Promise<boolean> {
     this.#end();
     const { batches, dispatcher, reporter } = this.#options;
@@ -125,7 +126,7 @@ export class LoadLease {
     }
   }
 
-  /** Ends the load lease without storing a value. Resolves to whether the lease was still valid. */
+  /** Ends the load lease without storing a value. Resolves to true if the lease was still valid. */
   async release(failure?: SharedFailure): Promise<boolean> {
     this.#end();
     const { dispatcher } = this.#options;
@@ -147,9 +148,9 @@ export class LoadLease {
   }
 
   /**
-   * Deletes the key if the load lease is still valid. If it is not, the key has changed, and its entry is a newer one.
-   * The check and the delete are two commands. A value that another process stores between them is lost, which only
-   * costs one more load.
+   * Deletes the key if the load lease is still valid. An invalid lease means that the key has changed, so its entry is
+   * newer and is kept. The check and the delete are two separate commands. If another process stores a value between
+   * them, that value is lost, but the only cost is one more load.
    */
   async removeEntry(): Promise<void> {
     const { dispatcher } = this.#options;
@@ -178,8 +179,8 @@ export class LoadLease {
   async #renew(): Promise<void> {
     const { dispatcher, leaseMs } = this.#options;
     const { deadlineMs } = dispatcher;
-    // The next renewal is scheduled before this one is answered, because an application's test may advance fake timers
-    // by several lease durations without letting promises settle.
+    // The next renewal is scheduled without waiting for the reply to this one. The reason is that an application's test
+    // may advance fake timers by several lease durations without letting promises settle.
     if (!this.#hasEnded) this.#renewLater(leaseMs);
     try {
       // Renewals continue after the lease has been revoked, because the server must know that a writer is still active.

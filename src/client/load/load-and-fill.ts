@@ -1,8 +1,8 @@
 /**
- * Runs a loader when its loader group has room, and then stores the result under the load lease, which is called a
- * fill. The outcome of the loader decides what happens to the load lease:
+ * Runs a loader when its loader group has room, and then stores the result under the load lease. Storing the result in
+ * this way is called a fill. The outcome of the loader decides what happens to the load lease:
  *
- *   a value, or ctx.notFound()    The result is filled. If the server accepts it, it may also enter the near cache.
+ *   a value, or ctx.notFound()    The result is sent as a fill. If accepted, it may also enter the near cache.
  *   undefined, or a ttl of 0      The stale entry, if there is one, is deleted, and the lease is released.
  *   an error                      The lease is released, and the error may be shared (shared-errors.ts).
  *   LoadShed from the group       The lease is released, because another process may have room to load.
@@ -30,7 +30,7 @@ import { isToBeStored, type Loaded, type LoadMode, runLoader } from './run-loade
 import { isToBeShared, messageOf, SharedErrors } from './shared-errors.js';
 import type { Load } from './single-flight.pure.js';
 
-/** The memory that an unstored value needs in addition to its data. */
+/** The memory overhead of each value that is kept in UnstoredValues, in addition to its data. */
 const UNSTORED_OVERHEAD_BYTES = 128;
 
 export interface LoadAndFillOptions {
@@ -59,7 +59,7 @@ interface RunOptions {
 export interface Fill {
   /** The value as a later hit would return it. It is undefined if the loader returned a plain `undefined`. */
   readonly stored: Stored | undefined;
-  /** Resolves to whether the server accepted the result. It refuses if the key was changed during the load. */
+  /** Resolves to true if the server accepted the result. The server refuses it if the key changed during the load. */
   readonly accepted: Promise<boolean>;
 }
 
@@ -118,7 +118,7 @@ export class LoadAndFill {
   }
 
   /**
-   * Stores the result of a loader. If the result must not be stored, it deletes the stale entry instead.
+   * Stores the result of a loader. If the result must not be stored, this method deletes the stale entry instead.
    *
    * @param answer The answer that granted the load lease.
    * @throws {ClientError} VALUE if the result cannot be encoded. The load lease is released first.
@@ -205,7 +205,7 @@ export class LoadAndFill {
     return 'failed';
   }
 
-  /** Creates the error for a read that the server has answered with the failure of a recent load. */
+  /** Creates the error for a read whose answer says that a recent load of the key failed. */
   sharedErrorOf(name: string, { error }: FailedAnswer): ClientError {
     const message = `A recent load of '${this.#reporter.keyOf(name)}' failed: ${error}`;
     return new ClientError('LOAD_FAILED', message, { cause: this.#sharedErrors.causeOf(name, error) });
@@ -223,7 +223,7 @@ export class LoadAndFill {
     await this.finishInBackground(load, lease, this.run(load, { mode: 'background', answer, stale }), answer);
   }
 
-  /** Waits for a running loader that no caller is waiting for, and stores its result. */
+  /** Waits for a loader that is already running in the background, and stores its result. */
   async finishInBackground(
     load: LoadTarget,
     lease: LoadLease | undefined,
@@ -252,8 +252,8 @@ export class LoadAndFill {
   }
 
   /**
-   * If the answer comes from a node that cannot store values, this looks for a value that this process has just loaded.
-   * When it finds one, it releases the load lease that the answer granted.
+   * Looks for a value that this process has just loaded, but only if the answer comes from a node that cannot store
+   * values. If there is such a value, the load lease that the answer granted is released.
    */
   findUnstored(name: string, answer: Answer): Stored | undefined {
     const { staleMs } = answer;

@@ -6,12 +6,12 @@
  *   read c ──> wait   ├─ all reads are answered ──> the loader group has room ──> loader([b, d]) ──> b, d
  *   read d ──> load ──┘        (another process loads c)
  *
- * A batch only waits for the server's answers, which arrive within the deadline. It never waits for the loads of other
- * processes before it starts its own, so overlapping batches cannot block each other. If another process fails to load
- * a key, the loader is called again for that key.
+ * Before a batch calls its loader, it waits for the server's answers, which arrive within the deadline. It does not
+ * wait for loads in other processes, so overlapping batches cannot block each other. If another process fails to load a
+ * key, the loader is called again for that key.
  *
- * Background loads, which are early refreshes and reloads of stale values that were returned, get a separate call of
- * the loader, so that they do not delay any caller.
+ * Background loads get a separate call of the loader, so that they do not delay any caller. A background load is either
+ * an early refresh, or a reload after a stale value has been returned.
  */
 
 import { types } from 'node:util';
@@ -29,8 +29,8 @@ import type { LoadMode } from './run-loader.js';
 const MAX_KEYS_PER_LOAD = 1_000;
 
 /**
- * The second argument of a {@link LoaderOfMany}. Setting `ttl` or `tags` affects all keys of the call, and `notFound()`
- * caches the absence of every key that the result does not contain.
+ * The second argument of a {@link LoaderOfMany}. Setting `ttl` or `tags` affects all keys of the call. Calling
+ * `notFound()` caches a "not found" entry for every key that is missing from the loader's result.
  *
  * @typeParam T The type of the stale values.
  * @example
@@ -54,14 +54,14 @@ export interface LoadManyContext<T = unknown> extends Omit<LoadContext<T>, 'key'
 }
 
 /**
- * A function that loads the values of several keys at once, for `cache.getOrLoadMany()`.
+ * A function that loads the values of several keys in one call, for `cache.getOrLoadMany()`.
  *
  * @typeParam T The type of the values.
  * @typeParam S The type of the stale values. It is a separate parameter so that `T` is inferred from the result alone.
  * @param keys The keys to load, without the prefix of the cache. There are at most 1,000 per call.
  * @param context Lets the loader set the lifetime and the tags of the values.
- * @returns A `Map` or an object that maps keys to values, in any order. A key that it does not contain counts as not
- *   found. If the value of a key is an `Error`, only that key fails.
+ * @returns A `Map` or an object that maps keys to values, in any order. A key that is missing from the result counts as
+ *   not found. If the value of a key is an `Error`, only that key fails.
  * @example
  * const loadUsers: LoaderOfMany<User> = async (ids) => {
  *   const rows = await db.findUsers(ids);
@@ -77,9 +77,9 @@ const endOfTick = Promise.resolve();
 
 export class LoadBatch {
   readonly #loader: LoaderOfMany<unknown>;
-  /** The number of reads that the server has not answered yet. */
+  /** The number of reads that are still waiting for the server's reply. */
   #reads = 0;
-  /** The number of requests for an early refresh that the server has not answered yet. */
+  /** The number of early-refresh requests that are still waiting for the server's reply. */
   #refreshes = 0;
   #foreground: LoaderCall[] = [];
   #background: LoaderCall[] = [];
@@ -116,7 +116,7 @@ export class LoadBatch {
       calls.push(call);
     }
     call.size++;
-    // If no read is in flight, there will be no call of `readFinished` that could start the loader.
+    // `readFinished` normally starts the loader, but that method will not be called if no read is in flight.
     if (this.#reads === 0) void endOfTick.then(() => this.#begin());
     return call;
   }
@@ -153,7 +153,10 @@ export class LoaderCall {
     });
   }
 
-  /** Acts as the loader of a single key. All keys of the call arrive here in the same tick, and share one result. */
+  /**
+   * Acts as the loader of a single key. This function is called for all keys of the LoaderCall in the same tick, and
+   * those keys share one result.
+   */
   readonly loader = async (context: LoadContext): Promise<unknown> => {
     this.#contexts.set(context.key, context);
     this.#result ??= endOfTick.then(() => this.#load());
@@ -214,8 +217,8 @@ class ManyContext implements LoadManyContext {
 }
 
 /**
- * Validates the result of a loader. An array of rows, or a Map with numeric keys, is rejected. Otherwise every key
- * would silently count as not found.
+ * Validates the result of a loader. It rejects an array of rows or a Map with numeric keys, because with such a result
+ * every key would silently count as not found.
  */
 function checked(result: unknown, keys: readonly string[]): ReadonlyMap<unknown, unknown> {
   const values = asMap(result);

@@ -1,7 +1,7 @@
 /**
  * Detects deadlocks between loaders. A loader may read other keys through the cache, which is called a nested read. If
- * the nested reads form a cycle, the loaders wait for each other forever, so the read that closes the cycle is rejected
- * with LOAD_CYCLE.
+ * the nested reads form a cycle, the loaders would wait for each other forever. To prevent this, the read that closes
+ * the cycle is rejected with LOAD_CYCLE.
  *
  *   loader of a --reads--> b --its loader reads--> c --its loader reads--> a
  */
@@ -21,9 +21,9 @@ export class LoadCycles {
   readonly #flights: SingleFlight<Caller>;
   readonly #reporter: Reporter;
   readonly #time: TimeSource;
-  /** The most recently started loader of each key, while it runs. */
+  /** The most recently started loader of each key. The entry is removed when that loader finishes. */
   readonly #loaderOfKey = new Map<string, LoadPermit>();
-  /** The loader of each load. After an invalidation, one key can have several loads at once. */
+  /** The loader of each load. After an invalidation, one key can have several concurrent loads. */
   readonly #loaderOfLoad = new WeakMap<Load<Caller>, LoadPermit>();
   /** The number of nested reads in progress for each key. */
   readonly #nestedReads = new Map<string, number>();
@@ -65,9 +65,9 @@ export class LoadCycles {
   }
 
   /**
-   * Rejects a nested read if it is waiting for the loader that made it. If a loader reads its own key, the read is
-   * rejected immediately. A longer cycle is checked again after CYCLE_MS, because one of its loaders may finish without
-   * the value that it asked for.
+   * Rejects a nested read if it is waiting, directly or indirectly, for the loader that started it. If a loader reads
+   * its own key, the read is rejected immediately. A longer cycle is checked again after CYCLE_MS, because one of its
+   * loaders may stop waiting and finish, which breaks the cycle.
    */
   rejectIfInCycle(caller: Caller): void {
     const keys = this.#cycleOf(caller);
@@ -82,7 +82,7 @@ export class LoadCycles {
     }
   }
 
-  /** Returns the loader that a nested read is waiting for, provided that the read is itself being awaited. */
+  /** Returns the loader that a nested read is waiting for. Returns undefined if nothing awaits the read. */
   #awaitedLoader({ load, request }: Caller): LoadPermit | undefined {
     if (request.wait?.isAwaited !== true || load?.isLoading !== true) return undefined;
     const own = this.#loaderOfLoad.get(load);
@@ -92,14 +92,15 @@ export class LoadCycles {
   }
 
   /**
-   * Returns the keys that lead from the key that the caller reads back to the caller's own loader, if there are any.
+   * Looks for a cycle that starts at the caller's nested read and ends at the loader that started this read. Returns
+   * the keys along the cycle, or undefined if there is no cycle.
    */
   #cycleOf(caller: Caller): readonly string[] | undefined {
     const { within } = caller.request;
     const wanted = this.#awaitedLoader(caller);
     if (within === undefined || wanted === undefined) return undefined;
-    // Only a loader whose key is read by another loader can be part of a cycle. This cheap check avoids most searches,
-    // which may have to follow thousands of reads.
+    // A loader can be part of a cycle only if another loader reads its key. This cheap check avoids most searches. A
+    // search may have to follow thousands of reads.
     return within.hasNestedReaders ? keysBetween(wanted, within) : undefined;
   }
 
@@ -131,13 +132,16 @@ export class NestedWait {
   }
 }
 
-/** Calls `read`. If this is a nested read, its promise is watched, and the loader's permit is paused while it waits. */
+/**
+ * Calls `read`. For a nested read, it also tracks whether the promise is awaited. If the nested read is slow, the
+ * permit of the outer loader is paused until the read finishes.
+ */
 export function watchIfNested<T>({ within, wait }: LoadRequest, read: () => Promise<T>): Promise<T> {
   return within === undefined || wait === undefined ? read() : wait.watch(within.waitFor(read));
 }
 
 /**
- * Searches for a chain of nested reads by which the loader `from` waits for the loader `to`.
+ * Searches for a chain of nested reads that makes the loader `from` wait for the loader `to`.
  *
  * @returns The keys of the loaders in that chain, including both ends, or undefined if there is no such chain.
  */

@@ -25,14 +25,14 @@ export interface LoadContext<T = unknown> {
   readonly key: string;
   /** A signal that aborts when the loader has run for `hardTimeout`. Pass it to your database client or to `fetch`. */
   readonly signal: AbortSignal;
-  /** The previous value of the key if the cache still has it, and otherwise `undefined`. */
+  /** The previous value of the key, or `undefined` if the cache does not have one. */
   readonly stale: T | undefined;
   /**
-   * How long the loaded value stays fresh. It starts as the `ttl` option of the call, and the loader may change it. If
-   * it is 0 or less, the value is returned but not stored.
+   * How long the loaded value stays fresh. This property is initially the `ttl` option of the call, and the loader may
+   * change it. If it is 0 or less, the value is returned but not stored.
    */
   ttl: Duration;
-  /** The tags of the loaded value. Assigning to this property adds to the tags of the cache and of the call. */
+  /** The tags of the loaded value. Tags that you assign here are added to the cache's and the call's tags. */
   tags: readonly string[];
   /**
    * Caches the fact that the key has no value. Use it as `return ctx.notFound()`. If the loader returns a plain
@@ -59,7 +59,10 @@ export type Loader<T, S = T> = (context: LoadContext<S>) => T | undefined | Prom
 
 /** One call of `getOrLoad` or `getOrLoadMany`. */
 export interface LoadRequest {
-  /** The prefix of the part that was called, which is empty for the cache itself. The loader gets keys without it. */
+  /**
+   * The prefix that `cache.part()` added, or '' if the call was not made on a part. The loader receives keys without
+   * this prefix.
+   */
   readonly part: string;
   readonly loader: Loader<unknown> | LoadBatch;
   readonly options: ResolvedLoadOptions;
@@ -67,7 +70,7 @@ export interface LoadRequest {
   readonly within: LoadPermit | undefined;
   /** If the call was made inside another loader, this tracks whether that loader awaits the result. */
   readonly wait: NestedWait | undefined;
-  /** The caller's signal. If the loader fails after it has aborted, the error is not passed on to other callers. */
+  /** The caller's signal. If the signal aborts and the loader then fails, other callers do not receive the error. */
   readonly signal: AbortSignal | undefined;
   /** The async context of the call, in which the loader runs. */
   readonly scope: AsyncResource;

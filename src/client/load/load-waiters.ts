@@ -4,9 +4,10 @@
  *
  *   since = sequence --> send the read --> answer "wait" --> sleep(key, since, ms) --> read again
  *
- * The notification may arrive after the read was sent but before it goes to sleep. To avoid losing it, every wake-up
- * gets a sequence number, and the last MAX_REMEMBERED of them are remembered. A read that is older than all of those
- * does not sleep, and at worst asks the server once too often. Reads that never wait only pay for copying a number.
+ * The notification may arrive after the read was sent but before the read goes to sleep. To avoid losing the
+ * notification, every wake-up gets a sequence number, and the last MAX_REMEMBERED wake-ups are remembered. If a read is
+ * so old that its wake-up may have been forgotten, the read does not sleep. At worst, this causes one unnecessary
+ * request to the server. For a read that never waits, the only cost is copying a number.
  */
 import type { Timer, TimeSource } from '../time.js';
 
@@ -42,12 +43,15 @@ export class LoadWaiters {
   readonly #sleepers = new Map<string, Set<Sleeper>>();
   readonly #remembered = new Map<string, number>();
 
-  /** The number of the latest wake-up. Take it before you send a read, and pass it to `sleep`. */
+  /** The sequence number of the latest wake-up. Save this number before you send a read, and pass it to `sleep`. */
   get sequence(): number {
     return this.#sequence;
   }
 
-  /** Waits for at most `ms` until the key is woken. It does not wait if the key has been woken after `since`. */
+  /**
+   * Waits until `wake` is called for the key, but for at most `ms`. It resolves immediately if the key has already had
+   * a wake-up with a sequence number above `since`.
+   */
   sleep(key: string, since: number, ms: number, time: TimeSource): Promise<SleepResult> {
     if (since < this.#forgottenAt || (this.#remembered.get(key) ?? 0) > since)
       return Promise.resolve('woken');

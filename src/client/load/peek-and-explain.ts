@@ -1,4 +1,4 @@
-/** Implements `peek` and `explain`, which show what the server has stored without loading anything. */
+/** Implements `peek` and `explain`. These methods show what the server has stored, and never run a loader. */
 
 import type { Dispatcher } from '../dispatcher.js';
 import type { Answer } from '../drivers/answer.js';
@@ -9,7 +9,7 @@ import type { Reporter } from '../reporter.js';
 import { noteUnreadable, readAnswer, unreadableError, type ValueCodec } from '../values/stored-value.js';
 
 /**
- * An entry as the server has stored it, as returned by `cache.peek()`.
+ * The result of `cache.peek()`. It describes an entry as it is stored on the server.
  *
  * @example
  * const entry = await cache.peek('user:7');
@@ -26,9 +26,9 @@ export interface Peeked<T = unknown> {
    */
   readonly ms: number;
   /**
-   * The lead time for early refreshes, in milliseconds. A read starts an early refresh when the value has between two
-   * and four times this long left to be fresh. The lead time grows with the duration of the load and with the lifetime
-   * of the value. If it is 0, the value is not refreshed early.
+   * The lead time for early refreshes, in milliseconds. A read starts an early refresh if the value will become stale
+   * within a window of two to four times the lead time. The lead time grows with the duration of the load and with the
+   * lifetime of the value. If the lead time is 0, the value is not refreshed early.
    */
   readonly leadMs: number;
 }
@@ -41,23 +41,29 @@ export interface Peeked<T = unknown> {
  * if (atNode instanceof Error) console.log('The entry could not be read:', atNode.message);
  */
 export interface Explanation {
-  /** The key, without the `prefix` option of the cache. If you called a part, it includes the prefix of the part. */
+  /**
+   * The key, without the `prefix` option of the cache. If you call `explain` on a part, the key includes the prefix of
+   * that part.
+   */
   readonly key: string;
   /** The full name under which the server stores the key, including the prefix of the cache. */
   readonly name: string;
   /** A description of the storage, such as `'nuthatch 0.1.0 at 127.0.0.1:6379'`. */
   readonly engine: string;
-  /** The number that this client has assigned to the node that is responsible for the key, counting from 0. */
+  /** The number of the node that is responsible for the key. This client numbers its nodes from 0. */
   readonly node: number;
   /** The slot, shard and nodes of the key. It is `undefined` unless the cache uses a cluster. */
   readonly place: KeyPlace | undefined;
   /** True if the key is in the near cache of this process. */
   readonly isNear: boolean;
-  /** True if an invalidation of the key has failed and is being retried. Until it succeeds, reads bypass the cache. */
+  /**
+   * True if an invalidation of the key has failed and is being retried. Until a retry succeeds, reads of the key bypass
+   * the cache.
+   */
   readonly isInvalidationPending: boolean;
   /**
-   * The entry on the server, or `'nothing'` if there is none. It is an `Error` if the server did not answer, or if the
-   * serializer of this cache cannot decode the entry.
+   * The entry on the server, or `'nothing'` if the key has no entry. It is an `Error` if the server did not reply, or
+   * if the serializer of this cache cannot decode the entry.
    */
   readonly atNode: Peeked | 'nothing' | Error;
 }

@@ -2,15 +2,17 @@
  * Replaces a fresh value that this process cannot decode, for example because another serializer wrote it. The key is
  * marked as stale, and then loaded by the usual rules.
  *
- * Marking a key as stale revokes its load lease. If every process that cannot decode the value did that, they would
- * keep causing each other's fills to be refused. So a process first asks for the load lease in the mode 'early':
+ * Marking a key as stale revokes its load lease. If several processes could not decode the value and all marked it as
+ * stale, they would keep revoking each other's load leases, and their fills would be refused. To avoid this, a process
+ * first asks for the load lease in the mode 'early'. The answer decides what happens next:
  *
  *   refresh          This process has the load lease. It marks the key as stale, and asks again.
  *   hit              Another process has the load lease. This one pauses, and asks again.
  *   anything else    The value is no longer fresh, so the usual rules apply to this answer.
  *
- * After the last of PAUSES_MS, the key is marked as stale even without the load lease. A server that is out of memory
- * never grants one, and the process that holds it may be the one that writes the unreadable values.
+ * After the last pause in PAUSES_MS, the key is marked as stale even without the load lease. There are two reasons for
+ * this. A server that is out of memory never grants a load lease. Also, the holder of the lease may be the very process
+ * that writes the unreadable values.
  */
 
 import type { Dispatcher } from '../dispatcher.js';
@@ -30,7 +32,7 @@ interface ReloadOptions {
   readonly time: TimeSource;
 }
 
-/** Resolves to the answer that the read should follow instead of the unreadable hit. */
+/** Resolves to a new answer, which replaces the unreadable hit. */
 export async function reloadUnreadable(name: string, options: ReloadOptions): Promise<Answer> {
   const { ask, codec, time, waiters } = options;
   const { deadlineMs } = options.dispatcher;

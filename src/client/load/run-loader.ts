@@ -3,7 +3,7 @@
  *
  * The loader runs in the async context of the call that started it. After `hardTimeout`, its signal aborts, the load is
  * rejected with LOAD_TIMEOUT, and any later result is ignored. The loader still counts against the concurrency limit
- * until it really finishes, because its database query may still be running, but for no longer than OVERTIME_MS.
+ * until it really finishes, because its database query may still be running. OVERTIME_MS limits this extra time.
  */
 
 import type { Duration } from '../../base/index.js';
@@ -18,7 +18,10 @@ import type { LoadStart } from './unstored-values.pure.js';
 /** How long a loader may keep its permit after `hardTimeout`. */
 const OVERTIME_MS = 60_000;
 
-/** Callers wait for a 'foreground' load, so it keeps the process alive. A 'background' load only serves later reads. */
+/**
+ * Callers wait for a 'foreground' load, so it keeps the process alive. A 'background' load does not, because only later
+ * reads need its result.
+ */
 export type LoadMode = 'foreground' | 'background';
 
 export interface Loaded {
@@ -132,7 +135,7 @@ class Context implements LoadContext {
     this.#controller?.abort(reason);
   }
 
-  /** Validates and returns the lifetime and the tags with which the result is to be stored. */
+  /** Validates and returns the lifetime and the tags of the result. */
   settingsFor(result: 'value' | 'absence'): Pick<Loaded, 'ttlMs' | 'tags' | 'problem'> {
     const problems = this.#problems;
     const defaults = this.#defaults;

@@ -1,7 +1,7 @@
 /**
- * When a loader fails, the server passes its error on to other readers for `errorTtl`, and they reject with
- * LOAD_FAILED. The server stores only the message. This process therefore remembers the error objects of its own
- * loaders for the same time, so that it can set them as the `cause`.
+ * When a loader fails, the server passes the error on to other readers for the duration of `errorTtl`. Those readers
+ * reject with LOAD_FAILED. The server stores only the error's message. This process therefore keeps the error objects
+ * of its own loaders for the same duration, so that it can use them as the `cause` of LOAD_FAILED.
  */
 import type { ResolvedLoadOptions } from '../call-options.js';
 
@@ -32,8 +32,9 @@ export class SharedErrors {
 }
 
 /**
- * Returns whether other readers should receive this error. An error that concerns the request and not the database,
- * such as the 404 of a web framework, is not shared. It would lose its class and its status, and turn into a 500.
+ * Returns whether other readers should receive this error. An error is not shared if it concerns the request rather
+ * than the database, such as a web framework's 404 error. If such an error were shared, it would lose its class and its
+ * status, and the framework would respond with a 500.
  */
 export function isToBeShared(error: unknown, { errorTtlMs, unsharedErrors }: ResolvedLoadOptions): boolean {
   try {

@@ -4,7 +4,8 @@
  * When entries are added to and deleted from an ordinary Map all the time, V8 keeps replacing its hash table. Each old
  * table keeps all later ones in memory until the next full garbage collection, which makes reads about 20 % slower. To
  * avoid this, `delete` only sets the entry to undefined. When the Map has grown past a limit, the entries that are
- * still in use are moved to a new Map. As a result, up to MIN_ENTRIES keys stay in memory even if the map is empty.
+ * still in use are moved to a new Map. As a result, up to MIN_ENTRIES keys stay in memory even after all entries have
+ * been deleted.
  */
 const MIN_ENTRIES = 1_024;
 

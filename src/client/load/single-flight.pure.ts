@@ -6,8 +6,9 @@
  *                      first callers join      later callers join                         nobody can join
  *
  * "First callers" join before the request is sent to the node, and "later callers" join after that. The difference
- * matters because a value is only known to be valid at the moment when the node returns it or accepts it as a fill. A
- * caller that arrives after that moment may have arrived after an invalidation, and must not receive the value:
+ * matters because a value is known to be valid only at one moment: when the node returns it, or accepts it as a fill. A
+ * caller that arrives after that moment must not receive the value, because the key may have been invalidated in
+ * between:
  *
  *   this process                                  another process
  *   misses k; the loader reads the old row
@@ -28,9 +29,9 @@
  * arrives during the fill starts a new read, because the node may already have processed both the fill and a later
  * invalidation.
  *
- * While no node answers, only one loader runs per key at a time. New callers still ask the node first. If they get no
- * answer, they wait for the running loader to finish and then share the next run (see `unanswered`). They cannot use
- * the result of the running loader, because the data that it read may have been invalidated before they arrived.
+ * While no node replies, only one loader runs per key at a time. New callers still ask the node first. If they get no
+ * reply, they wait for the running loader to finish and then share the next run (see `unanswered`). They cannot use the
+ * result of the running loader, because the data that it read may have been invalidated before they arrived.
  *
  * Callers that have to read again become first callers of the next load, so no caller waits forever. After
  * `invalidate`, nobody can join the current load of that key, since its fill will be refused. Call `invalidate` when an
@@ -58,7 +59,7 @@ export class Load<Caller extends LoadCaller<Caller>> {
   /** The callers that are waiting. Only `SingleFlight` may change this list. */
   callers: Caller[];
   stage: 'gathering' | 'asked' | 'filling' | 'settled' = 'gathering';
-  /** True if no node has answered, so that the loader runs without asking a node again. */
+  /** True if the node did not reply to the read. The loader then runs without another attempt to reach a node. */
   isUnanswered = false;
   /** True while the callers are waiting for a loader. The owner of the load sets this. */
   isLoading = false;
@@ -85,7 +86,7 @@ export interface Settled<Caller extends LoadCaller<Caller>> {
 
 export class SingleFlight<Caller extends LoadCaller<Caller>> {
   readonly #joinable = new ShortLivedMap<Load<Caller>>();
-  /** The loads whose loader runs because no node has answered, by key. */
+  /** For each key, the load that is running its loader because no node replied. */
   readonly #unanswered = new Map<string, Load<Caller>>();
   #inFlight = 0;
 
@@ -93,7 +94,10 @@ export class SingleFlight<Caller extends LoadCaller<Caller>> {
     return this.#inFlight;
   }
 
-  /** Adds the caller to the current load of the key. If there is none to join, it returns false; call `begin` then. */
+  /**
+   * Adds the caller to the current load of the key. If the key has no load that can be joined, this method returns
+   * false, and you must call `begin`.
+   */
   join(key: string, caller: Caller): boolean {
     const load = this.#joinable.get(key);
     if (load === undefined) return false;
@@ -106,7 +110,7 @@ export class SingleFlight<Caller extends LoadCaller<Caller>> {
       this.#joinable.get(key) === undefined,
       'The key already has a load that the caller could have joined.',
     );
-    // The array is created with its first element, because `push` on an empty array would allocate room for 17.
+    // The array is created with its first element, because `push` on an empty array would allocate 17 slots.
     const load = this.#newLoad(key, caller.request, [caller]);
     this.#joinable.set(key, load);
     caller.load = load;
@@ -129,9 +133,9 @@ export class SingleFlight<Caller extends LoadCaller<Caller>> {
   }
 
   /**
-   * Records that a loader is starting without a load lease. All current callers arrived before it reads anything, so
-   * they become first callers. Callers that join from now on may arrive after an invalidation, which would go unnoticed
-   * because there is no fill for the node to refuse.
+   * Records that a loader is starting without a load lease. All current callers become first callers, because they
+   * arrived before the loader read anything. Callers that join from now on are later callers, because they may arrive
+   * after an invalidation. Such an invalidation would go unnoticed, since there is no fill that the node could refuse.
    */
   loading(load: Load<Caller>): void {
     assertStage(load, 'asked', 'run the loader for');
@@ -139,8 +143,8 @@ export class SingleFlight<Caller extends LoadCaller<Caller>> {
   }
 
   /**
-   * Records that no node has answered. Returns true if the owner should run the loader. Returns false if the key
-   * already has such a load, in which case the callers have been moved to that load.
+   * Records that no node has replied. Returns true if the owner should run the loader. Returns false if another load of
+   * the key is already in the same situation. In that case, the callers have been moved to the other load.
    */
   unanswered(load: Load<Caller>): boolean {
     assertStage(load, 'asked', 'report a missing answer for');
@@ -214,8 +218,8 @@ export class SingleFlight<Caller extends LoadCaller<Caller>> {
   }
 
   /**
-   * Creates a load that runs the loader without asking a node. These callers have already asked once in vain. If they
-   * asked again, newer callers could overtake them every time, and they might wait forever.
+   * Creates a load that runs the loader without asking a node. These callers have already asked once and received no
+   * reply. If they asked again, newer callers could overtake them every time, and they might wait forever.
    */
   #loadAgain(key: string, callers: readonly Caller[]): Load<Caller> {
     const load = this.#newLoad(key, callers[0].request);

@@ -1,11 +1,11 @@
 /**
- * Briefly remembers the values that this process has loaded while their node cannot store anything, so that the loader
- * does not have to run for every read.
+ * Briefly remembers loaded values in this process while the node for their keys cannot store anything. Otherwise, the
+ * loader would have to run for every read.
  *
- * This happens when a replica is cut off from its primary. Such a replica grants a load lease with each read and
- * reports how stale its data may be, but it refuses every fill. Reads still go to the replica first. If it has no fresh
- * value, they receive the value that this process loaded within the last RETENTION_MS, unless that value could be older
- * than the replica's own data:
+ * A replica cannot store anything while it is cut off from its primary. Such a replica grants a load lease with each
+ * read and reports how stale its data may be, but it refuses every fill. Reads still go to the replica first. If the
+ * replica has no fresh value, the read returns the value that this process loaded within the last RETENTION_MS.
+ * However, a remembered value is not used if it could be older than the replica's own data:
  *
  *   replica of a dead primary    no value, 200 ms behind     the client loads the value and remembers it
  *   new primary                  another process deletes the key; the delete is acknowledged
@@ -53,7 +53,7 @@ export class UnstoredValues<V extends {}> {
   /**
    * Returns the remembered value, provided that its load began no more than `behindMs` ago.
    *
-   * @param behindMs How stale the data of the node that answered the read may be.
+   * @param behindMs How stale the node's data may be, as reported in its answer to the read.
    */
   get(key: string, behindMs: number, nowMs: number): V | undefined {
     const unstored = this.#cache?.get(key, nowMs);

@@ -12,7 +12,7 @@ import { ServerNode } from '../routing/server-node.js';
 import { hostTime } from '../time.js';
 import { problemsOf, type Storage } from './storage.js';
 
-/** Storage behind a Redis client of the application. If the client cannot be used, this adds to `problems` instead. */
+/** Creates the storage for an existing Redis client. If the client cannot be used, a message is added to `problems`. */
 export function clientStorage(
   client: ExistingClient,
   { near }: { readonly near: CacheBehavior['near'] },

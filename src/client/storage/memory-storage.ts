@@ -6,7 +6,7 @@ import { changesOfMemory } from '../invalidate/change-feed.js';
 import { fixedSource } from '../routing/engine-source.js';
 import { problemsOf, type Storage } from './storage.js';
 
-/** Storage in new memory of this process. If the size is invalid, this adds to `problems` instead. */
+/** Creates a new in-memory storage. If the size is invalid, a message is added to `problems` instead. */
 export function createMemoryStorage(given: ByteSize, problems: string[]): Storage | undefined {
   const maxBytes = byteCount(given);
   try {

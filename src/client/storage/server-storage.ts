@@ -1,4 +1,7 @@
-/** Storage on one or several servers. routing/discovery.ts finds out what they are, and yields the router for them. */
+/**
+ * Storage on one or more servers. routing/discovery.ts detects what kind of servers they are, and provides the matching
+ * router.
+ */
 import { shown } from '../call-options.js';
 import type { CacheConnection } from '../connection/cache-connection.js';
 import type { ConnectionOptions } from '../connection/connection-options.js';
@@ -23,8 +26,8 @@ export interface CacheServer {
   /** The server's share of the keys, relative to the weights of the other servers. The default is 1. */
   readonly weight?: number;
   /**
-   * The name that determines the server's position on the hash ring. The default is its host and port. Set it if the
-   * address may change, so that the server keeps its keys.
+   * The name that determines the server's position on the hash ring. The default is the server's host and port. Set an
+   * `id` if the address may change, so that the same keys still map to this server.
    */
   readonly id?: string;
 }
@@ -46,7 +49,7 @@ export function serverListStorage(
   problems: string[],
 ): Storage | undefined {
   if (!Array.isArray(nodes)) {
-    // A string or an object is not quoted, because it may contain a password.
+    // The message does not show the contents of a string or an object, because they may include a password.
     const actual =
       typeof nodes === 'string'
         ? 'a string'

@@ -11,7 +11,7 @@ export interface Storage {
   readonly keyPrefix?: string;
 }
 
-/** Returns the problems that an error about options lists, as one string. */
+/** Joins the `problems` of a ClientOptionsError into one string. For any other error, it returns the message. */
 export function problemsOf(error: unknown): string {
   return error instanceof ClientOptionsError ? error.problems.join(' ') : (error as Error).message;
 }

@@ -18,7 +18,10 @@
 export interface Serializer {
   /** A short name that appears in error messages, such as `'json'`. */
   readonly name: string;
-  /** Whether `decode` receives a string, decoded from UTF-8 (`'text'`), or a `Uint8Array` (`'bytes'`). */
+  /**
+   * The form in which `decode` receives its data. `'text'` means a string decoded from UTF-8, and `'bytes'` means a
+   * `Uint8Array`.
+   */
   readonly reads: 'text' | 'bytes';
   /**
    * Converts a value to its stored form.
@@ -60,12 +63,12 @@ export const jsonSerializer: Serializer = Object.freeze({
   },
 });
 
-/** Returns true for a JSON string without escapes. Slicing off its quotes takes a third of the time of JSON.parse. */
+/** Returns true for a JSON string without escapes. Slicing off its quotes is three times as fast as JSON.parse. */
 function isUnescapedString(json: string): boolean {
   return json.charCodeAt(0) === QUOTE && json.indexOf('"', 1) === json.length - 1 && !json.includes('\\');
 }
 
-/** Returns a serializer that neither encodes nor decodes, so that its user works with the stored data. */
+/** Returns a serializer that passes data through unchanged, for code that works with the serialized form. */
 export function asStored({ name, reads }: Serializer): Serializer {
   return { name, reads, encode: (value) => value as string, decode: (data) => data };
 }
@@ -82,8 +85,8 @@ export class Unreadable {
 }
 
 /**
- * Wraps the serializer that a cache passes to its engine. Drivers recognize this class, and return an `Unreadable` for
- * data that it cannot decode.
+ * Wraps the serializer that a cache passes to its engine. When a driver is given this wrapper and decoding fails, the
+ * driver returns an `Unreadable`.
  */
 export class CacheSerializer implements Serializer {
   readonly name: string;
@@ -105,18 +108,21 @@ export class CacheSerializer implements Serializer {
   }
 }
 
-/** Converts the result of `encode` to the form, string or bytes, in which `decode` would receive it on a hit. */
+/** Converts the result of `encode` to a string or to bytes, whichever `decode` would receive on a hit. */
 export function asRead({ reads }: Serializer, data: string | Uint8Array): string | Uint8Array {
   if (reads === 'bytes') return typeof data === 'string' ? Buffer.from(data, 'utf8') : data;
   return typeof data === 'string' ? data : Buffer.from(data).toString('utf8');
 }
 
-/** Clones bytes for one reader. A decoded value may share memory with its input, as with `v8.deserialize`. */
+/** Clones bytes for one reader, because a decoded value may share memory with its input, as with `v8.deserialize`. */
 export function ownData(data: string | Uint8Array): string | Uint8Array {
   return typeof data === 'string' ? data : Uint8Array.prototype.slice.call(data);
 }
 
-/** Decodes the data. If that fails, another program probably stored it with SET, so it is returned as a string. */
+/**
+ * Decodes the data. If decoding fails, the data is returned as a string, because another program probably stored it
+ * with SET.
+ */
 export function decodeOrString(serializer: Serializer, data: string | Uint8Array): unknown {
   try {
     return serializer.decode(data);

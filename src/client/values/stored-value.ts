@@ -1,9 +1,10 @@
 /**
- * Encodes values for the server, and decodes the values that it returns. A freshly loaded value goes through both
- * steps, so that a miss returns the same as a hit.
+ * Encodes values for the server, and decodes the values that the server returns. A freshly loaded value goes through
+ * both steps, so that a miss returns the same result as a hit.
  *
- * What happens to data that the serializer cannot decode depends on who stored it. A cache always stores a load time
- * (`loadMs`) of at least 1 ms with a value, while a plain SET leaves it at 0:
+ * If the serializer cannot decode some data, the outcome depends on who stored that data. The load time (`loadMs`)
+ * tells the cases apart. A cache always stores a load time of at least 1 ms with a value, while a plain SET leaves it
+ * at 0.
  *
  * - If a cache stored the data, presumably with another serializer, the key is treated as missing.
  * - If another program stored it with SET, the data is returned as a string.
@@ -29,11 +30,14 @@ export interface ValueCodec {
   /** The `prefix` option of the cache, which is part of the names of its tags. */
   readonly prefix: string;
   readonly serializer: Serializer;
-  /** True if answers contain values in serialized form, which the cache decodes instead of the engine. */
+  /** True if the engine returns values in serialized form, and the cache decodes them itself. */
   readonly decodes: boolean;
   readonly losses: ValueLosses;
   readonly reporter: Reporter;
-  /** The longest lifetime that this cache has given to a value, including the time for which it may be served stale. */
+  /**
+   * The longest lifetime that this cache has given to any value. It includes the period in which the value may be
+   * served stale.
+   */
   longestMs: number;
 }
 
@@ -41,11 +45,11 @@ const INTEGER = /^(0|-?[1-9]\d*)$/;
 /** The number of characters in Number.MIN_SAFE_INTEGER. */
 const MAX_INTEGER_CHARS = 17;
 
-/** A decoded value that several callers read. No reader may see the changes that another one makes to its result. */
+/** A decoded value that several callers read. If one reader modifies its result, the others must not see the change. */
 export interface Stored extends NearValue {
   /**
-   * Returns the value for one more reader, cloning it unless it is frozen. Pass `isLast` for the final reader, which
-   * can then take the original.
+   * Returns the value for one more reader, cloning it unless it is frozen. Pass `isLast` for the final reader, so that
+   * this reader can receive the original instead of a clone.
    */
   forReader(isLast?: boolean): unknown;
 }
@@ -91,12 +95,18 @@ class Decoded implements Stored {
   }
 }
 
-/** The built-in serializers are known to store integers as decimal digits, and their values are checked for losses. */
+/**
+ * Returns true for the built-in serializers. The cache knows that they store integers as decimal digits, and it checks
+ * whether they change a value (value-losses.ts).
+ */
 export function isBuiltIn(serializer: Serializer): boolean {
   return serializer === jsonSerializer || serializer === structuredSerializer;
 }
 
-/** Decodes the value in an answer. Returns `undefined` if a cache stored it but this cache cannot decode it. */
+/**
+ * Decodes the value in an answer. Returns `undefined` if the value cannot be decoded and was stored by a cache rather
+ * than by a plain SET.
+ */
 export function readAnswer(codec: ValueCodec, answer: Answer): Stored | undefined {
   const { value, loadMs } = answer;
   if (codec.decodes && value !== undefined) {
@@ -123,8 +133,8 @@ export function decodeInteger(codec: ValueCodec, answer: Answer): CounterOptions
 }
 
 /**
- * Returns true if the serializer decoded an integer's digits to those same digits. Such a serializer handles only
- * strings or bytes, so the application does not expect a number from it.
+ * Returns true if the serializer returned the digits of an integer unchanged, as a string or as bytes. Such a
+ * serializer handles only strings or bytes, so the application does not expect a number from it.
  */
 function isPassedThrough(value: unknown, integer: number): boolean {
   return (

@@ -1,15 +1,16 @@
 /**
- * A serializer for values that JSON would change. It writes plain JSON where that is enough. Otherwise it writes `~`
- * followed by JSON in which each special value is a marked array, whose first element is `~` and the name of a type:
+ * A serializer for values that JSON would change. It writes plain JSON if that preserves the value. Otherwise it writes
+ * `~`, followed by JSON in which each special value is replaced by a marked array. The first element of a marked array
+ * is a string that consists of `~` and the name of the type:
  *
  *   { name: 'Ada' }              {"name":"Ada"}
  *   { at: new Date(7) }          ~{"at":["~Date",7]}
  *   [new Map([['a', 1n]])]       ~[["~Map",["a",["~BigInt","1"]]]]
  *   ['~Date']                    ~["~","~Date"]                       (an ordinary array that looks marked is escaped)
  *
- * Unlike the format of node:v8, this one can be read by any version of Node.js, and the decoded values can be frozen
- * and shared in the near cache. The extra cost is one traversal of the value when encoding, and one when decoding a
- * string that starts with `~`.
+ * Unlike the format of node:v8, this format can be read by any version of Node.js, and the decoded values can be frozen
+ * and shared in the near cache. Compared with JSON, encoding costs one extra traversal of the value. Decoding costs an
+ * extra traversal only if the string starts with `~`.
  */
 import { types } from 'node:util';
 import { jsonSerializer, type Serializer } from './serializer.js';
@@ -23,9 +24,9 @@ const MARK_CODE = 126;
  * expressions, errors, `NaN` and `undefined`. It can read values that were stored as JSON, so an existing cache can
  * switch to it at any time.
  *
- * An instance of your own class becomes a plain object with the instance's own enumerable properties, or with the
- * result of its `toJSON` method. `encode` throws a `TypeError` for functions, symbols, promises, weak collections and
- * circular values.
+ * An instance of your own class becomes a plain object with the instance's own enumerable properties. If the instance
+ * has a `toJSON` method, the result of that method is stored instead. `encode` throws a `TypeError` for functions,
+ * symbols, promises, weak collections and circular values.
  *
  * @example
  * const cache = createCache({ url: 'redis://localhost', serializer: structuredSerializer });
@@ -55,7 +56,10 @@ function isMarked(list: readonly unknown[]): boolean {
 
 // -- Encoding
 
-/** Thrown for a part of a value that cannot be stored. Each enclosing array or object adds its step to `path`. */
+/**
+ * Thrown for a part of a value that cannot be stored. Each enclosing array or object adds an index or a property name
+ * to `path`.
+ */
 class UnsupportedValue extends Error {
   readonly path: (string | number)[] = [];
 }
@@ -112,8 +116,8 @@ class Writer {
     const { toJSON } = value as { toJSON?: unknown };
     if (typeof toJSON !== 'function') return this.#members(value);
     const form: unknown = toJSON.call(value, '');
-    // `toJSON` returned the instance itself. Spreading drops the inherited method, so JSON.stringify cannot call it
-    // again.
+    // If `toJSON` returned the instance itself, the instance is spread into a plain object. That drops the inherited
+    // method, so JSON.stringify cannot call it again.
     return form === value ? this.#members({ ...value }) : this.#part(form);
   }
 

@@ -1,7 +1,7 @@
 /**
- * Detects values that a built-in serializer changes, a mistake that TypeScript cannot catch. JSON changes many types,
- * while `structuredSerializer` changes only class instances. Each kind of loss is reported once, with the `lossyValue`
- * event, or with a process warning if the event has no listener.
+ * Detects values that a built-in serializer cannot store unchanged. TypeScript cannot catch this mistake. JSON changes
+ * many types, while `structuredSerializer` changes only class instances. Each kind of loss is reported once, with the
+ * `lossyValue` event, or with a process warning if the event has no listener.
  *
  * To keep the cost low, only the first FIRST_VALUES stored values are inspected, and after that one in SAMPLE_EVERY. An
  * inspection stops after MAX_PARTS properties and array elements. `npm run bench -- values` measures the cost.
@@ -136,7 +136,8 @@ function within(loss: Loss, step: string | number): Loss {
 }
 
 /**
- * Also accepts plain objects from another realm, such as a test runner's sandbox, which has its own Object.prototype.
+ * Returns true for a plain object. This includes plain objects from another realm, such as a test runner's sandbox,
+ * although that realm has its own Object.prototype.
  */
 function isPlain(object: object): boolean {
   const prototype = Object.getPrototypeOf(object);

@@ -3,11 +3,12 @@
  * `combineWithin`, or while an earlier write of the key is in flight. Each call still resolves to the value that it
  * would have received on its own:
  *
- *   increment(k, 1)   increment(k, 2)   increment(k, 1)   ──>   the server adds 4, and answers 104
+ *   increment(k, 1)   increment(k, 2)   increment(k, 1)   ──>   the server adds 4, and replies 104
  *   resolves to 101   resolves to 103   resolves to 104
  *
  * A counter is stored as decimal digits regardless of the serializer, so that the server can add to it. If `set` has
- * stored a number in another format, the first increment decodes it here and has the server convert it.
+ * stored a number in another format, the first increment decodes that number in the client and asks the server to
+ * convert the entry to digits.
  *
  * A command that may have been executed is never retried, so nothing is counted twice.
  */
@@ -24,7 +25,10 @@ import { decodeInteger, isBuiltIn, type ValueCodec } from '../values/stored-valu
 
 /** The maximum number of calls that are combined into one command. */
 const MAX_COMBINED = 10_000;
-/** How often a conversion is attempted. It fails if another process sets the key at the same time. */
+/**
+ * The maximum number of attempts to convert a number to digits. An attempt fails if another process sets the key at the
+ * same time.
+ */
 const MAX_CONVERSIONS = 8;
 
 interface CountersOptions {
@@ -75,7 +79,8 @@ export class Counters {
   }
 
   /**
-   * Queues the waiting increments of a key. Call it before any other change of the key, which must not overtake them.
+   * Adds the waiting increments of a key to its write queue. Call this method before any other change of the key, so
+   * that the change cannot overtake the increments.
    */
   sendPending(name: string): void {
     const batch = this.#batches.get(name);
@@ -111,8 +116,8 @@ export class Counters {
     dispatcher.write<number | true>(name, 'increment', send, tags).then(
       (last) => {
         close();
-        // The result is true if the increment was never sent, because it followed a delete and a later write replaced
-        // it.
+        // `last` is `true` if the increment was never sent. This happens if the increment was queued behind a delete,
+        // and a later write replaced the increment.
         let sum = last === true ? 0 : last - batch.sum;
         for (const { by, resolve } of batch.calls) resolve((sum += by));
       },
@@ -140,8 +145,8 @@ export class Counters {
         if (!isEncoded || !isNotAnInteger(error) || conversions === MAX_CONVERSIONS) throw error;
         const answer = await dispatcher.engine.read(name, 'look', deadlineMs, returnAnswer);
         decoded = decodeInteger(codec, answer);
-        // Only a fresh value that is not an integer is an error. If the value is gone or stale by now, counting
-        // restarts.
+        // The increment fails only if the key holds a fresh value that is not an integer. If the value is gone or stale
+        // by now, counting restarts.
         if (decoded === undefined && answer.status === 'hit' && answer.value !== undefined) throw error;
       }
     }

@@ -1,6 +1,7 @@
 /**
- * The queue that keeps the writes of one key in order (dispatcher.ts explains why). The first write is in flight. The
- * others wait, and are merged where possible, so that a delete never waits long, however often the key is written:
+ * The queue that keeps the writes of one key in order (dispatcher.ts explains why). The first write is in flight, and
+ * the others wait. Waiting writes are merged where possible, so that a delete never waits long, even if the key is
+ * written very often:
  *
  *   already waiting     new write        result
  *   set                 set, delete      The new write replaces the `set`, which settles together with it.
@@ -11,26 +12,31 @@
  *   begin ...           begin            Both are sent together. Overlapping writers store nothing, in either order.
  *   fill ...            fill             Both are sent together. The server refuses a fill that a write has overtaken.
  *
- * counters.ts adds up consecutive increments. Some kinds of write cannot be merged when they alternate, so the length
- * of the queue is also limited.
+ * counters.ts adds up consecutive increments. The length of the queue is also limited, because some kinds of write
+ * cannot be merged when they alternate.
  */
 import { ClientError } from '../errors.js';
 
 /**
- * `begin` starts a `writeThrough`, and `fill` stores a value under a load lease. A `set`, `delete` or `expire` resolves
- * to a boolean; for the last two, it says whether the key had an entry. A write that is replaced resolves to true.
+ * `begin` starts a `writeThrough`, and `fill` stores a value under a load lease. `set`, `delete` and `expire` resolve
+ * to a boolean. For `delete` and `expire`, the boolean says whether the key had an entry. A write that is replaced by a
+ * later write resolves to true.
  */
 export type WriteKind = 'set' | 'delete' | 'expire' | 'begin' | 'fill' | 'increment' | 'other';
 
 /**
- * A write that a read is waiting for is not replaced, as long as the queue is no longer than this. In a longer queue it
- * may be replaced, and the read then sees the later write.
+ * If a read is waiting for a write, that write is protected from being replaced. The protection applies only while the
+ * queue has at most this many writes. In a longer queue the write may be replaced, and the read then sees the later
+ * write.
  */
 const MAX_PROTECTED_WRITES = 8;
 /** A queue of this length rejects further increments, and `writeThrough` continues without a load lease. */
 const MAX_WRITES = 128;
 
-/** For each kind of write, the kinds that it may overtake in order to join an earlier write of its own kind. */
+/**
+ * A new write may overtake certain waiting writes in order to join an earlier write of the same kind. This table lists
+ * the kinds that each kind may overtake.
+ */
 const MAY_PASS: Partial<Record<WriteKind, readonly WriteKind[]>> = {
   delete: ['fill'],
   expire: [],
@@ -72,7 +78,8 @@ export function enqueue(queue: Write[], write: Write): Promise<unknown> {
   const { outcome } = same ?? write;
   for (const { resolve, reject } of dropped) outcome.then(() => resolve(true), reject);
   if (kind !== 'delete' || (same === undefined && dropped.length === 0)) return outcome;
-  // A delete reports whether it found an entry. It would have found one after a replaced write, but not after a delete.
+  // A delete reports whether it found an entry. If this delete replaced a write, it would have found that write's
+  // entry. If it only joined an earlier delete, it would have found nothing.
   return outcome.then(() => dropped.length > 0);
 }
 
@@ -81,7 +88,7 @@ export function isProtectedForRead(queue: readonly Write[], at: number): boolean
   return queue[at].isAwaitedByRead && queue.length <= MAX_PROTECTED_WRITES;
 }
 
-/** Removes and returns the writes at the end of the queue that a new `set` or `delete` makes unnecessary. */
+/** Removes and returns the last writes in the queue if a new `set` or `delete` makes them unnecessary. */
 function takeOverwritten(queue: Write[]): Write[] {
   const last = queue.length - 1;
   const { kind } = queue[last];
@@ -104,7 +111,8 @@ function waitingToJoin(queue: readonly Write[], kind: WriteKind): Write | undefi
 function accompany(first: Write, write: Write): Promise<unknown> {
   first.companions ??= [];
   first.companions.push(write);
-  // If `first` fails without being sent, its companions must fail too. If it is sent, they settle before it does.
+  // If `first` fails without being sent, its companions must fail too. If `first` is sent, its companions settle before
+  // it does, so this handler has no effect.
   first.outcome.catch(write.reject);
   return write.outcome;
 }

@@ -1,12 +1,14 @@
 /**
- * The entry point for all calls that change the cache. It implements `set` and `writeThrough`, and passes increments on
- * to counters.ts and invalidations to invalidator.ts.
+ * The entry point for all calls that change the cache. It implements `set` and `writeThrough`. Increments are passed on
+ * to counters.ts, and invalidations to invalidator.ts.
  *
- * Calls for one key must take effect in the order in which they were made. The Dispatcher guarantees that for the
- * writes that it receives, but two kinds of call reach it late: the keys of a large batch, and increments that are
- * waiting for `combineWithin`. So each method here first sends any such earlier calls for its key.
+ * Calls for one key must take effect in the order in which they were made. The Dispatcher guarantees this order for the
+ * writes that it has received. However, two kinds of call reach the Dispatcher late: the keys of a large batch, and
+ * increments that are waiting for `combineWithin`. Each method here therefore first sends any such earlier calls for
+ * its key.
  *
- * The invalidation of a tag or a prefix waits for the earlier writes that it covers. Later calls do not wait for it.
+ * The invalidation of a tag or a prefix waits for earlier writes to the affected keys. Later calls do not wait for the
+ * invalidation.
  */
 
 import type { RandomSource } from '../../base/index.js';
@@ -111,7 +113,7 @@ export class Writer {
       value = await this.#writeDatabase(name, write);
     } catch (error) {
       void lease?.release();
-      // The database may have been changed despite the error, so loads that started earlier must not be stored.
+      // The database may have been changed despite the error, so the results of earlier loads must not be stored.
       await this.#invalidate(name, 'delete', options).catch(() => {
         // The failure has been reported as an event, and the caller receives the error of `write`.
       });
@@ -135,7 +137,7 @@ export class Writer {
     return value;
   }
 
-  /** Takes ownership of `values`, and empties it as the keys are sent. */
+  /** Takes ownership of the `values` Map, and removes each key from it when that key is sent. */
   setMany(prefix: string, values: Map<string, unknown>, options: ResolvedLoadOptions): Promise<void> {
     const part = prefix.slice(this.#codec.prefix.length);
     const unsent = values as Map<string, Encoding>;
@@ -174,7 +176,9 @@ export class Writer {
     return this.#dispatcher.writes.add(this.#invalidator.clear(prefix, earlier));
   }
 
-  /** Stores a value. If that is not possible, it deletes the key, so that the previous value is no longer served. */
+  /**
+   * Stores a value. If the value cannot be stored, the key is deleted, so that the previous value is no longer served.
+   */
   #set(name: string, encoding: Encoding, options: ResolvedLoadOptions): StartedCall {
     this.#counters.sendPending(name);
     const key = this.#reporter.keyOf(name);
@@ -205,7 +209,8 @@ export class Writer {
         return true;
       } catch (error) {
         if (isUnanswered(error)) throw error;
-        // The previous value is deleted before the next write of the key is sent. A later delete could undo that write.
+        // The previous value is deleted here, before the next write of the key is sent. If the delete came later, it
+        // could undo that next write.
         await this.#dispatcher.engine.remove(name, deadlineMs);
         this.#reporter.cacheError('put', key, error);
         return false;
@@ -245,7 +250,7 @@ export class Writer {
       return await write();
     } finally {
       // A batch that was started during the write may hold a stale value for the key. That value must reach the server
-      // before `writeThrough` finishes, or it would replace the new one.
+      // before `writeThrough` finishes, or it would replace the new value.
       this.#batches.sendAhead(name);
     }
   }
