@@ -9,7 +9,8 @@ import type { Duration } from '../base/index.js';
  * - An expired entry is never returned.
  * - `undefined` means a miss and cannot be stored. `null` is an ordinary value.
  *
- * If the cache was created with `maxBytes`, every method that takes a key throws a `TypeError` unless it is a string.
+ * If the cache was created with `maxBytes`, every method that takes a key throws a `TypeError` if the key is not a
+ * string.
  */
 export interface Lru<V, K = string> extends Iterable<[K, V]> {
   /**
@@ -28,8 +29,8 @@ export interface Lru<V, K = string> extends Iterable<[K, V]> {
    * @param key The key to store the value under.
    * @param value The value, which must not be `undefined`.
    * @param options `ttl` overrides the cache's time to live for this entry.
-   * @returns False if the value was not stored, because it would not fit even into an empty cache or because `ttl` is 0
-   *   or less. The previous value of the key is removed in that case too.
+   * @returns True if the value was stored. The result is false if the value would not fit even into an empty cache, or
+   *   if `ttl` is 0 or less. Even then, the key's previous value is removed.
    * @throws {TypeError} If the value is `undefined`, or is not of the kind that the `values` option names.
    * @throws {RangeError} If `ttl` is not a duration.
    * @throws {Error} If it is called from within `onEvict`.
@@ -69,8 +70,8 @@ export interface Lru<V, K = string> extends Iterable<[K, V]> {
    * Returns how long an entry has left to live.
    *
    * @param key The key to look up.
-   * @returns The milliseconds until the entry expires, which are always above 0. The result is `Infinity` if the entry
-   *   never expires, and `undefined` if the key is missing or has expired.
+   * @returns The number of milliseconds until the entry expires, which is always above 0. The result is `Infinity` if
+   *   the entry never expires, and `undefined` if the key is missing or has expired.
    */
   remainingTtl(key: K): number | undefined;
 
@@ -86,8 +87,8 @@ export interface Lru<V, K = string> extends Iterable<[K, V]> {
   /**
    * Iterates over the keys that have not expired, in no particular order.
    *
-   * You may change the cache during the iteration, and the iteration still ends. It visits every entry that stays in
-   * the cache. It may or may not visit entries that are set or deleted in the meantime.
+   * You can safely change the cache while you iterate. The iteration always ends, and it visits every entry that stays
+   * in the cache. It may or may not visit entries that are set or deleted in the meantime.
    */
   keys(): IterableIterator<K>;
   /** Iterates over the values, with the same guarantees as `keys`. */
@@ -130,8 +131,8 @@ export interface SetOptions {
 export type EvictReason = 'evicted' | 'expired';
 
 /**
- * A function that is called for each entry that the cache has evicted or expired. It may read from the cache and delete
- * entries, but `set` throws while it runs.
+ * A function that is called for each entry that has been evicted or has expired. The function may read from the cache
+ * and delete entries. If it calls `set`, that call throws.
  *
  * @param key The key of the removed entry.
  * @param value The value of the removed entry.

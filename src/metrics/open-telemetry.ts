@@ -20,7 +20,10 @@ interface Histogram {
   record(value: number, attributes: Attributes): void;
 }
 
-/** The methods of a `Meter` from `@opentelemetry/api` that Nuthatch uses. Any `Meter` satisfies this interface. */
+/**
+ * A `Meter` from `@opentelemetry/api`. This interface lists only the methods that Nuthatch uses, so any `Meter`
+ * satisfies it.
+ */
 export interface OpenTelemetryMeter {
   /** Creates the histogram of load durations. */
   createHistogram(name: string, options: InstrumentOptions): Histogram;
@@ -36,7 +39,10 @@ export interface OpenTelemetryMeter {
 
 /** The options of `openTelemetryMetrics`. */
 export interface OpenTelemetryMetricsOptions extends MetricsOptions {
-  /** The meter to report to, such as `metrics.getMeter('nuthatch')`. Get it after the OpenTelemetry SDK has started. */
+  /**
+   * The meter to report to, such as `metrics.getMeter('nuthatch')`. Obtain the meter after the OpenTelemetry SDK has
+   * started.
+   */
   readonly meter: OpenTelemetryMeter;
 }
 

@@ -16,7 +16,9 @@ import {
   samplesOf,
 } from './reported-caches.js';
 
-/** The methods of a prom-client `Registry` that Nuthatch uses. Any `Registry` satisfies this interface. */
+/**
+ * A prom-client `Registry`. This interface lists only the methods that Nuthatch uses, so any `Registry` satisfies it.
+ */
 export interface PrometheusRegister {
   /** Adds a metric to the registry. */
   registerMetric(metric: never): void;

@@ -43,14 +43,19 @@ export interface NodeTraffic {
 
 /** Controls the cluster of a node, as the `nuthatch cluster` command does. */
 export interface ClusterControl {
-  /** The port on which this node listens for other nodes, even if you passed 0. Other nodes name it in `join`. */
+  /**
+   * The port on which this node listens for other nodes. If you passed 0, this is the port that the system chose. Other
+   * nodes use this port in their `join` option.
+   */
   readonly busPort: number;
   /**
-   * Creates a cluster from nodes that have found each other through `join`. This can be done only once. Only one of the
-   * nodes may do it, and the others refuse with a reason that names that node.
+   * Creates a cluster from nodes that have found each other through `join`. A cluster can be created only once, and
+   * only one particular node is allowed to create it. If you call this method on another node, it refuses and tells you
+   * which node to use.
    *
    * @param plan The nodes, and the number of shards and replicas.
-   * @returns A promise for `undefined` once the voters have agreed on the cluster, or for the reason why they have not.
+   * @returns A promise that resolves to `undefined` once the voters have agreed on the cluster. If they have not
+   *   agreed, it resolves to a string that says why.
    * @example
    * const addresses = ['10.0.0.1:6379', '10.0.0.2:6379', '10.0.0.3:6379'];
    * const problem = await node.cluster.begin({ shards: 1, replicas: 2, addresses });
@@ -69,8 +74,9 @@ export interface ClusterControl {
   /**
    * Hands this primary's shard over to one of its in-sync replicas.
    *
-   * @param to The id of the node that should take over. By default, any in-sync replica may.
-   * @returns A promise for `undefined` if the hand-over succeeded, or for the reason why it failed.
+   * @param to The id of the node that should take over. By default, any in-sync replica can take over.
+   * @returns A promise that resolves to `undefined` if the hand-over succeeded. Otherwise, it resolves to a string that
+   *   says why the hand-over failed.
    */
   handOver(to?: string): Promise<string | undefined>;
 }
@@ -97,8 +103,8 @@ export interface RunningNode {
    * Shuts the node down gracefully. It stops accepting connections, executes the requests that have arrived, sends the
    * replies, and closes all connections. Clients have `drainTimeoutMs` to read their replies.
    *
-   * In a cluster, a primary first hands its shard over. If its only replica does not have a full copy yet, the primary
-   * keeps serving until it has. Calling `drain` again is safe, and waits for the same shutdown.
+   * In a cluster, a primary first hands its shard over. If its only replica does not have all the data yet, the primary
+   * keeps serving until the replica has received it. Calling `drain` again is safe, and waits for the same shutdown.
    *
    * @param options Whether to hand the shard over, and the time limit for the whole shutdown.
    * @throws {OptionsError} If `withinMs` is not a number of 0 or more.

@@ -18,8 +18,8 @@ export interface TestClusterOptions {
   /** The number of replicas of each shard, not counting its primary. Default: 1. */
   readonly replicas?: number;
   /**
-   * The number of witnesses, which are nodes that vote but hold no data. Default: 1 if the cluster would otherwise have
-   * only two nodes, so that a majority remains when one fails, and 0 in all other cases.
+   * The number of witnesses, which are nodes that vote but hold no data. Default: 1 if the cluster has exactly two
+   * other nodes, and 0 otherwise. With two nodes, the witness ensures that a majority remains when one node fails.
    */
   readonly witnesses?: number;
   /** The memory limit of each node, in bytes. Default: 32 MiB. */
@@ -250,7 +250,10 @@ export class TestNode {
     await node?.stop();
   }
 
-  /** Shuts the node down gracefully, as SIGTERM does. It hands its shard over and answers pending requests first. */
+  /**
+   * Shuts the node down gracefully, as SIGTERM does. The node first hands its shard over and replies to pending
+   * requests.
+   */
   async end(): Promise<void> {
     const node = this.#node;
     this.#node = undefined;

@@ -1,7 +1,7 @@
 /**
- * Tracks calls whose reply has arrived, but which a Nuthatch server will acknowledge later with a push message. This
- * lets a delete wait for replicas and near caches without delaying the replies behind it. See `LEASE.ACKS` in
- * docs/protocol.md.
+ * Tracks calls that have received their reply but still await an acknowledgement. A Nuthatch server sends the
+ * acknowledgement later, as a push message. This lets a delete wait for replicas and near caches without delaying the
+ * replies to later commands. See `LEASE.ACKS` in docs/protocol.md.
  *
  *   reply    |1 ack 7  :1              The result is held back, and the deadline is raised to at least ACK_MS.
  *   push     >2 ack 7                  The call resolves with that result.
@@ -61,8 +61,8 @@ export class AwaitedAcks {
   }
 
   /**
-   * If the reply announces an acknowledgement, returns a copy of the call to pass to `add`. It must be called before
-   * the original call is settled, which clears its callbacks.
+   * If the reply announces an acknowledgement, returns a copy of the call, which the caller passes to `add`. Call this
+   * method before the original call is settled, because settling clears the callbacks.
    */
   callOf(reply: Reply<unknown>, call: PendingCall): AwaitedAck | undefined {
     if (!(reply instanceof ReplyWithAttributes)) return undefined;

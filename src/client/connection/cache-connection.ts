@@ -17,8 +17,8 @@ export const connectionNames = [...serverOptionNames, 'sentinel'] as const;
 type ServerConnection = Pick<ConnectionOptions, (typeof serverOptionNames)[number]>;
 
 /**
- * The connection settings of a cache, in addition to those in its URL. If both contain a user name or a password, the
- * URL takes precedence.
+ * The connection settings of a cache that supplement its URL. If the URL also contains a user name or a password, the
+ * value in the URL takes precedence.
  *
  * @example
  * createCache({ url: 'rediss://cache.example.com', connection: { clientName: 'web-1', connectDeadlineMs: 5000 } });
@@ -26,7 +26,7 @@ type ServerConnection = Pick<ConnectionOptions, (typeof serverOptionNames)[numbe
 export interface CacheConnection extends ServerConnection {
   /**
    * The credentials and TLS options for the Sentinels, if the cache uses Redis Sentinel. By default, the client
-   * connects to them without a password, and with the same `tls` setting as for the data servers.
+   * connects to the Sentinels without a password, and uses the same `tls` setting as for the data servers.
    */
   sentinel?: Pick<ConnectionOptions, (typeof sentinelOptionNames)[number]>;
 }

@@ -4,7 +4,7 @@ import { checkObject } from '../options.js';
 
 /**
  * A Redis or Valkey primary and its replicas, monitored by Sentinels. The client asks the Sentinels which server is the
- * primary, and follows it after a failover.
+ * primary, and switches to the new primary after a failover.
  *
  * @example
  * createCache({ sentinel: { hosts: ['10.0.0.1', '10.0.0.2:26380'], group: 'mymaster' } });
@@ -23,7 +23,7 @@ export interface CacheSentinel {
 
 const names: readonly (keyof CacheSentinel)[] = ['hosts', 'group', 'database'];
 
-/** Converts the option to a URL. If the option is invalid, adds to `problems` and returns `undefined`. */
+/** Converts the option to a URL. If the option is invalid, adds a message to `problems` and returns `undefined`. */
 export function sentinelUrlOf(given: CacheSentinel, problems: string[]): string | undefined {
   const before = problems.length;
   if (!checkObject('sentinel', given, names, problems)) return undefined;

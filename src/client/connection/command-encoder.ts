@@ -11,14 +11,17 @@
 /** An argument of a command. A string is sent as UTF-8, a number as decimal digits, and bytes as they are. */
 export type Argument = string | number | Uint8Array;
 
-/** `encode` returns these when a command exceeds the size limit, or when it is empty or has an invalid argument. */
+/**
+ * `encode` returns TOO_LARGE if a command exceeds the size limit, and BAD_ARGUMENT if the command is empty or has an
+ * invalid argument.
+ */
 export const TOO_LARGE = -1;
 export const BAD_ARGUMENT = -2;
 
 const FIRST_BYTES = 16 * 1024;
 /** `clear` releases a buffer that has grown beyond this size. */
 const KEPT_BYTES = 256 * 1024;
-/** The longest string that is copied in a loop. That code assumes that the length has at most two digits. */
+/** The longest string that is copied in a loop. The loop assumes that the string's length has at most two digits. */
 const LOOP_CHARS = 64;
 /** The space reserved for an argument's framing: a type byte, the digits of its length, and two CRLFs. */
 const FRAME_BYTES = 24;
@@ -37,7 +40,10 @@ export class CommandEncoder {
     return this.#length;
   }
 
-  /** Appends a command and returns its size in bytes. Returns TOO_LARGE if it exceeds `maxBytes`, or BAD_ARGUMENT. */
+  /**
+   * Appends a command and returns its size in bytes. Returns TOO_LARGE if the command exceeds `maxBytes`, and
+   * BAD_ARGUMENT if it is invalid.
+   */
   encode(args: readonly Argument[], maxBytes: number): number {
     const start = this.#length;
     const limit = start + maxBytes;
@@ -90,7 +96,8 @@ export class CommandEncoder {
   }
 
   #longString(text: string, at: number, limit: number): number {
-    // A string has at least as many bytes as characters, so one with too many characters need not be measured.
+    // A string has at least as many bytes as characters. If it already has too many characters, there is no need to
+    // count its bytes.
     const length = text.length + at > limit ? text.length : Buffer.byteLength(text, 'utf8');
     if (at + length > limit) return limit + 1;
     this.#reserve(at, length + FRAME_BYTES);

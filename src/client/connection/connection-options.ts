@@ -44,14 +44,14 @@ export interface ServerAddress {
   host?: string;
   /** The TCP port. Default: `6379`. */
   port?: number;
-  /** The user to log in as, which requires a password. Default: `'default'`. */
+  /** The user to log in as. If you set it, you must also set a password. Default: `'default'`. */
   username?: string;
   /** The password. By default, the client does not log in. */
   password?: string;
   /** The number of the database to select. Default: `0`. */
   database?: number;
   /**
-   * Enables TLS if it is `true` or an object with TLS options. The server's certificate is verified unless
+   * Set this to `true` or to an object with TLS options to enable TLS. The server's certificate is verified unless
    * `rejectUnauthorized` is `false`. Default: `false`.
    */
   tls?: boolean | TlsOptions;
@@ -65,8 +65,8 @@ export interface ConnectionOptions extends Omit<ServerAddress, 'password'> {
    */
   password?: string | PasswordSource;
   /**
-   * Tracks which server is the primary, so that the connection follows it after a failover. An example is a
-   * `SentinelGroup`. All connections to the same primary should share one endpoint. Default: none.
+   * An object that tracks which server is the primary, such as a `SentinelGroup`. It lets the connection switch to the
+   * new primary after a failover. All connections to the same primary should share one endpoint. Default: none.
    */
   endpoint?: Endpoint;
   /** The name of the connection in `CLIENT LIST`. It must be printable ASCII without spaces. Default: none. */
@@ -79,16 +79,20 @@ export interface ConnectionOptions extends Omit<ServerAddress, 'password'> {
   /** Commands that are sent after those in `setup`, and whose error replies are ignored. Default: none. */
   optionalSetup?: readonly (readonly Argument[])[];
   /**
-   * A command that is sent as part of the handshake, which saves a round trip. Its reply or error is available as
-   * `connection.server.answer`. Default: none.
+   * An extra command to send with the handshake, so that it needs no round trip of its own. Its reply or error is
+   * available as `connection.server.answer`. Default: none.
    */
   question?: readonly Argument[];
   /**
-   * A ready connection whose socket `connect()` takes over instead of opening a new one. That connection is then
-   * closed. It must have the same options, except for the setup commands and the callbacks. Default: none.
+   * An existing connection that is ready. `connect()` takes over its socket instead of opening a new one, and then
+   * closes the old connection. Both connections must have the same options, except for the setup commands and the
+   * callbacks. Default: none.
    */
   predecessor?: Connection;
-  /** How long a call waits for its reply unless it sets its own deadline, in milliseconds. Default: `200`. */
+  /**
+   * How long a call waits for its reply, in milliseconds. A call can override this with its own deadline. Default:
+   * `200`.
+   */
   deadlineMs?: number;
   /**
    * How long an attempt to connect may take, in milliseconds, including TLS and login. It also limits how long a
@@ -96,8 +100,8 @@ export interface ConnectionOptions extends Omit<ServerAddress, 'password'> {
    */
   connectDeadlineMs?: number;
   /**
-   * How long the server may stay silent while a command is in flight, in milliseconds, before the client reconnects. If
-   * the oldest command has a longer deadline, that deadline applies instead. Default: `1000`.
+   * The client reconnects if the server sends no reply for this many milliseconds while a command is in flight. If the
+   * oldest command has a longer deadline, that deadline applies instead. Default: `1000`.
    */
   maxSilenceMs?: number;
   /**
@@ -115,26 +119,26 @@ export interface ConnectionOptions extends Omit<ServerAddress, 'password'> {
   /** The longest delay between any two attempts to reconnect, in milliseconds. Default: `2000`. */
   maxRetryMs?: number;
   /**
-   * The longest delay after an error that a retry is unlikely to fix, such as a wrong password, in milliseconds. The
-   * actual delay is random, and at least half of this. Default: `30000`.
+   * The longest delay before reconnecting after an error that a retry is unlikely to fix, such as a wrong password. The
+   * actual delay is random, between half of this value and the full value. The unit is milliseconds. Default: `30000`.
    */
   refusedRetryMs?: number;
   /** The limits that the server's replies must stay within. Default: the limits of the RESP parser. */
   replyLimits?: ReplyLimits;
   /**
-   * Called for each RESP3 push message, with the message's kind followed by its content, decoded as UTF-8. Pushes and
-   * replies are handled in the order in which the server sent them. If this function throws, the client reconnects. By
-   * default, push messages are ignored.
+   * Called for each RESP3 push message. It receives an array with the message's kind followed by its content, decoded
+   * as UTF-8. Pushes and replies are handled in the order in which the server sent them. If this function throws, the
+   * client reconnects. By default, push messages are ignored.
    */
   onPush?: (items: Reply<string>[]) => void;
   /**
-   * Called when the socket has connected, before the handshake, and also when a Sentinel has reported the server's
-   * address. It must not throw.
+   * Called after the socket has connected and before the handshake. It is also called when a Sentinel has reported the
+   * server's address. The function must not throw.
    */
   onReached?: () => void;
   /**
-   * Called when the connection becomes ready, breaks or is closed. It runs before any affected caller resumes, and it
-   * must not throw.
+   * Called when the connection becomes ready, breaks or is closed. It runs before any code that awaits an affected call
+   * resumes. The function must not throw.
    */
   onEvent?: (event: ConnectionEvent) => void;
   /** The clock and timers to use. Default: the real ones. */
@@ -237,7 +241,7 @@ export function resolveConnectionOptions(options: ConnectionOptions = {}): Resol
   });
 }
 
-/** Returns the same options with the host and port of the server that the endpoint has located. */
+/** Returns a copy of the options that points to the server that the endpoint has located. */
 export function optionsAt(
   options: ResolvedConnectionOptions,
   { host, port }: ServerPlace,

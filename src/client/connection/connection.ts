@@ -1,6 +1,6 @@
 /**
  * A connection to one server that reconnects automatically until it is closed. Each socket is handled by a `Link`
- * (link.ts), and the connection replaces its link whenever that fails.
+ * (link.ts), and the connection creates a new link whenever the current one fails.
  *
  *            connect()            handshake done
  *   idle ─────────────> connecting ──────────> ready
@@ -9,12 +9,14 @@
  *                        │      v                v
  *                        └──── waiting <─────────┘            any state ──close()──> closed
  *
- * - There is no offline queue. Calls are rejected immediately unless the connection is ready, and only `ready()` waits.
+ * - There is no offline queue. If the connection is not ready, calls are rejected immediately. Only `ready()` waits for
+ *   the connection.
  * - The backoff is random, up to a limit that doubles with each failure. The limit is reset only after the connection
  *   has been ready for STABLE_MS, because a server may complete the handshake and then hang up.
  * - Calls in flight and `ready()` keep the process alive, but an idle connection and the backoff do not. An attempt to
- *   connect keeps it alive until its deadline. After a slow failure, the next attempt is therefore scheduled together
- *   with those of other connections (see retry-rounds.ts).
+ *   connect also keeps the process alive, until its deadline. After a slow failure, the next attempt is therefore
+ *   scheduled together with the attempts of other connections, which leaves gaps in which the process can exit (see
+ *   retry-rounds.ts).
  * - Time during which the event loop is blocked does not count against `connectDeadlineMs`.
  */
 import { Backoff } from '../../base/index.js';
@@ -44,8 +46,8 @@ export interface CallOptions<B = Uint8Array, R = Reply<B>> {
   /** Decodes each bulk string of the reply directly from the read buffer. By default, the bytes are copied. */
   readonly decode?: BulkDecoder<B>;
   /**
-   * Converts the complete reply to the result of the call. It runs as soon as the reply has been read, before any push
-   * message that follows the reply is handled. If it throws, the call is rejected with that error.
+   * Converts the complete reply to the result of the call. The function runs as soon as the reply has been read, before
+   * any later push message is handled. If it throws, the call is rejected with that error.
    */
   readonly take?: (reply: Reply<B>) => R;
 }
@@ -76,7 +78,8 @@ const STABLE_MS = 5_000;
 const SLOW_ATTEMPT_MS = 100;
 
 /**
- * Sends a command without expecting a reply (see `Link.sendNow`). It is not a method, because `Connection` is public.
+ * Sends a command without expecting a reply (see `Link.sendNow`). This is a function rather than a method, so that it
+ * stays out of the public API of `Connection`.
  */
 export let sendNow: (connection: Connection, args: readonly Argument[]) => void;
 
@@ -169,7 +172,10 @@ export class Connection {
     return this.#readyLink?.pendingBytes ?? 0;
   }
 
-  /** How long the oldest call has been waiting since the last byte of a reply, in milliseconds. It is 0 when idle. */
+  /**
+   * How long the connection has been waiting for the server, in milliseconds. The time counts from when the oldest call
+   * was sent or the last byte of a reply arrived, whichever is later. It is 0 when no call is in flight.
+   */
   get silentMs(): number {
     return this.#readyLink?.silentMs() ?? 0;
   }
@@ -184,8 +190,8 @@ export class Connection {
   }
 
   /**
-   * Reconnects now instead of waiting for the backoff. Use it when you know that the server is reachable again. It has
-   * no effect after an error that is not retryable, such as a wrong password.
+   * Reconnects now instead of waiting for the backoff. Use this method when you know that the server is reachable
+   * again. The method has no effect after an error that is not retryable, such as a wrong password.
    */
   hurry(): void {
     if (this.#state !== 'waiting' || !isRetryable(this.#unavailableError.cause)) return;
@@ -196,8 +202,8 @@ export class Connection {
   /**
    * Connects if necessary, and resolves as soon as commands can be sent.
    *
-   * @throws {ClientError} Rejects with `CONNECT_FAILED` after `connectDeadlineMs`. It rejects without waiting if a
-   * retry is unlikely to help, with the code `AUTHENTICATION`, `UNSUPPORTED_SERVER`, `TLS_REFUSED`, `SETUP_REFUSED` or
+   * @throws {ClientError} Rejects with `CONNECT_FAILED` after `connectDeadlineMs`. If a retry is unlikely to help, it
+   * rejects immediately with the code `AUTHENTICATION`, `UNSUPPORTED_SERVER`, `TLS_REFUSED`, `SETUP_REFUSED` or
    * `CLOSED`.
    */
   ready(): Promise<void> {
@@ -215,7 +221,7 @@ export class Connection {
    *
    * @param args The command's name and arguments. They are copied immediately, so you may reuse them.
    * @param options The deadline, and how to decode the reply.
-   * @throws {ReplyFailure} Rejects with this error if the server answers with an error.
+   * @throws {ReplyFailure} Rejects with this error if the server replies with an error.
    * @throws {ClientError} Rejects with the code `DEADLINE`, `NOT_CONNECTED`, `CONNECTION_LOST`, `OVERLOADED`,
    * `TOO_LARGE`, `ARGUMENT` or `CLOSED` if the command cannot be sent or gets no reply.
    */
@@ -340,7 +346,8 @@ export class Connection {
     this.#server = server;
     this.#readyLink = link;
     this.#readySinceMs = this.#options.time.now();
-    // This must come before `onEvent`, which may hand the link to a successor and thereby close this connection.
+    // This must come before `onEvent`, because that callback may hand the link to a successor, which closes this
+    // connection.
     this.#readiness.end();
     this.#options.onEvent({ kind: 'ready', server });
   }
@@ -393,7 +400,7 @@ export class Connection {
 }
 
 /**
- * `capture` leaves the resolve and reject functions of the newest promise here. Using a closure in `call` instead would
+ * `capture` stores the resolve and reject functions of the newest promise here. Using a closure in `call` instead would
  * allocate an extra object for every call.
  */
 let newestResolve: Settle = () => {};
@@ -421,7 +428,10 @@ function isRetryable(error: unknown): boolean {
   return !(error instanceof ClientError) || error.retryable;
 }
 
-/** Commands that would break a shared connection, because they get no ordinary reply or change it for all callers. */
+/**
+ * Commands that would break a shared connection. They either get no ordinary reply, or change the connection for all
+ * callers.
+ */
 const forbiddenCommands: ReadonlySet<string> = new Set([
   'HELLO',
   'MONITOR',

@@ -7,15 +7,18 @@ export interface ServerPlace {
 }
 
 /**
- * Tracks which server is the primary, on behalf of all connections to it. `SentinelGroup` asks Sentinels for the
- * primary, and `PrimaryEndpoint` detects a failover behind a DNS name.
+ * Tracks which server is the primary. All connections to that primary share one endpoint. `SentinelGroup` asks
+ * Sentinels for the primary, and `PrimaryEndpoint` detects a failover behind a DNS name.
  */
 export interface Endpoint {
   /** The name that error messages use for the server. Default: the connection's host and port. */
   readonly name?: string;
   /** The number of times that the primary has moved to another server. */
   readonly moves: number;
-  /** Finds the primary before each attempt to connect. If it is missing, the connection uses its own host and port. */
+  /**
+   * Finds the primary before each attempt to connect. If the endpoint does not have this method, the connection uses
+   * its own host and port.
+   */
   locate?(): Promise<ServerPlace>;
   /**
    * Registers a connection.

@@ -1,16 +1,16 @@
 /**
- * The handshake of a new connection. All of its commands are sent in one write, and the connection is ready once they
- * have all been answered.
+ * The handshake of a new connection. All of its commands are sent in one write, and the connection is ready once the
+ * server has replied to all of them.
  *
- *   command                                        if the server answers with an error
+ *   command                                        if the server replies with an error
  *   HELLO 3 [AUTH user password] [SETNAME name]    the attempt fails
  *   CLIENT SETINFO LIB-NAME and LIB-VER            it is ignored, because older servers lack this command
  *   SELECT, and the `setup` commands               the attempt fails
  *   the `optionalSetup` commands                   it is ignored
  *   the `question`                                 the error becomes the greeting's `answer`
  *
- * If HELLO contained a password, messages never quote the server's error reply, because older servers echo the
- * arguments of an unknown command.
+ * If HELLO contained a password, our error messages never quote the server's error reply. The reply could contain the
+ * password, because older servers echo the arguments of an unknown command.
  */
 import { type Reply, ReplyMap, ReplyVerbatim } from '../../resp/index.js';
 import { ClientError, ReplyFailure } from '../errors.js';
@@ -42,7 +42,10 @@ export function greet(
   );
 }
 
-/** Calls the password function. Messages quote neither its result nor its error, because they may contain a secret. */
+/**
+ * Calls the password function. Error messages never quote the function's result or error, because either may contain a
+ * secret.
+ */
 async function passwordFrom(source: PasswordSource): Promise<string> {
   let given: unknown;
   try {
@@ -114,8 +117,8 @@ type SendCommand = (
 ) => void;
 
 /**
- * Returns a function that sends one command of the handshake. `onDone` is called once all commands have been answered.
- * If a command's `onError` returns an error, the link fails with it.
+ * Returns a function that sends one command of the handshake. `onDone` is called once the server has replied to all
+ * commands. If a command's `onError` returns an error, the link fails with it.
  */
 function sender(
   link: Link,
@@ -185,7 +188,7 @@ function helloRefused(failure: ClientError, options: ResolvedConnectionOptions):
         : `The server at ${address} rejected the login of user '${username}' (${replyCode}). Check the user name and the password.`;
     return new ClientError('AUTHENTICATION', message, { retryable: typeof password === 'function' });
   }
-  // A server that is loading or has too many clients rejects any first command, but only temporarily.
+  // A server rejects every command while it is loading its data or has too many clients. Both conditions are temporary.
   const isTransient = retryable || /max number of clients/i.test(reply);
   const message = `The server at ${address} refused the connection${detail}`;
   return new ClientError(isTransient ? 'CONNECT_FAILED' : 'SETUP_REFUSED', message);

@@ -1,5 +1,5 @@
 /**
- * A link is one socket together with the calls in flight on it. A link never reconnects. When it fails, its
+ * A link is one socket together with the calls in flight on it. A link never reconnects. When a link fails, its
  * `Connection` creates a new one.
  *
  *   call ──> encoder ── end of the tick ──> socket              a timer runs while calls are in flight:
@@ -9,16 +9,17 @@
  *                   └───> push message ──> the owner, immediately
  *
  * - The n-th reply belongs to the n-th call. A call that has timed out therefore keeps its place in the queue until its
- *   reply arrives, and a reply without a call fails the link. SUBSCRIBE is confirmed by a push message, which counts as
- *   its reply when SUBSCRIBE is the oldest call. Some replies are acknowledged later (see awaited-acks.ts).
+ *   reply arrives. If a reply arrives when no call is waiting, the link fails. The server confirms SUBSCRIBE with a
+ *   push message instead of a reply, so that message counts as the reply if SUBSCRIBE is the oldest call. Some replies
+ *   are acknowledged later (see awaited-acks.ts).
  * - Decoders, `take` and the push handler run synchronously, in the order in which the server sent the data. Code that
  *   awaits a call runs later. So if `take` puts a value in the near cache, it does so before any later invalidation of
  *   that value is handled.
- * - A call's deadline is extended by 1 ms for every 20 KB that it sends and for every 5 calls ahead of it. The oldest
- *   call also does not time out while its reply is still arriving. Deadlines are checked only after the socket has been
- *   read, because replies may have arrived while the process was busy.
- * - The link fails if no byte of a reply arrives for `maxSilenceMs`, or for the oldest call's deadline if that is
- *   longer.
+ * - A call's deadline is extended by 1 ms for every 20 KB that it sends and for every 5 calls ahead of it. In addition,
+ *   the oldest call does not time out while its reply is still arriving. Deadlines are checked only after the socket
+ *   has been read, because replies may have arrived while the process was busy.
+ * - The link fails if no byte of a reply arrives for `maxSilenceMs`. If the oldest call has a longer deadline, that
+ *   deadline applies instead.
  *
  * A call allocates only its promise, and all other objects are reused. The clock is read once per write, not per call.
  */
@@ -55,9 +56,9 @@ const TICK_MS = 10;
 const WHEEL_SLOTS = 512;
 /**
  * Once this many bytes have been encoded, they are written without waiting for the end of the tick, so that the server
- * can start working. With 100 callers that each read one key after another, the client then encodes one half of the
- * commands while the server answers the other half. Each write costs a few microseconds, so the threshold doubles with
- * every write in the same tick, up to WRITE_BYTES.
+ * can start working. For example, suppose that 100 callers each read keys in a loop. The client can then encode half of
+ * their commands while the server executes the other half. Each write costs a few microseconds, so the threshold
+ * doubles with every write in the same tick, up to WRITE_BYTES.
  */
 const FIRST_WRITE_BYTES = 2 * 1024;
 const WRITE_BYTES = 64 * 1024;
@@ -182,7 +183,8 @@ export class Link {
     this.#untimed++;
     if (!this.#isWritePlanned) {
       this.#isWritePlanned = true;
-      // Write after the microtasks have run, so that all calls that one batch of replies triggers share a write.
+      // Write after the microtasks have run. A batch of replies often triggers many new calls, which can then share one
+      // write.
       realNextTick(this.#plannedWrite);
     }
     if (encoder.length >= this.#writeBytes) {
@@ -191,7 +193,10 @@ export class Link {
     }
   }
 
-  /** Writes a command immediately and tells the server not to reply. It is dropped if too much data is still unsent. */
+  /**
+   * Writes a command immediately and tells the server not to reply. The command is dropped if too much data is still
+   * unsent.
+   */
   sendNow(args: readonly Argument[]): void {
     if (this.#writer.encodeUnanswered(args, this.#options.maxPendingBytes)) this.#write();
   }
@@ -342,8 +347,8 @@ export class Link {
 
   readonly #tick = (): void => {
     this.#timer = undefined;
-    // Deadlines are compared with the time of the previous tick, because all data that had arrived by then has been
-    // read.
+    // Deadlines are compared with the time of the previous tick, not with the current time. Any reply that had arrived
+    // by the previous tick has certainly been read.
     const readMs = this.#tickMs;
     this.#tickMs = this.#options.time.now();
     this.#wheel.advance(readMs, this.#expire);

@@ -49,7 +49,8 @@ export function openSocket(options: SocketOptions, events: SocketEvents): Socket
   const secure = { ...common, ...tls, ...(name !== undefined && { servername: name }) };
   const socket = tls === undefined ? connectPlain(common) : connectSecure(secure);
   socket.once(tls === undefined ? 'connect' : 'secureConnect', events.onOpen);
-  // Wait with `unref` until the socket has connected, because Node.js may replace its handle to try another address.
+  // Call `unref` only after the socket has connected, because until then Node.js may replace the socket's handle to try
+  // another address.
   socket.once('connect', () => socket.unref());
   socket.on('error', (cause) => events.onError(socketError(socket, address, cause)));
   socket.once('close', () => {
@@ -59,8 +60,8 @@ export function openSocket(options: SocketOptions, events: SocketEvents): Socket
 }
 
 /**
- * Returns a DNS lookup that holds the current retry round open. A lookup cannot be cancelled, so it can keep the
- * process alive after its attempt to connect has timed out.
+ * Returns a DNS lookup function that keeps the current retry round open until the lookup finishes. This is needed
+ * because a lookup cannot be cancelled, and can keep the process alive after the attempt to connect has timed out.
  */
 function lookupWithin(rounds: RetryRounds): LookupFunction {
   return (host, options, callback) => {
@@ -107,9 +108,9 @@ interface Resettable {
  * Resets the connection to an unresponsive server, so that the kernel discards unsent data. Otherwise, a value that is
  * still being sent could reach the server after a delete that was sent on the next connection.
  *
- * `socket.resetAndDestroy()` would wait for the pending writes, so this function directly sets the flag which that
- * method uses. If Node.js ignores the flag, the socket is closed normally. TLS sockets, Unix sockets (which have no
- * remote address) and sockets that are still connecting are always closed normally.
+ * `socket.resetAndDestroy()` would wait for the pending writes, so this function does not call it. Instead, it sets the
+ * same internal flag that the method sets. If Node.js ignores the flag, the socket is closed normally. TLS sockets,
+ * Unix sockets (which have no remote address) and sockets that are still connecting are always closed normally.
  */
 export function dropSocket(socket: Socket): void {
   if (!(socket instanceof TLSSocket) && !socket.connecting && socket.remoteAddress !== undefined) {
@@ -119,7 +120,7 @@ export function dropSocket(socket: Socket): void {
 }
 
 /**
- * Returns true if the TCP connection is open but the server has not answered the TLS handshake. This is how Redis
+ * Returns true if the TCP connection is open but the server has not responded to the TLS handshake. This is how Redis
  * behaves on a port without TLS.
  */
 export function isWithoutTls(socket: Socket): boolean {
@@ -128,8 +129,8 @@ export function isWithoutTls(socket: Socket): boolean {
 }
 
 /**
- * Returns true if `cause` is the failed verification of the server's certificate. `authorizationError` alone does not
- * prove that, because it is also set when `rejectUnauthorized` is false and the socket later fails for another reason.
+ * Returns true if `cause` means that the server's certificate failed verification. Checking `authorizationError` is not
+ * enough. That property is also set if `rejectUnauthorized` is false, and the socket may then fail for another reason.
  */
 function isRefusedCertificate(socket: Socket, cause: NodeJS.ErrnoException): boolean {
   if (!(socket instanceof TLSSocket) || !socket.authorizationError) return false;

@@ -42,7 +42,8 @@ export class PendingCall implements WheelItem<PendingCall> {
   bytes = 0;
   callOptions: LinkCallOptions = skipped;
   /**
-   * This is kept after `callOptions` has been cleared, so that a late push message is still recognized as the reply.
+   * This field keeps its value after `callOptions` has been cleared, so that a late push message is still recognized as
+   * the reply.
    */
   pushKind: string | undefined;
   /** `resolve` and `reject` are cleared once the call has been settled. */
@@ -72,7 +73,10 @@ export class PendingCall implements WheelItem<PendingCall> {
 
 const ignore: Settle = () => {};
 
-/** Rejects a call, or passes the error to its `failed` option. That runs in a microtask, so the link is consistent. */
+/**
+ * Rejects a call, or passes the error to its `failed` option. `failed` runs in a microtask, so that it sees the link in
+ * a consistent state.
+ */
 export function failCall(
   { failed }: LinkCallOptions,
   resolve?: Settle,

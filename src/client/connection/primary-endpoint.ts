@@ -2,12 +2,14 @@
  * Detects a failover behind a DNS name.
  *
  * When a managed service fails over, its host name starts to resolve to the new primary. The old primary may keep
- * running as a replica, with its connections still open. The client can tell only because writes are rejected:
+ * running as a replica, with its connections still open. Rejected writes are the only sign of the failover that the
+ * client sees:
  *
  * 1. When a replica rejects a command, that connection reconnects, which resolves the name again.
- * 2. If it reaches a primary, all other connections reconnect too. Those that only read would never notice otherwise.
- * 3. If it reaches a replica again, it stays there and serves reads. Further rejections are ignored for a period that
- *    doubles each time.
+ * 2. If the connection reaches a primary, all other connections reconnect too. Otherwise, connections that only read
+ * would never notice the failover.
+ * 3. If the connection reaches a replica again, it stays there and serves reads. Further rejections are ignored for a
+ *    period that doubles each time.
  *
  * Cluster connections do not use this mechanism, because it is normal for the replicas of a cluster to reject writes.
  */
@@ -18,7 +20,10 @@ import type { Endpoint } from './endpoint.js';
 /** The first period during which rejections are ignored. The actual period is random, and at least half of this. */
 const FIRST_STAY_MS = 250;
 const MAX_STAY_MS = 4_000;
-/** The longest period for an address that has never led to a primary. Such an address may be intended for reads. */
+/**
+ * The longest time for which rejections are ignored if the address has never led to a primary. Such an address may be
+ * intended for reads.
+ */
 const MAX_STAY_FOR_READS_MS = 25_000;
 /** The period is reset to FIRST_STAY_MS once no rejection has caused a reconnection for this long. */
 const CALM_MS = 30_000;

@@ -9,9 +9,9 @@
  * Whitespace and quotes around the URL are ignored, because .env files often leave them in. The query parameters are
  * handled in url-parameters.ts.
  *
- * A part of the URL that has no meaning here is an error, so that no setting is lost silently. Error messages never
- * quote anything that could be a password. This takes care, because a password whose special characters are not
- * percent-encoded can end up in any part of the URL.
+ * Any part of the URL that the parser does not understand causes an error, so that no setting is lost silently. Error
+ * messages never quote anything that could be a password. That requires care: if the special characters of a password
+ * are not percent-encoded, pieces of the password can end up in any part of the URL.
  */
 import { isIP } from 'node:net';
 import { ClientOptionsError } from '../errors.js';
@@ -63,7 +63,10 @@ export function parseRedisUrl(text: string): ServerAddress {
   return readServerUrl(text);
 }
 
-/** Like `parseRedisUrl`. If `hasPassword` is true, a password is set elsewhere, so the URL may contain just a user. */
+/**
+ * Works like `parseRedisUrl`. Set `hasPassword` if the password is passed separately. The URL may then contain a user
+ * without a password.
+ */
 export function readServerUrl(text: string, { hasPassword = false } = {}): ServerAddress {
   const [transport, rest] = splitScheme(unquoted(String(text)));
   const problems: string[] = [];

@@ -1,22 +1,23 @@
 /**
- * Lets a process exit while its servers do not answer.
+ * Lets a process exit while its servers are unresponsive.
  *
  * Node.js keeps a process alive while a socket is connecting or a name is being resolved, even after `unref()`. If each
- * connection retried on its own schedule, the attempts of a few unreachable servers would always overlap. So attempts
- * that are likely to hang run in rounds, and between two rounds there is a gap in which nothing keeps the process
- * alive:
+ * connection retried on its own schedule, the attempts of a few unreachable servers would always overlap. To prevent
+ * this, attempts that are likely to hang run in rounds. Between two rounds there is a gap in which nothing keeps the
+ * process alive:
  *
  *   connection A   [-- attempt --]     [-- attempt --]
  *   connection B        due ........   [-- attempt --]
  *                                 '-gap-'
  *
  * An attempt joins the current round if its deadline would not make the round longer. Otherwise it waits for the next
- * round, which delays it by about the length of its own deadline at most.
+ * round. That wait is at most about as long as the attempt's own timeout.
  */
 import type { Timer, TimeSource } from '../time.js';
 
 /**
- * The gap must be long enough for closed sockets, and for the calls of healthy connections, to release the event loop.
+ * The gap must be long enough for sockets to finish closing and for calls on healthy connections to complete, because
+ * both keep the process alive.
  */
 const GAP_MS = 50;
 

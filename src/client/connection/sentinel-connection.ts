@@ -14,8 +14,8 @@ import { utf8Text } from './string-decoders.js';
 const ANSWER_MS = 1_000;
 const SWITCHED = '+switch-master';
 /**
- * The Sentinel that leads a failover publishes this as soon as the new primary accepts writes. It publishes SWITCHED
- * only after it has reconfigured all other replicas, which takes a second or more.
+ * The Sentinel that leads a failover publishes this message as soon as the new primary accepts writes. The Sentinel
+ * publishes SWITCHED only after it has reconfigured all other replicas, which takes a second or more.
  */
 const PROMOTED = '+promoted-slave';
 
@@ -60,7 +60,10 @@ export class SentinelConnection {
     return this.#connection.state === 'ready';
   }
 
-  /** Asks the Sentinel for the primary. If it reports none, closes the connection and rejects with a ClientError. */
+  /**
+   * Asks the Sentinel for the primary. If the Sentinel reports no primary, this method closes the connection and
+   * rejects with a ClientError.
+   */
   async ask(): Promise<void> {
     try {
       if (this.#connection.state === 'ready') await this.#askAgain();

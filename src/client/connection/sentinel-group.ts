@@ -5,12 +5,12 @@
  *                             │
  *                             └─ stay subscribed ──> it reports a new primary ──> all connections reconnect
  *
- * - The Sentinels are asked in order. The next one is asked as soon as the previous ones have failed, or after
- *   HEAD_START_MS without an answer. The first Sentinel that answers stays connected, and moves to the front of the
- *   list.
- * - If no attempt to connect has succeeded for SWITCH_SENTINEL_MS, the next Sentinel is asked, because the current one
- *   may be cut off from the others and report an outdated primary.
- * - The other Sentinels that the connected one knows are added to the list, up to MAX_SENTINELS.
+ * - The Sentinels are asked in order. The next one is asked as soon as the previous ones have failed, or have not
+ *   replied within HEAD_START_MS. The first Sentinel that replies stays connected, and moves to the front of the list.
+ * - If no attempt to connect has succeeded for SWITCH_SENTINEL_MS, the next Sentinel is asked. The reason is that the
+ *   current Sentinel may be cut off from the others, and may still report the former primary.
+ * - The connected Sentinel is asked for the addresses of the other Sentinels. They are added to the list, up to
+ *   MAX_SENTINELS.
  */
 import { ClientError } from '../errors.js';
 import { hostTime, pause, type Timer, type TimeSource } from '../time.js';
@@ -29,7 +29,10 @@ const MAX_SENTINELS = 32;
 
 const ignore = (): undefined => undefined;
 
-/** Returns the addresses of a group's Sentinels. It is not a method, because `SentinelGroup` is public. */
+/**
+ * Returns the addresses of a group's Sentinels. This is a function rather than a method, so that it stays out of the
+ * public API of `SentinelGroup`.
+ */
 export let sentinelAddresses: (group: SentinelGroup) => string[];
 
 /**
@@ -49,9 +52,9 @@ export class SentinelGroup implements Endpoint {
   readonly name: string;
   readonly #time: TimeSource;
   #servers: readonly SentinelServer[];
-  /** The Sentinel that answered first, and to which the group stays connected. */
+  /** The Sentinel that replied first. The group stays connected to it. */
   #sentinel: SentinelConnection | undefined;
-  /** The Sentinels that have been asked and have not answered yet. */
+  /** The Sentinels that have been asked and have not replied yet. */
   readonly #awaited = new Set<SentinelConnection>();
   #answer: Promise<void> | undefined;
   #primary: ServerPlace | undefined;
@@ -99,14 +102,15 @@ export class SentinelGroup implements Endpoint {
     this.#check ??= this.#time.later(this.#checkAgain, CHECK_MS, false);
   }
 
-  /** Unregisters a connection. After the last one, the connections to the Sentinels are closed. */
+  /** Unregisters a connection. When no registered connection is left, the group disconnects from the Sentinels. */
   remove(renew: () => void): void {
     this.#connections.delete(renew);
     if (this.#connections.size > 0) return;
     this.#check?.cancel();
     this.#check = undefined;
     this.#leaveSentinel();
-    // Close the Sentinels that have not answered yet, because their attempts to connect would keep the process alive.
+    // Close the connections to Sentinels that have not replied yet, because a pending attempt to connect would keep the
+    // process alive.
     for (const sentinel of this.#awaited) sentinel.close();
   }
 

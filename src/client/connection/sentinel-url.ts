@@ -23,7 +23,7 @@ const scheme = /^(?:(redis|valkey)(s?)[+-])?sentinel:\/\//i;
 
 /**
  * Parses a Sentinel URL. Returns `undefined` if the URL does not have a Sentinel scheme. Set `hasPassword` if the
- * password is passed separately, so that the URL may contain just a user.
+ * password is passed separately. The URL may then contain a user without a password.
  *
  * @throws {ClientOptionsError} If it is a Sentinel URL but is invalid.
  */

@@ -23,7 +23,10 @@ export class SocketWriter {
     this.#holdsAll = socket instanceof TLSSocket;
   }
 
-  /** Encodes a command that the server must not reply to. Drops it and returns false if too many bytes are unsent. */
+  /**
+   * Encodes a command that the server must not reply to. If too many bytes are still unsent, the method drops the
+   * command and returns false.
+   */
   encodeUnanswered(args: readonly Argument[], maxUnsentBytes: number): boolean {
     const { encoder } = this;
     if (encoder.length > maxUnsentBytes) return false;

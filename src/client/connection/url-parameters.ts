@@ -44,7 +44,10 @@ const tls: Read = (value, address, problems) => {
     );
 };
 
-/** Returns a reader that applies the TLS options `how` if TLS is enabled and the parameter matches `values`. */
+/**
+ * Returns a function that reads one parameter. If TLS is enabled and the parameter's value matches `values`, the
+ * function applies the TLS options in `how`.
+ */
 function tlsOptionsIf(values: RegExp, how: TlsOptions): Read {
   return (value, address) => {
     if (address.tls === undefined || address.tls === false || !values.test(value)) return;

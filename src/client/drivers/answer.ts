@@ -1,5 +1,6 @@
 /**
- * The answer of an engine to a read: a discriminated union on `status`, with one constructor for each kind.
+ * An `Answer` is the result of reading a key from an engine. It is a discriminated union on `status`, and this file has
+ * one constructor for each status.
  *
  *   status   entry         what the reader should do
  *   hit      fresh         use the value
@@ -10,9 +11,9 @@
  *   failed   stale or none report the error of a load that has just failed in another process
  *   miss     none          nothing, since no load lease was requested
  *
- * At run time, every answer has the same twelve fields in the same order, so that V8 gives all of them one hidden
- * class and the code that reads them stays monomorphic. A field that does not apply holds 0, '' or undefined, and its
- * type says so. Always create answers with the functions in this file.
+ * At run time, every answer has the same twelve fields in the same order. V8 therefore gives all answers the same
+ * hidden class, which keeps the code that reads them monomorphic. A field that does not apply holds 0, '' or undefined,
+ * and its type says so. Always create answers with the functions in this file.
  */
 
 export type Answer =
@@ -32,7 +33,7 @@ export interface HitAnswer extends WithEntry, WithoutLease, WithoutError, Origin
   readonly status: 'hit';
 }
 
-/** The key has a stale entry (or a fresh one, if the read mode was `early`), and the reader should refresh it. */
+/** The reader should refresh the key's entry. The entry is stale, unless the read mode was `early`. */
 export interface RefreshAnswer extends WithEntry, GrantedLease, WithoutError, Origin {
   readonly status: 'refresh';
 }
@@ -104,7 +105,7 @@ interface GrantedLease {
 
 interface ForeignLease {
   readonly token: undefined;
-  /** The time that is left of the load lease that another process holds, or 0 if there is none. */
+  /** The time until the other process's load lease expires, or 0 if no process holds a load lease. */
   readonly leaseMs: number;
 }
 
@@ -121,11 +122,12 @@ interface WithoutError {
 interface Origin {
   /** The result of `EngineListener.drawTicket` at the moment when the answer was read, or `UNTRACKED`. */
   readonly ticket: number;
-  /** The number of the node that answered. */
+  /** The number of the node that sent the answer. */
   readonly node: number;
   /**
-   * Set only in a cluster, when the answer does not come from a primary that holds its write lease. The answer may then
-   * lack the acknowledged changes of the last `staleMs` milliseconds, and must not enter the near cache.
+   * This field is set only in a cluster, when the answer comes from a replica or from a primary without a write lease.
+   * Such an answer may miss changes that were acknowledged in the last `staleMs` milliseconds, so it must not enter the
+   * near cache.
    */
   readonly staleMs: number | undefined;
 }
@@ -313,7 +315,7 @@ function toLoad(answer: Answer, token: string | undefined, leaseMs: number): Loa
     : loadAnswer(token, leaseMs, ticket, node, staleMs);
 }
 
-/** Lists the fields, because V8 may give an object that is created with spread syntax another hidden class. */
+/** Copies the fields one by one, because spread syntax may make V8 give the object a different hidden class. */
 function withOrigin(answer: Answer, ticket: number, staleMs: number | undefined): Answer {
   const { status, isThere, value, valueBytes, ms, loadMs, token, leaseMs, error, node } = answer;
   return {

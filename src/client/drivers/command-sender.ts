@@ -5,7 +5,10 @@ import type { CallOptions } from '../connection/connection.js';
 /** Sends commands to a server, through a `Connection` or another library's client. Replies arrive in command order. */
 export interface CommandSender {
   call<B = Uint8Array, R = Reply<B>>(args: readonly Argument[], options?: CallOptions<B, R>): Promise<R>;
-  /** Lists the primaries that may hold keys with this prefix. Only a sender that serves a whole cluster has it. */
+  /**
+   * Lists the primaries that may hold keys with this prefix. This method exists only if the sender serves a whole
+   * cluster.
+   */
   readonly primaries?: ((prefix: string, deadlineMs: number) => Promise<Primaries>) | undefined;
 }
 

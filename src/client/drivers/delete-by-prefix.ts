@@ -42,8 +42,8 @@ export async function deleteByPrefix(caller: CommandSender, deletion: PrefixDele
   };
   const primaries = await caller.primaries(deletion.prefix, callMs);
   const deleted = await scanAll(primaries.callers);
-  // A key may have moved to a part of another primary that was already scanned. Keys rarely move twice in a row, so one
-  // more scan is enough.
+  // A key may have moved to another primary after the scan had passed its position there. Keys rarely move twice in a
+  // row, so one more scan is enough.
   if (!(await primaries.haveMoved(callMs))) return deleted;
   return deleted + (await scanAll((await caller.primaries(deletion.prefix, callMs)).callers));
 }
@@ -77,7 +77,7 @@ class Scan {
 
   async #deletePageWithRetries(): Promise<void> {
     const { time } = this.#deletion;
-    /** The most recent failure after which a different server process may be answering. */
+    /** The most recent failure that could mean that the server has restarted or been replaced. */
     let interruption: unknown;
     for (;;) {
       try {

@@ -7,13 +7,13 @@
  *   the connection breaks      The node is unreachable. It is also untrusted, because pushes are being lost.
  *   a push arrives             The keys of an `invalidate` push are invalidated. The driver handles all other pushes.
  *
- * A Nuthatch node answers the heartbeat with the number of invalidations that it has pushed. If a different number has
- * arrived, the node is untrusted. A cluster node without a write lease answers nil. It is untrusted too, because
- * another node may be changing its keys.
+ * A Nuthatch node replies to the heartbeat with the number of invalidations that it has pushed. If the client has
+ * received a different number, the node is untrusted. A cluster node without a write lease replies with nil. Such a
+ * node is untrusted too, because another node may be changing its keys.
  *
- * A node that grants read leases is trusted from the first read lease on, and its heartbeat never lapses. Instead, the
- * near cache stops serving the node's values when the read lease expires. Without `tracks`, read leases are requested
- * on demand (see nuthatch/read-lease-heartbeat.ts).
+ * A node that grants read leases is trusted as soon as it has granted the first one, and its heartbeat never lapses.
+ * Instead, the near cache stops serving the node's values when the read lease expires. Without `tracks`, read leases
+ * are requested on demand (see nuthatch/read-lease-heartbeat.ts).
  */
 import type { Reply } from '../../resp/index.js';
 import type { Argument } from '../connection/command-encoder.js';
@@ -37,7 +37,7 @@ export interface DriverConnectionOptions {
   readonly optionalSetup?: readonly (readonly Argument[])[];
   /** The command that enables invalidations for an on-demand read lease. Set it if the server may grant read leases. */
   readonly tracking?: readonly Argument[];
-  /** Receives the server's pushes. For an invalidation, it is called after the listener. */
+  /** Receives the server's pushes. For an invalidation, the `EngineListener` is called first. */
   readonly onPush: (items: readonly Reply<string>[]) => void;
   /**
    * The heartbeat command. A numeric reply is the number of invalidations sent on this connection, and nil means that
@@ -123,8 +123,8 @@ export function openDriverConnection(
 }
 
 /**
- * Calls `onKey` for each key of an `invalidate` push. If the push names no keys, which means that all keys have
- * changed, it calls `onKey` once with undefined.
+ * Calls `onKey` for each key of an `invalidate` push. A push that names no keys means that all keys have changed. In
+ * that case, `onKey` is called once with undefined.
  */
 export function forEachInvalidatedKey(keys: Reply<string> | undefined, onKey: (key?: string) => void): void {
   if (!Array.isArray(keys)) onKey(undefined);

@@ -3,7 +3,7 @@
  * Valkey server, or memory. A driver implements it for one server, and a router implements it for several.
  *
  * The nodes of an engine are numbered from 0. Every answer and notification carries the number of its node, because the
- * near cache decides for each node whether it can be trusted.
+ * near cache trusts or distrusts each node separately.
  *
  * Every engine gives the following guarantees, which test/conformance checks:
  * - When several clients read a missing or stale key, exactly one is granted the load lease. Its fill is accepted only
@@ -11,8 +11,9 @@
  *   docs/protocol.md.
  * - A reader that received `wait` or `stale` is notified when the other load finishes or its load lease expires.
  * - Only durations are sent to the server. Points in time always come from the server's own clock.
- * - Every call settles within its deadline, and rejects with a ClientError if it fails. A call that may have been
- *   executed is retried only if it is a read. A load lease that is granted after the deadline is released.
+ * - Every call settles within its deadline, and rejects with a ClientError if it fails. If the server may already have
+ *   executed a call, the call is not retried, unless it is a read. A load lease that is granted after the deadline is
+ *   released.
  */
 
 import { ClientError, ReplyFailure } from '../errors.js';
@@ -37,7 +38,7 @@ export const returnAnswer: ReadHandler<Answer> = {
   },
 };
 
-/** Passes the outcome of a promise to a handler. It is meant for answers that do not come from a connection. */
+/** Passes the outcome of a promise to a handler. Use this function for answers that do not come from a connection. */
 export function handleRead<R>(promise: Promise<Answer>, handler: ReadHandler<R>): Promise<R> {
   return promise.then((answer) => handler.onAnswer(answer)).catch((error) => handler.onError(error));
 }
@@ -63,22 +64,26 @@ export interface CounterOptions {
   /** The tags that a new counter receives, in the form that `tagName` returns. */
   readonly tags?: readonly string[] | undefined;
   /**
-   * True if the serializer does not write integers as decimal digits. A value that a cache has stored then cannot be
-   * incremented, unless it matches `decoded`.
+   * True if the serializer does not write integers as decimal digits. In that case, the server can increment a value
+   * that a cache has stored only if the value matches `decoded`.
    */
   readonly isEncoded?: boolean;
-  /** A stored value that the client has already decoded. If the key still holds `data`, it counts as `value`. */
+  /**
+   * A stored value that the client has already decoded. If the key still holds `data`, the server treats it as the
+   * integer `value`.
+   */
   readonly decoded?: { readonly data: string | Uint8Array; readonly value: number } | undefined;
 }
 
 /**
- * The initial duration of the load lease for an early refresh. It is short because nobody awaits an early refresh, so a
- * serverless platform may freeze the process in the middle of it. Renewals last for the usual duration.
+ * The initial duration of the load lease for an early refresh. The duration is short because a serverless platform may
+ * freeze the process during an early refresh, which no request awaits. Renewals last for the usual duration.
  */
 export const EARLY_LEASE_MS = 1_000;
 
 /**
- * The ticket of an answer that must not enter the near cache, because the server will not report changes of its key.
+ * The ticket that marks an answer as untracked. The server will not report changes to the key, so the answer must not
+ * enter the near cache.
  */
 export const UNTRACKED = -1;
 
@@ -104,22 +109,23 @@ export interface EngineListener {
   /** Called when a load that a reader is waiting for has finished. */
   onLoadFinished(key: string): void;
   /**
-   * Called when another client has changed a key. If `key` is undefined, any key of the node may have changed. It
-   * requires `tracks`.
+   * Called when another client has changed a key. If `key` is undefined, any key of the node may have changed. This
+   * notification requires the `tracks` option.
    */
   onInvalidated(key: string | undefined, node: number): void;
   /**
    * Called when invalidations from a node may have been lost. The near cache must not keep values of that node until
-   * `onTrusted` is called. It requires `tracks`.
+   * `onTrusted` is called. This notification requires the `tracks` option.
    */
   onUntrusted(node: number): void;
   /**
-   * Called when all changes that were made on a node before a certain time have been reported. It requires `tracks`.
+   * Called when a node has reported all of its changes up to a certain time. This notification requires the `tracks`
+   * option.
    *
    * @param sinceMs That time, on the engine's clock.
-   * @param leasedUntilMs The end of the read lease, on the `leaseClock`. Until then, the node holds back its replies to
-   *   deletes until this process has confirmed them. Afterwards, the near cache must not serve the node's values. It is
-   *   undefined if the node grants no read leases.
+   * @param leasedUntilMs The end of the read lease, on the `leaseClock`. Until then, the node does not reply to a
+   *   delete before this process has confirmed the invalidation. Afterwards, the near cache must not serve the node's
+   *   values. The parameter is undefined if the node grants no read leases.
    */
   onTrusted(sinceMs: number, node: number, leasedUntilMs?: number): void;
   /**
@@ -127,8 +133,8 @@ export interface EngineListener {
    */
   onReadLeasesOffered?(isOffered: boolean, node: number): void;
   /**
-   * Called when a server refuses to report changes. None of its values enter the near cache until the next connection.
-   * It requires `tracks`.
+   * Called when a server refuses to report changes. None of its values enter the near cache until the client
+   * reconnects. This notification requires the `tracks` option.
    */
   onTrackingRefused?(error: ClientError, node: number): void;
   /** Called when the reads or the writes of a single key are keeping a server busy. `server` is given as HOST:PORT. */
@@ -167,7 +173,10 @@ export const silentListener: EngineListener = Object.freeze({
   onReachability: ignore,
 });
 
-/** Creates the listener for an engine that is wrapped by another one. It forwards everything except reachability. */
+/**
+ * Creates the listener for an inner engine, which another engine wraps. The listener forwards everything except
+ * reachability.
+ */
 export function forwardingListener(
   listener: EngineListener,
   onReachability: EngineListener['onReachability'],
@@ -233,8 +242,8 @@ export interface ClusterStats {
   /** The number of hits that came from a replica, or from a primary without a write lease. These may be stale. */
   readonly unleasedHits: number;
   /**
-   * How far the stalest of the `unleasedHits` may have lagged behind acknowledged changes, in milliseconds. It is
-   * Infinity if the lag is unknown, as it is for Redis replicas.
+   * The maximum staleness among the `unleasedHits`, in milliseconds. Staleness is how far a hit may have lagged behind
+   * acknowledged changes. It is Infinity if the lag is unknown, as it is for Redis replicas.
    */
   readonly largestStaleMs: number;
 }
@@ -254,8 +263,8 @@ export interface Engine {
   /** Returns the number of the node that currently serves a key. */
   nodeOf(key: string): number;
   /**
-   * Returns the home of a key, which is the number of the queue that holds its pending invalidations. Unlike the result
-   * of `nodeOf`, it stays the same when the key moves to another node.
+   * Returns the home of a key. The home is the number of the queue that holds the key's pending invalidations. Unlike
+   * the result of `nodeOf`, the home stays the same when the key moves to another node.
    */
   homeOf(key: string): number;
   /** Resolves when the engine can accept calls, and rejects if it does not get ready in time. */
@@ -291,8 +300,8 @@ export interface Engine {
   clear(prefix: string, deadlineMs: number): Promise<number>;
 
   /**
-   * Deletes or expires all values that have a tag. Loads with that tag that are in flight will have their fills
-   * refused. With several nodes, the call rejects if any of them fails.
+   * Deletes or expires all values that have a tag. If a load with that tag is in flight, its fill will be refused. With
+   * several nodes, the call rejects if any of them fails.
    */
   invalidateTag(tag: string, kind: InvalidationKind, deadlineMs: number): Promise<void>;
 
@@ -319,8 +328,8 @@ export function isNotAnInteger(error: unknown): boolean {
 }
 
 /**
- * Creates the error for a read that might return a value with a tag that this process has not yet managed to
- * invalidate.
+ * Creates the error for a read that is rejected because this process has not yet managed to invalidate a tag. The read
+ * might otherwise return a value with that tag.
  */
 export function tagIsPending(): ClientError {
   const message = 'The value may have a tag whose invalidation the server has not acknowledged yet.';
@@ -333,16 +342,20 @@ export interface EngineOptions {
   readonly serializer: Serializer;
   /** How long a load lease lasts unless it is renewed. */
   readonly leaseMs: number;
-  /** If true, the engine reports when other clients change a key that it has read or filled. */
+  /** If true, the engine reports changes that other clients make to the keys that this engine has read or filled. */
   readonly tracks: boolean;
   /**
    * Returns true if the value of a key would currently enter the near cache. By default, this is assumed for all keys.
    *
-   * An engine may limit tracking to the keys for which this returned true when they were read, and mark all other
-   * answers as `UNTRACKED`. If `tracks` is false, it tracks those keys only on servers that grant read leases.
+   * An engine may call this function for each read, and track the key only if the result is true. It then marks all
+   * other answers as `UNTRACKED`. If `tracks` is false, the engine tracks the selected keys only on servers that grant
+   * read leases.
    */
   readonly isKeptNear?: ((key: string) => boolean) | undefined;
-  /** The tags whose invalidation is still pending. A read that may involve one rejects with INVALIDATION_PENDING. */
+  /**
+   * The tags whose invalidation is still pending. A read that may involve one of these tags rejects with
+   * INVALIDATION_PENDING.
+   */
   readonly pendingTags?: PendingTags | undefined;
   /** The node number that the engine uses in its answers and notifications. The default is 0. */
   readonly node?: number;

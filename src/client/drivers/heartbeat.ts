@@ -7,9 +7,9 @@
  *   command    o---------x               The reply arrives at beat 3, so all changes before beat 1 are known.
  *                             o          No reply arrives. The heartbeat lapses at beat 5, LAPSE_BEATS after beat 1.
  *
- * The heartbeat counts beats instead of measuring time, so that a blocked event loop does not make it lapse. Only one
- * beat runs after the block, and replies that have already arrived are read first. The timer does not keep the process
- * alive.
+ * The heartbeat counts beats instead of measuring time, so that a blocked event loop does not make it lapse. When the
+ * event loop resumes, only one beat runs, and replies that have already arrived are read first. The timer does not keep
+ * the process alive.
  */
 import type { Reply } from '../../resp/index.js';
 import type { Argument } from '../connection/command-encoder.js';
@@ -29,7 +29,7 @@ export interface HeartbeatOptions {
   readonly command: readonly Argument[];
   /** Receives the reply, or undefined if the command was refused. The command was sent at or after `sentMs`. */
   readonly onReply: (reply: Reply<unknown> | undefined, sentMs: number) => void;
-  /** Called once each time the server has been silent for LAPSE_BEATS. */
+  /** Called when the server has been silent for LAPSE_BEATS, once per period of silence. */
   readonly onLapse: () => void;
 }
 

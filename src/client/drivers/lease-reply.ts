@@ -15,8 +15,9 @@
  * stale.
  *
  * Bulk strings are decoded straight from the read buffer: the value by the serializer, and all others as strings. The
- * decoder has to count them to know which one is the value, so each call takes its own `LeaseReply` from a pool. If a
- * reply arrives after the deadline, only its token is read, so that the load lease can be released.
+ * decoder has to count the bulk strings to know which one is the value. Because of this state, each call takes its own
+ * `LeaseReply` from a pool. If a reply arrives after the deadline, only its token is read, so that the load lease can
+ * be released.
  */
 import { type Block, byteString, InvariantError } from '../../base/index.js';
 import { bulkBytes, type Reply } from '../../resp/index.js';
@@ -88,7 +89,7 @@ class LeaseReply<R> implements ConnectionCallOptions<unknown, R> {
   #bulks = 0;
   #status: AnswerStatus = 'miss';
   #valueBytes = 0;
-  /** The second bulk string of a `refresh` reply, if it is short. It is the token if the value is nil. */
+  /** The second bulk string of a `refresh` reply, if it is short. If the value is nil, this string is the token. */
   #second = '';
 
   constructor(all: LeaseReplyPool) {
@@ -181,7 +182,10 @@ class LeaseReply<R> implements ConnectionCallOptions<unknown, R> {
     };
   }
 
-  /** `decode` is not called for a nil value. In that case it has mistaken the token for the value. */
+  /**
+   * Returns the token of a `refresh` reply. `decode` is not called for a nil value, so in that case `decode` has
+   * mistaken the token for the value.
+   */
   #refreshToken(reply: Reply<unknown>[]): string | undefined {
     const isDecodedAsValue = reply[1] === null && reply[4] !== null;
     return textOrNone(isDecodedAsValue ? this.#second : reply[4]);
@@ -229,8 +233,8 @@ export function grantedToken(reply: unknown): string | undefined {
 const NULL = Symbol('null');
 
 /**
- * Decodes a stored value. If the serializer throws, the result is an `Unreadable` for the serializer of a cache, and
- * the raw string for any other serializer.
+ * Decodes a stored value. If a cache's serializer throws, the result is an `Unreadable`. If any other serializer
+ * throws, the result is the raw string.
  */
 export function decodeValue(
   serializer: Serializer,

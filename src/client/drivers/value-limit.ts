@@ -2,10 +2,10 @@
  * Prevents oversized values from being sent to the server. A server closes the connection when an argument exceeds its
  * `proto-max-bulk-len` (`--max-value` on a Nuthatch node), which would also fail the calls for all other keys.
  *
- * No server has a limit below 1 MiB, so the client asks for the limit only before it sends a larger value. Some servers
- * do not allow CONFIG GET, and a limit on client memory may be lower than the reported one. The client therefore also
- * learns from failures. If the server refuses a large value, or the connection breaks for two large values in a row,
- * values of that size or more are rejected for a minute.
+ * No server has a limit below 1 MiB, so the client does not ask for the limit until it has to send a larger value. Some
+ * servers do not allow CONFIG GET, and a limit on client memory may be lower than the reported one. The client
+ * therefore also infers the limit from failures. If the server refuses a large value, or the connection breaks for two
+ * large values in a row, values of that size or more are rejected for a minute.
  */
 import { ReplyMap } from '../../resp/index.js';
 import { utf8Text } from '../connection/string-decoders.js';
@@ -22,11 +22,14 @@ const GUESSED_MS = 60_000;
 export class ValueLimit {
   readonly #caller: CommandSender;
   readonly #time: TimeSource;
-  /** It is Infinity if the server does not report its limit and no value has failed. */
+  /** The maximum size of a value. It is Infinity if the server does not report its limit and no value has failed. */
   #limitBytes = Number.POSITIVE_INFINITY;
   #isReported = false;
   #validUntilMs = Number.NEGATIVE_INFINITY;
-  /** When the connection last broke while sending a large value, or Infinity if one has been stored since. */
+  /**
+   * The time at which the connection last broke while a large value was being sent. It is reset to Infinity when a
+   * large value is stored.
+   */
   #lostMs = Number.POSITIVE_INFINITY;
 
   constructor(caller: CommandSender, time: TimeSource) {
@@ -52,8 +55,9 @@ export class ValueLimit {
     } catch (error) {
       const isRefused = error instanceof ReplyFailure && error.reply.includes('invalid bulk length');
       if (!isRefused && !(error instanceof ClientError && error.code === 'CONNECTION_LOST')) throw error;
-      // A connection can break for other reasons, which fails all values in flight at once. So a loss counts as the
-      // second one only if this value was sent after the first.
+      // A connection can also break for unrelated reasons, and then all values in flight fail together. To avoid
+      // counting that as two failures, this failure counts as the second only if the value was sent after the first
+      // failure.
       const isSecondLoss = sentMs > this.#lostMs;
       this.#lostMs = this.#time.now();
       if (!isRefused && !isSecondLoss) throw error;

@@ -13,8 +13,8 @@ import { isAnyAddress, isLoopback } from '../connection/addresses.js';
  */
 export interface ClusterOptions {
   /**
-   * The bus addresses of other nodes, as `HOST:BUSPORT`, with IPv6 addresses in brackets. It is enough if one of them
-   * answers. Default: none.
+   * The bus addresses of other nodes, as `HOST:BUSPORT`, with IPv6 addresses in brackets. Only one of these nodes needs
+   * to be reachable. Default: none.
    */
   readonly join?: readonly string[];
   /**
@@ -38,7 +38,8 @@ export interface ClusterOptions {
    */
   readonly dataFolder?: string;
   /**
-   * The node's availability zone. The cluster spreads voters and the copies of each shard over zones. Default: none.
+   * The node's availability zone. The cluster spreads its voters across zones, and does the same with each shard's
+   * primary and replicas. Default: none.
    */
   readonly zone?: string;
   /** If true, the node is a witness, which votes but holds no data. Default: false. */

@@ -7,11 +7,14 @@ const MAX_TEXT_LENGTH = 1_000;
 
 /** One event in `ClusterStatus.timeline`. */
 export interface TimelineEntry {
-  /** When the event happened by the node's wall clock, in milliseconds since 1970. */
+  /** The time of the event according to the node's wall clock, in milliseconds since 1970. */
   readonly atMs: number;
-  /** A description of the event for people. Its wording may change between versions. */
+  /** A human-readable description of the event. Its wording may change between versions. */
   readonly text: string;
-  /** If the event is a change of the topology, the version that contains it. This is the same on all nodes. */
+  /**
+   * The version of the topology that contains the change, if the event is a topology change. The version is the same on
+   * all nodes.
+   */
   readonly version?: number;
 }
 

@@ -56,7 +56,10 @@ export interface Clock {
 }
 
 export const ackWrites = ['primary', 'replica'] as const;
-/** Which nodes must have a write before it is acknowledged: only the primary, or all in-sync replicas as well. */
+/**
+ * Determines when a write is acknowledged. With `'primary'`, it is enough that the primary has the write. With
+ * `'replica'`, all in-sync replicas must have it too.
+ */
 export type AckWrites = (typeof ackWrites)[number];
 
 /** The options of `startNode`. Clients can change some of them at run time with CONFIG SET. */
@@ -84,19 +87,23 @@ export interface NodeOptions {
   /** The time between TCP keep-alive probes. Pass 0 to turn them off. Default: 300,000. */
   tcpKeepAliveMs?: number;
   /**
-   * Clients that have not authenticated are disconnected when they are idle for longer than this. Pass 0 for no limit.
-   * Default: 10,000.
+   * How long a client that has not authenticated may stay idle before it is disconnected. Pass 0 for no limit. Default:
+   * 10,000.
    */
   authTimeoutMs?: number;
   /** The maximum size of an argument, and therefore of a value, from 1 MiB to 512 MiB. Default: 512 MiB. */
   maxBulkBytes?: number;
-  /** The maximum size of one client's requests that wait to be executed, from 1 MiB to 1 GiB. Default: 1 GiB. */
+  /**
+   * The maximum total size of the requests that one client may have waiting for execution, from 1 MiB to 1 GiB.
+   * Default: 1 GiB.
+   */
   maxQueryBytes?: number;
   /** The node stops executing a client's requests while its unsent output exceeds this. Default: 16 MiB. */
   outputPauseBytes?: number;
   /**
-   * The limits on unsent output, above which a client is disconnected. By default, normal clients have no limit.
-   * Monitors may have 256 MiB, or 64 MiB for 60 seconds. Subscribers may have 32 MiB, or 8 MiB for 60 seconds.
+   * The limits on unsent output. A client that exceeds its limit is disconnected. By default, normal clients have no
+   * limit. A monitor is disconnected above 256 MiB, or after 60 seconds above 64 MiB. A subscriber is disconnected
+   * above 32 MiB, or after 60 seconds above 8 MiB.
    */
   outputLimits?: OutputLimits;
   /**
@@ -106,8 +113,8 @@ export interface NodeOptions {
    */
   maxClientsBytes?: number;
   /**
-   * The memory for remembering which clients have cached which keys. It counts towards `maxMemoryBytes`, and may be
-   * from 1 MiB to half of that. Default: 0, which means 1/32 of `maxMemoryBytes`.
+   * The memory for remembering which clients have cached which keys. It counts towards `maxMemoryBytes`, and must be
+   * between 1 MiB and half of `maxMemoryBytes`. Default: 0, which means 1/32 of `maxMemoryBytes`.
    */
   trackingTableBytes?: number;
   /**
@@ -122,13 +129,14 @@ export interface NodeOptions {
   /** If true, the node uses only documented socket APIs of Node.js, which is a little slower. Default: false. */
   publicSocketsOnly?: boolean;
   /**
-   * In a cluster, which nodes must have a write such as SET before it is acknowledged. With `'replica'`, the reply
-   * waits for all in-sync replicas. Deletes always wait for them. Default: `'primary'`.
+   * Determines when a cluster acknowledges a write such as SET. With `'primary'`, the primary replies without waiting
+   * for its replicas. With `'replica'`, it waits for all in-sync replicas. Deletes always wait for the in-sync
+   * replicas. Default: `'primary'`.
    */
   ackWrites?: AckWrites;
   /**
-   * How long a node that is cut off from its cluster keeps answering reads, and so how stale those reads may be. Pass
-   * -1 for no limit. Default: 30,000.
+   * How long a node keeps serving reads after it has been cut off from its cluster. This limits how stale those reads
+   * can be. Pass -1 for no limit. Default: 30,000.
    */
   maxStaleMs?: number;
   /** How long `drain` waits for clients to read their replies. Default: 5,000. */
@@ -204,7 +212,7 @@ export const defaults: ResolvedNodeOptions = Object.freeze({
 });
 
 /**
- * The error for invalid options of a node or a test cluster. It lists all problems at once.
+ * The error for invalid options of a node or a test cluster. It lists all problems that were found.
  *
  * @example
  * try {

@@ -123,7 +123,7 @@ export class CacheMemory {
   /**
    * Records that a key was written or deleted, which voids its load leases.
    *
-   * @param by The client that made the change. It is not notified.
+   * @param by The client that made the change. This client is not notified.
    * @param key The key as a string.
    * @param block The key as bytes.
    * @param wasThere True if the change affected an entry. Only then are the other clients notified.
@@ -161,7 +161,8 @@ export class CacheMemory {
   }
 
   #deliverEvents(): void {
-    // Listeners may cause further events. Raising the depth ensures that only this loop delivers them.
+    // Listeners may cause further events. Incrementing `#depth` ensures that this loop delivers those events, and no
+    // nested call does.
     this.#depth++;
     try {
       for (let event = this.#events.shift(); event !== undefined; event = this.#events.shift()) event();

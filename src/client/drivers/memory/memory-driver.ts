@@ -167,7 +167,7 @@ export class MemoryDriver implements Engine {
       if (ref === 0) return;
       if (kind === 'delete') store.remove(ref);
       else store.expireTag(ref);
-      // The listeners are notified with the tag's own name, since any value may have had the tag.
+      // The notification names the tag itself rather than individual keys, because any value may have had the tag.
       this.#memory.changed(this.#client, tag, block, true);
     });
   }

@@ -39,7 +39,10 @@ import { ValueLimit } from '../value-limit.js';
 import type { ReadLeaseHeartbeat } from './read-lease-heartbeat.js';
 import { retryingRefused } from './retry-refused.js';
 
-/** The node's default duration of a load lease. The driver omits it from reads to keep them short. */
+/**
+ * The node's default duration of a load lease. When the cache uses this duration, the driver omits it from read
+ * commands to keep them short.
+ */
 const DEFAULT_LEASE_MS = 5_000;
 /** This constant and the next two are limits that the node enforces. */
 const MAX_LEASE_MS = 60_000;
@@ -57,8 +60,8 @@ export interface NuthatchNode {
   /** The version of the node, for use in messages. */
   readonly version?: string;
   /**
-   * True if the node belongs to a cluster. It then answers reads even as a replica, and all keys of a command must be
-   * in the same slot.
+   * True if the node belongs to a cluster. Such a node serves reads even as a replica, and all keys of a command must
+   * be in the same slot.
    */
   readonly isOfCluster?: boolean;
   /** Called when the node announces a new version of the cluster's topology. */
@@ -76,7 +79,10 @@ export class NuthatchDriver implements Engine {
   readonly #node: number;
   readonly #isOfCluster: boolean;
   readonly #leases: ReadLeaseHeartbeat;
-  /** True if the read lease is requested only once a key is read for which `isKeptNear` returns true. */
+  /**
+   * True if the driver requests the read lease on demand, when it first reads a key for which `isKeptNear` returns
+   * true.
+   */
   readonly #isOnDemand: boolean;
   readonly #listener: EngineListener;
   readonly #isKeptNear: EngineOptions['isKeptNear'];

@@ -3,10 +3,10 @@
  *
  * Every 250 ms, the client sends LEASE.PUSHES with the number of invalidations that it has processed. The same command
  * reports how often hot keys were read from the near cache. The client also confirms invalidations as soon as they
- * arrive, because the node holds back its replies to deletes until then.
+ * arrive, because the node does not reply to a delete until the invalidation is confirmed.
  *
- * An on-demand read lease starts with the first read of a value that will enter the near cache. Before that, the client
- * sends nothing for it.
+ * An on-demand read lease starts with the first read of a value that will enter the near cache. Before that read, the
+ * client sends no heartbeats.
  *
  *   ready ──keepUp──> beating ──REST_BEATS without keepUp──> resting ──keepUp──> beating
  *
@@ -29,7 +29,8 @@ const DEADLINE_MS = 1_000;
 /** The maximum number of hot keys that one heartbeat reports. */
 const MAX_REPORTED_KEYS = 16;
 /**
- * This amounts to 10 s. A value that is still in use is fetched from the node every 5 s, which keeps the beat going.
+ * The number of beats (10 s) after which an unused heartbeat rests. A value that is still in use is fetched from the
+ * node every 5 s, which keeps the heartbeat running.
  */
 const REST_BEATS = 40;
 const RESOLVED = Promise.resolve();
@@ -51,8 +52,8 @@ export class ReadLeaseHeartbeat {
   readonly #leaseNow: () => number;
   readonly #reports: ReadLeaseListener;
   /**
-   * The command that enables invalidations for an on-demand read lease. It is undefined if they are already enabled,
-   * and the read lease is then renewed permanently.
+   * The command that enables invalidations for an on-demand read lease. It is undefined if invalidations are already
+   * enabled. In that case, the heartbeat never rests.
    */
   readonly #tracking: readonly Argument[] | undefined;
   #lease = new ReadLease();
@@ -124,7 +125,8 @@ export class ReadLeaseHeartbeat {
 
   readonly #confirm = (): void => {
     this.#isPlanned = false;
-    // No reply is requested. It would only wake this process again while others still have to confirm the same change.
+    // No reply is requested, because it would needlessly wake this process while other processes still have to confirm
+    // the same change.
     if (this.#isOn) sendNow(this.#connection, ['LEASE.PUSHES', this.#earlier + this.#lease.pushes]);
   };
 
@@ -160,8 +162,8 @@ export class ReadLeaseHeartbeat {
         deadlineMs: DEADLINE_MS,
         decode: skipBulk,
         take,
-        // Even a late reply is processed. It precedes the replies to later reads, whose values must not be served
-        // without a read lease.
+        // Even a late reply is processed, because the values of later reads arrive right behind it. Those values must
+        // not be served without a read lease.
         late: { decode: skipBulk, take: answered },
       })
       .catch((error) => {

@@ -33,8 +33,8 @@ export interface RedisClusterNodeOptions {
   /** Called immediately before each command that has a key, so that it can send ASKING. */
   readonly prepare: (key: string | Uint8Array, caller: CommandSender) => void;
   /**
-   * Returns true while some commands must be preceded by ASKING. A single read cannot opt in to tracking during that
-   * time, so waiting readers poll.
+   * Returns true while some commands must be preceded by ASKING. During that time, tracking cannot be enabled for an
+   * individual read, so waiting readers have to poll.
    */
   readonly isPrepared: () => boolean;
 }

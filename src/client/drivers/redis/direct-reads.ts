@@ -8,9 +8,9 @@
  * - For any other value with tags, the tags are checked first (see tags/tagged-reads.ts).
  * - In all other cases, the key is read again with the script.
  *
- * The header of a value (see lua/open-key.ts) says until when the value is fresh, on the server's clock. The client
- * reads that clock once per second. Its estimate runs ahead by up to one round trip, so no value is served for too
- * long.
+ * The header of a value (see lua/open-key.ts) contains the time at which the value becomes stale, on the server's
+ * clock. The client reads that clock once per second. The client's estimate of the clock is ahead by up to one round
+ * trip, so a value may count as stale slightly early, but never late.
  */
 import type { Block } from '../../../base/index.js';
 import type { Reply } from '../../../resp/index.js';
@@ -81,7 +81,7 @@ export class DirectReads {
     read.begin(key, mode, deadlineMs, handler, nowMs);
     prepare?.(key);
     const answer = caller.call(['GET', key], read);
-    // If the server reports changes of tags, there is no need to request them along with the value.
+    // If the server reports changes to tags, there is no need to request the tags along with the value.
     const isAsked = this.tagged.areUsed && !this.knowsTags;
     read.expectedTags = isAsked ? this.tagged.expect(key, nowMs + deadlineMs) : undefined;
     return answer;
@@ -180,8 +180,9 @@ class DirectRead<R> implements ConnectionCallOptions<unknown, R> {
     if (!(this.#freshMs > 0) || bytes[this.#at++] !== BLANK) return null;
     this.#loadMs = this.#number(bytes, end);
     if (bytes[this.#at] === BLANK) {
-      // The expiry time of the entry and the letter of a lease record follow. Only a load lease is handled here. After
-      // a failed load, for example, the error sits between the header and the value.
+      // The next fields are the entry's expiry time and the letter of a lease record. This code handles only the record
+      // of a load lease, and leaves other records to the script. After a failed load, for example, the error sits
+      // between the header and the value.
       this.#at++;
       const endsMs = this.#number(bytes, end);
       if (endsMs > 0 && endsMs <= this.#sentMs + this.#all.offsetMs) return null;

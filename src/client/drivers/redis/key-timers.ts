@@ -1,6 +1,6 @@
 /**
  * A bounded set of keys, each with its own timer. When a timer expires, the key is removed and `onDue` is called. If
- * the set is full, the oldest key becomes due early. The timers do not keep the process alive.
+ * the set is full, the timer of the oldest key fires early. The timers do not keep the process alive.
  */
 import { TimerWheel, WheelEntry } from '../../../base/index.js';
 import type { Timer, TimeSource } from '../../time.js';

@@ -1,7 +1,8 @@
 /**
  * Notifies readers that are waiting for another client's load. Unlike a Nuthatch node, Redis does not announce the end
- * of a load lease, so the driver has to find it out. `PushedWaits` relies on the invalidations of CLIENT TRACKING, and
- * `PolledWaits` asks the server repeatedly. Both also wake a key when its load lease is due to expire.
+ * of a load lease, so the driver has to detect it. `PushedWaits` relies on the invalidations of CLIENT TRACKING, and
+ * `PolledWaits` asks the server repeatedly. Both also wake the readers of a key when the key's load lease is due to
+ * expire.
  *
  * A reader that is woken has to read the key again, because the load lease may have been renewed.
  */
@@ -10,14 +11,16 @@ import type { TimeSource } from '../../time.js';
 import { KeyTimers } from './key-timers.js';
 
 export interface LeaseWaits {
-  /** Starts waiting for a key whose load lease another client holds for `leaseMs` more. */
+  /** Starts waiting for a key that another client is loading. That client's load lease expires in `leaseMs`. */
   begin(key: string, leaseMs: number): void;
   /** Wakes the readers of a key, or of all keys if `key` is undefined. */
   changed(key: string | undefined): void;
   close(): void;
 }
 
-/** Asks the server how many milliseconds are left of the load leases on a key. Resolves to 0 if there are none. */
+/**
+ * Asks the server in how many milliseconds the load leases on a key expire. Resolves to 0 if the key has no load lease.
+ */
 export type Watch = (key: string) => Promise<number>;
 
 /** Uses pushes while the server sends them, and polls otherwise. */
@@ -99,8 +102,8 @@ interface Polled {
 }
 
 /**
- * Waits for load leases by polling every 25 to 250 ms. If the polls fail, a key is woken at the last known end of its
- * load lease.
+ * Waits for load leases by polling every 25 to 250 ms. If the polls fail, the readers of a key are woken at the last
+ * known expiry time of its load lease.
  */
 export class PolledWaits implements LeaseWaits {
   readonly #time: TimeSource;

@@ -3,13 +3,13 @@
  *
  * The NOLOOP option of CLIENT TRACKING would suppress them, but it would also suppress the invalidations for keys that
  * the server evicts while it executes our commands. Without NOLOOP, the server reports every write of our scripts,
- * because a script reads its key before writing it. That push arrives next to the script's reply:
+ * because a script reads its key before writing it. That push arrives directly before or after the script's reply:
  *
  *   Redis 7, Valkey    reply, then push     The push that follows the reply is recognized as our own.
  *   Redis 6.2          push, then reply     The push is treated as another client's change, since it arrives first.
  *
- * If anything else arrives where our own push is expected, the server does not report all changes in order, and its
- * invalidations cannot be relied on.
+ * If something else arrives in place of the expected push, the server evidently does not report all changes in order.
+ * Its invalidations are then considered unreliable.
  */
 export class OwnInvalidations {
   readonly #onUnreliable: () => void;

@@ -1,4 +1,7 @@
-/** The parts of a Redis driver that depend on whether it has its own connection or uses another library's client. */
+/**
+ * A Redis driver either has its own connection or uses another library's client. This file defines the parts that
+ * differ between the two cases.
+ */
 import type { TimeSource } from '../../time.js';
 import type { CommandSender } from '../command-sender.js';
 import type { LeaseWaits, Watch } from './lease-waits.js';
@@ -13,7 +16,10 @@ export interface RedisDriverParts {
   readonly time: TimeSource;
   /** Creates the object that wakes readers who are waiting for another client's load. */
   readonly waits: (onWake: (key: string) => void, watches: Watches) => LeaseWaits;
-  /** Recognizes the invalidations for the driver's own writes. It is undefined if the server does not send those. */
+  /**
+   * Recognizes the invalidations for the driver's own writes. It is undefined if the server does not send such
+   * invalidations.
+   */
   readonly own?: OwnInvalidations | undefined;
   /** True if fresh values can be read with a plain GET, which requires that replies arrive complete and in order. */
   readonly readsDirectly?: boolean;
@@ -35,7 +41,7 @@ export interface RedisDriverParts {
 }
 
 /**
- * If `isChange` is true, the call changes the tag, and is attempted even if the server has recently failed to reply.
+ * If `isChange` is true, the call changes the tag, and is attempted even if the server has recently been unresponsive.
  */
 export type GuardTag = <T>(
   tag: string,
@@ -44,10 +50,10 @@ export type GuardTag = <T>(
   isChange: boolean,
 ) => Promise<T>;
 
-/** The two ways to ask how long a load lease still lasts. */
+/** The two ways to ask for the remaining time of a load lease. */
 export interface Watches {
-  /** Only asks. */
+  /** Asks for the remaining time without tracking the key. */
   readonly look: Watch;
-  /** Also makes the server report the next change of the key. */
+  /** Asks for the remaining time, and makes the server report the next change of the key. */
   readonly track: Watch;
 }

@@ -3,9 +3,9 @@
  * and lua/open-key.ts shows what they store. The scripts reply in the same way as the LEASE commands of a Nuthatch
  * node. docs/on-redis.md lists the differences.
  *
- * The client creates the tokens, so it can release a load lease even if the reply that granted it never arrived. Not
- * every server reports changes, so the driver itself wakes the readers that are waiting for a key when it writes that
- * key. It does the same when a write misses its deadline, since the write may have been executed.
+ * The client creates the tokens, so it can release a load lease even if the reply that granted it never arrived. When
+ * the driver writes a key, it wakes the key's waiting readers itself, because not every server reports changes. It also
+ * wakes them when a write misses its deadline, since the write may have been executed.
  */
 import type { Reply } from '../../../resp/index.js';
 import type { Argument } from '../../connection/command-encoder.js';
@@ -327,13 +327,14 @@ export class RedisDriver implements Engine {
     const { time, caller } = this.#parts;
     await this.#scripts.unsent.allSent();
     const prefixBytes = Buffer.from(prefix);
-    // If the prefix ends inside the marker of a tag's name, the tag's key matches only by accident and must be kept.
+    // The key of a tag contains a marker before the tag's name. If the prefix ends inside that marker, the key matches
+    // only by accident and must be kept.
     const isMeant = (key: Uint8Array): boolean => tagOffset(key) < 0 || tagOffset(key) >= prefixBytes.length;
     const removeAll = (keys: Uint8Array[], ms: number): Promise<number>[] =>
       keys.filter(isMeant).map((key) => remove(key, ms).then(Number));
     try {
-      // This deletes the key that equals the prefix. It also makes the call fail on a replica, which may lack some
-      // keys.
+      // This deletes the key that equals the prefix. As a write, it also makes `clear` fail on a replica, where the
+      // scan could miss keys.
       const removed = Number(await remove(prefixBytes, callDeadline(deadlineMs)));
       return removed + (await deleteByPrefix(caller, { prefix, deadlineMs, time, remove: removeAll }));
     } catch (error) {
@@ -354,7 +355,8 @@ export class RedisDriver implements Engine {
   }
 
   /**
-   * Releases the load leases that could not be released while disconnected, or that a failover may have left behind.
+   * Releases leftover load leases: those that the driver could not release while it was disconnected, and those that a
+   * failover may have left behind.
    */
   connected(): void {
     this.#unused.connected(this.takeFills());
@@ -435,12 +437,12 @@ function count(reply: Reply): number {
   );
 }
 
-/** 100 years. An entry with a longer TTL is stored without one, because Lua prints only 14 digits exactly. */
+/** 100 years. An entry with a longer TTL is stored without a TTL, because Lua prints only 14 digits exactly. */
 const MAX_MS = 100 * 365 * 86_400_000;
 
 /**
- * Converts an entry to the arguments of the fill and put scripts. The end of its freshness is stored even if the key
- * expires at the same time, because direct-reads.ts needs it.
+ * Converts an entry to the arguments of the fill and put scripts. The time at which the entry becomes stale is stored
+ * even if the key expires at the same time, because direct-reads.ts needs that field.
  */
 function entryArguments(payload: Payload, tags: OpenTags | undefined): Argument[] {
   const { data, ttlMs, freshMs, loadMs, isAbsent } = payload;

@@ -1,7 +1,7 @@
 /**
  * Runs Lua scripts. The first call on a connection sends the source with EVAL, and later calls send only the hash with
- * EVALSHA. They need not wait for the first reply, because the server executes commands in order. After SCRIPT FLUSH,
- * the server replies NOSCRIPT without executing anything, and the call is retried with EVAL.
+ * EVALSHA. The later calls need not wait for the first reply, because the server executes commands in order. After
+ * SCRIPT FLUSH, the server replies NOSCRIPT without executing anything, and the call is retried with EVAL.
  */
 import type { Argument } from '../../connection/command-encoder.js';
 import type { CallOptions } from '../../connection/connection.js';
@@ -15,7 +15,8 @@ import { UnsentValues } from './tags/unsent-values.js';
 export interface ScriptCall<B, R> extends CallOptions<B, R> {
   readonly deadlineMs: number;
   /**
-   * True if later calls for the key have been waiting for this one (see `UnsentValues`), so it must not wait itself.
+   * True if this call sends a value that later calls for the key are waiting for (see `UnsentValues`). Such a call must
+   * be sent without waiting.
    */
   readonly isDue?: boolean;
 }

@@ -109,7 +109,10 @@ export class ServerTracking {
     }
   }
 
-  /** All reads are sent after CLIENT TRACKING, so their replies already reflect every change before `sentMs`. */
+  /**
+   * Called when the server has accepted CLIENT TRACKING. All reads are sent after that command, so their replies
+   * already reflect every change before `sentMs`.
+   */
   #granted(sentMs: number): void {
     const { tracks, node } = this.#options;
     this.#isGranted = true;

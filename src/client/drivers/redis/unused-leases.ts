@@ -1,7 +1,7 @@
 /**
- * Releases load leases that nobody is going to use, because other processes would otherwise wait for a value until they
- * expire. If a call has missed its deadline, the load lease is released immediately. If the connection has failed, it
- * is released after reconnecting.
+ * Releases load leases that nobody is going to use. Otherwise, other processes would wait for a value until the load
+ * lease expires. If a call has missed its deadline, its load lease is released immediately. If the connection has
+ * failed, the load lease is released after reconnecting.
  */
 import { ClientError, ReplyFailure } from '../../errors.js';
 import { failScript } from './lua/fail.js';
@@ -38,7 +38,10 @@ export class UnusedLeases {
     });
   }
 
-  /** Releases the remembered load leases. `others` adds those that a failover may have left behind, by token. */
+  /**
+   * Releases the remembered load leases. It also releases those in `others`, which a failover may have left behind.
+   * `others` maps each token to its key.
+   */
   connected(others: ReadonlyMap<string, string>): void {
     const leases = [...this.#keys, ...others];
     this.#keys.clear();
@@ -58,10 +61,10 @@ export function isLate(error: unknown): boolean {
 const MAX_FILLS = 10_000;
 
 /**
- * Remembers the fills whose load lease would not have expired yet. Replication is asynchronous, so after a failover the
- * new primary may have the load lease but not the value. Readers of that key would wait until the load lease expires.
- * To prevent this, the driver releases these load leases on the new primary, which has no effect if the value did
- * arrive.
+ * Remembers each fill until the time at which its load lease would have expired. Replication is asynchronous, so after
+ * a failover the new primary may have the load lease but not the value. Readers of that key would wait until the load
+ * lease expires. To prevent this, the driver releases these load leases on the new primary. The release has no effect
+ * if the value was replicated.
  */
 export class RecentFills {
   readonly #leaseMs: number;

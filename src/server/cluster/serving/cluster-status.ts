@@ -27,7 +27,7 @@ export interface ClusterStatus {
   readonly holdsData: boolean;
   /** The id of the cluster. It is missing until the node belongs to one. */
   readonly clusterId?: string;
-  /** The node's wall clock when it answered, in milliseconds since 1970. */
+  /** The time on the node's wall clock when this status was created, in milliseconds since 1970. */
   readonly wallMs: number;
   /**
    * The node's role in the consensus on the topology. `'asking'` means that it is checking whether it could win an
@@ -38,11 +38,14 @@ export interface ClusterStatus {
   readonly term: number;
   /** The version of the newest committed topology that the node knows, or 0 if it knows none. */
   readonly version: number;
-  /** The version of the newest topology that the node has accepted. A change is in progress if it exceeds `version`. */
+  /**
+   * The version of the newest topology that the node has accepted. If this number is greater than `version`, a topology
+   * change is in progress.
+   */
   readonly acceptedVersion: number;
   /**
-   * The error message, if the node currently cannot write to its data directory. Once it has failed to save a vote or a
-   * topology, it grants no votes and no write leases until the disk works again.
+   * If the node currently cannot write to its data directory, this is the error message. After the node has failed to
+   * save a vote or a topology, it grants no votes and no write leases until the disk works again.
    */
   readonly diskProblem?: string;
   /** All nodes that this node knows, including itself. */
@@ -62,8 +65,8 @@ export interface MemberStatus {
   /** The address to which clients connect, as `HOST:PORT`. */
   readonly address: string;
   /**
-   * The verdict of failure detection. A member becomes `'suspect'` when it does not answer a probe, and `'dead'` if it
-   * does not refute the suspicion in time. `'left'` means that it announced its shutdown.
+   * The member's state according to failure detection. A member becomes `'suspect'` when it does not reply to a probe,
+   * and `'dead'` if it does not refute the suspicion in time. `'left'` means that it announced its shutdown.
    */
   readonly state: 'alive' | 'suspect' | 'dead' | 'left';
 }

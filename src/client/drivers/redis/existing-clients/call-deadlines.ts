@@ -18,7 +18,10 @@ export interface Outcomes<T, R> {
   onResolved(value: T): R;
   /** Converts the library's error to the error of the call. */
   onRejected(error: unknown): unknown;
-  /** Returns the error for a call whose deadline has passed. If `fail` or `close` ended it, it receives their error. */
+  /**
+   * Returns the error for a call whose deadline has passed. If `fail` or `close` ended the call instead, `error` is the
+   * error that they supplied.
+   */
   onAbandoned(error: Error | undefined): Error;
   /** Converts the error of a failed call to a result. */
   readonly failed?: ((error: unknown) => R | Promise<R>) | undefined;
@@ -59,7 +62,9 @@ export class CallDeadlines {
     this.#reason = undefined;
   }
 
-  /** Waits up to `ms` for a promise, and settles with what the matching function of `use` returns. */
+  /**
+   * Waits up to `ms` for a promise. The functions in `use` convert the outcome to the result or the error of the call.
+   */
   within<T, R>(promise: Promise<T>, ms: number, use: Outcomes<T, R>): Promise<R> {
     return new Promise((resolve, reject) => {
       const fail = (error: unknown): void => {

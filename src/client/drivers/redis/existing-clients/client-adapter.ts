@@ -7,19 +7,22 @@ export interface ClientAdapter {
   readonly isCluster: boolean;
   /** The client's own key prefix. The cache prepends it itself, because no library does so for all commands. */
   readonly keyPrefix: string | Uint8Array;
-  /** It is undefined if the client emits no events that show whether it is ready. */
+  /** The client's event methods, or undefined if the client emits no events about its readiness. */
   readonly events: ClientEvents | undefined;
   readonly isReady: boolean;
-  /** Sends a command, and may throw. In a cluster, `key` selects the node. Without a key, any primary is used. */
+  /**
+   * Sends a command. This method may throw synchronously. In a cluster, `key` selects the node. Without a key, any
+   * primary is used.
+   */
   send(args: readonly Argument[], key: string | Uint8Array | undefined): SentCommand;
   /**
-   * Deliberately sends a command for `key` to the server of `other`. That server replies with a redirection, from which
-   * some clients learn that the slot has a new primary.
+   * Deliberately sends a command for `key` to the wrong server, namely the one that holds the key `other`. That server
+   * replies with a redirection, which makes some clients discover the slot's new primary.
    */
   readonly redirect?: ((key: Argument, other: Argument) => void) | undefined;
   /**
-   * Returns the server's error reply that an error of the library represents, such as "NOSCRIPT No matching script".
-   * Returns undefined if the error did not come from the server.
+   * Extracts the server's error reply from an error that the library raised. An example of a reply is "NOSCRIPT No
+   * matching script". Returns undefined if the error did not come from the server.
    */
   replyOf(error: unknown): string | undefined;
 }
@@ -42,7 +45,10 @@ export interface SentCommand {
   withdraw(): void;
 }
 
-/** Only server errors start with an uppercase code or, on Redis 6.2, with a position in a script. */
+/**
+ * Recognizes errors from the server. They start with an uppercase code or, on Redis 6.2, with a position in a script.
+ * The libraries' own errors do not.
+ */
 const SERVER_ERROR = /^([A-Z][A-Z0-9]*|@user_script:) /;
 
 export function serverErrorIn(text: string): string | undefined {

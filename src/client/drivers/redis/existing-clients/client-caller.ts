@@ -2,7 +2,7 @@
  * Sends commands through an application's Redis client, without reconfiguring or closing it.
  *
  * While the client is not ready, calls are rejected instead of queued. A call that fails or times out is withdrawn, so
- * that the client cannot send it later, after a delete may already have been acknowledged.
+ * that the client cannot send it later. Otherwise, a write could arrive after a later delete has been acknowledged.
  */
 
 import { Block } from '../../../../base/index.js';
@@ -59,7 +59,10 @@ export class ClientCaller implements CommandSender {
         primariesOf(this.withoutPrefix, this.#keys, prefix, deadlineMs);
   }
 
-  /** True if all replies between two reported disconnects come from the same server, and thus from the same clock. */
+  /**
+   * True if the client cannot switch servers without reporting a disconnect. All replies between two disconnects are
+   * then based on the same server clock.
+   */
   get isOfOneServer(): boolean {
     return !this.#client.isCluster && this.#client.events !== undefined;
   }

@@ -4,8 +4,9 @@ import type { ClientAdapter, ClientEvents } from './client-adapter.js';
 const POLL_MS = 20;
 
 /**
- * Reports when an application's client becomes ready, and when it stops being ready. If the client has no events,
- * polling starts when a call finds that it is not ready, and continues every POLL_MS until it is.
+ * Reports when an application's client becomes ready, and when it stops being ready. A client without events is polled
+ * instead. Polling starts when a call finds that the client is not ready, and repeats every POLL_MS until the client is
+ * ready.
  */
 export class ClientWatch {
   readonly #client: ClientAdapter;
@@ -31,7 +32,7 @@ export class ClientWatch {
   look(): void {
     if (this.#unfollow !== undefined || this.#timer !== undefined || this.#isClosed) return;
     const { isReady } = this.#client;
-    // A client that has never been ready may still be opening its first connection, so that is not reported.
+    // Do not report a client that has never been ready, because it may still be opening its first connection.
     if (isReady || this.#wasReady === true) this.#report(isReady);
     if (isReady) return;
     this.#timer = this.#time.later(
@@ -58,12 +59,15 @@ export class ClientWatch {
 }
 
 /**
- * The events that signal a lost connection. Unlike a listener for `error`, listeners for these do not change how the
- * client behaves.
+ * The events that signal a lost connection. The `error` event is left out, because listening for it would change how
+ * the client behaves.
  */
 const LOST = ['close', 'end', 'reconnecting'] as const;
 
-/** Shares one listener per event among all caches that use a client, because an emitter warns about more than ten. */
+/**
+ * Shares one listener per event among all caches that use a client, because an EventEmitter warns when an event has
+ * more than ten listeners.
+ */
 class ClientFollowers {
   readonly callbacks = new Set<(isReady: boolean) => void>();
   readonly #client: ClientEvents;

@@ -49,7 +49,7 @@ const ONE_SERVER = new SlotMap([[0, SLOT_COUNT - 1, ['', 1, '']]]);
 interface Node {
   readonly id: string;
   readonly number: number;
-  /** It is undefined if the client is not a cluster client. */
+  /** The node's address, or undefined if the client is not a cluster client. */
   readonly address: string | undefined;
   readonly engine: ServerNode;
   /** The key of a call that has failed. It is cleared when the server replies again. */
@@ -74,7 +74,7 @@ export class ClusterClientDriver extends DelegatingEngine {
   #numbers = 0;
   #timer: Timer | undefined;
   #isChecking = false;
-  /** The number of consecutive requests for the first slot map that received no reply. */
+  /** How many times in a row the request for the first slot map has received no reply. */
   #silences = 0;
   /** The reachability that was most recently reported for all servers together. */
   #areAllUnreachable: boolean | undefined;
@@ -177,7 +177,7 @@ export class ClusterClientDriver extends DelegatingEngine {
     await Promise.all(pings);
     this.#isChecking = false;
     const isDone = isKnown && [...this.#nodes.values()].every(({ failedKey }) => failedKey === undefined);
-    // If the client is not ready, the next check starts when it becomes ready.
+    // If the client is not ready, the next check waits until the client becomes ready.
     if (!isDone && this.#caller.isReady) this.#scheduleCheck(POLL_MS);
   }
 
@@ -216,7 +216,7 @@ export class ClusterClientDriver extends DelegatingEngine {
 
   #newNode(id: string, address: string | undefined): Node {
     const options = { time: this.#time, random: createRandom() };
-    // All nodes share the same driver, whose notifications do not pass through them.
+    // All nodes share the same driver. Its notifications go directly to the listener, bypassing the nodes.
     const engine = new ServerNode(() => fixedSource(this.#driver), this.#listener, options);
     engine.onReachable();
     const isNew = this.#slots !== undefined;
@@ -231,7 +231,7 @@ export class ClusterClientDriver extends DelegatingEngine {
     };
   }
 
-  /** Checks whether a primary replies again, if a call to it has failed. */
+  /** If a call to this primary has failed, checks whether the primary has recovered. */
   async #ping(node: Node): Promise<void> {
     const { failedKey } = node;
     if (failedKey === undefined) return;

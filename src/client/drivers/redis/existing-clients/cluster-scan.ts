@@ -1,7 +1,7 @@
 /**
  * Runs SCAN on each primary through a cluster client. Each library has its own way of addressing a single node, but all
- * of them send a script to the primary that owns its key. So each page is read by a script whose key lies in a slot of
- * the desired primary.
+ * of them send a script to the primary that owns its key. Each page is therefore read by a script, and the script is
+ * given a key that belongs to the desired primary.
  */
 import type { Reply } from '../../../../resp/index.js';
 import type { Argument } from '../../../connection/command-encoder.js';
@@ -13,14 +13,17 @@ import type { ClientKeys } from './key-prefix.js';
 import { type ClusterPrimary, SlotMap } from './slot-map.js';
 
 /**
- * Scans one page after checking that it runs on the expected node. The check is skipped on services that do not allow
- * CLUSTER in scripts.
+ * This script checks that it is running on the expected node, and then scans one page. The check is skipped on services
+ * that do not allow CLUSTER in scripts.
  */
 const SCAN = `
 local id = redis.pcall('CLUSTER', 'MYID')
 if type(id) == 'string' and id ~= ARGV[1] then return false end
 return redis.call('SCAN', unpack(ARGV, 2))`;
-/** Checks for slots that are being migrated. A node shows them only in its own line, as [93->-ID] or [93-<-ID]. */
+/**
+ * Checks for slots that are being migrated. CLUSTER NODES shows them only in the line of the node that replies, as
+ * [93->-ID] or [93-<-ID].
+ */
 const IS_MOVING_SLOTS = `
 local nodes = redis.pcall('CLUSTER', 'NODES')
 return type(nodes) == 'string' and string.find(nodes, '%[%d+%-[<>]%-') and 1 or 0`;

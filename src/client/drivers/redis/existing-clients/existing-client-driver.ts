@@ -34,7 +34,10 @@ export function createExistingClientDriver(
     : createDriverWithoutBreaker(new ClientCaller(adapter, time), options, listener, time);
 }
 
-/** Returns true if the driver for this client has its own circuit breakers, so it need not be wrapped in one. */
+/**
+ * Returns true if the driver for this client has its own circuit breakers. Such a driver does not need another one
+ * around it.
+ */
 export function hasOwnCircuitBreakers(adapter: ClientAdapter): boolean {
   return adapter.isCluster || adapter.events === undefined;
 }

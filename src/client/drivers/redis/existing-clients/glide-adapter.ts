@@ -1,10 +1,10 @@
 /**
  * The adapter for the standalone and cluster clients of @valkey/valkey-glide. These clients emit no events.
  *
- * - GLIDE retries a command on its own until `requestTimeout`, and offers no way to withdraw it. So when the cache
- *   gives up on a command, later commands for the same key wait until GLIDE has finished with it.
- * - GLIDE rejects commands beyond its `inflightRequestsLimit`. The adapter uses half of that limit, and queues the
- *   rest.
+ * - GLIDE retries a command on its own until `requestTimeout`, and offers no way to withdraw the command. So when the
+ *   cache gives up on a command, later commands for the same key wait until GLIDE has finished with it.
+ * - GLIDE rejects commands beyond its `inflightRequestsLimit`. The adapter uses half of that limit, and queues any
+ *   further commands.
  */
 import type { Argument } from '../../../connection/command-encoder.js';
 import type { ClientAdapter, SentCommand } from './client-adapter.js';
@@ -13,8 +13,8 @@ import { bufferOf, serverErrorIn, textOf } from './client-adapter.js';
 type Word = string | Buffer;
 
 /**
- * The methods of a `GlideClient` or `GlideClusterClient` from Valkey GLIDE by which the cache recognizes it. A
- * `GlideClient` must not have the `readOnly` option.
+ * A `GlideClient` or `GlideClusterClient` from Valkey GLIDE. This type lists only the methods by which the cache
+ * recognizes such a client. A `GlideClient` must not have the `readOnly` option.
  *
  * @example
  * const redis = await GlideClient.createClient({ addresses: [{ host: 'localhost', port: 6379 }] });

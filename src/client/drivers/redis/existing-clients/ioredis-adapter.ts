@@ -2,20 +2,21 @@
  * The adapter for ioredis and iovalkey, including their Sentinel and cluster clients.
  *
  * After a broken connection or a redirection, the client resends a command on its own, by default for minutes. A
- * command cannot be removed from the client's queues, so withdrawing it turns it into a PING.
+ * command cannot be removed from the client's queues, so the adapter withdraws a command by turning it into a PING.
  *
  * This requires access to the command object, which `callBuffer` creates and passes to `sendCommand`. The adapter
  * therefore makes its calls through an object that inherits from the client and overrides `sendCommand` to capture the
- * command. That object also overrides `options` to turn off two features: the key prefix, which `ClientKeys` applies
- * instead, and auto-pipelining, which would send different command objects.
+ * command. That object also overrides `options` to turn off two features. The key prefix is turned off because
+ * `ClientKeys` applies it instead. Auto-pipelining is turned off because it would send different command objects.
  */
 import type { Argument } from '../../../connection/command-encoder.js';
 import type { ClientAdapter, ClientEvents, SentCommand } from './client-adapter.js';
 import { bufferOf, serverErrorIn, textOf } from './client-adapter.js';
 
 /**
- * The members of a `Redis` or `Cluster` instance from ioredis or iovalkey that the cache uses. The client must not have
- * the options `stringNumbers` or `role: 'slave'`. Its `keyPrefix` is prepended to all keys of the cache.
+ * A `Redis` or `Cluster` instance from ioredis or iovalkey. This type lists only the members that the cache uses. The
+ * client must not have the options `stringNumbers` or `role: 'slave'`. Its `keyPrefix` is prepended to all keys of the
+ * cache.
  *
  * @example
  * const cache = createCache({ redis: new Redis('redis://localhost:6379'), ttl: '5m' });
@@ -38,8 +39,8 @@ export interface IoredisClient extends ClientEvents {
 }
 
 /**
- * The members of a real client that the cache uses beyond the public type. Options that come from the query string of a
- * URL are strings.
+ * Additional members of a real client. The cache uses them, but the public type omits them. Options that come from the
+ * query string of a URL are strings.
  */
 export interface IoredisInternals {
   readonly options?: {
@@ -74,7 +75,10 @@ export class IoredisAdapter implements ClientAdapter {
   readonly #sender: IoredisClient;
   /** The command object that the current call of `send` has captured. */
   #command: Command | undefined;
-  /** True from the command that makes a lazy client connect until its reply, or until that attempt has failed. */
+  /**
+   * True while a client with `lazyConnect` is connecting because of its first command. It is reset when that command
+   * settles or the attempt to connect fails.
+   */
   #isWaking = false;
 
   constructor(client: IoredisClient) {
@@ -149,9 +153,9 @@ class SentIoredisCommand implements SentCommand {
 }
 
 /**
- * With `lazyConnect`, the first command makes the client connect. Without the offline queue, the client would reject
- * the
- * first commands at once, although the server is healthy. So the queue is enabled while each of them is handed over.
+ * With `lazyConnect`, the first command makes the client connect. If the offline queue is disabled, the client would
+ * immediately reject the first commands, although the server is healthy. This function therefore enables the queue just
+ * while it passes such a command to the client.
  */
 function withOfflineQueue({ options }: IoredisInternals, send: () => unknown): unknown {
   if (options?.enableOfflineQueue !== false) return send();

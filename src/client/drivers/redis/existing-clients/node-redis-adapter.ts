@@ -2,7 +2,7 @@
  * The adapter for the standalone, cluster and Sentinel clients of node-redis.
  *
  * - A client queues the commands that it cannot send yet, and the Sentinel client also resends commands after a broken
- *   connection. Both skip withdrawn commands (see `SentNodeRedisCommand`).
+ *   connection. In both cases, withdrawn commands are skipped (see `SentNodeRedisCommand`).
  * - The cluster client reports that it is ready even while some of its servers are disconnected. The adapter rejects
  *   commands for those servers.
  * - After a failover, the cluster client keeps sending commands to the former primary. Up to version 5, it does so
@@ -16,8 +16,8 @@ import { bufferOf, serverErrorIn, textOf } from './client-adapter.js';
 type Word = string | Buffer;
 
 /**
- * The members of a client from `createClient()` of node-redis that the cache uses. You need to connect the client
- * yourself.
+ * A node-redis client, as returned by `createClient()`. This type lists only the members that the cache uses. You need
+ * to connect the client yourself.
  *
  * @example
  * const redis = await createClient({ url: 'redis://localhost:6379' }).connect();
@@ -33,8 +33,8 @@ export interface NodeRedisClient extends ClientEvents {
 }
 
 /**
- * The members of a client from `createCluster()` of node-redis that the cache uses. You need to connect the client
- * yourself.
+ * A node-redis cluster client, as returned by `createCluster()`. This type lists only the members that the cache uses.
+ * You need to connect the client yourself.
  *
  * @example
  * const redis = createCluster({ rootNodes: [{ url: 'redis://localhost:7000' }] });
@@ -58,7 +58,10 @@ export interface NodeRedisCluster extends ClientEvents {
 /** An element of the `slots` array of a cluster client. */
 interface Shard {
   readonly master: {
-    /** It is undefined until the first command. In version 4, it is a promise during the first connection attempt. */
+    /**
+     * The client for this node, which is undefined until the first command. In version 4, it is a promise during the
+     * first connection attempt.
+     */
     readonly client?: { readonly isReady?: boolean } | undefined;
     /** From version 5 on, this is set during the first connection attempt. */
     readonly connectPromise?: unknown;
@@ -66,8 +69,8 @@ interface Shard {
 }
 
 /**
- * The members of a client from `createSentinel()` of node-redis that the cache uses. You need to connect the client
- * yourself.
+ * A node-redis Sentinel client, as returned by `createSentinel()`. This type lists only the members that the cache
+ * uses. You need to connect the client yourself.
  *
  * @example
  * const redis = createSentinel({ name: 'mymaster', sentinelRootNodes: [{ host: 'localhost', port: 26379 }] });
@@ -199,8 +202,9 @@ class NodeRedisAdapter implements ClientAdapter {
 }
 
 /**
- * A withdrawn command stays in the client's queue, but loses its arguments. A real AbortSignal would remove it from the
- * queue. However, up to version 6.1, the queue may stop sending altogether after two commands have been removed.
+ * A withdrawn command stays in the client's queue, but loses its arguments. A real AbortSignal would remove the command
+ * from the queue, which is unsafe. Up to node-redis 6.1, the queue may stop sending altogether after two commands have
+ * been removed.
  */
 class SentNodeRedisCommand implements SentCommand {
   readonly reply: Promise<unknown>;
@@ -216,14 +220,15 @@ class SentNodeRedisCommand implements SentCommand {
 
   withdraw(): void {
     this.#signal.aborted = true;
-    // From version 5 on, the queue skips a command that it cannot encode. Version 4 would throw, so it gets a PING.
+    // From version 5 on, the queue skips a command that it cannot encode. Version 4 would throw instead, so there the
+    // command is replaced with a PING.
     this.#words.splice(0, this.#words.length, this.#signal.isWatched ? undefined : 'PING');
   }
 }
 
 /**
- * The part of an AbortSignal that node-redis uses, which is much cheaper to create than a real one. node-redis does not
- * resend a command whose signal is aborted.
+ * A minimal AbortSignal with only the members that node-redis uses. It is much cheaper to create than a real one.
+ * node-redis does not resend a command whose signal is aborted.
  */
 class WithdrawSignal {
   aborted = false;

@@ -43,7 +43,10 @@ export class SlotMap {
     return this.#owners.every((_, slot) => this.ownerOf(slot)?.id === other.ownerOf(slot)?.id);
   }
 
-  /** Returns one key with this prefix for each primary that may hold such keys. Throws if a slot has no primary. */
+  /**
+   * Finds the primaries that may hold keys with this prefix, and returns a sample key for each of them. Throws if a
+   * slot has no primary.
+   */
   keysWith(prefix: Uint8Array): Map<ClusterPrimary, Buffer> {
     const keys = new Map<ClusterPrimary, Buffer>();
     const slots = new Set<number>();

@@ -17,8 +17,8 @@ import {
 export type { GlideClient, IoredisClient, NodeRedisClient, NodeRedisCluster, NodeRedisSentinel };
 
 /**
- * A Redis client that the application already has, and that `createCache` accepts as its `redis` option. It can come
- * from ioredis, iovalkey, node-redis or Valkey GLIDE.
+ * An existing Redis client of your application, which you can pass to `createCache` as the `redis` option. The client
+ * can come from ioredis, iovalkey, node-redis or Valkey GLIDE.
  *
  * The cache never closes the client. A near cache is not available with an existing client. `createCache` throws a
  * ClientOptionsError for a client that it cannot use, such as a node-redis pool.

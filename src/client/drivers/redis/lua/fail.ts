@@ -6,7 +6,7 @@ import { saveKey } from './save-key.js';
  * The equivalent of LEASE.FAIL. It returns 0 if the token is no longer valid. If the server has no memory left for the
  * error, the load lease is released anyway, and a stale value is deleted.
  *
- * The arguments are the token, the error (or an empty string), and the time for which other readers receive the error.
+ * The arguments are the token, the error (or an empty string), and how long the error is reported to other readers.
  */
 export const failScript = luaScript(
   openKey,

@@ -3,7 +3,10 @@ import { luaScript } from './lua-script.js';
 import { openKey, readValue } from './open-key.js';
 import { saveKey } from './save-key.js';
 
-/** Passed in place of a tag header when a new counter would need tags whose states the client has not read yet. */
+/**
+ * The client passes this placeholder instead of a tag header if it has not yet read the states of the tags. The states
+ * are needed only if the counter turns out to be new.
+ */
 export const UNOPENED_TAGS = 'UNOPENED';
 
 /**
@@ -11,7 +14,7 @@ export const UNOPENED_TAGS = 'UNOPENED';
  *
  *   1     The amount to add.
  *   2, 3  The TTL and tag header of a new counter. With UNOPENED_TAGS, a missing counter yields an error of that name.
- *   4     1 if the values that a cache has stored, which have a load duration, are not written as decimal digits.
+ *   4     1 if the cache does not serialize integers as decimal digits. This applies to values with a load duration.
  *   5, 6  One such value and the integer that it represents, or empty strings if none is known.
  *   7...  The arguments of apply-tag-changes.ts.
  */

@@ -4,8 +4,8 @@ import { saveKey } from './save-key.js';
 
 /**
  * The equivalent of LEASE.EXPIRE for one key. It returns 1 if there was an entry. If the server has no memory left for
- * the header, the key is deleted instead. The script calls UNLINK even for a missing key, so that it fails on a
- * replica.
+ * the header, the key is deleted instead. The script calls UNLINK even for a missing key, so that the script always
+ * fails on a replica.
  */
 export const markStaleScript = luaScript(
   openKey,

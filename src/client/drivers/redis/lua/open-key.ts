@@ -34,8 +34,8 @@
  *   failure             the error of a failed load
  *   alien               the server's error if the key holds another type than a string
  *
- * This part costs one read of the first HEAD_BYTES and one read of the TTL. Expired entries and load leases are
- * ignored, and the next write removes them.
+ * This part costs one read of the first HEAD_BYTES and one read of the TTL. An entry or a load lease that has expired
+ * is ignored, and the next write removes it.
  */
 
 import { serverClock } from './server-clock.js';

@@ -7,7 +7,7 @@ import { saveKey } from './save-key.js';
  * The equivalent of LEASE.GET. The arguments are the mode (lease, early or look), the token, the duration of the load
  * lease, and the arguments of apply-tag-changes.ts.
  *
- * A hit returns before the functions for writing are defined, so it does not pay for them. A server that is out of
+ * On a hit, the script returns before it defines the functions for writing, which saves time. A server that is out of
  * memory grants no load lease. A replica that has no value replies with an error. If the entry records that the loader
  * found nothing, `value` is false, which Redis sends as nil.
  */

@@ -4,8 +4,8 @@ import { saveKey } from './save-key.js';
 
 /**
  * Deletes one key, and returns 1 if there was an entry. Write-throughs in progress stay in the lease record, but may no
- * longer fill. The script calls UNLINK even for a missing key, so that it fails on a replica that has not received the
- * key yet.
+ * longer fill. The script calls UNLINK even for a missing key, so that the script always fails on a replica. This
+ * matters because a replica may not have received the key yet.
  */
 export const removeScript = luaScript(
   openKey,

@@ -7,7 +7,7 @@
  *
  * The key lives until both the entry and the load lease have expired, so a load lease can outlive the entry that it
  * refreshes. In that case, the header records when the entry expires. A plain value is stored without a header, unless
- * the value itself looks like one.
+ * the value itself looks like a header.
  *
  * After a write, the key is read again, because CLIENT TRACKING forgets the readers of a key when it is written. In a
  * cluster, that read fails if the key was deleted while its slot is being migrated.

@@ -2,9 +2,10 @@
  * The part of a script that sets the local variable `now` to the server's clock in milliseconds. It requires the local
  * variable `key`.
  *
- * Some managed services refuse TIME in scripts. The clock is then derived from the key, as its expiry time minus its
- * remaining TTL. For this purpose, a key without a TTL briefly gets one, and a missing key is briefly created. If the
- * server refuses that write, it will also refuse the writes for which the time would matter.
+ * Some managed services refuse TIME in scripts. The script then computes the current time as the key's expiry time
+ * minus its remaining TTL. For this purpose, a key without a TTL briefly gets one, and a missing key is briefly
+ * created. It does no harm if the server refuses that write, because the server will then also refuse the writes that
+ * depend on the time.
  */
 export const serverClock = `
 local clock, now = redis.pcall('TIME'), 0

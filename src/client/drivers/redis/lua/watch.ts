@@ -1,7 +1,7 @@
 import { luaScript } from './lua-script.js';
 import { openKey } from './open-key.js';
 
-/** Returns how many milliseconds are left of the load leases on a key, or 0 if no client is loading or writing it. */
+/** Returns the milliseconds until the load leases on a key expire, or 0 if no client is loading or writing the key. */
 export const watchScript = luaScript(
   openKey,
   `

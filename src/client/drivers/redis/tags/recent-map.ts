@@ -2,9 +2,9 @@
  * A map that forgets entries which have not been used recently. It keeps at least the `least` most recently used
  * entries, and at most twice as many.
  *
- * It consists of a young and an old Map. When the young one is full, it replaces the old one, and entries move back to
- * the young Map when they are used. Deleting the oldest entry of a single Map would take 20 µs, because V8 has to skip
- * all deleted entries to find it.
+ * It consists of a young and an old Map. When the young Map is full, it replaces the old one. An entry in the old Map
+ * moves back to the young Map when it is used. A single Map would be too slow: deleting its oldest entry takes 20 µs,
+ * because V8 has to skip all deleted entries to find it.
  */
 export class RecentMap<V extends {}> {
   readonly #least: number;

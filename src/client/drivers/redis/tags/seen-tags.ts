@@ -1,5 +1,5 @@
 /**
- * Remembers the tag states that this process has seen, and works out since when each tag has been unchanged. A loaded
+ * Remembers the tag states that this process has seen, and works out how long each tag has been unchanged. A loaded
  * value is not stored if any of its tags may have changed since the load began.
  *
  *   The tag has the same state as before.            It has been unchanged since it was first seen in that state.
@@ -7,7 +7,8 @@
  *   It was seen before, but is now missing or new.   Its key was lost, so it may have changed at any time until now.
  *   It is new, and was never seen before.            It is assumed never to have changed.
  *
- * In the last case, the key could also have been lost right after a change. docs/consistency.md describes this limit.
+ * In the last case, the assumption is wrong if the tag's key was lost right after a change. For details of this
+ * limitation, see docs/consistency.md.
  *
  * If the server has promised to report the next change of a tag, the tag's state is known until that report arrives.
  * During that time, values are validated without asking the server.
@@ -17,13 +18,13 @@ import { RecentMap } from './recent-map.js';
 import type { StoredTag, TagState } from './tag-format.js';
 
 interface SeenTag {
-  /** It equals `MISSING.generation` if the tag's key was missing. */
+  /** The tag's generation, or `MISSING.generation` if the tag's key was missing. */
   readonly generation: string;
   readonly expiries: number;
   unchangedSinceMs: number;
   /** When the state was last confirmed, or UNTIL_REPORTED while the server is tracking the tag's key. */
   seenMs: number;
-  /** When its key was last read. */
+  /** When the tag's key was last read. */
   readMs: number;
 }
 
@@ -61,7 +62,7 @@ export class SeenTags {
     return this.#seen.get(tag) !== undefined;
   }
 
-  /** A counter that increases whenever a state that was known may have stopped being current. */
+  /** A counter that increases whenever a known tag state may have become stale. */
   get ended(): number {
     return this.#ended;
   }
@@ -138,7 +139,9 @@ function leastAgeMs(changedMs: number, serverMs = changedMs): number {
   return MIN_CLOCK_RATE * Math.max(0, serverMs - changedMs - 1);
 }
 
-/** For a tag whose key is missing or new, returns the latest time at which a change may have been lost. */
+/**
+ * Returns the latest time at which a tag may have changed unnoticed. It applies to a tag whose key is missing or new.
+ */
 function lostMs(before: SeenTag | undefined, nowMs: number): number {
   // After MIN_TAG_TTL_MS, the key may simply have expired.
   if (before === undefined || nowMs - before.seenMs >= MIN_TAG_TTL_MS) return Number.NEGATIVE_INFINITY;

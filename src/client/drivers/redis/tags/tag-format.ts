@@ -1,6 +1,6 @@
 /**
  * The format in which tags are stored on Redis and Valkey. Each tag has a key that holds its state. A value with tags
- * starts with a tag header, which records the states that its tags had when its load began. The usual content follows.
+ * starts with a tag header, which records the state of each tag at the start of the load. The usual content follows.
  *
  *   tag      \0nh1 - 0 0 0 c Xy3.1 1764041158000 2 1764041150000 1764041158000\n
  *                            |     |             | the times of the last MAX_EXPIRIES expiries
@@ -11,9 +11,10 @@
  *
  * A read compares the tag header with the current states:
  * - If a tag is missing or has another generation, the value counts as deleted.
- * - If a tag has been expired since, the value has been stale since the first of those expiries.
- * - If that has happened more than MAX_EXPIRIES times, the value counts as deleted, because the time of the first
- *   expiry is no longer known.
+ * - If a tag has been expired after the header was written, the value is stale. It became stale at the first such
+ *   expiry.
+ * - If the tag has been expired in that period more than MAX_EXPIRIES times, the value counts as deleted, because the
+ *   time of the first expiry is no longer known.
  *
  * Versions of this library that do not support tags read a tag header as "no entry", and load the value again.
  */
@@ -81,8 +82,8 @@ export function tagsEnd(bytes: Uint8Array, at: number, end: number): number {
 }
 
 /**
- * Returns the time since the first expiry that followed the stored state, or undefined if the value counts as deleted.
- * `nowMs` is a time on the server's clock.
+ * Returns how long a value has been stale, counted from the tag's first expiry after the stored state. Returns
+ * undefined if the value counts as deleted. `nowMs` is a time on the server's clock.
  */
 export function staleForMs({ expiries }: StoredTag, state: TagState, nowMs: number): number | undefined {
   const firstMs = state.expiredMs.at(expiries - state.expiries);

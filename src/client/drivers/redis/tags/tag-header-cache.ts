@@ -7,9 +7,9 @@
  *   #lines     [length: uint32][line] [length][line] ...
  *   #places    hash of a line ──> its offset in #lines
  *
- * The server does not see these uses of a tag, so it would evict the tag's key as idle before it evicts the values. To
- * prevent that, all lines are forgotten every TOUCH_MS. When a line is parsed again, `onIdle` is called for each tag
- * whose key has not been read recently.
+ * A hit that is validated here does not read the tag's key. The server would therefore consider that key idle, and
+ * evict it before the values. To prevent that, all lines are forgotten every TOUCH_MS. When a line is parsed again,
+ * `onIdle` is called for each tag whose key has not been read recently.
  */
 import { Block, copyBytes, equalBytes } from '../../../../base/index.js';
 import { latin1String } from '../../../connection/string-decoders.js';
@@ -36,7 +36,10 @@ export class TagHeaderCache {
     this.#seen = seen;
   }
 
-  /** Returns the end of the line that starts at `at` if it is a tag header with unchanged tags, and `at` otherwise. */
+  /**
+   * Checks whether the line that starts at `at` is a tag header whose tags are unchanged. Returns the end of the line
+   * if so, and `at` otherwise.
+   */
   endOf(block: Block, at: number, end: number, nowMs: number): number {
     // This check avoids hashing another program's value, which may be one very long line.
     if (end - at <= TAGS_HEAD.length || block.view.getInt32(at, true) !== MAGIC) return at;
@@ -82,8 +85,8 @@ export class TagHeaderCache {
 }
 
 /**
- * Hashes a line four bytes at a time. The last few bytes are skipped, but they hold at most the expiry count of the
- * last tag.
+ * Hashes a line four bytes at a time. The last few bytes are skipped, which is harmless because they hold at most the
+ * expiry count of the last tag.
  */
 function hashOf({ view }: Block, at: number, end: number): number {
   let hash = 0;

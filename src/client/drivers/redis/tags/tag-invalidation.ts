@@ -1,15 +1,15 @@
 /**
- * Implements tags on Redis and Valkey. Each value records the states that its tags had when its load began, and each
- * read compares them with the current states in the tags' keys (see tag-format.ts). Deleting or expiring a tag
- * therefore takes a single write, and a value does not have to be in the same slot as its tags.
+ * Implements tags on Redis and Valkey. Each value records the state of its tags at the start of its load. Each read
+ * compares the recorded states with the current ones, which are stored in the tags' keys (see tag-format.ts). Deleting
+ * or expiring a tag therefore takes a single write, and a value does not have to be in the same slot as its tags.
  *
  * - A read fetches the value and each of its tags. It sees every change that was acknowledged before the read began.
- * - A fill opens each tag, which creates or prolongs the tag's key, and then runs the fill script. The fill is refused
- *   if a tag has changed since the load began, which seen-tags.ts decides. If a tag changes later, the stored states no
- *   longer match.
+ * - A fill first opens each tag, which means that it creates the tag's key or extends its TTL. It then runs the fill
+ *   script. The fill is refused if a tag has changed since the load began (see seen-tags.ts). If a tag changes after
+ *   the fill, the recorded states no longer match.
  *
- * A standalone server reports a tag's change on the same connection on which the values are read, ahead of the replies
- * to later reads. So a tag has to be read only once, and again after each change:
+ * A standalone server uses the same connection for values and for reports of tag changes. A report therefore arrives
+ * before the replies to later reads. So a tag has to be read only once, and again after each change:
  *
  *   GET value ──> value                           GET tag ──> its state, which is known from now on
  *   GET value ──> value                           This is a hit, and the tag is not read.
@@ -47,8 +47,8 @@ export interface TagTrackerParts {
   readonly time: TimeSource;
   readonly at: AtTag;
   /**
-   * The prefix that the client prepends to all keys. Tag headers include it, so that clients with a different prefix or
-   * none can find the tags.
+   * The prefix that the client prepends to all keys. Tag headers include it, so that clients with a different prefix,
+   * or without a prefix, can find the tags.
    */
   readonly keyPrefix?: string | undefined;
   /** The tags whose invalidation is still pending. Values with one of these tags cannot be read. */
@@ -124,7 +124,8 @@ export class TagTracker {
     const check = this.#checkAll(header, endMs);
     // If the value turns out to have different tags by now, nobody awaits this promise.
     check.catch(() => {});
-    // If no read was queued, this client cannot reach any of the tags, and nothing would remove the entry again.
+    // Remember the check only if it queued a read, because otherwise nothing would remove it from the map. No read is
+    // queued if this client cannot reach any of the tags.
     if (this.#reads.size > 0) this.#checks.set(header, check);
     return check;
   }

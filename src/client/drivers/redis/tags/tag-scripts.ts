@@ -23,11 +23,12 @@ local left = generation and redis.call('PTTL', key) or 0
 
 /**
  * Ensures that the key of a tag exists, and returns its content and the server's time. The arguments are the generation
- * for a new tag and the time for which the tag is needed, where 0 means forever. The key gets twice that time as its
- * TTL, so that it rarely has to be written.
+ * for a new tag and the time for which the tag is needed, where 0 means forever. The key's TTL is set to twice that
+ * time, so that the TTL rarely has to be extended.
  *
- * With CLIENT TRACKING, the server reports a write to the clients that have read the key, and then forgets them. The
- * script therefore creates a missing key before reading it, and reads the key again after any other write.
+ * With CLIENT TRACKING, the server reports a write to the clients that have read the key, and then stops tracking the
+ * key for those clients. The script therefore creates a missing key before reading it, and reads the key again after
+ * any other write.
  */
 export const openTagScript = luaScript(
   begin,
@@ -56,8 +57,9 @@ return {text, now}
  * Deletes or expires a tag, and returns the new content of its key. The arguments are the next generation, the minimum
  * TTL, and either 'delete' or 'expire'.
  *
- * The key is deleted before it is written. A server that is out of memory refuses only the first write of a script, and
- * never refuses a delete. So the tag changes even on a full server, which also keeps loads in flight from being stored.
+ * The script deletes the key before it writes the key, so that the tag changes even if the server is out of memory.
+ * Such a server refuses a write only if it is the script's first one, and never refuses a delete. The changed tag also
+ * prevents loads in flight from storing their values.
  */
 export const changeTagScript = luaScript(
   begin,

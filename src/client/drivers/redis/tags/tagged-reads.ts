@@ -1,11 +1,11 @@
 /**
  * Reads values that have tags. The value's tag header is first compared with the current states of the tags. If no tag
- * has changed and the value is fresh, it is a hit. In all other cases the read script decides, and receives the result
- * of the comparison as arguments.
+ * has changed and the value is fresh, the read is a hit. In all other cases, the result of the comparison is passed to
+ * the read script, which determines the answer.
  *
- * The tags of a value are known only from its header, which would make a second round trip necessary. So unless the
- * server reports changes of tags, the headers of recently read keys are remembered. The next read then requests the
- * value and its tags together.
+ * The client finds out a value's tags only from its header, so reading the tags would normally take a second round
+ * trip. To avoid that, the client remembers the headers of recently read keys, unless the server reports changes to
+ * tags. The next read then requests the value and its tags together.
  */
 import { isOverloaded } from '../../../batch/backpressure.js';
 import { ReplyFailure } from '../../../errors.js';
@@ -17,7 +17,7 @@ import type { ReadHandler, ReadMode } from '../../engine.js';
 import { RecentMap } from './recent-map.js';
 import { type CheckedTags, CURRENT, type TagTracker } from './tag-invalidation.js';
 
-/** The checked tags of a value that is about to be read with the script. */
+/** The result of checking a value's tags before the value is read with the script. */
 export interface AskedTags extends CheckedTags {
   /**
    * The ticket for the answer. It is drawn before the tags are read, so that any later change keeps the value out of
@@ -35,7 +35,7 @@ export type AskScript = <R>(
   tags?: AskedTags,
 ) => Promise<R>;
 
-/** A comparison in flight of the tags that a value had when it was last read. */
+/** A tag comparison that is in flight. It uses the tag header that the value had when it was last read. */
 export interface ExpectedTags {
   readonly header: string;
   readonly ticket: number;
@@ -71,7 +71,10 @@ export class TaggedReads {
     return header === undefined ? undefined : this.#check(header, endMs);
   }
 
-  /** Returns a finished comparison for a value that has just been read and whose tags are known to be unchanged. */
+  /**
+   * Returns a comparison that is already complete. Use it for a value that has just been read if its tags are known to
+   * be unchanged.
+   */
   unchanged(header: string): ExpectedTags {
     const checked = Promise.resolve({ header, staleMs: CURRENT, newHeader: header });
     return { header, ticket: this.#drawTicket(), checked };
@@ -103,8 +106,8 @@ export class TaggedReads {
         return handler.onError(error);
       }
     };
-    // The connection may have had no room for the tag reads that were sent along with the value. The value's reply has
-    // freed some, so they are retried.
+    // The tag reads that were sent along with the value may have been rejected because too many calls were in flight.
+    // The value's reply has made room, so the tag reads are retried.
     const failed = (error: unknown): R | Promise<R> =>
       isOverloaded(error) && checked === expected?.checked
         ? this.read(header, key, mode, endMs, handler)
@@ -113,8 +116,8 @@ export class TaggedReads {
   }
 
   /**
-   * Runs a script that both reads and writes a key. `call` receives the arguments for apply-tag-changes.ts. They are empty
-   * at first, and are filled in if the script reports that the value has tags.
+   * Runs a script that both reads and writes a key. `call` receives the arguments for apply-tag-changes.ts. These
+   * arguments are empty on the first attempt, and are filled in if the script reports that the value has tags.
    */
   async write<R>(
     deadlineMs: number,
@@ -145,7 +148,8 @@ export function tagHeaderIn(error: unknown): string | undefined {
 }
 
 /**
- * Converts a comparison to the arguments of apply-tag-changes.ts. Infinity cannot be passed to a script, so it is 'gone'.
+ * Converts a comparison to the arguments of apply-tag-changes.ts. Infinity cannot be passed to a script, so it is sent
+ * as 'gone'.
  */
 export function tagArguments({ header, staleMs, newHeader }: CheckedTags): (string | number)[] {
   return [header, staleMs === Number.POSITIVE_INFINITY ? 'gone' : staleMs, newHeader];

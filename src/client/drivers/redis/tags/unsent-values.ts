@@ -1,6 +1,6 @@
 /**
  * Preserves the order of the calls for a key. A value with tags can be sent only after its tags have been opened, which
- * takes a round trip. Later calls for the same key wait until then, so that they do not overtake it.
+ * takes a round trip. Later calls for the same key wait until then, so that they do not overtake the value.
  *
  *   put      open the tags ──────> reply, send the value ──────>
  *   remove         wait ─────────────────────────── send the delete ──────>
@@ -11,7 +11,10 @@ export class UnsentValues {
   /** For each key, a promise that resolves right after its last value has been sent. */
   readonly #sent = new Map<string, Promise<void>>();
 
-  /** Resolves to the result of `tags` when it is the value's turn. The caller must then send the value immediately. */
+  /**
+   * Resolves to the result of `tags` once all earlier values for the key have been sent. The caller must then send the
+   * value immediately.
+   */
   add<T>(key: string, tags: Promise<T>): Promise<T> {
     const before = this.#sent.get(key);
     const due = before === undefined ? tags : allOrError<unknown>([before, tags]).then(() => tags);
@@ -23,7 +26,7 @@ export class UnsentValues {
     return due;
   }
 
-  /** Returns a promise that resolves when all values for a key have been sent, or undefined if none is waiting. */
+  /** Returns a promise that resolves when all values for a key have been sent, or undefined if no value is waiting. */
   sent(key: string | Uint8Array): Promise<void> | undefined {
     return this.#sent.size === 0 || typeof key !== 'string' ? undefined : this.#sent.get(key);
   }
