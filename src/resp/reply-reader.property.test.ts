@@ -104,7 +104,7 @@ describe('ReplyReader, properties', () => {
             reader.feed(Block.of(chunk), 0, chunk.length);
             while (reader.next() === READY) replies.push(reader.reply);
           }
-          assert.equal(reader.error, '');
+          assert.equal(reader.error, undefined);
           assert.deepEqual(
             replies,
             all.map((one) => one.reply),
@@ -141,7 +141,7 @@ describe('ReplyReader, properties', () => {
             let result = reader.next();
             while (result === READY) result = reader.next();
             assert.ok(reader.pendingBytes <= bad.length);
-            if (result === FAILED) return assert.match(reader.error, /^Protocol error: ./);
+            if (result === FAILED) return assert.match(String(reader.error), /^Protocol error: ./);
           }
         },
       ),

@@ -102,7 +102,7 @@ function readAll(chunks: readonly string[]): { replies: Reply<string>[]; error: 
     // The reader must not read the chunk again.
     block.bytes.fill(33);
   }
-  return { replies, error: reader.error };
+  return { replies, error: reader.error ?? '' };
 }
 
 describe('ReplyReader', () => {
@@ -220,7 +220,7 @@ describe('ReplyReader', () => {
       const reader = ReplyReader.of(bulkText, limits);
       reader.feed(Block.of(wire), 0, wire.length);
       assert.equal(reader.next(), FAILED);
-      assert.match(reader.error, /reply larger than 100 bytes/);
+      assert.match(String(reader.error), /reply larger than 100 bytes/);
     }
     const reader = ReplyReader.of(bulkText, limits);
     const many = ':1\r\n'.repeat(100);

@@ -47,7 +47,8 @@ const BIG_NUMBER_FORM = /^[+-]?\d+$/;
 
 export class ReplyReader<B = Uint8Array> {
   reply: Reply<B> = null;
-  error = '';
+  /** Why the stream cannot be read. It is set once `next` has returned FAILED. */
+  error: string | undefined;
 
   readonly #limits: ReplyLimits;
   readonly #decode: BulkDecoder<B>;
@@ -97,7 +98,7 @@ export class ReplyReader<B = Uint8Array> {
 
   /** Reads bytes [at, end) of `block` next. The block must not change until next() returns NEED_MORE. */
   feed(block: Block, at: number, end: number): void {
-    if (this.error !== '') return;
+    if (this.error !== undefined) return;
     assert(
       this.#at === this.#end,
       'ReplyReader.feed: the last chunk is not used up, call next() until NEED_MORE',
@@ -108,11 +109,11 @@ export class ReplyReader<B = Uint8Array> {
   }
 
   next(): ReadResult {
-    if (this.error !== '') return FAILED;
+    if (this.error !== undefined) return FAILED;
     while (this.#at < this.#end) {
       const complete = this.#bulkType === 0 ? this.#readLine() : this.#gather();
       if (complete) return READY;
-      if (this.error !== '') return FAILED;
+      if (this.error !== undefined) return FAILED;
     }
     this.#block = nothing;
     this.#at = this.#end = 0;

@@ -66,13 +66,13 @@ export const connectionFailures: Cases = {
     const key = stage.key();
     await a.put(key, 1);
     await a.hit(key);
-    assert.equal(a.count('unsound'), 0);
+    assert.equal(a.count('untrusted'), 0);
     assert.equal(a.count('reachable'), 1);
     network.hang();
     const under = assert.rejects(a.read(key), failsWith(LOST, true));
     network.cut();
     await under;
-    if (stage.traits.tracks) await a.hears('unsound');
+    if (stage.traits.tracks) await a.hears('untrusted');
     await a.hears('unreachable');
     await assert.rejects(a.read(key), failsWith(LOST, true));
     network.resume();

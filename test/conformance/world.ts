@@ -55,7 +55,7 @@ export interface EngineTraits {
 }
 
 interface Told {
-  readonly what: 'woken' | 'invalidated' | 'unsound' | 'reachable' | 'unreachable';
+  readonly what: 'woken' | 'invalidated' | 'untrusted' | 'reachable' | 'unreachable';
   readonly key: string | undefined;
   /** The number of answers and notifications that came before this one. */
   readonly at: number;
@@ -152,7 +152,7 @@ export class EngineClient implements EngineListener {
   }
 
   onUntrusted(): void {
-    this.#note('unsound');
+    this.#note('untrusted');
   }
 
   onTrusted(): void {}

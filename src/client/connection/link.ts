@@ -243,7 +243,7 @@ export class Link {
     for (;;) {
       const result = reader.next();
       if (result !== READY) {
-        if (result === FAILED) this.#failProtocol(reader.error);
+        if (result === FAILED) this.#failProtocol(reader.error as string);
         break;
       }
       const { reply } = reader;

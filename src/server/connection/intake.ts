@@ -122,7 +122,7 @@ export class Intake {
     const { reader } = session;
     if (reader.giveTo(this.#batch, session)) return this.#batch.executed;
     const result = reader.next();
-    if (result === FAILED) this.#refuse(session, reader.error);
+    if (result === FAILED) this.#refuse(session, reader.error as string);
     if (result !== READY) return 0;
     dispatch(session, reader.request);
     return 1;

@@ -61,15 +61,14 @@ function passesGate(session: CommandSession, command: Command, request: Request)
   const { gate } = session.node;
   if (gate === undefined) return true;
   const elsewhere = gate.routingError(session, command, request);
-  const refusal = elsewhere === '' ? gate.readOnlyError(session, command, request) : '';
-  const isServed = elsewhere === '' && refusal === '';
-  if (isServed && !gate.mustWaitForReplicas(session, command, request)) return true;
-  if (isServed || gate.shouldWait(session, elsewhere)) {
+  const refusal = elsewhere ?? gate.readOnlyError(session, command, request);
+  if (refusal === undefined && !gate.mustWaitForReplicas(session, command, request)) return true;
+  if (refusal === undefined || (elsewhere !== undefined && gate.shouldWait(session, elsewhere))) {
     session.node.pauses.postpone(session, request);
     return false;
   }
   if ((command.flags & Trait.ADDS) !== 0) gate.failLoad(session, request);
-  reject(session, command, elsewhere || refusal, elsewhere !== '');
+  reject(session, command, refusal, elsewhere !== undefined);
   return false;
 }
 
@@ -212,9 +211,9 @@ function dispatchHeard(session: CommandSession, request: Request): void {
 function admit(session: CommandSession, command: Command, request: Request): void {
   const { node, transaction } = session;
   const refusal = refusalOf(session, command);
-  if (refusal === '' && !passesGate(session, command, request)) return;
-  const error = refusal || refusalInMode(session, command);
-  if (error !== '') {
+  if (refusal === undefined && !passesGate(session, command, request)) return;
+  const error = refusal ?? refusalInMode(session, command);
+  if (error !== undefined) {
     reject(session, command, error);
   } else if ((node.modes & NodeMode.PAUSED) !== 0 && node.pauses.catches(session, command)) {
     node.pauses.postpone(session, request);
@@ -247,21 +246,21 @@ export function executeWithCare(session: CommandSession, command: Command, reque
   if ((node.modes & NodeMode.MONITORED) !== 0) node.monitors.show(session, command, request);
 }
 
-/** The error, or '' if the session may use the command. */
-function refusalOf({ modes, transaction }: CommandSession, { flags }: Command): string {
+/** Returns the error reply if the session may not use the command. */
+function refusalOf({ modes, transaction }: CommandSession, { flags }: Command): string | undefined {
   if ((modes & Mode.UNAUTHENTICATED) !== 0 && (flags & Trait.NO_AUTH) === 0)
     return 'NOAUTH Authentication required.';
   const isAllowed = transaction === undefined || (flags & Trait.NO_MULTI) === 0;
-  return isAllowed ? '' : 'ERR Command not allowed inside a transaction';
+  return isAllowed ? undefined : 'ERR Command not allowed inside a transaction';
 }
 
-/** The error if the session is subscribed or monitors, or ''. */
-function refusalInMode({ modes }: CommandSession, { flags, name }: Command): string {
+/** Returns the error reply if the command is not allowed while the session is subscribed or monitoring. */
+function refusalInMode({ modes }: CommandSession, { flags, name }: Command): string | undefined {
   if ((modes & Mode.SUBSCRIBED) !== 0 && (flags & Trait.WHILE_SUBSCRIBED) === 0)
     return `ERR Can't execute '${name}': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this context`;
   if ((modes & Mode.MONITOR) !== 0 && (flags & (Trait.READONLY | Trait.WRITE | Trait.PUBLISHES)) !== 0)
     return "ERR Replica can't interact with the keyspace";
-  return '';
+  return undefined;
 }
 
 /** In MULTI the transaction fails, too. An error that redirects to another node must not become an EXECABORT. */

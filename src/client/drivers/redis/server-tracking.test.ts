@@ -57,8 +57,8 @@ test('if tracking is refused, the node stays untrusted and the listener receives
     { tracks: true, trackingReply: REFUSALS[1] },
     async ({ driver, peer, time, told, trustedSinceMs }) => {
       await eventually(() => told.length === 4, 'the listener was notified');
-      const [, unsound, why] = told;
-      assert.equal(unsound, 'untrusted 0');
+      const [, untrusted, why] = told;
+      assert.equal(untrusted, 'untrusted 0');
       assert.match(
         why,
         /^The server at 127\.0\.0\.1:\d+ does not report changes .*NOPERM.*Allow this user to call CLIENT TRACKING.*remove the near option\.$/,
@@ -139,7 +139,7 @@ test('without permission for CLIENT CACHING, waiting readers poll', async () => 
 
 test('the heartbeat detects SWAPDB, and reports the node as untrusted', async () => {
   await withDriver({ tracks: true }, async ({ peer, time, told, trustedSinceMs }) => {
-    for (const [calls, unsound] of [
+    for (const [calls, untrusted] of [
       [1, 1],
       [1, 1],
       [2, 2],
@@ -150,7 +150,7 @@ test('the heartbeat detects SWAPDB, and reports the node as untrusted', async ()
       assert.deepEqual(await peer.request(), SWAPS);
       peer.write(`${SWAPPED}:${calls}\r\n`);
       await eventually(() => trustedSinceMs.length === 1, 'it was answered');
-      assert.equal(told.filter((one) => one === 'untrusted 0').length, unsound, `${calls} calls`);
+      assert.equal(told.filter((one) => one === 'untrusted 0').length, untrusted, `${calls} calls`);
     }
   });
 });

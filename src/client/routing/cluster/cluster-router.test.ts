@@ -200,7 +200,7 @@ test('a failover drops both primaries from the near cache, wakes waiting readers
       p.answer = () => HIT;
       r.answer = () => HIT;
       assert.equal((await outcome(read())).value?.node, engine.nodeOf(KEY));
-      await stage.passes(() => sinceMs.length > 1, 'the primary is sound');
+      await stage.passes(() => sinceMs.length > 1, 'the primary is trusted');
       told.length = 0;
       await p.stop();
       cluster.agree(withPrimary(cluster.first(), 1));
@@ -220,16 +220,16 @@ test('a node that cannot report changes is not trusted by the near cache', async
   await withCluster(
     async (stage) => {
       const { p, told, sinceMs } = stage;
-      await stage.passes(() => sinceMs.length > 2, 'it is sound');
+      await stage.passes(() => sinceMs.length > 2, 'it is trusted');
       assert.deepEqual(
-        told.filter((each) => each.startsWith('unsound')),
+        told.filter((each) => each.startsWith('untrusted')),
         [],
       );
       p.pushes = null;
-      await stage.passes(() => told.includes('untrusted 0') || told.includes('untrusted 1'), 'it says so');
+      await stage.passes(() => told.includes('untrusted 0') || told.includes('untrusted 1'), 'the node is reported as untrusted');
       const heard = sinceMs.length;
       p.pushes = 0;
-      await stage.passes(() => sinceMs.length > heard, 'it is sound again');
+      await stage.passes(() => sinceMs.length > heard, 'it is trusted again');
     },
     { tracks: true },
   );

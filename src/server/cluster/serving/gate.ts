@@ -111,7 +111,7 @@ export class Gate implements MemberListener {
 
   /** Whether reads are fresh enough here; true for a node without a shard. */
   get canRead(): boolean {
-    return this.#role === 'none' || this.#readError() === '';
+    return this.#role === 'none' || this.#readError() === undefined;
   }
 
   /** On a replica: whether it has recently had everything that its primary wrote. */
@@ -180,8 +180,8 @@ export class Gate implements MemberListener {
     this.#staleMs = undefined;
   }
 
-  /** The error if the command cannot be served here, MOVED included; '' if it can. */
-  routingError(session: Session, command: CommandTraits, request: Request): string {
+  /** Returns the error reply, such as MOVED, if this node cannot serve the command. */
+  routingError(session: Session, command: CommandTraits, request: Request): string | undefined {
     const { flags, keyAt } = command;
     if (keyAt === 0 || (flags & Trait.MAY_TAKE_AWAY) !== 0)
       return this.#unusualRoutingError(session, command, request);
@@ -194,7 +194,7 @@ export class Gate implements MemberListener {
       : refusal;
   }
 
-  #unusualRoutingError(session: Session, command: CommandTraits, request: Request): string {
+  #unusualRoutingError(session: Session, command: CommandTraits, request: Request): string | undefined {
     const { flags } = command;
     if ((flags & Trait.EXECUTES) !== 0) return this.#transactionError(session);
     if (this.view === undefined && discoveryCommands.has(command.name)) return clusterErrors.noTopology;
@@ -202,8 +202,8 @@ export class Gate implements MemberListener {
   }
 
   /** A replica executes no writes, not even those without keys. */
-  readOnlyError(session: Session, command: CommandTraits, request: Request): string {
-    return this.#role === 'replica' && writes(session, command, request) ? clusterErrors.readOnlyReplica : '';
+  readOnlyError(session: Session, command: CommandTraits, request: Request): string | undefined {
+    return this.#role === 'replica' && writes(session, command, request) ? clusterErrors.readOnlyReplica : undefined;
   }
 
   /** Whether this write waits until replicas have caught up. */
@@ -211,9 +211,9 @@ export class Gate implements MemberListener {
     return this.member.isFull && writes(session, command, request);
   }
 
-  #transactionError(session: Session): string {
+  #transactionError(session: Session): string | undefined {
     const { transaction } = session;
-    if (transaction === undefined) return '';
+    if (transaction === undefined) return undefined;
     let slot = NO_SLOT;
     let changes = false;
     let onlyReads = true;
@@ -244,18 +244,18 @@ export class Gate implements MemberListener {
     return slot;
   }
 
-  #errorFor(session: Session, slot: number, flags: number, changes: boolean, onlyReads?: boolean): string {
+  #errorFor(session: Session, slot: number, flags: number, changes: boolean, onlyReads?: boolean): string | undefined {
     if (slot < 0) {
       if (slot === CROSS_SLOT) return clusterErrors.crossSlot;
-      if (changes) return this.#role === 'replica' ? '' : this.#writeError(flags);
+      if (changes) return this.#role === 'replica' ? undefined : this.#writeError(flags);
       // For example SCAN, which reads local data.
-      return (flags & Trait.READONLY) !== 0 && this.#role !== 'none' ? this.#readError() : '';
+      return (flags & Trait.READONLY) !== 0 && this.#role !== 'none' ? this.#readError() : undefined;
     }
     const { view } = this;
     if (view === undefined) return clusterErrors.noTopology;
     const route = view.routeOf(slot);
     // Needs no lease: clients subscribe where the slot is listed, and are unsubscribed when it moves.
-    if ((flags & Trait.SHARD_CHANNEL) !== 0 && route.listed.node === view.self.node) return '';
+    if ((flags & Trait.SHARD_CHANNEL) !== 0 && route.listed.node === view.self.node) return undefined;
     if (route === view.own) {
       if (this.#role === 'primary') return changes ? this.#writeError(flags) : this.#readError();
       const canBeHere = onlyReads ?? readsOnly(flags, changes);
@@ -267,10 +267,10 @@ export class Gate implements MemberListener {
     return movedError(slot, primary);
   }
 
-  #writeError(flags: number): string {
+  #writeError(flags: number): string | undefined {
     if (this.#checkedWrites > 0) {
       this.#checkedWrites--;
-      return '';
+      return undefined;
     }
     if (this.#role !== 'primary')
       return this.view === undefined ? clusterErrors.noTopology : clusterErrors.noShard;
@@ -280,7 +280,7 @@ export class Gate implements MemberListener {
       return problem === 'lease' ? clusterErrors.noLease : clusterErrors.silentReplicas;
     }
     this.#checkedWrites = (flags & Trait.MEASURED) === 0 ? CHECKED_WRITES - 1 : 0;
-    return '';
+    return undefined;
   }
 
   /** A refused fill ends its load: clients that wait for it need not wait until the load lease expires. */
@@ -292,10 +292,10 @@ export class Gate implements MemberListener {
     leases.table.fail(session.db, block, starts[1], lengths[1], token, '', 0, clock.monotonicMs());
   }
 
-  #readError(): string {
+  #readError(): string | undefined {
     this.#staleMs ??= this.member.staleMs();
     if (!Number.isFinite(this.#staleMs)) return clusterErrors.incompleteCopy;
-    return this.#staleMs <= this.#node.config.maxStaleMs ? '' : clusterErrors.stale;
+    return this.#staleMs <= this.#node.config.maxStaleMs ? undefined : clusterErrors.stale;
   }
 
   /**

@@ -222,7 +222,7 @@ function askAndWait(session: CommandSession, request: Request, waitMs: number): 
   const reply = (waits: boolean): boolean => {
     // Another node may serve the key by now.
     const elsewhere = command === undefined ? undefined : node.gate?.routingError(session, command, later);
-    if (elsewhere !== undefined && elsewhere !== '') {
+    if (elsewhere !== undefined) {
       node.outbox.push(session);
       session.out.error(elsewhere);
       return true;

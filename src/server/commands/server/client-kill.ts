@@ -37,13 +37,13 @@ function readFilter(session: CommandSession, request: Request): Filter | undefin
   const filter: Filter = { ...anybody };
   for (let i = 2; i < request.count; i += 2) {
     const problem = i + 1 < request.count ? readOption(filter, request, i) : SYNTAX;
-    if (problem !== '') return fail(session, problem);
+    if (problem !== undefined) return fail(session, problem);
   }
   return filter;
 }
 
-/** Returns the error, or ''. */
-function readOption(filter: Filter, request: Request, i: number): string {
+/** Adds one option to the filter. Returns the error reply if the option is invalid. */
+function readOption(filter: Filter, request: Request, i: number): string | undefined {
   const value = request.text(i + 1);
   if (request.is(i, 'ID')) {
     const id = request.bigInteger(i + 1);
@@ -63,7 +63,7 @@ function readOption(filter: Filter, request: Request, i: number): string {
   } else {
     return SYNTAX;
   }
-  return '';
+  return undefined;
 }
 
 /** Returns their number. */

@@ -11,6 +11,7 @@ const MAX_PREFIXES = 4096;
 const MAX_PREFIXES_BYTES = 1024 * 1024;
 const LONG_PREFIX = `ERR PREFIX is longer than ${MAX_KEY_BYTES} bytes, which is the longest key there can be`;
 const MANY_PREFIXES = `ERR A client can have at most ${MAX_PREFIXES} prefixes, together at most ${MAX_PREFIXES_BYTES} bytes long`;
+const NOT_TRACKING = 'ERR CLIENT CACHING can be called only when the client is in tracking mode with OPTIN or OPTOUT mode enabled';
 const SWITCHES_BROADCAST =
   "ERR You can't switch BCAST mode on/off before disabling tracking for this client, and then re-enabling it with a different mode.";
 const SWITCHES_OPT =
@@ -22,7 +23,7 @@ export const clientTrackingHandlers = {
     if (wanted === undefined) return;
     if (request.is(2, 'ON')) {
       const problem = problemWith(session, wanted);
-      if (problem !== '') return session.out.error(problem);
+      if (problem !== undefined) return session.out.error(problem);
       session.node.tracking.enable(session, wanted, wanted.prefixes);
     } else if (request.is(2, 'OFF')) {
       session.node.tracking.forget(session);
@@ -32,8 +33,9 @@ export const clientTrackingHandlers = {
 
   'client|caching'(session, request) {
     const { tracking, out } = session;
+    if (tracking === undefined) return out.error(NOT_TRACKING);
     const problem = cachingProblem(tracking, request);
-    if (tracking === undefined || problem !== '') return out.error(problem);
+    if (problem !== undefined) return out.error(problem);
     tracking.caching = true;
     out.ok();
   },
@@ -84,8 +86,8 @@ function readOptions(session: CommandSession, request: Request): Wanted | undefi
   return wanted;
 }
 
-/** The first problem, in the order in which Redis checks; '' if there is none. */
-function problemWith(session: CommandSession, wanted: Wanted): string {
+/** Returns the error reply for the first problem, if there is one. The checks are in the same order as in Redis. */
+function problemWith(session: CommandSession, wanted: Wanted): string | undefined {
   const current = session.tracking;
   if (!wanted.broadcast && wanted.prefixes.length > 0)
     return 'ERR PREFIX option requires BCAST mode to be enabled';
@@ -95,16 +97,16 @@ function problemWith(session: CommandSession, wanted: Wanted): string {
   if (wanted.optIn && wanted.optOut) return "ERR You can't specify both OPTIN mode and OPTOUT mode";
   if ((wanted.optIn && current?.optOut === true) || (wanted.optOut && current?.optIn === true))
     return SWITCHES_OPT;
-  return wanted.broadcast ? prefixProblem(wanted.prefixes, current?.prefixes ?? new Set()) : '';
+  return wanted.broadcast ? prefixProblem(wanted.prefixes, current?.prefixes ?? new Set()) : undefined;
 }
 
-function prefixProblem(prefixes: readonly string[], existing: ReadonlySet<string>): string {
+function prefixProblem(prefixes: readonly string[], existing: ReadonlySet<string>): string | undefined {
   const all = [...existing, ...prefixes];
   const bytes = all.reduce((sum, prefix) => sum + prefix.length, 0);
   if (all.length > MAX_PREFIXES || bytes > MAX_PREFIXES_BYTES) return MANY_PREFIXES;
   const overlapping = overlappingOf(all);
   const at = prefixes.findIndex((prefix) => overlapping.has(prefix));
-  if (at < 0) return '';
+  if (at < 0) return undefined;
   const prefix = prefixes[at];
   const overlaps = (other: string): boolean => prefix.startsWith(other) || other.startsWith(prefix);
   const old = [...existing].sort().find(overlaps);
@@ -136,12 +138,10 @@ function collisionText(prefix: string, which: string, other: string): string {
   return `ERR Prefix '${prefix}' overlaps with ${which} prefix '${other}'. Prefixes for a single client must not overlap.`;
 }
 
-function cachingProblem(tracking: TrackingState | undefined, request: Request): string {
-  if (tracking === undefined)
-    return 'ERR CLIENT CACHING can be called only when the client is in tracking mode with OPTIN or OPTOUT mode enabled';
+function cachingProblem(tracking: TrackingState, request: Request): string | undefined {
   const [isYes, isNo] = [request.is(2, 'YES'), request.is(2, 'NO')];
   if (!isYes && !isNo) return SYNTAX;
-  if (isYes ? tracking.optIn : tracking.optOut) return '';
+  if (isYes ? tracking.optIn : tracking.optOut) return undefined;
   const [word, mode] = isYes ? ['YES', 'OPTIN'] : ['NO', 'OPTOUT'];
   return `ERR CLIENT CACHING ${word} is only valid when tracking is enabled in ${mode} mode.`;
 }
