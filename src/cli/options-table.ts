@@ -232,7 +232,7 @@ export const optionsTable = {
     kind: size(optionRanges.outputPauseBytes),
     default: defaults.outputPauseBytes,
     group: 'Clients',
-    help: 'Stop executing the commands of a client while it has more than this amount of unread replies',
+    help: 'Pause the commands of a client while its unread replies exceed this size',
   }),
   'output-limit-normal': option({
     kind: outputLimit(),

@@ -155,7 +155,7 @@ test('a value that wrap has cached can be read with getMany, peek and explain', 
   assert.equal(await read(world, square(7)), 49);
   assert.equal(calls, 1);
   assert.deepEqual(await read(world, cache.getMany(['square:7', 'square:8'])), [49, undefined]);
-  await assert.rejects(cache.getMany('square:7' as never), /The keys must be an array, but are "square:7"/);
+  await assert.rejects(cache.getMany('square:7' as never), /The keys must be an array\. Received "square:7"/);
   const peeked = (await read(world, cache.peek('square:7'), 1)) as {
     value: number;
     state: string;

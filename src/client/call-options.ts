@@ -235,7 +235,7 @@ export function resolveIncrement(
 function checkIsObject(options: unknown, example: string): void {
   if (typeof options === 'object' && options !== null && !Array.isArray(options)) return;
   throw new ClientOptionsError([
-    `The options must be an object such as ${example}, but are ${shown(options)}.`,
+    `The options must be an object such as ${example}. Received ${shown(options)}.`,
   ]);
 }
 

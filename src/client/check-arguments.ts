@@ -10,7 +10,7 @@ function throwInvalid(message: string): never {
 }
 
 export function checkKeys(keys: readonly string[]): void {
-  if (!Array.isArray(keys)) throwInvalid(`The keys must be an array, but are ${shown(keys)}.`);
+  if (!Array.isArray(keys)) throwInvalid(`The keys must be an array. Received ${shown(keys)}.`);
 }
 
 /**
@@ -31,7 +31,7 @@ export function checkEntries(entries: ByKey<unknown>): Map<string, unknown> {
   const values = asMap(entries) as Map<string, unknown> | undefined;
   if (values === undefined)
     throwInvalid(
-      `The entries must be a Map or an object that maps keys to values, but are ${shown(entries)}.`,
+      `The entries must be a Map or an object that maps keys to values. Received ${shown(entries)}.`,
     );
   return values === entries ? new Map(values) : values;
 }

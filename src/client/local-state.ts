@@ -4,11 +4,11 @@
  * removed from all three.
  */
 import type { ResolvedLoadOptions } from './call-options.js';
-import type { Dispatcher } from './dispatcher.js';
 import type { HitAnswer } from './drivers/answer.js';
 import { type Payload, UNTRACKED } from './drivers/engine.js';
 import type { PendingTags } from './invalidate/pending-tags.pure.js';
 import { isEscaped } from './key-names.js';
+import type { Dispatcher } from './key-order-dispatcher.js';
 import type { Caller } from './load/load-request.js';
 import { SingleFlight } from './load/single-flight.pure.js';
 import { UnstoredValues } from './load/unstored-values.pure.js';

@@ -2,8 +2,8 @@
 import type { RandomSource } from '../base/index.js';
 import type { Topology, TopologyChange, TopologyDiff, TopologyNode } from '../topology/index.js';
 import type { RegisterDisk, RegisterMessage } from './consensus/messages.js';
-import type { PlanOptions } from './failover/cluster-health.js';
 import type { ExpiryReport } from './failover/expired-grants.js';
+import type { PlanOptions } from './failover/planner-inputs.js';
 import type { LeaseMessage } from './lease/messages.js';
 import type { SwimMessage } from './membership/messages.js';
 import type { Outbox } from './step.js';

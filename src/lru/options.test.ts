@@ -54,7 +54,7 @@ test('exactly one of maxEntries and maxBytes must be given', () => {
     problemsOf({ maxEntries: 1, maxBytes: 1e6 }).join(),
     /^Exactly one of maxEntries and maxBytes must be set, but both are/,
   );
-  assert.match(problemsOf(undefined).join(), /^The options must be an object, but are undefined/);
+  assert.match(problemsOf(undefined).join(), /^The options must be an object\. Received undefined/);
   assert.match(
     problemsOf({ maxEntries: 5, values: 'string' }).join(),
     /^values is not an option of this kind of cache/,

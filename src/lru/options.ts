@@ -145,7 +145,7 @@ export function resolveByteOptions<Kind extends ValueKind>(
 export function isByteOptions(options: object): boolean {
   if (typeof options !== 'object' || options === null) {
     throw new LruOptionsError([
-      `The options must be an object, but are ${shown(options)}. Pass { maxEntries } or { maxBytes, values }.`,
+      `The options must be an object. Received ${shown(options)}. Pass { maxEntries } or { maxBytes, values }.`,
     ]);
   }
   const { maxEntries, maxBytes } = options as { maxEntries?: unknown; maxBytes?: unknown };

@@ -13,14 +13,14 @@ export type {
   MemberStatus,
 } from './cluster/serving/cluster-status.js';
 export type { TimelineEntry } from './cluster/timeline.js';
-export type { Parameter } from './config/config-parameter.js';
-export { parameters as configParameters } from './config/config-table.js';
 export {
   DEFAULT_MEMORY_SHARE,
   defaultMemoryBytes,
   type MemoryLimit,
   memoryLimit,
-} from './config/memory-limit.js';
+} from './config/available-memory.js';
+export type { Parameter } from './config/config-parameter.js';
+export { parameters as configParameters } from './config/config-table.js';
 export {
   type AckWrites,
   ackWrites,

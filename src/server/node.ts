@@ -1,11 +1,11 @@
 /** Starts and stops a node. After `drain` or `stop`, the node no longer keeps the process alive. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { FirstPlan } from './cluster/cluster-admin.js';
-import { handOverBeforeShutdown } from './cluster/hand-over.js';
 import { joinCluster } from './cluster/join-cluster.js';
+import { handOverBeforeShutdown } from './cluster/run-hand-over.js';
 import type { ClusterStatus } from './cluster/serving/cluster-status.js';
 import type { ShardHost } from './cluster/shard-host.js';
-import { defaultMemoryBytes } from './config/memory-limit.js';
+import { defaultMemoryBytes } from './config/available-memory.js';
 import { type NodeOptions, OptionsError, optionRanges, resolve } from './config/options.js';
 import { drain } from './connection/drain.js';
 import { Listener } from './connection/listener.js';

@@ -1,5 +1,5 @@
 /**
- * A dense, unordered list of the entries that have an expiry time. expiry-sampler.ts draws random entries from it.
+ * A dense, unordered list of the entries that have an expiry time. active-expiry.ts draws random entries from it.
  *
  *   list   [ref][ref][ref]...         in segments of one arena page
  *   entry  POSITION = its index in the list; the last entry takes the place of a removed one

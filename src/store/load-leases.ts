@@ -33,7 +33,7 @@ import type { Ref } from './layout.js';
 import type { Grant, LeaseClient, LeaseRecord, LeaseState } from './lease-record.js';
 import { databaseOf, LeaseTable, leaseId } from './lease-table.js';
 import type { Loaded, Store } from './store.js';
-import { TagChanges } from './tag-changes.js';
+import { TagChanges } from './tag-change-times.js';
 
 const ALL_DATABASES = -1;
 

@@ -3,7 +3,7 @@
  * arrive late or twice. The functions below return why.
  */
 import { assert } from '../base/index.js';
-import type { Change, TopologyChange } from './changes.js';
+import type { Change, TopologyChange } from './change-types.js';
 import { isEqualData } from './data-schema.js';
 import { isLaterLife } from './incarnation.js';
 import { isRefusal, type Refusal } from './refusal.js';

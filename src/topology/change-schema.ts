@@ -1,5 +1,5 @@
 /** Validates changes from other nodes. Whether they fit the topology is checked in apply-change.ts. */
-import type { TopologyChange } from './changes.js';
+import type { TopologyChange } from './change-types.js';
 import { aNumber, byKind, readData, textOfAtMost } from './data-schema.js';
 import type { Refusal } from './refusal.js';
 import { leaseSchema, lifeSchema, nodeSchema, votersSchema } from './topology-schema.js';

@@ -2,8 +2,9 @@
  * The first topology of a cluster, computed from a list of nodes and its order. Primaries are spread over zones and
  * hosts, and replicas are placed as far from their primary as possible. Other nodes hold nothing. 1,000 nodes: 100 ms.
  */
-import { placeFirst } from './placement.js';
+
 import { type Refusal, refusal } from './refusal.js';
+import { placeFirst } from './slot-placement.js';
 import type { LeaseTerms, Replica, Shard, Topology, TopologyNode } from './topology.js';
 import { MAX_REPLICAS, MAX_SHARDS, topologyProblems } from './topology-validation.js';
 import { chooseVoters } from './voter-choice.js';

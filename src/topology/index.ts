@@ -1,6 +1,6 @@
 export { applyChange, assertValid, changeTopology } from './apply-change.js';
 export { readChange } from './change-schema.js';
-export type { Change, TopologyChange } from './changes.js';
+export type { Change, TopologyChange } from './change-types.js';
 export { checkedText, withChecksum } from './checksummed-text.js';
 export {
   aBoolean,
@@ -21,6 +21,7 @@ export { Circle, MAX_OWNERS, POSITIONS } from './hash-ring.js';
 export { isIncarnation, isLaterLife, lifeNumber } from './incarnation.js';
 export { murmur3, murmur3Text } from './murmur3.js';
 export { withAddresses } from './node-names.js';
+export { isRefusal, type Refusal, shown } from './refusal.js';
 export {
   addShard,
   type PlacedShard,
@@ -30,8 +31,7 @@ export {
   removeShard,
   reweighShard,
   type WeighedShard,
-} from './placement.js';
-export { isRefusal, type Refusal, shown } from './refusal.js';
+} from './slot-placement.js';
 export { MAX_SHARD_ID, SlotTable } from './slots.js';
 export {
   graceMs,

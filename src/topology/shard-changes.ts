@@ -7,7 +7,7 @@
  *          │  └─ replica-out-of-sync               └── rehome: any free node, empty
  *          └──── replica-in-sync
  */
-import type { Change, ShardChange } from './changes.js';
+import type { Change, ShardChange } from './change-types.js';
 import { shown } from './refusal.js';
 import {
   isSameLife,

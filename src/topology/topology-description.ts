@@ -1,6 +1,6 @@
 /** Describes proposed and committed changes of the topology for the log and the timeline. */
 import { addressText } from '../base/index.js';
-import type { TopologyChange } from './changes.js';
+import type { TopologyChange } from './change-types.js';
 import { isEqualData } from './data-schema.js';
 import { isSameLife, type Shard, type Topology, type TopologyNode } from './topology.js';
 import { diffTopologies, type TopologyDiff } from './topology-diff.js';

@@ -10,7 +10,7 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type Reply, ReplyVerbatim } from '#layers/resp';
 import { Connection } from '#src/client/connection/connection.js';
-import { SentinelGroup } from '#src/client/connection/sentinel-group.js';
+import { SentinelGroup } from '#src/client/connection/sentinel-failover.js';
 import { utf8Text } from '#src/client/connection/string-decoders.js';
 import { ForwardingEngine } from '#src/client/routing/engine-source.js';
 import { ServerProbe } from '#src/client/routing/server-probe.js';

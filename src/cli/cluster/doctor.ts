@@ -163,7 +163,7 @@ function examineNode(
     if (isAliveToOthers(report, nodes))
       findings.wrong(
         `${address} answers the other nodes, but not this command (${problem})`,
-        'Clients may be unable to connect too. Check that all nodes have the same password and, if you use TLS, that the certificate of each node matches the address that it announces',
+        'Clients may also be unable to connect. Check that all nodes have the same password and, if you use TLS, that the certificate of each node matches the address that it announces',
       );
     else if (isNeeded(node, topology))
       findings.wrong(

@@ -47,13 +47,13 @@ test('setMany and deleteMany reject invalid arguments immediately and emit cache
   cache.on('cacheError', ({ operation }) => reported.push(operation));
   await assert.rejects(
     cache.setMany([['a', 1]] as never),
-    /The entries must be a Map or an object .* but are/,
+    /The entries must be a Map or an object.* Received/,
   );
   await assert.rejects(
     cache.setMany({ a: 1 }, { ttl: 'soon' } as never),
     /ttl must be a duration, but is "soon"/,
   );
-  await assert.rejects(cache.deleteMany('a' as never), /The keys must be an array, but are "a"/);
+  await assert.rejects(cache.deleteMany('a' as never), /The keys must be an array\. Received "a"/);
   cache.setMany(undefined as never);
   assert.deepEqual(reported, ['put', 'put', 'delete', 'put']);
 });

@@ -1,6 +1,6 @@
 /**
  * A connection to one server that reconnects automatically until it is closed. Each socket is handled by a `Link`
- * (link.ts), and the connection creates a new link whenever the current one fails.
+ * (pipelined-link.ts), and the connection creates a new link whenever the current one fails.
  *
  *            connect()            handshake done
  *   idle ─────────────> connecting ──────────> ready
@@ -30,8 +30,8 @@ import type { ServerGreeting } from './connection-event.js';
 import type { ConnectionOptions, ResolvedConnectionOptions } from './connection-options.js';
 import { optionsAt, resolveConnectionOptions } from './connection-options.js';
 import { greet, setUp } from './handshake.js';
-import { Link, type LinkOwner } from './link.js';
 import type { LateAnswer, LinkCallOptions, Settle } from './pending-calls.js';
+import { Link, type LinkOwner } from './pipelined-link.js';
 import { retryRoundsOf } from './retry-rounds.js';
 
 /**

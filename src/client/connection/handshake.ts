@@ -19,8 +19,8 @@ import { LIBRARY_NAME, LIBRARY_VERSION } from '../version.js';
 import type { Argument } from './command-encoder.js';
 import type { ServerGreeting } from './connection-event.js';
 import type { PasswordSource, ResolvedConnectionOptions } from './connection-options.js';
-import type { Link } from './link.js';
 import type { LinkCallOptions } from './pending-calls.js';
+import type { Link } from './pipelined-link.js';
 import { utf8Text } from './string-decoders.js';
 
 const SHOWN_CHARS = 200;

@@ -4,7 +4,7 @@ import { Random } from '../../base/index.js';
 import { Connection } from './connection.js';
 import { FakeServer, ManualTime } from './fake-server.testkit.js';
 import { RetryRounds } from './retry-rounds.js';
-import { SentinelGroup } from './sentinel-group.js';
+import { SentinelGroup } from './sentinel-failover.js';
 
 /** Sets up rounds with a manual clock. `started` maps each started attempt to the function that ends it. */
 function stage() {

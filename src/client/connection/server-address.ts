@@ -5,9 +5,9 @@ import { problemsOf } from '../storage/storage.js';
 import { type CacheConnection, sentinelOptionNames } from './cache-connection.js';
 import type { ConnectionOptions, TlsOptions } from './connection-options.js';
 import { resolveConnectionOptions } from './connection-options.js';
-import { PrimaryEndpoint } from './primary-endpoint.js';
+import { PrimaryEndpoint } from './dns-failover.js';
 import { readServerUrl } from './redis-url.js';
-import { SentinelGroup } from './sentinel-group.js';
+import { SentinelGroup } from './sentinel-failover.js';
 import { readSentinelUrl, type SentinelUrl } from './sentinel-url.js';
 
 /**

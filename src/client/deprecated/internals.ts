@@ -33,7 +33,7 @@ export {
 export {
   /** @deprecated It is internal. Use `createCache({ sentinel })`. */
   SentinelGroup,
-} from '../connection/sentinel-group.js';
+} from '../connection/sentinel-failover.js';
 export {
   /** @deprecated It is internal. To send commands to a server, use a Redis client such as node-redis or ioredis. */
   utf8Text,

@@ -16,8 +16,8 @@
 
 import type { RandomSource } from '../../base/index.js';
 import { MAX_TIMER_MS } from '../call-options.js';
-import type { Dispatcher } from '../dispatcher.js';
 import { ClientError, InvalidationPending, printable } from '../errors.js';
+import type { Dispatcher } from '../key-order-dispatcher.js';
 import type { LocalState } from '../local-state.js';
 import { OngoingWork } from '../ongoing-work.js';
 import type { Reporter } from '../reporter.js';

@@ -25,15 +25,21 @@
  */
 
 import type { RandomSource } from '../../base/index.js';
-import { type Dispatcher, KeyRead } from '../dispatcher.js';
 import type { Answer, FailedAnswer, HitAnswer, LoadAnswer, RefreshAnswer } from '../drivers/answer.js';
 import { EARLY_LEASE_MS, type ReadMode } from '../drivers/engine.js';
+import { type Dispatcher, KeyRead } from '../key-order-dispatcher.js';
 import type { LoadPermit } from '../limit/load-permit.js';
 import type { LocalState } from '../local-state.js';
 import { OngoingWork } from '../ongoing-work.js';
 import type { Reporter } from '../reporter.js';
 import type { TimeSource } from '../time.js';
-import { noteUnreadable, readAnswer, type Stored, type ValueCodec } from '../values/stored-value.js';
+import {
+  noteUnreadable,
+  readAnswer,
+  type Stored,
+  type ValueCodec,
+  type ValueUse,
+} from '../values/stored-value.js';
 import { leaveOnAbort } from './abort-callers.js';
 import { refreshesEarly } from './early-refresh.pure.js';
 import type { LoadLease, LoadLeases } from './lease-holder.js';
@@ -540,17 +546,12 @@ class FirstRead extends KeyRead<void> {
   }
 }
 
-/**
- * A value is 'shared' if a loader or a later caller may still need it. If it is 'exclusive', the last caller can
- * receive the value itself instead of a clone.
- */
-type ValueUse = 'shared' | 'exclusive';
-
+/** `use` applies to the last caller. All other callers share the value with it. */
 function resolveEach(callers: readonly Caller[], stored: Stored | undefined, use: ValueUse): void {
   let left = callers.length;
   for (const caller of callers) {
     try {
-      caller.resolve(stored?.forReader(--left === 0 && use === 'exclusive'));
+      caller.resolve(stored?.forReader(--left === 0 ? use : 'shared'));
     } catch (error) {
       caller.reject(error);
     }

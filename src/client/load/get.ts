@@ -4,9 +4,9 @@
  */
 import type { BatchWindows, StartedCall } from '../batch/batch-windows.js';
 import type { ResolvedLoadOptions } from '../call-options.js';
-import { type Dispatcher, KeyRead } from '../dispatcher.js';
 import type { Answer } from '../drivers/answer.js';
 import { checkKey } from '../key-names.js';
+import { type Dispatcher, KeyRead } from '../key-order-dispatcher.js';
 import type { LocalState } from '../local-state.js';
 import type { Reporter } from '../reporter.js';
 import { noteUnreadable, readAnswer, type ValueCodec } from '../values/stored-value.js';
@@ -94,7 +94,7 @@ class StoredRead extends KeyRead<unknown> {
       counts.hits++;
       local.offerHit(this.name, stored, answer, this.#sentMs, this.#options);
     } else counts.staleHits++;
-    return stored.forReader(true);
+    return stored.forReader('exclusive');
   }
 
   onNoAnswer(error: unknown): undefined {

@@ -7,10 +7,10 @@
  */
 
 import type { BatchWindows } from '../batch/batch-windows.js';
-import type { Dispatcher } from '../dispatcher.js';
 import type { Answer } from '../drivers/answer.js';
 import type { Payload } from '../drivers/engine.js';
 import { ClientError } from '../errors.js';
+import type { Dispatcher } from '../key-order-dispatcher.js';
 import type { Reporter } from '../reporter.js';
 import type { Timer, TimeSource } from '../time.js';
 

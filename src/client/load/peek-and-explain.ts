@@ -1,9 +1,9 @@
 /** Implements `peek` and `explain`. These methods show what the server has stored, and never run a loader. */
 
-import type { Dispatcher } from '../dispatcher.js';
 import type { Answer } from '../drivers/answer.js';
 import type { KeyPlace } from '../drivers/engine.js';
 import type { Invalidator } from '../invalidate/invalidator.js';
+import type { Dispatcher } from '../key-order-dispatcher.js';
 import type { NearValues } from '../near/near-values.js';
 import type { Reporter } from '../reporter.js';
 import { noteUnreadable, readAnswer, unreadableError, type ValueCodec } from '../values/stored-value.js';
@@ -120,5 +120,5 @@ function peekedOf(codec: ValueCodec, answer: Answer): Peeked | undefined {
   const stored = readAnswer(codec, answer);
   if (stored === undefined) return undefined;
   const { loadMs: leadMs, ms, status } = answer;
-  return { value: stored.forReader(true), state: status === 'hit' ? 'fresh' : 'stale', ms, leadMs };
+  return { value: stored.forReader('exclusive'), state: status === 'hit' ? 'fresh' : 'stale', ms, leadMs };
 }

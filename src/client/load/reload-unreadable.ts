@@ -15,8 +15,8 @@
  * that writes the unreadable values.
  */
 
-import type { Dispatcher } from '../dispatcher.js';
 import type { Answer } from '../drivers/answer.js';
+import type { Dispatcher } from '../key-order-dispatcher.js';
 import type { TimeSource } from '../time.js';
 import { readAnswer, type ValueCodec } from '../values/stored-value.js';
 import type { LoadWaiters } from './load-waiters.js';

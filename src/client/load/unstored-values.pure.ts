@@ -16,7 +16,7 @@
  * memory is allocated until `begin` is first called.
  */
 import { NearCache } from '../near/near-cache.pure.js';
-import type { Ticket } from '../near/near-tickets.pure.js';
+import type { Ticket } from '../near/near-race-guard.pure.js';
 
 export const RETENTION_MS = 1_000;
 const MAX_BYTES = 4 * 2 ** 20;

@@ -4,7 +4,7 @@ import fc from 'fast-check';
 import { stringBytes } from './heap-bytes.pure.js';
 import { MIN_NEAR_BYTES, NearCache } from './near-cache.pure.js';
 import { NearModel } from './near-model.testkit.js';
-import { NearTickets } from './near-tickets.pure.js';
+import { NearTickets } from './near-race-guard.pure.js';
 
 const fixedBytes = new NearCache<object>(MIN_NEAR_BYTES).stats().bytes;
 /** The bytes that are counted for each entry besides key and value. */
@@ -14,7 +14,7 @@ const entryBytes = (() => {
   return near.stats().bytes - fixedBytes - stringBytes('');
 })();
 
-/** These keys are in different buckets, because the model has no hash collisions. near-tickets.test.ts covers those. */
+/** These keys are in different buckets, because the model has no hash collisions. near-race-guard.test.ts covers those. */
 const keys = Array.from({ length: 9 }, (_, n) => `k${n}`);
 const buckets = new NearTickets(128);
 assert.equal(new Set(keys.map((key) => buckets.bucketOf(key))).size, keys.length);

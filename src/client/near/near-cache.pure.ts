@@ -10,7 +10,7 @@
  * An entry is removed before it expires if it is invalidated, replaced or evicted. It is also removed if its node is
  * flushed, which happens when invalidations may have been lost. If the read lease of a node expires, the node's entries
  * are hidden until the read lease is renewed (see base/read-lease.ts). To store a value, the caller needs a ticket. The
- * ticket shows that the key has not been invalidated since the value was read (see near-tickets.pure.ts).
+ * ticket shows that the key has not been invalidated since the value was read (see near-race-guard.pure.ts).
  *
  * `maxBytes` covers the keys, the values and the overhead of all data structures. Expired and flushed entries are
  * removed lazily: by a read, by eviction, or by a sweep that checks SWEEP_SLOTS slots whenever an entry is stored.
@@ -18,7 +18,7 @@
 import { assert, ownText, SlotIndex, SlotOrder } from '../../base/index.js';
 import { stringBytes } from './heap-bytes.pure.js';
 import type { NearEntry, NearStats } from './near-entry.pure.js';
-import { bucketsWithin, MAX_NODES, NearTickets, type Ticket } from './near-tickets.pure.js';
+import { bucketsWithin, MAX_NODES, NearTickets, type Ticket } from './near-race-guard.pure.js';
 
 /**
  * The overhead of an entry, in addition to its key and value. It consists of 55 bytes in the arrays (of which a third

@@ -4,7 +4,7 @@ import { Random } from '../../base/index.js';
 import { Events } from '../events.js';
 import { hostTime, type TimeSource } from '../time.js';
 import { jsonSerializer } from '../values/serializer.js';
-import { HotKeyTracker } from './hot-key-tracker.js';
+import { HotKeyTracker } from './hot-key-events.js';
 import { NearValues } from './near-values.js';
 
 const times = { node: 0, freshMs: 60_000, loadMs: 0, refreshes: false };

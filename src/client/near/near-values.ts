@@ -22,7 +22,7 @@ import { decodeOrString, jsonSerializer, ownData, type Serializer } from '../val
 import type { Frozen } from './freezer.pure.js';
 import { Freezer } from './freezer.pure.js';
 import type { HotKey } from './hot-key-detector.pure.js';
-import type { HotKeyTracker } from './hot-key-tracker.js';
+import type { HotKeyTracker } from './hot-key-events.js';
 import { JsonCloner } from './json-cloner.pure.js';
 import { NearCache } from './near-cache.pure.js';
 import type { NearStats } from './near-entry.pure.js';
@@ -61,7 +61,7 @@ const READ_MS = 5;
  */
 const MAX_EVENT_MS = 10;
 /**
- * The number of invalidation buckets for hot keys (see near-tickets.pure.ts). The number is small because every cache
+ * The number of invalidation buckets for hot keys (see near-race-guard.pure.ts). The number is small because every cache
  * allocates these buckets, and most caches have few hot keys. A hash collision may keep a hot value out of the near
  * cache, but the next read soon stores it.
  */

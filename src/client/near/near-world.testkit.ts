@@ -14,7 +14,7 @@
  */
 import assert from 'node:assert/strict';
 import { MIN_NEAR_BYTES, NearCache } from './near-cache.pure.js';
-import type { Ticket } from './near-tickets.pure.js';
+import type { Ticket } from './near-race-guard.pure.js';
 
 export type Flaw = 'none' | 'ticket drawn when decoded' | 'cut not reported' | 'flush of a node ignored';
 

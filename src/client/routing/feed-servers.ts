@@ -2,7 +2,7 @@
  * The servers that a cache uses to count other processes and to listen for changed keys. These are the configured
  * servers, or the primaries if the servers turn out to be a cluster.
  */
-import { SentinelGroup, sentinelAddresses } from '../connection/sentinel-group.js';
+import { SentinelGroup, sentinelAddresses } from '../connection/sentinel-failover.js';
 import { addressOf, type DriverServer } from '../drivers/driver-connection.js';
 
 export class FeedServers {

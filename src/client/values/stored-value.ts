@@ -45,13 +45,13 @@ const INTEGER = /^(0|-?[1-9]\d*)$/;
 /** The number of characters in Number.MIN_SAFE_INTEGER. */
 const MAX_INTEGER_CHARS = 17;
 
+/** A use of a value is 'exclusive' if nobody will read the value afterwards, and 'shared' if somebody still may. */
+export type ValueUse = 'shared' | 'exclusive';
+
 /** A decoded value that several callers read. If one reader modifies its result, the others must not see the change. */
 export interface Stored extends NearValue {
-  /**
-   * Returns the value for one more reader, cloning it unless it is frozen. Pass `isLast` for the final reader, so that
-   * this reader can receive the original instead of a clone.
-   */
-  forReader(isLast?: boolean): unknown;
+  /** Returns the value for one more reader. Unless the value is frozen or the use is exclusive, it returns a clone. */
+  forReader(use?: ValueUse): unknown;
 }
 
 /** A primitive value, or a value that the engine has already parsed from JSON. */
@@ -64,9 +64,9 @@ class Parsed implements Stored {
     this.value = value;
   }
 
-  forReader(isLast = false): unknown {
+  forReader(use: ValueUse = 'shared'): unknown {
     const { value } = this;
-    if (isLast || this.isFrozen || typeof value !== 'object' || value === null) return value;
+    if (use === 'exclusive' || this.isFrozen || typeof value !== 'object' || value === null) return value;
     return JsonCloner.of(value)?.clone() ?? structuredClone(value);
   }
 }

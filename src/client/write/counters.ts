@@ -14,9 +14,9 @@
  */
 
 import type { ResolvedIncrement } from '../call-options.js';
-import type { Dispatcher } from '../dispatcher.js';
 import { type CounterOptions, isNotAnInteger, returnAnswer } from '../drivers/engine.js';
 import type { Invalidator } from '../invalidate/invalidator.js';
+import type { Dispatcher } from '../key-order-dispatcher.js';
 import type { LocalState } from '../local-state.js';
 import type { Reporter } from '../reporter.js';
 import { tagNames } from '../tag-names.js';

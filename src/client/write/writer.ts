@@ -14,7 +14,6 @@
 import type { RandomSource } from '../../base/index.js';
 import type { BatchRequest, BatchWindows, StartedCall } from '../batch/batch-windows.js';
 import { checkTagCount, type ResolvedIncrement, type ResolvedLoadOptions } from '../call-options.js';
-import type { Dispatcher } from '../dispatcher.js';
 import type { Payload } from '../drivers/engine.js';
 import { ClientOptionsError, isUnanswered } from '../errors.js';
 import { errorAfterWrite, type Invalidator } from '../invalidate/invalidator.js';
@@ -22,6 +21,7 @@ import type { RegionSet } from '../invalidate/region-set.js';
 import type { InvalidationKind } from '../invalidate/retry-queue.pure.js';
 import { canNeverSucceed } from '../invalidate/send-invalidation.js';
 import { checkKey, escapeName, nameOf } from '../key-names.js';
+import type { Dispatcher } from '../key-order-dispatcher.js';
 import { jitteredTtl } from '../load/jitter.pure.js';
 import type { LoadLease, LoadLeases } from '../load/lease-holder.js';
 import type { LocalState } from '../local-state.js';

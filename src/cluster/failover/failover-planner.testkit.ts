@@ -12,8 +12,8 @@ import {
 } from '../../topology/index.js';
 import type { MemberState } from '../membership/member.js';
 import { nodeOf } from '../topology.testkit.js';
-import { type ClusterHealth, planDefaults } from './cluster-health.js';
 import { Planner } from './failover-planner.js';
+import { type ClusterHealth, planDefaults } from './planner-inputs.js';
 
 export interface Case {
   readonly what: string;

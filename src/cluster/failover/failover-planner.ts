@@ -17,7 +17,7 @@ import {
   type TopologyChange,
   type TopologyNode,
 } from '../../topology/index.js';
-import { type ClusterHealth, type PlanOptions, whyGivenUp, whyGone } from './cluster-health.js';
+import { type ClusterHealth, type PlanOptions, whyGivenUp, whyGone } from './planner-inputs.js';
 import { VoterPlanner } from './voter-planner.js';
 
 /**

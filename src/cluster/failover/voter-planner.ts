@@ -11,7 +11,7 @@ import {
   type TopologyNode,
   voterCount,
 } from '../../topology/index.js';
-import { type ClusterHealth, type PlanOptions, whyGivenUp } from './cluster-health.js';
+import { type ClusterHealth, type PlanOptions, whyGivenUp } from './planner-inputs.js';
 
 export class VoterPlanner {
   readonly #topology: Topology;

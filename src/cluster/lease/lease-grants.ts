@@ -9,8 +9,8 @@
  */
 import { graceMs, type LeaseTerms, type NodeId, type Shard, type Topology } from '../../topology/index.js';
 import type { Clocks, Outbox } from '../step.js';
-import { type Deposal, epochOf, type FindDeposals, namesPrimary } from './deposed-primaries.js';
 import type { LeaseAnswer, LeaseHeartbeat, LeaseRelease } from './messages.js';
+import { type Deposal, epochOf, type FindDeposals, namesPrimary } from './shard-lookup.js';
 
 export interface LeaseGrantsOptions {
   readonly deposals: FindDeposals;

@@ -1,6 +1,6 @@
 /** For tests of the lease. */
 import type { LeaseTerms, NodeId, NodeLife, Topology } from '../../topology/index.js';
-import type { Deposal } from './deposed-primaries.js';
+import type { Deposal } from './shard-lookup.js';
 
 export const SHARD = 0;
 

@@ -12,7 +12,7 @@ import {
 import { isLoopback } from '../connection/addresses.js';
 import type { DiskProbe } from '../data-directory/disk-probe.js';
 import { NUTHATCH_VERSION } from '../version.js';
-import type { HandOverMember } from './hand-over.js';
+import type { HandOverMember } from './run-hand-over.js';
 import { type ClusterStatus, type CopyStatus, roleNames } from './serving/cluster-status.js';
 import { TopologyView } from './serving/topology-view.js';
 import type { AgentClient } from './thread/agent-client.js';

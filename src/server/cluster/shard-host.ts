@@ -17,11 +17,11 @@ import { BusError } from '../bus/bus-error.js';
 import type { Publication } from '../pubsub/publication-codec.js';
 import { Publications, type PublicationsNode } from '../pubsub/publications.js';
 import type { ClusterMember, Follower, MemberListener } from './cluster-member.js';
-import { handOver } from './hand-over.js';
 import { type EffectGroup, groupBytes, groupMemory, releaseGroup } from './replication/effects.js';
 import { FlushScheduler } from './replication/flush-scheduler.js';
 import { encodeToSend, ReplicationDecoder } from './replication/replication-codec.js';
 import { backlogBudget, ShardStore, type ShardStoreNode } from './replication/shard-store.js';
+import { handOver } from './run-hand-over.js';
 import type { AgentClient } from './thread/agent-client.js';
 
 const TICK_MS = 50;

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { withNode } from '../test-client.testkit.js';
-import { memoryLimit } from './memory-limit.js';
+import { memoryLimit } from './available-memory.js';
 
 const OK = '+OK\r\n';
 

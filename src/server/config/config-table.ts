@@ -3,6 +3,7 @@
 import { DATABASE_COUNT, MAX_STORE_BYTES } from '../../store/index.js';
 import { isLoopback } from '../connection/addresses.js';
 import type { CommandNode } from '../dispatch/command-node.js';
+import { memoryLimit } from './available-memory.js';
 import { type Config, defaultClientsBytes, trackingBudget } from './config.js';
 import { inertParameters } from './config-inert.js';
 import { outputLimits, outputLimitsOfClasses } from './config-output-limits.js';
@@ -22,7 +23,6 @@ import {
   withWords,
   wordProblem,
 } from './config-parameter.js';
-import { memoryLimit } from './memory-limit.js';
 import { type AckWrites, ackWrites, type Log } from './options.js';
 import { Password } from './password.js';
 

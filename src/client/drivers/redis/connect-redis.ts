@@ -46,20 +46,26 @@ export interface ConnectedRedis {
 
 /** Throws a ClientOptionsError if the connection options are invalid. */
 export const createRedisDriver: DriverFactory = (server, options, listener, found) =>
-  connectRedis(server, options, listener, `${found.kind} ${found.version}`, undefined, found.isDirect).driver;
+  connectRedis(server, options, listener, {
+    name: `${found.kind} ${found.version}`,
+    isDirect: found.isDirect,
+  }).driver;
 
-/**
- * @param name The kind and version of the server, for use in messages.
- * @param isDirect True if there is no proxy in front of the server, so that invalidations and replies arrive in order.
- * @throws {ClientOptionsError} If the connection options are invalid.
- */
+export interface RedisServerInfo {
+  /** The kind and version of the server, for use in messages. */
+  readonly name: string;
+  /** True if there is no proxy in front of the server, so that invalidations and replies arrive in order. */
+  readonly isDirect?: boolean | undefined;
+  /** Set if the server is a node of a cluster. */
+  readonly cluster?: RedisClusterNodeOptions;
+}
+
+/** @throws {ClientOptionsError} If the connection options are invalid. */
 export function connectRedis(
   server: DriverServer,
   options: EngineOptions,
   listener: EngineListener,
-  name: string,
-  needs?: RedisClusterNodeOptions,
-  isDirect = false,
+  { name, isDirect = false, cluster }: RedisServerInfo,
 ): ConnectedRedis {
   const { tracks, node = 0 } = options;
   const time = server.time ?? hostTime;
@@ -91,7 +97,7 @@ export function connectRedis(
     },
   };
   const { connection } = openDriverConnection(server, options, connectionListener, {
-    setup: needs?.setup ?? [],
+    setup: cluster?.setup ?? [],
     onPush: ([what, keys]) => {
       if (what !== 'invalidate') return;
       forEachInvalidatedKey(keys, (key) => {
@@ -110,13 +116,16 @@ export function connectRedis(
       readsDirectly: true,
       time,
       description: `${name} at ${address}`,
-      ...(needs !== undefined && { prepare: (key) => needs.prepare(key, connection), tags: needs.tags }),
+      ...(cluster !== undefined && {
+        prepare: (key) => cluster.prepare(key, connection),
+        tags: cluster.tags,
+      }),
       own,
       announce: (onGranted) => tracking.announce(connection, onGranted),
       ...(isDirect && { reportsInOrder: () => tracking.isGranted }),
       waits: (onWake, { look, track }) =>
         new EitherWaits(
-          () => tracking.isGranted && (tracks || needs?.isPrepared() !== true),
+          () => tracking.isGranted && (tracks || cluster?.isPrepared() !== true),
           new PushedWaits(time, onWake, tracks ? undefined : track),
           new PolledWaits(time, random, onWake, look),
         ),

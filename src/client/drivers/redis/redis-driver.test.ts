@@ -5,11 +5,11 @@ import { code } from '../../connection/staged-connection.testkit.js';
 import { returnAnswer } from '../engine.js';
 import { beginWriteScript } from './lua/begin-write.js';
 import { failScript } from './lua/fail.js';
+import { watchScript } from './lua/lease-time-left.js';
 import { putScript } from './lua/put.js';
 import { readScript } from './lua/read.js';
 import { removeScript } from './lua/remove.js';
 import { renewScript } from './lua/renew.js';
-import { watchScript } from './lua/watch.js';
 import { called, hit, invalidate, MISS, tracked, WAIT, withDriver } from './redis-driver.testkit.js';
 
 test('the description contains the kind of server, its version and its address', async () => {

@@ -4,9 +4,9 @@ import { eventually } from '../../connection/fake-server.testkit.js';
 import { code } from '../../connection/staged-connection.testkit.js';
 import { returnAnswer } from '../engine.js';
 import { fillScript } from './lua/fill.js';
+import { watchScript } from './lua/lease-time-left.js';
 import { readScript } from './lua/read.js';
 import { renewScript } from './lua/renew.js';
-import { watchScript } from './lua/watch.js';
 import {
   called,
   hit,

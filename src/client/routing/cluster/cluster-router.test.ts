@@ -226,7 +226,10 @@ test('a node that cannot report changes is not trusted by the near cache', async
         [],
       );
       p.pushes = null;
-      await stage.passes(() => told.includes('untrusted 0') || told.includes('untrusted 1'), 'the node is reported as untrusted');
+      await stage.passes(
+        () => told.includes('untrusted 0') || told.includes('untrusted 1'),
+        'the node is reported as untrusted',
+      );
       const heard = sinceMs.length;
       p.pushes = 0;
       await stage.passes(() => sinceMs.length > heard, 'it is trusted again');

@@ -22,18 +22,18 @@ import type { Session } from '../../connection/session.js';
 import type { Waits } from '../../dispatch/blocked-clients.js';
 import { type CommandTraits, Trait } from '../../dispatch/command-traits.js';
 import type { Pauses } from '../../dispatch/pauses.js';
-import type { Leases } from '../../keyspace/load-leases.js';
+import type { Leases } from '../../keyspace/lease-sessions.js';
 import type { Tracking } from '../../keyspace/tracking.js';
 import type { Watches } from '../../keyspace/watches.js';
 import type { PubSub } from '../../pubsub/pubsub.js';
 import type { ClusterMember, Follower, MemberListener } from '../cluster-member.js';
 import type { Acknowledgements } from './acknowledgements.js';
+import { ReplicaWaits } from './blocked-in-wait.js';
 import { clusterErrors, movedError, temporaryRefusals } from './cluster-errors.js';
 import { ClusterReplies } from './cluster-replies.js';
 import { changesData, readsOnly, writes } from './data-changes.js';
 import type { HeldReplies } from './held-replies.js';
 import { CopyReads, type CopyReadsNode } from './hot-key-replica-reads.js';
-import { ReplicaWaits } from './replica-waits.js';
 import { TopologySubscribers, type TopologySubscribersNode } from './topology-subscribers.js';
 import { TopologyView } from './topology-view.js';
 
@@ -203,7 +203,9 @@ export class Gate implements MemberListener {
 
   /** A replica executes no writes, not even those without keys. */
   readOnlyError(session: Session, command: CommandTraits, request: Request): string | undefined {
-    return this.#role === 'replica' && writes(session, command, request) ? clusterErrors.readOnlyReplica : undefined;
+    return this.#role === 'replica' && writes(session, command, request)
+      ? clusterErrors.readOnlyReplica
+      : undefined;
   }
 
   /** Whether this write waits until replicas have caught up. */
@@ -244,7 +246,13 @@ export class Gate implements MemberListener {
     return slot;
   }
 
-  #errorFor(session: Session, slot: number, flags: number, changes: boolean, onlyReads?: boolean): string | undefined {
+  #errorFor(
+    session: Session,
+    slot: number,
+    flags: number,
+    changes: boolean,
+    onlyReads?: boolean,
+  ): string | undefined {
     if (slot < 0) {
       if (slot === CROSS_SLOT) return clusterErrors.crossSlot;
       if (changes) return this.#role === 'replica' ? undefined : this.#writeError(flags);

@@ -11,7 +11,8 @@ const MAX_PREFIXES = 4096;
 const MAX_PREFIXES_BYTES = 1024 * 1024;
 const LONG_PREFIX = `ERR PREFIX is longer than ${MAX_KEY_BYTES} bytes, which is the longest key there can be`;
 const MANY_PREFIXES = `ERR A client can have at most ${MAX_PREFIXES} prefixes, together at most ${MAX_PREFIXES_BYTES} bytes long`;
-const NOT_TRACKING = 'ERR CLIENT CACHING can be called only when the client is in tracking mode with OPTIN or OPTOUT mode enabled';
+const NOT_TRACKING =
+  'ERR CLIENT CACHING can be called only when the client is in tracking mode with OPTIN or OPTOUT mode enabled';
 const SWITCHES_BROADCAST =
   "ERR You can't switch BCAST mode on/off before disabling tracking for this client, and then re-enabling it with a different mode.";
 const SWITCHES_OPT =

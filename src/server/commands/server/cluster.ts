@@ -2,8 +2,8 @@
 import { BUS_PORT_OFFSET, keySlot, SLOT_COUNT } from '../../../base/index.js';
 import type { Request, SubcommandName } from '../../../resp/index.js';
 import type { Ref } from '../../../store/index.js';
+import { clusterState } from '../../cluster/serving/cluster-info.js';
 import { ownShardId } from '../../cluster/serving/cluster-replies.js';
-import { clusterState } from '../../cluster/serving/cluster-state.js';
 import { nodeIdOf } from '../../cluster/serving/topology-view.js';
 import type { CommandSession, Handler } from '../../dispatch/command-node.js';
 import { integerArgument } from '../arguments.js';

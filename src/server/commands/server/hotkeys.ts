@@ -7,8 +7,8 @@
 import { SLOT_COUNT } from '../../../base/index.js';
 import type { Request, SubcommandName } from '../../../resp/index.js';
 import type { CommandNode, CommandSession, Handler } from '../../dispatch/command-node.js';
+import type { KeyDemand } from '../../keyspace/hot-key-sampler.js';
 import type { HotKeySession, HotKeySessionOptions } from '../../keyspace/hot-key-session.js';
-import type { KeyDemand } from '../../keyspace/hot-keys.js';
 import { errors } from '../errors.js';
 import { fail, type ReplyValue, reply } from '../reply.js';
 

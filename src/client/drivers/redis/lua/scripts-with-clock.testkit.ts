@@ -12,13 +12,13 @@ import { changeTagScript, openTagScript } from '../tags/tag-scripts.js';
 import { beginWriteScript } from './begin-write.js';
 import { failScript } from './fail.js';
 import { fillScript } from './fill.js';
+import { watchScript } from './lease-time-left.js';
 import { type LuaScript, luaScript } from './lua-script.js';
 import { markStaleScript } from './mark-stale.js';
 import { putScript } from './put.js';
 import { readScript } from './read.js';
 import { removeScript } from './remove.js';
 import { renewScript } from './renew.js';
-import { watchScript } from './watch.js';
 
 const TEXT = { decode: utf8Text, deadlineMs: PATIENCE_MS };
 const UNTAGGED_PUT = 5;

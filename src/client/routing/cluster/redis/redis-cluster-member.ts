@@ -69,11 +69,14 @@ export class RedisClusterMember implements ClusterMember {
     this.#cluster = cluster;
     this.#connect = (role) => {
       const roleOptions = role === 'replica' ? { ...options, tracks: false } : options;
-      const connected = connectRedis(server, roleOptions, listener, name, {
-        tags: cluster.tags as TagTracker,
-        setup: role === 'replica' ? [['READONLY']] : [],
-        prepare: (key, caller) => this.#sendAsking(key, caller),
-        isPrepared: () => this.#importing.size > 0,
+      const connected = connectRedis(server, roleOptions, listener, {
+        name,
+        cluster: {
+          tags: cluster.tags as TagTracker,
+          setup: role === 'replica' ? [['READONLY']] : [],
+          prepare: (key, caller) => this.#sendAsking(key, caller),
+          isPrepared: () => this.#importing.size > 0,
+        },
       });
       if (this.#isClosed) connected.driver.close();
       return connected;

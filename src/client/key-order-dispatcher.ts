@@ -12,7 +12,7 @@
  *   delete(k)       waits ─────────────sent────────answered
  *   get(k)            waits ───────────────────────────────sent──>
  *
- * write/write-queue.ts keeps each queue short by merging the writes that wait in it.
+ * write/write-merging.ts keeps each queue short by merging the writes that wait in it.
  *
  * If a write gets no reply, the writes queued behind it fail without being sent. The reason is that the cache deletes
  * the key after such a failure, and that delete would undo those writes. A failed increment is an exception, because no
@@ -30,7 +30,7 @@ import { keyOf } from './key-names.js';
 import { OngoingWork } from './ongoing-work.js';
 import type { EngineSource } from './routing/engine-source.js';
 import type { TimeSource } from './time.js';
-import { enqueue, isProtectedForRead, Write, type WriteKind } from './write/write-queue.js';
+import { enqueue, isProtectedForRead, Write, type WriteKind } from './write/write-merging.js';
 
 export interface DispatcherOptions {
   readonly source: EngineSource;

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { epochOf, namesPrimary } from './deposed-primaries.js';
 import { oneShard } from './one-shard.testkit.js';
+import { epochOf, namesPrimary } from './shard-lookup.js';
 
 test('a shard is found by its id, even if ids are missing in between', () => {
   const life = { node: 'p', incarnation: '1' };

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { PrimaryEndpoint } from './dns-failover.js';
 import { eventually, type FakePeer, GREETING } from './fake-server.testkit.js';
-import { PrimaryEndpoint } from './primary-endpoint.js';
 import { type Stage, withConnection } from './staged-connection.testkit.js';
 
 const READONLY = "READONLY You can't write against a read only replica.";

@@ -2,8 +2,8 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { ReplicationMessage } from '../../cluster/index.js';
 import { lifeOf, p, r, twoShards } from './cluster-member.testkit.js';
-import { handOverBeforeShutdown } from './hand-over.js';
 import type { EffectGroup } from './replication/effects.js';
+import { handOverBeforeShutdown } from './run-hand-over.js';
 import { HostedNode } from './shard-host.testkit.js';
 
 /** Longer than a test takes. */

@@ -3,7 +3,7 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { describe, it } from 'node:test';
-import { defaultMemoryBytes, type MemoryLimit, memoryLimit } from './memory-limit.js';
+import { defaultMemoryBytes, type MemoryLimit, memoryLimit } from './available-memory.js';
 
 const MACHINE = 16_000_000_000;
 const V2 = '29 23 0:26 / /sys/fs/cgroup rw,relatime shared:4 - cgroup2 cgroup2 rw,nsdelegate';

@@ -3,7 +3,7 @@ import { describe, it } from 'node:test';
 import { Block, KeyHash, Random } from '../../base/index.js';
 import { commandTable, Request } from '../../resp/index.js';
 import { type CommandTraits, onlyKeyOf, traitsOf } from '../dispatch/command-traits.js';
-import { HotKeys } from './hot-keys.js';
+import { HotKeys } from './hot-key-sampler.js';
 
 const TICK_MS = 100;
 

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { NearTickets } from './near-tickets.pure.js';
+import { NearTickets } from './near-race-guard.pure.js';
 
 test('invalidating a key also invalidates the tickets for other keys in its bucket', () => {
   const tickets = new NearTickets(1);

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { ClientError, type ClientErrorCode, Connection } from '../index.js';
 import { eventually, type FakePeer, FakeServer, GREETING, ManualTime } from './fake-server.testkit.js';
-import { SentinelGroup } from './sentinel-group.js';
+import { SentinelGroup } from './sentinel-failover.js';
 
 const SENTINEL_GREETING = GREETING.replace('$10\r\nstandalone', '$8\r\nsentinel');
 const REPLICA_GREETING = GREETING.replace('$6\r\nmaster', '$7\r\nreplica');
