@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import { ManualTime } from './connection/fake-server.testkit.js';
 import { withConnection } from './connection/staged-connection.testkit.js';
 import { silentListener } from './drivers/engine.js';
-import { createExistingClientDriver } from './drivers/redis/existing-clients/existing-client-driver.js';
+import { createExistingClientDriver } from './drivers/redis/existing-clients/create-driver.js';
 import { responsiveTimer } from './responsive-time.js';
 import { StartupWait } from './routing/startup-wait.js';
 import { jsonSerializer } from './values/serializer.js';

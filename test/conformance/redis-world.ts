@@ -2,7 +2,7 @@
 import { Connection } from '#src/client/connection/connection.js';
 import { utf8Text } from '#src/client/connection/string-decoders.js';
 import type { Engine, EngineListener, EngineOptions } from '#src/client/drivers/engine.js';
-import { createExistingClientDriver } from '#src/client/drivers/redis/existing-clients/existing-client-driver.js';
+import { createExistingClientDriver } from '#src/client/drivers/redis/existing-clients/create-driver.js';
 import { ForwardingEngine } from '#src/client/routing/engine-source.js';
 import { ServerProbe } from '#src/client/routing/server-probe.js';
 import { startRedis } from '../harness/servers.js';

@@ -12,7 +12,7 @@ import {
   type NodeRedisClient,
 } from '#layers/client';
 import { type Engine, returnAnswer } from '#src/client/drivers/engine.js';
-import { createExistingClientDriver } from '#src/client/drivers/redis/existing-clients/existing-client-driver.js';
+import { createExistingClientDriver } from '#src/client/drivers/redis/existing-clients/create-driver.js';
 import { ioredisLibrary, nodeRedisLibrary } from '../conformance/existing-clients.js';
 import { existingClients, startRedisWorld } from '../conformance/redis-world.js';
 import { DEADLINE_MS, EngineClient, failsWith, Stage } from '../conformance/world.js';

@@ -7,7 +7,7 @@ import type { CacheMemory } from '../drivers/memory/cache-memory.js';
 import { MemoryDriver } from '../drivers/memory/memory-driver.js';
 import { NuthatchDriver, type NuthatchNode } from '../drivers/nuthatch/nuthatch-driver.js';
 import { createRedisDriver } from '../drivers/redis/connect-redis.js';
-import { createExistingClientDriver } from '../drivers/redis/existing-clients/existing-client-driver.js';
+import { createExistingClientDriver } from '../drivers/redis/existing-clients/create-driver.js';
 import type { ExistingClient } from '../drivers/redis/existing-clients/supported-clients.js';
 import type { CircuitOptions } from '../routing/circuit-breaker.pure.js';
 import { ForwardingEngine, fixedSource } from '../routing/engine-source.js';

@@ -3,7 +3,7 @@ import type { ClientAdapter } from '../drivers/redis/existing-clients/client-ada
 import {
   createExistingClientDriver,
   hasOwnCircuitBreakers,
-} from '../drivers/redis/existing-clients/existing-client-driver.js';
+} from '../drivers/redis/existing-clients/create-driver.js';
 import { adapterFor, type ExistingClient } from '../drivers/redis/existing-clients/supported-clients.js';
 import type { CacheBehavior } from '../options.js';
 import { createRandom } from '../random.js';

@@ -9,7 +9,7 @@ import type { Answer } from '../../answer.js';
 import { returnAnswer } from '../../engine.js';
 import { recordingListener } from '../../recording-listener.testkit.js';
 import { ClusterClientDriver } from './cluster-client-driver.js';
-import { createDriverWithoutBreaker } from './existing-client-driver.js';
+import { createDriverWithoutBreaker } from './create-driver.js';
 import { FakeClient, type FakeCommand } from './fake-client.testkit.js';
 
 const HALF = 8_192;

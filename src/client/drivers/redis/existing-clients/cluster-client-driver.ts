@@ -24,8 +24,8 @@ import { forwardingListener } from '../../engine.js';
 import type { RedisDriver } from '../redis-driver.js';
 import type { GuardTag } from '../redis-driver-parts.js';
 import type { ClientAdapter } from './client-adapter.js';
-import { ClientCaller } from './client-caller.js';
 import { readSlots } from './cluster-scan.js';
+import { ClientCaller } from './existing-client-caller.js';
 import { SlotMap } from './slot-map.js';
 
 type CreateDriver = (

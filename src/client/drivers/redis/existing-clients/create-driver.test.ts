@@ -4,8 +4,8 @@ import { ManualTime } from '../../../connection/fake-server.testkit.js';
 import { jsonSerializer } from '../../../values/serializer.js';
 import { returnAnswer, silentListener } from '../../engine.js';
 import { TAGS_HEAD, writeTagHeader } from '../tags/tag-format.js';
-import { ClientCaller } from './client-caller.js';
-import { createDriverWithoutBreaker } from './existing-client-driver.js';
+import { createDriverWithoutBreaker } from './create-driver.js';
+import { ClientCaller } from './existing-client-caller.js';
 import { FakeClient } from './fake-client.testkit.js';
 
 test('values and tags are read only with scripts, because the client may send any other read to a replica', async () => {

@@ -9,8 +9,8 @@ import { PolledWaits } from '../lease-waits.js';
 import { RedisDriver } from '../redis-driver.js';
 import type { GuardTag } from '../redis-driver-parts.js';
 import type { ClientAdapter } from './client-adapter.js';
-import { ClientCaller } from './client-caller.js';
 import { ClusterClientDriver } from './cluster-client-driver.js';
+import { ClientCaller } from './existing-client-caller.js';
 import { adapterFor, type ExistingClient } from './supported-clients.js';
 
 const READY_MS = 2_000;

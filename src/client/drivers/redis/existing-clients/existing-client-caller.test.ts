@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { ManualTime } from '../../../connection/fake-server.testkit.js';
 import { ClientError } from '../../../errors.js';
-import { ClientCaller } from './client-caller.js';
+import { ClientCaller } from './existing-client-caller.js';
 import { FakeClient } from './fake-client.testkit.js';
 
 const COMMAND = ['EVALSHA', 'hash', 1, 'key'];
