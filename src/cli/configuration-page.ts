@@ -64,7 +64,7 @@ Values are written as follows:
   \`--no-NAME\` or \`--NAME=false\` to turn it off.
 - **Paths** may begin with \`~/\`, which means the home directory.
 - **IPv6 addresses** may be written with or without brackets, as \`[::1]\` or \`::1\`.
-- **Passwords** may end in whitespace or a line break. The node then accepts the password both with and without it.
+- **Passwords** may end in whitespace or a line break. The node then accepts the password with or without that trailing whitespace.
 - **The cluster secret** is used exactly as it is written, except that one line break at the end of its file is ignored.
   The node logs a warning if the secret ends in whitespace.
 

@@ -10,10 +10,13 @@ export const exitCodeMeanings: readonly (readonly [code: string, meaning: string
     'The node replied with an error, a cluster operation was refused or timed out, or `nuthatch cluster doctor` found a problem.',
   ],
   [String(ExitCode.USAGE), 'The command line, an environment variable or the configuration file is invalid.'],
-  [String(ExitCode.UNAVAILABLE), 'The command could not listen or connect, or it lost its connection.'],
+  [
+    String(ExitCode.UNAVAILABLE),
+    'The command could not listen on a port or connect to a node, or it lost its connection.',
+  ],
   [String(ExitCode.DEFECT), 'Nuthatch has a bug. The log has the details.'],
   [
     '128 + n',
-    'A second signal, with the number n, cut the shutdown short. The code is also 143 if the shutdown times out because the disk hangs.',
+    'The shutdown was interrupted by a second signal, where n is the signal number. The node also exits with 143 if the shutdown times out because the disk is not responding.',
   ],
 ];

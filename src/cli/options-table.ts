@@ -83,7 +83,7 @@ export const optionsTable = {
     kind: nodeAddresses(),
     default: [],
     group: 'Cluster',
-    help: 'Addresses of other nodes in the cluster, with the ports that clients use. It is enough if one of them answers. If the bus port of a node is not its client port + 10000, append @BUSPORT to its address',
+    help: 'Addresses of other nodes in the cluster, with their client ports. Only one of these nodes needs to be reachable. If the bus port of a node is not its client port + 10000, append @BUSPORT to its address',
   }),
   'bus-port': option({
     kind: port({ auto: -1 }),
@@ -103,7 +103,7 @@ export const optionsTable = {
     kind: secret(MIN_SECRET_LENGTH),
     default: clusterDefaults.secret,
     group: 'Cluster',
-    help: `Secret with which the nodes authenticate each other. It must be the same on all nodes and have at least ${MIN_SECRET_LENGTH} characters; \`openssl rand -hex 32\` generates one. You must set it if other machines can reach this node. Flags are visible in the process list, so prefer the environment variable or \`cluster-secret-file\``,
+    help: `Secret with which the nodes authenticate each other. It must be the same on all nodes and have at least ${MIN_SECRET_LENGTH} characters; \`openssl rand -hex 32\` generates one. The secret is required if other machines can reach this node. Flags are visible in the process list, so prefer the environment variable or \`cluster-secret-file\``,
   }),
   'cluster-secret-file': option({
     kind: file(),
@@ -134,13 +134,13 @@ export const optionsTable = {
     kind: choice(ackWrites),
     default: defaults.ackWrites,
     group: 'Cluster',
-    help: 'When a write is acknowledged: as soon as the primary has it (primary), or only after all in-sync replicas have it too (replica). Deletes always wait for the in-sync replicas, and so do writes to hot keys that clients read from replicas',
+    help: 'Controls when a write is acknowledged. With "primary", the node replies as soon as it has applied the write. With "replica", it replies only after all in-sync replicas have the write too. Deletes always wait for the in-sync replicas. Writes to a hot key also wait if clients read that key from replicas',
   }),
   'max-stale': option({
     kind: duration('ms', optionRanges.maxStaleMs, { always: -1 }),
     default: defaults.maxStaleMs,
     group: 'Cluster',
-    help: 'How long a node keeps answering reads after it has lost contact with the cluster. The values that it returns may be stale by up to this long',
+    help: 'How long a node keeps answering reads after it has lost contact with the cluster. This is also the maximum staleness of the values that it returns',
   }),
 
   'max-memory': option({
@@ -154,14 +154,14 @@ export const optionsTable = {
     kind: size(optionRanges.maxBulkBytes),
     default: defaults.maxBulkBytes,
     group: 'Memory',
-    help: 'Maximum size of a value, and of any other argument of a command. APPEND, SETRANGE, SETBIT and BITFIELD cannot grow a value beyond it either. A value must also fit into `max-clients-memory`',
+    help: 'Maximum size of a value, and of any other argument of a command. APPEND, SETRANGE, SETBIT and BITFIELD cannot grow a value beyond this size. A value must also fit into `max-clients-memory`',
   }),
   'tracking-table-max-bytes': option({
     kind: size(optionRanges.trackingTableBytes, { auto: 0 }),
     default: defaults.trackingTableBytes,
     defaultNote: '1/32 of `max-memory`',
     group: 'Memory',
-    help: 'Maximum memory for the table in which CLIENT TRACKING records which client has read which key. The table can use at most half of `max-memory`. It counts toward `max-memory`, except on a replica, where it uses additional memory',
+    help: 'Maximum memory for the CLIENT TRACKING table, which records the keys that each client has read. The table can use at most half of `max-memory`. On a replica, the table uses memory in addition to `max-memory`. On other nodes, it counts toward `max-memory`',
   }),
 
   password: option({
@@ -180,7 +180,7 @@ export const optionsTable = {
     kind: duration('ms', optionRanges.authTimeoutMs, { off: 0 }),
     default: defaults.authTimeoutMs,
     group: 'Authentication and TLS',
-    help: 'Close a connection that has not authenticated after it has been idle for this long',
+    help: 'Close an unauthenticated connection after it has been idle for this long',
   }),
   'tls-cert': pemFile(
     'PEM file with the certificate of this node, followed by its chain. If you set this option, the port accepts only TLS connections. Send SIGHUP to reload the file',
@@ -207,14 +207,14 @@ export const optionsTable = {
     kind: integer(optionRanges.maxClients),
     default: defaults.maxClients,
     group: 'Clients',
-    help: 'Maximum number of client connections. Further connections are rejected with an error. If the limit on open files (ulimit -n) is too low for this number, the node lowers it and logs a warning',
+    help: 'Maximum number of client connections. Further connections are rejected with an error. If the limit on open files (ulimit -n) is too low, the node reduces the maximum number of connections and logs a warning',
   }),
   'max-clients-memory': option({
     kind: size(optionRanges.maxClientsBytes, { off: 0, auto: -1 }),
     default: defaults.maxClientsBytes,
     defaultNote: 'half of `max-memory`, but at least 128mb',
     group: 'Clients',
-    help: 'Maximum total memory for the buffers of all clients, in addition to `max-memory`. If it is exceeded, the node disconnects the client with the largest buffers',
+    help: 'Maximum total memory for the buffers of all clients, in addition to `max-memory`. If this limit is exceeded, the node disconnects the client with the largest buffers',
   }),
   'idle-timeout': option({
     kind: duration('ms', optionRanges.idleTimeoutMs, { off: 0 }),
@@ -226,13 +226,13 @@ export const optionsTable = {
     kind: size(optionRanges.maxQueryBytes),
     default: defaults.maxQueryBytes,
     group: 'Clients',
-    help: 'Maximum size of the commands that a client has sent and the node has not yet executed. A client that exceeds it is disconnected',
+    help: 'Maximum total size of the commands from one client that are waiting to be executed. A client that exceeds this limit is disconnected',
   }),
   'output-pause': option({
     kind: size(optionRanges.outputPauseBytes),
     default: defaults.outputPauseBytes,
     group: 'Clients',
-    help: 'Pause the commands of a client while its unread replies exceed this size',
+    help: 'Stop executing commands from a client while its unread replies exceed this size',
   }),
   'output-limit-normal': option({
     kind: outputLimit(),
@@ -276,7 +276,7 @@ export const optionsTable = {
     kind: toggle(),
     default: false,
     group: 'Logging',
-    help: 'Show traffic statistics. On a terminal, they appear in a line that is updated every second. Otherwise they are logged every 10 seconds',
+    help: 'Show traffic statistics. On a terminal, the statistics appear in a line that is updated every second. Otherwise they are logged every 10 seconds',
   }),
 
   'slowlog-threshold': option({
@@ -309,7 +309,7 @@ export const optionsTable = {
     default: -1,
     defaultNote: '8s, or 25s under Kubernetes or systemd, but at least 3s more than `drain-timeout`',
     group: 'Startup and shutdown',
-    help: 'Maximum duration of a shutdown, including the time that a primary needs to hand its shard over to a replica. Keep it shorter than the time after which your process manager kills the node, which is 10s for Docker',
+    help: 'Maximum duration of a shutdown, including the time that a primary needs to hand its shard over to a replica. Keep it shorter than the grace period of your process manager (10s for Docker), or the node may be killed first',
   }),
   config: option({
     kind: file(),

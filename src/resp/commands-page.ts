@@ -24,16 +24,16 @@ const groupTitles: Readonly<Record<Exclude<CommandGroup, 'lease'>, string>> = {
   scripting: 'functions (there are none)',
 };
 
-const introduction = `<!-- Written by scripts/commands-page.mjs from src/resp/command-table.ts. Change that, then run the script. -->
+const introduction = `<!-- This page is generated from src/resp/command-table.ts and src/resp/commands-page.ts. To change it, edit those files, build, and run scripts/commands-page.mjs. -->
 
 # Commands
 
-A node executes these commands of Redis, with the arguments, replies and errors of
-[Redis 7.0](https://redis.io/docs/latest/commands/). \`COMMAND DOCS GET\` returns the arguments, the complexity and a
-description of \`GET\`. Commands with subcommands also have \`HELP\`.
+A node supports the Redis commands listed below. Their arguments, replies and errors are the same as in
+[Redis 7.0](https://redis.io/docs/latest/commands/). To see the arguments, complexity and description of a command, use
+\`COMMAND DOCS\`, as in \`COMMAND DOCS GET\`. Every command that has subcommands also has a \`HELP\` subcommand.
 
-**†** marks commands that remove or shorten something: in a cluster, they are answered when all in-sync replicas have
-the change.
+**†** marks commands that can remove data or shorten its lifetime. In a cluster, the primary replies to these commands
+only after all in-sync replicas have received the change.
 
 | for | commands |
 |---|---|
@@ -42,28 +42,30 @@ the change.
 const differences = `
 ## Differences from Redis
 
-- Values are strings. Commands for other types, scripts, access lists and persistence fail with \`ERR unknown command\`
-  and the reason in parentheses.
-- \`FAILOVER\`, \`CLUSTER FAILOVER\`, \`REPLICAOF\`, \`SLAVEOF\` and \`CONFIG REWRITE\` are refused: a cluster assigns
-  replicas by itself, and a node never writes its configuration file.
+- Values are strings. Commands for other data types, scripting, ACLs and persistence fail with \`ERR unknown command\`.
+  The error message gives the reason in parentheses.
+- \`FAILOVER\`, \`CLUSTER FAILOVER\`, \`REPLICAOF\`, \`SLAVEOF\` and \`CONFIG REWRITE\` are rejected, because a cluster assigns
+  replicas automatically, and a node never writes its configuration file.
 - \`CONFIG SET\` refuses [values that a node cannot honor](configuration.md#config-get-and-config-set).
-- A single node answers the \`CLUSTER\` commands as a cluster of one node with all slots, so that cluster clients can
-  use it. RedisInsight [needs a setting](migrating.md#redisinsight) for this reason.
-- \`CONFIG SET maxclients\` lowers a number that does not fit into the limit on open files, and logs a warning.
+- A standalone node replies to \`CLUSTER\` commands as if it were a one-node cluster that owns all slots, so cluster clients
+  can use it. As a result, RedisInsight mistakes the node for a cluster unless you
+  [force a standalone connection](migrating.md#redisinsight).
+- If the value of \`CONFIG SET maxclients\` is too high for the limit on open files, the node uses a lower value and logs a
+  warning.
 - \`CLIENT LIST ID\` lists a client once, even if its id is repeated.
-- \`SLOWLOG\` and \`MONITOR\` hide all arguments of \`CONFIG SET\` and \`HELLO\` from the first unknown one on, since they may
-  contain a password.
+- If \`CONFIG SET\` or \`HELLO\` has an unknown argument, \`SLOWLOG\` and \`MONITOR\` redact that argument and all later ones,
+  because they may contain a password.
 - \`OBJECT ENCODING\` returns the encoding that the value would have after a \`SET\`, even if it was changed by
   \`APPEND\` or \`SETRANGE\`.
 - \`SWAPDB\` also invalidates the keys that clients track.
-- A cluster has only database 0: \`SELECT\` of another one, \`MOVE\`, \`SWAPDB\` and \`COPY ... DB\` are refused.
-  [Errors of a cluster](protocol.md#errors-of-a-cluster) lists its other differences.
+- A cluster has only database 0. It rejects \`MOVE\`, \`SWAPDB\`, \`COPY ... DB\`, and \`SELECT\` with any other database.
+  For the other differences in a cluster, see [Errors of a cluster](protocol.md#errors-of-a-cluster).
 
 ## Additional commands
 
-Other pages describe the commands \`LEASE\` ([load leases](protocol.md#load-leases)) and \`HOTKEYS\`
-([hot keys](hot-keys.md#tools-for-redis-and-valkey)). \`SET\` has the condition \`IFEQ value\` of Valkey. These are from
-newer versions of Redis and Valkey, or exist only in Nuthatch:
+For the \`LEASE\` commands, see [Load leases](protocol.md#load-leases). For \`HOTKEYS\`, see
+[Hot keys](hot-keys.md#tools-for-redis-and-valkey). \`SET\` supports Valkey's \`IFEQ value\` option. The following commands
+come from newer versions of Redis and Valkey, or exist only in Nuthatch:
 
 `;
 

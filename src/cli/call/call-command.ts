@@ -57,7 +57,7 @@ export function addAccessFlags(command: Command): Command {
     .option('--tls', 'Connect with TLS. This is implied if you set a CA file or a client certificate')
     .option(
       '--tls-ca <file>',
-      "Certificate authorities against which the node's certificate is verified (default: NUTHATCH_TLS_CA, or else those that Node.js trusts)",
+      "CA certificates used to verify the node's certificate (default: NUTHATCH_TLS_CA, or else the default CAs of Node.js)",
     )
     .option('--tls-cert <file>', 'Client certificate, if the node requires one (default: NUTHATCH_TLS_CERT)')
     .option('--tls-key <file>', 'Private key of the client certificate (default: NUTHATCH_TLS_KEY)');

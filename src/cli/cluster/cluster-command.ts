@@ -36,7 +36,7 @@ export function addCluster(program: Command): void {
     'check for problems and suggest fixes',
     'Checks the cluster, and explains how to fix each problem that it finds. A finding marked "wrong" needs attention now, ' +
       `and makes the command exit with code ${ExitCode.ERROR_REPLY}. A finding marked "risky" means that the cluster works, ` +
-      'but that the next failure would do more harm than necessary.',
+      'but is not as well protected against failures as it could be.',
   );
 }
 
@@ -49,7 +49,7 @@ function addInit(cluster: Command): void {
         'To add a node later, just start it with --join.',
     )
     .argument('<node...>', 'Address of each node, as HOST:PORT or HOST:PORT@BUSPORT')
-    .option('--shards <number>', 'Number of shards (default: as many as there are enough nodes for)')
+    .option('--shards <number>', 'Number of shards (default: the maximum possible with the given nodes)')
     .option('--replicas <number>', 'Number of replicas per shard (default: 1)');
   finish(command, addAccessFlags, initExamples).action(async (names: string[], flags: TextFlags) => {
     const { runInit } = await import('./run-cluster.js');

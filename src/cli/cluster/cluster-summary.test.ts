@@ -67,8 +67,8 @@ describe('the state of a cluster', () => {
     const summary = summarize(viewOf(undefined, nodes.slice(0, 1), { says: { 1: { clusterId: 'c-1' } } }));
     assert.equal(summary.state, 'down');
     assert.deepEqual(linesOf(statusText(summary, 80, plain)), [
-      'down  1 node: the nodes that answer have not reached a majority of the voters',
-      '  since they started',
+      'down  1 node: the reachable nodes have had no contact with a majority of the',
+      '  voters since startup',
       '',
       'others    10.0.0.1:6379: waiting for the other nodes',
       'topology  not known yet',
@@ -77,7 +77,7 @@ describe('the state of a cluster', () => {
     ]);
     assert.match(
       ringText({ summary, history: [], nowMs: 0 }, 200, plain),
-      /^The slots are not known, because the nodes that answer/m,
+      /^The slots are not known, because the reachable nodes/m,
     );
   });
 

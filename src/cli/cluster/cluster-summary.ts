@@ -86,7 +86,7 @@ export function summarize(view: ClusterView): ClusterSummary {
   }
   const clusterId = topology?.clusterId ?? nodes.find(({ status }) => status?.clusterId)?.status?.clusterId;
   if (topology === undefined && clusterId !== undefined)
-    reasons.push('the nodes that answer have not reached a majority of the voters since they started');
+    reasons.push('the reachable nodes have had no contact with a majority of the voters since startup');
   return {
     state: stateOf(clusterId, shards, reasons),
     reasons,

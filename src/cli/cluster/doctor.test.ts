@@ -64,7 +64,7 @@ describe('the doctor', () => {
     );
     const says = { ...others, 6: { version: 0, members: [] } };
     assert.deepEqual(found(topology, nodes, { says }), [
-      'wrong 10.0.0.6:6379 answers this command, but no other node can reach it',
+      'wrong 10.0.0.6:6379 is reachable from this machine, but no other node can reach it',
     ]);
     assert.match(
       found(topology, nodes, { says: { 2: { diskProblem: 'ENOSPC: no space left' } } })[0],
@@ -72,7 +72,7 @@ describe('the doctor', () => {
     );
     const restarted = found(undefined, nodes.slice(0, 1), { says: { 1: { clusterId: 'c-1' } } });
     assert.equal(restarted.length, 1);
-    assert.match(restarted[0], /^wrong The nodes that answer belong to the cluster c-1, but/);
+    assert.match(restarted[0], /^wrong The reachable nodes belong to the cluster c-1, but/);
   });
 
   it('ignores a replica with more memory, with nearly as much, or with an unknown amount', () => {
@@ -90,16 +90,19 @@ describe('the doctor', () => {
 
   it('distinguishes a node that rejects this command from a node that is down', () => {
     assert.deepEqual(found(topology, nodes, { refusing: [1, 2, 3] }), [
-      'wrong 10.0.0.1:6379 answers the other nodes, but not this command (WRONGPASS)',
-      'wrong 10.0.0.2:6379 answers the other nodes, but not this command (WRONGPASS)',
-      'wrong 10.0.0.3:6379 answers the other nodes, but not this command (WRONGPASS)',
+      'wrong 10.0.0.1:6379 is reachable from the other nodes, but this command cannot query it (WRONGPASS)',
+      'wrong 10.0.0.2:6379 is reachable from the other nodes, but this command cannot query it (WRONGPASS)',
+      'wrong 10.0.0.3:6379 is reachable from the other nodes, but this command cannot query it (WRONGPASS)',
     ]);
   });
 
   it('does not believe that a node is alive on the word of a single node, which may be cut off itself', () => {
     const lines = found(topology, nodes, { outOfReach: [2, 3, 4, 5, 6] });
-    assert.ok(!lines.some((line) => line.includes('answers the other nodes')), lines.join('\n'));
-    assert.match(found(topology, nodes, { outOfReach: [6] })[0] ?? '', /6:6379 answers the other nodes/);
+    assert.ok(!lines.some((line) => line.includes('is reachable from the other nodes')), lines.join('\n'));
+    assert.match(
+      found(topology, nodes, { outOfReach: [6] })[0] ?? '',
+      /6:6379 is reachable from the other nodes/,
+    );
   });
 
   it('reports a missing spare only as a risk', () => {
@@ -143,7 +146,7 @@ describe('the doctor', () => {
       voters: topology.voters.slice(0, 4),
       previousVoters: topology.voters.slice(0, 4),
     };
-    assert.match(risky(four), /^risky The cluster has 4 voters\. They tolerate no more failures than 3/);
+    assert.match(risky(four), /^risky The cluster has 4 voters\. That gives the same fault tolerance as 3/);
     const changing = { ...topology, previousVoters: topology.voters.slice(0, 3) };
     assert.match(risky(changing), /^risky The set of voters is changing/);
     assert.match(

@@ -2,7 +2,7 @@
  * `nuthatch cluster doctor`: finds the problems of a cluster and suggests a remedy for each. There are two levels:
  *
  *   wrong   Some keys are unavailable, or one more failure would lose them. The command exits with code 1.
- *   risky   Everything works, but the next failure would do more harm than necessary.
+ *   risky   Everything works, but the cluster is not as well protected against failures as it could be.
  */
 import { formatBytes, readableBytes, readableSeconds } from '../../base/index.js';
 import type { NodeId, Topology, TopologyNode } from '../../topology/index.js';
@@ -48,7 +48,7 @@ export function examine(view: ClusterView, summary: ClusterSummary): Finding[] {
   const findings = new Findings();
   if (topology === undefined && summary.clusterId !== undefined)
     findings.wrong(
-      `The nodes that answer belong to the cluster ${summary.clusterId}, but have not reached a majority of its voters since they started`,
+      `The reachable nodes belong to the cluster ${summary.clusterId}, but have had no contact with a majority of its voters since startup`,
       "Restart the other nodes, each with its original --data directory. If they are already running, check their logs. All nodes need the same cluster secret, and must be able to reach each other's bus ports",
     );
   else if (topology === undefined)
@@ -83,14 +83,14 @@ function examineShard(
   if (primary === undefined)
     findings.wrong(
       `Shard ${id} has no primary, because no node is known to have a complete copy of its data`,
-      'Restart the nodes of this shard. Otherwise, the shard will start again without its keys on a spare node',
+      'Restart the nodes of this shard. Otherwise, the shard will be recreated on a spare node, and its keys will be lost',
     );
   else if (writes === 'no')
     findings.wrong(
-      `Shard ${id} does not accept writes, because its primary ${primary.address} does not hold the write lease, which a majority of the voters must grant`,
+      `Shard ${id} does not accept writes, because its primary ${primary.address} does not hold the write lease. A majority of the voters must grant that lease`,
       primary.isHere || inSync.some(({ isHere }) => isHere)
         ? `Wait a few seconds for a replica to take over. If none does, check that ${primary.address} can reach a majority of the voters`
-        : `Restart ${primary.address}. No other node has a complete copy of the data, so otherwise the shard will start again without its keys after about 30 seconds`,
+        : `Restart ${primary.address}. No other node has a complete copy of the data. If the primary is not back within about 30 seconds, the shard will be recreated and its keys will be lost`,
     );
   if (topology.replicasPerShard === 0)
     findings.risky(
@@ -102,7 +102,7 @@ function examineShard(
       `Shard ${id} has no in-sync replica. If its primary ${primary.address} fails, its keys will be lost`,
       replicas.some(({ isHere }) => isHere)
         ? `Wait for ${replicas.map(({ address }) => address).join(' or ')} to catch up. If that does not happen, check the replica's log`
-        : 'Restart the missing node, or start a new one with --join. It will become a replica automatically',
+        : 'Restart the missing node, or start a new one with --join. The node will become a replica automatically',
     );
   else if (inSync.length < topology.replicasPerShard)
     findings.risky(
@@ -162,8 +162,8 @@ function examineNode(
       '. Do not stop another voter until this one is back or has been replaced. The cluster replaces a voter 30 seconds after a clean shutdown, or 5 minutes after a crash';
     if (isAliveToOthers(report, nodes))
       findings.wrong(
-        `${address} answers the other nodes, but not this command (${problem})`,
-        'Clients may also be unable to connect. Check that all nodes have the same password and, if you use TLS, that the certificate of each node matches the address that it announces',
+        `${address} is reachable from the other nodes, but this command cannot query it (${problem})`,
+        'Clients may also be unable to connect. Check that all nodes have the same password. If you use TLS, also check that the certificate of each node matches its announced address',
       );
     else if (isNeeded(node, topology))
       findings.wrong(
@@ -191,7 +191,7 @@ function examineNode(
     );
   if (isMember && !isReached(report, nodes))
     findings.wrong(
-      `${address} answers this command, but no other node can reach it${isVoter ? ', so it cannot vote' : ''}`,
+      `${address} is reachable from this machine, but no other node can reach it${isVoter ? ', so it cannot vote' : ''}`,
       "Look for connection errors in the node's log. Either it has a different cluster secret, or the other nodes cannot reach its bus port",
     );
 }
@@ -208,7 +208,7 @@ function examineLeader(
     findings.wrong(
       `${away.length} of ${counted(voters.length, 'voter')} ${away.length === 1 ? 'does' : 'do'} not answer. Without a majority of the voters, no shard can accept writes or fail over`,
       `Try to reach these voters from another machine: ${away.map(({ address }) => address).join(', ')}. ` +
-        'If they answer, only this machine is cut off. Otherwise, restart them with their original --data directories. ' +
+        'If they answer, the problem is the network connection of this machine. Otherwise, restart them with their original --data directories. ' +
         'If a majority of the voters have lost their data directories, delete meta/ from the data directory of every node and create the cluster again',
     );
   else if (leader === undefined && silent.length === 0)
@@ -223,7 +223,7 @@ function examineVoters(findings: Findings, topology: Topology, reports: readonly
   const voting = nodesOf(topology, voters);
   if (voters.length % 2 === 0)
     findings.risky(
-      `The cluster has ${voters.length} voters. They tolerate no more failures than ${counted(voters.length - 1, 'voter')} would, and take longer to agree`,
+      `The cluster has ${voters.length} voters. That gives the same fault tolerance as ${counted(voters.length - 1, 'voter')}, but makes decisions slower`,
       'Use an odd number of voters: 1, 3 or 5',
     );
   if (voters.length === 1 && nodes.length > 1)
@@ -245,7 +245,7 @@ function examineVoters(findings: Findings, topology: Topology, reports: readonly
   if (voters.join() !== previousVoters.join())
     findings.risky(
       'The set of voters is changing. Until the change is complete, every decision needs a majority of both the old and the new voters',
-      'Wait for the change to complete. If it does not, check which voters do not answer',
+      'Wait for the change to complete. If the change is stuck, check which voters do not answer',
     );
   for (const { address, status } of reports)
     if (status !== undefined && status.role === 'leader' && status.acceptedVersion > status.version)
@@ -283,7 +283,7 @@ function examineClocks(findings: Findings, reports: readonly NodeReport[]): void
   const apartMs = fast.skewMs - slow.skewMs - fast.skewErrorMs - slow.skewErrorMs;
   if (apartMs <= MAX_SKEW_MS) return;
   findings[apartMs > HARMFUL_SKEW_MS ? 'wrong' : 'risky'](
-    `The clocks of ${fast.address} and ${slow.address} are ${readableSeconds(apartMs)} apart. After a failover, keys may expire that much too early or too late`,
+    `The clocks of ${fast.address} and ${slow.address} are ${readableSeconds(apartMs)} apart. After a failover, keys may expire early or late by that amount`,
     'Synchronize the clocks of all machines, for example with chrony or systemd-timesyncd',
   );
 }

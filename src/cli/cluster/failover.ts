@@ -43,7 +43,8 @@ export function planHandOver(topology: Topology, id: number, to: string | undefi
     return {
       refused: `There is no shard ${id}. Use one of these shard numbers: ${topology.shards.map((one) => one.id).join(', ')}.`,
     };
-  if (shard.primary === undefined) return { refused: `Shard ${id} has no primary that could hand it over.` };
+  if (shard.primary === undefined)
+    return { refused: `Shard ${id} has no primary, so a manual failover is not possible.` };
   const inSync = shard.replicas.filter(({ isInSync }) => isInSync);
   if (inSync.length === 0)
     return {
@@ -80,7 +81,7 @@ export async function handOver(
   if (topology === undefined)
     return {
       refused:
-        'None of the nodes that answer knows the cluster topology. Run `nuthatch cluster doctor` to see why.',
+        'None of the reachable nodes knows the cluster topology. Run `nuthatch cluster doctor` to see why.',
     };
   const plan = planHandOver(topology, id, to);
   if (isRefusal(plan)) return plan;

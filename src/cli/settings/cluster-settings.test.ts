@@ -75,7 +75,7 @@ describe('settings of a cluster node', () => {
     const [warning] = await joins('127.0.0.1:7001,10.0.0.2');
     assert.match(
       warning ?? '',
-      /^--join .*refers to 10\.0\.0\.2, .* at 127\.0\.0\.1\. Set --host to an address that they can reach\.$/,
+      /^--join .*refers to 10\.0\.0\.2, .* at 127\.0\.0\.1\. Set --host to an address that other machines can reach\.$/,
     );
     assert.deepEqual(await joins('127.0.0.1:7001,localhost:7002'), []);
   });

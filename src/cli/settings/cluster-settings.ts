@@ -39,7 +39,7 @@ export function checkCluster(
     );
   if (announceHost === '' && isAnyAddress(host))
     problems.push(
-      `${placeOf('host')} listens on all addresses, so other nodes cannot tell which one to connect to. Set that address with --announce-host.`,
+      `${placeOf('host')} listens on all addresses, so other nodes cannot tell which address to connect to. Specify one with --announce-host.`,
     );
   if (isAnyAddress(announceHost))
     problems.push(
@@ -60,7 +60,7 @@ export function checkCluster(
   if (isLoopback(announced) && far !== undefined)
     warnings.push(
       `${placeOf('join')} refers to ${far.host}, but other machines cannot connect to this node at ${announced}. ` +
-        'Set --host to an address that they can reach.',
+        'Set --host to an address that other machines can reach.',
     );
   return { problems, warnings };
 }

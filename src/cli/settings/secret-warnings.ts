@@ -16,13 +16,13 @@ export function secretWarnings({ password, 'cluster-secret': secret }: Settings)
   const inPassword = invisiblePart(password.trimEnd() || password);
   if (inPassword !== undefined)
     warnings.push(
-      `The password ${inPassword}, which clients must send too. Remove it if that is not intended.`,
+      `The password ${inPassword}, which counts as part of the password. Remove that character if it is not intended.`,
     );
   const inSecret = /\s$/.test(secret) ? 'ends in whitespace or a line break' : invisiblePart(secret);
   if (inSecret !== undefined)
     warnings.push(
       `The cluster secret ${inSecret}, which counts as part of the secret. Nodes can only talk to each other if their secrets ` +
-        'are identical, so either keep it on all nodes or remove it from all of them at the same time.',
+        'are identical. Either keep that character on all nodes, or remove it from all of them at the same time.',
     );
   return warnings;
 }

@@ -68,7 +68,7 @@ describe('settings', () => {
 
   it('reject a password that TOML would change by reading it as a number, and ignore a byte-order mark', async () => {
     const problem =
-      /TOML reads the value of password as a number, which changes it\. Put the value in quotes/;
+      /TOML reads the value of password as a number, so its exact text would be lost\. Put the value in quotes/;
     for (const value of ['1_000', '1e3', '0x10'])
       assert.match((await problemsOf({ config: fileWith(`password = ${value}`) })).join(), problem);
     const read = async (text: string) => (await loadSettings({ config: fileWith(text) }, {})).settings;

@@ -138,7 +138,7 @@ function fromFile(file: ConfigFile, problems: string[]): Given[] {
       );
     else if (digits !== undefined && isAnother(name, digits, text))
       problems.push(
-        `${place}: TOML reads the value of ${key} as a number, which changes it. Put the value in quotes.`,
+        `${place}: TOML reads the value of ${key} as a number, so its exact text would be lost. Put the value in quotes.`,
       );
     else return [newGiven(name, text, `${place}: ${key}`, ` = ${written}`, 2)];
     return [];

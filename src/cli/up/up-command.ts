@@ -43,7 +43,7 @@ export function addUp(program: Command, version: string): void {
     .option('--tls-key <file>', 'Private key of the certificate (default: NUTHATCH_TLS_KEY)')
     .option(
       '--tls-ca <file>',
-      'Certificate authorities against which client certificates are verified (default: NUTHATCH_TLS_CA)',
+      'CA certificates used to verify client certificates (default: NUTHATCH_TLS_CA)',
     )
     .option(
       '--tls-clients <no|optional|required>',

@@ -160,7 +160,7 @@ export const clusterCommands = [
         tips: ['nondeterministic_output'],
         since: '0.1.0',
         complexity: 'O(N) for N nodes',
-        summary: 'Returns the state of this node and what it knows of the others, as JSON.',
+        summary: 'Returns the state of this node and its view of the other nodes, as JSON.',
       },
       {
         name: 'cluster|topology',
@@ -169,7 +169,8 @@ export const clusterCommands = [
         tips: ['nondeterministic_output'],
         since: '0.1.0',
         complexity: 'O(N) for N nodes',
-        summary: 'Returns the topology as JSON, with its version and hash; or subscribes to new versions.',
+        summary:
+          'Returns the topology as JSON, with its version and hash. With PUSH, subscribes to new versions.',
         syntax: '[PUSH]',
       },
     ],

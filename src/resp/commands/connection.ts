@@ -152,7 +152,7 @@ export const connectionCommands = [
         flags: ['noscript', 'loading', 'stale'],
         categories: ['connection'],
         since: '7.2.0',
-        summary: 'Sets whether commands of this connection count as use of a key.',
+        summary: 'Sets whether commands from this connection update the last access time of keys.',
         syntax: '<ON | OFF>',
       },
       {

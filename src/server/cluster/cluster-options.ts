@@ -96,13 +96,13 @@ function* addressProblems(
   if (!isPort(busPort) && isPortGiven)
     yield `cluster.busPort must be a port from 1 to ${MAX_PORT}, or 0 for any free port, but is ${String(busPort)}.`;
   else if (!isPort(busPort))
-    yield `The default bus port is ${BUS_PORT_OFFSET} above port ${port}, which is not a valid port. Set cluster.busPort.`;
+    yield `The default bus port would be ${port} + ${BUS_PORT_OFFSET}, which is not a valid port. Set cluster.busPort.`;
   else if (busPort === port && port !== 0)
     yield `cluster.busPort and port are both ${busPort}, but they must differ.`;
   if (typeof announceHost !== 'string' || !/^\S{1,253}$/.test(announceHost))
-    yield `cluster.announceHost must be the address or name by which others reach this node, but is ${JSON.stringify(announceHost)}.`;
+    yield `cluster.announceHost must be the address or host name that clients and other nodes use to reach this node, but is ${JSON.stringify(announceHost)}.`;
   else if (isAnyAddress(announceHost))
-    yield `${announceHost === host ? 'host' : 'cluster.announceHost'} is ${announceHost}, which stands for all addresses. Set cluster.announceHost to the address by which others reach this node.`;
+    yield `${announceHost === host ? 'host' : 'cluster.announceHost'} is ${announceHost}, which is a wildcard address. Set cluster.announceHost to the address that clients and other nodes use to reach this node.`;
   if (!Array.isArray(join)) {
     yield 'cluster.join must be an array of HOST:BUSPORT strings.';
     return;
@@ -123,7 +123,7 @@ function* otherProblems(
   else if (secret !== '' && secret.length < MIN_SECRET_LENGTH)
     yield `cluster.secret must have at least ${MIN_SECRET_LENGTH} characters, but has ${secret.length}. Generate a random one with openssl rand -hex 32.`;
   else if (secret === '' && typeof host === 'string' && !isLoopback(host))
-    yield `host ${host} can be reached from other machines, so anyone there could join the cluster. Set cluster.secret to the same secret on all nodes (openssl rand -hex 32), or listen on 127.0.0.1.`;
+    yield `host ${host} can be reached from other machines, so any of those machines could join the cluster. Set cluster.secret to the same secret on all nodes (openssl rand -hex 32), or listen on 127.0.0.1.`;
   if (typeof dataFolder !== 'string' || dataFolder === '')
     yield `cluster.dataFolder must be the path of a directory, but is ${JSON.stringify(dataFolder)}.`;
   if (typeof zone !== 'string' || zone.length > MAX_ZONE_LENGTH || /\s/.test(zone))

@@ -64,7 +64,7 @@ export class ReplicationDecoder {
     const kind = reader.byte();
     if (!Object.hasOwn(decoders, kind)) garbage('an unknown kind of replication message');
     const message = decoders[kind as keyof typeof decoders](reader);
-    if (reader.left !== 0) garbage('more bytes than the replication message has');
+    if (reader.left !== 0) garbage('extra bytes after the end of the replication message');
     if (message.kind !== 'replication/batch') return message;
     return { ...message, writes: this.#keep(message.writes) };
   }

@@ -141,7 +141,7 @@ test('the worker notices when the main thread hangs, and when it responds again'
   await eventually(() => !one.host.status().isMainHung);
   assert.match(
     one.notes,
-    /will not request a write lease until it does\.\nThe main thread is responding again/,
+    /will not request a write lease until the thread recovers\.\nThe main thread is responding again/,
   );
 });
 

@@ -72,7 +72,7 @@ test('when the main thread sees a clock jump, the worker drops its lease and ask
   await world.until(() => writer.mayWrite);
   assert.match(
     writer.notes,
-    /Discarding the grants for the write lease of shard 1 because the clocks of the main thread jumped/,
+    /Discarding the grants for the write lease of shard 1 because the main thread detected a clock jump/,
   );
 });
 

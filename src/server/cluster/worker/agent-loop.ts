@@ -125,7 +125,7 @@ export class AgentLoop {
       this.#agent.setHung(isMainHung);
       this.#note(
         isMainHung
-          ? 'The main thread is not responding, so this node will not request a write lease until it does.'
+          ? 'The main thread is not responding. This node will not request a write lease until the thread recovers.'
           : 'The main thread is responding again, so this node may request a write lease again.',
       );
     }
@@ -225,7 +225,7 @@ export class AgentLoop {
     const reading = clocks();
     const { jumps } = shared;
     if (jumps !== this.#jumpsKnown) {
-      this.#agent.drop('the clocks of the main thread jumped', reading, this.#outbox);
+      this.#agent.drop('the main thread detected a clock jump', reading, this.#outbox);
       this.#jumpsKnown = jumps;
     }
     act(reading);

@@ -202,10 +202,10 @@ export interface Known {
 /** Why a message cannot be true, as far as this node knows. */
 export function contradictionWith(message: AgentMessage, known: Known): string | undefined {
   if (message.kind === 'register/check' && known.isLeader && message.term === known.term)
-    return `the sender claims to lead term ${message.term}, which this node leads`;
+    return `the sender claims to lead term ${message.term}, but this node is the leader of that term`;
   if (message.kind === 'register/publish') {
     if (known.isLeader && message.position.term === known.term)
-      return `the sender claims to lead term ${message.position.term}, which this node leads`;
+      return `the sender claims to lead term ${message.position.term}, but this node is the leader of that term`;
     return contradictionInContent(message.content, known);
   }
   if (message.kind !== 'register/committed' || message.news === undefined) return undefined;
@@ -230,7 +230,7 @@ function contradictionIn(message: AgentMessage): string | undefined {
   if (message.kind === 'register/publish')
     return contradictionOf(message.position.version, message.base.version, message.content);
   if (message.kind !== 'register/committed' || message.news === undefined) return undefined;
-  if (message.committed === undefined) return 'an announcement names no committed version';
+  if (message.committed === undefined) return 'the announcement does not include a committed version';
   return contradictionOf(message.committed.version, message.news.base.version, message.news.content);
 }
 
