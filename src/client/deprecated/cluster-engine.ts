@@ -50,7 +50,9 @@ export interface ClusterEngineOptions extends EngineOptions {
 
 /** @deprecated Use `createCache({ url })` with the address of any node. */
 export class ClusterEngine extends InterceptableEngine {
-  /** Makes calls wait for the first topology. A regular cache relies on Discovery for this wait. */
+  /**
+   * Makes calls wait for the first topology. When a cache is created with a URL, `Discovery` does this waiting instead.
+   */
   readonly #startup: StartupWait;
 
   constructor(options: ClusterEngineOptions, host: EngineHost) {
@@ -133,7 +135,7 @@ export interface ClusterKind {
   isRefusedForNow(error: unknown): boolean;
 }
 
-/** A `TagTracker` with the method `hostOf`, which is the earlier form of `wrapListener`. */
+/** A `TagTracker` whose `wrapListener` method is replaced by its predecessor, `hostOf`. */
 type TagStates = Omit<TagTracker, 'wrapListener'> & { hostOf(host: EngineHost): EngineHost };
 
 interface TopologyReader {

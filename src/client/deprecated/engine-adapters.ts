@@ -113,7 +113,10 @@ export class ExportedEngine implements Engine {
 
 export type EngineCall<T> = (engine: Engine, deadlineMs: number, own?: string) => Promise<T>;
 
-/** An exported engine whose subclasses can intercept all calls except `read` by overriding `pass`. */
+/**
+ * An exported engine that sends every call except `read` through `pass`. A subclass can override `pass` to intercept
+ * these calls.
+ */
 export class InterceptableEngine extends ExportedEngine {
   readonly #engine: Engine;
 

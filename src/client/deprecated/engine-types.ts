@@ -41,7 +41,7 @@ export interface Reading<R> {
 }
 
 /**
- * Resolves a read to its answer.
+ * A `Reading` that makes a read resolve to its plain `Answer`.
  *
  * @deprecated Engines are internal. Use `createCache`.
  */
@@ -53,7 +53,7 @@ export const plainReading: Reading<Answer> = {
 };
 
 /**
- * Receives the reports of an engine.
+ * The listener that receives an engine's events.
  *
  * @deprecated Engines are internal. Use the events of a cache.
  */
@@ -90,7 +90,10 @@ export interface Engine {
   put(key: string, payload: Payload, deadlineMs: number): Promise<void>;
   remove(key: string, deadlineMs: number): Promise<boolean>;
   markStale?(key: string, deadlineMs: number): Promise<boolean>;
-  /** The earlier name of `markStale`. Routers call `soften`, because a subclass may override it but not `markStale`. */
+  /**
+   * The earlier name of `markStale`. Routers still call `soften`, because existing subclasses may override only
+   * `soften`.
+   */
   soften(key: string, deadlineMs: number): Promise<boolean>;
   beginWrite(key: string, deadlineMs: number): Promise<string | undefined>;
   clear(prefix: string, deadlineMs: number): Promise<number>;
@@ -125,6 +128,6 @@ export type EngineMaker = (
 export interface EngineMakers {
   /** Creates the engine for Redis and Valkey. */
   readonly redis: EngineMaker;
-  /** Called with the number of the node before its engine is created. */
+  /** Called with a node's number before the engine for that node is created. */
   readonly found?: (node: number, found: FoundServer) => void;
 }

@@ -38,7 +38,9 @@ const MAX_PAUSE_MS = 1_000;
 const MAX_ATTEMPTS_AT_ONCE = 128;
 /** The deadline for each page of a background scan. It is long, so that a short outage does not restart the scan. */
 const RECOVERY_PAGE_MS = 60_000;
-/** In a cluster, a node must fail for at least this long to count as down, because a failover takes about 2 s. */
+/**
+ * In a cluster, a node counts as down only after it has been failing for this long, because a failover takes about 2 s.
+ */
 const FAILOVER_MS = 5_000;
 
 export interface InvalidatorOptions {
@@ -66,7 +68,7 @@ export interface InvalidationRequest {
   readonly allowPending: boolean;
 }
 
-/** The failure of the first attempt of an invalidation. */
+/** Describes why the first attempt to send an invalidation failed. */
 interface Failure {
   readonly cause: unknown;
   /**
@@ -87,9 +89,11 @@ export class Invalidator {
   readonly #pending: RetryQueue;
   readonly #timer: RetryTimer;
   readonly #outages = new Outages();
-  /** For each key or tag name, the callbacks of the calls that are waiting for the server's acknowledgement. */
+  /** Maps each key or tag name to the callbacks of the calls that are waiting for the server to acknowledge it. */
   readonly #waiting = new Map<string, Set<(error?: ClientError) => void>>();
-  /** Tracks the invalidations that are still unacknowledged after their calls have resolved with `allowPending`. */
+  /**
+   * With `allowPending`, a call can resolve before its invalidation is acknowledged. This tracks those invalidations.
+   */
   readonly #backgroundWaits = new OngoingWork();
   /** The prefixes that are currently being scanned. */
   readonly #clearing = new Set<string>();
@@ -173,7 +177,8 @@ export class Invalidator {
       const home = isTag ? ALL_NODES : this.#dispatcher.engine.homeOf(name);
       const attempt = this.#pending.add(home, name, kind, time.now(), Number.POSITIVE_INFINITY);
       if (isTag && attempt !== undefined) pendingTags.failed(name);
-      // The retry queue is full and has replaced the tags by a prefix, which makes all reads bypass the cache.
+      // The retry queue is full and has replaced the tag records with a prefix record. That record already makes all
+      // reads bypass the cache.
       else if (isTag) pendingTags.clear();
       this.#local.forget(name);
       this.#timer.set(this.#pending.nextDueMs);
@@ -246,7 +251,8 @@ export class Invalidator {
   }
 
   /**
-   * Resolves when each invalidation with `allowPending` has been acknowledged or has reached `invalidationDeadline`.
+   * Waits for the invalidations that were started with `allowPending`. Resolves when each of them has been acknowledged
+   * or has reached `invalidationDeadline`.
    */
   settled(): Promise<void> {
     return this.#backgroundWaits.settled();
@@ -316,7 +322,8 @@ export class Invalidator {
       this.#outages.refused(node, nowMs);
       return;
     }
-    // An attempt takes longer than ATTEMPT_MS only if this process was paused. The excess does not count as an outage.
+    // An attempt takes longer than ATTEMPT_MS only if this process was paused. The time beyond ATTEMPT_MS is not
+    // counted as an outage of the node.
     this.#outages.failed(node, Math.max(sentMs, nowMs - ATTEMPT_MS), nowMs);
   }
 
@@ -339,7 +346,8 @@ export class Invalidator {
       this.#settleWaiting([name], refusal);
     };
     const send = async (): Promise<void> => {
-      // If an earlier retry has succeeded, the key may have been written since, and must not be invalidated again.
+      // Skip this attempt if an earlier retry has succeeded. Otherwise, it could delete a value that was written after
+      // that retry.
       if (this.#pending.attemptFor(home, name, sentMs) === undefined) return;
       await sendInvalidation(this.#dispatcher.engine, name, kind, ATTEMPT_MS);
       this.#outages.acknowledged(node);
@@ -357,7 +365,7 @@ export class Invalidator {
   async #retryPrefix(attempt: InvalidationAttempt): Promise<void> {
     const { name, node: home } = attempt;
     const id = `${home} ${name}`;
-    // A scan may take longer than the pause between two attempts.
+    // The previous scan may still be running, because a scan can take longer than the delay between retries.
     if (this.#prefix === '' || this.#clearing.has(id)) return;
     this.#clearing.add(id);
     let refusal: ClientError | undefined;

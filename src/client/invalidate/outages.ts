@@ -30,7 +30,8 @@ export class Outages {
   }
 
   /**
-   * Records that a command that was sent to all nodes has failed. This extends known outages, but starts no new ones.
+   * Records that a command that was sent to all nodes has failed. Ongoing outages are extended, but no new outage is
+   * started.
    */
   allFailed(nowMs: number): void {
     for (const node of [...this.#outages.keys()]) {

@@ -11,8 +11,8 @@
  * - After a reconnection or a failover, everything pending is sent immediately. This includes invalidations that were
  *   acknowledged within the last `databaseLagMs`, because the new primary may not have received them.
  * - At most MAX_KEYS keys can be pending. Beyond that limit, retry-queue.pure.ts replaces keys by their common
- *   prefixes, and those prefixes are cleared. A cache without a `prefix` must not clear anything, so in that case the
- *   replaced keys stay in the region until they expire.
+ *   prefixes, and those prefixes are cleared. A cache without a `prefix` must never delete by prefix. For such a cache,
+ *   the keys that exceed the limit stay in the region until they expire.
  */
 
 import type { RandomSource } from '../../base/index.js';
@@ -38,17 +38,20 @@ const MAX_BYTES = 24 * 2 ** 20;
 /** The limit is low because clearing a prefix makes Redis scan all of its keys. */
 const MAX_PREFIXES = 8;
 const ATTEMPT_MS = 1_000;
-/** Jitter shortens a pause by at most half, so a key is never sent again while its last attempt is still in flight. */
+/**
+ * The delay before the first retry. Jitter can halve it, so it is twice ATTEMPT_MS. This ensures that the previous
+ * attempt has finished before the retry starts.
+ */
 const FIRST_PAUSE_MS = 2 * ATTEMPT_MS;
 const MAX_PAUSE_MS = 10_000;
 /** The deadline for each page of a scan. It is long, so that a short outage does not restart the scan. */
 const CLEAR_PAGE_MS = 60_000;
 const MAX_IN_FLIGHT = 1_000;
-/** While the region is failing, only TRIALS attempts are made every TRIAL_MS. */
+/** While the region is failing, attempts are throttled to TRIALS attempts every TRIAL_MS. */
 const TRIALS = 10;
 const TRIAL_MS = 100;
 const POLL_MS = 20;
-/** A region has a single URL, so all of its keys have the same home (see `Engine.homeOf`). */
+/** A region has a single URL, so all of its invalidations share one retry queue (see `Engine.homeOf`). */
 const HOME = 0;
 
 export interface RegionStorage {
@@ -59,7 +62,8 @@ export interface RegionStorage {
 }
 
 /**
- * Shows how far behind a cache is in receiving invalidations. Each cache in `alsoInvalidate` has its own statistics.
+ * Statistics about the invalidations that another cache has not received yet. Each cache in `alsoInvalidate` has its
+ * own entry.
  *
  * @example
  * for (const [url, { oldestPendingMs }] of Object.entries(cache.stats().regions)) {
@@ -181,7 +185,8 @@ export class Region {
   }
 
   #schedule(): void {
-    // At the limit, no timer is needed, because every attempt calls this method again when it finishes.
+    // No timer is needed while MAX_IN_FLIGHT attempts are in flight, because each attempt calls this method again when
+    // it finishes.
     if (this.#inFlight >= MAX_IN_FLIGHT) return;
     const dueMs = this.#pending.nextDueMs;
     this.#timer.set(this.#isFailing ? Math.max(dueMs, this.#options.time.now() + TRIAL_MS) : dueMs);
@@ -222,7 +227,7 @@ export class Region {
       this.#pending.acknowledge(attempt);
       this.#reportReachability(undefined, undefined);
     } catch (error) {
-      // If the invalidation can never succeed, no value can be cached under that name, so nothing needs invalidating.
+      // A permanent error means that no value can be cached under this name, so there is nothing to invalidate.
       if (canNeverSucceed(error, attempt.name)) this.#pending.acknowledge(attempt);
       else {
         this.#isFailing = true;
@@ -255,7 +260,7 @@ export class Region {
       code: 'REGION_UNREACHABLE',
       kind: this.name,
       message: `Invalidations are not reaching the cache at ${this.name}: ${problem.message}`,
-      detail: "A listener for the cache's event `regionReachable` replaces this warning.",
+      detail: 'To handle this yourself and suppress this warning, listen for the `regionReachable` event.',
     });
   };
 

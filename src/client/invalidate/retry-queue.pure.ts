@@ -18,13 +18,13 @@
  * - The number of keys and their total size are limited. When a key does not fit, the queue stores its prefix (up to
  *   the last ':') instead, and that record replaces the records of all keys with this prefix. When there are too many
  *   prefixes, the new prefix is shortened step by step: 'user:7:cart:', 'user:7:', 'user:', ''.
- * - An attempt for a prefix deletes all keys with that prefix on the node. Once the attempt has been sent, new keys get
- *   their own records again. If they were merged into the prefix, the prefix would be cleared over and over for as long
- *   as its keys kept changing.
+ * - An attempt for a prefix deletes all keys with that prefix on the node. Keys that are added after the attempt has
+ *   been sent get their own records again. If those keys were merged into the prefix record, every new change would
+ *   cause the whole prefix to be cleared again.
  *
- * The records are lost when the process exits. A `node` number stands either for one standalone node or for a whole
- * cluster, since keys move between the nodes of a cluster. While the queue is empty, `isPending` costs one comparison.
- * Otherwise it costs a few Map lookups and one comparison for each prefix of the node.
+ * The records are lost when the process exits. A `node` number identifies either one standalone node or a whole
+ * cluster. A cluster has a single number because keys move between its nodes. While the queue is empty, `isPending`
+ * costs one comparison. Otherwise it costs a few Map lookups and one comparison for each prefix of the node.
  */
 import { assert, type BackoffShape, backoffMs, ownText, type RandomSource } from '../../base/index.js';
 import { PriorityQueue, type Scheduled } from './priority-queue.pure.js';
@@ -34,8 +34,8 @@ export type InvalidationKind = 'delete' | 'expire';
 
 /**
  * Says what an invalidation applies to. The scope 'key' means a single key. The scopes 'prefix' and 'clear' both mean
- * all keys that start with the name. A 'clear' was requested by the application, whereas a 'prefix' stands in for keys
- * that did not fit into the queue.
+ * all keys that start with the name. A 'clear' record comes from a request by the application. A 'prefix' record
+ * replaces keys that did not fit into the queue.
  */
 export type InvalidationScope = 'key' | 'prefix' | 'clear';
 
@@ -69,11 +69,14 @@ export interface RetryQueueOptions {
   readonly firstPauseMs: number;
   /** The longest delay between two attempts. */
   readonly maxPauseMs: number;
-  /** The longest time for which a record with the scope 'prefix' stays in the queue after its last change. */
+  /** How long a record with the scope 'prefix' may stay in the queue after its last change. */
   readonly maxPrefixAgeMs: number;
   /** True if invalidations are added before they have ever been sent. The first attempt is then due immediately. */
   readonly isUnsent: boolean;
-  /** If this is greater than 0, each invalidation is sent twice. The value is the delay after the first success. */
+  /**
+   * If this is greater than 0, each invalidation is sent twice. The second attempt is sent this many milliseconds after
+   * the first success.
+   */
   readonly againMs: number;
 }
 
@@ -110,7 +113,7 @@ interface QueueRecord extends PendingInvalidation, Scheduled {
   unknownSinceMs: number;
   /** An acknowledgement removes the record only if its attempt was sent at or after this time. */
   finalAfterMs: number;
-  /** The time by which every value that this invalidation could affect has expired. */
+  /** The time at which the last value that this invalidation could affect expires. */
   staleUntilMs: number;
 }
 
@@ -171,8 +174,8 @@ export class RetryQueue {
     staleUntilMs: number,
   ): InvalidationAttempt | undefined {
     const nodeRecords = this.#recordsFor(node);
-    // A 'clear' record must not replace the record of a key, because `key` may be the name of a tag. A tag's name can
-    // start with the cleared prefix even though the keys of the tagged values do not.
+    // A 'clear' record must not replace the record of a key, because `key` may be the name of a tag. The name of a tag
+    // can start with the cleared prefix while the tagged keys do not, so clearing the prefix would miss them.
     const covering = nodeRecords.prefixes.find(
       ({ scope, wasSent, name }) => scope === 'prefix' && !wasSent && key.startsWith(name),
     );

@@ -9,9 +9,9 @@
  * the number of processes, as last reported by the nodes. It is always at least 1. Lowering the share does not
  * interrupt running loads.
  *
- * When a loader waits for another load (a nested load), the outer load is paused. A nested load or a resuming load can
- * then take its place. A new load cannot take that place, unless all loads are paused. Nested and resuming loads also
- * go ahead of new loads in the queue. A resuming load is never shed.
+ * When a loader waits for another load (a nested load), the outer load is paused. Its slot can then be used by a nested
+ * load, or by a paused load that is resuming. A new load can use that slot only if all loads are paused. Nested and
+ * resuming loads also go ahead of new loads in the queue. A resuming load is never rejected (shed).
  *
  * Invariant: a load waits in the queue only while the running and paused loads use up the whole share. All operations
  * take O(1) time, except for `expire`, which scans the queue.
@@ -30,7 +30,10 @@ export interface ConcurrencyLimitOptions<Task> {
   readonly onExpired: (task: Task) => void;
 }
 
-/** With a share of 50 and loads that take 20 ms, the last load in a full queue waits for 4 s. */
+/**
+ * The default queue length. For example, if 50 loads run concurrently and each takes 20 ms, the last load in a full
+ * queue waits for 4 s.
+ */
 export const MAX_QUEUED_LOADS = 10_000;
 
 export type LoadAdmission = 'run' | 'queued' | 'shed';

@@ -2,8 +2,8 @@
  * Divides the concurrency limit of each loader group among the processes that use it. Every process gets an equal
  * share, which is adjusted when processes start or stop.
  *
- * Caches in one process count as a single process if they have the same servers, prefix and groups. This matters for a
- * development server, for example, which creates a new cache after every edit and never closes the previous ones.
+ * Several caches in one process share a single limit if they have the same servers, prefix and groups. For example, a
+ * development server may create a new cache after every edit and never close the previous ones.
  *
  *   cache 1 ─┐
  *   cache 2 ─┼─> one queue for each group, limited to the share of the process
@@ -25,13 +25,13 @@ const CHANNEL = 'nuthatch:group:';
  */
 const SHARES: unique symbol = Symbol.for('nuthatch.processShares.1');
 
-/** The state that several caches share when they count as one process. */
+/** The state that is shared by the caches of one process that have the same servers, prefix and groups. */
 interface ProcessShare {
   /** Maps the channel name of each loader group to the group's queue and its estimated number of processes. */
   readonly groups: Map<string, { readonly queue: LoadQueue; readonly size: ProcessCountEstimate }>;
   /** One function for each open cache, oldest first. Each function subscribes using its cache's connection. */
   readonly members: (() => { close(): void })[];
-  /** The subscription of the newest member. */
+  /** The channel subscription, which the newest open cache holds. */
   fleet: { close(): void } | undefined;
 }
 

@@ -24,7 +24,7 @@ export interface PermitGroup {
 
 /** A read that a loader has made through a cache. */
 export interface NestedRead {
-  /** Returns the loader in this process that the read is waiting for, if there is one. */
+  /** If the read is waiting for a loader in this process, returns the permit of that loader. */
   loader(): LoadPermit | undefined;
 }
 
@@ -69,15 +69,15 @@ export class LoadPermit {
   /**
    * Records a key that the loader is loading.
    *
-   * @param nestedReads For each name, the number of reads that loaders are making. The key's cache owns this map and
-   *   keeps it up to date.
+   * @param nestedReads Counts, by key name, the reads that loaders currently have in progress. The key's cache owns
+   *   this map and keeps it up to date.
    */
   addKey(name: string, nestedReads: ReadonlyMap<string, number>): void {
     this.#names.push(name);
     this.#nestedReads = nestedReads;
   }
 
-  /** True if some loader is reading a key that is being loaded under this permit. */
+  /** True if a loader is currently reading one of the keys that this permit's loader is loading. */
   get hasNestedReaders(): boolean {
     return this.#names.some((name) => this.#nestedReads?.has(name));
   }
@@ -108,7 +108,7 @@ export class LoadPermit {
   end(): void {
     if (--this.#holders > 0) return;
     this.#hasEnded = true;
-    // A permit that is waiting to resume leaves the group in `#resume` instead.
+    // If the permit is waiting to resume, `#resume` calls `leave` later.
     if (this.#resuming === undefined) this.#group.leave(this.#state);
     if (--loaders === 0) permits.disable();
   }

@@ -79,7 +79,10 @@ export class Freezer {
   }
 }
 
-/** Returns the size of a primitive. An object is added to `waiting` instead, and is counted when its turn comes. */
+/**
+ * Returns the size of a primitive. For an object, it adds the object to `waiting` so that the caller can measure it
+ * later.
+ */
 function visitJson(part: unknown, waiting: object[]): number {
   if (typeof part !== 'object' || part === null) return primitiveBytes(part);
   waiting.push(part);

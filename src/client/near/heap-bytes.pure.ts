@@ -27,7 +27,9 @@ const EMPTY_ARRAY_BYTES = 32;
 const ELEMENTS_HEAD_BYTES = 16;
 const COLLECTION_HEAD_BYTES = 160;
 const COLLECTION_ENTRY_BYTES = 56;
-/** A view takes 96 bytes. The rest is for its ArrayBuffer object and for what V8 allocates outside the heap. */
+/**
+ * A view takes 96 bytes. The remaining bytes are for the view's ArrayBuffer object and for V8's off-heap allocations.
+ */
 const VIEW_HEAD_BYTES = 224;
 /** V8 stores an object with more properties than this as a hash table. */
 const MAX_FAST_PROPERTIES = 128;
@@ -35,7 +37,10 @@ const MAX_FAST_PROPERTIES = 128;
 const TABLE_PROPERTY_BYTES = 72;
 /** The memory that V8 uses for each property of a new shape, not counting the name of the property. */
 const SHAPE_PROPERTY_BYTES = 132;
-/** How many shapes the meter remembers, using 16 KB. If more shapes occur, some of them are counted repeatedly. */
+/**
+ * The number of shapes that the meter remembers. Their hashes take 16 KB. If more shapes occur, some of them are
+ * counted repeatedly.
+ */
 const SHAPES = 4096;
 
 const beyondLatin1 = /[^\x00-\xff]/;

@@ -9,7 +9,7 @@
  * `sampleEvery` grows with the traffic, so that about SAMPLES_PER_SECOND reads are sampled. All sample counts are
  * halved every second. As a result, a key becomes hot within a second if it is read 50 times and accounts for more than
  * 0.6 % of all reads. A key with less than half of that traffic never becomes hot. Once there are MAX_HOT_KEYS hot
- * keys, a new key replaces the coldest one if it is read twice as often.
+ * keys, a new key must be read twice as often as the coldest hot key to replace it.
  *
  * A read that is not sampled costs a few nanoseconds, and memory use does not grow with the number of reads.
  */
@@ -19,14 +19,17 @@ const SAMPLES_PER_SECOND = 8_000;
 /** The number of counters that keys are hashed to. Under uniform traffic, each one holds 2 to 4 samples. */
 const CELLS = 4_096;
 const CELL_SAMPLES = 16;
-/** How many more samples a key needs to become hot after its cell has reached CELL_SAMPLES. */
+/**
+ * The number of additional samples that a key needs to become hot, once its hash counter (cell) has reached
+ * CELL_SAMPLES.
+ */
 const HOT_SAMPLES = 32;
 const COOL_READS_PER_SECOND = 8;
 const COOL_SECONDS = 3;
 /**
  * A key is only worth keeping in the near cache if it gets at least this many hits per change. With fewer hits, a
- * change costs the node more than the hits save. For each change, the node has to track the key, push the invalidation,
- * and delay its reply to the writer until the client confirms.
+ * change costs the node more than the hits save. For each change, the node has to track the key and push the
+ * invalidation. It also has to delay its reply to the writer until this client has confirmed the invalidation.
  */
 const MIN_READS_PER_CHANGE = 3;
 /** MIN_READS_PER_CHANGE applies only to keys with at least this many changes per second. Rarer changes are cheap. */
@@ -193,7 +196,7 @@ export class HotKeyDetector {
   /**
    * Returns the new near-cache hits of each key. A hit is new if no earlier call of this method has reported it. The
    * result contains up to `maxKeys` keys, starting with the one that has the most hits. If `isWanted` returns false for
-   * a key, that key keeps its count for a later call.
+   * a key, the key is skipped and a later call can report its hits.
    */
   takeNearReads(maxKeys: number, isWanted: (key: string) => boolean): [key: string, reads: number][] {
     const read = [...this.#hot.values()].filter((hot) => hot.nearReads > hot.nearTaken && isWanted(hot.key));
@@ -215,7 +218,7 @@ export class HotKeyDetector {
     for (const key of this.#hot.keys()) assert(!this.#candidates.has(key), 'A hot key is also a candidate.');
   }
 
-  /** Counts one sample. Returns true if this makes the key hot. */
+  /** Counts one sample. Returns true if the key has become hot as a result. */
   #sample(key: string): boolean {
     this.#reads += this.#sampleEvery;
     if (this.#reads > 2 * SAMPLES_PER_SECOND * this.#sampleEvery) {
@@ -256,7 +259,7 @@ export class HotKeyDetector {
     const cells = this.#fourCells;
     for (let i = 0; i < cells.length; i++) left |= cells[i] = (cells[i] >>> 1) & HALVING_MASK;
     for (const [key, samples] of this.#candidates) {
-      // Weak candidates are dropped, because they would take the places of hotter keys.
+      // Drop candidates that have few samples, to leave room for keys that are read more often.
       if (samples < this.#neededSamples / 2) this.#candidates.delete(key);
       else this.#candidates.set(key, samples / 2);
     }

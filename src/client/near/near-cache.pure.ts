@@ -144,8 +144,8 @@ export class NearCache<H extends {}> {
   }
 
   /**
-   * Returns a ticket to pass to `enter`. The ticket works for any key and node. Call this method before or while the
-   * reply is read from the socket, but never later.
+   * Returns a ticket to pass to `enter`. The ticket works for any key and node. Call this method no later than when the
+   * reply is read from the socket.
    */
   drawTicket(): Ticket {
     return this.#tickets.draw();

@@ -12,7 +12,10 @@ export interface NearEntry<H> {
   readonly freshUntilMs: number;
   /** The time from which a hit triggers a refresh. By default, the entry is never refreshed. */
   readonly refreshAtMs?: number;
-  /** True if the value expires on its node too, so that a refresh has to run the loader. The default is false. */
+  /**
+   * True if the value also expires on the node. A refresh must then run the loader instead of reading the value again.
+   * The default is false.
+   */
   readonly needsLoad?: boolean;
 }
 

@@ -10,8 +10,8 @@
  * are invalidated. Events are numbered consecutively, and a ticket is simply the number of the latest event. A ticket
  * stops being valid for a key when a later event affects that key, its node or all keys.
  *
- * The ticket must be drawn before or while the reply is read, with no asynchronous step after the reply. A ticket that
- * is drawn any later could let a deleted value into the near cache.
+ * The caller must take the ticket before the reply is read, or synchronously while the reply is being read. A ticket
+ * that is taken any later could let a deleted value into the near cache.
  *
  * Events are recorded per hash bucket and not per key, so the memory use is fixed at 8 bytes per bucket and per node. A
  * hash collision can cause a valid value to be rejected, but never a stale value to be accepted.

@@ -4,8 +4,9 @@
  *   node     k changes .... pushes the invalidation of k .... replies to the heartbeat
  *   client   ........ sends a heartbeat at t0 ........................... receives the reply ...... hit
  *
- * A node pushes its invalidations before it replies to a later heartbeat. Once the reply has arrived, the client
- * therefore knows about all changes before t0, and a hit can be stale by at most now - t0.
+ * When a key changes before a heartbeat arrives, the node pushes the invalidation before it replies to that heartbeat.
+ * So once the reply has arrived, the client knows about all changes before t0. A hit can then be stale by at most
+ * `now - t0`.
  *
  *   bound of one node = min(near-cache TTL, now - t0), where t0 is when the latest answered heartbeat was sent
  *   overall bound     = the largest bound of any node
@@ -25,8 +26,8 @@ import { READ_LEASE_MS } from '../../base/index.js';
 /** Upper bounds on how stale the values from the near cache can be, in milliseconds. */
 export interface StalenessStats {
   /**
-   * How far a near-cache hit can currently lag behind its node. This is the time since the client sent the last
-   * heartbeat that got a reply, but no more than `near.ttl`. It is 0 for an in-memory cache.
+   * How far a near-cache hit can currently lag behind its node. This is the time since the last successful heartbeat
+   * was sent, capped at `near.ttl`. It is 0 for an in-memory cache.
    */
   readonly stalenessMs: number;
   /** The highest value that `stalenessMs` has reached while the near cache was serving hits. */
@@ -42,7 +43,7 @@ interface TrustedNode {
 export class NearStaleness {
   readonly #ttlMs: number;
   /**
-   * The state of each node. Until a node's first report, its state is undefined and it counts as trusted.
+   * The state of each node. A node that has not reported yet has the state undefined, and counts as trusted.
    */
   readonly #nodes: (TrustedNode | 'untrusted' | undefined)[] = [];
   #largestMs = 0;

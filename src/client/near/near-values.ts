@@ -46,7 +46,7 @@ export type NearReader = 'get' | 'getOrLoad';
 
 type Handle = Promise<unknown> | JsonCloner | { readonly data: string | Uint8Array };
 
-/** A value in a form that is safe to share, because one reader cannot change what the other readers see. */
+/** A value that is prepared for sharing, so that one reader cannot change what the other readers see. */
 export interface SharedValue {
   readonly handle: Handle;
   readonly valueBytes: number;
@@ -56,8 +56,8 @@ export interface SharedValue {
 const READ_MS = 5;
 /**
  * Limits how long near-cache hits can block the event loop. A loop that awaits nothing but near-cache hits never
- * yields. After this time, hot keys are therefore read from the server again, which makes the loop yield as it did
- * before the keys became hot.
+ * yields. After this time, hot keys are therefore read from the server again. The network round trip lets the event
+ * loop run.
  */
 const MAX_EVENT_MS = 10;
 /**
@@ -67,8 +67,8 @@ const MAX_EVENT_MS = 10;
  */
 const HOT_BUCKETS = 1_024;
 /**
- * The size limit for a JsonCloner. A larger one might not fit into the near cache, so its value is cached in serialized
- * form instead.
+ * The size limit for a JsonCloner. A larger cloner might not fit into the near cache, so the value is cached in
+ * serialized form instead.
  */
 const MAX_CLONER_BYTES = 512 * 1024;
 /** The memory overhead of the object or promise that wraps a value. */
@@ -111,8 +111,8 @@ export class NearValues {
   readonly #clock: CoarseClock;
   readonly #freeze: (value: unknown) => Frozen;
   /**
-   * The lead time for reading a value again before its entry reaches `ttlMs`. It applies if the value stays fresh on
-   * the server for longer than `ttlMs`.
+   * How long before an entry reaches `ttlMs` its value is read from the server again. It applies if the value stays
+   * fresh on the server for longer than `ttlMs`.
    */
   readonly #rereadLeadMs: number;
 
@@ -133,7 +133,7 @@ export class NearValues {
     this.#rereadLeadMs = refreshLeadMs(READ_MS, options.ttlMs);
     this.#serializer = serializer;
     const freezer = new Freezer();
-    // Every value has been through the serializer. JSON only produces trees of plain objects, which are faster to
+    // Every cached value was produced by the serializer. JSON only produces trees of plain objects, which are faster to
     // freeze.
     this.#freeze =
       serializer === jsonSerializer
@@ -209,8 +209,9 @@ export class NearValues {
   }
 
   /**
-   * Caches a value, unless its key has been invalidated since the ticket was drawn or its node is untrusted. If
-   * `shared` is undefined, the value cannot be cached, and any previous value of the key is dropped.
+   * Caches a value. The value is not cached if its node is untrusted, or if its key has been invalidated since the
+   * ticket was taken. If `shared` is undefined, the value cannot be cached, and any previous value of the key is
+   * dropped.
    */
   enter(key: string, shared: SharedValue | undefined, near: NearTimes, ticket: number): void {
     const now = this.#leaseNow();

@@ -17,8 +17,8 @@
  * - If a probe has not reported its result after `probeMs`, the next call becomes a new probe.
  * - The pause doubles each time the circuit opens, up to a limit. Jitter keeps clients from all probing at the same
  *   time. The pause is reset once the circuit has stayed closed for `windowMs`.
- * - Invalidations are sent in every state. A reply to an invalidation is a sign of life, and so is a new connection.
- *   The caller reports such a sign with `recordSignOfLife`, which ends the pause early.
+ * - Invalidations are sent in every state. A reply to an invalidation shows that the node is up, and so does a new
+ *   connection. The caller reports either event with `recordSignOfLife`, which ends the pause early.
  */
 import { assert, backoffMs, type RandomSource } from '../../base/index.js';
 
@@ -93,7 +93,10 @@ export class CircuitBreaker {
     this.#closedAtMs = nowMs;
   }
 
-  /** The current state. An open circuit stays open after its pause, until a call is admitted as the probe. */
+  /**
+   * The current state. The circuit stays open even after its pause has ended, until the next call is admitted as the
+   * probe.
+   */
   get state(): CircuitState {
     return this.#state;
   }
@@ -137,7 +140,8 @@ export class CircuitBreaker {
   }
 
   /**
-   * Ends the pause of an open circuit. Call this when something other than an admitted call shows that the node is up.
+   * Ends the pause of an open circuit. Call this when there is other evidence that the node is up, such as a new
+   * connection.
    */
   recordSignOfLife(nowMs: number): void {
     if (this.#state === 'open') this.#pausedUntilMs = Math.min(this.#pausedUntilMs, nowMs);

@@ -2,8 +2,8 @@ import type { CounterOptions, Engine, Payload, ReadHandler, ReadMode } from '../
 import type { InvalidationKind } from '../invalidate/retry-queue.pure.js';
 
 /**
- * A call of an `Engine` method, as a function that a router can apply to the engine that it picks. Some routers wrap
- * the tokens of load leases. Such a router passes the unwrapped token as `driverToken`.
+ * A function that calls one method of an engine. A router applies it to the engine that it has picked. Some routers
+ * wrap the tokens of load leases. Such a router passes the unwrapped token as `driverToken`.
  */
 export type EngineCall<T> = (engine: Engine, deadlineMs: number, driverToken?: string) => Promise<T>;
 

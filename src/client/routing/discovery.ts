@@ -64,7 +64,10 @@ export class Discovery implements EngineSource {
   readonly #listener: EngineListener;
   readonly #startup: StartupWait;
   readonly #waiting: WaitingEngine;
-  /** The router for standalone servers. It exists from the start, because its nodes own the probes. */
+  /**
+   * The router for standalone servers. It is created before the kind of the servers is known, because its nodes own the
+   * probes.
+   */
   readonly #standalone: Engine;
   #cluster: { readonly kind: ClusterServerKind; readonly router: ClusterRouter } | undefined;
   /** The engine that rejects all calls while the configured servers cannot be used together. */
@@ -144,10 +147,11 @@ export class Discovery implements EngineSource {
   #createClusterRouter({ kind: product }: FoundServer): ClusterRouter {
     const { servers: seeds, reads } = this.#options;
     const kind = product === 'nuthatch' ? nuthatchCluster : redisCluster(product, reads);
-    // A key keeps the same home with every router, so that its pending invalidations survive a change of router.
+    // Every router must assign a key to the same invalidation queue (its home), so that pending invalidations survive a
+    // change of router.
     const homeOf = (key: string): number => this.#standalone.homeOf(key);
     const listener = forwardingListener(this.#listener, (problem, _home, server) => {
-      // A cluster router first reports success when it has received its first topology.
+      // A cluster router does not report success until it has received a topology.
       if (problem === undefined) this.#startup.end();
       this.#reportForAllHomes(problem, server);
     });
@@ -168,7 +172,7 @@ export class Discovery implements EngineSource {
     }
     this.#choose(deployment, found);
     this.#reportForAllHomes(undefined);
-    // The probes have nothing more to find out, and the cluster router watches the servers from now on.
+    // The probes are no longer needed, because the cluster router monitors the servers from now on.
     if (this.#findings.every((finding) => this.#isInKnownCluster(finding))) this.#standalone.close();
   }
 
@@ -217,7 +221,7 @@ export class Discovery implements EngineSource {
   #refuse(error: ClientError): void {
     this.#refusal = new RejectingEngine(error, this.#standalone);
     this.#closeCluster();
-    // Clear the near cache, because no server reports changes to its values any more.
+    // Clear the near cache, because the servers no longer send invalidations for its entries.
     if (mayUseNearCache(this.#options)) this.#listener.onInvalidated(undefined, 0);
     this.#reportForAllHomes(error);
     this.#routerChanged.end();
@@ -230,8 +234,8 @@ export class Discovery implements EngineSource {
   }
 
   /**
-   * Notifies the listener once for each home. A report about a cluster, or about the whole list of servers, affects the
-   * pending invalidations of every home.
+   * Notifies the listener once for each invalidation queue (see `Engine.homeOf`). A report about a cluster, or about
+   * the whole list of servers, affects all of these queues.
    */
   #reportForAllHomes(problem: Error | undefined, server?: string): void {
     for (const home of this.#findings.keys()) this.#listener.onReachability(problem, home, server);

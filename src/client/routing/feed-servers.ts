@@ -84,7 +84,8 @@ export class PerServer<T extends { close(): void }> {
 export function serversIdOf(servers: readonly DriverServer[]): string {
   const ids = servers.map((server) => {
     const { username, clientName, endpoint } = server;
-    // The address of a Sentinel group is only its name, and unrelated groups are often all called `mymaster`.
+    // Include the Sentinel addresses. `addressOf` returns only the group's name, and unrelated groups often share the
+    // name `mymaster`.
     const sentinels = endpoint instanceof SentinelGroup ? sentinelAddresses(endpoint) : [];
     return [addressOf(server), sentinels, username, clientName];
   });

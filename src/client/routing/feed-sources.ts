@@ -1,9 +1,12 @@
 import type { Changed, ChangeFeed, FeedRefused } from '../invalidate/change-feed.js';
 import type { ProcessCountListener } from '../limit/process-counter.js';
 
-/** The optional features of a storage for counting processes and for reporting changed keys. */
+/** Optional features of a storage. They count processes and report changed keys. */
 export interface FeedSources {
-  /** Identifies the servers and the login. Two caches in a process count as one process only if their ids are equal. */
+  /**
+   * Identifies the servers and the user. Two caches in a process share their concurrency limits only if their ids are
+   * equal.
+   */
   readonly serversId?: string;
   /** Reports how many processes are subscribed to each of the channels. */
   startProcessCounter?(channels: readonly string[], listener: ProcessCountListener): { close(): void };

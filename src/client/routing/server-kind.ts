@@ -27,8 +27,8 @@ export interface FoundServer {
    */
   readonly clusterId?: string | undefined;
   /**
-   * True if the client talks to Redis or Valkey directly. Otherwise there may be a proxy in between, and replies can
-   * overtake invalidation messages.
+   * True if the client talks to Redis or Valkey directly. Otherwise, there may be a proxy in between, and a reply can
+   * arrive before an invalidation message that was sent earlier.
    */
   readonly isDirect?: boolean | undefined;
 }

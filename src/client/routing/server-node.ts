@@ -8,8 +8,8 @@
  *
  * A call counts as a failure if it misses its deadline, or if the connection is missing or broken. An error reply
  * counts as a success, and an error that arose in this process does not count at all. An open circuit breaker ends its
- * pause early when a new connection is established, or when the server replies to one of the calls that are always
- * sent.
+ * pause early when a new connection is established. It also does so when the server replies to a call that bypasses the
+ * breaker, such as an invalidation.
  *
  * A new node delays its calls until its first connection attempt has succeeded or failed (startup-wait.ts).
  */
@@ -35,7 +35,9 @@ export interface ServerNodeOptions {
   readonly circuit?: CircuitOptions;
 }
 
-/** Whether a call is sent only if the circuit breaker admits it, or is always sent. */
+/**
+ * Specifies whether a call needs the circuit breaker's permission ('if admitted') or is sent in every state ('always').
+ */
 export type Admission = 'if admitted' | 'always';
 
 const NO_ANSWER: ReadonlySet<ClientErrorCode> = new Set([
@@ -122,7 +124,10 @@ export class ServerNode<Source extends EngineSource = EngineSource> extends Dele
     return this.#sendIfAdmitted(() => this.source.engine.renew(key, token, deadlineMs));
   }
 
-  /** Sends a call through this node's startup wait and circuit breaker. The call need not be a method of `Engine`. */
+  /**
+   * Waits for the initial connection to this node, then sends the call through its circuit breaker. The call need not
+   * be a method of `Engine`.
+   */
   send<T>(admission: Admission, deadlineMs: number, call: () => Promise<T>): Promise<T> {
     return this.#startup.run(deadlineMs, () =>
       admission === 'always' ? this.#sendAlways(call) : this.#sendIfAdmitted(call),
@@ -181,7 +186,10 @@ export class ServerNode<Source extends EngineSource = EngineSource> extends Dele
 class Outcomes {
   readonly #breaker: CircuitBreaker;
   readonly #time: TimeSource;
-  /** A cheap, coarse clock for timing successes. They are frequent, and are only counted per second. */
+  /**
+   * A cheap, low-resolution clock that timestamps successful calls. These calls are frequent, and a resolution of one
+   * second is enough to count them.
+   */
   readonly #clock: CoarseClock;
 
   constructor(breaker: CircuitBreaker, time: TimeSource) {

@@ -125,7 +125,7 @@ export class ServerProbe implements EngineSource {
     this.#retryTimer?.cancel();
     this.#refusal = undefined;
     if (event.kind === 'ready') this.#onInfo(event.server.answer, connection, event.server);
-    // If there is a driver, it reports the problem itself.
+    // The probe reports the problem only if there is no driver, because a driver reports its own problems.
     else if (event.kind === 'broken' && this.#driver === undefined) {
       this.#reportProblem(explainDatabaseError(event.error, this.#server));
       this.#answer.end(this.#noDriver.error);
@@ -209,7 +209,7 @@ export class ServerProbe implements EngineSource {
     this.#found = undefined;
     this.#hooks.onDriverChanged?.(undefined);
     if (!mayUseNearCache(this.#options)) return;
-    // The server no longer reports changes to the keys that were read over the closed connection.
+    // The server no longer sends invalidations for the keys that were read over the closed connection.
     this.#listener.onUntrusted(this.#node);
     this.#listener.onReadLeasesOffered?.(false, this.#node);
   }

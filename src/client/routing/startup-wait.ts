@@ -1,7 +1,7 @@
 /**
  * Delays the first calls of a process until the client knows whether the cache is reachable. Without this wait, every
- * new process would query the database for values that are cached. The wait is measured from startup. Its limit is the
- * deadline of the call, or the following minimum if that is longer:
+ * new process would query the database for values that are cached. The wait is measured from startup. A call waits at
+ * most until its deadline, but the limit is never shorter than the following minimum:
  *
  *   UNCONNECTED_WAIT_MS    while no server has accepted a connection
  *   CONNECTED_WAIT_MS      once a server has accepted one, because it may be far away and TLS needs more round trips
@@ -38,7 +38,7 @@ export class StartupWait {
     return this.#isWaiting;
   }
 
-  /** Makes calls wait longer, because a server has accepted a connection. */
+  /** Extends the wait, because a server has accepted a connection. */
   onSocketConnected(): void {
     this.#minWaitMs = CONNECTED_WAIT_MS;
   }
@@ -67,7 +67,7 @@ export class StartupWait {
 
   async #runLater<T>(deadlineMs: number, call: () => Promise<T>): Promise<T> {
     if (this.#remainingMs(deadlineMs) <= 0) this.end();
-    // Even a call that has just ended the wait must await here. Otherwise it would overtake the calls that it released.
+    // Always await, even if the wait has just ended. Otherwise, this call would overtake the calls that were waiting.
     await (this.#isWaiting ? this.#ended(deadlineMs) : undefined);
     return call();
   }

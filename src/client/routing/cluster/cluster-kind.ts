@@ -20,13 +20,13 @@ export interface ClusterKind {
   readonly name: string;
   /**
    * True if keys migrate between nodes one at a time, together with their load leases. A redirection may then name a node
-   * that is not in the topology yet. If false, a load lease can only be ended at the node that granted it.
+   * that is not in the topology yet. If this is false, a load lease can only be released on the node that granted it.
    */
   readonly movesKeys: boolean;
   createTopologyReader(): TopologyReader;
   /**
-   * Present if each tag is stored on a single node of the cluster. Otherwise, each shard stores the tags of its own
-   * values.
+   * This method exists only if the cluster stores each tag on a single node. Otherwise, each shard stores the tags of
+   * its own values.
    */
   createTagTracker?(parts: TagTrackerParts): TagTracker;
   /** Starts connecting to one node of the cluster. */
@@ -55,15 +55,16 @@ export interface ClusterMember extends EngineSource {
   /** Stops sending ASKING, because there is a new topology. */
   stopImporting?(): void;
   /**
-   * Returns and forgets the keys that were filled a moment ago, as a map from load lease token to key. This is needed
-   * when the node has just failed. Its successor may have received such a load lease, but not the fill that ended it.
+   * Returns the most recent fills as a map from load lease token to key, and clears the record of them. This is needed
+   * when the node has just failed. The new primary may have replicated such a load lease, but not the fill that
+   * released it.
    */
   takeFills?(): ReadonlyMap<string, string>;
   /** Deletes a key that may not be valid UTF-8. */
   removeBytes?(key: Uint8Array, deadlineMs: number): Promise<boolean>;
 }
 
-/** What a member needs from the router of its cluster. */
+/** The services that the cluster router provides to a `ClusterMember`. */
 export interface MemberContext {
   /** See `ClusterKind.createTagTracker`. */
   readonly tags: TagTracker | undefined;
@@ -71,7 +72,7 @@ export interface MemberContext {
   readonly isReplica: () => boolean;
   /** Returns the node's slots in the topology, such as "0-5460 5462-5462". */
   readonly slots: () => string;
-  /** Deletes a key from whichever node has it now. */
+  /** Deletes a key from the node that currently stores it. */
   readonly remove: (key: Uint8Array, deadlineMs: number) => Promise<boolean>;
   /** Called when the node reports that a newer topology exists. */
   readonly onTopologyChanged: (version: number) => void;
@@ -96,7 +97,10 @@ export interface TopologyQuestion {
   readonly known: ClusterTopology | undefined;
   /** True if the node probably has a newer topology. */
   readonly expectsNewer: boolean;
-  /** True if `known` has gone unconfirmed for so long that even the topology of another cluster may replace it. */
+  /**
+   * True if no node has confirmed `known` for a long time. The client then accepts even the topology of a different
+   * cluster.
+   */
   readonly acceptsAny: boolean;
 }
 

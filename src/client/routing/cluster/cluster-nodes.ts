@@ -49,7 +49,7 @@ export class ClusterNodes {
     return caller === undefined || host === undefined ? undefined : { number, host, caller };
   }
 
-  /** Returns the connected nodes in an order that rotates with each call, so that all of them get asked in turn. */
+  /** Returns the connected nodes. The order rotates with each call, so that the nodes are queried round-robin. */
   connectedNodes(): AskedNode[] {
     const nodes = [...this.#nodes.keys()].flatMap((number) => this.connectedNode(number) ?? []);
     const first = this.#rotation++ % Math.max(1, nodes.length);
@@ -83,7 +83,7 @@ export class ClusterNodes {
     }
   }
 
-  /** Pings all connected nodes, so that the routes know which copy of a shard is the nearest. */
+  /** Pings all connected nodes, so that the routing table knows which copy of each shard has the lowest latency. */
   measureRoundTrips(): void {
     const { time } = this.#options;
     for (const [number, { source }] of this.#nodes) {

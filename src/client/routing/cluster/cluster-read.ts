@@ -9,10 +9,10 @@
  *   MOVED or ASK                                     asks the node that the reply names
  *   no answer, or CLUSTERDOWN                        asks the next copy; in a Redis Cluster, the primary after a pause
  *
- * It is safe to retry a read, because the driver releases a load lease that is granted too late. Each node gets half of
- * the remaining time, unless it is the last one to try. A hanging primary therefore uses up half of each read's
- * deadline until its circuit breaker opens. If no primary replies, the caller loads the value without a load lease and
- * does not store it.
+ * It is safe to retry a read. If an abandoned attempt is granted a load lease later, the driver releases that lease.
+ * Each node gets half of the remaining time, unless it is the last one to try. A hanging primary therefore uses up half
+ * of each read's deadline until its circuit breaker opens. If no primary replies, the caller loads the value without a
+ * load lease and does not store it.
  */
 import { isOverloaded } from '../../batch/backpressure.js';
 import { type Answer, withoutLease, withToken } from '../../drivers/answer.js';
@@ -24,7 +24,7 @@ import type { ClusterRoutes } from './cluster-routes.pure.js';
 
 export const MAX_REDIRECTIONS = 3;
 
-/** What a read needs from the router of its cluster. */
+/** The services that the cluster router provides to a read. */
 export interface ReadContext {
   readonly time: TimeSource;
   readonly routes: ClusterRoutes;
@@ -36,8 +36,8 @@ export interface ReadContext {
   onWriteLeaseMissing(node: number, role: 'primary' | 'replica'): void;
   onWriteLeaseHeld(node: number): void;
   /**
-   * Returns true if a primary lost its write lease only a moment ago. In that case, a read does not use a hit from this
-   * node right away. It waits for the node's successor, which may have accepted deletes in the meantime.
+   * Returns true if a primary lost its write lease only a moment ago. In that case, a read does not immediately return
+   * a hit from this node. The read first waits for the new primary, which may have accepted deletes in the meantime.
    */
   hasJustLostWriteLease(node: number): boolean;
   /**
@@ -59,7 +59,10 @@ export interface ReadPlan<R> {
   /** The nodes to ask, one after another. */
   readonly order: readonly number[];
   readonly handler: ReadHandler<R>;
-  /** True if the key is hot. For a hot key, a replica either returns the current value or reports that it lacks it. */
+  /**
+   * True if the key is hot. For a hot key, a replica either returns the current value or replies that it does not have
+   * that value.
+   */
   readonly isHotKey: boolean;
 }
 
@@ -124,7 +127,7 @@ export class ClusterRead<R> implements ReadHandler<R> {
       if (isListedAsPrimary && this.#context.hasJustLostWriteLease(this.#node)) return this.#giveUpOn(answer);
       return this.#handler.onAnswer(this.#withoutPrimary(answer));
     }
-    // Even a primary that is cut off from the other nodes grants load leases and tracks their holders.
+    // A primary grants load leases and tracks their holders even while it is partitioned from the other nodes.
     if (!isFromReplica) return this.#handler.onAnswer(withWrappedToken(answer, this.#node));
     if (isListedAsPrimary && this.#mode !== 'look') return this.#giveUpOn(answer);
     return this.#askPrimary(answer);
@@ -170,8 +173,8 @@ export class ClusterRead<R> implements ReadHandler<R> {
   }
 
   /**
-   * Treats the node that has just replied as a former primary. Its answer, `fallback`, is used only if no successor
-   * appears in time.
+   * Treats the node that has just replied as a former primary. The node's answer, `fallback`, is used only if no new
+   * primary appears in time.
    */
   #giveUpOn(fallback: Answer): Promise<R> {
     this.#fallback = fallback;

@@ -14,7 +14,7 @@
  * - When the primary or epoch of a shard changes, the near cache drops the values from both the old and the new
  *   primary. In addition, waiting reads are woken and pending invalidations are retried.
  * - A node that has no write lease reports this in each reply and heartbeat, and its values do not enter the near
- *   cache. As a result, a value in the near cache always belongs to the shard epoch in which it was read.
+ *   cache. As a result, the near cache never keeps a value after the epoch of its shard has changed.
  */
 import { textSlot } from '../../../base/index.js';
 import { isOverloaded } from '../../batch/backpressure.js';
@@ -50,8 +50,8 @@ import { TopologyWatch } from './topology-watch.js';
 
 const RELEASE_DEADLINE_MS = 1_000;
 /**
- * For this long after a primary has lost its write lease, reads wait for its successor instead of using its hits. This
- * is long enough to discover the successor after a planned failover.
+ * How long reads wait for a new primary after the old one has lost its write lease. During this time, they do not use
+ * hits from the old primary. This is long enough to discover the new primary after a planned failover.
  */
 const SUCCESSOR_WAIT_MS = 300;
 
@@ -59,7 +59,7 @@ export interface ClusterRouterOptions extends ClusterNodesOptions {
   readonly reads: ReadsFrom;
   /** Receives the list of primaries whenever the topology changes. */
   readonly feedServers?: FeedServers | undefined;
-  /** Implements `Engine.homeOf`. By default all keys have the same home. */
+  /** Implements `Engine.homeOf`. By default, all keys share one queue of pending invalidations. */
   readonly homeOf?: (key: string) => number;
 }
 
@@ -69,7 +69,7 @@ export class ClusterRouter extends DelegatingEngine {
   readonly #listener: EngineListener;
   /** The listener that the nodes report to. */
   readonly #nodeListener: EngineListener;
-  /** The home (see `Engine.homeOf`) that the router passes to its listener. */
+  /** The number of the invalidation queue (see `Engine.homeOf`) that the router passes to its listener. */
   readonly #home: number;
   readonly #routes: ClusterRoutes;
   readonly #watch: TopologyWatch;
@@ -223,8 +223,8 @@ export class ClusterRouter extends DelegatingEngine {
   }
 
   /**
-   * Sends a call to the primary of a slot, or to the node `first` if that is set. The method follows redirections, and
-   * retries calls that are temporarily refused.
+   * Sends a call to the primary of a slot. If `first` is set, the call goes to that node first. The method follows
+   * redirections, and retries calls that are temporarily refused.
    */
   async #sendToPrimary<T>(
     slot: number,
@@ -411,7 +411,10 @@ export class ClusterRouter extends DelegatingEngine {
     this.#firstTopology.end(problem);
   }
 
-  /** Releases a load lease that a new primary may still hold, although the old primary had already accepted its fill. */
+  /**
+   * Releases a load lease on the new primary. The old primary accepted the fill, but the fill may not have been
+   * replicated.
+   */
   #releaseLease(key: string, token: string): void {
     const release = (node: ClusterNode, ms: number): Promise<boolean> => node.fail(key, token, '', 0, ms);
     this.#sendToPrimary(textSlot(key), RELEASE_DEADLINE_MS, release).catch(() => {

@@ -10,13 +10,13 @@
  *   any              the same copies, starting with a random one
  *   nearest          the same copies, sorted by round-trip time
  *
- * Unreachable copies come last in every order. They are not left out, because only a call can show that they have
- * recovered. Replicas that are out of sync are left out, because deletes are acknowledged without waiting for them.
+ * Unreachable copies are tried last. They are not skipped, because only a call can show that a copy has recovered.
+ * Replicas that are out of sync are left out, because deletes are acknowledged without waiting for them.
  *
  * Each node gets a small number, which the near cache uses to record where an entry came from. A node keeps its number
- * as long as its id and address stay the same. When a node leaves, its number can be reused. All values that were read
- * from a node belong to the same shard and epoch, until `learn` lists the node's number in `moved`. The topology of a
- * cluster is only ever replaced by a newer version.
+ * as long as its id and address stay the same. When a node leaves, its number can be reused. When the shard or epoch of
+ * a node changes, `learn` lists the node's number in `moved`. Until then, all values from that node belong to the same
+ * shard and epoch. The topology of a cluster is only ever replaced by a newer version.
  */
 import { assert, SLOT_COUNT } from '../../../base/index.js';
 import {
@@ -75,7 +75,9 @@ interface Route extends ShardRoute {
 const NO_NODES: readonly number[] = Object.freeze([]);
 /** The weight of the latest measurement in the moving average of round-trip times. */
 const LATEST_SAMPLE_WEIGHT = 0.2;
-/** Marks an unassigned slot. Redis Cluster shards are numbered by their first slot, so none of them has this number. */
+/**
+ * Marks an unassigned slot. Redis Cluster shards are numbered by their first slot, so no shard can have this number.
+ */
 const NO_SHARD = 2 ** 16 - 1;
 
 export class ClusterRoutes {
@@ -203,8 +205,8 @@ export class ClusterRoutes {
   }
 
   /**
-   * Compares two topologies. For each shard whose primary, epoch or slots differ, the result contains the primary that
-   * the shard has in the topology `of`.
+   * Compares two topologies. Finds the shards whose primary, epoch or slots differ, and returns their primaries
+   * according to the topology `of`.
    */
   #movedBetween(of: ClusterTopology, other: ClusterTopology): Set<number> {
     const isSameCluster = of.clusterId === other.clusterId;

@@ -46,7 +46,8 @@ export class HotKeyReplicaReads {
     const [primary] = copies;
     if (this.#known.primaryOf(key) !== primary) return undefined;
     const { reads, isKeptNear, tracks } = this.#options;
-    // A value for the near cache must come from the primary, because only primaries report changes.
+    // A value that will be stored in the near cache must be read from the primary, because only primaries send
+    // invalidations.
     if (reads !== 'primary' || (isKeptNear?.(key) ?? tracks)) return undefined;
     const ready = copies.filter(this.#isReady);
     if (ready.length < 2) return undefined;
@@ -65,7 +66,10 @@ export class HotKeyReplicaReads {
     return nodes[this.#readsAt(nodes[other]) < this.#readsAt(nodes[one]) ? other : one];
   }
 
-  /** Counts the read as in flight until it finishes. A reply from the primary also confirms the primary's hot keys. */
+  /**
+   * Counts the read as in flight until it finishes. A reply from the primary also confirms that its list of hot keys is
+   * still current.
+   */
   #countInFlight<R>(node: number, primary: number, sentMs: number, handler: ReadHandler<R>): ReadHandler<R> {
     this.#reads.set(node, this.#readsAt(node) + 1);
     const end = (): void => void this.#reads.set(node, this.#readsAt(node) - 1);

@@ -1,11 +1,12 @@
 /**
  * Tracks the keys that primaries have announced as hot, and decides whether they may currently be read from replicas.
  *
- * While a key is hot, writes to it wait for the replicas. When the key is no longer hot, the primary pushes a message
- * to its clients. A few seconds later, writes stop waiting. A client may not have read the message by then, if it was
- * suspended or its connection hangs. However, the message arrives before any later reply from the primary, so a client
- * with a recent reply can safely read from replicas. After KNOWN_MS without a reply, the client reads only from the
- * primary. All times come from a HolderClock (see base/holder-clock.ts).
+ * While a key is hot, the primary acknowledges a write to it only after the replicas have the change. When the key is
+ * no longer hot, the primary pushes a message to its clients. A few seconds later, the primary stops waiting for the
+ * replicas. A client that was suspended, or whose connection hangs, may not have read the message by then. However, the
+ * message arrives before any later reply from the primary. A client that has received a recent reply can therefore
+ * safely read from replicas. After KNOWN_MS without a reply, the client reads only from the primary. All times come
+ * from a HolderClock (see base/holder-clock.ts).
  */
 
 /**

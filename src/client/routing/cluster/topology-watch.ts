@@ -65,7 +65,7 @@ export class TopologyWatch {
   readonly #unconfirming = new Set<number>();
   #brokenSinceMs: number | undefined;
   #seedAskedMs = Number.NEGATIVE_INFINITY;
-  /** A node that should know a newer topology. */
+  /** A node that probably has a newer topology. */
   #informedNode: AskedNode | undefined;
   #isClosed = false;
 
@@ -160,8 +160,8 @@ export class TopologyWatch {
   }
 
   /**
-   * Returns true if a shard has no working primary, or if at least half of the nodes are lost. In the second case, the
-   * remaining nodes may have no quorum.
+   * Returns true if a shard has no working primary, or if at least half of the nodes are unreachable. In the second
+   * case, the remaining nodes may have no quorum.
    */
   #isBroken(): boolean {
     const { routes } = this.#options;
@@ -189,7 +189,7 @@ export class TopologyWatch {
     if (this.#isClosed) return;
     for (const seed of this.#seeds) seed.open();
     const ready = this.#seeds.filter(({ node }) => node !== undefined);
-    // The seeds take turns, because one of them may have no topology.
+    // Query the seeds round-robin, because a seed may have no topology.
     const seed = ready[this.#seedTurn++ % Math.max(1, ready.length)];
     if (seed?.node === undefined) return;
     this.#seedAskedMs = this.#options.time.now();

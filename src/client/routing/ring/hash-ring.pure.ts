@@ -12,8 +12,8 @@
  *   was second in the key's `pickN` list.
  * - With 3 to 100 nodes and weights of at least 1, no node gets more than 1.10 times its fair share of the keys.
  *
- * A node that is down must stay in the list. Otherwise its keys would move to other nodes, and the node would later
- * come back with values that had been deleted in the meantime.
+ * A node that is down must stay in the list. Otherwise, its keys would move to other nodes. The node would then miss
+ * deletes, and serve stale values when it came back.
  *
  * A node of weight 1 uses 18 KB, and `pick` allocates no memory.
  */

@@ -1,8 +1,8 @@
 /**
  * The router for several standalone servers. It distributes the keys among them by consistent hashing.
  *
- * - When a server is down, calls for its keys fail with a retryable error. The keys do not move to other servers,
- *   because the server would later come back with values that had been deleted in the meantime.
+ * - When a server is down, calls for its keys fail with a retryable error. The keys do not move to other servers. If
+ *   they did, the failed server would miss deletes, and serve stale values when it came back.
  * - Nodes are numbered in the order of their sorted ids.
  * - `clear` and `invalidateTag` go to all nodes, and succeed only if they succeed on all of them.
  */

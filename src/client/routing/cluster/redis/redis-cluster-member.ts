@@ -167,7 +167,7 @@ export class RedisClusterMember implements ClusterMember {
 
 /**
  * The driver for a node that the topology lists as a replica. Reads use the READONLY connection. Other calls use the
- * primary connection, because they reach this driver only after a redirection has shown that the node was promoted.
+ * primary connection. They reach this driver only after a redirection has shown that the replica was promoted.
  */
 class ReplicaDriver extends ForwardingEngine {
   readonly #primaryDriver: () => Engine;

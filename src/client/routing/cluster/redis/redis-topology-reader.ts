@@ -13,7 +13,7 @@ const FULL_READ_EVERY = 10;
 
 export class RedisTopologyReader implements TopologyReader {
   readonly #options: RedisTopologyOptions;
-  /** The summary of CLUSTER INFO from the node that last confirmed the known topology. */
+  /** The result of `stateOf` for the node that most recently confirmed the known topology. */
   #state = '';
   /** The known topology as JSON, without its version. */
   #known = '';
@@ -46,8 +46,8 @@ export class RedisTopologyReader implements TopologyReader {
     const isSame = known !== undefined && text === this.#known;
     if (!isSame && known !== undefined && !acceptsAny) {
       // The epochs of two different clusters cannot be compared. However, the client asks a seed only when the known
-      // cluster is not working. If the seed belongs to another cluster, that cluster has therefore replaced the known
-      // one.
+      // cluster is not working. So if the seed belongs to a different cluster, the client assumes that the known
+      // cluster has been replaced.
       const isReplacement = number === undefined && isOtherCluster(topology, known);
       if (!isReplacement && isOutdated(topology, known)) return undefined;
     }
@@ -57,7 +57,10 @@ export class RedisTopologyReader implements TopologyReader {
   }
 }
 
-/** Extracts the CLUSTER INFO fields that change when the topology changes, and rarely at other times. */
+/**
+ * Extracts the CLUSTER INFO fields that indicate a change of the topology. These fields rarely change for other
+ * reasons.
+ */
 function stateOf(reply: Reply<string>): string {
   const fields = /^cluster_(state|known_nodes|size|current_epoch):.*$/gm;
   return (replyToString(reply).match(fields) ?? []).join();
