@@ -66,7 +66,7 @@ export interface MissAnswer extends WithoutEntry, WithoutLease, WithoutError, Or
   readonly status: 'miss';
 }
 
-/** What is stored under a key. */
+/** The entry that is stored under a key. */
 export interface Entry {
   /** The decoded value. It is undefined if the entry records that the loader found nothing. */
   readonly value: unknown;
@@ -78,8 +78,8 @@ export interface Entry {
    */
   readonly ms: number;
   /**
-   * Roughly how long a load takes, or 0 if that is unknown. An early refresh has to start twice this long before the
-   * value becomes stale.
+   * Roughly how long a load takes, or 0 if that is unknown. An early refresh has to start at least `2 * loadMs` before
+   * the value becomes stale.
    */
   readonly loadMs: number;
 }
@@ -120,7 +120,7 @@ interface WithoutError {
 
 /** Where and when an answer was read. */
 interface Origin {
-  /** The result of `EngineListener.drawTicket` at the moment when the answer was read, or `UNTRACKED`. */
+  /** The ticket that `EngineListener.drawTicket` returned when the answer was read, or `UNTRACKED`. */
   readonly ticket: number;
   /** The number of the node that sent the answer. */
   readonly node: number;
@@ -285,7 +285,7 @@ export function missAnswer(ticket: number, node: number, staleMs?: number): Miss
   };
 }
 
-/** Returns the same answer with another token for its load lease. */
+/** Returns a copy of the answer with a different load lease token. */
 export function withToken(
   answer: LoadAnswer | RefreshAnswer,
   token: string | undefined,
@@ -293,17 +293,19 @@ export function withToken(
   return toLoad(answer, token, answer.leaseMs);
 }
 
-/** Turns any answer into one that tells the reader to load the value without storing it. A stale entry is kept. */
+/**
+ * Converts any answer to an answer that tells the reader to load the value but not to store it. A stale entry is kept.
+ */
 export function withoutLease(answer: Answer): LoadAnswer | RefreshAnswer {
   return toLoad(answer, undefined, 0);
 }
 
-/** Returns the same answer with another `staleMs`. */
+/** Returns a copy of the answer with a different `staleMs`. */
 export function withStaleMs(answer: Answer, staleMs: number | undefined): Answer {
   return withOrigin(answer, answer.ticket, staleMs);
 }
 
-/** Returns the same answer with another ticket. */
+/** Returns a copy of the answer with a different ticket. */
 export function withTicket(answer: Answer, ticket: number): Answer {
   return withOrigin(answer, ticket, answer.staleMs);
 }

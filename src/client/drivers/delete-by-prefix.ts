@@ -1,10 +1,11 @@
 /**
  * Deletes all keys that start with a prefix, one page of SCAN at a time. A key that exists throughout the scan is
- * always deleted. A key that is created during the scan may or may not be.
+ * always deleted. A key that is created during the scan might not be deleted.
  *
- * The deadline applies to each page, so a scan of any length finishes as long as the server makes progress. A page that
- * receives no reply is retried from the same cursor. However, a cursor is valid only in the server process that issued
- * it. If the server has restarted or been replaced in the meantime, the scan fails and the caller starts over.
+ * The deadline applies to each page, so a scan of any length finishes as long as the server makes progress. If the
+ * request for a page receives no reply, it is retried with the same cursor. However, a cursor is valid only in the
+ * server process that issued it. If the server has restarted or been replaced in the meantime, the scan fails and the
+ * caller starts over.
  */
 import { bulkBytes, type Reply } from '../../resp/index.js';
 import { isOverloaded } from '../batch/backpressure.js';
@@ -15,9 +16,9 @@ import { allOrError } from '../routing/all-or-error.js';
 import { leftMs, pause, type TimeSource } from '../time.js';
 import type { CommandSender } from './command-sender.js';
 
-/** The number of keys that the server examines for one page, which takes it a fraction of a millisecond. */
+/** The number of keys that the server examines per page. This takes a fraction of a millisecond. */
 const PAGE_KEYS = 1_000;
-/** The longest deadline of a single command. A longer one would keep the connection from noticing a hung server. */
+/** The maximum deadline for a single command. A longer deadline would delay the detection of a hung server. */
 const MAX_CALL_MS = 5_000;
 const RETRY_MS = 50;
 const OVERLOADED_RETRY_MS = 1;
@@ -25,10 +26,13 @@ const START = '0';
 
 export interface PrefixDeletion {
   readonly prefix: string;
-  /** How long the scan may go without progress. */
+  /** The maximum time that the scan may run without making progress. */
   readonly deadlineMs: number;
   readonly time: TimeSource;
-  /** Sends the commands that delete the keys of a page. Each resolves to the number of entries that it deleted. */
+  /**
+   * Sends the commands that delete the keys of a page. Each returned promise resolves to the number of entries that its
+   * command deleted.
+   */
   remove(keys: Uint8Array[], deadlineMs: number): Promise<number>[];
 }
 
@@ -42,8 +46,8 @@ export async function deleteByPrefix(caller: CommandSender, deletion: PrefixDele
   };
   const primaries = await caller.primaries(deletion.prefix, callMs);
   const deleted = await scanAll(primaries.callers);
-  // A key may have moved to another primary after the scan had passed its position there. Keys rarely move twice in a
-  // row, so one more scan is enough.
+  // During the scan, a key may have moved to a part of another primary that had already been scanned. Keys rarely move
+  // twice in a row, so one more scan is enough.
   if (!(await primaries.haveMoved(callMs))) return deleted;
   return deleted + (await scanAll((await caller.primaries(deletion.prefix, callMs)).callers));
 }

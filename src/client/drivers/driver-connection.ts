@@ -1,5 +1,5 @@
 /**
- * Opens the connection of a driver, and translates what happens on it into calls of the `EngineListener`:
+ * Opens a driver's connection, and reports connection events to the `EngineListener`:
  *
  *   the connection is ready    The node is reachable. With `tracks`, it is trusted and the heartbeat starts.
  *   a heartbeat is answered    The node is trusted up to the time of sending, since all earlier pushes have arrived.
@@ -11,9 +11,9 @@
  * received a different number, the node is untrusted. A cluster node without a write lease replies with nil. Such a
  * node is untrusted too, because another node may be changing its keys.
  *
- * A node that grants read leases is trusted as soon as it has granted the first one, and its heartbeat never lapses.
- * Instead, the near cache stops serving the node's values when the read lease expires. Without `tracks`, read leases
- * are requested on demand (see nuthatch/read-lease-heartbeat.ts).
+ * If a node grants read leases, it is trusted as soon as it grants the first read lease. A late heartbeat reply does
+ * not make such a node untrusted. Instead, the near cache stops serving the node's values when the read lease expires.
+ * If the `tracks` option is off, read leases are requested on demand (see nuthatch/read-lease-heartbeat.ts).
  */
 import type { Reply } from '../../resp/index.js';
 import type { Argument } from '../connection/command-encoder.js';

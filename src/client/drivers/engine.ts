@@ -2,13 +2,13 @@
  * The engine is the interface between a cache and its storage, which can be a Nuthatch node or cluster, a Redis or
  * Valkey server, or memory. A driver implements it for one server, and a router implements it for several.
  *
- * The nodes of an engine are numbered from 0. Every answer and notification carries the number of its node, because the
- * near cache trusts or distrusts each node separately.
+ * The nodes of an engine are numbered from 0. Every answer and notification includes the number of its node, because
+ * the near cache records separately for each node whether it is trusted.
  *
  * Every engine gives the following guarantees, which test/conformance checks:
- * - When several clients read a missing or stale key, exactly one is granted the load lease. Its fill is accepted only
- *   if the key has not been deleted or written since. Expiry and eviction do not count as changes. See
- *   docs/protocol.md.
+ * - When several clients read a missing or stale key, exactly one is granted the load lease. That client's fill is
+ *   accepted only if the key has not been deleted or written since the load lease was granted. Expiry and eviction do
+ *   not count as changes. See docs/protocol.md.
  * - A reader that received `wait` or `stale` is notified when the other load finishes or its load lease expires.
  * - Only durations are sent to the server. Points in time always come from the server's own clock.
  * - Every call settles within its deadline, and rejects with a ClientError if it fails. If the server may already have
@@ -22,7 +22,10 @@ import type { InvalidationKind } from '../invalidate/retry-queue.pure.js';
 import type { Serializer } from '../values/serializer.js';
 import type { Answer } from './answer.js';
 
-/** Turns the outcome of a read into the result of its promise. Compared with `then`, this saves a promise per read. */
+/**
+ * Converts the answer or the error of a read to the value that the read resolves to. Using a handler instead of `then`
+ * saves one promise per read.
+ */
 export interface ReadHandler<R> {
   /** Called as soon as the reply has been read, before any later push is handled. If it throws, `onError` is called. */
   onAnswer(answer: Answer): R | Promise<R>;
@@ -30,7 +33,7 @@ export interface ReadHandler<R> {
   onError(error: unknown): R | Promise<R>;
 }
 
-/** A handler that makes a read resolve to the answer itself. */
+/** A handler that returns the answer unchanged. */
 export const returnAnswer: ReadHandler<Answer> = {
   onAnswer: (answer) => answer,
   onError: (error) => {
@@ -69,15 +72,16 @@ export interface CounterOptions {
    */
   readonly isEncoded?: boolean;
   /**
-   * A stored value that the client has already decoded. If the key still holds `data`, the server treats it as the
-   * integer `value`.
+   * A stored value that the client has already decoded. If the key still holds `data`, the server uses `value` as the
+   * current value of the counter.
    */
   readonly decoded?: { readonly data: string | Uint8Array; readonly value: number } | undefined;
 }
 
 /**
- * The initial duration of the load lease for an early refresh. The duration is short because a serverless platform may
- * freeze the process during an early refresh, which no request awaits. Renewals last for the usual duration.
+ * The initial duration of the load lease for an early refresh. The duration is short because no request awaits an early
+ * refresh, so a serverless platform may freeze the process before the refresh finishes. A renewal extends the load
+ * lease by the normal duration.
  */
 export const EARLY_LEASE_MS = 1_000;
 
@@ -96,8 +100,8 @@ export type ReadMode =
   /** Never requests the load lease. */
   | 'look'
   /**
-   * Reads a hot key from a replica in a Nuthatch cluster, without requesting the load lease. The answer is up to date
-   * only if it is a hit without `staleMs`.
+   * Reads a hot key from a replica in a Nuthatch cluster, without requesting the load lease. The answer is guaranteed
+   * to be up to date only if it is a hit and `staleMs` is not set.
    */
   | 'copy';
 
@@ -123,9 +127,9 @@ export interface EngineListener {
    * option.
    *
    * @param sinceMs That time, on the engine's clock.
-   * @param leasedUntilMs The end of the read lease, on the `leaseClock`. Until then, the node does not reply to a
-   *   delete before this process has confirmed the invalidation. Afterwards, the near cache must not serve the node's
-   *   values. The parameter is undefined if the node grants no read leases.
+   * @param leasedUntilMs The end of the read lease, on the `leaseClock`. While the read lease is valid, the node delays
+   *   its reply to a delete until this process confirms the invalidation. After the read lease expires, the near cache
+   *   must not serve the node's values. The parameter is undefined if the node grants no read leases.
    */
   onTrusted(sinceMs: number, node: number, leasedUntilMs?: number): void;
   /**
@@ -137,7 +141,7 @@ export interface EngineListener {
    * reconnects. This notification requires the `tracks` option.
    */
   onTrackingRefused?(error: ClientError, node: number): void;
-  /** Called when the reads or the writes of a single key are keeping a server busy. `server` is given as HOST:PORT. */
+  /** Called when a single key receives enough reads or writes to keep a server busy. `server` is given as HOST:PORT. */
   onBusyKey?(key: string, by: 'reads' | 'writes', server: string): void;
   /**
    * Called at the moment when an answer is read. It returns a ticket, which the near cache later uses to check whether
@@ -145,8 +149,8 @@ export interface EngineListener {
    */
   drawTicket(node: number): number;
   /**
-   * Returns how often the node's keys were read from the near cache since the previous call. The list has at most
-   * `most` keys, starting with the one that was read most often.
+   * Returns the number of near cache reads for each of the node's keys since the previous call. The list is limited to
+   * `most` keys, and the most frequently read key comes first.
    */
   takeNearReads?(node: number, most: number): readonly [key: string, reads: number][];
   /**
@@ -174,8 +178,8 @@ export const silentListener: EngineListener = Object.freeze({
 });
 
 /**
- * Creates the listener for an inner engine, which another engine wraps. The listener forwards everything except
- * reachability.
+ * Creates a listener for an engine that is wrapped by another engine. The listener forwards all notifications except
+ * `onReachability`.
  */
 export function forwardingListener(
   listener: EngineListener,
@@ -263,8 +267,8 @@ export interface Engine {
   /** Returns the number of the node that currently serves a key. */
   nodeOf(key: string): number;
   /**
-   * Returns the home of a key. The home is the number of the queue that holds the key's pending invalidations. Unlike
-   * the result of `nodeOf`, the home stays the same when the key moves to another node.
+   * Returns a key's "home", which is the number of the queue that holds the key's pending invalidations. Unlike the
+   * result of `nodeOf`, the home stays the same when the key moves to another node.
    */
   homeOf(key: string): number;
   /** Resolves when the engine can accept calls, and rejects if it does not get ready in time. */
@@ -275,7 +279,7 @@ export interface Engine {
   /** Stores a loaded value under its load lease. Resolves to false if the key was invalidated during the load. */
   fill(key: string, token: string, payload: Payload, deadlineMs: number): Promise<boolean>;
   /**
-   * Releases a load lease without storing a value. Unless `error` is empty, clients that request the load lease within
+   * Releases a load lease without storing a value. If `error` is not empty, clients that request the load lease within
    * the next `errorMs` receive that error. Resolves to true if the load lease was still valid.
    */
   fail(key: string, token: string, error: string, errorMs: number, deadlineMs: number): Promise<boolean>;
@@ -328,8 +332,8 @@ export function isNotAnInteger(error: unknown): boolean {
 }
 
 /**
- * Creates the error for a read that is rejected because this process has not yet managed to invalidate a tag. The read
- * might otherwise return a value with that tag.
+ * Creates the error that rejects a read while a tag invalidation from this process is still pending. The read might
+ * otherwise return a value with that tag.
  */
 export function tagIsPending(): ClientError {
   const message = 'The value may have a tag whose invalidation the server has not acknowledged yet.';

@@ -1,15 +1,15 @@
 /**
- * Sends a command to the server at regular intervals, so that the near cache knows how late invalidations may be. A
- * connection preserves order, so once the reply arrives, every change made before the command was sent has been
- * reported.
+ * Sends a command to the server at regular intervals, so that the near cache has an upper bound on the delay of
+ * invalidations. Replies and pushes arrive in order. So when the reply arrives, the client has received the
+ * invalidations for all changes that were made before it sent the command.
  *
  *   beat       1    2    3    4    5     one beat every BEAT_MS
  *   command    o---------x               The reply arrives at beat 3, so all changes before beat 1 are known.
  *                             o          No reply arrives. The heartbeat lapses at beat 5, LAPSE_BEATS after beat 1.
  *
- * The heartbeat counts beats instead of measuring time, so that a blocked event loop does not make it lapse. When the
- * event loop resumes, only one beat runs, and replies that have already arrived are read first. The timer does not keep
- * the process alive.
+ * The heartbeat counts timer ticks ("beats") instead of measuring time, so that a blocked event loop is not mistaken
+ * for an unresponsive server. When the event loop resumes, only one beat runs, and replies that have already arrived
+ * are read first. The timer does not keep the process alive.
  */
 import type { Reply } from '../../resp/index.js';
 import type { Argument } from '../connection/command-encoder.js';
@@ -20,7 +20,7 @@ import type { Timer, TimeSource } from '../time.js';
 
 const BEAT_MS = 250;
 const LAPSE_BEATS = 4;
-/** A later reply would be useless, because the heartbeat would have lapsed anyway. */
+/** The deadline for a heartbeat command. After this time, the server already counts as unresponsive. */
 const DEADLINE_MS = BEAT_MS * LAPSE_BEATS;
 export const PING = ['PING'] as const;
 
@@ -29,7 +29,10 @@ export interface HeartbeatOptions {
   readonly command: readonly Argument[];
   /** Receives the reply, or undefined if the command was refused. The command was sent at or after `sentMs`. */
   readonly onReply: (reply: Reply<unknown> | undefined, sentMs: number) => void;
-  /** Called when the server has been silent for LAPSE_BEATS, once per period of silence. */
+  /**
+   * Called when the server has not replied for LAPSE_BEATS beats. It is called only once until the server replies
+   * again.
+   */
   readonly onLapse: () => void;
 }
 
@@ -42,7 +45,7 @@ export class Heartbeat {
   #isInFlight = false;
   #isLapsed = false;
   #beats = 0;
-  /** The beat and the time at which the most recent command was sent. */
+  /** The beat number and the time at which the most recent command was sent. */
   #sentBeat = 0;
   #sentMs = 0;
   #answeredBeat = 0;

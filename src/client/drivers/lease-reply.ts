@@ -10,9 +10,8 @@
  *   failed   error, followed by value, ms since it became stale and load duration if there is a stale value
  *   miss     (nothing)
  *
- * A nil value means that the loader found nothing, and a nil token means that the reader may not fill the key. A
- * cluster node without a write lease appends one more element, which says by how many milliseconds the answer may be
- * stale.
+ * A nil value means that the loader found nothing. A nil token means that the reader must not fill the key. A cluster
+ * node without a write lease appends one more element: the maximum staleness of the answer in milliseconds.
  *
  * Bulk strings are decoded straight from the read buffer: the value by the serializer, and all others as strings. The
  * decoder has to count the bulk strings to know which one is the value. Because of this state, each call takes its own
@@ -112,7 +111,7 @@ class LeaseReply<R> implements ConnectionCallOptions<unknown, R> {
   readonly take = (reply: Reply<unknown>): R => {
     const { handler } = this;
     const { listener, node } = this.#all;
-    // The ticket is drawn first, because the listener may react to the answer.
+    // Get the ticket first, because the listener may react to the answer.
     const ticket = this.isTracked ? listener.drawTicket(node) : UNTRACKED;
     const answer = this.#answer(reply, ticket, node);
     this.#bulks = 0;
@@ -121,7 +120,7 @@ class LeaseReply<R> implements ConnectionCallOptions<unknown, R> {
     this.key = '';
     this.handler = nobody;
     this.#all.release(this);
-    // If the handler returns a promise, the promise of the call adopts it.
+    // If the handler returns a promise, the call settles with the outcome of that promise.
     return handler.onAnswer(answer) as R;
   };
 
@@ -183,8 +182,8 @@ class LeaseReply<R> implements ConnectionCallOptions<unknown, R> {
   }
 
   /**
-   * Returns the token of a `refresh` reply. `decode` is not called for a nil value, so in that case `decode` has
-   * mistaken the token for the value.
+   * Returns the token of a `refresh` reply. If the value is nil, `decode` is not called for it. The token then takes
+   * the value's place among the bulk strings, and `decode` mistakes it for the value.
    */
   #refreshToken(reply: Reply<unknown>[]): string | undefined {
     const isDecodedAsValue = reply[1] === null && reply[4] !== null;
@@ -229,7 +228,7 @@ export function grantedToken(reply: unknown): string | undefined {
       : undefined;
 }
 
-/** Stands for a value that was decoded as null, to distinguish it from a nil in the reply. */
+/** A placeholder for a value that was decoded as null. It distinguishes such a value from a nil in the reply. */
 const NULL = Symbol('null');
 
 /**

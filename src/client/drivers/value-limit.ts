@@ -3,9 +3,9 @@
  * `proto-max-bulk-len` (`--max-value` on a Nuthatch node), which would also fail the calls for all other keys.
  *
  * No server has a limit below 1 MiB, so the client does not ask for the limit until it has to send a larger value. Some
- * servers do not allow CONFIG GET, and a limit on client memory may be lower than the reported one. The client
- * therefore also infers the limit from failures. If the server refuses a large value, or the connection breaks for two
- * large values in a row, values of that size or more are rejected for a minute.
+ * servers do not allow CONFIG GET. A server may also limit the memory per client to less than the value size that it
+ * reports. The client therefore also infers the limit from failures. If the server refuses a large value, or the
+ * connection breaks for two large values in a row, values of that size or more are rejected for a minute.
  */
 import { ReplyMap } from '../../resp/index.js';
 import { utf8Text } from '../connection/string-decoders.js';
@@ -15,7 +15,9 @@ import type { CommandSender } from './command-sender.js';
 
 const MIN_LIMIT_BYTES = 1024 * 1024;
 const MAX_UTF8_BYTES_PER_CHAR = 3;
-/** How long a reported limit is remembered. An operator may change it while the server is running. */
+/**
+ * How long the client caches the limit that the server reported. An operator may change it while the server is running.
+ */
 const REPORTED_MS = 10_000;
 const GUESSED_MS = 60_000;
 
@@ -56,8 +58,7 @@ export class ValueLimit {
       const isRefused = error instanceof ReplyFailure && error.reply.includes('invalid bulk length');
       if (!isRefused && !(error instanceof ClientError && error.code === 'CONNECTION_LOST')) throw error;
       // A connection can also break for unrelated reasons, and then all values in flight fail together. To avoid
-      // counting that as two failures, this failure counts as the second only if the value was sent after the first
-      // failure.
+      // counting that as two failures, a second failure counts only if its value was sent after the first failure.
       const isSecondLoss = sentMs > this.#lostMs;
       this.#lostMs = this.#time.now();
       if (!isRefused && !isSecondLoss) throw error;

@@ -161,8 +161,8 @@ export class CacheMemory {
   }
 
   #deliverEvents(): void {
-    // Listeners may cause further events. Incrementing `#depth` ensures that this loop delivers those events, and no
-    // nested call does.
+    // Listeners may cause further events. Incrementing `#depth` ensures that those events are delivered by this loop
+    // rather than by a nested call.
     this.#depth++;
     try {
       for (let event = this.#events.shift(); event !== undefined; event = this.#events.shift()) event();
@@ -174,8 +174,8 @@ export class CacheMemory {
   #scheduleUpkeep(): void {
     const isNeeded = this.leases.records.count > 0 || this.store.expiringCount(DB) > 0;
     if (!isNeeded || this.#timer !== undefined) return;
-    // This uses a real timer. With a fake one, a test that runs all timers would not stop until every value had
-    // expired.
+    // This uses a real timer. With a fake timer, a test that runs all pending timers would keep running until every
+    // value had expired.
     const time = this.time === localTime ? hostTime : this.time;
     this.#timer = time.later(this.#upkeep, UPKEEP_MS, false);
   }

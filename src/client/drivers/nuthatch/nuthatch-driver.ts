@@ -7,9 +7,9 @@
  *   fail        LEASE.FAIL         invalidateTag   LEASE.DELTAG or LEASE.EXPIRETAG
  *   beginWrite  LEASE.GET WRITE    increment       LEASE.INCR
  *
- * `clear` voids the load leases before it deletes the keys. In the opposite order, a fill between the two steps would
- * survive. The node releases a connection's load leases when the connection closes. The driver releases a load lease
- * that is granted after the deadline.
+ * `clear` voids the load leases before it deletes the keys. If it deleted the keys first, a value that was filled
+ * between the two steps would stay in the cache. The node releases a connection's load leases when the connection
+ * closes. The driver releases a load lease that is granted after the deadline.
  */
 
 import { isOverloaded } from '../../batch/backpressure.js';
@@ -50,9 +50,13 @@ const MAX_LEASE_MS = 60_000;
 const MAX_TTL_MS = 100 * 365 * 86_400_000;
 const MAX_ERROR_CHARS = 1_024;
 const ANY_TOKEN = '*';
-/** The limit on the key bytes in one UNLINK, so that long keys do not fill the connection's buffer. */
+/**
+ * The maximum total size of the keys in one UNLINK command. It prevents long keys from filling the connection's buffer.
+ */
 const UNLINK_BYTES = 16 * 1024;
-/** How long the driver falls back to INCRBY before it tries LEASE.INCR again, in case the node has been upgraded. */
+/**
+ * How long the driver uses INCRBY as a fallback. It then tries LEASE.INCR again, in case the node has been upgraded.
+ */
 const OLD_NODE_MS = 10_000;
 
 /** What is known about a Nuthatch node when its driver is created. */
@@ -60,8 +64,8 @@ export interface NuthatchNode {
   /** The version of the node, for use in messages. */
   readonly version?: string;
   /**
-   * True if the node belongs to a cluster. Such a node serves reads even as a replica, and all keys of a command must
-   * be in the same slot.
+   * True if the node belongs to a cluster. A cluster node serves reads even if it is a replica. It also requires all
+   * keys of a command to be in the same slot.
    */
   readonly isOfCluster?: boolean;
   /** Called when the node announces a new version of the cluster's topology. */
@@ -211,7 +215,7 @@ export class NuthatchDriver implements Engine {
     // The reply must be awaited. Otherwise, a LEASE.VOID that is refused and retried could arrive after the deletes.
     await caller.call(['LEASE.VOID', prefix], { deadlineMs: callDeadline(deadlineMs) });
     const remove = (found: Uint8Array[], ms: number): Promise<number>[] => {
-      // Older nodes also list the entries of tags, which do not belong to any slot.
+      // On older nodes, SCAN also returns the internal entries for tags, which do not belong to any slot.
       const keys = found.filter((key) => tagOffset(key) < 0);
       // In a cluster, all keys of a command must be in the same slot.
       const groups = this.#isOfCluster ? keys.map((key) => [key]) : groupsOf(keys);
@@ -254,8 +258,8 @@ export class NuthatchDriver implements Engine {
   }
 
   close(): void {
-    // Tracking is turned off first. Otherwise, deletes of the keys in this near cache would have to wait until the read
-    // lease expires.
+    // Tracking is turned off first. Otherwise, a client that deletes a key held in this near cache would have to wait
+    // until the read lease expires.
     this.#connection.close(this.#leases.isTracking ? ['CLIENT', 'TRACKING', 'OFF'] : undefined);
   }
 

@@ -2,7 +2,7 @@
  * Keeps the read lease of a connection to a Nuthatch node alive (see base/read-lease.ts).
  *
  * Every 250 ms, the client sends LEASE.PUSHES with the number of invalidations that it has processed. The same command
- * reports how often hot keys were read from the near cache. The client also confirms invalidations as soon as they
+ * reports the number of near cache reads for each hot key. The client also confirms invalidations as soon as they
  * arrive, because the node does not reply to a delete until the invalidation is confirmed.
  *
  * An on-demand read lease starts with the first read of a value that will enter the near cache. Before that read, the
@@ -10,11 +10,11 @@
  *
  *   ready ──keepUp──> beating ──REST_BEATS without keepUp──> resting ──keepUp──> beating
  *
- * While the heartbeat is resting, the near cache does not serve the node's values. Invalidations are still counted and
- * confirmed.
+ * While the heartbeat is paused ("resting"), the near cache does not serve the node's values. Invalidations are still
+ * counted and confirmed.
  *
- * Older nodes reject LEASE.PUSHES with an argument. A cache that has the `near` option then falls back to the plain
- * heartbeat in ../heartbeat.ts.
+ * Older nodes reject LEASE.PUSHES if it has an argument. A cache that has the `near` option then falls back to the
+ * plain heartbeat in ../heartbeat.ts.
  */
 import { ReadLease } from '../../../base/index.js';
 import type { Reply } from '../../../resp/index.js';
@@ -29,18 +29,24 @@ const DEADLINE_MS = 1_000;
 /** The maximum number of hot keys that one heartbeat reports. */
 const MAX_REPORTED_KEYS = 16;
 /**
- * The number of beats (10 s) after which an unused heartbeat rests. A value that is still in use is fetched from the
- * node every 5 s, which keeps the heartbeat running.
+ * The heartbeat pauses if `keepUp` has not been called for this number of beats (10 s). A value that is still in use is
+ * fetched from the node every 5 s, which keeps the heartbeat running.
  */
 const REST_BEATS = 40;
 const RESOLVED = Promise.resolve();
 
 export interface ReadLeaseListener {
-  /** All changes before `sentMs` are known, and the near cache may serve values until `untilMs` on the `leaseClock`. */
+  /**
+   * Called when a read lease is granted. All changes before `sentMs` have been reported, and the near cache may serve
+   * values until `untilMs` on the `leaseClock`.
+   */
   readonly onGranted: (sentMs: number, untilMs: number) => void;
-  /** Invalidations were lost, or the node has no write lease. The near cache must drop all of the node's values. */
+  /**
+   * Called when invalidations were lost, or when the node has no write lease. The near cache must drop all of the
+   * node's values.
+   */
   readonly onLost: () => void;
-  /** The node does not support read leases. */
+  /** Called if the node does not support read leases. */
   readonly onRefused: () => void;
   /** Returns the keys that were read most often from the near cache, for the node's list of hot keys. */
   readonly takeNearReads: (most: number) => readonly (readonly [key: string, reads: number])[];
@@ -53,7 +59,7 @@ export class ReadLeaseHeartbeat {
   readonly #reports: ReadLeaseListener;
   /**
    * The command that enables invalidations for an on-demand read lease. It is undefined if invalidations are already
-   * enabled. In that case, the heartbeat never rests.
+   * enabled. In that case, the heartbeat never pauses.
    */
   readonly #tracking: readonly Argument[] | undefined;
   #lease = new ReadLease();
@@ -80,7 +86,10 @@ export class ReadLeaseHeartbeat {
     this.#tracking = tracking;
   }
 
-  /** Call this when the connection is ready and before the first read, so that the read lease covers all reads. */
+  /**
+   * Call this when the connection is ready, and before the first read. The read lease then applies to all values that
+   * are read.
+   */
   start(): void {
     this.stop();
     this.#countFrom(0);
@@ -125,8 +134,8 @@ export class ReadLeaseHeartbeat {
 
   readonly #confirm = (): void => {
     this.#isPlanned = false;
-    // No reply is requested, because it would needlessly wake this process while other processes still have to confirm
-    // the same change.
+    // The client asks the node not to reply. A reply would needlessly wake this process while other processes still
+    // have to confirm the same change.
     if (this.#isOn) sendNow(this.#connection, ['LEASE.PUSHES', this.#earlier + this.#lease.pushes]);
   };
 
@@ -162,8 +171,8 @@ export class ReadLeaseHeartbeat {
         deadlineMs: DEADLINE_MS,
         decode: skipBulk,
         take,
-        // Even a late reply is processed, because the values of later reads arrive right behind it. Those values must
-        // not be served without a read lease.
+        // A reply is processed even after its deadline, because the replies to later reads follow it immediately. The
+        // near cache must not serve the values from those reads without a read lease.
         late: { decode: skipBulk, take: answered },
       })
       .catch((error) => {

@@ -30,7 +30,7 @@ export interface RedisClusterNodeOptions {
   readonly tags: TagTracker;
   /** The commands to send at the start of each new connection. */
   readonly setup: readonly (readonly Argument[])[];
-  /** Called immediately before each command that has a key, so that it can send ASKING. */
+  /** Called immediately before each command that has a key, so that the cluster router can send ASKING first. */
   readonly prepare: (key: string | Uint8Array, caller: CommandSender) => void;
   /**
    * Returns true while some commands must be preceded by ASKING. During that time, tracking cannot be enabled for an

@@ -9,8 +9,8 @@
  * - In all other cases, the key is read again with the script.
  *
  * The header of a value (see lua/open-key.ts) contains the time at which the value becomes stale, on the server's
- * clock. The client reads that clock once per second. The client's estimate of the clock is ahead by up to one round
- * trip, so a value may count as stale slightly early, but never late.
+ * clock. The client reads that clock once per second. The client's estimate of the server's clock runs ahead by up to
+ * one round trip. A value may therefore be treated as stale slightly too early, but never too late.
  */
 import type { Block } from '../../../base/index.js';
 import type { Reply } from '../../../resp/index.js';
@@ -27,7 +27,10 @@ import { MAGIC, TAGS_HEAD, tagsEnd } from './tags/tag-format.js';
 import type { AskScript, ExpectedTags, TaggedReads } from './tags/tagged-reads.js';
 import type { UnsentValues } from './tags/unsent-values.js';
 
-/** How often the server's clock is read. Two machines drift apart by less than 0.1 ms in this time. */
+/**
+ * The interval at which the client reads the server's clock. The clocks of two machines drift apart by less than 0.1 ms
+ * in this interval.
+ */
 const CLOCK_MS = 1_000;
 const CLOCK_DEADLINE_MS = 1_000;
 const MAX_JUMP_MS = 5;
@@ -41,10 +44,13 @@ export class DirectReads {
   readonly ask: AskScript;
   readonly tagged: TaggedReads;
   readonly unsent: UnsentValues;
-  /** The server's wall clock minus our monotonic clock. While it is NaN (unknown), no value counts as fresh. */
+  /**
+   * The offset of the server's wall clock from this process's monotonic clock. While the offset is NaN (unknown), no
+   * value counts as fresh.
+   */
   offsetMs = Number.NaN;
   #clockMs = Number.NEGATIVE_INFINITY;
-  /** Our wall clock minus our monotonic clock. */
+  /** The offset of this process's wall clock from its monotonic clock. */
   #aheadMs = 0;
   #isRefused = false;
   readonly #pooled: DirectRead<unknown>[] = [];
@@ -73,7 +79,7 @@ export class DirectReads {
     const { caller, time, prepare } = this.parts;
     const nowMs = time.now();
     const aheadMs = (time.wallMs?.() ?? nowMs) - nowMs;
-    // The monotonic clock may stop while the process is suspended, which shows as a jump of the wall clock.
+    // The monotonic clock may stop while the process is suspended. The wall clock then appears to jump forward.
     const hasJumped = Math.abs(aheadMs - this.#aheadMs) > MAX_JUMP_MS;
     if (nowMs - this.#clockMs >= CLOCK_MS || hasJumped) this.#readClock(nowMs);
     this.#aheadMs = aheadMs;
@@ -91,13 +97,13 @@ export class DirectReads {
     return this.parts.reportsInOrder?.() === true;
   }
 
-  /** Forgets the server's clock, because the next connection may lead to a different server. */
+  /** Discards the estimate of the server's clock, because the next connection may be to a different server. */
   disconnected(): void {
     this.offsetMs = Number.NaN;
     this.#clockMs = Number.NEGATIVE_INFINITY;
   }
 
-  /** Switches to the script for all reads, because the user has no permission to call GET. */
+  /** Makes all further reads use the script, because the Redis user is not permitted to call GET. */
   refused(): void {
     this.#isRefused = true;
   }
@@ -180,9 +186,9 @@ class DirectRead<R> implements ConnectionCallOptions<unknown, R> {
     if (!(this.#freshMs > 0) || bytes[this.#at++] !== BLANK) return null;
     this.#loadMs = this.#number(bytes, end);
     if (bytes[this.#at] === BLANK) {
-      // The next fields are the entry's expiry time and the letter of a lease record. This code handles only the record
-      // of a load lease, and leaves other records to the script. After a failed load, for example, the error sits
-      // between the header and the value.
+      // The next fields are the entry's expiry time and the letter that identifies the type of lease record. This code
+      // handles only the record of a load lease, and leaves other records to the script. For example, the record of a
+      // failed load puts an error message between the header and the value.
       this.#at++;
       const endsMs = this.#number(bytes, end);
       if (endsMs > 0 && endsMs <= this.#sentMs + this.#all.offsetMs) return null;
@@ -267,7 +273,7 @@ class DirectRead<R> implements ConnectionCallOptions<unknown, R> {
 // A header looks like this: \0nh1 v 1764041158000 42 0 l TOKEN 1764041162000\n
 const KIND_AT = 5;
 const FIELDS_AT = KIND_AT + 2;
-/** The kinds of entry with their surrounding spaces, as little-endian integers. */
+/** The header bytes that identify each kind of entry (a letter between two spaces), read as a little-endian integer. */
 const VALUE = 0x207620; // " v "
 const NOTHING = 0x206120; // " a "
 const THREE_BYTES = 0xffffff;

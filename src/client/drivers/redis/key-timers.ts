@@ -41,7 +41,7 @@ export class KeyTimers {
       this.#keys.set(key, item);
     }
     this.#wheel.remove(item);
-    // An empty wheel is not advanced, so its idea of the current time may be far behind.
+    // The timer wheel is not advanced while it is empty, so its current time may be far out of date.
     if (this.#wheel.size === 0) this.#wheel.advance(this.#time.now(), this.#fire);
     this.#wheel.add(item, this.#time.now() + ms);
     this.#timer ??= this.#time.later(this.#tick, TICK_MS, false);

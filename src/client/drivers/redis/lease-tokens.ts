@@ -4,7 +4,7 @@ import { leaseClock, type TimeSource } from '../../time.js';
 const RANDOM_BYTES = 8;
 const US_PER_MS = 1_000;
 
-/** Creates unique tokens for load leases. Each consists of a random prefix, a counter and the time of its creation. */
+/** Creates unique tokens for load leases. Each token consists of a random prefix, a counter and a timestamp. */
 export class LeaseTokens {
   readonly #prefix = `${randomBytes(RANDOM_BYTES).toString('base64url')}.`;
   readonly #now: () => number;

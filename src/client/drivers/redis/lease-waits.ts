@@ -19,7 +19,8 @@ export interface LeaseWaits {
 }
 
 /**
- * Asks the server in how many milliseconds the load leases on a key expire. Resolves to 0 if the key has no load lease.
+ * Asks the server for the remaining time of a key's load leases, in milliseconds. Resolves to 0 if the key has no load
+ * lease.
  */
 export type Watch = (key: string) => Promise<number>;
 
@@ -54,9 +55,9 @@ export class EitherWaits implements LeaseWaits {
  * Waits for load leases by listening to the invalidations of CLIENT TRACKING.
  *
  * The server reports the next change of a key that was read with tracking. If the connection tracks all reads, the read
- * that returned `wait` is enough. Otherwise `watch` reads the key again with tracking, which also reveals a change
- * between the two reads. The server may report an expired key late or never, so each key also has a timer for the end
- * of its load lease.
+ * that returned `wait` has already enabled tracking for the key. Otherwise `watch` reads the key again with tracking,
+ * which also reveals a change between the two reads. The server may report the expiry of a key late or not at all, so
+ * each key also has a timer that fires when its load lease expires.
  */
 export class PushedWaits implements LeaseWaits {
   readonly #timers: KeyTimers;
@@ -111,7 +112,7 @@ export class PolledWaits implements LeaseWaits {
   readonly #onWake: (key: string) => void;
   readonly #watch: Watch;
   readonly #timers: KeyTimers;
-  /** All keys that are being waited for. A key without a timer has a poll in flight. */
+  /** All keys that readers are waiting for. If a key has no timer, a poll for that key is in flight. */
   readonly #polled = new Map<string, Polled>();
 
   constructor(time: TimeSource, random: RandomSource, onWake: (key: string) => void, watch: Watch) {

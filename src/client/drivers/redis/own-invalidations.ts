@@ -1,9 +1,10 @@
 /**
  * Recognizes the invalidations that this connection has caused itself.
  *
- * The NOLOOP option of CLIENT TRACKING would suppress them, but it would also suppress the invalidations for keys that
- * the server evicts while it executes our commands. Without NOLOOP, the server reports every write of our scripts,
- * because a script reads its key before writing it. That push arrives directly before or after the script's reply:
+ * The NOLOOP option of CLIENT TRACKING would suppress these invalidations. However, it would also suppress the
+ * invalidations for keys that the server evicts while it executes this connection's commands. Without NOLOOP, the
+ * server reports every write of our scripts, because a script reads its key before writing it. That push arrives
+ * directly before or after the script's reply:
  *
  *   Redis 7, Valkey    reply, then push     The push that follows the reply is recognized as our own.
  *   Redis 6.2          push, then reply     The push is treated as another client's change, since it arrives first.
@@ -13,9 +14,9 @@
  */
 export class OwnInvalidations {
   readonly #onUnreliable: () => void;
-  /** The key of the most recent push, unless a reply has arrived since. */
+  /** The key that the most recent push named. It is cleared when a reply arrives. */
   #pushed: string | undefined;
-  /** The key whose push must arrive next. */
+  /** The key that the next push is expected to name. */
   #due: string | undefined;
 
   /** @param onUnreliable Called when an expected push does not arrive. */
@@ -23,7 +24,7 @@ export class OwnInvalidations {
     this.#onUnreliable = onUnreliable;
   }
 
-  /** Call this for a reply which shows that a script has written the key. */
+  /** Call this when a reply shows that a script has written the key. */
   wrote(key: string): void {
     const wasPushedBefore = this.#pushed === key;
     this.answered();

@@ -23,11 +23,14 @@ export interface RedisDriverParts {
   readonly own?: OwnInvalidations | undefined;
   /** True if fresh values can be read with a plain GET, which requires that replies arrive complete and in order. */
   readonly readsDirectly?: boolean;
-  /** The shared tag tracker of a cluster, where a tag's key may be on a different server than its values. */
+  /**
+   * The tag tracker that all nodes of a cluster share. In a cluster, a tag's key and the tagged values may be on
+   * different servers.
+   */
   readonly tags?: TagTracker | undefined;
   /** The prefix that `caller` prepends to all keys. */
   readonly keyPrefix?: string;
-  /** Runs a call through the circuit breaker of the server that holds the key of a tag. */
+  /** Runs a call through the circuit breaker for the server that stores a tag's key. */
   readonly guardTag?: GuardTag | undefined;
   /** Called immediately before each command that has a key. */
   readonly prepare?: (key: string | Uint8Array) => void;
@@ -41,7 +44,8 @@ export interface RedisDriverParts {
 }
 
 /**
- * If `isChange` is true, the call changes the tag, and is attempted even if the server has recently been unresponsive.
+ * `isChange` is true for a call that changes the tag. Such a call is attempted even if the server has recently been
+ * unresponsive.
  */
 export type GuardTag = <T>(
   tag: string,

@@ -63,7 +63,10 @@ const MAX_ERROR_CHARS = 1_024;
 const BACKGROUND_DEADLINE_MS = 1_000;
 
 interface WriteKind {
-  /** True if a reply of 1 means that the script has written the key, so that an invalidation for it will follow. */
+  /**
+   * True if the script replies with 1 to indicate that it has written the key. After such a reply, the driver expects
+   * an invalidation for that key.
+   */
   readonly expectsOwnPush: boolean;
   /** See `ScriptCall.isDue`. */
   readonly isDue: boolean;
@@ -217,7 +220,7 @@ export class RedisDriver implements Engine {
     const args = [token, ...entryArguments(payload, tags)];
     const isStored = (await this.#write(fillScript, key, args, leftMs(endMs, time), FILL)) === 1;
     if (isStored) this.#fills.add(key, token, time.now());
-    // Changes of the tags might go unnoticed, so the value must be kept out of the near cache.
+    // The server might not report changes to the tags, so the value must be kept out of the near cache.
     if (tags !== undefined && !this.tags.areReported) this.#tellInvalidated(key);
     return isStored;
   }
@@ -281,7 +284,8 @@ export class RedisDriver implements Engine {
       );
     };
     try {
-      // The counter usually exists, so the first attempt does not spend a round trip on its tags.
+      // The counter usually exists already, so the first attempt skips the round trip that fetches the states of its
+      // tags.
       return await add(tags.length === 0 ? '' : UNOPENED_TAGS);
     } catch (error) {
       if (!(error instanceof ReplyFailure) || error.replyCode !== UNOPENED_TAGS) throw error;
@@ -318,7 +322,7 @@ export class RedisDriver implements Engine {
     });
   }
 
-  /** A cluster passes its own `remove`, which deletes a single key. */
+  /** `remove` deletes a single key. The cluster router passes its own implementation. */
   async clear(
     prefix: string,
     deadlineMs: number,
@@ -333,22 +337,23 @@ export class RedisDriver implements Engine {
     const removeAll = (keys: Uint8Array[], ms: number): Promise<number>[] =>
       keys.filter(isMeant).map((key) => remove(key, ms).then(Number));
     try {
-      // This deletes the key that equals the prefix. As a write, it also makes `clear` fail on a replica, where the
-      // scan could miss keys.
+      // This deletes the key that equals the prefix. Because this is a write, it also makes `clear` fail on a replica,
+      // where the scan could miss keys.
       const removed = Number(await remove(prefixBytes, callDeadline(deadlineMs)));
       return removed + (await deleteByPrefix(caller, { prefix, deadlineMs, time, remove: removeAll }));
     } catch (error) {
       if (isLate(error)) this.#changed(undefined);
       throw error;
     } finally {
-      // Keys that readers are waiting for may have been deleted, and the server does not report our own changes.
+      // Wake all waiting readers. Their keys may have been deleted, and the server does not report this connection's
+      // own changes.
       this.waits.changed(undefined);
     }
   }
 
   /**
-   * Returns and forgets the recent fills, as a map from token to key. After a failover, the new primary may still have
-   * their load leases.
+   * Returns the recent fills as a map from token to key, and clears the list. After a failover, the new primary may
+   * still have their load leases.
    */
   takeFills(): ReadonlyMap<string, string> {
     return this.#fills.take(this.#parts.time.now());
@@ -415,7 +420,7 @@ export class RedisDriver implements Engine {
     );
   }
 
-  /** Reports that a key may have changed, or that any key may have if `key` is undefined. */
+  /** Reports that a key may have changed. If `key` is undefined, any key may have changed. */
   #changed(key: string | undefined): void {
     this.waits.changed(key);
     this.#tellInvalidated(key);

@@ -15,8 +15,8 @@ import { UnsentValues } from './tags/unsent-values.js';
 export interface ScriptCall<B, R> extends CallOptions<B, R> {
   readonly deadlineMs: number;
   /**
-   * True if this call sends a value that later calls for the key are waiting for (see `UnsentValues`). Such a call must
-   * be sent without waiting.
+   * True if this call sends a value while later calls for the same key are queued behind it (see `UnsentValues`). Such
+   * a call must bypass the queue.
    */
   readonly isDue?: boolean;
 }

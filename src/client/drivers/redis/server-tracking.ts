@@ -2,8 +2,8 @@
  * Enables CLIENT TRACKING on a connection before any other command is sent. If the server refuses, the near cache stays
  * empty, the application is notified, and waiting readers poll.
  *
- * SWAPDB changes all keys of a database without sending invalidations. The heartbeat therefore asks how often SWAPDB
- * has been called, and the near cache is emptied when that number changes. This requires Redis 7.0 or newer, and
+ * SWAPDB changes all keys of a database without sending invalidations. The heartbeat therefore requests the number of
+ * SWAPDB calls, and the near cache is emptied when that number changes. This requires Redis 7.0 or newer, and
  * permission to call LATENCY.
  */
 import { type Reply, ReplyMap } from '../../../resp/index.js';
@@ -13,7 +13,7 @@ import { pause, type TimeSource } from '../../time.js';
 import type { CommandSender } from '../command-sender.js';
 import type { EngineListener } from '../engine.js';
 
-/** The command whose reply says how often SWAPDB has been called. */
+/** The command that returns the number of SWAPDB calls. */
 export const SWAPDB_COUNT_COMMAND = ['LATENCY', 'HISTOGRAM', 'swapdb'] as const;
 const DEADLINE_MS = 1_000;
 const RETRY_MS = 250;

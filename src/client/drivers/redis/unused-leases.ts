@@ -8,7 +8,7 @@ import { failScript } from './lua/fail.js';
 import type { ScriptCalls } from './script-calls.js';
 
 const DEADLINE_MS = 1_000;
-/** Load leases beyond this number are left to expire. */
+/** The maximum number of load leases to remember. Any further load leases are left to expire. */
 const MAX_LEASES = 10_000;
 
 export class UnusedLeases {
@@ -57,7 +57,7 @@ export function isLate(error: unknown): boolean {
   return error instanceof ClientError && error.code === 'DEADLINE';
 }
 
-/** Fills beyond this number are not remembered. */
+/** The maximum number of fills to remember. */
 const MAX_FILLS = 10_000;
 
 /**
@@ -68,7 +68,7 @@ const MAX_FILLS = 10_000;
  */
 export class RecentFills {
   readonly #leaseMs: number;
-  /** The key and time of each fill by its token, oldest first. */
+  /** The key and time of each fill, indexed by token. The oldest fill comes first. */
   readonly #fills = new Map<string, { readonly key: string; readonly ms: number }>();
 
   constructor(leaseMs: number) {

@@ -1,16 +1,17 @@
 /**
- * Applies deadlines to the promises of other client libraries. As on our own connections, a call that is queued behind
- * many others gets extra time, and replies that have already arrived are processed before a deadline is checked.
+ * Applies deadlines to the promises of other client libraries. The deadlines work like those on the cache's own
+ * connections. A call gets extra time if it is queued behind many others. Replies that have already arrived are
+ * processed before a deadline is checked.
  */
 import { NOT_IN_WHEEL, TimerWheel, WheelEntry } from '../../../../base/index.js';
 import type { Timer, TimeSource } from '../../../time.js';
 
 const TICK_MS = 10;
 const MIN_CALLS_PER_MS = 5;
-/** One turn of the wheel takes about 5 s, which is longer than the usual deadlines. */
+/** One rotation of the timer wheel takes about 5 s, which is longer than typical deadlines. */
 const WHEEL = { tickMs: TICK_MS, slots: 512 };
 
-/** A timer whose value is the function to call when the deadline passes. */
+/** An entry in the timer wheel. It holds the function to call when the deadline passes. */
 type Deadline = WheelEntry<() => void>;
 
 export interface Outcomes<T, R> {
@@ -32,7 +33,7 @@ export class CallDeadlines {
   #wheel: TimerWheel<Deadline>;
   #timer: Timer | undefined;
   #tickMs: number;
-  /** The error for all calls, set only while `fail` or `close` is rejecting them. */
+  /** The error with which `fail` or `close` is currently rejecting all calls. It is undefined at all other times. */
   #reason: Error | undefined;
   #end: Error | undefined;
 
@@ -63,7 +64,7 @@ export class CallDeadlines {
   }
 
   /**
-   * Waits up to `ms` for a promise. The functions in `use` convert the outcome to the result or the error of the call.
+   * Waits up to `ms` for a promise. The callbacks in `use` convert the promise's outcome to the call's result or error.
    */
   within<T, R>(promise: Promise<T>, ms: number, use: Outcomes<T, R>): Promise<R> {
     return new Promise((resolve, reject) => {

@@ -5,7 +5,10 @@ export interface ClientAdapter {
   /** The name of the library for use in messages, such as "node-redis". */
   readonly library: string;
   readonly isCluster: boolean;
-  /** The client's own key prefix. The cache prepends it itself, because no library does so for all commands. */
+  /**
+   * The client's own key prefix. The cache adds this prefix to its keys, because no library applies the prefix to all
+   * commands.
+   */
   readonly keyPrefix: string | Uint8Array;
   /** The client's event methods, or undefined if the client emits no events about its readiness. */
   readonly events: ClientEvents | undefined;
@@ -39,15 +42,15 @@ export interface SentCommand {
   /** The reply, with bulk strings as bytes. */
   readonly reply: Promise<unknown>;
   /**
-   * Prevents the client from sending or resending the command after the call has timed out or failed. A write that
-   * arrived after a later delete would bring the stale value back.
+   * Prevents the client from sending or resending the command after the call has timed out or failed. Otherwise, a
+   * delayed write could arrive after a subsequent delete and restore the stale value.
    */
   withdraw(): void;
 }
 
 /**
- * Recognizes errors from the server. They start with an uppercase code or, on Redis 6.2, with a position in a script.
- * The libraries' own errors do not.
+ * Recognizes errors from the server. A server error starts with an uppercase code or, on Redis 6.2, with a position in
+ * a script. Errors that the libraries create do not start that way.
  */
 const SERVER_ERROR = /^([A-Z][A-Z0-9]*|@user_script:) /;
 

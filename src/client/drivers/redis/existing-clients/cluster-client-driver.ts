@@ -1,14 +1,14 @@
 /**
- * The driver for an existing client that does not report when it loses a server. This applies to cluster clients, and
- * to clients without events. The client finds the server for each key itself, so a single `RedisDriver` serves all
- * keys. This class adds a circuit breaker for each primary, so that calls to the other primaries continue when one
- * fails.
+ * The driver for an existing client that does not report when it is disconnected from a server. This applies to cluster
+ * clients, and to clients without events. The client finds the server for each key itself, so a single `RedisDriver`
+ * serves all keys. This class adds a circuit breaker for each primary, so that calls to the other primaries continue
+ * when one fails.
  *
- * A failed call schedules a health check, which reads the slots again and pings each primary that has had a failure.
- * The check is repeated every POLL_MS until the slots are known and all primaries reply.
+ * A failed call schedules a health check. The check fetches the slot map again and pings each primary on which a call
+ * has failed. The check is repeated every POLL_MS until the slots are known and all primaries reply.
  *
- * There are no circuit breakers until the slots are known. If the requests for the slots receive no reply, all servers
- * are reported as unreachable.
+ * There are no circuit breakers until the slots are known. If the requests for the slot map receive no reply, all
+ * servers are reported as unreachable.
  */
 import { SLOT_COUNT } from '../../../../base/index.js';
 import { ClientError, ReplyFailure } from '../../../errors.js';
@@ -40,8 +40,8 @@ const POLL_MS = 250;
 /** A primary that does not reply for this long counts as unreachable. */
 const SILENCE_MS = 1_000;
 /**
- * After this many unanswered requests for the slots, all servers count as unreachable. One is not enough, because the
- * client may ask a different server each time.
+ * After this many unanswered requests for the slot map, all servers count as unreachable. A single unanswered request
+ * is not enough, because the client may ask a different server each time.
  */
 const MAX_SILENCES = 2;
 const ONE_SERVER = new SlotMap([[0, SLOT_COUNT - 1, ['', 1, '']]]);
@@ -74,9 +74,9 @@ export class ClusterClientDriver extends DelegatingEngine {
   #numbers = 0;
   #timer: Timer | undefined;
   #isChecking = false;
-  /** How many times in a row the request for the first slot map has received no reply. */
+  /** The number of consecutive requests for the initial slot map that have received no reply. */
   #silences = 0;
-  /** The reachability that was most recently reported for all servers together. */
+  /** True if the most recent report said that all servers are unreachable. */
   #areAllUnreachable: boolean | undefined;
   #isClosed = false;
 
@@ -127,7 +127,7 @@ export class ClusterClientDriver extends DelegatingEngine {
     return this.#engineOf(key).read(key, mode, deadlineMs, handler);
   }
 
-  /** Split out of `read` so that later reads allocate no closure. */
+  /** This method is separate from `read` so that `read` does not allocate a closure once startup is complete. */
   #readLater<R>(key: string, mode: ReadMode, deadlineMs: number, handler: ReadHandler<R>): Promise<R> {
     return this.#startup.run(deadlineMs, () => this.read(key, mode, deadlineMs, handler));
   }
@@ -216,7 +216,7 @@ export class ClusterClientDriver extends DelegatingEngine {
 
   #newNode(id: string, address: string | undefined): Node {
     const options = { time: this.#time, random: createRandom() };
-    // All nodes share the same driver. Its notifications go directly to the listener, bypassing the nodes.
+    // All nodes share the same driver. The driver's notifications bypass the nodes and go directly to the listener.
     const engine = new ServerNode(() => fixedSource(this.#driver), this.#listener, options);
     engine.onReachable();
     const isNew = this.#slots !== undefined;
@@ -252,7 +252,7 @@ export class ClusterClientDriver extends DelegatingEngine {
     this.#report(node, undefined);
   }
 
-  /** Provokes a redirection, because the client may not know yet that the slot of this key has a new primary. */
+  /** Triggers a redirection, because the client may not know yet that the key's slot has a new primary. */
   #redirect(key: string | Uint8Array): void {
     const node = this.#ownerOf(key);
     if (node === undefined || this.#client.redirect === undefined) return;

@@ -1,7 +1,7 @@
 /**
- * Runs SCAN on each primary through a cluster client. Each library has its own way of addressing a single node, but all
- * of them send a script to the primary that owns its key. Each page is therefore read by a script, and the script is
- * given a key that belongs to the desired primary.
+ * Runs SCAN on each primary through a cluster client. The libraries differ in how they address a single node, but they
+ * all route a script to the primary that owns the script's key. Each page is therefore read by a script, and the script
+ * is given a key that belongs to the desired primary.
  */
 import type { Reply } from '../../../../resp/index.js';
 import type { Argument } from '../../../connection/command-encoder.js';
@@ -21,8 +21,8 @@ local id = redis.pcall('CLUSTER', 'MYID')
 if type(id) == 'string' and id ~= ARGV[1] then return false end
 return redis.call('SCAN', unpack(ARGV, 2))`;
 /**
- * Checks for slots that are being migrated. CLUSTER NODES shows them only in the line of the node that replies, as
- * [93->-ID] or [93-<-ID].
+ * Checks for slots that are being migrated. CLUSTER NODES shows such slots as [93->-ID] or [93-<-ID], but only in the
+ * line that describes the replying node.
  */
 const IS_MOVING_SLOTS = `
 local nodes = redis.pcall('CLUSTER', 'NODES')

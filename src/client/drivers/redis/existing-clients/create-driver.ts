@@ -35,8 +35,8 @@ export function createExistingClientDriver(
 }
 
 /**
- * Returns true if the driver for this client has its own circuit breakers. Such a driver does not need another one
- * around it.
+ * Returns true if the driver for this client has its own circuit breakers. Such a driver does not need to be wrapped in
+ * another circuit breaker.
  */
 export function hasOwnCircuitBreakers(adapter: ClientAdapter): boolean {
   return adapter.isCluster || adapter.events === undefined;

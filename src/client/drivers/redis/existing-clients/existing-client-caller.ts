@@ -2,7 +2,8 @@
  * Sends commands through an application's Redis client, without reconfiguring or closing it.
  *
  * While the client is not ready, calls are rejected instead of queued. A call that fails or times out is withdrawn, so
- * that the client cannot send it later. Otherwise, a write could arrive after a later delete has been acknowledged.
+ * that the client cannot send it later. Otherwise, a delayed write could reach the server after a subsequent delete has
+ * been acknowledged.
  */
 
 import { Block } from '../../../../base/index.js';
@@ -60,8 +61,8 @@ export class ClientCaller implements CommandSender {
   }
 
   /**
-   * True if the client cannot switch servers without reporting a disconnect. All replies between two disconnects are
-   * then based on the same server clock.
+   * True if the client always reports a disconnect before it switches to another server. All replies between two
+   * disconnects are then based on the same server clock.
    */
   get isOfOneServer(): boolean {
     return !this.#client.isCluster && this.#client.events !== undefined;
@@ -75,7 +76,7 @@ export class ClientCaller implements CommandSender {
     return this.#deadlines.end;
   }
 
-  /** Calls `onChange` with undefined when the client is or becomes ready, and with an error when it disconnects. */
+  /** Calls `onChange(undefined)` when the client is or becomes ready, and `onChange(error)` when it disconnects. */
   listen(onChange: (problem: ClientError | undefined) => void): void {
     this.#watch = new ClientWatch(this.#client, this.#time, (isReady) => {
       if (!isReady) {

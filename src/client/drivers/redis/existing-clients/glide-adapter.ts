@@ -61,7 +61,7 @@ export class GlideAdapter implements ClientAdapter {
   readonly keyPrefix = '';
   readonly events = undefined;
   readonly #client: GlideClient;
-  /** The commands that the cache has given up on but GLIDE has not finished, by key. */
+  /** The commands that the cache has abandoned but that GLIDE is still processing, indexed by key. */
   readonly #givenUp = new Map<string, Promise<unknown>>();
   #free: number;
   readonly #waiting: (() => void)[] = [];

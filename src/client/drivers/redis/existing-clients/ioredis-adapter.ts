@@ -50,7 +50,7 @@ export interface IoredisInternals {
     /** The options with which a `Cluster` connects to its nodes. */
     readonly redisOptions?: { readonly stringNumbers?: unknown };
   };
-  /** Only a `Cluster` has these. */
+  /** Only a `Cluster` has these methods. */
   nodes?(role: 'master'): readonly unknown[];
   refreshSlotsCache?(): void;
 }
@@ -128,7 +128,7 @@ export class IoredisAdapter implements ClientAdapter {
   }
 }
 
-/** A `Cluster` that has lost its connections to all primaries would run scripts on a replica, which may be stale. */
+/** If a `Cluster` is disconnected from all primaries, it would run scripts on a replica, which may be stale. */
 function checkPrimaries(client: IoredisClient): void {
   const cluster = client as IoredisInternals;
   if (client.status !== 'ready' || cluster.nodes?.('master').length !== 0) return;
@@ -154,8 +154,8 @@ class SentIoredisCommand implements SentCommand {
 
 /**
  * With `lazyConnect`, the first command makes the client connect. If the offline queue is disabled, the client would
- * immediately reject the first commands, although the server is healthy. This function therefore enables the queue just
- * while it passes such a command to the client.
+ * immediately reject the first commands, although the server is healthy. This function therefore enables the offline
+ * queue temporarily while it passes such a command to the client.
  */
 function withOfflineQueue({ options }: IoredisInternals, send: () => unknown): unknown {
   if (options?.enableOfflineQueue !== false) return send();

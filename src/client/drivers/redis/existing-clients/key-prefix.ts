@@ -1,7 +1,7 @@
 /**
- * Applies the `keyPrefix` of an application's client. The cache sees only the keys that have this prefix, and sees them
- * with the prefix removed. No library applies the prefix to all commands: ioredis skips SCAN, and node-redis skips
- * everything that goes through `sendCommand`. So it is applied here:
+ * Applies the `keyPrefix` of an application's client. The cache sees only the keys that have this prefix, and the
+ * prefix is removed from their names. No library applies the prefix to all commands: ioredis skips SCAN, and node-redis
+ * skips everything that goes through `sendCommand`. So it is applied here:
  *
  *   GET             The prefix is prepended to the key.
  *   EVAL, EVALSHA   The prefix is prepended to each key.

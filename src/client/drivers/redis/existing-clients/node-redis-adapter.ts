@@ -6,7 +6,7 @@
  * - The cluster client reports that it is ready even while some of its servers are disconnected. The adapter rejects
  *   commands for those servers.
  * - After a failover, the cluster client keeps sending commands to the former primary. Up to version 5, it does so
- *   until a server redirects it. From version 6 on, it does so for 5 s.
+ *   until a server redirects it. In version 6 and later, it does so for 5 s.
  */
 import type { Argument } from '../../../connection/command-encoder.js';
 import { slotOf } from '../../../routing/cluster/slot-of.js';
@@ -63,7 +63,7 @@ interface Shard {
      * first connection attempt.
      */
     readonly client?: { readonly isReady?: boolean } | undefined;
-    /** From version 5 on, this is set during the first connection attempt. */
+    /** In version 5 and later, this promise is set during the first connection attempt. */
     readonly connectPromise?: unknown;
   };
 }
@@ -93,7 +93,7 @@ interface SomeVersions {
   readonly _keyPrefix?: string | Uint8Array | undefined;
   readonly options?: {
     readonly keyPrefix?: string | Uint8Array | undefined;
-    /** An option of version 4. If it is set, the promise-based methods are found under `v4`. */
+    /** An option that exists in version 4. If it is set, the promise-based methods are found under `v4`. */
     readonly legacyMode?: boolean | undefined;
   };
   readonly v4?: Pick<NodeRedisClient, 'sendCommand'>;
@@ -135,7 +135,8 @@ export function adapterOfCluster(client: NodeRedisCluster): ClientAdapter {
       return client.sendCommand(key === '' ? NO_BYTES : key, false, words, options);
     },
     redirect: (key, other) => {
-      // Without this signal, the client would be redirected by the same server again and again.
+      // Without this signal, the client would keep resending the command to the same server, which would redirect it
+      // each time.
       const signal = new OnceSignal();
       const words = ['EVAL', 'return 1', '1', toWord(key)];
       // Version 4 calls the option `signal`.
@@ -209,7 +210,7 @@ class NodeRedisAdapter implements ClientAdapter {
 class SentNodeRedisCommand implements SentCommand {
   readonly reply: Promise<unknown>;
   readonly #signal: WithdrawSignal;
-  /** The same array that the client's queue holds. */
+  /** The command's arguments. The client's queue holds a reference to this same array. */
   readonly #words: unknown[];
 
   constructor(reply: Promise<unknown>, signal: WithdrawSignal, words: Word[]) {
@@ -220,8 +221,8 @@ class SentNodeRedisCommand implements SentCommand {
 
   withdraw(): void {
     this.#signal.aborted = true;
-    // From version 5 on, the queue skips a command that it cannot encode. Version 4 would throw instead, so there the
-    // command is replaced with a PING.
+    // From version 5 on, the queue skips a command that it cannot encode. Version 4 would throw instead, so for that
+    // version the command is replaced with a PING.
     this.#words.splice(0, this.#words.length, this.#signal.isWatched ? undefined : 'PING');
   }
 }
@@ -232,7 +233,7 @@ class SentNodeRedisCommand implements SentCommand {
  */
 class WithdrawSignal {
   aborted = false;
-  /** True while the command is waiting in the queue of version 5 or later. */
+  /** True while the command is waiting in the client's queue (version 5 and later only). */
   isWatched = false;
 
   addEventListener(): void {

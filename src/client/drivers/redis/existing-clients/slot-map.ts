@@ -7,7 +7,7 @@ import { slotOf } from '../../../routing/cluster/slot-of.js';
 
 export interface ClusterPrimary {
   readonly id: string;
-  /** The HOST:PORT under which the cluster knows the node. */
+  /** The node's address within the cluster, as HOST:PORT. */
   readonly address: string;
 }
 
@@ -50,7 +50,8 @@ export class SlotMap {
   keysWith(prefix: Uint8Array): Map<ClusterPrimary, Buffer> {
     const keys = new Map<ClusterPrimary, Buffer>();
     const slots = new Set<number>();
-    // If the prefix contains a hash tag, all keys have the same slot. Otherwise, appending numbers reaches every slot.
+    // If the prefix contains a hash tag, all keys have the same slot. Otherwise, appending successive numbers to the
+    // prefix eventually produces a key in every slot.
     for (let n = 0; keys.size < this.primaries.length && !(n === ENOUGH && slots.size === 1); n++) {
       const key = Buffer.concat([prefix, Buffer.from(String(n))]);
       const slot = slotOf(key);

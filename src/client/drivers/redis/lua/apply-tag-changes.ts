@@ -1,7 +1,7 @@
 /**
- * The part of a script that applies changes of tags to a value. A script cannot read the keys of the tags, because they
- * may be on other servers. The client therefore first compares the tags' current states with the value's tag header,
- * and passes the result in three arguments, starting at index `first`:
+ * The part of a script that marks a value as stale or deleted if its tags have changed. A script cannot read the keys
+ * of the tags, because they may be on other servers. The client therefore first compares the tags' current states with
+ * the value's tag header, and passes the result in three arguments, starting at index `first`:
  *
  *   1  The tag header that was compared. If the value has a different one, the script returns it in a TAGGED error.
  *   2  How many ms ago a tag made the value stale. It is -1 if none did, and 'gone' if a tag was deleted.

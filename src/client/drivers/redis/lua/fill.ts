@@ -5,8 +5,8 @@ import { saveKey } from './save-key.js';
 /**
  * The equivalent of LEASE.FILL with a token. It returns 0 if the fill is refused.
  *
- * The arguments are the token, the value, the TTL, the time for which the value is fresh, the duration of the load, a
- * flag that is 1 if the loader found nothing, and the tag header (or an empty string).
+ * The arguments are the token, the value, the TTL, the freshness period, the duration of the load, a flag, and the tag
+ * header (or an empty string). The flag is 1 if the loader found nothing.
  */
 export const fillScript = luaScript(
   openKey,

@@ -18,7 +18,7 @@
  *         | when the entry becomes stale, or 0 if it is fresh until it expires
  *         the kind of entry
  *
- * If a value has tags, a tag header precedes all of this (see ../tags/tag-format.ts).
+ * If a value has tags, a tag header comes before the header shown above (see ../tags/tag-format.ts).
  *
  * The later parts of a script can use these local variables:
  *
@@ -34,8 +34,8 @@
  *   failure             the error of a failed load
  *   alien               the server's error if the key holds another type than a string
  *
- * This part costs one read of the first HEAD_BYTES and one read of the TTL. An entry or a load lease that has expired
- * is ignored, and the next write removes it.
+ * This part typically costs two reads: one for the first HEAD_BYTES bytes of the key, and one for its TTL. An entry or
+ * a load lease that has expired is ignored, and the next write removes it.
  */
 
 import { serverClock } from './server-clock.js';

@@ -3,9 +3,9 @@ import { openKey } from './open-key.js';
 import { saveKey } from './save-key.js';
 
 /**
- * Deletes one key, and returns 1 if there was an entry. Write-throughs in progress stay in the lease record, but may no
- * longer fill. The script calls UNLINK even for a missing key, so that the script always fails on a replica. This
- * matters because a replica may not have received the key yet.
+ * Deletes one key, and returns 1 if there was an entry. Write-throughs that are in progress stay in the lease record,
+ * but their fills will be refused. The script calls UNLINK even for a missing key, so that the script always fails on a
+ * replica. This matters because a replica may not have received the key yet.
  */
 export const removeScript = luaScript(
   openKey,

@@ -3,9 +3,9 @@
  * variable `key`.
  *
  * Some managed services refuse TIME in scripts. The script then computes the current time as the key's expiry time
- * minus its remaining TTL. For this purpose, a key without a TTL briefly gets one, and a missing key is briefly
- * created. It does no harm if the server refuses that write, because the server will then also refuse the writes that
- * depend on the time.
+ * minus its remaining TTL. To do so, it temporarily sets a TTL on a key that has none, and temporarily creates a key
+ * that is missing. It does no harm if the server refuses that write, because the server will then also refuse the
+ * writes that depend on the time.
  */
 export const serverClock = `
 local clock, now = redis.pcall('TIME'), 0

@@ -1,10 +1,10 @@
 /**
- * A map that forgets entries which have not been used recently. It keeps at least the `least` most recently used
- * entries, and at most twice as many.
+ * A map that forgets entries which have not been used recently. It keeps the N most recently used entries, where N is
+ * the `least` parameter, and never holds more than 2N entries.
  *
- * It consists of a young and an old Map. When the young Map is full, it replaces the old one. An entry in the old Map
- * moves back to the young Map when it is used. A single Map would be too slow: deleting its oldest entry takes 20 µs,
- * because V8 has to skip all deleted entries to find it.
+ * It consists of two Maps, a young generation and an old generation. When the young Map is full, it replaces the old
+ * one. An entry in the old Map moves back to the young Map when it is used. A single Map would be too slow: deleting
+ * its oldest entry takes 20 µs, because V8 has to skip all deleted entries to find it.
  */
 export class RecentMap<V extends {}> {
   readonly #least: number;

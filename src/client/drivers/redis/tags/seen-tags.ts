@@ -7,11 +7,11 @@
  *   It was seen before, but is now missing or new.   Its key was lost, so it may have changed at any time until now.
  *   It is new, and was never seen before.            It is assumed never to have changed.
  *
- * In the last case, the assumption is wrong if the tag's key was lost right after a change. For details of this
+ * The assumption in the last row is wrong if the tag's key was lost right after a change. For details of this
  * limitation, see docs/consistency.md.
  *
- * If the server has promised to report the next change of a tag, the tag's state is known until that report arrives.
- * During that time, values are validated without asking the server.
+ * While the server is tracking a tag's key, the remembered state stays valid until the server reports a change. During
+ * that time, values are validated without asking the server.
  */
 import { isTagName } from '../../../tag-names.js';
 import { RecentMap } from './recent-map.js';
@@ -28,9 +28,12 @@ interface SeenTag {
   readMs: number;
 }
 
-/** The minimum TTL of a tag's key after it has been opened or changed. It must be longer than any load. */
+/**
+ * The minimum TTL that a tag's key has after a fill has used the tag or the tag has changed. It must be longer than any
+ * load.
+ */
 export const MIN_TAG_TTL_MS = 3_600_000;
-/** The clocks of client and server are assumed to run at rates within 5% of each other. */
+/** The client's clock and the server's clock are assumed to differ in speed by at most 5%. */
 const MIN_CLOCK_RATE = 0.95;
 /** Each tag takes about 200 bytes, and up to twice this number of tags may be kept. */
 const MIN_REMEMBERED_TAGS = 20_000;
@@ -91,7 +94,7 @@ export class SeenTags {
   }
 
   /**
-   * Records the state of a tag, and returns the time since which the tag has been unchanged.
+   * Records the state of a tag, and returns the start of the period in which the tag has not changed.
    *
    * @param state The state, or undefined if the tag's key is missing.
    * @param serverMs The server's current time, if it is known.
@@ -125,7 +128,7 @@ export class SeenTags {
       before.unchangedSinceMs = Math.min(before.unchangedSinceMs, unchangedSinceMs);
       return before.unchangedSinceMs;
     }
-    // A tag that has always been missing is not worth remembering.
+    // There is no need to remember a tag whose key has never been seen.
     if (before === undefined && state === undefined) return unchangedSinceMs;
     if (before !== undefined) this.reported(tag);
     this.#seen.set(tag, { generation, expiries, unchangedSinceMs, seenMs, readMs: nowMs });
@@ -135,12 +138,13 @@ export class SeenTags {
 }
 
 function leastAgeMs(changedMs: number, serverMs = changedMs): number {
-  // Both times were rounded down.
+  // Subtract 1 ms, because both timestamps were rounded down.
   return MIN_CLOCK_RATE * Math.max(0, serverMs - changedMs - 1);
 }
 
 /**
- * Returns the latest time at which a tag may have changed unnoticed. It applies to a tag whose key is missing or new.
+ * Returns the latest time at which an undetected change of the tag may have happened. Use this function for a tag whose
+ * key is missing or new.
  */
 function lostMs(before: SeenTag | undefined, nowMs: number): number {
   // After MIN_TAG_TTL_MS, the key may simply have expired.

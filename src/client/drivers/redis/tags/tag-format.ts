@@ -19,7 +19,7 @@
  * Versions of this library that do not support tags read a tag header as "no entry", and load the value again.
  */
 
-/** The first bytes of a tag's state, and of a value that has tags. */
+/** The marker at the start of a tag's state. A value that has tags starts with the same marker. */
 export const TAGS_HEAD = '\0nh1 - 0 0 0 c ';
 /** The first four bytes of every header, "\0nh1", as a little-endian integer. */
 export const MAGIC = 0x31686e00;
@@ -82,8 +82,8 @@ export function tagsEnd(bytes: Uint8Array, at: number, end: number): number {
 }
 
 /**
- * Returns how long a value has been stale, counted from the tag's first expiry after the stored state. Returns
- * undefined if the value counts as deleted. `nowMs` is a time on the server's clock.
+ * Returns how long a value has been stale. The value became stale when the tag was first expired after the value's tag
+ * header was written. Returns undefined if the value counts as deleted. `nowMs` is a time on the server's clock.
  */
 export function staleForMs({ expiries }: StoredTag, state: TagState, nowMs: number): number | undefined {
   const firstMs = state.expiredMs.at(expiries - state.expiries);

@@ -8,7 +8,7 @@
  *   #places    hash of a line ──> its offset in #lines
  *
  * A hit that is validated here does not read the tag's key. The server would therefore consider that key idle, and
- * evict it before the values. To prevent that, all lines are forgotten every TOUCH_MS. When a line is parsed again,
+ * evict it before the values. To prevent that, this cache is cleared every TOUCH_MS. When a tag header is parsed again,
  * `onIdle` is called for each tag whose key has not been read recently.
  */
 import { Block, copyBytes, equalBytes } from '../../../../base/index.js';
@@ -16,7 +16,7 @@ import { latin1String } from '../../../connection/string-decoders.js';
 import type { SeenTags } from './seen-tags.js';
 import { MAGIC, readTagHeader, TAGS_HEAD, tagsEnd } from './tag-format.js';
 
-/** This is enough for about 30,000 lines. When the buffer is full, it is emptied. */
+/** The buffer size, which is enough for about 30,000 tag headers. When the buffer is full, it is emptied. */
 const MAX_BYTES = 2 * 1024 * 1024;
 const WORD_BYTES = 4;
 const TOUCH_MS = 5_000;
@@ -26,7 +26,7 @@ export class TagHeaderCache {
   readonly #places = new Map<number, number>();
   #lines: Block | undefined;
   #bytes = 0;
-  /** The value of `SeenTags.ended` when the first line was added. */
+  /** The value that `SeenTags.ended` had when the first tag header was added. */
   #ended = 0;
   readonly #onIdle: (tag: string) => void;
   #periodEndMs = Number.NEGATIVE_INFINITY;

@@ -8,15 +8,17 @@
  *   script. The fill is refused if a tag has changed since the load began (see seen-tags.ts). If a tag changes after
  *   the fill, the recorded states no longer match.
  *
- * A standalone server uses the same connection for values and for reports of tag changes. A report therefore arrives
- * before the replies to later reads. So a tag has to be read only once, and again after each change:
+ * With a standalone server, values and reports of tag changes arrive on the same connection. A report therefore arrives
+ * before the replies to later reads. As a result, the client can read a tag once, and needs to read it again only after
+ * the tag has changed:
  *
  *   GET value ──> value                           GET tag ──> its state, which is known from now on
  *   GET value ──> value                           This is a hit, and the tag is not read.
  *   GET value ──> "the tag has changed", value    GET tag ──> a new state, so the value counts as deleted
  *
  * The near cache relies on the server to report writes to the keys that this process has read. Most writes to a tag's
- * key only extend its TTL, so the tag is read again before any values are dropped from the near cache.
+ * key only extend its TTL. The client therefore reads the tag again to check for a real change before it drops values
+ * from the near cache.
  */
 
 import type { Block } from '../../../../base/index.js';
@@ -74,7 +76,7 @@ export interface CheckedTags {
 export interface OpenTags {
   /** The tag header to store with the value. */
   readonly header: string;
-  /** The time, on this process's clock, since which none of the tags has changed. */
+  /** None of the tags has changed since this time, which is measured on this process's clock. */
   readonly unchangedSinceMs: number;
 }
 
@@ -88,7 +90,10 @@ export class TagTracker {
   readonly #generations: LeaseTokens;
   readonly #seen: SeenTags;
   readonly #current: TagHeaderCache;
-  /** The reads that have not been sent yet, by tag and by tag header. Callers share them until they are sent. */
+  /**
+   * The tag reads that have not been sent yet. The first map is indexed by tag, and the second by tag header. Until a
+   * read is sent, all callers that need it share the same promise.
+   */
   readonly #reads = new Map<string, Promise<TagState | undefined>>();
   readonly #checks = new Map<string, Promise<CheckedTags>>();
   #sent: Promise<void> = Promise.resolve();
@@ -122,7 +127,7 @@ export class TagTracker {
     const asked = this.#checks.get(header);
     if (asked !== undefined) return asked;
     const check = this.#checkAll(header, endMs);
-    // If the value turns out to have different tags by now, nobody awaits this promise.
+    // Prevent an unhandled rejection: nobody awaits this promise if the value now has different tags.
     check.catch(() => {});
     // Remember the check only if it queued a read, because otherwise nothing would remove it from the map. No read is
     // queued if this client cannot reach any of the tags.
@@ -143,7 +148,10 @@ export class TagTracker {
     return { header, staleMs, newHeader };
   }
 
-  /** Opens the tags of a value that is about to be stored with a TTL of `lifeMs`, where 0 means forever. */
+  /**
+   * Creates or extends the keys of a value's tags before the value is stored. `lifeMs` is the value's TTL, or 0 if the
+   * value never expires.
+   */
   async open(tags: readonly string[], lifeMs: number, endMs: number): Promise<OpenTags> {
     const neededMs = lifeMs === 0 ? 0 : Math.max(lifeMs, MIN_TAG_TTL_MS);
     const opened = await Promise.all(tags.map((tag) => this.#open(tag, neededMs, endMs)));
@@ -177,8 +185,8 @@ export class TagTracker {
   }
 
   /**
-   * Wraps the listener for the nodes of a cluster. The tags of a value may be on other nodes than the value itself, so
-   * a value with tags stays in the near cache only while all nodes are trusted.
+   * Wraps the listener for the nodes of a cluster. A value and its tags may be on different nodes, so a value with tags
+   * stays in the near cache only while all nodes are trusted.
    */
   wrapListener(listener: EngineListener): EngineListener {
     return {
@@ -209,11 +217,14 @@ export class TagTracker {
   /** Reads a tag whose state is known, so that the server does not evict it as unused. */
   #touch(tag: string): void {
     this.#read(tag, this.#parts.time.now() + REREAD_MS).catch(() => {
-      // The read is retried in the next period of `TagHeaderCache`.
+      // The read is retried after `TagHeaderCache` is next cleared.
     });
   }
 
-  /** Reads a tag by the name in a tag header. A tag outside this client's key prefix counts as missing. */
+  /**
+   * Reads a tag, given its name as it appears in a tag header. A tag outside this client's key prefix counts as
+   * missing.
+   */
   #readStored(name: string, endMs: number): Promise<TagState | undefined> | undefined {
     return name.startsWith(this.#keyPrefix)
       ? this.#read(name.slice(this.#keyPrefix.length), endMs)

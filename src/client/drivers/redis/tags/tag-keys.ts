@@ -1,4 +1,4 @@
-/** The commands that read and change the key of a tag on the server that holds it. */
+/** The commands that read and change a tag's key. They run on the server that stores that key. */
 import type { Reply } from '../../../../resp/index.js';
 import { utf8Text } from '../../../connection/string-decoders.js';
 import { ClientError } from '../../../errors.js';

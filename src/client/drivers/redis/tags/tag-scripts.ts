@@ -22,9 +22,9 @@ local left = generation and redis.call('PTTL', key) or 0
 `;
 
 /**
- * Ensures that the key of a tag exists, and returns its content and the server's time. The arguments are the generation
- * for a new tag and the time for which the tag is needed, where 0 means forever. The key's TTL is set to twice that
- * time, so that the TTL rarely has to be extended.
+ * Ensures that the key of a tag exists, and returns its content and the server's time. The first argument is the
+ * generation to use if the tag is new. The second is how long the key must live, where 0 means forever. The key's TTL
+ * is set to twice that time, so that the TTL rarely has to be extended.
  *
  * With CLIENT TRACKING, the server reports a write to the clients that have read the key, and then stops tracking the
  * key for those clients. The script therefore creates a missing key before reading it, and reads the key again after
@@ -58,8 +58,8 @@ return {text, now}
  * TTL, and either 'delete' or 'expire'.
  *
  * The script deletes the key before it writes the key, so that the tag changes even if the server is out of memory.
- * Such a server refuses a write only if it is the script's first one, and never refuses a delete. The changed tag also
- * prevents loads in flight from storing their values.
+ * A server that is out of memory refuses a write only if it is the script's first write, and it never refuses a delete.
+ * Changing the tag also prevents loads in flight from storing their values.
  */
 export const changeTagScript = luaScript(
   begin,

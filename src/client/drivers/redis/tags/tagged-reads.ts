@@ -72,8 +72,8 @@ export class TaggedReads {
   }
 
   /**
-   * Returns a comparison that is already complete. Use it for a value that has just been read if its tags are known to
-   * be unchanged.
+   * Returns a comparison that is already complete. Use it when a value has just been read and its tags are known to be
+   * unchanged.
    */
   unchanged(header: string): ExpectedTags {
     const checked = Promise.resolve({ header, staleMs: CURRENT, newHeader: header });
@@ -107,7 +107,7 @@ export class TaggedReads {
       }
     };
     // The tag reads that were sent along with the value may have been rejected because too many calls were in flight.
-    // The value's reply has made room, so the tag reads are retried.
+    // Now that the reply for the value has arrived, fewer calls are in flight, so the tag reads are retried.
     const failed = (error: unknown): R | Promise<R> =>
       isOverloaded(error) && checked === expected?.checked
         ? this.read(header, key, mode, endMs, handler)
@@ -140,7 +140,10 @@ export class TaggedReads {
   }
 }
 
-/** Returns the value's tag header if a script has refused to run because that header was not compared. */
+/**
+ * Extracts the value's tag header from a TAGGED error. A script returns this error if the client has not yet compared
+ * that header with the current states of the tags.
+ */
 export function tagHeaderIn(error: unknown): string | undefined {
   return error instanceof ReplyFailure && error.replyCode === 'TAGGED'
     ? error.reply.slice(error.replyCode.length + 1)

@@ -1,6 +1,7 @@
 /**
- * Preserves the order of the calls for a key. A value with tags can be sent only after its tags have been opened, which
- * takes a round trip. Later calls for the same key wait until then, so that they do not overtake the value.
+ * Preserves the order of the calls for a key. Before a value with tags can be sent, the keys of its tags must be
+ * created or extended, which takes a round trip. Later calls for the same key wait until then, so that they do not
+ * overtake the value.
  *
  *   put      open the tags ──────> reply, send the value ──────>
  *   remove         wait ─────────────────────────── send the delete ──────>
@@ -8,7 +9,7 @@
 import { allOrError } from '../../../routing/all-or-error.js';
 
 export class UnsentValues {
-  /** For each key, a promise that resolves right after its last value has been sent. */
+  /** For each key, a promise that resolves right after the last queued value for that key has been sent. */
   readonly #sent = new Map<string, Promise<void>>();
 
   /**
