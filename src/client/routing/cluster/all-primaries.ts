@@ -23,6 +23,8 @@ export interface AllPrimariesOptions {
 export class AllPrimaries {
   readonly #options: AllPrimariesOptions;
   readonly #callsInFlight = new Set<{ readonly primary: number; readonly onReplaced: () => void }>();
+  /** For each `clear` in progress, the nodes to which keys may have migrated during its first scan. */
+  readonly #destinations = new Set<Set<number>>();
   #moves = 0;
 
   constructor(options: AllPrimariesOptions) {
@@ -32,11 +34,15 @@ export class AllPrimaries {
   /** Resolves to the number of deleted keys. */
   async clear(prefix: string, deadlineMs: number): Promise<number> {
     const moves = this.#moves;
-    const deleted = await this.#clear(prefix, deadlineMs);
+    const destinations = new Set<number>();
+    this.#destinations.add(destinations);
+    const deleted = await this.#clear(prefix, deadlineMs).finally(() =>
+      this.#destinations.delete(destinations),
+    );
     if (this.#moves === moves) return deleted;
     // Scan again, because a key that migrated during the scan may have been missed on both nodes. The key is unlikely
     // to migrate twice.
-    if (this.#options.movesKeys) return deleted + (await this.#clear(prefix, deadlineMs));
+    if (this.#options.movesKeys) return deleted + (await this.#clear(prefix, deadlineMs, destinations));
     throw primaryChanged(`the keys that begin with '${prefix}' were being deleted`);
   }
 
@@ -46,9 +52,10 @@ export class AllPrimaries {
     if (this.#moves !== moves) throw primaryChanged('a tag was being invalidated');
   }
 
-  /** Called when the primary of a shard changes, or when keys migrate. */
-  onKeysMoved(): void {
+  /** Called when the primary of a shard changes, or when keys migrate. `to` lists the nodes that may have received keys. */
+  onKeysMoved(to: readonly number[] = []): void {
     this.#moves++;
+    for (const destinations of this.#destinations) for (const node of to) destinations.add(node);
   }
 
   /** Called when these nodes are no longer primaries. */
@@ -56,17 +63,21 @@ export class AllPrimaries {
     for (const call of this.#callsInFlight) if (nodes.includes(call.primary)) call.onReplaced();
   }
 
-  async #clear(prefix: string, deadlineMs: number): Promise<number> {
-    const deleted = await this.#callAll((node) =>
-      node.send('always', deadlineMs, () => node.source.clear(prefix, deadlineMs)),
+  async #clear(prefix: string, deadlineMs: number, otherNodes: Iterable<number> = []): Promise<number> {
+    const deleted = await this.#callAll(
+      (node) => node.send('always', deadlineMs, () => node.source.clear(prefix, deadlineMs)),
+      otherNodes,
     );
     return deleted.reduce((sum, count) => sum + count, 0);
   }
 
-  /** Waits for all primaries, and then rejects if one of them has failed. */
-  async #callAll<T>(call: (node: ClusterNode) => Promise<T>): Promise<T[]> {
+  /** Waits for all primaries and for `otherNodes`, and then rejects if one of them has failed. */
+  async #callAll<T>(
+    call: (node: ClusterNode) => Promise<T>,
+    otherNodes: Iterable<number> = [],
+  ): Promise<T[]> {
     const { primaries, nodes, onError } = this.#options;
-    const calls = primaries().map(async (primary) => {
+    const calls = [...new Set([...primaries(), ...otherNodes])].map(async (primary) => {
       if (primary === undefined) throw this.#noPrimary();
       try {
         return await this.#untilReplaced(primary, call(nodes.get(primary)));

@@ -78,8 +78,18 @@ export interface MemberContext {
   readonly onTopologyChanged: (version: number) => void;
   /** Called with the node's hot keys, which may be read from all copies of their shard. */
   readonly onHotKeysChanged: (keys: readonly string[]) => void;
-  /** Called when keys are migrating, which means that a scan may have missed some. */
-  readonly onKeysMoving: () => void;
+  /**
+   * Called when keys are migrating, which means that a scan may have missed some. `primaries` are the nodes that may hold
+   * those keys now. The client's topology may not list them yet.
+   */
+  readonly onKeysMoving: (primaries?: readonly NamedNode[]) => void;
+}
+
+/** The id and the address of a node, as another node has reported them. */
+export interface NamedNode {
+  readonly id: string;
+  readonly host: string;
+  readonly port: number;
 }
 
 /** A connected node that can be asked for the topology. */

@@ -39,7 +39,7 @@ import { leftMs, pause } from '../../time.js';
 import { DelegatingEngine, type EngineCall } from '../delegating-engine.js';
 import type { FeedServers } from '../feed-servers.js';
 import { AllPrimaries } from './all-primaries.js';
-import type { AskedNode, ClusterKind, MemberContext } from './cluster-kind.js';
+import type { AskedNode, ClusterKind, MemberContext, NamedNode } from './cluster-kind.js';
 import { type ClusterNode, ClusterNodes, type ClusterNodesOptions } from './cluster-nodes.js';
 import { ClusterRead, MAX_REDIRECTIONS, type ReadContext, unwrapToken, wrapToken } from './cluster-read.js';
 import { ClusterRoutes, type ReadsFrom, type TopologyChanges } from './cluster-routes.pure.js';
@@ -340,18 +340,23 @@ export class ClusterRouter extends DelegatingEngine {
       isReplica: () => this.#routes.isReplica(node),
       slots: () => this.#routes.slotsOf(node),
       remove: (key, deadlineMs) =>
-        this.#sendToPrimary(
-          slotOf(key),
-          deadlineMs,
-          async ({ source }, ms) => (await source.removeBytes?.(key, ms)) === true,
+        this.#sendToPrimary(slotOf(key), deadlineMs, (node, ms) =>
+          node.send('always', ms, async () => (await node.source.removeBytes?.(key, ms)) === true),
         ),
       onTopologyChanged: (version) => this.#watch.onVersionReported(version, this.#nodes.connectedNode(node)),
       onHotKeysChanged: (keys) => this.#hotKeyReads.setHotKeys(node, keys),
-      onKeysMoving: () => {
-        this.#allPrimaries.onKeysMoved();
+      onKeysMoving: (primaries = []) => {
+        this.#allPrimaries.onKeysMoved(primaries.map((primary) => this.#numberOf(primary)));
         this.#watch.checkSoon();
       },
     };
+  }
+
+  /** The topology may list a node under its host name instead of the reported address, so the id is compared first. */
+  #numberOf(node: NamedNode): number {
+    const { host, port } =
+      this.#routes.topology?.nodes.find(({ incarnation }) => incarnation === node.id) ?? node;
+    return this.#routes.numberAt(host, port);
   }
 
   // -- Changes of nodes and of the topology

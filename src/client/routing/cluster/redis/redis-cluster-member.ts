@@ -32,7 +32,7 @@ import type { EngineCall } from '../../delegating-engine.js';
 import { ForwardingEngine, fixedSource } from '../../engine-source.js';
 import type { ClusterMember, MemberContext } from '../cluster-kind.js';
 import { slotOf } from '../slot-of.js';
-import { ownLine } from './redis-topology.js';
+import { ownLine, primariesWithKeys } from './redis-topology.js';
 import { readClusterNodes } from './redis-topology-reader.js';
 
 export interface RedisClusterMemberOptions {
@@ -129,9 +129,10 @@ export class RedisClusterMember implements ClusterMember {
     const slots = this.#cluster.slots();
     const removed = await this.#primaryDriver.clear(prefix, deadlineMs, this.#cluster.remove);
     const caller = this.#asPrimary?.connection;
-    const self = caller && ownLine(await readClusterNodes(caller));
+    const nodesText = caller === undefined ? '' : await readClusterNodes(caller);
+    const self = ownLine(nodesText);
     if (self === undefined) return removed;
-    if (self.isMoving || self.slots !== slots) this.#cluster.onKeysMoving();
+    if (self.isMoving || self.slots !== slots) this.#cluster.onKeysMoving(primariesWithKeys(nodesText));
     if (self.isPrimary) return removed;
     const message = `Some keys that begin with '${prefix}' may not have been deleted, because ${this.engine.description} has become a replica. Try again.`;
     throw new ClientError('NODE_DOWN', message, { mayHaveRun: true });

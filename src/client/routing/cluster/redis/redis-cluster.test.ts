@@ -5,6 +5,7 @@ import { returnAnswer } from '../../../drivers/engine.js';
 import type { ReplyFailure } from '../../../errors.js';
 import { lateOutcome, outcome } from '../cluster-stage.testkit.js';
 import { array } from '../fake-cluster.testkit.js';
+import { slotOf } from '../slot-of.js';
 import { FIRST, type Owner, type RedisStage, withRedisCluster } from './fake-redis-cluster.testkit.js';
 import { RedisTopologyReader } from './redis-topology-reader.js';
 
@@ -213,6 +214,25 @@ test('clear deletes at all primaries, and scans again if keys may have moved', a
     assert.equal(await engine.clear('a:', 1_000), 1);
     assert.deepEqual(scans(), [3, 3, 0, 0]);
   });
+});
+
+test('clear reaches a new primary that has received keys, but is not in the topology yet', async () => {
+  // Only a scan of the new primary finds the key under the first prefix. The second one is deleted before any scan.
+  for (const prefix of ['a:', 'a:2']) {
+    await withRedisCluster(async ({ nodes, engine }) => {
+      // The fourth node owns no slots, and 'a:2' has already migrated to it from the first node.
+      const migrated = ['a:2'];
+      const slot = slotOf('a:2');
+      const empty = holds([]);
+      nodes[0].moving = `[${slot}->-id-3]`;
+      nodes[0].answer = (words) =>
+        words[2] === 'a:2' ? `-ASK ${slot} 127.0.0.1:${nodes[3].port}\r\n` : empty(words);
+      nodes[1].answer = empty;
+      nodes[3].answer = holds(migrated);
+      assert.equal(await engine.clear(prefix, 1_000), 1);
+      assert.deepEqual(migrated, []);
+    });
+  }
 });
 
 test('clear fails at a node that has become a replica, because a replica may lack keys', async () => {

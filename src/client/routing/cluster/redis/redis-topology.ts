@@ -12,6 +12,7 @@ import { SLOT_COUNT } from '../../../../base/index.js';
 import { type Reply, ReplyMap } from '../../../../resp/index.js';
 import { lifeOf } from '../../../../topology/index.js';
 import { ClientError } from '../../../errors.js';
+import type { NamedNode } from '../cluster-kind.js';
 import {
   type ClusterTopology,
   type RoutedNode,
@@ -115,6 +116,21 @@ export function ownLine(nodesText: string): OwnLine | undefined {
       .map((one) => (one.includes('-') ? one : `${one}-${one}`))
       .join(' '),
   };
+}
+
+/**
+ * Returns the primaries in a reply to CLUSTER NODES that may hold keys. These are the primaries that own slots, and those
+ * to which a slot is migrating. CLUSTER SLOTS does not list a new primary until its first slot has arrived completely.
+ */
+export function primariesWithKeys(nodesText: string): NamedNode[] {
+  return nodesText.split('\n').flatMap((line) => {
+    const words = line.trim().split(' ');
+    const [id, address = ''] = words;
+    const hasKeys = words.length > FIRST_SLOTS || nodesText.includes(`->-${id}]`);
+    const [, host, port] = /^([^@]+):(\d+)(?:@|$)/.exec(address) ?? [];
+    const isPrimary = words[FLAGS]?.split(',').includes('master') === true;
+    return isPrimary && hasKeys && host !== undefined ? [{ id, host, port: Number(port) }] : [];
+  });
 }
 
 // The columns of CLUSTER NODES are: ID ADDRESS FLAGS PRIMARY PING PONG EPOCH LINK SLOTS...
