@@ -47,6 +47,7 @@ test('reports unknown options and options of the wrong type', () => {
     ],
     [{ memory: null }, /^memory must be an object, but is null/],
     [{ nodes: 'redis://a' }, /^nodes must be an array of URLs, but is a string\.$/],
+    [{ memory, prefix: { password: 'secret' } }, /^prefix must be a string, but is an object\.$/],
     [{ url, memory }, /^Exactly one of url, .* must be set, but url and memory are set\.$/],
     [{}, /^Exactly one of url, .* must be set, but none of them is set\.$/],
     [{ memory: { maxBytes: 5 } }, /^memory\.maxBytes must be an integer from .*, but is 5\.$/],

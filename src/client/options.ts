@@ -201,7 +201,10 @@ export function resolveBehavior(
   const ms = (name: string, given: Duration | undefined, fallback: number, min: number, max: number) =>
     given === undefined ? fallback : checkDuration(name, given, min, max, problems);
   const { prefix = '', serializer = jsonSerializer } = options;
-  if (typeof prefix !== 'string' || !prefix.isWellFormed())
+  // An object is not printed, because it may contain a password.
+  if (typeof prefix === 'object' && prefix !== null)
+    problems.push('prefix must be a string, but is an object.');
+  else if (typeof prefix !== 'string' || !prefix.isWellFormed())
     problems.push(`prefix must be a string without lone surrogates, but is ${shown(prefix)}.`);
   else if (prefix.includes(RESERVED))
     problems.push(

@@ -10,6 +10,7 @@ import {
 } from '../drivers/engine.js';
 import { TagTracker, type TagTrackerParts } from '../drivers/redis/tags/tag-invalidation.js';
 import type { TagKeys } from '../drivers/redis/tags/tag-keys.js';
+import type { InvalidationKind } from '../invalidate/retry-queue.pure.js';
 import type { CircuitOptions } from '../routing/circuit-breaker.pure.js';
 import type {
   AskedNode,
@@ -54,6 +55,7 @@ export class ClusterEngine extends InterceptableEngine {
    * Makes calls wait for the first topology. When a cache is created with a URL, `Discovery` does this waiting instead.
    */
   readonly #startup: StartupWait;
+  readonly #router: ClusterRouter;
 
   constructor(options: ClusterEngineOptions, host: EngineHost) {
     const startup = new StartupWait(options.time);
@@ -63,9 +65,12 @@ export class ClusterEngine extends InterceptableEngine {
       host.reachable(problem, home, server);
     });
     const kind = options.kind === undefined ? nuthatchCluster : toInternalKind(options.kind);
-    super(
-      new ClusterRouter({ ...options, kind, feedServers: options.feedServers ?? options.news }, listener),
+    const router = new ClusterRouter(
+      { ...options, kind, feedServers: options.feedServers ?? options.news },
+      listener,
     );
+    super(router);
+    this.#router = router;
     this.#startup = startup;
   }
 
@@ -75,6 +80,18 @@ export class ClusterEngine extends InterceptableEngine {
 
   override read<R>(key: string, mode: ReadMode, deadlineMs: number, reading: Reading<R>): Promise<R> {
     return this.started(deadlineMs, () => this.readNow(key, mode, deadlineMs, reading));
+  }
+
+  override beginWrite(key: string, deadlineMs: number): Promise<string | undefined> {
+    return this.started(deadlineMs, () => this.#router.beginWrite(key, deadlineMs));
+  }
+
+  override clear(prefix: string, deadlineMs: number): Promise<number> {
+    return this.started(deadlineMs, () => this.#router.clear(prefix, deadlineMs));
+  }
+
+  override invalidateTag(tag: string, kind: InvalidationKind, deadlineMs: number): Promise<void> {
+    return this.started(deadlineMs, () => this.#router.invalidateTag(tag, kind, deadlineMs));
   }
 
   override close(): void {

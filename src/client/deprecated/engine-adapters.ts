@@ -10,6 +10,7 @@ import type {
 } from '../drivers/engine.js';
 import { ClientError } from '../errors.js';
 import type { InvalidationKind } from '../invalidate/retry-queue.pure.js';
+import type { DelegatingEngine } from '../routing/delegating-engine.js';
 import type { Engine, EngineHost, Reading } from './engine-types.js';
 
 /** The methods of `MemoryEngine` can be called without a deadline, because that engine responds immediately. */
@@ -118,15 +119,22 @@ export type EngineCall<T> = (engine: Engine, deadlineMs: number, own?: string) =
  * these calls.
  */
 export class InterceptableEngine extends ExportedEngine {
-  readonly #engine: Engine;
+  readonly #engine: DelegatingEngine;
 
-  constructor(engine: InternalEngine) {
+  constructor(engine: DelegatingEngine) {
     super(engine);
-    this.#engine = new ExportedEngine(engine);
+    this.#engine = engine;
   }
 
-  protected pass<T>(_key: string, deadlineMs: number, call: EngineCall<T>, _token?: string): Promise<T> {
-    return call(this.#engine, deadlineMs);
+  /** Makes `call` on the engine of the node that serves `key`. */
+  protected pass<T>(key: string, deadlineMs: number, call: EngineCall<T>, token?: string): Promise<T> {
+    // The brackets give access to the protected method.
+    return this.#engine['delegate'](
+      key,
+      deadlineMs,
+      (node, ms, own) => call(new ExportedEngine(node), ms, own),
+      token,
+    );
   }
 
   override fill(key: string, token: string, payload: Payload, deadlineMs: number): Promise<boolean> {

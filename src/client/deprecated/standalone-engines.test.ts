@@ -59,14 +59,16 @@ test('a subclass of RoutedEngine can intercept calls by overriding pass', async 
       ms: number,
       call: (engine: Engine, ms: number) => Promise<T>,
     ): Promise<T> {
-      keys.push(key);
-      return super.pass(key, ms, call);
+      return super.pass(key, ms, (node, left) => {
+        keys.push(`${key} at ${node.description}`);
+        return call(node, left);
+      });
     }
   }
   const engine = ringOf((inner) => new MemoryEngine(memory(), options, inner), Logged);
   assert.equal(await engine.increment('a', 2, 60_000, 1_000), 2);
-  assert.equal(await engine.remove('b', 1_000), false);
-  assert.deepEqual(keys, ['a', 'b']);
+  assert.equal(await engine.clear('a', 1_000), 1);
+  assert.deepEqual(keys, ['a at 1048576 bytes of memory in this process']);
   engine.close();
 });
 

@@ -9,6 +9,7 @@ import { NuthatchDriver, type NuthatchNode } from '../drivers/nuthatch/nuthatch-
 import { createRedisDriver } from '../drivers/redis/connect-redis.js';
 import { createExistingClientDriver } from '../drivers/redis/existing-clients/create-driver.js';
 import type { ExistingClient } from '../drivers/redis/existing-clients/supported-clients.js';
+import type { InvalidationKind } from '../invalidate/retry-queue.pure.js';
 import type { CircuitOptions } from '../routing/circuit-breaker.pure.js';
 import { ForwardingEngine, fixedSource } from '../routing/engine-source.js';
 import type { RingNode } from '../routing/ring/ring-nodes.pure.js';
@@ -89,9 +90,23 @@ export interface RoutedEngineOptions {
 
 /** @deprecated Use `createCache({ nodes })`. */
 export class RoutedEngine extends InterceptableEngine {
+  readonly #router: RingRouter;
+
   constructor(options: RoutedEngineOptions, host: EngineHost) {
     const connect: RingRouterOptions['connect'] = (id, node, listener) =>
       fixedSource(toInternalEngine(options.make(id, node, toHost(listener))));
-    super(new RingRouter({ ...options, connect }, toListener(host)));
+    const router = new RingRouter({ ...options, connect }, toListener(host));
+    super(router);
+    this.#router = router;
+  }
+
+  // These calls go to all nodes, so they do not use `pass`.
+
+  override clear(prefix: string, deadlineMs: number): Promise<number> {
+    return this.#router.clear(prefix, deadlineMs);
+  }
+
+  override invalidateTag(tag: string, kind: InvalidationKind, deadlineMs: number): Promise<void> {
+    return this.#router.invalidateTag(tag, kind, deadlineMs);
   }
 }

@@ -96,12 +96,12 @@ export class Inspector {
   /** See `Cache.explain`. */
   async explain(name: string): Promise<Explanation> {
     const { codec, dispatcher, invalidator, near, reporter } = this.#options;
-    const { engine } = dispatcher;
     const key = reporter.keyOf(name);
     const isInvalidationPending = invalidator.isPending(name);
     const describe = (answer: Answer): Explanation['atNode'] =>
       answer.isThere ? (peekedOf(codec, answer) ?? unreadableError(codec, key, answer)) : 'nothing';
     const atNode = await dispatcher.ask(name, 'look').then(describe, (error: Error) => error);
+    const { engine } = dispatcher;
     return {
       key,
       name,
