@@ -23,7 +23,7 @@ const settingUnits = {
 
 const wholeUnits = (['tb', 'gb', 'mb', 'kb'] as const).map((name) => [name, settingUnits[name]] as const);
 
-/** The units of a `ByteSize`. Each is 1024 times the one before. */
+/** The units of a `ByteSize`. The units are binary, so 1 kb is 1024 bytes and 1 mb is 1024 kb. */
 export type ByteUnit = keyof typeof unitBytes;
 
 /**

@@ -30,7 +30,7 @@ export interface Lru<V, K = string> extends Iterable<[K, V]> {
    * @param value The value, which must not be `undefined`.
    * @param options `ttl` overrides the cache's time to live for this entry.
    * @returns True if the value was stored. The result is false if the value would not fit even into an empty cache, or
-   *   if `ttl` is 0 or less. Even then, the key's previous value is removed.
+   *   if `ttl` is 0 or less. In both cases, the key's previous value is still removed.
    * @throws {TypeError} If the value is `undefined`, or is not of the kind that the `values` option names.
    * @throws {RangeError} If `ttl` is not a duration.
    * @throws {Error} If it is called from within `onEvict`.
@@ -67,7 +67,7 @@ export interface Lru<V, K = string> extends Iterable<[K, V]> {
   clear(): void;
 
   /**
-   * Returns how long an entry has left to live.
+   * Returns the remaining time to live of an entry.
    *
    * @param key The key to look up.
    * @returns The number of milliseconds until the entry expires, which is always above 0. The result is `Infinity` if
@@ -105,12 +105,12 @@ export interface Lru<V, K = string> extends Iterable<[K, V]> {
   /**
    * Removes a limited number of expired entries. A background timer does this too, so you rarely need to call it.
    *
-   * @returns True if there is more to do, so that calling it again right away is worthwhile.
+   * @returns True if more expired entries are likely to remain. You can then call `sweep` again immediately.
    */
   sweep(): boolean;
 
   /**
-   * Returns the cache's current size, and its counters since it was created.
+   * Returns the cache's current size and its counters. The counters are totals since the cache was created.
    *
    * @example
    * const { hitRatio, evicted } = users.stats();

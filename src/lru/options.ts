@@ -28,7 +28,7 @@ export interface CommonOptions<V, K> {
   now?: () => number;
 }
 
-/** The options of a cache that stores any JavaScript values and is limited by its number of entries. */
+/** The options of a cache that stores arbitrary JavaScript values and is limited by its number of entries. */
 export interface EntryLruOptions<V, K = string> extends CommonOptions<V, K> {
   /** The maximum number of entries, from 1 to 8,388,608. */
   maxEntries: number;
@@ -171,7 +171,7 @@ export function ttlOfEntry(ttl: Duration): number {
 export function refuseUndefined(key: unknown, value: unknown): void {
   if (value !== undefined) return;
   throw new TypeError(
-    `The value for the key ${shown(key)} is undefined, which cannot be stored because it means a miss. Store null, or delete the key.`,
+    `The value for the key ${shown(key)} is undefined. The cache cannot store undefined, because get() returns it for a miss. Store null, or delete the key.`,
   );
 }
 

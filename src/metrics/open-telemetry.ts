@@ -57,8 +57,8 @@ const meters = new WeakMap<OpenTelemetryMeter, Instruments>();
  * Reports the metrics of a cache to an OpenTelemetry meter. Call it once for each cache. The attribute
  * `nuthatch.cache.name` tells the caches apart.
  *
- * The statistics of the cache are read whenever the meter collects its metrics. A closed cache is reported one last
- * time.
+ * The statistics of the cache are read whenever the meter collects its metrics. After you close the cache, its metrics
+ * appear in one more collection.
  *
  * @param options The cache, the meter, and optionally a name for the cache.
  * @throws {ClientOptionsError} If an option is invalid, or another open cache reports to this meter under the same

@@ -36,7 +36,8 @@ export interface PrometheusMetricsOptions extends MetricsOptions {
  * Adds the metrics of a cache to a prom-client registry. Call it once for each cache. The label `cache` tells the
  * caches apart.
  *
- * The statistics of the cache are read whenever the registry is scraped. A closed cache is reported one last time.
+ * The statistics of the cache are read whenever the registry is scraped. After you close the cache, its metrics appear
+ * in one more scrape.
  *
  * @param options The cache, the registry, and optionally a name for the cache.
  * @throws {ClientOptionsError} If an option is invalid, or another open cache reports to this registry under the same

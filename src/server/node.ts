@@ -33,7 +33,7 @@ export interface NodeTraffic {
   readonly expired: number;
   /** The number of keys that the node holds now. */
   readonly keys: number;
-  /** The memory that counts towards the limit now, in bytes. */
+  /** The current memory use that counts towards the memory limit, in bytes. */
   readonly usedBytes: number;
   /** The memory limit, in bytes. */
   readonly maxBytes: number;
@@ -41,7 +41,7 @@ export interface NodeTraffic {
   readonly clients: number;
 }
 
-/** Controls the cluster of a node, as the `nuthatch cluster` command does. */
+/** Manages the cluster that a node belongs to, like the `nuthatch cluster` command. */
 export interface ClusterControl {
   /**
    * The port on which this node listens for other nodes. If you passed 0, this is the port that the system chose. Other
@@ -49,13 +49,13 @@ export interface ClusterControl {
    */
   readonly busPort: number;
   /**
-   * Creates a cluster from nodes that have found each other through `join`. A cluster can be created only once, and
-   * only one particular node is allowed to create it. If you call this method on another node, it refuses and tells you
-   * which node to use.
+   * Creates a cluster from nodes that have found each other through `join`. A cluster can be created only once. To
+   * prevent two clusters from forming, Nuthatch selects one of the planned nodes as the only node that may create it.
+   * On any other node, this method resolves to a message with the address of the selected node.
    *
    * @param plan The nodes, and the number of shards and replicas.
-   * @returns A promise that resolves to `undefined` once the voters have agreed on the cluster. If they have not
-   *   agreed, it resolves to a string that says why.
+   * @returns A promise that resolves to `undefined` once a majority of the voting nodes has accepted the initial
+   *   topology. Otherwise, it resolves to a string that describes the problem.
    * @example
    * const addresses = ['10.0.0.1:6379', '10.0.0.2:6379', '10.0.0.3:6379'];
    * const problem = await node.cluster.begin({ shards: 1, replicas: 2, addresses });
@@ -72,7 +72,7 @@ export interface ClusterControl {
   /** Returns the state of this node, and what it knows about the other nodes. */
   status(): Promise<ClusterStatus>;
   /**
-   * Hands this primary's shard over to one of its in-sync replicas.
+   * Hands the primary role over from this node to one of its in-sync replicas.
    *
    * @param to The id of the node that should take over. By default, any in-sync replica can take over.
    * @returns A promise that resolves to `undefined` if the hand-over succeeded. Otherwise, it resolves to a string that
@@ -83,7 +83,10 @@ export interface ClusterControl {
 
 /** The options of `RunningNode.drain`. */
 export interface DrainOptions {
-  /** Whether a primary hands its shard over first. Pass false when you stop the whole cluster. Default: true. */
+  /**
+   * Whether a primary hands its role over to a replica first. Pass false when you stop the whole cluster. Default:
+   * true.
+   */
   readonly handsOver?: boolean;
   /** The time limit for the whole shutdown, in milliseconds. Default: `drainTimeoutMs` plus 25 seconds. */
   readonly withinMs?: number;
@@ -95,7 +98,7 @@ export interface RunningNode {
   readonly host: string;
   /** The port on which the node listens. If you passed port 0, this is the port that the system chose. */
   readonly port: number;
-  /** The controls of the node's cluster, or `undefined` for a standalone node. */
+  /** The object for managing the node's cluster, or `undefined` for a standalone node. */
   readonly cluster: ClusterControl | undefined;
   /** Returns the node's current counters and memory use. */
   traffic(): NodeTraffic;
@@ -103,10 +106,11 @@ export interface RunningNode {
    * Shuts the node down gracefully. It stops accepting connections, executes the requests that have arrived, sends the
    * replies, and closes all connections. Clients have `drainTimeoutMs` to read their replies.
    *
-   * In a cluster, a primary first hands its shard over. If its only replica does not have all the data yet, the primary
-   * keeps serving until the replica has received it. Calling `drain` again is safe, and waits for the same shutdown.
+   * In a cluster, a primary first hands its role over to a replica. If its only replica does not have all the data yet,
+   * the primary keeps serving until the replica has received it. Calling `drain` again is safe, and waits for the same
+   * shutdown.
    *
-   * @param options Whether to hand the shard over, and the time limit for the whole shutdown.
+   * @param options Whether a primary hands its role over to a replica, and the time limit for the whole shutdown.
    * @throws {OptionsError} If `withinMs` is not a number of 0 or more.
    * @example
    * process.once('SIGTERM', () => node.drain({ withinMs: 10_000 }));

@@ -19,7 +19,8 @@ export interface TestClusterOptions {
   readonly replicas?: number;
   /**
    * The number of witnesses, which are nodes that vote but hold no data. Default: 1 if the cluster has exactly two
-   * other nodes, and 0 otherwise. With two nodes, the witness ensures that a majority remains when one node fails.
+   * other nodes, and 0 otherwise. Two nodes need a witness so that a majority of the voters remains if one of them
+   * fails.
    */
   readonly witnesses?: number;
   /** The memory limit of each node, in bytes. Default: 32 MiB. */
@@ -121,7 +122,7 @@ export class TestCluster {
       if (primary !== undefined) return primary;
     }
     throw new Error(
-      `No running node is the primary of the key ${key}. After a failure, await writable(key) first.`,
+      `No running node is the primary of the key ${key}. After stopping a node, await writable(key) to let the failover finish.`,
     );
   }
 
@@ -207,7 +208,7 @@ export class TestNode {
   }
 
   /**
-   * The node's `ClusterControl`, with which you can read its status or hand its shard over.
+   * The node's `ClusterControl`, which lets you read the node's status or promote one of its replicas.
    *
    * @throws {Error} If the node is not running.
    */
@@ -219,8 +220,8 @@ export class TestNode {
   }
 
   /**
-   * Starts the node, unless it is already running. A restarted node keeps its identity and its votes, but has lost its
-   * data.
+   * Starts the node, unless it is already running. A restarted node keeps its node id and its election state, but loses
+   * its cached data.
    *
    * @throws {Error} If the node cannot start, for example because another program has taken its port.
    */
@@ -251,8 +252,8 @@ export class TestNode {
   }
 
   /**
-   * Shuts the node down gracefully, as SIGTERM does. The node first hands its shard over and replies to pending
-   * requests.
+   * Shuts the node down gracefully, as SIGTERM does. If the node is a primary, it first hands its role over to a
+   * replica. The node replies to pending requests before it stops.
    */
   async end(): Promise<void> {
     const node = this.#node;

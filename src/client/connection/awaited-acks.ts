@@ -1,7 +1,7 @@
 /**
  * Tracks calls that have received their reply but still await an acknowledgement. A Nuthatch server sends the
- * acknowledgement later, as a push message. This lets a delete wait for replicas and near caches without delaying the
- * replies to later commands. See `LEASE.ACKS` in docs/protocol.md.
+ * acknowledgement later, as a push message. A delete can therefore wait until replicas and near caches have applied it,
+ * without delaying the replies to later commands. See `LEASE.ACKS` in docs/protocol.md.
  *
  *   reply    |1 ack 7  :1              The result is held back, and the deadline is raised to at least ACK_MS.
  *   push     >2 ack 7                  The call resolves with that result.
@@ -14,8 +14,8 @@ import { failCall, PendingCall } from './pending-calls.js';
 
 export const ACK = 'ack';
 /**
- * The minimum deadline for an acknowledgement, counted from when the command was sent. A server waits up to 0.6 s for
- * near caches, and up to 1 s for replicas.
+ * The minimum deadline for an acknowledgement, counted from when the command was sent. Before a server acknowledges a
+ * command, it waits up to 0.6 s for near caches to confirm the change, and up to 1 s for replicas.
  */
 const ACK_MS = 1_000;
 
@@ -38,7 +38,10 @@ class AwaitedAck extends PendingCall {
     return 'acknowledged';
   }
 
-  /** Passes the reply to the `late` handler, which releases anything that the reply granted, such as a load lease. */
+  /**
+   * Called when the acknowledgement times out. The reply may have granted a resource such as a load lease, so this
+   * method passes the reply to the `late` handler, which releases the resource.
+   */
   override expire(): void {
     const { late } = this.callOptions;
     this.#all.remove(this);
@@ -48,7 +51,7 @@ class AwaitedAck extends PendingCall {
 }
 
 export class AwaitedAcks {
-  /** The link's timer wheel, which holds the deadlines of these calls too. */
+  /** The link's timer wheel. It also tracks the deadlines of the calls that await an acknowledgement. */
   readonly #wheel: TimerWheel<PendingCall>;
   readonly #calls = new Map<number, AwaitedAck>();
 
@@ -61,8 +64,8 @@ export class AwaitedAcks {
   }
 
   /**
-   * If the reply announces an acknowledgement, returns a copy of the call, which the caller passes to `add`. Call this
-   * method before the original call is settled, because settling clears the callbacks.
+   * Returns a copy of the call if the reply says that an acknowledgement will follow. Pass that copy to `add`. Call
+   * this method before the original call is settled, because settling clears the callbacks.
    */
   callOf(reply: Reply<unknown>, call: PendingCall): AwaitedAck | undefined {
     if (!(reply instanceof ReplyWithAttributes)) return undefined;
@@ -82,7 +85,10 @@ export class AwaitedAcks {
     this.#calls.delete(number);
   }
 
-  /** Settles the call that a push message acknowledges. Returns the error if the message reports one. */
+  /**
+   * Handles an acknowledgement by resolving or rejecting the matching call. If the acknowledgement contains an error,
+   * the method returns that error.
+   */
   acknowledge([, number, error]: readonly Reply<unknown>[]): ReplyFailure | undefined {
     const call = this.#calls.get(Number(number));
     // The call has already timed out.

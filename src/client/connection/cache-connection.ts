@@ -17,7 +17,7 @@ export const connectionNames = [...serverOptionNames, 'sentinel'] as const;
 type ServerConnection = Pick<ConnectionOptions, (typeof serverOptionNames)[number]>;
 
 /**
- * The connection settings of a cache that supplement its URL. If the URL also contains a user name or a password, the
+ * Connection settings that a cache uses in addition to its URL. If the URL also contains a user name or a password, the
  * value in the URL takes precedence.
  *
  * @example

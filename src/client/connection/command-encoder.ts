@@ -4,11 +4,12 @@
  *   encode(['GET', 'k'])     *2 CRLF $3 CRLF GET CRLF $1 CRLF k CRLF
  *                            |<--- earlier commands --->|<- this ->|     length
  *
- * Encoding allocates no objects per command or argument. Short ASCII strings are copied in a loop, and all others with
- * `Buffer.write`. A command that cannot be encoded leaves the earlier commands intact and adds nothing.
+ * Encoding allocates no objects per command or argument. Short ASCII strings are copied in a loop, and all other
+ * strings are written with `Buffer.write`. If a command cannot be encoded, nothing is appended and the earlier commands
+ * stay intact.
  */
 
-/** An argument of a command. A string is sent as UTF-8, a number as decimal digits, and bytes as they are. */
+/** An argument of a command. Strings are sent as UTF-8 and numbers as decimal digits. Bytes are sent unchanged. */
 export type Argument = string | number | Uint8Array;
 
 /**
@@ -21,7 +22,10 @@ export const BAD_ARGUMENT = -2;
 const FIRST_BYTES = 16 * 1024;
 /** `clear` releases a buffer that has grown beyond this size. */
 const KEPT_BYTES = 256 * 1024;
-/** The longest string that is copied in a loop. The loop assumes that the string's length has at most two digits. */
+/**
+ * Strings up to this length are copied in a loop instead of with `Buffer.write`. The loop assumes that the string's
+ * length has at most two digits.
+ */
 const LOOP_CHARS = 64;
 /** The space reserved for an argument's framing: a type byte, the digits of its length, and two CRLFs. */
 const FRAME_BYTES = 24;
@@ -96,8 +100,8 @@ export class CommandEncoder {
   }
 
   #longString(text: string, at: number, limit: number): number {
-    // A string has at least as many bytes as characters. If it already has too many characters, there is no need to
-    // count its bytes.
+    // A string has at least as many bytes as characters. If the number of characters alone exceeds the limit, there is
+    // no need to count the bytes.
     const length = text.length + at > limit ? text.length : Buffer.byteLength(text, 'utf8');
     if (at + length > limit) return limit + 1;
     this.#reserve(at, length + FRAME_BYTES);

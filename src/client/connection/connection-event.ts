@@ -1,7 +1,7 @@
 import type { Reply } from '../../resp/index.js';
 import type { ClientError, ReplyFailure } from '../errors.js';
 
-/** What a server says about itself in its reply to HELLO. A string is empty if the server did not send that field. */
+/** The server information from the reply to HELLO. If the server omits a string field, that field is empty. */
 export interface ServerGreeting {
   /** The name of the server software, such as `'redis'`. */
   readonly server: string;

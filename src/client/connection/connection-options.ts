@@ -13,7 +13,7 @@ import type { ConnectionEvent } from './connection-event.js';
 import type { Endpoint, ServerPlace } from './endpoint.js';
 
 /**
- * The options of Node.js's `tls.connect` that a connection accepts.
+ * The TLS options of a connection. They are a subset of the options of `tls.connect` in Node.js.
  *
  * @example
  * createCache({ url: 'rediss://cache.example.com', connection: { tls: { ca: readFileSync('ca.pem') } } });
@@ -60,8 +60,8 @@ export interface ServerAddress {
 /** The options of a {@link Connection}. */
 export interface ConnectionOptions extends Omit<ServerAddress, 'password'> {
   /**
-   * The password, or a function that returns the password or a promise of it. The function is called for every attempt
-   * to connect, and the time that it takes counts towards `connectDeadlineMs`. By default, the client does not log in.
+   * The password, or a function that returns it. The function may be async. The function is called for every attempt to
+   * connect, and the time that it takes counts towards `connectDeadlineMs`. By default, the client does not log in.
    */
   password?: string | PasswordSource;
   /**
@@ -76,17 +76,19 @@ export interface ConnectionOptions extends Omit<ServerAddress, 'password'> {
    * attempt to connect fails. Default: none.
    */
   setup?: readonly (readonly Argument[])[];
-  /** Commands that are sent after those in `setup`, and whose error replies are ignored. Default: none. */
+  /**
+   * Commands that are sent after the `setup` commands. If one of them fails, the error reply is ignored. Default: none.
+   */
   optionalSetup?: readonly (readonly Argument[])[];
   /**
-   * An extra command to send with the handshake, so that it needs no round trip of its own. Its reply or error is
-   * available as `connection.server.answer`. Default: none.
+   * An extra command that is pipelined with the handshake to save a round trip. Its reply or error is available as
+   * `connection.server.answer`. Default: none.
    */
   question?: readonly Argument[];
   /**
-   * An existing connection that is ready. `connect()` takes over its socket instead of opening a new one, and then
-   * closes the old connection. Both connections must have the same options, except for the setup commands and the
-   * callbacks. Default: none.
+   * An existing connection whose socket this connection should reuse. If the existing connection is ready, `connect()`
+   * takes over its socket and then closes the old connection. Both connections must have the same options, except for
+   * the setup commands and the callbacks. Default: none.
    */
   predecessor?: Connection;
   /**
@@ -95,8 +97,8 @@ export interface ConnectionOptions extends Omit<ServerAddress, 'password'> {
    */
   deadlineMs?: number;
   /**
-   * How long an attempt to connect may take, in milliseconds, including TLS and login. It also limits how long a
-   * connection's `ready()` waits. Default: `2000`.
+   * How long an attempt to connect may take, in milliseconds, including TLS and login. This is also the timeout of
+   * `ready()`. Default: `2000`.
    */
   connectDeadlineMs?: number;
   /**
@@ -105,30 +107,30 @@ export interface ConnectionOptions extends Omit<ServerAddress, 'password'> {
    */
   maxSilenceMs?: number;
   /**
-   * The maximum number of commands in flight. A command that has timed out counts until its reply arrives.
-   * Default: `65536`.
+   * The maximum number of commands in flight. A command that has timed out still counts towards this limit until its
+   * reply arrives. Default: `65536`.
    */
   maxPendingCalls?: number;
   /** The maximum total size of the commands in flight, in bytes. No single command can be larger. Default: 64 MiB. */
   maxPendingBytes?: number;
   /**
-   * The longest delay before the first attempt to reconnect, in milliseconds. The actual delay is random, and this
-   * limit doubles after each failure. Default: `50`.
+   * The longest delay before the first attempt to reconnect, in milliseconds. The actual delay is a random value up to
+   * this limit. The limit doubles after each failure. Default: `50`.
    */
   firstRetryMs?: number;
   /** The longest delay between any two attempts to reconnect, in milliseconds. Default: `2000`. */
   maxRetryMs?: number;
   /**
-   * The longest delay before reconnecting after an error that a retry is unlikely to fix, such as a wrong password. The
-   * actual delay is random, between half of this value and the full value. The unit is milliseconds. Default: `30000`.
+   * The longest delay before reconnecting after a non-retryable error, such as a wrong password. The actual delay is
+   * random, between half of this value and the full value. The unit is milliseconds. Default: `30000`.
    */
   refusedRetryMs?: number;
   /** The limits that the server's replies must stay within. Default: the limits of the RESP parser. */
   replyLimits?: ReplyLimits;
   /**
-   * Called for each RESP3 push message. It receives an array with the message's kind followed by its content, decoded
-   * as UTF-8. Pushes and replies are handled in the order in which the server sent them. If this function throws, the
-   * client reconnects. By default, push messages are ignored.
+   * Called for each RESP3 push message. The argument is an array that holds the kind of the message and then its
+   * content. Strings are decoded as UTF-8. Pushes and replies are handled in the order in which the server sent them.
+   * If this function throws, the client reconnects. By default, push messages are ignored.
    */
   onPush?: (items: Reply<string>[]) => void;
   /**
@@ -137,8 +139,8 @@ export interface ConnectionOptions extends Omit<ServerAddress, 'password'> {
    */
   onReached?: () => void;
   /**
-   * Called when the connection becomes ready, breaks or is closed. It runs before any code that awaits an affected call
-   * resumes. The function must not throw.
+   * Called when the connection becomes ready, breaks or is closed. If the event causes calls to be rejected, this
+   * function runs before their callers see the rejection. The function must not throw.
    */
   onEvent?: (event: ConnectionEvent) => void;
   /** The clock and timers to use. Default: the real ones. */
@@ -241,7 +243,7 @@ export function resolveConnectionOptions(options: ConnectionOptions = {}): Resol
   });
 }
 
-/** Returns a copy of the options that points to the server that the endpoint has located. */
+/** Returns a copy of the options with the address replaced by the one that the endpoint found. */
 export function optionsAt(
   options: ResolvedConnectionOptions,
   { host, port }: ServerPlace,

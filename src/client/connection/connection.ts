@@ -1,6 +1,6 @@
 /**
- * A connection to one server that reconnects automatically until it is closed. Each socket is handled by a `Link`
- * (pipelined-link.ts), and the connection creates a new link whenever the current one fails.
+ * A connection to one server. The connection reconnects automatically until it is closed. Each socket is handled by a
+ * `Link` (pipelined-link.ts), and the connection creates a new link whenever the current one fails.
  *
  *            connect()            handshake done
  *   idle ─────────────> connecting ──────────> ready
@@ -11,12 +11,12 @@
  *
  * - There is no offline queue. If the connection is not ready, calls are rejected immediately. Only `ready()` waits for
  *   the connection.
- * - The backoff is random, up to a limit that doubles with each failure. The limit is reset only after the connection
- *   has been ready for STABLE_MS, because a server may complete the handshake and then hang up.
- * - Calls in flight and `ready()` keep the process alive, but an idle connection and the backoff do not. An attempt to
- *   connect also keeps the process alive, until its deadline. After a slow failure, the next attempt is therefore
- *   scheduled together with the attempts of other connections, which leaves gaps in which the process can exit (see
- *   retry-rounds.ts).
+ * - The delay before a reconnection is random, and its upper limit doubles with each failure. The limit is reset only
+ *   after the connection has been ready for STABLE_MS, because a server may complete the handshake and then hang up.
+ * - The process stays alive while a call or `ready()` is pending. An idle connection or a backoff timer does not keep
+ *   it alive, but an attempt to connect does, until its deadline. If an attempt takes a long time to fail, the retry is
+ *   therefore scheduled to run at the same time as the retries of other connections. The process can exit between these
+ *   rounds of retries (see retry-rounds.ts).
  * - Time during which the event loop is blocked does not count against `connectDeadlineMs`.
  */
 import { Backoff } from '../../base/index.js';
@@ -54,7 +54,10 @@ export interface CallOptions<B = Uint8Array, R = Reply<B>> {
 
 /** Additional call options that the drivers use. */
 export interface ConnectionCallOptions<B = Uint8Array, R = Reply<B>> extends CallOptions<B, R> {
-  /** Converts an error to a result. It works like `.catch()`, but a successful call allocates no second promise. */
+  /**
+   * Converts an error to a result. It works like `.catch()`, but avoids allocating a second promise when the call
+   * succeeds.
+   */
   readonly failed?: (error: unknown) => R | Promise<R>;
   /** Handles a reply that arrives after the deadline. By default, such a reply is discarded. */
   readonly late?: LateAnswer;
@@ -72,9 +75,12 @@ export interface ConnectionCallOptions<B = Uint8Array, R = Reply<B>> extends Cal
 export type ConnectionState = 'idle' | 'connecting' | 'ready' | 'waiting' | 'closed';
 
 const noOptions: LinkCallOptions = Object.freeze({});
-/** A connection that stays ready for this long resets the backoff. */
+/** The backoff is reset once the connection has been ready for this long. */
 const STABLE_MS = 5_000;
-/** Attempts that fail faster than this rarely overlap, so their retries need not be coordinated. */
+/**
+ * If an attempt to connect fails within this time, its retry needs no retry round, because such short attempts rarely
+ * overlap.
+ */
 const SLOW_ATTEMPT_MS = 100;
 
 /**
@@ -107,7 +113,7 @@ export class Connection {
   #server: ServerGreeting | undefined;
   /** The current link, which may still be connecting. */
   #link: Link | undefined;
-  /** The same link once its handshake is done. It is `undefined` in every state but 'ready'. */
+  /** The current link, once it has completed the handshake. It is `undefined` in every state but 'ready'. */
   #readyLink: Link | undefined;
   /** The error with which calls are rejected while the connection is not ready. */
   #unavailableError: ClientError;
@@ -157,7 +163,7 @@ export class Connection {
     return this.#state;
   }
 
-  /** What the server said about itself in the handshake, or `undefined` while the connection is not ready. */
+  /** The server information from the handshake, or `undefined` while the connection is not ready. */
   get server(): ServerGreeting | undefined {
     return this.#server;
   }
@@ -173,8 +179,8 @@ export class Connection {
   }
 
   /**
-   * How long the connection has been waiting for the server, in milliseconds. The time counts from when the oldest call
-   * was sent or the last byte of a reply arrived, whichever is later. It is 0 when no call is in flight.
+   * How long the connection has been waiting for the server, in milliseconds. The time is measured from when the oldest
+   * call was sent, and restarts whenever reply data arrives. The value is 0 when no call is in flight.
    */
   get silentMs(): number {
     return this.#readyLink?.silentMs() ?? 0;
@@ -346,8 +352,8 @@ export class Connection {
     this.#server = server;
     this.#readyLink = link;
     this.#readySinceMs = this.#options.time.now();
-    // This must come before `onEvent`, because that callback may hand the link to a successor, which closes this
-    // connection.
+    // Resolve `ready()` before calling `onEvent`. That callback may let a new connection take over the link, and the
+    // takeover closes this connection.
     this.#readiness.end();
     this.#options.onEvent({ kind: 'ready', server });
   }
@@ -450,7 +456,10 @@ const forbiddenCommands: ReadonlySet<string> = new Set([
 
 const SHORTEST_FORBIDDEN_NAME = 4;
 
-/** The last command name that was allowed. The next call usually has the same name, and can then skip the lookup. */
+/**
+ * The most recent command name that passed the check. Consecutive calls usually send the same command, so remembering
+ * its name saves a lookup in `forbiddenCommands`.
+ */
 let lastAllowedName = '';
 
 function isForbidden(args: readonly unknown[]): boolean {

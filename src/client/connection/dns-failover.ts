@@ -1,15 +1,15 @@
 /**
- * Detects a failover behind a DNS name.
+ * Detects a DNS-based failover, in which the host name stays the same but points to a new primary.
  *
  * When a managed service fails over, its host name starts to resolve to the new primary. The old primary may keep
- * running as a replica, with its connections still open. Rejected writes are the only sign of the failover that the
- * client sees:
+ * running as a replica, with its connections still open. The client can detect the failover only because its writes are
+ * rejected:
  *
- * 1. When a replica rejects a command, that connection reconnects, which resolves the name again.
- * 2. If the connection reaches a primary, all other connections reconnect too. Otherwise, connections that only read
- * would never notice the failover.
- * 3. If the connection reaches a replica again, it stays there and serves reads. Further rejections are ignored for a
- *    period that doubles each time.
+ * 1. When a replica rejects a command, the connection reconnects and so repeats the DNS lookup.
+ * 2. If the connection reaches a primary, all other connections reconnect too. Without this step, connections that send
+ *    only reads would never notice the failover.
+ * 3. If the connection reaches a replica again, it stays connected to that replica, so that reads keep working. Further
+ *    rejections are ignored for a period that doubles each time.
  *
  * Cluster connections do not use this mechanism, because it is normal for the replicas of a cluster to reject writes.
  */
@@ -17,15 +17,18 @@ import { Backoff, type RandomSource } from '../../base/index.js';
 import type { ServerGreeting } from './connection-event.js';
 import type { Endpoint } from './endpoint.js';
 
-/** The first period during which rejections are ignored. The actual period is random, and at least half of this. */
+/**
+ * After a rejected command has caused a reconnection, further rejections are ignored for a while. The first such period
+ * is a random time between half of this value and the full value.
+ */
 const FIRST_STAY_MS = 250;
 const MAX_STAY_MS = 4_000;
 /**
- * The longest time for which rejections are ignored if the address has never led to a primary. Such an address may be
- * intended for reads.
+ * Replaces MAX_STAY_MS as long as the client has found only replicas at this address. The limit is higher because the
+ * address may be a read-only endpoint.
  */
 const MAX_STAY_FOR_READS_MS = 25_000;
-/** The period is reset to FIRST_STAY_MS once no rejection has caused a reconnection for this long. */
+/** After this much time without a reconnection due to a rejected command, the backoff is reset to FIRST_STAY_MS. */
 const CALM_MS = 30_000;
 
 const replicaReplies: ReadonlySet<string> = new Set(['MASTERDOWN', 'READONLY']);
@@ -57,7 +60,10 @@ export class PrimaryEndpoint implements Endpoint {
     this.#connections.delete(renew);
   }
 
-  /** Rejects a connection that was opened before the primary last moved, because it may lead to the old server. */
+  /**
+   * Returns false if a failover has happened since the socket was opened, because the socket may be connected to the
+   * old primary.
+   */
   accepts({ role }: ServerGreeting, moves: number): boolean {
     if (moves !== this.#moves) return false;
     if (role === 'replica') return true;

@@ -8,7 +8,7 @@ export interface ServerPlace {
 
 /**
  * Tracks which server is the primary. All connections to that primary share one endpoint. `SentinelGroup` asks
- * Sentinels for the primary, and `PrimaryEndpoint` detects a failover behind a DNS name.
+ * Sentinels for the primary, and `PrimaryEndpoint` detects DNS-based failovers.
  */
 export interface Endpoint {
   /** The name that error messages use for the server. Default: the connection's host and port. */
@@ -26,13 +26,13 @@ export interface Endpoint {
    * @param renew A function that makes the connection reconnect. The endpoint calls it when the primary moves.
    */
   add(renew: () => void): void;
-  /** Unregisters the connection that passed `renew` to `add`. */
+  /** Unregisters a connection. Pass the same `renew` function that was passed to `add`. */
   remove(renew: () => void): void;
   /**
-   * Returns true if a connection may use the server with which it has just completed the handshake.
+   * Called after the handshake. Returns true if the connection may use this server.
    *
-   * @param server What the server said about itself.
-   * @param moves The value of `moves` when the connection opened its socket.
+   * @param server The server information from the handshake.
+   * @param moves The value that the endpoint's `moves` property had when the connection opened its socket.
    */
   accepts(server: ServerGreeting, moves: number): boolean;
   /**

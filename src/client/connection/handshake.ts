@@ -25,7 +25,7 @@ import { utf8Text } from './string-decoders.js';
 
 const SHOWN_CHARS = 200;
 
-/** Performs the handshake. Calls `onGreeted` if it succeeds, and fails the link otherwise. */
+/** Performs the handshake. Calls `onGreeted` if it succeeds, and otherwise closes the link with an error. */
 export function greet(
   link: Link,
   options: ResolvedConnectionOptions,
@@ -51,7 +51,7 @@ async function passwordFrom(source: PasswordSource): Promise<string> {
   try {
     given = await source();
   } catch (cause) {
-    const message = "The password function failed. Its error is in this error's `cause`.";
+    const message = 'The password function failed. See the `cause` property for the original error.';
     throw new ClientError('CONNECT_FAILED', message, { cause });
   }
   if (typeof given === 'string') return given;
@@ -95,7 +95,9 @@ function greetWith(
   });
 }
 
-/** Sends only the setup commands, for a link that was taken over from another connection. */
+/**
+ * Sends only the setup commands. This replaces the full handshake when a link is taken over from another connection.
+ */
 export function setUp(link: Link, options: ResolvedConnectionOptions, onDone: () => void): void {
   sendSetup(sender(link, options, onDone), options);
   if (options.setup.length + options.optionalSetup.length === 0) realQueueMicrotask(onDone);
@@ -118,7 +120,7 @@ type SendCommand = (
 
 /**
  * Returns a function that sends one command of the handshake. `onDone` is called once the server has replied to all
- * commands. If a command's `onError` returns an error, the link fails with it.
+ * commands. If a command's `onError` returns an error, the link is closed with that error.
  */
 function sender(
   link: Link,
@@ -156,7 +158,10 @@ function helloCommand(
   return args;
 }
 
-/** Parses the reply to HELLO. Returns `undefined` if it is not a map, which means that the server lacks RESP3. */
+/**
+ * Parses the reply to HELLO. Returns `undefined` if the reply is not a map, because the server then does not support
+ * RESP3.
+ */
 function greetingOf(reply: Reply<string>): ServerGreeting | undefined {
   if (!(reply instanceof ReplyMap)) return undefined;
   const fields = new Map<string, Reply<string>>();
@@ -195,7 +200,7 @@ function helloRefused(failure: ClientError, options: ResolvedConnectionOptions):
 }
 
 function unsupported({ address }: ResolvedConnectionOptions): ClientError {
-  const message = `The server at ${address} does not support RESP3. Use Nuthatch, Valkey, or Redis 6 or newer, and no proxy that supports only RESP2.`;
+  const message = `The server at ${address} does not support RESP3. Use Nuthatch, Valkey, or Redis 6 or newer. If you use a proxy, it must support RESP3 too.`;
   return new ClientError('UNSUPPORTED_SERVER', message);
 }
 

@@ -1,6 +1,6 @@
 /**
- * Opens a plain or TLS socket that reads into one reused buffer, and translates its errors. Once the socket has
- * connected, it does not keep the process alive.
+ * Opens a plain or TLS socket and converts its errors to `ClientError`. The socket reuses one buffer for all reads.
+ * Once the socket has connected, it does not keep the process alive.
  */
 import dns from 'node:dns';
 import { connect as connectPlain, isIP, type LookupFunction, type Socket } from 'node:net';
@@ -49,8 +49,8 @@ export function openSocket(options: SocketOptions, events: SocketEvents): Socket
   const secure = { ...common, ...tls, ...(name !== undefined && { servername: name }) };
   const socket = tls === undefined ? connectPlain(common) : connectSecure(secure);
   socket.once(tls === undefined ? 'connect' : 'secureConnect', events.onOpen);
-  // Call `unref` only after the socket has connected, because until then Node.js may replace the socket's handle to try
-  // another address.
+  // Call `unref` only after the socket has connected. While connecting, Node.js may try another IP address and replace
+  // the socket's handle.
   socket.once('connect', () => socket.unref());
   socket.on('error', (cause) => events.onError(socketError(socket, address, cause)));
   socket.once('close', () => {
@@ -60,8 +60,9 @@ export function openSocket(options: SocketOptions, events: SocketEvents): Socket
 }
 
 /**
- * Returns a DNS lookup function that keeps the current retry round open until the lookup finishes. This is needed
- * because a lookup cannot be cancelled, and can keep the process alive after the attempt to connect has timed out.
+ * Returns a wrapper around `dns.lookup` that delays the end of the current retry round (see retry-rounds.ts) until the
+ * lookup finishes. This is needed because a lookup cannot be cancelled, and can keep the process alive after the
+ * attempt to connect has timed out.
  */
 function lookupWithin(rounds: RetryRounds): LookupFunction {
   return (host, options, callback) => {
@@ -108,9 +109,10 @@ interface Resettable {
  * Resets the connection to an unresponsive server, so that the kernel discards unsent data. Otherwise, a value that is
  * still being sent could reach the server after a delete that was sent on the next connection.
  *
- * `socket.resetAndDestroy()` would wait for the pending writes, so this function does not call it. Instead, it sets the
- * same internal flag that the method sets. If Node.js ignores the flag, the socket is closed normally. TLS sockets,
- * Unix sockets (which have no remote address) and sockets that are still connecting are always closed normally.
+ * `socket.resetAndDestroy()` would wait for the pending writes, so this function does not call it. Instead, this
+ * function sets the internal flag that `resetAndDestroy()` uses. If Node.js ignores the flag, the socket is closed
+ * normally. TLS sockets, Unix sockets (which have no remote address) and sockets that are still connecting are always
+ * closed normally.
  */
 export function dropSocket(socket: Socket): void {
   if (!(socket instanceof TLSSocket) && !socket.connecting && socket.remoteAddress !== undefined) {

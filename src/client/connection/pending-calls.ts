@@ -1,8 +1,8 @@
 /**
  * The queue of calls that are waiting for a reply, oldest first. It is a ring buffer of reused objects.
  *
- * Replies arrive in the order of the calls, so a call that has timed out keeps its slot until its reply arrives. After
- * `shift`, the removed object stays valid until the next `push`.
+ * Replies arrive in the order of the calls, so a call that has timed out keeps its slot until its reply arrives. An
+ * object that `shift` has removed stays valid until the next `push`.
  */
 import { NOT_IN_WHEEL, type WheelItem } from '../../base/index.js';
 import type { BulkDecoder } from '../../resp/index.js';
@@ -42,15 +42,15 @@ export class PendingCall implements WheelItem<PendingCall> {
   bytes = 0;
   callOptions: LinkCallOptions = skipped;
   /**
-   * This field keeps its value after `callOptions` has been cleared, so that a late push message is still recognized as
-   * the reply.
+   * A copy of `callOptions.pushKind`. A timeout clears `callOptions`, but the link must still recognize a late push
+   * message as the reply to this call.
    */
   pushKind: string | undefined;
   /** `resolve` and `reject` are cleared once the call has been settled. */
   resolve: Settle | undefined;
   reject: Settle | undefined;
 
-  /** The word that completes "GET was not ..." in the error message for a timeout. */
+  /** The verb for the timeout message, such as "answered" in "GET was not answered". */
   get missingStep(): string {
     return 'answered';
   }
@@ -74,8 +74,8 @@ export class PendingCall implements WheelItem<PendingCall> {
 const ignore: Settle = () => {};
 
 /**
- * Rejects a call, or passes the error to its `failed` option. `failed` runs in a microtask, so that it sees the link in
- * a consistent state.
+ * Rejects a call. If the call has a `failed` callback, the error goes to that callback instead. The callback runs in a
+ * microtask, after the link has finished updating its state.
  */
 export function failCall(
   { failed }: LinkCallOptions,

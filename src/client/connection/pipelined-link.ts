@@ -10,14 +10,14 @@
  *
  * - The n-th reply belongs to the n-th call. A call that has timed out therefore keeps its place in the queue until its
  *   reply arrives. If a reply arrives when no call is waiting, the link fails. The server confirms SUBSCRIBE with a
- *   push message instead of a reply, so that message counts as the reply if SUBSCRIBE is the oldest call. Some replies
- *   are acknowledged later (see awaited-acks.ts).
+ *   push message instead of a reply. If the oldest call is a SUBSCRIBE, the link therefore treats the confirmation as
+ *   its reply. For some commands, the server sends a separate acknowledgement after the reply (see awaited-acks.ts).
  * - Decoders, `take` and the push handler run synchronously, in the order in which the server sent the data. Code that
- *   awaits a call runs later. So if `take` puts a value in the near cache, it does so before any later invalidation of
- *   that value is handled.
- * - A call's deadline is extended by 1 ms for every 20 KB that it sends and for every 5 calls ahead of it. In addition,
- *   the oldest call does not time out while its reply is still arriving. Deadlines are checked only after the socket
- *   has been read, because replies may have arrived while the process was busy.
+ *   awaits a call runs later. A `take` callback can therefore store a value in the near cache without missing an
+ *   invalidation that follows the reply.
+ * - A call's deadline is extended by 1 ms per 20 KB of command data, and by 1 ms per 5 calls ahead of it in the queue.
+ *   In addition, the oldest call does not time out while its reply is still arriving. Deadlines are checked only after
+ *   the socket has been read, because replies may have arrived while the process was busy.
  * - The link fails if no byte of a reply arrives for `maxSilenceMs`. If the oldest call has a longer deadline, that
  *   deadline applies instead.
  *
@@ -63,10 +63,13 @@ const WHEEL_SLOTS = 512;
 const FIRST_WRITE_BYTES = 2 * 1024;
 const WRITE_BYTES = 64 * 1024;
 
-/** The lowest throughput that deadlines allow for. Large commands and long queues get extra time at these rates. */
+/**
+ * The minimum throughput that the client expects from a server. These rates determine how much a deadline is extended
+ * for a large command or a long queue.
+ */
 const MIN_BYTES_PER_MS = 20_000;
 const MIN_CALLS_PER_MS = 5;
-/** How long a partly received reply may make no progress before its call can time out. */
+/** If part of a reply has arrived, the call does not time out until the server has sent no more of it for this long. */
 const STALLED_MS = 100;
 
 /** Receives the events of a link. */
@@ -96,9 +99,9 @@ export class Link {
   /** The number of calls at the end of the queue whose deadline has not started yet. */
   #untimed = 0;
   #isWritePlanned = false;
-  /** The number of encoded bytes at which the link writes without waiting for the end of the tick. */
+  /** Once this many bytes are buffered, the link writes them without waiting for the end of the tick. */
   #writeBytes = FIRST_WRITE_BYTES;
-  /** The time at which part of a reply last arrived. */
+  /** The time at which the link last received reply data. */
   #progressMs: number;
   #timer: Timer | undefined;
   #tickMs: number;
@@ -221,7 +224,8 @@ export class Link {
   readonly #write = (): void => {
     if (this.#isClosed) return;
     if (this.#untimed > 0) {
-      // Deadlines start now and not when the calls were made, because the application may have been busy in between.
+      // Start the deadlines at the time of the write, because the application may have blocked the event loop since it
+      // made the calls.
       const nowMs = this.#options.time.now();
       const { size } = this.#pending;
       for (let place = size - this.#untimed; place < size; place++) {
@@ -260,7 +264,7 @@ export class Link {
     return this.#reader.isInside && !this.#reader.isInsidePush;
   }
 
-  /** Handles the reply if it is a push message. Returns false if it is an ordinary reply. */
+  /** Handles a push message. Returns false without doing anything if `reply` is an ordinary reply. */
   #handlePush(reply: Reply<unknown>): boolean {
     const inner = reply instanceof ReplyWithAttributes ? reply.reply : reply;
     if (!(inner instanceof ReplyPush)) return false;
@@ -336,7 +340,7 @@ export class Link {
   }
 
   #failProtocol(problem: string): void {
-    const message = `The server at ${this.#address} sent invalid RESP (${problem}). Check that this is the port of a Nuthatch, Redis or Valkey server, and whether the server requires TLS.`;
+    const message = `The server at ${this.#address} sent invalid RESP (${problem}). Check that this is the port of a Nuthatch, Redis or Valkey server. Also check whether the server requires TLS.`;
     this.fail(new ClientError('PROTOCOL', message));
   }
 
@@ -383,7 +387,7 @@ export class Link {
     const { code, message } = cause;
     const callCode = code === 'CLOSED' ? code : 'CONNECTION_LOST';
     const text = `The command got no reply. ${message}`;
-    // The calls share these two errors, because there may be thousands of calls.
+    // There may be thousands of calls, so they share these two error objects instead of getting one each.
     const unwritten = new ClientError(callCode, text, { cause });
     const written = new ClientError(callCode, text, { cause, mayHaveRun: true });
     this.#unacknowledged.rejectAll(written);
@@ -398,7 +402,7 @@ export class Link {
 
   #fullError(): ClientError {
     const { maxPendingCalls } = this.#options;
-    const message = `The connection to ${this.#address} already has ${maxPendingCalls} commands in flight, which is the limit. Send fewer commands at once, or raise the connection option maxPendingCalls.`;
+    const message = `The connection to ${this.#address} already has ${maxPendingCalls} commands in flight, which is the limit. Send fewer commands concurrently, or raise the connection option maxPendingCalls.`;
     return (this.#tooManyCalls ??= new ClientError('OVERLOADED', message));
   }
 
@@ -413,12 +417,15 @@ export class Link {
       const message = `${args[0]} has ${bytes} bytes of arguments, so it can never fit within the limit of ${maxPendingBytes} bytes in flight. Send less data, or raise the connection option maxPendingBytes.`;
       return new ClientError('TOO_LARGE', message);
     }
-    const message = `${args[0]} was not sent, because the connection to ${this.#address} already has ${this.#pendingBytes} bytes in flight and the limit is ${maxPendingBytes}. Send less data at once, or raise the connection option maxPendingBytes.`;
+    const message = `${args[0]} was not sent, because the connection to ${this.#address} already has ${this.#pendingBytes} bytes in flight and the limit is ${maxPendingBytes}. Send less data concurrently, or raise the connection option maxPendingBytes.`;
     return new ClientError('OVERLOADED', message);
   }
 }
 
-/** A fast check for the common replies, which lets them skip the slower `instanceof` checks. */
+/**
+ * Returns true for primitives and arrays. Most replies are of these types, so this fast check usually avoids the slower
+ * `instanceof` checks.
+ */
 function isPlain(reply: unknown): reply is unknown[] | string | number | bigint | boolean | null {
   return typeof reply !== 'object' || reply === null || Array.isArray(reply);
 }

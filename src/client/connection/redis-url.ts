@@ -6,8 +6,8 @@
  *   host[:port][/database]
  *   redis+unix://[[user][:password]@]/path[?db=database]               also unix://, unix:/path, redis-socket://, /path
  *
- * Whitespace and quotes around the URL are ignored, because .env files often leave them in. The query parameters are
- * handled in url-parameters.ts.
+ * Whitespace and quotes around the URL are ignored, because values from .env files often contain them. The query
+ * parameters are handled in url-parameters.ts.
  *
  * Any part of the URL that the parser does not understand causes an error, so that no setting is lost silently. Error
  * messages never quote anything that could be a password. That requires care: if the special characters of a password
@@ -64,8 +64,8 @@ export function parseRedisUrl(text: string): ServerAddress {
 }
 
 /**
- * Works like `parseRedisUrl`. Set `hasPassword` if the password is passed separately. The URL may then contain a user
- * without a password.
+ * Works like `parseRedisUrl`. Set `hasPassword` if the password is passed separately. In that case, the URL may contain
+ * a user name without a password.
  */
 export function readServerUrl(text: string, { hasPassword = false } = {}): ServerAddress {
   const [transport, rest] = splitScheme(unquoted(String(text)));
@@ -176,6 +176,6 @@ function readDatabase(path: string, address: ServerAddress, problems: string[]):
   if (digits !== undefined) address.database = Number(digits);
   else
     problems.push(
-      `The path${path.includes(':') ? '' : ` '${path}'`} in the URL is not a database number. Use a path such as /0, or none. ${ENCODE}`,
+      `The path${path.includes(':') ? '' : ` '${path}'`} in the URL is not a database number. Use a path such as /0, or omit the path. ${ENCODE}`,
     );
 }

@@ -2,22 +2,22 @@
  * Lets a process exit while its servers are unresponsive.
  *
  * Node.js keeps a process alive while a socket is connecting or a name is being resolved, even after `unref()`. If each
- * connection retried on its own schedule, the attempts of a few unreachable servers would always overlap. To prevent
- * this, attempts that are likely to hang run in rounds. Between two rounds there is a gap in which nothing keeps the
- * process alive:
+ * connection retried on its own schedule, a few unreachable servers would be enough to keep at least one attempt in
+ * progress at all times. To prevent this, attempts that are likely to hang run in rounds. Between two rounds there is a
+ * gap in which nothing keeps the process alive:
  *
  *   connection A   [-- attempt --]     [-- attempt --]
  *   connection B        due ........   [-- attempt --]
  *                                 '-gap-'
  *
- * An attempt joins the current round if its deadline would not make the round longer. Otherwise it waits for the next
- * round. That wait is at most about as long as the attempt's own timeout.
+ * An attempt joins the current round if it would time out no later than the attempts that are already in the round.
+ * Otherwise it waits for the next round. The longest possible wait is roughly one connection timeout.
  */
 import type { Timer, TimeSource } from '../time.js';
 
 /**
- * The gap must be long enough for sockets to finish closing and for calls on healthy connections to complete, because
- * both keep the process alive.
+ * The pause between two rounds. Closing sockets and calls on healthy connections also keep the process alive, so the
+ * pause must be long enough for them to finish.
  */
 const GAP_MS = 50;
 
@@ -28,7 +28,7 @@ interface Retry {
 
 const roundsByTime = new WeakMap<TimeSource, RetryRounds>();
 
-/** Returns the rounds that all connections with this clock share. */
+/** Returns the `RetryRounds` instance for a clock. All connections that use the same clock share one instance. */
 export function retryRoundsOf(time: TimeSource): RetryRounds {
   let rounds = roundsByTime.get(time);
   if (rounds === undefined) roundsByTime.set(time, (rounds = new RetryRounds(time)));
@@ -48,9 +48,9 @@ export class RetryRounds {
   }
 
   /**
-   * Calls `start` after `afterMs`, or at the beginning of the next round if the attempt does not fit into the current
-   * one. The attempt must call `end` when it has succeeded or failed. Cancelling the returned timer has no effect on an
-   * attempt that has already started.
+   * Schedules an attempt to connect by calling `start` after `afterMs`. If the attempt cannot join the current round at
+   * that time, it is postponed to the next round. The attempt must call `end` when it has succeeded or failed.
+   * Cancelling the returned timer has no effect on an attempt that has already started.
    */
   schedule(start: (end: () => void) => void, afterMs: number, deadlineMs: number): Timer {
     const retry: Retry = { start, deadlineMs };
@@ -68,7 +68,7 @@ export class RetryRounds {
     };
   }
 
-  /** If a round is in progress, keeps it open until the returned function is called. */
+  /** Prevents the current round, if there is one, from ending until the returned function is called. */
   prolong(): () => void {
     return this.#running > 0 ? this.#hold() : () => {};
   }

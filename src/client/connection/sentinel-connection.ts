@@ -14,8 +14,9 @@ import { utf8Text } from './string-decoders.js';
 const ANSWER_MS = 1_000;
 const SWITCHED = '+switch-master';
 /**
- * The Sentinel that leads a failover publishes this message as soon as the new primary accepts writes. The Sentinel
- * publishes SWITCHED only after it has reconfigured all other replicas, which takes a second or more.
+ * The Sentinel that leads a failover publishes this message as soon as the new primary accepts writes. The
+ * `+switch-master` message (SWITCHED) comes a second or more later, after the Sentinel has reconfigured all other
+ * replicas.
  */
 const PROMOTED = '+promoted-slave';
 
@@ -97,7 +98,7 @@ export class SentinelConnection {
   #onEvent(event: ConnectionEvent): void {
     if (event.kind === 'ready') {
       this.#onReply(event.server.answer);
-      // Subscribe separately and ignore errors, because an ACL may allow only one of the two channels.
+      // Subscribe to each channel separately and ignore errors, because an ACL may allow only one of the two channels.
       for (const channel of [SWITCHED, PROMOTED]) this.#connection.subscribe(channel).catch(() => {});
       // Ask again, because the primary may have changed before the subscriptions took effect.
       this.#askAgain().catch(() => {});

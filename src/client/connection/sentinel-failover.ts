@@ -5,10 +5,11 @@
  *                             │
  *                             └─ stay subscribed ──> it reports a new primary ──> all connections reconnect
  *
- * - The Sentinels are asked in order. The next one is asked as soon as the previous ones have failed, or have not
- *   replied within HEAD_START_MS. The first Sentinel that replies stays connected, and moves to the front of the list.
- * - If no attempt to connect has succeeded for SWITCH_SENTINEL_MS, the next Sentinel is asked. The reason is that the
- *   current Sentinel may be cut off from the others, and may still report the former primary.
+ * - The Sentinels are asked in order. The client asks the next Sentinel when all previous ones have failed, or after
+ *   HEAD_START_MS without a reply. The client stays connected to the first Sentinel that replies, and moves it to the
+ *   front of the list.
+ * - If the client cannot connect to the primary for SWITCH_SENTINEL_MS, it asks the next Sentinel. The reason is that
+ *   the current Sentinel may be partitioned from the other Sentinels, and may still report the former primary.
  * - The connected Sentinel is asked for the addresses of the other Sentinels. They are added to the list, up to
  *   MAX_SENTINELS.
  */
@@ -36,8 +37,9 @@ const ignore = (): undefined => undefined;
 export let sentinelAddresses: (group: SentinelGroup) => string[];
 
 /**
- * An endpoint that asks Redis Sentinel for the primary of a group, and makes its connections follow a failover. A cache
- * creates one by itself when you pass a Sentinel URL or the `sentinel` option.
+ * An endpoint that finds the primary of a group through Redis Sentinel. After a failover, it makes its connections
+ * reconnect to the new primary. A cache creates this endpoint automatically when you pass a Sentinel URL or the
+ * `sentinel` option.
  *
  * @example
  * const endpoint = new SentinelGroup('mymaster', [{ host: '10.0.0.1' }, { host: '10.0.0.2' }]);
@@ -59,7 +61,7 @@ export class SentinelGroup implements Endpoint {
   #answer: Promise<void> | undefined;
   #primary: ServerPlace | undefined;
   #moves = 0;
-  /** The time at which the current series of failed attempts to connect began. */
+  /** The time of the first attempt to connect since the last successful one. */
   #failingSinceMs: number | undefined;
   readonly #connections = new Set<() => void>();
   #check: Timer | undefined;
@@ -114,7 +116,7 @@ export class SentinelGroup implements Endpoint {
     for (const sentinel of this.#awaited) sentinel.close();
   }
 
-  /** Returns false if the server is a replica, or if the primary has moved since `moves` was read. */
+  /** Returns false if the server is a replica, or if a failover has happened since the connection opened its socket. */
   accepts({ role }: ServerGreeting, moves: number): boolean {
     if (role === 'replica' || moves !== this.#moves) return false;
     this.#failingSinceMs = undefined;
@@ -131,7 +133,8 @@ export class SentinelGroup implements Endpoint {
       this.#checkNow(ignore);
       return;
     }
-    // An attempt to reach a Sentinel can hang like any other, so it must run in a retry round (see retry-rounds.ts).
+    // Connecting to a Sentinel can hang and keep the process alive, so the attempt must run in a retry round (see
+    // retry-rounds.ts).
     const { connectDeadlineMs = connectionDefaults.connectDeadlineMs } = this.#servers[0] ?? {};
     this.#check = retryRoundsOf(this.#time).schedule((end) => this.#checkNow(end), 0, connectDeadlineMs);
   };

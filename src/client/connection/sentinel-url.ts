@@ -1,5 +1,5 @@
 /**
- * Parses the URL of a group of servers that Redis Sentinel monitors:
+ * Parses a Redis Sentinel URL, which lists the Sentinels and names the group that they monitor:
  *
  *   redis+sentinel://[[user][:password]@]host[:port][,host[:port]...]/group[/database][?parameters]
  *
@@ -23,9 +23,9 @@ const scheme = /^(?:(redis|valkey)(s?)[+-])?sentinel:\/\//i;
 
 /**
  * Parses a Sentinel URL. Returns `undefined` if the URL does not have a Sentinel scheme. Set `hasPassword` if the
- * password is passed separately. The URL may then contain a user without a password.
+ * password is passed separately. In that case, the URL may contain a user name without a password.
  *
- * @throws {ClientOptionsError} If it is a Sentinel URL but is invalid.
+ * @throws {ClientOptionsError} If the URL has a Sentinel scheme but is invalid.
  */
 export function readSentinelUrl(text: string, { hasPassword = false } = {}): SentinelUrl | undefined {
   const url = unquoted(text);

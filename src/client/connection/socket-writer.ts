@@ -1,7 +1,8 @@
 /**
  * Writes encoded commands to a socket, with at most one write in progress. If the kernel does not accept all the data,
- * the socket holds on to that buffer. New commands are then encoded into a second buffer, which is written once the
- * first one is free. A slow server therefore receives larger writes instead of more writes.
+ * the socket keeps a reference to the buffer until the write completes. New commands are then encoded into a second
+ * buffer, which is written once the first one is free. A slow server therefore receives larger writes instead of more
+ * writes.
  */
 import type { Socket } from 'node:net';
 import { TLSSocket } from 'node:tls';
@@ -24,8 +25,8 @@ export class SocketWriter {
   }
 
   /**
-   * Encodes a command that the server must not reply to. If too many bytes are still unsent, the method drops the
-   * command and returns false.
+   * Encodes a command, preceded by CLIENT REPLY SKIP so that the server does not reply. If too many bytes are still
+   * unsent, the method drops the command and returns false.
    */
   encodeUnanswered(args: readonly Argument[], maxUnsentBytes: number): boolean {
     const { encoder } = this;
@@ -39,7 +40,7 @@ export class SocketWriter {
   flush(): boolean {
     const { encoder } = this;
     if (encoder.length === 0 || this.#held !== undefined) return false;
-    // A write callback costs an extra tick, so one is requested only when the write does not complete synchronously.
+    // A write callback costs an extra tick, so pass a callback only when the write does not complete synchronously.
     this.#socket.write(encoder.view(), this.#holdsAll ? this.#written : undefined);
     if (this.#socket.writableLength === 0) {
       encoder.clear();

@@ -5,8 +5,8 @@
  * - Parameters such as `ssl_cert_reqs=none` and `skip_verify=true` are converted to TLS options.
  * - Parameters such as `socket_timeout` and `pool_size` only tune other clients, and are ignored.
  *
- * Any other parameter is an error. The message can safely quote it, because the caller has already checked that the
- * query string is not part of a password.
+ * Any other parameter is an error. The error message can safely quote the parameter, because the caller has already
+ * checked that the query string is not part of a password.
  */
 import type { ServerAddress, TlsOptions } from './connection-options.js';
 
@@ -45,8 +45,8 @@ const tls: Read = (value, address, problems) => {
 };
 
 /**
- * Returns a function that reads one parameter. If TLS is enabled and the parameter's value matches `values`, the
- * function applies the TLS options in `how`.
+ * Creates the handler for a TLS-related query parameter. The handler applies the options in `how` if TLS is enabled and
+ * the parameter's value matches the pattern `values`.
  */
 function tlsOptionsIf(values: RegExp, how: TlsOptions): Read {
   return (value, address) => {

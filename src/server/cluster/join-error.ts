@@ -1,6 +1,6 @@
 /**
- * The error with which `startNode` rejects when the node cannot start as a member of a cluster, for example because its
- * bus port is in use or its data directory is locked or damaged. The message says why, and what to do.
+ * `startNode` rejects with this error if the node cannot start as a member of a cluster. For example, the cluster bus
+ * port may be in use, or the data directory may be locked or damaged. The message explains the cause and how to fix it.
  */
 export class JoinError extends Error {
   /** The `code` of every instance. */

@@ -7,7 +7,7 @@ const MAX_TEXT_LENGTH = 1_000;
 
 /** One event in `ClusterStatus.timeline`. */
 export interface TimelineEntry {
-  /** The time of the event according to the node's wall clock, in milliseconds since 1970. */
+  /** The time of the event according to the node's wall clock, in milliseconds since the Unix epoch. */
   readonly atMs: number;
   /** A human-readable description of the event. Its wording may change between versions. */
   readonly text: string;

@@ -15,7 +15,7 @@ export const roleNames = {
 export interface ClusterStatus {
   /** The node's id, which stays the same across restarts. */
   readonly node: NodeId;
-  /** An identifier of this run of the node. It changes with every restart. */
+  /** The node's run id, which changes with every restart. */
   readonly incarnation: Incarnation;
   /** The address to which clients connect, as `HOST:PORT`. */
   readonly address: string;
@@ -27,11 +27,12 @@ export interface ClusterStatus {
   readonly holdsData: boolean;
   /** The id of the cluster. It is missing until the node belongs to one. */
   readonly clusterId?: string;
-  /** The time on the node's wall clock when this status was created, in milliseconds since 1970. */
+  /** The time on the node's wall clock when this status was created, in milliseconds since the Unix epoch. */
   readonly wallMs: number;
   /**
-   * The node's role in the consensus on the topology. `'asking'` means that it is checking whether it could win an
-   * election, and `'standing'` that it is a candidate. For its role in a shard, see `copy`.
+   * The node's role in the consensus protocol that manages the topology. `'asking'` means that the node is checking
+   * whether it could win an election (a pre-vote). `'standing'` means that it is a candidate. For the node's role in a
+   * shard, see `copy`.
    */
   readonly role: (typeof roleNames)[RegisterRole];
   /** The newest election term that the node has entered. */
@@ -60,7 +61,7 @@ export interface ClusterStatus {
 export interface MemberStatus {
   /** The member's id. */
   readonly node: NodeId;
-  /** An identifier of the member's latest known run. It changes with every restart. */
+  /** The most recent run id that this node has seen for the member. The run id changes with every restart. */
   readonly incarnation: Incarnation;
   /** The address to which clients connect, as `HOST:PORT`. */
   readonly address: string;
@@ -75,15 +76,18 @@ export interface MemberStatus {
 export interface CopyStatus {
   /** The id of the shard. */
   readonly shard: number;
-  /** The shard's epoch, which increases whenever the shard gets a new primary or its primary starts over. */
+  /**
+   * The shard's epoch, which increases whenever the shard gets a new primary. It also increases when the same primary
+   * resumes after losing or releasing its write lease.
+   */
   readonly epoch: number;
   /** Whether this copy is the shard's primary or one of its replicas. */
   readonly role: 'primary' | 'replica';
-  /** The milliseconds that are left of the primary's write lease, or 0 if this node holds no write lease. */
+  /** The time until this node's write lease expires, in milliseconds, or 0 if the node holds no write lease. */
   readonly leaseLeftMs: number;
   /** The replication offset of the last write that this copy has. */
   readonly offset: number;
-  /** On a primary, the offset up to which all in-sync replicas have every write. */
+  /** On a primary, the highest replication offset that all in-sync replicas have confirmed. */
   readonly confirmed: number;
   /** How far reads from this copy may lag behind acknowledged writes, in milliseconds. */
   readonly staleMs: number;
@@ -95,10 +99,13 @@ export interface CopyStatus {
 export interface FollowerStatus {
   /** The id of the replica's node. */
   readonly node: NodeId;
-  /** The offset up to which the replica has confirmed the primary's writes. */
+  /** The highest replication offset that the replica has confirmed. */
   readonly offset: number;
   /** How far the replica is behind the primary, in milliseconds. */
   readonly lagMs: number;
-  /** True if the replica is in the in-sync set. Deletes wait for such replicas, and only they can be promoted. */
+  /**
+   * True if the replica is in the in-sync set. A delete is acknowledged only after all in-sync replicas have applied
+   * it. Only an in-sync replica can be promoted to primary.
+   */
   readonly isInSync: boolean;
 }
