@@ -12,7 +12,7 @@ export interface CacheMemoryOptions {
    * The memory limit, as a number of bytes or a string such as '64mb'. The default is 64 MiB, and the minimum is 1 MiB.
    */
   readonly maxBytes?: ByteSize;
-  /** The clock and the timers. The default is those of Node.js. */
+  /** The clock and the timers. By default, the clock and timers of Node.js are used. */
   readonly time?: TimeSource;
   /** The source of random numbers. The default is a generator with a random seed. */
   readonly random?: RandomSource;
@@ -126,7 +126,7 @@ export class CacheMemory {
    * @param by The client that made the change. This client is not notified.
    * @param key The key as a string.
    * @param block The key as bytes.
-   * @param wasThere True if the change affected an entry. Only then are the other clients notified.
+   * @param wasThere True if the change affected an entry. The other clients are notified only if this is true.
    */
   changed(by: MemoryClient, key: string, block: Block, wasThere: boolean): void {
     this.leases.changed(DB, block, 0, block.bytes.length);
