@@ -23,8 +23,8 @@ export interface ClusterOptions {
    */
   readonly busPort?: number;
   /**
-   * The address or name by which clients and other nodes reach this node. It is required if `host` stands for all
-   * addresses, such as 0.0.0.0. Default: `host`.
+   * The address or name by which clients and other nodes reach this node. It is required if `host` is a wildcard
+   * address, such as 0.0.0.0. Default: `host`.
    */
   readonly announceHost?: string;
   /**
@@ -33,13 +33,13 @@ export interface ClusterOptions {
    */
   readonly secret?: string;
   /**
-   * The data directory, in which the node keeps its identity and its votes. Each node needs its own. Default:
-   * `'./nuthatch-data/PORT'`.
+   * The data directory, in which the node stores its id and its election state. Each node needs its own directory.
+   * Default: `'./nuthatch-data/PORT'`.
    */
   readonly dataFolder?: string;
   /**
-   * The node's availability zone. The cluster spreads its voters across zones, and does the same with each shard's
-   * primary and replicas. Default: none.
+   * The node's availability zone. The cluster spreads its voting nodes across zones. It also spreads each shard's
+   * primary and replicas across zones. Default: none.
    */
   readonly zone?: string;
   /** If true, the node is a witness, which votes but holds no data. Default: false. */

@@ -41,7 +41,7 @@ export interface Log {
   info(message: string, facts?: Readonly<Record<string, unknown>>): void;
   /** Logs something that may need attention, such as a client that was disconnected for exceeding a limit. */
   warn(message: string, facts?: Readonly<Record<string, unknown>>): void;
-  /** Logs a failure, such as a disk that cannot be written. */
+  /** Logs a failure, such as a failed write to disk. */
   error(message: string, facts?: Readonly<Record<string, unknown>>): void;
   /** Called when a client sends `CONFIG SET loglevel`. */
   setLevel?(level: 'debug' | 'info' | 'warn'): void;
@@ -49,16 +49,16 @@ export interface Log {
 
 /** The clocks that a node reads. Tests can pass their own to control time. */
 export interface Clock {
-  /** Returns the milliseconds since 1970, as an integer. */
+  /** Returns the number of milliseconds since the Unix epoch, as an integer. */
   wallMs(): number;
-  /** Returns milliseconds on a clock that is never adjusted, for measuring durations. */
+  /** Returns the time of a monotonic clock in milliseconds. The node uses it to measure durations. */
   monotonicMs(): number;
 }
 
 export const ackWrites = ['primary', 'replica'] as const;
 /**
- * Determines when a write is acknowledged. With `'primary'`, it is enough that the primary has the write. With
- * `'replica'`, all in-sync replicas must have it too.
+ * Determines when a write is acknowledged. With `'primary'`, a write is acknowledged as soon as the primary has applied
+ * it. With `'replica'`, all in-sync replicas must have applied it too.
  */
 export type AckWrites = (typeof ackWrites)[number];
 
@@ -94,8 +94,7 @@ export interface NodeOptions {
   /** The maximum size of an argument, and therefore of a value, from 1 MiB to 512 MiB. Default: 512 MiB. */
   maxBulkBytes?: number;
   /**
-   * The maximum total size of the requests that one client may have waiting for execution, from 1 MiB to 1 GiB.
-   * Default: 1 GiB.
+   * The maximum total size of one client's queued requests, from 1 MiB to 1 GiB. Default: 1 GiB.
    */
   maxQueryBytes?: number;
   /** The node stops executing a client's requests while its unsent output exceeds this. Default: 16 MiB. */
@@ -113,8 +112,9 @@ export interface NodeOptions {
    */
   maxClientsBytes?: number;
   /**
-   * The memory for remembering which clients have cached which keys. It counts towards `maxMemoryBytes`, and must be
-   * between 1 MiB and half of `maxMemoryBytes`. Default: 0, which means 1/32 of `maxMemoryBytes`.
+   * The memory limit of the tracking table, which records the keys that each client has cached. It counts towards
+   * `maxMemoryBytes`, and must be between 1 MiB and half of `maxMemoryBytes`. Default: 0, which means 1/32 of
+   * `maxMemoryBytes`.
    */
   trackingTableBytes?: number;
   /**
@@ -135,8 +135,8 @@ export interface NodeOptions {
    */
   ackWrites?: AckWrites;
   /**
-   * How long a node keeps serving reads after it has been cut off from its cluster. This limits how stale those reads
-   * can be. Pass -1 for no limit. Default: 30,000.
+   * How long a node keeps serving reads after it has been partitioned from its cluster. This limits how stale those
+   * reads can be. Pass -1 for no limit. Default: 30,000.
    */
   maxStaleMs?: number;
   /** How long `drain` waits for clients to read their replies. Default: 5,000. */
