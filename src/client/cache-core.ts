@@ -1,6 +1,6 @@
 /**
- * Creates the components of a cache, connects them to each other and to the engine, and shuts them down. A cache shares
- * its CacheCore with its parts, which are the views that `cache.part()` returns.
+ * Creates the components of a cache, connects them to each other and to the engine, and shuts them down. `cache.part()`
+ * returns a view of the cache, which is called a part. A cache and its parts share one CacheCore.
  *
  *   Cache ─┬─> GetOrLoad ─> LoadAndFill ─┬─> Dispatcher ─> engine
  *          ├─> Get, Inspector ───────────┤
@@ -9,8 +9,8 @@
  * Most components also use LocalState and Reporter. LocalState holds the near cache and the loads in flight. Reporter
  * holds the events and counters.
  *
- * Throughout the client, a `key` is what the application passes, and a `name` is what the server stores: the key with
- * the prefix of the cache (see key-names.ts).
+ * Throughout the client, `key` means the string that the application passes. `name` means the cache's prefix followed
+ * by that key, as stored on the server (see key-names.ts).
  */
 import { Random } from '../base/index.js';
 import { Backpressure } from './batch/backpressure.js';
@@ -57,8 +57,8 @@ export class CacheCore {
   readonly defaults: ResolvedLoadOptions;
   readonly groups: ReadonlyMap<string, LoaderGroup>;
   /**
-   * Provides the current engine. For servers, the engine is a router. For an in-memory cache or an existing Redis
-   * client, it is a driver.
+   * Provides the current engine. If the cache connects to servers itself, the engine is a router. For an in-memory
+   * cache or an existing Redis client, it is a driver.
    */
   readonly source: EngineSource;
   readonly near: NearValues | undefined;
@@ -75,7 +75,7 @@ export class CacheCore {
   readonly #local: LocalState;
   readonly #leases: LoadLeases;
   readonly #invalidator: Invalidator;
-  /** The caches of the `alsoInvalidate` option, or undefined if there are none. */
+  /** Forwards invalidations to the caches listed in `alsoInvalidate`. It is undefined if no caches are listed. */
   readonly #regions: RegionSet | undefined;
   readonly #limitSharing: LimitSharing;
   readonly #invalidateEvent: InvalidateEvent;
@@ -101,7 +101,7 @@ export class CacheCore {
     this.reporter = reporter;
     this.#time = time;
 
-    // Values, and the near cache.
+    // Create the value codec and the near cache.
     const codec = createCodec(behavior, reporter);
     const longestMs = (): number => codec.longestMs;
     const hot =
@@ -112,7 +112,7 @@ export class CacheCore {
       nearOptions === undefined ? undefined : new NearValues(nearOptions, serializer, time, random, hot);
     this.near = near;
 
-    // The engine, and the components that send commands to it.
+    // Create the engine and the components that send commands to it.
     const pendingTags = new PendingTags();
     const source = startEngine(this.#createEngineListener(), {
       serializer: codec.decodes ? asStored(serializer) : new CacheSerializer(serializer),
@@ -251,7 +251,8 @@ export class CacheCore {
     this.near?.close();
     this.#local.forgetAll();
     this.#leases.releaseAll();
-    // Reads that are waiting for another process wake up, find the cache closed, and run their own loaders.
+    // Wake the reads that are waiting for another process. They will see that the cache is closed and run their own
+    // loaders.
     this.#waiters.wakeAll();
     // A read in flight may still be granted a load lease, which has to be released before the connection is closed.
     await this.#waitForReads(() => this.getOrLoad.leaseRequestsInFlight === 0);
@@ -261,13 +262,16 @@ export class CacheCore {
     await this.#regions?.close();
   }
 
-  /** Polls `isDone` for at most the cache's `deadline`. By then, every read has received a reply or has failed. */
+  /**
+   * Polls `isDone` until it returns true or the cache's `deadline` has passed. By then, every read has received a reply
+   * or has failed.
+   */
   async #waitForReads(isDone: () => boolean): Promise<void> {
     const endMs = this.#time.now() + this.#dispatcher.deadlineMs;
     while (!isDone() && this.#time.now() < endMs) await pause(this.#time, POLL_MS);
   }
 
-  /** Routes each notification of the engine to the component that it concerns. */
+  /** Forwards each notification from the engine to the component that handles it. */
   #createEngineListener(): EngineListener {
     const { near, prefix, reporter } = this;
     const { events } = reporter;
@@ -316,8 +320,8 @@ function createCodec({ prefix, serializer, near, load }: ResolvedBehavior, repor
   return {
     prefix,
     serializer,
-    // The cache decodes values itself if it needs their serialized form to create clones. Only JSON values can be
-    // cloned without that form.
+    // The cache usually clones a value by decoding its serialized form again, so the cache must do the decoding itself.
+    // The engine may decode only JSON values, which can be cloned directly.
     decodes: near?.copy === true || serializer !== jsonSerializer,
     losses: new ValueLosses(reporter.events, { isJson: serializer === jsonSerializer }),
     reporter,

@@ -34,7 +34,10 @@ import type { NearValues } from './near/near-values.js';
 import type { CacheStats } from './stats.js';
 import type { Writer } from './write/writer.js';
 
-/** A number is accepted and ignored, because `keys.map(cache.delete, cache)` passes an index as the options. */
+/**
+ * This type also allows a number, because `keys.map(cache.delete, cache)` passes the array index as the second
+ * argument. The number is ignored.
+ */
 type InvalidationOptions = Pick<LoadOptions, 'allowPending'> | number;
 
 /**
@@ -72,7 +75,7 @@ export class Cache {
   }
 
   /**
-   * Returns the cached value of a key. If there is none, it runs the loader and stores the result. Across all
+   * Returns the cached value of a key. On a cache miss, this method runs the loader and stores the result. Across all
    * processes, only one loader runs for a key at a time, and the other callers wait for its result.
    *
    * If the server is unreachable, the call does not fail. It runs the loader and returns the result without storing it.
@@ -102,7 +105,8 @@ export class Cache {
    * In every other respect, it behaves like the first overload.
    *
    * @param key The key to read.
-   * @param loader The function that loads the value. It returns `undefined` or `ctx.notFound()` if there is none.
+   * @param loader The function that loads the value. If the value does not exist, the loader returns `undefined` or
+   *   `ctx.notFound()`.
    * @param options Options that override the defaults of the cache for this call.
    * @returns The value, or `undefined` if the loader found nothing.
    * @example
@@ -124,8 +128,8 @@ export class Cache {
   /**
    * This is split out of `getOrLoad` so that near-cache hits allocate no closure.
    *
-   * @param hit The value from the near cache, or undefined after a miss. A hit only gets here if it is due for a
-   *   refresh.
+   * @param hit The value from the near cache, or undefined after a miss. After a hit, this method is called only if the
+   *   value is due for a refresh.
    */
   #readOrRefresh(
     name: string,
@@ -154,7 +158,8 @@ export class Cache {
    * @param options Options that override the defaults of the cache for this call.
    * @returns The values in the order of `keys`, with `undefined` for each key that the loader did not return.
    * @throws {KeysFailed} If some keys fail. A key fails if the loader returns an `Error` as its value, or for any of
-   *   the reasons that apply to `getOrLoad`. The other keys are stored first, and their values are in `error.values`.
+   *   the reasons that apply to `getOrLoad`. The call still stores the values of the other keys, and provides them in
+   *   `error.values`.
    * @throws The abort reason if `options.signal` aborts.
    * @example
    * const users = await cache.part('user:').getOrLoadMany(['1', '2', '3'], async (ids) => {
@@ -274,7 +279,7 @@ export class Cache {
 
   /**
    * Deletes a key. A read that starts after the promise has resolved never returns the previous value. Loads that are
-   * in progress cannot store that value again.
+   * already in progress cannot write the previous value back to the cache.
    *
    * If the server does not acknowledge the delete, the client keeps retrying until it succeeds or the cache is closed.
    * In the meantime, this process bypasses the cache for the key, but other processes may still read the previous
@@ -303,7 +308,7 @@ export class Cache {
    * @param entries A `Map` or an object that maps keys to values.
    * @param options Options that override the defaults of the cache for this call.
    * @returns A promise that resolves when all keys have been written.
-   * @throws {KeysFailed} If some keys fail. All other keys are stored first.
+   * @throws {KeysFailed} If some keys fail. The call stores all other keys before it rejects.
    * @example
    * await cache.setMany({ 'user:1': ada, 'user:2': grace }, { ttl: '10m' });
    */
@@ -319,7 +324,7 @@ export class Cache {
    * @param keys The keys to delete.
    * @param options With `allowPending`, the call resolves instead of rejecting while deletes are being retried.
    * @returns The number of keys that had an entry.
-   * @throws {KeysFailed} If some keys fail. All other keys are deleted first.
+   * @throws {KeysFailed} If some keys fail. The call deletes all other keys before it rejects.
    * @example
    * await cache.deleteMany(['user:1', 'user:2']);
    */
@@ -332,8 +337,8 @@ export class Cache {
 
   /**
    * Atomically adds to a counter. If the key is missing or stale, a new counter starts from 0. The new counter gets the
-   * cache's tags as well as the tags in `options`. A counter expires `ttl` after it was created, and later increments
-   * do not extend that time. You can read, set and delete a counter like any other key.
+   * cache's tags as well as the tags in `options`. The `ttl` of a counter starts when the counter is created, and later
+   * increments do not extend it. You can read, set and delete a counter like any other key.
    *
    * @param key The key of the counter.
    * @param by The integer to add, which may be negative. The default is 1.
@@ -354,9 +359,9 @@ export class Cache {
   }
 
   /**
-   * Marks a key as stale, so that the next `getOrLoad` reloads it. The difference from `delete` is that the previous
-   * value may still be served, as far as `staleWhileRevalidate` and `staleIfError` allow. Unlike the Redis command
-   * EXPIRE, this method takes effect immediately and does not set a lifetime.
+   * Marks a key as stale, so that the next `getOrLoad` reloads it. Unlike `delete`, this method keeps the previous
+   * value. The cache may still serve that value during the `staleWhileRevalidate` and `staleIfError` periods. This
+   * method is not the Redis command EXPIRE: it takes effect immediately and does not set a lifetime.
    *
    * @param key The key to mark as stale.
    * @param options With `allowPending`, the call resolves instead of rejecting while the invalidation is being retried.
@@ -372,8 +377,8 @@ export class Cache {
   }
 
   /**
-   * Deletes all values that were stored with a tag. This takes constant time, however many values have the tag. A cache
-   * and its parts share the same tags.
+   * Deletes all values that were stored with a tag. The operation takes constant time, regardless of how many values
+   * have the tag. A cache and its parts share the same tags.
    *
    * @param tag The tag whose values are deleted.
    * @param options With `allowPending`, the call resolves instead of rejecting while the invalidation is being retried.
@@ -458,9 +463,9 @@ export class Cache {
   }
 
   /**
-   * Changes the database and the cache together. It deletes the key, runs `write`, and stores the value that `write`
-   * returns. If the key was changed elsewhere in the meantime, no value is stored and the key is deleted again. The
-   * same happens if `write` returns `undefined`.
+   * Writes to the database, and updates the cache to match. It deletes the key, runs `write`, and stores the value that
+   * `write` returns. If the key was changed elsewhere in the meantime, no value is stored and the key is deleted again.
+   * The key is also deleted again if `write` returns `undefined`.
    *
    * @param key The key whose value changes.
    * @param write The function that writes to the database and returns the new value. It is not called if the key or the
@@ -551,7 +556,7 @@ export class Cache {
   /**
    * Returns the statistics of this cache in this process. A cache and its parts share the same statistics.
    *
-   * @returns A snapshot of the counters and the current state. Taking it does not contact the server.
+   * @returns A snapshot of the counters and the current state. This method does not contact the server.
    * @example
    * const { hits, misses, loads } = cache.stats();
    */
@@ -591,7 +596,7 @@ export class Cache {
    * and closes the connections. After that, `getOrLoad` bypasses the cache and runs the loader. Await this method
    * before you call `process.exit()`.
    *
-   * On a part, this method closes nothing, and only waits as `settled` does.
+   * If you call this method on a view from `part()`, it closes nothing and behaves like `settled`.
    *
    * @returns A promise that resolves when the cache is closed. It never rejects.
    * @example
@@ -617,7 +622,10 @@ export class Cache {
     );
   }
 
-  /** Runs a change that the application does not have to await. If `change` throws, the error becomes a rejection. */
+  /**
+   * Runs a write or an invalidation. The application does not have to await the result. If `change` throws, the error
+   * becomes a rejection.
+   */
   #change<T>(operation: string, key: string | undefined, change: (writer: Writer) => Promise<T>): Promise<T> {
     const { reporter, writer } = this.#core;
     try {
@@ -630,8 +638,8 @@ export class Cache {
 }
 
 /**
- * Extracts `allowPending` from the options. Anything else is ignored, such as the index passed by
- * `keys.map(cache.delete, cache)`.
+ * Extracts `allowPending` from the options. Other arguments are ignored, such as the array index that
+ * `keys.map(cache.delete, cache)` passes.
  */
 function onlyPending(options: InvalidationOptions | undefined): LoadOptions | undefined {
   const isGiven = typeof options === 'object' && options !== null && 'allowPending' in options;

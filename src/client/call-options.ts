@@ -18,13 +18,19 @@ export interface LoadOptions {
    */
   readonly ttl?: Duration;
   /**
-   * The largest fraction by which `ttl` is randomly shortened, from 0 to 0.9. This keeps values that were stored
-   * together from expiring together. Default: `0.1`.
+   * The largest fraction by which `ttl` is randomly shortened, from 0 to 0.9. Jitter prevents values that were stored
+   * at the same time from expiring at the same time. Default: `0.1`.
    */
   readonly jitter?: number;
-  /** How long after `ttl` the stale value may still be returned while one process loads a new one. Default: `0`. */
+  /**
+   * How long the cache may keep returning a stale value while one process reloads it. This period starts when `ttl`
+   * ends. Default: `0`.
+   */
   readonly staleWhileRevalidate?: Duration;
-  /** How long after `ttl` the stale value may still be returned if the loader fails. Default: `0`. */
+  /**
+   * How long the cache may keep returning a stale value if the loader fails. This period starts when `ttl` ends.
+   * Default: `0`.
+   */
   readonly staleIfError?: Duration;
   /**
    * How long a loader's error is cached. During this time, all callers receive the error and the loader does not run
@@ -37,11 +43,11 @@ export interface LoadOptions {
    * function returns. By default, all other errors are cached.
    */
   readonly unsharedErrors?: (error: unknown) => boolean;
-  /** If true, reading a value shortly before it becomes stale reloads it in the background. Default: `true`. */
+  /** If true, a read triggers a background reload when the value is about to become stale. Default: `true`. */
   readonly earlyRefresh?: boolean;
   /**
-   * How long to wait for the loader before returning a stale value instead. This applies only if there is a stale value
-   * that `staleIfError` still allows. Default: no timeout.
+   * How long to wait for the loader before returning a stale value instead. This timeout applies only if the key has a
+   * stale value that is still within its `staleIfError` period. Default: no timeout.
    */
   readonly softTimeout?: Duration;
   /**
@@ -60,15 +66,15 @@ export interface LoadOptions {
    */
   readonly group?: string;
   /**
-   * Tags by which `deleteByTag` and `expireByTag` can find the value. Each tag is a string of 1 to 256 bytes. Tags can
-   * be set on the cache, on a part (see `cache.part`), on the call and in the loader. A value gets all of these tags,
-   * and can have at most 32 in total. Default: none.
+   * The tags of the value. Pass a tag to `deleteByTag` or `expireByTag` to invalidate all values that have it. Each tag
+   * is a string of 1 to 256 bytes. Tags can be set on the cache, on a part (see `cache.part`), on the call and in the
+   * loader. A value gets all of these tags, and can have at most 32 in total. Default: none.
    */
   readonly tags?: readonly string[];
   /**
    * If true, `set`, `delete`, `expire` and `writeThrough` resolve even if the server has not acknowledged the
-   * invalidation. They do so only if this process has queued the invalidation for retrying. Other processes may read
-   * the stale value until a retry succeeds. Default: `false`.
+   * invalidation. These calls still reject if this process has not queued the invalidation for a retry. Other processes
+   * may read the stale value until a retry succeeds. Default: `false`.
    */
   readonly allowPending?: boolean;
 }
@@ -92,8 +98,9 @@ export interface IncrementOptions {
   /** How long a new counter lives. Later increments do not extend this time. Default: the cache's `ttl`. */
   readonly ttl?: Duration;
   /**
-   * Combines all increments of one key within this time into a single command. Each call still resolves to the count
-   * that it would have received on its own. The maximum is `'1s'`. Default: `0`, which means that calls do not wait.
+   * How long to collect increments of the same key before sending them as a single command. Each call still resolves to
+   * the same count as if it had been sent separately. The maximum is `'1s'`. Default: `0`, which means that calls do
+   * not wait.
    */
   readonly combineWithin?: Duration;
   /** The tags of a new counter, in addition to the cache's tags. Default: none. */
@@ -142,7 +149,7 @@ interface DurationRule {
     keyof ResolvedLoadOptions,
     'jitter' | 'earlyRefresh' | 'group' | 'allowPending' | 'tags' | 'unsharedErrors'
   >;
-  /** The allowed range in milliseconds. Without a range, any duration is accepted and then clamped. */
+  /** The allowed range in milliseconds. If no range is given, any duration is accepted and then clamped. */
   readonly range?: readonly [min: number, max: number];
 }
 
@@ -166,7 +173,10 @@ const otherOptionNames: ReadonlySet<string> = new Set([
 
 export const loadOptionNames: readonly string[] = [...durations.keys(), ...otherOptionNames];
 
-/** Returns the hint for an unknown option: the name that was probably meant, or else a list of all names. */
+/**
+ * Returns a hint for an unknown option. The hint suggests a similar option name, or lists all options if no name is
+ * similar.
+ */
 export function nearestOrAll(name: string, known: readonly string[]): string {
   const nearest = nearestName(name, known);
   return nearest === undefined ? `The options are ${known.join(', ')}.` : `Did you mean ${nearest}?`;
@@ -246,8 +256,8 @@ function checkSignal({ signal }: ReadOptions, problems: string[]): void {
 }
 
 /**
- * Validates the values of the load options, and ignores unknown names. For speed, it parses only the durations that the
- * caller passed, because it runs for every read that has options.
+ * Validates the values of the load options, and ignores unknown names. This function runs for every read that has
+ * options. To save time, it parses only the durations that the caller passed.
  */
 export function checkLoadOptions(
   options: LoadOptions,
@@ -287,8 +297,8 @@ export function checkLoadOptions(
 }
 
 /**
- * Converts a lifetime to milliseconds, clamped to a year. Less than 1 ms becomes 0. If the lifetime is invalid, a
- * message is added to `problems`.
+ * Converts a lifetime to milliseconds, clamped to a year. A lifetime of less than 1 ms becomes 0. If the lifetime is
+ * invalid, a message is added to `problems`.
  */
 export function checkLifetime(name: string, given: Duration, problems: string[]): number {
   const ms = typeof given === 'number' ? given : parseDurationMs(given);
@@ -298,7 +308,10 @@ export function checkLifetime(name: string, given: Duration, problems: string[])
   return ms >= 1 ? Math.min(ms, MAX_TTL_MS) : 0;
 }
 
-/** Common durations in seconds, such as 60 or 3600. Hardly anybody who writes these numbers means milliseconds. */
+/**
+ * Common durations in seconds, such as 60 or 3600. A user who passes one of these numbers probably means seconds, not
+ * milliseconds.
+ */
 const USUAL_SECONDS: ReadonlySet<Duration> = new Set([
   ...[1, 2, 3, 5, 10, 15, 20, 30].map((minutes) => minutes * 60),
   ...[1, 2, 3, 4, 6, 8, 12].map((hours) => hours * 3_600),
@@ -331,7 +344,7 @@ export function addTags(
 
 /**
  * Adds the `tags` option of a cache, a part or a call to the inherited tags. `checkTagCount` checks the total number
- * later. However, if `given` alone has too many tags, it can never work, so it is rejected here.
+ * later. However, this function rejects `given` immediately if that list alone exceeds the limit.
  */
 function resolveTags(
   earlier: readonly string[],

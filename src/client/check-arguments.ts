@@ -53,7 +53,7 @@ export function warnIfTtlPassed(method: string, rest: readonly unknown[]): void 
   const [given] = rest;
   const isDuration = typeof given === 'number' || typeof given === 'string';
   if (rest.length !== 1 || !(isDuration || Object(given).ttl !== undefined)) return;
-  const message = `${method} makes values stale at once, and ignores the lifetime ${shown(given)}. To give a value a lifetime, pass ttl to set or getOrLoad.`;
+  const message = `${method} marks values as stale immediately, and ignores the lifetime ${shown(given)}. To give a value a lifetime, pass ttl to set or getOrLoad.`;
   warnOnce({ code: 'EXPIRE_WITH_TTL', message });
 }
 

@@ -1,5 +1,5 @@
 /**
- * Creates a cache from the application's options. The options select one of these kinds of storage:
+ * Creates a cache from the application's options. The options select one of these storage backends:
  *
  *   'redis://10.0.0.1:6379'                  one server, or the whole cluster if the server belongs to a cluster
  *   { nodes: ['redis://a', 'redis://b'] }    a ring of standalone servers, or several nodes of one cluster
@@ -62,7 +62,7 @@ export interface CacheOptions extends CacheBehavior {
   readonly connection?: CacheConnection;
   /**
    * Selects where reads go in a cluster. `'primary'` reads from the primary of the shard. `'any'` picks the primary or
-   * a replica at random, and `'nearest'` picks the nearest of them. A replica may lack the latest changes. The default
+   * a replica at random, and `'nearest'` picks the nearest of them. A replica may lag behind its primary. The default
    * is `'primary'`.
    */
   readonly reads?: ReadsFrom;
@@ -101,7 +101,7 @@ export function createCache(where: string | CacheOptions): Cache {
   const regions = resolveRegions(options.alsoInvalidate, options.connection, storageOf, problems);
   throwProblems(problems);
   const { startEngine, feeds, keyPrefix } = storage as Storage;
-  // Fake timers are followed only by a purely in-memory cache, because a server keeps running in real time.
+  // Fake timers affect only a purely in-memory cache. Other caches use real time, because their servers do.
   const time = options.memory !== undefined && regions.length === 0 ? localTime : hostTime;
   return new Cache(
     new CacheCore(behavior, startEngine, time, createRandom().uint32(), feeds, regions, keyPrefix),

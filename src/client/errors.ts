@@ -228,7 +228,10 @@ export class ReplyFailure extends ClientError {
   }
 }
 
-/** Returns true if the error means that the server did not reply. Another call would then probably fail too. */
+/**
+ * Returns true if the error means that the server did not reply. After such an error, the next call would probably fail
+ * too.
+ */
 export function isUnanswered(error: unknown): boolean {
   return error instanceof ClientError && error.retryable && !(error instanceof ReplyFailure);
 }
@@ -247,7 +250,7 @@ export function isUnknownCommand(error: unknown): boolean {
  */
 const scriptError = /@user_script: \d+: -([A-Z]+) /;
 
-/** These replies mean that the server's current state prevented the command from running. A retry may succeed. */
+/** These error replies mean that the server could not run the command in its current state. A retry may succeed. */
 const transientReplies: ReadonlySet<string> = new Set([
   'BUSY',
   'CLUSTERDOWN',

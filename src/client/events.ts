@@ -44,7 +44,7 @@ export interface CacheEvents {
     readonly path: string;
     /** The type of the changed part, such as `'Date'`, `'Map'` or `'NaN'`. */
     readonly kind: string;
-    /** A description of what readers get instead, such as `'a string'`. */
+    /** Describes what the changed part becomes when it is read back, such as `'a string'`. */
     readonly becomes: string;
   };
   /**
@@ -55,8 +55,8 @@ export interface CacheEvents {
   /** Emitted when a key is no longer read often enough to be hot. `hotMs` is how long it was hot, in milliseconds. */
   cooled: { readonly key: string; readonly hotMs: number };
   /**
-   * Emitted when the reads or the writes of a single key keep a Nuthatch server busy. The event is repeated once a
-   * minute while the key stays busy. `node` is the server's address, as `HOST:PORT`.
+   * Emitted when reads or writes of a single key put a high load on a Nuthatch server. The event is repeated once a
+   * minute while the load stays high. `node` is the server's address, as `HOST:PORT`.
    */
   busyKey: { readonly key: string; readonly by: 'reads' | 'writes'; readonly node: string };
   /** Emitted when a loaded value is not stored because its key was invalidated while the loader was running. */
@@ -71,8 +71,8 @@ export interface CacheEvents {
   /** Emitted when the last pending invalidation has been acknowledged. */
   invalidationsDone: Record<string, never>;
   /**
-   * Emitted when a server becomes unreachable, and when it is reachable again. A failed attempt to reconnect emits the
-   * event again only if the problem has turned into a permanent one, such as a wrong password.
+   * Emitted when a server becomes unreachable, and when it is reachable again. Failed reconnection attempts do not
+   * repeat the event, unless the error changes to a permanent one, such as a wrong password.
    */
   reachable: {
     /** The server's address as `HOST:PORT`, or `undefined` if the event concerns the cache as a whole. */

@@ -1,4 +1,6 @@
-/** The public names of the client library. Every export must stay compatible, so export only what the docs describe. */
+/**
+ * The public exports of the client library. Every export must stay compatible, so export only what the docs describe.
+ */
 export type { ByKey } from './batch/by-key.js';
 export { KeysFailed } from './batch/keys-failed.js';
 export { Cache } from './cache.js';

@@ -2,9 +2,9 @@
  * Converts between the application's keys and their names on the server. A name is the cache's prefix followed by the
  * key.
  *
- * Names that contain `\0tag:` are reserved for tags (see tag-names.ts). To keep a key from colliding with a tag, a `~`
- * is inserted after each `\0tag` that is followed by `:` or `~`. This escaping has two properties: different keys get
- * different names, and if one key is a prefix of another, then the same is true of their names.
+ * Names that contain `\0tag:` are reserved for tags (see tag-names.ts). Keys are escaped so that they cannot collide
+ * with tags: `\0tag:` becomes `\0tag~:`, and `\0tag~` becomes `\0tag~~`. Different keys always get different names.
+ * Escaping also preserves prefixes: if key A starts with key B, the name of A starts with the name of B.
  */
 import { shown } from './call-options.js';
 import { ClientError } from './errors.js';
@@ -40,8 +40,8 @@ export function isEscaped(name: string): boolean {
 }
 
 /**
- * Converts a name back to the key that events and messages show. The cache's prefix is removed, but the prefix of a
- * part is kept.
+ * Converts a name back to the key that events and messages show. The cache's `prefix` option is removed, but a prefix
+ * that `cache.part()` added is kept.
  */
 export function keyOf({ prefix }: { readonly prefix: string }, name: string): string {
   const unescaped = isEscaped(name) ? name.replaceAll(ESCAPED, RESERVED) : name;

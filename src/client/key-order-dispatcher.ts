@@ -4,8 +4,8 @@
  *
  * A connection preserves the order of its commands, but that is not enough. A command is sent again after NOSCRIPT or a
  * redirection, and some client libraries reorder concurrent commands. A `set` could then arrive after a later `delete`.
- * To prevent this, each key has at most one write in flight. Later writes wait in a queue, and reads wait for the
- * writes before them.
+ * To prevent this, each key has at most one write in flight. Later writes wait in a queue, and a read waits until all
+ * earlier writes of its key have finished.
  *
  *   set(k, 1)   ──sent────────answered
  *   set(k, 2)     waits, and is never sent
@@ -19,7 +19,8 @@
  * delete follows it.
  *
  * Commands are retried while the connection is overloaded (batch/backpressure.ts). The cache's `deadline` limits how
- * long a read waits for earlier writes. The same limit applies separately to the wait for room on the connection.
+ * long a read waits for earlier writes. If the connection is overloaded, the read may wait for up to another
+ * `deadline`.
  */
 import { type Backpressure, isOverloaded } from './batch/backpressure.js';
 import type { BatchWindows } from './batch/batch-windows.js';
@@ -51,7 +52,9 @@ export class Dispatcher {
   readonly deadlineMs: number;
   /** See {@link DispatcherOptions.isBypassed}. */
   readonly isBypassed: (name: string) => boolean;
-  /** The writes that `settled` and `close` wait for. The code that starts a write adds it here. */
+  /**
+   * The writes that `settled` and `close` wait for. Code that starts a write must add the write's promise to this set.
+   */
   readonly writes = new OngoingWork();
   readonly #source: EngineSource;
   readonly #batches: BatchWindows;
@@ -91,7 +94,7 @@ export class Dispatcher {
     return this.#readAfter(lastWrite.outcome, read);
   }
 
-  /** Like `read`, but resolves to the answer itself, and rejects if the read fails. */
+  /** Sends a read as `read` does, but resolves to the engine's `Answer` object. It rejects if the read fails. */
   ask(name: string, mode: ReadMode): Promise<Answer> {
     return this.read(new PlainRead(this, name, mode));
   }
@@ -129,8 +132,8 @@ export class Dispatcher {
   }
 
   /**
-   * Returns whether more increments may be merged into the last write of the key. They must not be merged if a read is
-   * waiting for that write, because the read would see increments that were made after it.
+   * Returns whether more increments may be merged into the last write of the key. Merging is not allowed if a read is
+   * waiting for that write. Otherwise, the read would see increments that the application made after the read.
    */
   mayExtendLastWrite(name: string): boolean {
     const queue = this.#queues.get(name);
@@ -191,7 +194,7 @@ export class Dispatcher {
           for (const behind of queue.splice(0)) behind.reject(notSent(error as ClientError));
       }
       if (queue.length === 0) break;
-      // This lets the reads that were waiting for the write go out before the next write.
+      // Yield, so that reads that were waiting for this write are sent before the next write.
       await undefined;
     }
     this.#queues.delete(name);
@@ -215,15 +218,17 @@ export class Dispatcher {
 }
 
 /**
- * One read of a key. A subclass defines what to do with the answer. Compared with calling `then`, this saves the
- * closures and a second promise. The class avoids field initializers and `#private` members, because they slow down its
- * constructor.
+ * One read of a key. A subclass implements the methods that handle the reply. Unlike `then` callbacks, these methods
+ * need no closures and no second promise. The class avoids field initializers and `#private` members, because they slow
+ * down its constructor.
  */
 export abstract class KeyRead<R> implements ReadHandler<R> {
   declare private readonly dispatcher: Dispatcher;
   declare readonly name: string;
   declare readonly mode: ReadMode;
-  /** The time at which the read stops waiting for room on the connection. It is 0 until the read first has to wait. */
+  /**
+   * The deadline for retrying this read while the connection is overloaded. It is 0 until the first retry is needed.
+   */
   declare giveUpMs: number;
 
   constructor(dispatcher: Dispatcher, name: string, mode: ReadMode) {

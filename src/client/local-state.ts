@@ -1,7 +1,7 @@
 /**
- * Holds everything in this process that can serve a read without asking the server. There are three such sources: the
- * near cache, the loads in flight, and recently loaded values that could not be stored. When a key changes, it must be
- * removed from all three.
+ * Holds the in-process state from which reads can be served without a new request to the server. There are three such
+ * sources: the near cache, the loads in flight, and recently loaded values that could not be stored. When a key
+ * changes, it must be removed from all three.
  */
 import type { ResolvedLoadOptions } from './call-options.js';
 import type { HitAnswer } from './drivers/answer.js';
@@ -19,7 +19,9 @@ export class LocalState {
   /** The near cache, or undefined if it is turned off. */
   readonly near: NearValues | undefined;
   readonly flights = new SingleFlight<Caller>();
-  /** Values that this process loaded but could not store, because the node for their keys was cut off. */
+  /**
+   * Values that this process loaded but could not store, because the responsible node was partitioned from its cluster.
+   */
   readonly unstored = new UnstoredValues<Payload>();
   readonly #dispatcher: Dispatcher;
   readonly #pendingTags: PendingTags;
@@ -49,8 +51,8 @@ export class LocalState {
   }
 
   /**
-   * Drops all values, regardless of `isInvalid`. For the keys that match `isInvalid`, it also stops new callers from
-   * joining the loads in flight.
+   * Discards all locally cached values. If `isInvalid` returns true for a key, new callers can also no longer join the
+   * in-flight load of that key.
    */
   forgetWhere(isInvalid: (name: string) => boolean): void {
     this.near?.invalidateAll();
@@ -58,7 +60,9 @@ export class LocalState {
     this.flights.invalidateWhere(isInvalid);
   }
 
-  /** Puts the value of a hit into the near cache, if it belongs there. `sentMs` is the result of `near.askedAt`. */
+  /**
+   * Adds a value from the server to the near cache, if the value is eligible. `sentMs` is the result of `near.askedAt`.
+   */
   offerHit(
     name: string,
     value: NearValue,
@@ -67,22 +71,22 @@ export class LocalState {
     options: ResolvedLoadOptions,
   ): void {
     const { near } = this;
-    // An answer with `staleMs` comes from a node without a write lease, which may not report later changes.
+    // If `staleMs` is set, the node has no write lease. Such a node might fail to report later changes to the key.
     if (near === undefined || hit.staleMs !== undefined || !near.wants(name, hit.valueBytes)) return;
     const { ms: freshMs, loadMs, node, ticket } = hit;
     if (ticket === UNTRACKED || !this.#mayEnterNear(name)) return;
     near.enterRead(name, value, { node, sentMs, freshMs, loadMs, refreshes: options.earlyRefresh }, ticket);
   }
 
-  /** Returns whether a value may enter the near cache after the server has accepted it as a fill. */
+  /** Returns whether a loaded value may be added to the near cache after the server has stored it. */
   mayFillEnterNear(name: string, { tags }: Payload): boolean {
     return this.#mayEnterNear(name) && !tags?.some((tag) => this.#pendingTags.has(tag));
   }
 
   /**
-   * A value must not enter the near cache while this cache has an unfinished write or invalidation of its key, because
-   * the value may already be stale. Keys with escaped names never enter the near cache, so that a lookup does not have
-   * to escape the key.
+   * While a write or an invalidation of the key is pending, the value may already be stale. It must therefore not be
+   * added to the near cache. Keys with escaped names never enter the near cache, so that a lookup does not have to
+   * escape the key.
    */
   #mayEnterNear(name: string): boolean {
     return !isEscaped(name) && !this.#dispatcher.isBypassed(name) && !this.#dispatcher.hasWrite(name);

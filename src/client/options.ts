@@ -64,19 +64,22 @@ export interface CacheBehavior extends LoadOptions {
    * - `'hot'` keeps only the values of frequently read keys, and uses at most 8 MB. Each reader gets a clone.
    * - An object keeps all values that are read, up to its `maxBytes`.
    *
-   * Default: `'hot'` on Nuthatch servers, where that setting never causes stale reads, and `false` everywhere else.
+   * Default: `'hot'` for Nuthatch servers, and `false` otherwise. With Nuthatch servers, `'hot'` never causes stale
+   * reads.
    */
   readonly near?: false | 'hot' | NearCacheOptions;
   /** How long a read waits for the server before it continues without the cache. Default: `'200ms'`. */
   readonly deadline?: Duration;
   /**
    * How long `set`, `delete`, `expire` and `writeThrough` wait for the server's acknowledgement before they reject.
-   * Once a server has acknowledged nothing for this long, further calls reject after a single attempt. Default: `'5s'`.
+   * If a server has not acknowledged any call for this long, later calls are attempted only once before they reject.
+   * Default: `'5s'`.
    */
   readonly invalidationDeadline?: Duration;
   /**
-   * The URLs of other caches that hold the same keys, such as the caches of other regions. A key that is deleted,
-   * expired or written here is also invalidated there, in the background. See docs/regions.md. Default: none.
+   * The URLs of other caches that hold the same keys, such as the caches of other regions. When this cache deletes,
+   * expires or writes a key, it also invalidates the key in those caches, in the background. See docs/regions.md.
+   * Default: none.
    */
   readonly alsoInvalidate?: readonly (string | CacheRegion)[];
   /**
@@ -120,14 +123,17 @@ export const behaviorDefaults = Object.freeze({
   leaseMs: 3_000,
 });
 
-/** The size of a near cache that holds only hot keys. A single value may use up to an eighth of it. */
+/** The size of a near cache that holds only hot keys. A single value may use at most one eighth of this size. */
 const HOT_BYTES = 8 * 1024 * 1024;
 
 /** The shortest allowed load lease. A busy process might not renew a shorter one in time. */
 const MIN_LEASE_MS = 100;
 const MAX_LEASE_MS = 60_000;
 
-/** The limits on what a batch has in flight. A server processes this amount well within the default deadline. */
+/**
+ * The maximum number of keys and bytes that a batch has in flight. A server can process this much data well within the
+ * default deadline.
+ */
 const MAX_WINDOW_KEYS = 1_000;
 const MAX_WINDOW_BYTES = 2 * 1024 * 1024;
 
@@ -144,7 +150,7 @@ const behaviorNames: readonly (keyof CacheBehavior)[] = [
 const nearNames: readonly (keyof NearCacheOptions)[] = ['maxBytes', 'ttl', 'copy'];
 const groupNames = ['cap', 'maxQueued', 'processes', 'maxQueuedMs'] as const;
 
-/** Other Redis clients have these options, but this client expects their values in the URL. */
+/** Other Redis clients accept these settings as options, but this client reads them from the URL. */
 const urlOptionNames: ReadonlySet<string> = new Set([
   'host',
   'port',
@@ -272,7 +278,7 @@ function resolveNear(
     near.ttl === undefined
       ? behaviorDefaults.nearTtlMs
       : checkDuration('near.ttl', near.ttl, 1, MAX_TTL_MS, problems);
-  // Bytes cannot be frozen, so each reader needs a clone if the serializer works with bytes.
+  // Byte arrays cannot be frozen, so each reader needs a clone if the serializer uses a binary format.
   return { maxBytes, ttlMs, copy: near.copy === true || serializer?.reads === 'bytes', keys: 'all' };
 }
 

@@ -2,8 +2,7 @@
  * Tells the application what happens inside a cache, through events, the counters of `stats()` and process warnings.
  *
  * No failure goes unreported. Each one is counted and emitted as a `cacheError` event. If that event has no listener,
- * two kinds of failure cause a process warning instead: permanent failures, and rejections of calls that the
- * application does not await.
+ * permanent failures cause a process warning instead. So do rejected calls that the application does not await.
  */
 import { ClientError, ReplyFailure } from './errors.js';
 import { Events } from './events.js';
@@ -13,8 +12,11 @@ import type { TimeSource } from './time.js';
 import { warnOnce } from './warnings.js';
 import { watchPromise } from './watched-promise.js';
 
-const DETAIL = "A listener for the cache's event `cacheError` replaces this warning.";
-/** These replies are not retryable, but they stop by themselves once a failover or a slot migration has finished. */
+const DETAIL = 'To handle this yourself and suppress this warning, listen for the `cacheError` event.';
+/**
+ * These error replies are not marked as retryable, but they are temporary. They occur only during a failover or a slot
+ * migration.
+ */
 const FAILOVER_REPLIES: ReadonlySet<string> = new Set(['ASK', 'CUTOFF', 'MOVED', 'UNCERTAIN']);
 
 export class Reporter {
@@ -55,7 +57,7 @@ export class Reporter {
   }
 
   /**
-   * Reports a failed read. A read that failed because of a pending tag invalidation is skipped, since that invalidation
+   * Reports a failed read. If the cause is a pending tag invalidation, nothing is reported, because that invalidation
    * has already been reported.
    */
   readError(name: string, error: unknown): void {
@@ -64,14 +66,14 @@ export class Reporter {
   }
 
   /**
-   * Wraps the promise of a call that the application does not have to await. An unhandled rejection would stop the
-   * process, so the wrapper emits a warning instead if the promise is rejected without a handler.
+   * Wraps the promise of a call that the application does not have to await. If the promise is rejected and has no
+   * handler, the wrapper emits a warning. This avoids an unhandled rejection, which would terminate the process.
    */
   mayGoUnawaited<T>(call: Promise<T>): Promise<T> {
     let isAwaited = false;
     const warn = (error: Error): void => {
       if (isAwaited || this.events.isListened('cacheError')) return;
-      const message = `A call of the cache was rejected, and nothing awaits it: ${error.message}`;
+      const message = `A cache call failed, and its promise has no rejection handler: ${error.message}`;
       warnOnce({ code: 'UNAWAITED_REJECTION', kind: kindOf(error), message, detail: DETAIL });
     };
     // The warning is delayed because the caller may still add a handler in the current tick.

@@ -5,7 +5,7 @@
  * loads its modules or starts its framework, the thread can be blocked for seconds. If that time counted, a healthy
  * server would be reported as unreachable before the client had sent it anything.
  *
- * A timer fires every STEP_MS, and each interval between two firings counts as at most MAX_STEP_MS.
+ * A timer fires every STEP_MS and adds the elapsed time to a total, but never adds more than MAX_STEP_MS per step.
  */
 import type { Timer, TimeSource } from './time.js';
 

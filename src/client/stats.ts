@@ -5,7 +5,10 @@ import type { LoaderGroupStats } from './limit/concurrency-limit.pure.js';
 import type { NearStats } from './near/near-entry.pure.js';
 import type { StalenessStats } from './near/near-staleness.pure.js';
 
-/** The counters of a cache since it was created. Concurrent `getOrLoad` calls that share one read count once. */
+/**
+ * The counters of a cache since it was created. If concurrent `getOrLoad` calls share one read, they are counted as
+ * one.
+ */
 export class CacheCounts {
   /** The number of reads that found a fresh value on the server. */
   hits = 0;
@@ -29,7 +32,7 @@ export class CacheCounts {
   refusedFills = 0;
   /**
    * How many reads have reused a value that this process had loaded within the previous second. This happens only while
-   * a node is cut off from its cluster and cannot store values.
+   * a node is partitioned from its cluster and cannot store values.
    */
   keptHits = 0;
   /** The number of loads that were rejected with `LOAD_SHED` because their loader group was full. */
@@ -74,7 +77,10 @@ export interface CacheStats extends Readonly<CacheCounts> {
    * is only on while the cache is connected to a Nuthatch node.
    */
   readonly near: (NearStats & StalenessStats) | undefined;
-  /** The keys that this process reads often enough to put them in the near cache, with the hottest key first. */
+  /**
+   * The hot keys, with the most frequently read key first. A key is hot if this process reads it often enough to
+   * qualify for the near cache.
+   */
   readonly hot: readonly HotKeyStats[];
   /** The statistics of each loader group, by the name of the group. */
   readonly groups: Readonly<Record<string, LoaderGroupStats>>;

@@ -2,10 +2,11 @@
  * The clocks and timers of the client. No other file in the client uses the clocks or timers of Node.js directly.
  *
  * - `hostTime` is always real time, even under a test's fake timers, because servers and sockets ignore a fake clock.
- * - `localTime` is for in-memory caches. It follows fake timers, so that tests can make values expire.
+ * - `localTime` is for in-memory caches. It uses fake timers if they are installed, so that tests can make values
+ *   expire.
  *
- * A timer waits with setTimeout and then with setImmediate, so that the sockets are read once more before it fires.
- * Otherwise, after the event loop was blocked, calls would time out although their replies had already arrived.
+ * Each timer calls setTimeout and then setImmediate, so that Node.js polls the sockets once more before the callback
+ * runs. Otherwise, after the event loop was blocked, calls would time out although their replies had already arrived.
  */
 import { AsyncResource } from 'node:async_hooks';
 import { performance as realPerformance } from 'node:perf_hooks';
@@ -28,8 +29,8 @@ export interface TimeSource {
    */
   leaseNow?(): number;
   /**
-   * Returns the wall-clock time in milliseconds since 1970. It is used to detect that the machine was suspended, which
-   * `now` may not show.
+   * Returns the wall-clock time in milliseconds since the Unix epoch. The client uses it to detect a system suspend,
+   * during which `now` may not advance.
    */
   wallMs?(): number;
   /**
@@ -66,7 +67,10 @@ const realClearTimeout = unfaked(timers, 'clearTimeout');
 const realSetImmediate = unfaked(timers, 'setImmediate');
 const realClearImmediate = unfaked(timers, 'clearImmediate');
 const realWallMs = unfaked(globalThis, 'Date').now;
-/** Some fake timers define their own `now` on the real `performance` object, so the prototype's method is preferred. */
+/**
+ * Prefer the prototype's `now` method, because some fake-timer libraries override `now` on the `performance` object
+ * itself.
+ */
 const realNow: () => number = (Object.getPrototypeOf(realPerformance).now ?? realPerformance.now).bind(
   realPerformance,
 );
@@ -110,7 +114,7 @@ export const hostTime: TimeSource = Object.freeze({
 
 const followingClock = new FollowingClock(realPerformance);
 
-/** The clock and timers of in-memory caches. They follow fake timers while a test has installed them. */
+/** The clock and timers of in-memory caches. If a test has installed fake timers, those are used. */
 export const localTime: TimeSource = Object.freeze({
   now: () => followingClock.now(performance),
   later: (run: () => void, ms: number, keepsAlive: boolean): Timer =>

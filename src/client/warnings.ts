@@ -8,7 +8,7 @@ const warned = new Set<string>();
 export interface Warning {
   /** The warning's code, without the prefix `NUTHATCH_`. */
   readonly code: string;
-  /** Distinguishes warnings that share a code but should each be emitted once. */
+  /** Distinguishes different warnings that have the same code. Each combination of code and kind is emitted once. */
   readonly kind?: string;
   readonly message: string;
   readonly detail?: string;

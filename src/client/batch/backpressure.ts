@@ -11,18 +11,18 @@ export class Backpressure {
   readonly #time: TimeSource;
   readonly #patienceMs: number;
   readonly #callsPerPause: number;
-  /** The waiting calls, divided into groups. One group is retried after each pause. */
+  /** The calls that are waiting to be retried, in groups. One group is retried after each pause. */
   readonly #groups: (() => void)[][] = [];
   #successes = 0;
 
-  /** @param patienceMs A waiting call gives up when no other call has succeeded for this long. */
+  /** @param patienceMs A waiting call fails if no other call succeeds within this time. */
   constructor(time: TimeSource, patienceMs: number, callsPerPause: number) {
     this.#callsPerPause = callsPerPause;
     this.#time = time;
     this.#patienceMs = patienceMs;
   }
 
-  /** Calls `send`, and retries it until the connection has room. */
+  /** Calls `send`, and retries it while the connection is overloaded. */
   async run<T>(send: () => Promise<T>): Promise<T> {
     let successes = -1;
     let endMs = 0;

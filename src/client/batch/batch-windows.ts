@@ -1,7 +1,7 @@
 /**
- * Runs `getMany`, `setMany` and `deleteMany`. A large batch is split into groups of keys, called windows. Each window
- * is sent when all replies to the previous one have arrived. This way, a batch neither overloads the connection nor
- * delays other calls.
+ * Runs `getMany`, `setMany` and `deleteMany`. A large batch is split into groups of keys, called windows. The next
+ * window is sent only after all replies to the previous window have arrived. This way, a batch neither overloads the
+ * connection nor delays other calls.
  *
  * A batch must still take effect before any call that is made after it. So if a later call uses a key that the batch
  * has not sent yet, that key is sent immediately, ahead of its window.
@@ -9,7 +9,10 @@
 import { keyOf } from '../key-names.js';
 import { KeysFailed } from './keys-failed.js';
 
-/** The limits on what a batch may have in flight. Keys are added to a window until it reaches either limit. */
+/**
+ * The maximum number of keys and bytes that a batch may have in flight. Keys are added to a window until it reaches
+ * either limit.
+ */
 export interface BatchWindow {
   readonly keys: number;
   readonly bytes: number;
@@ -26,7 +29,10 @@ export interface BatchRequest<V> {
   readonly prefix: string;
   /** The tags with which the batch stores its values. */
   readonly tags: readonly string[];
-  /** The keys that have not been sent yet, with their data. The batch removes each key when it calls `start` for it. */
+  /**
+   * The keys that have not been sent yet, with their data. The batch removes a key from this map when it passes the key
+   * to `start`.
+   */
   readonly unsent: Map<string, V>;
   start(key: string, value: V): StartedCall;
 }
@@ -56,14 +62,14 @@ export class BatchWindows {
   }
 
   /**
-   * Immediately sends this key for every batch that has not sent it yet. Call this method before you send any other
+   * Makes every batch that has not yet sent this key send it immediately. Call this method before you send any other
    * command for the key.
    */
   sendAhead(name: string): void {
     if (this.#open.size > 0 && !this.#isStarting) this.#sendAhead(keyOf({ prefix: '' }, name));
   }
 
-  /** Returns true if a batch has yet to send this key. This method does not work for escaped names. */
+  /** Returns true if a batch has yet to send this key. `name` must be the unescaped name (see key-names.ts). */
   has(name: string): boolean {
     if (this.#open.size === 0) return false;
     return [...this.#open.keys()].some((batch) => batch.unsentKey(name) !== undefined);
@@ -74,7 +80,10 @@ export class BatchWindows {
     return [...this.#open].flatMap(([{ request }, done]) => (matches(request) ? done : []));
   }
 
-  /** Sends the key for all open batches, or only for those that are older than `before`. */
+  /**
+   * Makes the unfinished batches send this key now. If `before` is given, only batches that are older than `before` do
+   * so.
+   */
   #sendAhead(unescapedName: string, before?: Batch<unknown>): void {
     for (const batch of this.#open.keys()) {
       if (batch === before) return;

@@ -21,7 +21,7 @@ const MAX_NAMED = 3;
  */
 export class KeysFailed extends ClientError {
   override readonly name = 'KeysFailed';
-  /** The error of each key that failed. */
+  /** Maps each failed key to its error. */
   readonly errors: ReadonlyMap<string, unknown>;
   /**
    * For `getOrLoadMany`, this array holds the values in the order of the keys, with `undefined` for each key that
@@ -30,7 +30,7 @@ export class KeysFailed extends ClientError {
   readonly values: readonly unknown[];
 
   /**
-   * @param errors The error of each key that failed.
+   * @param errors Maps each failed key to its error.
    * @param values The values of a `getOrLoadMany` call, in the order of its keys.
    */
   constructor(errors: ReadonlyMap<string, unknown>, values: readonly unknown[] = []) {

@@ -1,5 +1,6 @@
 /**
- * Early refresh decides when to load a value again before it expires, so that no reader has to wait for a load.
+ * An early refresh reloads a value before it expires, so that no reader has to wait for a load. This file decides when
+ * to start the refresh.
  *
  *   filled                                                        window        expires
  *   |------------------------- TTL (with jitter) -------------------[=============|
@@ -8,10 +9,10 @@
  *   lead   = load time + earlyShare / 2 * TTL     at most an eighth of the TTL; stored with the value
  *   window = lead * (2 + min(2, beta * Exp(1)))   two to four leads, and therefore at most half of the TTL
  *
- * The random term is XFetch, also known as probabilistic early expiration. It makes it unlikely that many readers
- * refresh simultaneously, and it starts slow loads earlier than fast ones. By itself, XFetch only works if a key is
- * read many times within the duration of one load. The table is for a key that has a TTL of 10 s and is read 100 times
- * a second. It shows how often a reader had to wait over 1,000 TTLs:
+ * The random term is XFetch, also known as probabilistic early expiration. With XFetch, readers rarely refresh a value
+ * simultaneously, and slow loads start earlier than fast ones. By itself, XFetch only works if a key is read many times
+ * within the duration of one load. The table is for a key that has a TTL of 10 s and is read 100 times a second. It
+ * shows how many times a reader had to wait for a load during 1,000 TTL periods:
  *
  *   load time      10 ms   50 ms   100 ms   200 ms
  *   XFetch alone     455     129       40        8
@@ -19,11 +20,12 @@
  *
  * The formula adds two fixed terms to the window:
  *
- * - Twice the load time, because the new value must arrive before the old one expires, and the next load may be slower
- *   than the last.
- * - A fraction of the TTL, because at least one read must fall into the window, however fast the load is.
+ * - The first term is twice the load time. The new value must arrive before the old one expires, even if this load is
+ *   slower than the previous one.
+ * - The second term is a fraction of the TTL. Even for a very fast load, the window must be long enough to contain at
+ *   least one read.
  *
- * The lead is computed by the process that stores the value, because that process knows which TTL the loader chose.
+ * The process that stores the value computes the lead time, because that process knows which TTL the loader chose.
  * Since the window covers at most half of the TTL, a key is loaded at most twice per TTL.
  *
  * Source: A. Vattani, F. Chierichetti, K. Lowenstein, Optimal Probabilistic Cache Stampede Prevention, VLDB 2015.
@@ -33,18 +35,18 @@ import type { RandomSource } from '../../base/index.js';
 export interface EarlyRefresh {
   /** The weight of the random term. The paper finds that 1 works best, and 0 turns the random term off. */
   readonly beta: number;
-  /** Every value is refreshed early by this fraction of its TTL. The range is 0 to 0.5. */
+  /** The fraction of the TTL that is added to the refresh window of every value. The range is 0 to 0.5. */
   readonly earlyShare: number;
 }
 
 export const earlyRefreshDefaults: EarlyRefresh = Object.freeze({ beta: 1, earlyShare: 0.05 });
 
-/** The longest lead, as a fraction of the TTL. */
+/** The maximum lead time for an early refresh, as a fraction of the TTL. */
 const LARGEST_LEAD = 1 / 8;
-/** A read always starts a refresh if the remaining lifetime is at most this many times the lead. */
+/** The minimum refresh window, as a multiple of the lead time. A read within this window always starts a refresh. */
 const CERTAIN_LEADS = 2;
 
-/** Returns the lead for a value that took `loadMs` to load and is stored for `ttlMs`. */
+/** Returns the refresh lead time for a value that took `loadMs` to load and is stored for `ttlMs`. */
 export function refreshLeadMs(
   loadMs: number,
   ttlMs: number,
@@ -53,7 +55,7 @@ export function refreshLeadMs(
   return Math.min(loadMs + (earlyShare / CERTAIN_LEADS) * ttlMs, LARGEST_LEAD * ttlMs);
 }
 
-/** Decides whether a read should start a refresh. Each call chooses a new random window. */
+/** Decides whether a read should start a refresh. Each call picks a new random length for the refresh window. */
 export function refreshesEarly(
   remainingMs: number,
   leadMs: number,
@@ -65,8 +67,8 @@ export function refreshesEarly(
 }
 
 /**
- * Chooses the time after which a read refreshes the value. The near cache calls this once per entry, so that the check
- * costs only one comparison per hit.
+ * Picks a random point in time. Any read after that point starts a refresh. The near cache calls this once per entry,
+ * so that the check costs only one comparison per hit.
  */
 export function drawRefreshAt(
   expiresAtMs: number,

@@ -1,7 +1,7 @@
 /**
- * Implements `getOrLoadMany`. Each key has its own Caller object and goes through GetOrLoad as usual. The keys that
- * miss are then passed to the loader together (load-batch.ts). This file allocates only one object per key, because all
- * keys share one promise, one set of options and one async context.
+ * Implements `getOrLoadMany`. Each key has its own Caller object and goes through GetOrLoad as usual. All keys that
+ * were not in the cache are then passed to the loader together (load-batch.ts). This file allocates only one object per
+ * key, because all keys share one promise, one set of options and one async context.
  */
 
 import { KeysFailed } from '../batch/keys-failed.js';
@@ -11,7 +11,10 @@ import type { GetOrLoad } from './get-or-load.js';
 import type { Caller, LoadRequest } from './load-request.js';
 import type { Load } from './single-flight.pure.js';
 
-/** Keys are read in chunks of this size, so that the first load leases do not expire before the last answer arrives. */
+/**
+ * Keys are read in chunks of this size. With larger chunks, the load leases of the first keys could expire before the
+ * reply for the last key arrives.
+ */
 const KEYS_AT_ONCE = 2_000;
 
 /**

@@ -2,8 +2,8 @@
  * Implements `getOrLoad` after a near-cache miss. It reads the key from the server once for all concurrent callers. It
  * then returns the value, loads it, or waits for another process to load it.
  *
- * A plain miss runs through `read`, `#begin`, `onFirstAnswer`, `#followAnswer`, `#load` and `#fill`, in that order.
- * In general, the answer of the server decides what happens:
+ * A simple cache miss passes through `read`, `#begin`, `onFirstAnswer`, `#followAnswer`, `#load` and `#fill`, in that
+ * order. In general, the answer of the server decides what happens:
  *
  *   hit              Return the value. If it will soon become stale, refresh it in the background.
  *   unreadable hit   Mark the value as stale, and ask again (reload-unreadable.ts).
@@ -16,8 +16,8 @@
  *   failed           Return a stale value within `staleIfError` or `staleWhileRevalidate`, or reject with LOAD_FAILED.
  *   no answer        Bypass the cache: run the loader once for all callers, and do not store its result.
  *
- * A node that is cut off from its cluster cannot store anything. If such a node has no fresh value, the read falls back
- * to a value that this process loaded within the last second (unstored-values.pure.ts).
+ * A node that is partitioned from its cluster cannot store anything. If such a node has no fresh value, the read falls
+ * back to a value that this process loaded within the last second (unstored-values.pure.ts).
  *
  * single-flight.pure.ts decides which callers may share a load, and which must read again. Every wait has a limit:
  * `deadline` for the server, `waitTimeout` for other processes, `maxQueuedMs` for the loader group, and `hardTimeout`
@@ -55,14 +55,14 @@ import type { Load, LoadEnding, SingleFlight } from './single-flight.pure.js';
 /** A callback on this promise runs at the end of the current tick, in the async context in which it was added. */
 const endOfTick = Promise.resolve();
 /**
- * A read waits this much longer for another process's load lease to expire, because the server rounds the duration of
- * the lease to milliseconds.
+ * The extra time that a read waits for another process's load lease to expire. This margin is needed because the server
+ * rounds lease durations to milliseconds.
  */
 const SLACK_MS = 5;
 /**
- * A read stops waiting after more than this many loads by other processes have stored nothing. Some values are never
- * stored, for example because their `ttl` is 0. Without this limit, the readers of such a key would load one after
- * another, and each reader would wait for all earlier ones.
+ * Limits how many times a read waits again after another process has finished a load without storing a value. Some
+ * values are never stored, for example because their `ttl` is 0. Without this limit, the readers of such a key would
+ * load one after another, and each reader would wait for all earlier ones.
  */
 const MAX_AWAITED_LOADS = 2;
 
@@ -79,11 +79,11 @@ export interface GetOrLoadOptions {
   readonly random: RandomSource;
 }
 
-/** What is known about a read when its first answer arrives. */
+/** The state that a read carries over from its first request to the server. */
 interface ReadStart {
   /** The value of `LoadWaiters.sequence` before the read was sent. */
   readonly sequence: number;
-  /** The time from which `waitTimeout` counts. */
+  /** The start of the `waitTimeout` period. */
   readonly startMs: number;
   /** True if an earlier read of this load found an unreadable value. That value has already been reported. */
   readonly wasUnreadable: boolean;
@@ -130,7 +130,7 @@ export class GetOrLoad {
     });
   }
 
-  /** Reads several keys for one call of `getOrLoadMany`, which has a caller for each key. */
+  /** Reads several keys for one `getOrLoadMany` call. Each key has its own Caller object. */
   readMany(callers: readonly (Caller & { readonly name: string })[]): void {
     const loads: Load<Caller>[] = [];
     for (const caller of callers) {
@@ -150,19 +150,19 @@ export class GetOrLoad {
     if (load !== undefined) this.#start(load);
   }
 
-  /** The number of reads in flight that may be granted a load lease. */
+  /** The number of in-flight reads whose reply may contain a load lease. */
   get leaseRequestsInFlight(): number {
     return this.#leaseRequests;
   }
 
-  /** Resolves when the loads and refreshes that are in progress now have finished. */
+  /** Waits for all loads and refreshes that are currently in progress. */
   settled(): Promise<void> {
     return this.#work.settled();
   }
 
   /**
-   * Adds the caller to the key's load in flight. If the key has no such load, this method returns a new load, which
-   * still has to be started.
+   * Adds the caller to the in-flight load of the key. If the key has no such load, this method returns a new load,
+   * which still has to be started.
    */
   #enter(name: string, caller: Caller): Load<Caller> | undefined {
     const flights = this.#flights;
@@ -219,7 +219,10 @@ export class GetOrLoad {
     return loaded;
   }
 
-  /** Acts on an answer according to the table at the top of this file. After each wait, it asks the server again. */
+  /**
+   * Handles the server's answer as described in the table at the top of this file. If the answer is to wait, this
+   * method waits and then reads the key again.
+   */
   async #followAnswer(load: Load<Caller>, first: Answer, start: ReadStart): Promise<void> {
     const { staleWhileRevalidateMs, staleIfErrorMs, softTimeoutMs, waitTimeoutMs } = load.request.options;
     let { sequence, wasUnreadable } = start;
@@ -229,7 +232,8 @@ export class GetOrLoad {
       if (answer.status === 'hit') {
         const stored = readAnswer(this.#codec, answer);
         if (stored !== undefined) this.#serveHit(load, answer, stored, sentMs);
-        // A second unreadable value means that other processes keep storing values that this one cannot read.
+        // If decoding fails a second time, bypass the cache. Other processes are probably still storing values in a
+        // format that this process cannot decode.
         else if (wasUnreadable) void this.#bypassCache(load, 'unfilled');
         else this.#track(load, this.#reloadUnreadable(load, answer));
         return;
@@ -285,7 +289,7 @@ export class GetOrLoad {
     const lease = this.#leases.accept(load.key, answer);
     const mayServeStale = stale !== undefined && answer.ms < staleIfErrorMs;
     // Callers that join before the loader starts may share the loader's result. However, they must not receive the
-    // stale value, because the key may have been deleted after the server replied and before they joined.
+    // stale value. The key may have been deleted between the server's reply and their arrival.
     const isForAllSoFar = lease === undefined && !mayServeStale;
     const onStart = (permit: LoadPermit): void => {
       this.#cycles.setLoader(load, permit);
@@ -310,8 +314,8 @@ export class GetOrLoad {
   }
 
   /**
-   * Stores the result. Callers that joined after the read was sent receive the result only if the server accepts the
-   * fill.
+   * Stores the result. Some callers may have joined after the read was sent. They receive the result only if the server
+   * agrees to store it.
    */
   async #fill(
     load: Load<Caller>,
@@ -341,8 +345,8 @@ export class GetOrLoad {
     this.#reporter.counts.hits++;
     this.#local.offerHit(load.key, stored, hit, sentMs, options);
     this.#settle(load, 'hit', stored, 'exclusive');
-    // There is no early refresh if the hit came from a primary that is cut off, because that primary could not store
-    // the new value. A hit on a replica can be refreshed, because the refresh goes to its primary.
+    // Skip the early refresh if the hit came from a partitioned primary, which could not store the new value. A value
+    // from a replica can still be refreshed, because the refresh is sent to the primary.
     const isCutOff = hit.staleMs !== undefined && hit.node === this.#dispatcher.engine.nodeOf(load.key);
     if (options.earlyRefresh && !isCutOff && refreshesEarly(hit.ms, hit.loadMs, this.#random))
       this.#startEarlyRefresh(load);
@@ -385,7 +389,7 @@ export class GetOrLoad {
     batch?.refreshSent();
     try {
       const answer = await this.#askForLease(load.key, 'early');
-      // A node that is cut off from its cluster cannot store a refreshed value.
+      // A node that is partitioned from its cluster cannot store a refreshed value.
       if (answer.staleMs !== undefined) void this.#leases.accept(load.key, answer)?.release();
       else if (answer.token !== undefined)
         refreshed = this.#loads.loadInBackground(load, answer, EARLY_LEASE_MS);
@@ -414,7 +418,7 @@ export class GetOrLoad {
     return this.#followAnswer(load, answer, start);
   }
 
-  /** Sends a read that may be granted a load lease. `close` waits for its answer, so that it can release the lease. */
+  /** Sends a read that requests a load lease. `close` waits for the reply in order to release that lease. */
   async #askForLease(name: string, mode: ReadMode): Promise<Answer> {
     this.#leaseRequests++;
     try {
@@ -499,7 +503,7 @@ export class GetOrLoad {
     if (next !== undefined) this.#startAgain(next);
   }
 
-  /** Starts a new load for the callers that joined too late to share the result of the previous load. */
+  /** Starts a new load for callers that arrived too late to use the previous load's result. */
   #startAgain(load: Load<Caller>): void {
     if (load.isUnanswered) void this.#bypassCache(load, 'unfenced');
     else this.#start(load);
@@ -546,7 +550,10 @@ class FirstRead extends KeyRead<void> {
   }
 }
 
-/** `use` applies to the last caller. All other callers share the value with it. */
+/**
+ * Resolves each caller with the value. If `use` is 'exclusive', the last caller receives the original value instead of
+ * a clone.
+ */
 function resolveEach(callers: readonly Caller[], stored: Stored | undefined, use: ValueUse): void {
   let left = callers.length;
   for (const caller of callers) {

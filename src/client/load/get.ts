@@ -33,7 +33,9 @@ export class Get {
     return dispatcher.read(new StoredRead(this.#options, name, options));
   }
 
-  /** Calls `read` for each key. A long list is read in windows, so that it does not overload the connection. */
+  /**
+   * Calls `read` for each key. A long list of keys is read in chunks, so that the reads do not overload the connection.
+   */
   async readMany<T>(
     prefix: string,
     keys: readonly string[],

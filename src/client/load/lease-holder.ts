@@ -2,8 +2,8 @@
  * The load leases that this process holds. A load lease is the right to store the next value of a key. The server
  * grants it to one process at a time, and revokes it when the key is deleted or written.
  *
- * While a loader runs, its load lease is renewed three times per lease duration. The lease is always ended explicitly,
- * with either `fill` or `release`, so that other processes do not have to wait for it to expire.
+ * While a loader runs, its load lease is renewed at intervals of one third of the lease duration. The lease is always
+ * ended explicitly, with either `fill` or `release`, so that other processes do not have to wait for it to expire.
  */
 
 import type { BatchWindows } from '../batch/batch-windows.js';
@@ -36,15 +36,15 @@ export class LoadLeases {
   }
 
   /**
-   * Takes over the load lease that an answer grants, and starts renewing it.
+   * Accepts the load lease in the server's answer, and starts renewing it.
    *
    * @param leaseMs How long the load lease lasts until its first renewal.
    * @returns Undefined if the answer grants no load lease. The loaded value cannot be stored in that case.
    */
   accept(name: string, answer: Answer, leaseMs = this.#options.leaseMs): LoadLease | undefined {
     if (answer.token === undefined) {
-      // A replica may grant no load lease while its primary is down. That case is not reported here, because the
-      // `reachable` event already reports it.
+      // While its primary is down, a replica may reply without a load lease. That case is not reported here, because
+      // the `reachable` event already reports it.
       if (answer.staleMs === undefined) this.#reportMissing(name);
       return undefined;
     }
@@ -54,7 +54,7 @@ export class LoadLeases {
   }
 
   /**
-   * Like `accept`, but for `writeThrough`. This load lease is held until the write has finished, even after `close`.
+   * Accepts a load lease for `writeThrough`. This load lease is held until the write has finished, even after `close`.
    */
   acceptForWrite(name: string, token: string | undefined): LoadLease | undefined {
     if (token !== undefined)
@@ -120,7 +120,8 @@ export class LoadLease {
       return isAccepted;
     } catch (error) {
       this.#report('fill', error);
-      // The server may not have executed the fill. Other processes would then wait until the load lease expires.
+      // The server may not have executed the fill. Unless the load lease is released, other processes would then have
+      // to wait until it expires.
       void this.release();
       return false;
     }
@@ -148,9 +149,9 @@ export class LoadLease {
   }
 
   /**
-   * Deletes the key if the load lease is still valid. An invalid lease means that the key has changed, so its entry is
-   * newer and is kept. The check and the delete are two separate commands. If another process stores a value between
-   * them, that value is lost, but the only cost is one more load.
+   * Deletes the key if the load lease is still valid. If the lease is no longer valid, the key has changed since the
+   * load began, so the newer entry is kept. The check and the delete are two separate commands. If another process
+   * stores a value between them, that value is lost, but the only cost is one more load.
    */
   async removeEntry(): Promise<void> {
     const { dispatcher } = this.#options;

@@ -1,6 +1,7 @@
 /**
- * Runs a loader when its loader group has room, and then stores the result under the load lease. Storing the result in
- * this way is called a fill. The outcome of the loader decides what happens to the load lease:
+ * Runs a loader when the concurrency limit of its loader group allows it, and then stores the result under the load
+ * lease. Storing the result in this way is called a fill. The outcome of the loader decides what happens to the load
+ * lease:
  *
  *   a value, or ctx.notFound()    The result is sent as a fill. If accepted, it may also enter the near cache.
  *   undefined, or a ttl of 0      The stale entry, if there is one, is deleted, and the lease is released.
@@ -57,7 +58,10 @@ interface RunOptions {
 }
 
 export interface Fill {
-  /** The value as a later hit would return it. It is undefined if the loader returned a plain `undefined`. */
+  /**
+   * The loaded value, in the same form that a later cache hit would return. It is undefined if the loader returned a
+   * plain `undefined`.
+   */
   readonly stored: Stored | undefined;
   /** Resolves to true if the server accepted the result. The server refuses it if the key changed during the load. */
   readonly accepted: Promise<boolean>;
@@ -87,7 +91,7 @@ export class LoadAndFill {
     this.#random = options.random;
   }
 
-  /** Waits until the loader group has room, and runs the loader. */
+  /** Waits until the loader group is below its concurrency limit, and runs the loader. */
   async run(
     { key: name, request }: LoadTarget,
     { mode, answer, stale, onStart }: RunOptions,
@@ -96,7 +100,7 @@ export class LoadAndFill {
     const time = this.#time;
     const group = this.#groups.get(request.options.group);
     assert(group !== undefined, 'the loader group of a load exists in its cache');
-    // Decoding may throw, so it is done before the load takes a permit.
+    // Decode before acquiring a permit from the loader group, because decoding may throw.
     const staleValue = stale?.forReader();
     const key = reporter.keyOf(name);
     const origin = request.within === undefined ? 'direct' : 'nested';
@@ -174,8 +178,8 @@ export class LoadAndFill {
   /**
    * Reports a failed load, and releases its load lease.
    *
-   * @returns 'abandoned' if the caller that started the load has aborted. Its signal may have caused the failure, so
-   *   the other callers should load again instead of receiving the error.
+   * @returns 'abandoned' if the caller that started the load has aborted. The abort may have caused the failure, so the
+   *   other callers should retry the load instead of receiving the error.
    */
   handleFailure(
     { key: name, request }: LoadTarget,
@@ -205,7 +209,7 @@ export class LoadAndFill {
     return 'failed';
   }
 
-  /** Creates the error for a read whose answer says that a recent load of the key failed. */
+  /** Creates the error that a read rejects with when the server reports a recent failed load of the key. */
   sharedErrorOf(name: string, { error }: FailedAnswer): ClientError {
     const message = `A recent load of '${this.#reporter.keyOf(name)}' failed: ${error}`;
     return new ClientError('LOAD_FAILED', message, { cause: this.#sharedErrors.causeOf(name, error) });
@@ -240,8 +244,8 @@ export class LoadAndFill {
   }
 
   /**
-   * Encodes and decodes a result that will not be stored, so that callers get the same value that a hit would return.
-   * If the node is cut off from its cluster, this process also remembers the result for a moment.
+   * Encodes and decodes a result even though it will not be stored. This gives callers the same value that a cache hit
+   * would return. If the node is partitioned from its cluster, this process also keeps the result in memory briefly.
    */
   encodeUnstored({ key: name, request }: LoadTarget, loaded: Loaded): Stored | undefined {
     if (loaded.value === undefined && !loaded.isAbsent) return undefined;
@@ -252,8 +256,8 @@ export class LoadAndFill {
   }
 
   /**
-   * Looks for a value that this process has just loaded, but only if the answer comes from a node that cannot store
-   * values. If there is such a value, the load lease that the answer granted is released.
+   * If the answer comes from a node that cannot store values, this method looks for a value that this process has just
+   * loaded. If it finds one, it releases the load lease in the answer.
    */
   findUnstored(name: string, answer: Answer): Stored | undefined {
     const { staleMs } = answer;

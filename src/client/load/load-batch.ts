@@ -6,12 +6,12 @@
  *   read c ──> wait   ├─ all reads are answered ──> the loader group has room ──> loader([b, d]) ──> b, d
  *   read d ──> load ──┘        (another process loads c)
  *
- * Before a batch calls its loader, it waits for the server's answers, which arrive within the deadline. It does not
- * wait for loads in other processes, so overlapping batches cannot block each other. If another process fails to load a
- * key, the loader is called again for that key.
+ * A batch calls its loader once the server has replied for all keys or the deadline has passed. The batch does not wait
+ * for loads in other processes first, so overlapping batches cannot block each other. If another process fails to load
+ * a key, the loader is called again for that key.
  *
- * Background loads get a separate call of the loader, so that they do not delay any caller. A background load is either
- * an early refresh, or a reload after a stale value has been returned.
+ * The loader is called separately for keys that are loaded in the background, so that those keys do not delay any
+ * caller. A background load is either an early refresh, or a reload after a stale value has been returned.
  */
 
 import { types } from 'node:util';
@@ -116,7 +116,8 @@ export class LoadBatch {
       calls.push(call);
     }
     call.size++;
-    // `readFinished` normally starts the loader, but that method will not be called if no read is in flight.
+    // Normally, `readFinished` starts the loader. If no read is in flight, that method will not be called, so the
+    // loader is started here.
     if (this.#reads === 0) void endOfTick.then(() => this.#begin());
     return call;
   }
@@ -134,7 +135,10 @@ export function batchOf({ loader }: LoadRequest): LoadBatch | undefined {
   return loader instanceof LoadBatch ? loader : undefined;
 }
 
-/** One call of the loader. It takes a single permit from the loader group, however many keys it loads. */
+/**
+ * One call of the loader. The call counts once against the loader group's concurrency limit, regardless of the number
+ * of keys.
+ */
 export class LoaderCall {
   size = 0;
   readonly admitted: Promise<LoadPermit>;
@@ -154,8 +158,8 @@ export class LoaderCall {
   }
 
   /**
-   * Acts as the loader of a single key. This function is called for all keys of the LoaderCall in the same tick, and
-   * those keys share one result.
+   * Adapts the batch loader to the interface of a single-key loader. This function is called once per key. All of these
+   * calls happen in the same tick, and share one run of the batch loader.
    */
   readonly loader = async (context: LoadContext): Promise<unknown> => {
     this.#contexts.set(context.key, context);

@@ -13,17 +13,23 @@ import { watchPromise } from '../watched-promise.js';
 import { type Caller, type LoadRequest, whenSettled } from './load-request.js';
 import type { Load, SingleFlight } from './single-flight.pure.js';
 
-/** How long a cycle of several loaders may last before it is broken. */
+/** How long several loaders may wait for each other in a cycle before a read is rejected with LOAD_CYCLE. */
 const CYCLE_MS = 2_000;
 
-/** A running loader is represented by its permit, which also lists its nested reads. */
+/**
+ * Detects cycles between loaders. It identifies each running loader by the permit that the loader group issued. The
+ * permit also lists the loader's nested reads.
+ */
 export class LoadCycles {
   readonly #flights: SingleFlight<Caller>;
   readonly #reporter: Reporter;
   readonly #time: TimeSource;
   /** The most recently started loader of each key. The entry is removed when that loader finishes. */
   readonly #loaderOfKey = new Map<string, LoadPermit>();
-  /** The loader of each load. After an invalidation, one key can have several concurrent loads. */
+  /**
+   * Maps each load to the loader that is running for it. After an invalidation, one key can have several concurrent
+   * loads.
+   */
   readonly #loaderOfLoad = new WeakMap<Load<Caller>, LoadPermit>();
   /** The number of nested reads in progress for each key. */
   readonly #nestedReads = new Map<string, number>();
@@ -65,9 +71,9 @@ export class LoadCycles {
   }
 
   /**
-   * Rejects a nested read if it is waiting, directly or indirectly, for the loader that started it. If a loader reads
-   * its own key, the read is rejected immediately. A longer cycle is checked again after CYCLE_MS, because one of its
-   * loaders may stop waiting and finish, which breaks the cycle.
+   * Rejects a nested read that depends, directly or indirectly, on the result of the loader that made the read. If a
+   * loader reads its own key, the read is rejected immediately. A longer cycle is checked again after CYCLE_MS, because
+   * one of its loaders may stop waiting and finish, which breaks the cycle.
    */
   rejectIfInCycle(caller: Caller): void {
     const keys = this.#cycleOf(caller);
@@ -86,7 +92,8 @@ export class LoadCycles {
   #awaitedLoader({ load, request }: Caller): LoadPermit | undefined {
     if (request.wait?.isAwaited !== true || load?.isLoading !== true) return undefined;
     const own = this.#loaderOfLoad.get(load);
-    // A load without a loader is waiting for the holder of the load lease, which may be another load in this process.
+    // If this load has not started a loader, it is waiting for whoever holds the load lease. The holder may be another
+    // load in this process.
     if (own === undefined) return this.#loaderOfKey.get(load.key);
     return own.hasEnded ? undefined : own;
   }
@@ -133,8 +140,8 @@ export class NestedWait {
 }
 
 /**
- * Calls `read`. For a nested read, it also tracks whether the promise is awaited. If the nested read is slow, the
- * permit of the outer loader is paused until the read finishes.
+ * Calls `read`. For a nested read, it also tracks whether the promise is awaited. If the nested read is slow, the outer
+ * loader stops counting against its concurrency limit until the read finishes.
  */
 export function watchIfNested<T>({ within, wait }: LoadRequest, read: () => Promise<T>): Promise<T> {
   return within === undefined || wait === undefined ? read() : wait.watch(within.waitFor(read));

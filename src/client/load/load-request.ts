@@ -8,7 +8,8 @@ import type { NestedWait } from './load-cycles.js';
 import type { LoadCaller } from './single-flight.pure.js';
 
 /**
- * The argument of a loader. It describes the load, and lets the loader decide how its result is stored.
+ * The context object that is passed to a loader. It describes the load, and lets the loader decide how its result is
+ * stored.
  *
  * @typeParam T The type of the stale value.
  * @example
@@ -66,9 +67,9 @@ export interface LoadRequest {
   readonly part: string;
   readonly loader: Loader<unknown> | LoadBatch;
   readonly options: ResolvedLoadOptions;
-  /** If the call was made inside another loader, this is the permit of that loader. */
+  /** If another loader made this call, this field holds that loader's concurrency permit. */
   readonly within: LoadPermit | undefined;
-  /** If the call was made inside another loader, this tracks whether that loader awaits the result. */
+  /** If another loader made this call, this object tracks whether the outer loader awaits the result. */
   readonly wait: NestedWait | undefined;
   /** The caller's signal. If the signal aborts and the loader then fails, other callers do not receive the error. */
   readonly signal: AbortSignal | undefined;

@@ -1,13 +1,14 @@
 /**
- * Lets reads sleep while another process loads their key. A read wakes up when the server reports that the load has
+ * Suspends a read while another process loads the same key. A read wakes up when the server reports that the load has
  * finished, or after a timeout.
  *
  *   since = sequence --> send the read --> answer "wait" --> sleep(key, since, ms) --> read again
  *
  * The notification may arrive after the read was sent but before the read goes to sleep. To avoid losing the
- * notification, every wake-up gets a sequence number, and the last MAX_REMEMBERED wake-ups are remembered. If a read is
- * so old that its wake-up may have been forgotten, the read does not sleep. At worst, this causes one unnecessary
- * request to the server. For a read that never waits, the only cost is copying a number.
+ * notification, every wake-up gets a sequence number, and the last MAX_REMEMBERED wake-ups are remembered. If a read
+ * was sent before the oldest remembered wake-up, it may have missed its notification, so it does not sleep. At worst,
+ * this causes one unnecessary request to the server. A read that never waits only has to save the current sequence
+ * number.
  */
 import type { Timer, TimeSource } from '../time.js';
 
@@ -38,7 +39,10 @@ class Sleeper {
 
 export class LoadWaiters {
   #sequence = 0;
-  /** Wake-ups up to this sequence number may have been forgotten, so reads that were sent earlier must not sleep. */
+  /**
+   * The highest sequence number whose wake-up may have been discarded. A read that was sent before that wake-up must
+   * not sleep.
+   */
   #forgottenAt = 0;
   readonly #sleepers = new Map<string, Set<Sleeper>>();
   readonly #remembered = new Map<string, number>();

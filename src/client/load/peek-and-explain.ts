@@ -18,7 +18,7 @@ import { noteUnreadable, readAnswer, unreadableError, type ValueCodec } from '..
 export interface Peeked<T = unknown> {
   /** The stored value. It is `undefined` if the entry was stored by `ctx.notFound()`. */
   readonly value: T | undefined;
-  /** A value is fresh until its `ttl` has passed or it is expired with `cache.expire()`. After that, it is stale. */
+  /** A value is fresh until its `ttl` has passed or `cache.expire()` is called for its key. After that, it is stale. */
   readonly state: 'fresh' | 'stale';
   /**
    * For a fresh value, this is the number of milliseconds until it becomes stale, or `Infinity` if it never does. For a
@@ -26,9 +26,9 @@ export interface Peeked<T = unknown> {
    */
   readonly ms: number;
   /**
-   * The lead time for early refreshes, in milliseconds. A read starts an early refresh if the value will become stale
-   * within a window of two to four times the lead time. The lead time grows with the duration of the load and with the
-   * lifetime of the value. If the lead time is 0, the value is not refreshed early.
+   * The lead time for early refreshes, in milliseconds. A read starts an early refresh if the remaining lifetime is
+   * below a random threshold. That threshold is two to four times the lead time. The lead time grows with the duration
+   * of the load and with the lifetime of the value. If the lead time is 0, the value is not refreshed early.
    */
   readonly leadMs: number;
 }

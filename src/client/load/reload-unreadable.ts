@@ -1,17 +1,17 @@
 /**
  * Replaces a fresh value that this process cannot decode, for example because another serializer wrote it. The key is
- * marked as stale, and then loaded by the usual rules.
+ * marked as stale, and then reloaded like any other stale key.
  *
- * Marking a key as stale revokes its load lease. If several processes could not decode the value and all marked it as
- * stale, they would keep revoking each other's load leases, and their fills would be refused. To avoid this, a process
- * first asks for the load lease in the mode 'early'. The answer decides what happens next:
+ * Marking a key as stale revokes its load lease. If several processes did this at the same time, they would keep
+ * revoking each other's load leases, and the server would refuse their results. To avoid this, a process first asks for
+ * the load lease in the mode 'early'. The answer decides what happens next:
  *
  *   refresh          This process has the load lease. It marks the key as stale, and asks again.
  *   hit              Another process has the load lease. This one pauses, and asks again.
  *   anything else    The value is no longer fresh, so the usual rules apply to this answer.
  *
  * After the last pause in PAUSES_MS, the key is marked as stale even without the load lease. There are two reasons for
- * this. A server that is out of memory never grants a load lease. Also, the holder of the lease may be the very process
+ * this. A server that is out of memory never grants a load lease. Also, the process that holds the lease may be the one
  * that writes the unreadable values.
  */
 
@@ -32,7 +32,7 @@ interface ReloadOptions {
   readonly time: TimeSource;
 }
 
-/** Resolves to a new answer, which replaces the unreadable hit. */
+/** Resolves to a new answer from the server. Use it instead of the answer whose value could not be decoded. */
 export async function reloadUnreadable(name: string, options: ReloadOptions): Promise<Answer> {
   const { ask, codec, time, waiters } = options;
   const { deadlineMs } = options.dispatcher;
@@ -46,7 +46,7 @@ export async function reloadUnreadable(name: string, options: ReloadOptions): Pr
       continue;
     }
     const { ms, staleMs, status, token } = answer;
-    // The key cannot be marked as stale without a token, or on a node that is cut off from its cluster.
+    // Marking the key as stale requires a load lease token, and a node that is not partitioned from its cluster.
     if (status !== 'refresh' || token === undefined || staleMs !== undefined) return answer;
     const isStale = ms > 0;
     if (isStale) return answer;

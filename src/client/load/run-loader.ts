@@ -19,8 +19,8 @@ import type { LoadStart } from './unstored-values.pure.js';
 const OVERTIME_MS = 60_000;
 
 /**
- * Callers wait for a 'foreground' load, so it keeps the process alive. A 'background' load does not, because only later
- * reads need its result.
+ * A 'foreground' load keeps the process alive, because callers are waiting for it. A 'background' load lets the process
+ * exit, because only later reads need its result.
  */
 export type LoadMode = 'foreground' | 'background';
 
@@ -34,7 +34,10 @@ export interface Loaded {
   readonly tags: readonly string[];
   /** Set if the loader assigned an invalid `ttl` or invalid `tags`. The value is not stored in that case. */
   readonly problem?: ClientError | undefined;
-  /** The start of the load. It is only set if no node can store the result (see unstored-values.pure.ts). */
+  /**
+   * Records when the load started. This field is set only if no node can store the result (see
+   * unstored-values.pure.ts).
+   */
   readonly since?: LoadStart | undefined;
 }
 

@@ -1,11 +1,11 @@
 /**
  * A Map for entries that exist only briefly, such as the reads that are in flight.
  *
- * When entries are added to and deleted from an ordinary Map all the time, V8 keeps replacing its hash table. Each old
- * table keeps all later ones in memory until the next full garbage collection, which makes reads about 20 % slower. To
- * avoid this, `delete` only sets the entry to undefined. When the Map has grown past a limit, the entries that are
- * still in use are moved to a new Map. As a result, up to MIN_ENTRIES keys stay in memory even after all entries have
- * been deleted.
+ * Frequent insertions and deletions in an ordinary Map make V8 replace the Map's hash table repeatedly. Each old table
+ * references the next one, so they all stay in memory until the next full garbage collection. This makes reads about 20
+ * % slower. To avoid this, `delete` only sets the entry to undefined. When the Map has grown past a limit, the entries
+ * that are still in use are moved to a new Map. As a result, up to MIN_ENTRIES keys stay in memory even after all
+ * entries have been deleted.
  */
 const MIN_ENTRIES = 1_024;
 

@@ -6,9 +6,8 @@
  *                      first callers join      later callers join                         nobody can join
  *
  * "First callers" join before the request is sent to the node, and "later callers" join after that. The difference
- * matters because a value is known to be valid only at one moment: when the node returns it, or accepts it as a fill. A
- * caller that arrives after that moment must not receive the value, because the key may have been invalidated in
- * between:
+ * matters because the node confirms a value only at one moment, when it returns or stores the value. A caller that
+ * arrives after that moment must not receive the value, because the key may have been invalidated in between:
  *
  *   this process                                  another process
  *   misses k; the loader reads the old row
@@ -25,17 +24,17 @@
  *   failed     the loader threw an error                         error           error
  *   abandoned  the loader failed after its caller had aborted    read again      read again
  *
- * First callers receive the loaded value without waiting for the reply to the fill (see `takeFirst`). A caller that
- * arrives during the fill starts a new read, because the node may already have processed both the fill and a later
- * invalidation.
+ * First callers receive the loaded value without waiting for the reply to the fill (see `takeFirst`). If a caller
+ * arrives while the fill is in flight, it starts a new read. By then, the node may already have stored the value and
+ * invalidated it again.
  *
- * While no node replies, only one loader runs per key at a time. New callers still ask the node first. If they get no
- * reply, they wait for the running loader to finish and then share the next run (see `unanswered`). They cannot use the
- * result of the running loader, because the data that it read may have been invalidated before they arrived.
+ * Even while no node is reachable, only one loader runs per key at a time. New callers still ask the node first. If
+ * they get no reply, they wait for the running loader to finish and then share the next run (see `unanswered`). The new
+ * callers cannot use the running loader's result, because its data may have been invalidated before they arrived.
  *
- * Callers that have to read again become first callers of the next load, so no caller waits forever. After
- * `invalidate`, nobody can join the current load of that key, since its fill will be refused. Call `invalidate` when an
- * invalidation is sent, and again when it is acknowledged.
+ * A caller that has to read again joins the next load before its request is sent. The caller can therefore use that
+ * load's result, and never waits forever. After `invalidate`, nobody can join the current load of that key, since its
+ * fill will be refused. Call `invalidate` when an invalidation is sent, and again when it is acknowledged.
  *
  * The table costs one Map lookup per read and one array per load. `leave` scans the callers of one load.
  */
@@ -45,7 +44,10 @@ import { ShortLivedMap } from './short-lived-map.pure.js';
 /** A caller that waits for a load. `SingleFlight` maintains the fields `load` and `isFirst`. */
 export interface LoadCaller<Caller extends LoadCaller<Caller>> {
   load: Load<Caller> | undefined;
-  /** True if the caller arrived before the node was asked, or before a loader without a load lease started. */
+  /**
+   * True if the caller arrived before the request was sent to the node. If the loader runs without a load lease, it is
+   * true if the caller arrived before the loader started.
+   */
   isFirst: boolean;
   readonly request?: unknown;
 }
@@ -78,15 +80,15 @@ export class Load<Caller extends LoadCaller<Caller>> {
 export interface Settled<Caller extends LoadCaller<Caller>> {
   readonly callers: Caller[];
   /**
-   * A new load for the callers that have to read again, which the owner must start. It is undefined if there are no
-   * such callers, or if they have joined an existing load.
+   * A new load for the callers that have to read again. The owner of the finished load must start it. It is undefined
+   * if there are no such callers, or if they have joined an existing load.
    */
   readonly next: Load<Caller> | undefined;
 }
 
 export class SingleFlight<Caller extends LoadCaller<Caller>> {
   readonly #joinable = new ShortLivedMap<Load<Caller>>();
-  /** For each key, the load that is running its loader because no node replied. */
+  /** Maps each key to the load that got no reply from a node and is now running its loader. */
   readonly #unanswered = new Map<string, Load<Caller>>();
   #inFlight = 0;
 
@@ -126,7 +128,7 @@ export class SingleFlight<Caller extends LoadCaller<Caller>> {
     return load;
   }
 
-  /** Ends the gathering stage. Call this just before the node is asked or the loader starts. */
+  /** Ends the gathering stage. Call this method just before you send the request to the node or start the loader. */
   asked(load: Load<Caller>): void {
     assertStage(load, 'gathering', 'ask the node for');
     load.stage = 'asked';
@@ -135,7 +137,8 @@ export class SingleFlight<Caller extends LoadCaller<Caller>> {
   /**
    * Records that a loader is starting without a load lease. All current callers become first callers, because they
    * arrived before the loader read anything. Callers that join from now on are later callers, because they may arrive
-   * after an invalidation. Such an invalidation would go unnoticed, since there is no fill that the node could refuse.
+   * after an invalidation. This process would not notice such an invalidation, because the result is never sent to the
+   * node for confirmation.
    */
   loading(load: Load<Caller>): void {
     assertStage(load, 'asked', 'run the loader for');
@@ -144,7 +147,8 @@ export class SingleFlight<Caller extends LoadCaller<Caller>> {
 
   /**
    * Records that no node has replied. Returns true if the owner should run the loader. Returns false if another load of
-   * the key is already in the same situation. In that case, the callers have been moved to the other load.
+   * the key also got no reply and is already running its loader. In that case, the callers have been moved to the other
+   * load.
    */
   unanswered(load: Load<Caller>): boolean {
     assertStage(load, 'asked', 'report a missing answer for');
@@ -164,7 +168,10 @@ export class SingleFlight<Caller extends LoadCaller<Caller>> {
     return false;
   }
 
-  /** Removes and returns the first callers, who receive the value whether or not the node accepts the fill. */
+  /**
+   * Removes and returns the callers that have `isFirst` set. They receive the value even if the node refuses to store
+   * it.
+   */
   takeFirst(load: Load<Caller>): Caller[] {
     const all = load.callers;
     const first = all.filter(isFirst);

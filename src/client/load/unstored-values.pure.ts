@@ -1,10 +1,10 @@
 /**
- * Briefly remembers loaded values in this process while the node for their keys cannot store anything. Otherwise, the
- * loader would have to run for every read.
+ * Keeps loaded values in memory for a short time if the responsible node cannot store them. Otherwise, the loader would
+ * have to run for every read.
  *
- * A replica cannot store anything while it is cut off from its primary. Such a replica grants a load lease with each
- * read and reports how stale its data may be, but it refuses every fill. Reads still go to the replica first. If the
- * replica has no fresh value, the read returns the value that this process loaded within the last RETENTION_MS.
+ * A replica cannot store anything while it is disconnected from its primary. Such a replica grants a load lease with
+ * each read and reports how stale its data may be, but it refuses every fill. Reads still go to the replica first. If
+ * the replica has no fresh value, the read returns the value that this process loaded within the last RETENTION_MS.
  * However, a remembered value is not used if it could be older than the replica's own data:
  *
  *   replica of a dead primary    no value, 200 ms behind     the client loads the value and remembers it
@@ -51,7 +51,7 @@ export class UnstoredValues<V extends {}> {
   }
 
   /**
-   * Returns the remembered value, provided that its load began no more than `behindMs` ago.
+   * Returns the remembered value if its load started within the last `behindMs` milliseconds.
    *
    * @param behindMs How stale the node's data may be, as reported in its answer to the read.
    */

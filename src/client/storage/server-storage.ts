@@ -1,6 +1,6 @@
 /**
- * Storage on one or more servers. routing/discovery.ts detects what kind of servers they are, and provides the matching
- * router.
+ * Sets up a cache that stores its values on one or more servers. routing/discovery.ts detects what kind of servers they
+ * are, and provides the matching router.
  */
 import { shown } from '../call-options.js';
 import type { CacheConnection } from '../connection/cache-connection.js';

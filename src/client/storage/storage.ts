@@ -3,7 +3,7 @@ import { ClientOptionsError } from '../errors.js';
 import type { EngineSource } from '../routing/engine-source.js';
 import type { FeedSources } from '../routing/feed-sources.js';
 
-/** Where a cache keeps its values: on servers, behind an existing client, or in memory. */
+/** The storage backend of a cache: a set of servers, an existing Redis client, or the memory of this process. */
 export interface Storage {
   readonly startEngine: (listener: EngineListener, options: EngineOptions) => EngineSource;
   readonly feeds: FeedSources;

@@ -73,7 +73,10 @@ export function asStored({ name, reads }: Serializer): Serializer {
   return { name, reads, encode: (value) => value as string, decode: (data) => data };
 }
 
-/** Stands in for a stored value that the serializer could not decode. It holds the data as a string, and the error. */
+/**
+ * A placeholder for a stored value that the serializer could not decode. It holds the raw data as a string, together
+ * with the decoding error.
+ */
 export class Unreadable {
   readonly text: string;
   readonly cause: unknown;
@@ -108,7 +111,9 @@ export class CacheSerializer implements Serializer {
   }
 }
 
-/** Converts the result of `encode` to a string or to bytes, whichever `decode` would receive on a hit. */
+/**
+ * Converts the result of `encode` to the form that `decode` receives on a cache hit, which is either a string or bytes.
+ */
 export function asRead({ reads }: Serializer, data: string | Uint8Array): string | Uint8Array {
   if (reads === 'bytes') return typeof data === 'string' ? Buffer.from(data, 'utf8') : data;
   return typeof data === 'string' ? data : Buffer.from(data).toString('utf8');

@@ -8,7 +8,7 @@
  *
  * - If a cache stored the data, presumably with another serializer, the key is treated as missing.
  * - If another program stored it with SET, the data is returned as a string.
- * - Counters have no load time either. They consist of decimal digits, whichever serializer the cache uses.
+ * - Counters have no load time either. They are stored as decimal digits, regardless of the serializer.
  */
 import type { ResolvedLoadOptions } from '../call-options.js';
 import type { Answer } from '../drivers/answer.js';
@@ -42,15 +42,20 @@ export interface ValueCodec {
 }
 
 const INTEGER = /^(0|-?[1-9]\d*)$/;
-/** The number of characters in Number.MIN_SAFE_INTEGER. */
+/** The length of Number.MIN_SAFE_INTEGER as a decimal string. */
 const MAX_INTEGER_CHARS = 17;
 
-/** A use of a value is 'exclusive' if nobody will read the value afterwards, and 'shared' if somebody still may. */
+/**
+ * Says whether a reader needs its own clone of a value. 'exclusive' means that no other reader will follow, so no clone
+ * is needed. 'shared' means that other readers may follow.
+ */
 export type ValueUse = 'shared' | 'exclusive';
 
 /** A decoded value that several callers read. If one reader modifies its result, the others must not see the change. */
 export interface Stored extends NearValue {
-  /** Returns the value for one more reader. Unless the value is frozen or the use is exclusive, it returns a clone. */
+  /**
+   * Returns the value to give to a reader. The result is a clone, unless the value is frozen or `use` is 'exclusive'.
+   */
   forReader(use?: ValueUse): unknown;
 }
 
@@ -96,8 +101,8 @@ class Decoded implements Stored {
 }
 
 /**
- * Returns true for the built-in serializers. The cache knows that they store integers as decimal digits, and it checks
- * whether they change a value (value-losses.ts).
+ * Returns true for the built-in serializers. These serializers are known to store integers as decimal digits. The cache
+ * also checks their values for lossy conversions (value-losses.ts).
  */
 export function isBuiltIn(serializer: Serializer): boolean {
   return serializer === jsonSerializer || serializer === structuredSerializer;
@@ -181,7 +186,7 @@ export interface Encoded {
 }
 
 /**
- * Encodes a loaded value, and decodes it again as a hit would.
+ * Encodes a loaded value and decodes it again, which gives the same result as a later cache hit.
  *
  * @throws {ClientError} With the code VALUE, if either step fails.
  */

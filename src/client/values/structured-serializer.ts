@@ -1,7 +1,7 @@
 /**
- * A serializer for values that JSON would change. It writes plain JSON if that preserves the value. Otherwise it writes
- * `~`, followed by JSON in which each special value is replaced by a marked array. The first element of a marked array
- * is a string that consists of `~` and the name of the type:
+ * A serializer for values that do not survive a JSON round trip. It writes plain JSON if that preserves the value.
+ * Otherwise it writes `~`, followed by JSON in which each special value is replaced by a marked array. The first
+ * element of a marked array is a string that consists of `~` and the name of the type:
  *
  *   { name: 'Ada' }              {"name":"Ada"}
  *   { at: new Date(7) }          ~{"at":["~Date",7]}
@@ -200,7 +200,7 @@ class Writer {
 // -- Decoding
 
 /**
- * Replaces marked arrays with the values that they stand for, in place. Throws for an unknown type, which a newer
+ * Replaces each marked array, in place, with the value that it encodes. Throws for an unknown type, which a newer
  * version of the serializer may have written.
  */
 function read(part: unknown): unknown {

@@ -1,10 +1,11 @@
 /**
  * Detects values that a built-in serializer cannot store unchanged. TypeScript cannot catch this mistake. JSON changes
- * many types, while `structuredSerializer` changes only class instances. Each kind of loss is reported once, with the
- * `lossyValue` event, or with a process warning if the event has no listener.
+ * many types, while `structuredSerializer` changes only class instances. Each kind of lossy conversion is reported once
+ * through the `lossyValue` event. If the event has no listener, a process warning is emitted instead.
  *
- * To keep the cost low, only the first FIRST_VALUES stored values are inspected, and after that one in SAMPLE_EVERY. An
- * inspection stops after MAX_PARTS properties and array elements. `npm run bench -- values` measures the cost.
+ * To keep the cost low, only a sample is inspected. The sample consists of the first FIRST_VALUES stored values, and
+ * then one out of every SAMPLE_EVERY values. An inspection stops after MAX_PARTS properties and array elements.
+ * `npm run bench -- values` measures the cost.
  */
 
 import { types } from 'node:util';
@@ -65,7 +66,7 @@ export class ValueLosses {
   }
 }
 
-/** One inspection of a value. It finds the first loss of a kind that has not been reported yet. */
+/** One inspection of a value. It stops at the first lossy conversion whose kind has not been reported yet. */
 class Search {
   readonly #known: ReadonlySet<string>;
   readonly #isJson: boolean;

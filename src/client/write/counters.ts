@@ -1,14 +1,14 @@
 /**
- * Implements `increment`. Calls for one key are added up and sent as one command if they are made within
- * `combineWithin`, or while an earlier write of the key is in flight. Each call still resolves to the value that it
- * would have received on its own:
+ * Implements `increment`. Increments of the same key can be summed and sent as one command. This happens if they are
+ * made within `combineWithin`, or while an earlier write of the key is in flight. Each call still resolves to the same
+ * value as if it had been sent separately:
  *
  *   increment(k, 1)   increment(k, 2)   increment(k, 1)   ──>   the server adds 4, and replies 104
  *   resolves to 101   resolves to 103   resolves to 104
  *
- * A counter is stored as decimal digits regardless of the serializer, so that the server can add to it. If `set` has
- * stored a number in another format, the first increment decodes that number in the client and asks the server to
- * convert the entry to digits.
+ * A counter is stored as decimal digits regardless of the serializer, so that the server can add to it. `set` may have
+ * stored a number in another format. In that case, the first increment decodes the number in the client, and asks the
+ * server to rewrite it as digits.
  *
  * A command that may have been executed is never retried, so nothing is counted twice.
  */
@@ -55,7 +55,7 @@ interface Batch {
 
 export class Counters {
   readonly #options: CountersOptions;
-  /** For each key, the batch that further calls may join. */
+  /** Maps each key to the batch of increments that is still accepting calls. */
   readonly #batches = new Map<string, Batch>();
 
   constructor(options: CountersOptions) {
@@ -93,7 +93,7 @@ export class Counters {
     for (const name of this.#batches.keys()) if (name.startsWith(prefix)) this.sendPending(name);
   }
 
-  /** Calls `sendPending` for all counters whose waiting increments carry a tag. */
+  /** Calls `sendPending` for each counter that has waiting increments with the given tag. */
   sendPendingWithTag(tag: string): void {
     for (const [name, { options }] of this.#batches) if (options.tags.includes(tag)) this.sendPending(name);
   }

@@ -12,8 +12,8 @@
  *   begin ...           begin            Both are sent together. Overlapping writers store nothing, in either order.
  *   fill ...            fill             Both are sent together. The server refuses a fill that a write has overtaken.
  *
- * counters.ts adds up consecutive increments. The length of the queue is also limited, because some kinds of write
- * cannot be merged when they alternate.
+ * counters.ts adds up consecutive increments. Merging is not always possible when different kinds of write alternate,
+ * so the queue also has a maximum length.
  */
 import { ClientError } from '../errors.js';
 
@@ -30,12 +30,15 @@ export type WriteKind = 'set' | 'delete' | 'expire' | 'begin' | 'fill' | 'increm
  * write.
  */
 const MAX_PROTECTED_WRITES = 8;
-/** A queue of this length rejects further increments, and `writeThrough` continues without a load lease. */
+/**
+ * The length at which a queue is full. Further increments are then rejected, and `writeThrough` continues without a
+ * load lease.
+ */
 const MAX_WRITES = 128;
 
 /**
- * A new write may overtake certain waiting writes in order to join an earlier write of the same kind. This table lists
- * the kinds that each kind may overtake.
+ * A new write can be merged with an earlier write of the same kind, even if certain other writes are queued between
+ * them. For each kind of write, this table lists the kinds that it may skip over.
  */
 const MAY_PASS: Partial<Record<WriteKind, readonly WriteKind[]>> = {
   delete: ['fill'],
@@ -78,8 +81,9 @@ export function enqueue(queue: Write[], write: Write): Promise<unknown> {
   const { outcome } = same ?? write;
   for (const { resolve, reject } of dropped) outcome.then(() => resolve(true), reject);
   if (kind !== 'delete' || (same === undefined && dropped.length === 0)) return outcome;
-  // A delete reports whether it found an entry. If this delete replaced a write, it would have found that write's
-  // entry. If it only joined an earlier delete, it would have found nothing.
+  // A delete reports whether the key had an entry, and merging must not change that result. If this delete replaced a
+  // queued write, the result is true, because that write would have created an entry. If it was only merged with an
+  // earlier delete, the result is false.
   return outcome.then(() => dropped.length > 0);
 }
 
@@ -111,8 +115,8 @@ function waitingToJoin(queue: readonly Write[], kind: WriteKind): Write | undefi
 function accompany(first: Write, write: Write): Promise<unknown> {
   first.companions ??= [];
   first.companions.push(write);
-  // If `first` fails without being sent, its companions must fail too. If `first` is sent, its companions settle before
-  // it does, so this handler has no effect.
+  // If `first` fails without being sent, the writes that were merged with it must fail too. If `first` is sent, those
+  // writes settle before `first` does, so this handler has no effect.
   first.outcome.catch(write.reject);
   return write.outcome;
 }

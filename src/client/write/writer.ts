@@ -4,8 +4,8 @@
  *
  * Calls for one key must take effect in the order in which they were made. The Dispatcher guarantees this order for the
  * writes that it has received. However, two kinds of call reach the Dispatcher late: the keys of a large batch, and
- * increments that are waiting for `combineWithin`. Each method here therefore first sends any such earlier calls for
- * its key.
+ * increments that are waiting for `combineWithin`. Each method in this file therefore sends those delayed calls for its
+ * key before it sends its own command.
  *
  * The invalidation of a tag or a prefix waits for earlier writes to the affected keys. Later calls do not wait for the
  * invalidation.
@@ -45,7 +45,7 @@ export interface WriterOptions {
   readonly random: RandomSource;
 }
 
-/** The serialized value, the error that prevented serializing it, or undefined if its `ttl` is 0. */
+/** The result of serializing a value: either the payload or the error. It is undefined if the value's `ttl` is 0. */
 type Encoding = Payload | { readonly error: unknown } | undefined;
 
 const nothing = (): void => {};
@@ -291,7 +291,10 @@ export class Writer {
     return encodeLoaded(this.#codec, key, loaded, jitteredTtl(ttlMs, jitter, this.#random), options).payload;
   }
 
-  /** Runs a batch whose `start` function expects names instead of keys. An invalid key does not affect the others. */
+  /**
+   * Runs a batch, and converts each key to its name on the server before passing it to `request.start`. An invalid key
+   * does not affect the others.
+   */
   #runBatch<V>(operation: string, request: BatchRequest<V>): Promise<number> {
     const start = (key: string, value: V): StartedCall => {
       try {
@@ -304,7 +307,8 @@ export class Writer {
       }
     };
     const done = this.#batches.run({ ...request, start });
-    // The keys that have not been sent yet must not be read from the near cache, or from a load in flight.
+    // Until the batch sends a key, reads must not get that key's old value from the near cache or from an in-flight
+    // load.
     for (const key of request.unsent.keys()) this.#local.forget(escapeName(request.prefix + String(key)));
     return done;
   }
