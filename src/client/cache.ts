@@ -554,7 +554,7 @@ export class Cache {
   }
 
   /**
-   * Returns the statistics of this cache in this process. A cache and its parts share the same statistics.
+   * Returns the statistics of this cache in this process. They include the calls on caches that `part()` has created.
    *
    * @returns A snapshot of the counters and the current state. This method does not contact the server.
    * @example

@@ -10,7 +10,7 @@
 import type { Timer, TimeSource } from './time.js';
 
 const STEP_MS = 25;
-/** This is longer than STEP_MS because timers always fire a little late, and that ordinary delay must still count. */
+/** Timers always fire a little late. This is longer than STEP_MS so that such a delay still counts as responsive time. */
 const MAX_STEP_MS = 2 * STEP_MS;
 
 /** Like `time.later`, but does not count the time during which the event loop is blocked. */

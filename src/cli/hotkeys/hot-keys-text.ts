@@ -21,7 +21,7 @@ export function hotKeysText(view: HotKeysView, columns: number, paint: Paint, sh
   const { keys, operations, busy, silent } = view;
   const lines = [
     keys.length === 0
-      ? `No key stands out among ${readableCount(operations)} operations per second.`
+      ? `No hot keys were found (${readableCount(operations)} operations per second).`
       : paint.dim(row('reads/s', 'writes/s', 'bytes/s', 'share', 'key')),
     ...keys.map((key) => keyRow(key, operations, shortens ? columns - 1 : Number.POSITIVE_INFINITY, paint)),
     ...busy.map(({ node, key, by }) =>

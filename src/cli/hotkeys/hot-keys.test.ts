@@ -84,7 +84,7 @@ describe('nuthatch hotkeys', () => {
     const text = hotKeysText({ ...view, silent: [] }, 100, paint);
     assert.match(
       text,
-      /^No key stands out among 90\.0k operations per second\.\n127\.0\.0\.1:\d+ is busy with writes of the key "counter"\. Split/,
+      /^No hot keys were found \(90\.0k operations per second\)\.\n127\.0\.0\.1:\d+ is busy with writes of the key "counter"\. Split/,
     );
   });
 });

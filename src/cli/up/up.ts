@@ -278,7 +278,7 @@ function memoryOf(
       words: `up to ${readableBytes(all.bytes)} per node, as configured (--max-memory)`,
     };
   const bytes = Math.min(range.max, Math.max(range.min, Math.floor(all.bytes / count)));
-  const words = `up to ${readableBytes(bytes)} per node: ${all.reason}, divided by ${count} (--max-memory)`;
+  const words = `up to ${readableBytes(bytes)} per node: ${all.reason}, shared by ${counted(count, 'node')} (change it with --max-memory)`;
   return { text: String(bytes), words };
 }
 

@@ -50,7 +50,7 @@ export interface Explanation {
   readonly name: string;
   /** A description of the storage, such as `'nuthatch 0.1.0 at 127.0.0.1:6379'`. */
   readonly engine: string;
-  /** The number of the node that is responsible for the key. This client numbers its nodes from 0. */
+  /** The index of the node that owns the key. This client numbers the nodes that it knows, starting at 0. */
   readonly node: number;
   /** The slot, shard and nodes of the key. It is `undefined` unless the cache uses a cluster. */
   readonly place: KeyPlace | undefined;

@@ -28,8 +28,8 @@ export interface ClusterOptions {
    */
   readonly announceHost?: string;
   /**
-   * The secret that all nodes of the cluster share, with at least 16 characters. It is required unless the node listens
-   * only on a loopback address. Default: none.
+   * The secret that all nodes of the cluster share. It must have at least 16 characters, and is required unless the node
+   * listens only on a loopback address. Default: none.
    */
   readonly secret?: string;
   /**
