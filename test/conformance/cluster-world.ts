@@ -5,7 +5,7 @@ import { startTestCluster, type TestCluster } from '#layers/testing';
 import { Connection } from '#src/client/connection/connection.js';
 import { utf8Text } from '#src/client/connection/string-decoders.js';
 import { ClusterRouter } from '#src/client/routing/cluster/cluster-router.js';
-import { nuthatchCluster } from '#src/client/routing/cluster/nuthatch-cluster.js';
+import { nuthatchClusterKind } from '#src/client/routing/cluster/nuthatch-cluster.js';
 import { hostTime } from '#src/client/time.js';
 import { DEADLINE_MS, type EngineWorld } from './world.js';
 
@@ -30,7 +30,7 @@ export async function startClusterWorld(): Promise<EngineWorld> {
       new ClusterRouter(
         {
           ...options,
-          kind: nuthatchCluster,
+          kind: nuthatchClusterKind,
           seeds,
           reads: 'primary',
           time: hostTime,

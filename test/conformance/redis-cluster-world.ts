@@ -1,9 +1,9 @@
 /** Runs the conformance suite on a real cluster of Redis or Valkey servers. */
 import { Random, textSlot } from '#layers/base';
-import { ClusterEngine, redisCluster as deprecatedRedisCluster } from '#layers/client';
+import { ClusterEngine, redisCluster } from '#layers/client';
 import { toHost, toInternalEngine } from '#src/client/deprecated/engine-adapters.js';
 import { ClusterRouter } from '#src/client/routing/cluster/cluster-router.js';
-import { redisCluster } from '#src/client/routing/cluster/redis/redis-cluster.js';
+import { redisClusterKind } from '#src/client/routing/cluster/redis/redis-cluster.js';
 import { hostTime } from '#src/client/time.js';
 import { RedisCluster } from '../harness/redis-cluster.js';
 import { DEADLINE_MS, type EngineWorld } from './world.js';
@@ -29,8 +29,8 @@ export async function startRedisClusterWorld(
         random: new Random(seed++),
       };
       if (api === 'internal')
-        return new ClusterRouter({ ...options, kind: redisCluster('redis', 'primary') }, listener);
-      const kind = deprecatedRedisCluster('redis', 'primary');
+        return new ClusterRouter({ ...options, kind: redisClusterKind('redis', 'primary') }, listener);
+      const kind = redisCluster('redis', 'primary');
       return toInternalEngine(new ClusterEngine({ ...options, kind }, toHost(listener)));
     },
     pass: (ms) => new Promise((resolve) => setTimeout(resolve, ms)),

@@ -19,8 +19,8 @@ import type {
 } from '../routing/cluster/cluster-kind.js';
 import { ClusterRouter } from '../routing/cluster/cluster-router.js';
 import type { ClusterTopology, ReadsFrom } from '../routing/cluster/cluster-routes.pure.js';
-import { nuthatchCluster } from '../routing/cluster/nuthatch-cluster.js';
-import { redisCluster as internalRedisCluster } from '../routing/cluster/redis/redis-cluster.js';
+import { nuthatchClusterKind } from '../routing/cluster/nuthatch-cluster.js';
+import { redisClusterKind } from '../routing/cluster/redis/redis-cluster.js';
 import { ForwardingEngine, fixedSource } from '../routing/engine-source.js';
 import type { FeedServers } from '../routing/feed-servers.js';
 import { StartupWait } from '../routing/startup-wait.js';
@@ -64,7 +64,7 @@ export class ClusterEngine extends InterceptableEngine {
       if (problem === undefined) startup.end();
       host.reachable(problem, home, server);
     });
-    const kind = options.kind === undefined ? nuthatchCluster : toInternalKind(options.kind);
+    const kind = options.kind === undefined ? nuthatchClusterKind : toInternalKind(options.kind);
     const router = new ClusterRouter(
       { ...options, kind, feedServers: options.feedServers ?? options.news },
       listener,
@@ -185,7 +185,7 @@ interface NodeEngine extends Engine {
 
 /** @deprecated Use `createCache({ url })`, which detects the kind of cluster automatically. */
 export function redisCluster(name: string, reads: ReadsFrom): ClusterKind {
-  const kind = internalRedisCluster(name, reads);
+  const kind = redisClusterKind(name, reads);
   return {
     name,
     movesKeys: kind.movesKeys,

@@ -11,7 +11,7 @@ import { type CacheBehavior, resolveBehavior, throwProblems } from '../options.j
 import { ClusterRouter } from '../routing/cluster/cluster-router.js';
 import { timePasses } from '../routing/cluster/cluster-stage.testkit.js';
 import { array, FakeCluster, type FakeNode } from '../routing/cluster/fake-cluster.testkit.js';
-import { nuthatchCluster } from '../routing/cluster/nuthatch-cluster.js';
+import { nuthatchClusterKind } from '../routing/cluster/nuthatch-cluster.js';
 import { fixedSource } from '../routing/engine-source.js';
 import { RETENTION_MS } from './unstored-values.pure.js';
 
@@ -46,7 +46,13 @@ async function withCutOff(
   const resolved = resolveBehavior({ deadline: '10s', ...behavior }, problems);
   throwProblems(problems);
   const seeds = [{ port: node.port, time, random: new Random(1) }];
-  const ofCluster = { kind: nuthatchCluster, seeds, reads: 'primary' as const, time, random: new Random(1) };
+  const ofCluster = {
+    kind: nuthatchClusterKind,
+    seeds,
+    reads: 'primary' as const,
+    time,
+    random: new Random(1),
+  };
   const cache = new Cache(
     new CacheCore(
       resolved,

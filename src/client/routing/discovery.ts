@@ -23,8 +23,8 @@ import { SharedWait } from '../shared-wait.js';
 import type { TimeSource } from '../time.js';
 import { ClusterRouter } from './cluster/cluster-router.js';
 import type { ReadsFrom } from './cluster/cluster-routes.pure.js';
-import { nuthatchCluster } from './cluster/nuthatch-cluster.js';
-import { redisCluster } from './cluster/redis/redis-cluster.js';
+import { nuthatchClusterKind } from './cluster/nuthatch-cluster.js';
+import { redisClusterKind } from './cluster/redis/redis-cluster.js';
 import { type EngineSource, RejectingEngine } from './engine-source.js';
 import type { FeedServers } from './feed-servers.js';
 import type { RingNode } from './ring/ring-nodes.pure.js';
@@ -146,7 +146,7 @@ export class Discovery implements EngineSource {
 
   #createClusterRouter({ kind: product }: FoundServer): ClusterRouter {
     const { servers: seeds, reads } = this.#options;
-    const kind = product === 'nuthatch' ? nuthatchCluster : redisCluster(product, reads);
+    const kind = product === 'nuthatch' ? nuthatchClusterKind : redisClusterKind(product, reads);
     // Every router must assign a key to the same invalidation queue (its home), so that pending invalidations survive a
     // change of router.
     const homeOf = (key: string): number => this.#standalone.homeOf(key);

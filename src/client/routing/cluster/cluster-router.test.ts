@@ -10,7 +10,7 @@ import { jsonSerializer } from '../../values/serializer.js';
 import { ClusterRouter } from './cluster-router.js';
 import { KEY, lateOutcome, outcome, withCluster } from './cluster-stage.testkit.js';
 import { array, FakeCluster, withPrimary } from './fake-cluster.testkit.js';
-import { nuthatchCluster } from './nuthatch-cluster.js';
+import { nuthatchClusterKind } from './nuthatch-cluster.js';
 
 const HIT = array('hit', '"v"', 1_000, 0);
 const hitAfter = (staleMs: number): string => array('hit', '"v"', 1_000, 0, staleMs);
@@ -278,7 +278,7 @@ test('until a node has sent the topology, calls are rejected, and ready() waits'
   const options = { serializer: jsonSerializer, leaseMs: 5_000, tracks: false, reads: 'primary' as const };
   const random = new Random(1);
   const engine = new ClusterRouter(
-    { ...options, kind: nuthatchCluster, seeds: [{ port, time, random }], time, random },
+    { ...options, kind: nuthatchClusterKind, seeds: [{ port, time, random }], time, random },
     recordingListener(told),
   );
   try {

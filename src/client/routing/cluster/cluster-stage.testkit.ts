@@ -12,7 +12,7 @@ import { jsonSerializer } from '../../values/serializer.js';
 import { ClusterRouter } from './cluster-router.js';
 import type { ReadsFrom } from './cluster-routes.pure.js';
 import { FakeCluster, type FakeNode } from './fake-cluster.testkit.js';
-import { nuthatchCluster } from './nuthatch-cluster.js';
+import { nuthatchClusterKind } from './nuthatch-cluster.js';
 
 export const KEY = 'k';
 
@@ -66,7 +66,7 @@ export async function withCluster(
   const options = { serializer: jsonSerializer, leaseMs: 5_000, tracks };
   const seeds = cluster.nodes.map(({ port }) => ({ port, time, random: new Random(1) }));
   const engine = new ClusterRouter(
-    { ...options, kind: nuthatchCluster, seeds, reads, time, random: new Random(1) },
+    { ...options, kind: nuthatchClusterKind, seeds, reads, time, random: new Random(1) },
     recordingListener(told, sinceMs),
   );
   const passes: Stage['passes'] = (until, what) => timePasses(time, until, what);

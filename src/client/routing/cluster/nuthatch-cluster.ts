@@ -12,7 +12,7 @@ import { fixedSource } from '../engine-source.js';
 import type { ClusterKind, TopologyReader } from './cluster-kind.js';
 import { TOPOLOGY_CALL } from './topology-watch.js';
 
-export const nuthatchCluster: ClusterKind = {
+export const nuthatchClusterKind: ClusterKind = {
   name: 'nuthatch',
   movesKeys: false,
   createTopologyReader: () => reader,

@@ -20,7 +20,7 @@ import { ClusterRouter } from '../cluster-router.js';
 import type { ReadsFrom } from '../cluster-routes.pure.js';
 import { timePasses } from '../cluster-stage.testkit.js';
 import { bulk, FakeNode } from '../fake-cluster.testkit.js';
-import { redisCluster } from './redis-cluster.js';
+import { redisClusterKind } from './redis-cluster.js';
 
 const scripts = Object.entries({
   read: readScript,
@@ -171,7 +171,7 @@ export async function withRedisCluster(
   const engine = new ClusterRouter(
     {
       ...{ serializer: jsonSerializer, leaseMs: 5_000, tracks, seeds, reads, time, random: new Random(1) },
-      kind: redisCluster('redis', reads),
+      kind: redisClusterKind('redis', reads),
     },
     recordingListener(told),
   );

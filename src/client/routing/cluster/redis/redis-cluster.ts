@@ -22,7 +22,7 @@ const refusedForNow: ReadonlySet<string> = new Set([
 ]);
 
 /** `name` is 'redis' or 'valkey', and appears in error messages. */
-export function redisCluster(name: string, reads: ReadsFrom): ClusterKind {
+export function redisClusterKind(name: string, reads: ReadsFrom): ClusterKind {
   const readsReplicas = reads !== 'primary';
   return {
     name,
