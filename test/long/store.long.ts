@@ -2,11 +2,16 @@
  * The store at sizes that a unit test has no time for: a budget beyond 4 GiB, and the largest value and key.
  */
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { before, test } from 'node:test';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { Block, KeyHash, Random } from '#layers/base';
 import { MAX_KEY_BYTES, MAX_VALUE_BYTES, Store } from '#layers/store';
 
 const MB = 2 ** 20;
+
+// The tests block the event loop, for minutes if the machine is slow to provide new memory. This pause lets the process
+// report to the runner first, so that they get the time limit of a long test instead of the limit for starting up.
+before(() => sleep(1_000));
 
 function newStore(maxBytes: number): Store {
   return new Store({ maxBytes, hash: new KeyHash(1, 2), random: new Random(3) });
@@ -54,18 +59,18 @@ test('a value of 512 MB with a key of 64 KB is stored among small ones', () => {
     assert.notEqual(store.set(0, key, 0, key.bytes.length, small, 0, 100, 0), 0);
   };
   for (let i = 0; i < 2_000_000; i++) setSmall(i);
-  const before = store.count(0);
+  const countBefore = store.count(0);
   const value = Block.ofLength(MAX_VALUE_BYTES);
   paint(value, 1);
   const key = Block.of('k'.repeat(MAX_KEY_BYTES));
   assert.notEqual(store.set(0, key, 0, MAX_KEY_BYTES, value, 0, MAX_VALUE_BYTES, 0), 0);
   store.verify();
-  assert.ok(store.count(0) > before * 0.3, 'no more was evicted than the value needs');
+  assert.ok(store.count(0) > countBefore * 0.3, 'no more was evicted than the value needs');
   const found = Block.ofLength(MAX_VALUE_BYTES);
   store.copyValue(store.find(0, key, 0, MAX_KEY_BYTES), 0, MAX_VALUE_BYTES, found, 0);
   assert.ok(Buffer.compare(value.bytes, found.bytes) === 0);
   for (let i = 2_000_000; i < 6_500_000; i++) setSmall(i);
   assert.equal(store.find(0, key, 0, MAX_KEY_BYTES), 0, 'it was the oldest, and went');
-  assert.ok(store.count(0) > before, 'its memory serves small values');
+  assert.ok(store.count(0) > countBefore, 'its memory serves small values');
   store.verify();
 });
