@@ -323,7 +323,7 @@ test('a change with an unknown kind or field is refused with the reason', () => 
   assert.deepEqual(readChange(change), change);
   const wrong: [value: unknown, says: RegExp][] = [
     [null, /has the unknown kind undefined/],
-    [{ ...change, kind: 'move-slots' }, /has the unknown kind "move-slots"/],
+    [{ ...change, kind: 'split-shard' }, /has the unknown kind "split-shard"/],
     [{ ...change, kind: 'constructor' }, /has the unknown kind "constructor"/],
     [{ ...change, epoch: '1' }, /change.epoch must be a number, but is "1"/],
     [{ ...change, to: { node: 'n03' } }, /change.to.incarnation must be a string, but is undefined/],

@@ -7,6 +7,7 @@ import type { Change, TopologyChange } from './change-types.js';
 import { isEqualData } from './data-schema.js';
 import { isLaterLife } from './incarnation.js';
 import { isRefusal, type Refusal } from './refusal.js';
+import { withResizeChange } from './resize-changes.js';
 import { isServedBy, withShardChange } from './shard-changes.js';
 import { graceMs, isSameLife, type NodeLife, type Topology, type TopologyNode } from './topology.js';
 import {
@@ -49,6 +50,11 @@ function changedTopology(topology: Topology, change: TopologyChange): Topology |
       return withVoterChange(topology, change);
     case 'set-lease-terms':
       return withLeaseTerms(topology, change);
+    case 'add-shards':
+    case 'drain-shards':
+    case 'move-slots':
+    case 'remove-shard':
+      return withResizeChange(topology, change);
     default:
       return withShardChange(topology, change);
   }

@@ -8,6 +8,7 @@
  *
  *   voters A (previous A) ──set-voters──> B (A) ──settle-voters──> B (B)        a quorum is a majority of both
  */
+import type { SlotSpan } from './slots.js';
 import type { LeaseTerms, NodeId, NodeLife, TopologyNode } from './topology.js';
 
 type OfShard<T> = T & { shard: number; epoch: number };
@@ -37,6 +38,14 @@ interface Changes {
   'remove-replica': OfShard<{ replica: NodeLife }>;
   /** A shard without live copies starts again, empty, on a free node. Old copies become replicas out of sync. */
   rehome: OfShard<{ to: NodeLife }>;
+  /** Adds a shard without slots on each of these free nodes, and plans its share of the slots. */
+  'add-shards': { firstId: number; primaries: readonly NodeLife[]; copiesKeys: boolean };
+  /** Plans to give all slots of these shards to the others. `version` is that of the topology that the proposer knew. */
+  'drain-shards': { version: number; shards: readonly number[]; copiesKeys: boolean };
+  /** The primary has released its write lease, gives these slots to the target, and starts a new epoch. */
+  'move-slots': OfShard<{ from: NodeLife; target: number; targetEpoch: number; ranges: readonly SlotSpan[] }>;
+  /** The primary of a drained shard has released its write lease. The nodes of the shard become free. */
+  'remove-shard': OfShard<{ from: NodeLife }>;
   'set-voters': { voterVersion: number; voters: readonly NodeId[] };
   /** Ends a change of voters: the previous ones are no longer needed. */
   'settle-voters': { voterVersion: number };
@@ -51,4 +60,6 @@ export type Change<Kind extends keyof Changes> = Kind extends Kind
 
 export type TopologyChange = Change<keyof Changes>;
 
-export type ShardChange = Extract<TopologyChange, { readonly epoch: number }>;
+export type ResizeChange = Change<'add-shards' | 'drain-shards' | 'move-slots' | 'remove-shard'>;
+
+export type ShardChange = Exclude<Extract<TopologyChange, { readonly epoch: number }>, ResizeChange>;

@@ -1,6 +1,6 @@
 /**
  * An incarnation is a node between two starts, named by a counter from the node's disk and a random number, which
- * distinguishes starts from copies of one disk: '7-9f3a01c2'.
+ * distinguishes starts from copies of one disk: '7-9f3a01c2'. The node's feature level may follow (see features.ts).
  */
 import type { Incarnation } from './topology.js';
 

@@ -8,6 +8,7 @@ export {
   aString,
   byKind,
   fields,
+  isEqualData,
   list,
   optional,
   parseData,
@@ -16,12 +17,15 @@ export {
   textOfAtMost,
 } from './data-schema.js';
 export { type Deposal, deposals } from './deposals.js';
+export { type Feature, featuresOf, hasFeature, newIncarnation, nodesWithout } from './features.js';
 export { type ClusterPlan, firstTopology, topologyDefaults } from './first-topology.js';
 export { Circle, MAX_OWNERS, POSITIONS } from './hash-ring.js';
 export { isIncarnation, isLaterLife, lifeNumber } from './incarnation.js';
+export { copiesKeys, isLeaving, isResizing, nextMove, pendingMoves, type SlotMove } from './move-plan.js';
 export { murmur3, murmur3Text } from './murmur3.js';
 export { withAddresses } from './node-names.js';
 export { isRefusal, type Refusal, shown } from './refusal.js';
+export { nextShardId, whySlotsCannotMove } from './resize-changes.js';
 export {
   addShard,
   type PlacedShard,
@@ -32,7 +36,7 @@ export {
   reweighShard,
   type WeighedShard,
 } from './slot-placement.js';
-export { MAX_SHARD_ID, SlotTable } from './slots.js';
+export { gainsSlots, MAX_SHARD_ID, SlotSet, type SlotSpan, SlotTable, slotCount, slotsOf } from './slots.js';
 export {
   graceMs,
   type Incarnation,

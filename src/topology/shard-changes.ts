@@ -131,7 +131,7 @@ function notPrimary(shard: Shard, life: NodeLife): string | undefined {
 }
 
 /** A refusal unless this incarnation is the current one of a known node that holds data. */
-function notPresent(topology: Topology, life: NodeLife): string | undefined {
+export function notPresent(topology: Topology, life: NodeLife): string | undefined {
   const node = topology.nodes.find((other) => other.node === life.node);
   if (node === undefined) return `there is no node ${life.node}`;
   if (!isSameLife(node, life)) return `${nameOf(life)} is gone: the node has incarnation ${node.incarnation}`;

@@ -14,9 +14,9 @@
  * in up to 24 ranges. Cost: up to 25 ms for a change; 0.2 s for 1,024 shards from nothing.
  */
 import { assert, SLOT_COUNT } from '../base/index.js';
-import { Circle, POSITIONS } from './hash-ring.js';
+import { POSITIONS } from './hash-ring.js';
 import { slotRanges } from './slots.js';
-import type { Shard, SlotRange } from './topology.js';
+import type { Shard, SlotRange, Topology } from './topology.js';
 
 /** Vnodes of a shard of mean weight: the number of owners that give slots to a new shard. */
 const VNODES_PER_SHARD = 16;
@@ -64,6 +64,40 @@ export function reweighShard(shards: readonly PlacedShard[], id: number, weight:
   return plan.placement();
 }
 
+/**
+ * Plans the slots for these shards, starting from the present owners. Shards without slots get their share, and the
+ * slots of shards that are not in the list are given away. No other slot moves.
+ */
+export function placeAgain(topology: Topology, wanted: readonly WeighedShard[]): readonly PlacedShard[] {
+  const vnodesOf = new Map(topology.slots.map(({ shard }): [number, number[]] => [shard, []]));
+  for (const { last, shard } of topology.slots) vnodesOf.get(shard)?.push(last * SLOT_DISTANCE);
+  const owners = topology.shards.flatMap(({ id, weight }) => {
+    const vnodes = vnodesOf.get(id);
+    return vnodes === undefined ? [] : [{ id, weight, vnodes }];
+  });
+  const plan = new Plan(owners);
+  for (const { id, weight } of wanted) if (!vnodesOf.has(id)) plan.add({ id, weight });
+  for (const { id } of owners) if (!wanted.some((shard) => shard.id === id)) plan.remove(id);
+  return plan.placement().shards;
+}
+
+/** Returns, for each slot, the id of the shard that has the next vnode clockwise. There must be a vnode. */
+export function plannedOwners(shards: readonly Pick<Shard, 'id' | 'vnodes'>[]): Uint16Array {
+  const points = shards
+    .flatMap(({ id, vnodes }) => vnodes.map((position) => ({ id, position })))
+    .sort((a, b) => a.position - b.position);
+  assert(points.length > 0, 'a ring has a vnode');
+  // The slots behind the last vnode belong to the first one.
+  const owners = new Uint16Array(SLOT_COUNT).fill(points[0].id);
+  let first = 0;
+  for (const { id, position } of points) {
+    const end = Math.floor(position / SLOT_DISTANCE) + 1;
+    owners.fill(id, first, end);
+    first = end;
+  }
+  return owners;
+}
+
 /** Adjacent slots of one owner, which end at its vnode. */
 interface Arc {
   readonly first: number;
@@ -80,18 +114,8 @@ class Plan {
   constructor(shards: readonly PlacedShard[]) {
     this.#shards = shards.map(({ id, weight }) => ({ id, weight }));
     this.#counts = shards.map(() => 0);
-    this.#owners = new Uint16Array(SLOT_COUNT);
-    const owners = shards.flatMap(({ vnodes }, index) => vnodes.map(() => index));
-    const circle = new Circle(
-      Uint32Array.from(shards.flatMap(({ vnodes }) => vnodes)),
-      Uint16Array.from(owners),
-      shards.length,
-    );
-    for (let slot = 0; slot < SLOT_COUNT; slot++) {
-      const owner = circle.ownerAt((slot * SLOT_DISTANCE) | 0);
-      this.#owners[slot] = owner;
-      this.#counts[owner]++;
-    }
+    this.#owners = plannedOwners(shards.map(({ vnodes }, index) => ({ id: index, vnodes })));
+    for (const owner of this.#owners) this.#counts[owner]++;
   }
 
   add(shard: WeighedShard): void {

@@ -3,10 +3,27 @@
  * so equal tables have equal ranges.
  */
 import { assert, SLOT_COUNT } from '../base/index.js';
-import type { SlotRange } from './topology.js';
+import type { SlotRange, Topology } from './topology.js';
 
-/** Owners fit into 16 bits. Ids are never reused: enough for a new shard every hour for seven years. */
+/** Owners fit into 16 bits. */
 export const MAX_SHARD_ID = 65_535;
+
+/** The slots from `first` to `last`, both included. */
+export type SlotSpan = Pick<SlotRange, 'first' | 'last'>;
+
+export function slotCount(ranges: readonly SlotSpan[]): number {
+  return ranges.reduce((sum, { first, last }) => sum + last - first + 1, 0);
+}
+
+/** Returns the slots that a shard owns. */
+export function slotsOf({ slots }: Topology, shard: number): SlotRange[] {
+  return slots.filter((range) => range.shard === shard);
+}
+
+/** Returns whether the shard owns a slot in `after` that it did not own in `before`. */
+export function gainsSlots(before: Topology, after: Topology, shard: number): boolean {
+  return before.slots !== after.slots && !new SlotSet(slotsOf(before, shard)).hasAll(slotsOf(after, shard));
+}
 
 export function slotOwners(ranges: readonly SlotRange[]): Uint16Array {
   const owners = new Uint16Array(SLOT_COUNT);
@@ -33,6 +50,30 @@ export function slotRanges(owners: Uint16Array): SlotRange[] {
     first = slot;
   }
   return ranges;
+}
+
+/** A set of slots. It has one bit for each slot, so that it stays in the CPU's cache. */
+export class SlotSet {
+  readonly #bits = new Int32Array(SLOT_COUNT / 32);
+
+  constructor(ranges: readonly SlotSpan[]) {
+    for (const { first, last } of ranges)
+      for (let slot = first; slot <= last; slot++) this.#bits[slot >>> 5] |= 1 << slot;
+  }
+
+  has(slot: number): boolean {
+    return (this.#bits[slot >>> 5] & (1 << slot)) !== 0;
+  }
+
+  /** Returns false as well if a range does not consist of valid slots. */
+  hasAll(ranges: readonly SlotSpan[]): boolean {
+    return ranges.every(({ first, last }) => {
+      if (!Number.isInteger(first) || !Number.isInteger(last)) return false;
+      if (first < 0 || first > last || last >= SLOT_COUNT) return false;
+      for (let slot = first; slot <= last; slot++) if (!this.has(slot)) return false;
+      return true;
+    });
+  }
 }
 
 export class SlotTable {

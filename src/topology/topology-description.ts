@@ -2,6 +2,7 @@
 import { addressText } from '../base/index.js';
 import type { TopologyChange } from './change-types.js';
 import { isEqualData } from './data-schema.js';
+import { slotCount } from './slots.js';
 import { isSameLife, type Shard, type Topology, type TopologyNode } from './topology.js';
 import { diffTopologies, type TopologyDiff } from './topology-diff.js';
 
@@ -43,6 +44,14 @@ function actionOf(change: TopologyChange): string {
       return `remove replica ${change.replica.node} from shard ${change.shard}`;
     case 'rehome':
       return `restart shard ${change.shard} without data on ${change.to.node}`;
+    case 'add-shards':
+      return `add ${shardsText(change.primaries.map((_, i) => change.firstId + i))}`;
+    case 'drain-shards':
+      return `give away the slots of ${shardsText(change.shards)}`;
+    case 'move-slots':
+      return `move ${slotCount(change.ranges)} slots from shard ${change.shard} to shard ${change.target}`;
+    case 'remove-shard':
+      return `remove shard ${change.shard}`;
     case 'set-voters':
       return 'change the voters';
     case 'settle-voters':
@@ -50,6 +59,10 @@ function actionOf(change: TopologyChange): string {
     case 'set-lease-terms':
       return 'lengthen the write lease';
   }
+}
+
+function shardsText(ids: readonly number[]): string {
+  return `${ids.length === 1 ? 'shard' : 'shards'} ${ids.join(', ')}`;
 }
 
 /**

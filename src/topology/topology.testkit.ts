@@ -87,7 +87,7 @@ export function evolved(topology: Topology, random: Random, steps: number): Topo
   return { ...topology, version: topology.version + 1 };
 }
 
-/** What no change does yet: moving slots, adding and removing shards. */
+/** Moves slots, or adds or removes a shard, in a single step. */
 function moved(topology: Topology, random: Random): Topology {
   const { shards } = topology;
   switch (random.below(4)) {

@@ -36,7 +36,7 @@ export interface Shard {
   readonly id: number;
   /** Its share of the slots relative to other shards, above 0. */
   readonly weight: number;
-  /** Raised with each new primary, and when a primary starts again. */
+  /** Raised with each new primary, when a primary starts again, and when the shard gives slots away. */
   readonly epoch: number;
   /** The epoch in which the shard last started empty. Data from earlier epochs is invalid. */
   readonly beganEpoch: number;
@@ -46,7 +46,7 @@ export interface Shard {
   readonly primary: NodeLife | undefined;
   /** Sorted by node. */
   readonly replicas: readonly Replica[];
-  /** Its positions on the ring, 0 to 2^32 - 1, sorted. */
+  /** Its positions on the ring, 0 to 2^32 - 1, sorted. They say which slots it should have: see move-plan.ts. */
   readonly vnodes: readonly number[];
 }
 

@@ -21,6 +21,8 @@ export function mayPublish(committed: Topology, change: TopologyChange, facts: P
     case 'promote':
     case 'hand-over':
     case 'renew-epoch':
+    case 'move-slots':
+    case 'remove-shard':
     case 'rehome': {
       const shard = committed.shards.find(({ id }) => id === change.shard);
       // A change for another epoch is refused when it is applied.
@@ -51,6 +53,8 @@ export function mayPublish(committed: Topology, change: TopologyChange, facts: P
     case 'replica-out-of-sync':
     case 'add-replica':
     case 'remove-replica':
+    case 'add-shards':
+    case 'drain-shards':
     case 'set-lease-terms':
       // They depose no primary.
       return 'publish';

@@ -9,10 +9,10 @@
  * If `identity` or `register` is missing or damaged, votes may have been lost, so the node refuses to use the
  * directory. The first start writes `register` first, so a crash never leaves an `identity` without a `register`.
  */
-import { randomBytes } from 'node:crypto';
+import { randomBytes, randomInt } from 'node:crypto';
 import { join } from 'node:path';
 import type { AgentState } from '../../cluster/index.js';
-import { type Incarnation, isRefusal, type NodeId } from '../../topology/index.js';
+import { type Incarnation, isRefusal, type NodeId, newIncarnation } from '../../topology/index.js';
 import { errorCode, hostFiles, isLeftover, type MetaFiles, replaceFile } from './atomic-files.js';
 import { readRegister, writeRegister } from './consensus-state-file.js';
 import { damaged, MetaError, unreadable } from './data-directory-error.js';
@@ -24,8 +24,6 @@ const REGISTER = 'register';
 
 /** With ids of this length, two of 1,000 nodes have the same id in one of 560 million clusters. */
 const NODE_ID_BYTES = 6;
-/** The random part of an incarnation, which tells apart two processes that start from copies of one directory. */
-const LIFE_BYTES = 4;
 
 const nothing: AgentState = { term: 0, votedFor: undefined, accepted: undefined };
 
@@ -46,7 +44,7 @@ export class DataDirectory {
     saved: AgentState,
   ) {
     this.node = node;
-    this.incarnation = `${starts}-${randomBytes(LIFE_BYTES).toString('hex')}`;
+    this.incarnation = newIncarnation(starts, randomInt(2 ** 32));
     this.saved = saved;
     this.#folder = folder;
     this.#files = files;
