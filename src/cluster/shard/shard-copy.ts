@@ -8,6 +8,7 @@
  */
 import { assert } from '../../base/index.js';
 import {
+  gainsSlots,
   isSameLife,
   type NodeId,
   type NodeLife,
@@ -71,7 +72,9 @@ export class ShardCopy<W> {
   readonly #options: ShardCopyOptions<W>;
   readonly #backlog: Backlog<W>;
   #role: Role<W> = { kind: 'none' };
-  #version = 0;
+  #topology: Topology | undefined;
+  /** When this replica, while it was not in sync, saw its shard gain slots. This is on the holder's clock. */
+  #gainedSlotsMs = Number.NEGATIVE_INFINITY;
   /** 0: no shard. */
   #shardId = 0;
   #held: History | undefined = NOTHING;
@@ -109,7 +112,10 @@ export class ShardCopy<W> {
     if (role.kind === 'none' || this.held === undefined) return Number.POSITIVE_INFINITY;
     // Deletes are acknowledged without it.
     if (role.kind === 'replica' && this.#isRetired) return Number.POSITIVE_INFINITY;
-    return role.kind === 'replica' ? role.stream.staleMs(clocks) : clocks.holderMs - role.currentMs;
+    if (role.kind === 'primary') return clocks.holderMs - role.currentMs;
+    const staleMs = role.stream.staleMs(clocks);
+    // What it had of the new slots before they moved here may be of any age.
+    return staleMs > clocks.holderMs - this.#gainedSlotsMs ? Number.POSITIVE_INFINITY : staleMs;
   }
 
   /** This primary holds its lease for `leftMs` more. Must be called at each tick, and before `learn`. */
@@ -192,8 +198,9 @@ export class ShardCopy<W> {
 
   /** Takes in a committed topology. */
   learn(topology: Topology, clocks: Clocks): void {
-    if (topology.version <= this.#version) return;
-    this.#version = topology.version;
+    const before = this.#topology;
+    if (topology.version <= (before?.version ?? 0)) return;
+    this.#topology = topology;
     const { self } = this.#options;
     const mine = topology.shards.find(({ primary, replicas }) =>
       [primary, ...replicas].some((life) => isSameLife(life, self)),
@@ -202,8 +209,13 @@ export class ShardCopy<W> {
       this.#held = this.held;
       this.#role = { kind: 'none' };
       this.#backlog.keptBehind = Number.POSITIVE_INFINITY;
+      // The keys of a shard that has been removed are of no further use.
+      if (this.#shardId !== 0 && !topology.shards.some(({ id }) => id === this.#shardId)) this.#startShard(0);
       return;
     }
+    const isBehind = mine.replicas.some((replica) => !replica.isInSync && isSameLife(replica, self));
+    if (isBehind && before !== undefined && gainsSlots(before, topology, mine.id))
+      this.#gainedSlotsMs = clocks.holderMs;
     if (mine.id !== this.#shardId) this.#startShard(mine.id);
     const role = this.#role;
     if (isSameLife(mine.primary, self)) {

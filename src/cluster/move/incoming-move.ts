@@ -1,0 +1,98 @@
+/**
+ * One attempt to take over slots, on the target's primary. It executes the source's writes as its own, so that its
+ * replicas get them too. Clients do not see these keys until the topology gives the slots to this shard.
+ *
+ * The primary confirms only what its whole in-sync set has. Whichever replica is promoted later therefore has the
+ * current value of each key, or no value.
+ */
+import type { NodeLife, SlotMove } from '../../topology/index.js';
+import type { Clocks, Outbox } from '../step.js';
+import { type MoveAttempt, type MoveBatch, type MoveMessage, NOT_CLEAN } from './messages.js';
+import type { SlotImport } from './movable-store.js';
+import type { MoveParts } from './move-parts.js';
+
+/** After the source has paused its writes, this node knows of the move within this time, unless the move has failed. */
+const ARRIVAL_MS = 1_000;
+
+export class IncomingMove<W> {
+  readonly id: MoveAttempt;
+  readonly move: SlotMove;
+  readonly #sourcePrimary: NodeLife;
+  readonly #parts: MoveParts<W>;
+  #import: SlotImport<W> | undefined;
+  #isClean = false;
+  #batches = 0;
+  /** The offsets after the sweep and after each batch, as far as the in-sync set has not confirmed them. */
+  readonly #unconfirmed: number[] = [];
+  #confirmed = NOT_CLEAN;
+  #sourcePausedMs = Number.NEGATIVE_INFINITY;
+
+  constructor(parts: MoveParts<W>, id: MoveAttempt, move: SlotMove, sourcePrimary: NodeLife) {
+    this.#parts = parts;
+    this.id = id;
+    this.move = move;
+    this.#sourcePrimary = sourcePrimary;
+  }
+
+  /** The number of batches that have been applied. */
+  get batches(): number {
+    return this.#batches;
+  }
+
+  isArriving(slot: number, { monotonicMs }: Clocks): boolean {
+    if (monotonicMs >= this.#sourcePausedMs + ARRIVAL_MS) return false;
+    return this.move.ranges.some(({ first, last }) => first <= slot && slot <= last);
+  }
+
+  /** Applies the next batch, and ignores a duplicate. Returns false if an earlier batch is missing. */
+  apply({ number, writes }: MoveBatch<W>, { monotonicMs }: Clocks): boolean {
+    if (number < this.#batches) return true;
+    if (this.isBehindGap(number)) return false;
+    if (writes.length === 0) this.#sourcePausedMs = monotonicMs;
+    else {
+      this.#import ??= this.#parts.store.beginImport();
+      this.#import.apply(writes);
+    }
+    this.#batches++;
+    this.#unconfirmed.push(this.#offset);
+    return true;
+  }
+
+  /** @param isSwept Whether this primary has removed all keys of slots that it does not own. */
+  tick(isSwept: boolean, clocks: Clocks, outbox: Outbox<MoveMessage<W>>): void {
+    if (!this.#isClean && isSwept) {
+      this.#isClean = true;
+      this.#unconfirmed.push(this.#offset);
+    }
+    // The source sends no more than it has been confirmed, so this slows it down to the pace of the replicas.
+    if (this.#parts.copy.isFull(clocks, false)) return;
+    const before = this.#confirmed;
+    while (this.#unconfirmed.length > 0 && this.isReplicated(this.#unconfirmed[0])) {
+      this.#unconfirmed.shift();
+      this.#confirmed++;
+    }
+    if (this.#confirmed > before) this.answer(outbox);
+  }
+
+  answer(outbox: Outbox<MoveMessage<W>>): void {
+    outbox.send(this.#sourcePrimary.node, { kind: 'move/answer', ...this.id, confirmed: this.#confirmed });
+  }
+
+  /** Returns whether any keys were stored, which have to be swept unless the slots now belong to this shard. */
+  end(): boolean {
+    this.#import?.end();
+    return this.#import !== undefined;
+  }
+
+  protected isBehindGap(number: number): boolean {
+    return number > this.#batches;
+  }
+
+  protected isReplicated(offset: number): boolean {
+    return this.#parts.copy.confirmed >= offset;
+  }
+
+  get #offset(): number {
+    return this.#parts.copy.held?.offset ?? 0;
+  }
+}
