@@ -72,7 +72,7 @@ export class ExpirySampler {
    * A random live entry of an inner database, or 0. Entries of crowded buckets are drawn a little less often. Walks
    * over buckets until one has an entry of the database: O(all entries / its own). Removes expired entries on the way.
    */
-  random(inner: number): Ref {
+  random(inner: number, wants: (ref: Ref) => boolean): Ref {
     const { databases } = this.#live;
     const { index } = this.#live.entries;
     let cursor = this.#random.uint32();
@@ -82,7 +82,7 @@ export class ExpirySampler {
       const gone: Ref[] = [];
       cursor = index.walk(cursor, (ref) => {
         if (this.#live.isGone(ref)) gone.push(ref);
-        else if (this.#live.databaseOf(ref) === inner) live.push(ref);
+        else if (this.#live.databaseOf(ref) === inner && wants(ref)) live.push(ref);
       });
       // Freeing cells moves none, so the refs stay valid.
       for (const ref of gone) this.#live.removeIfAllowed(ref);

@@ -9,6 +9,9 @@
  *
  * Using an entry moves it to the front of the list, which writes to three entries.
  *
+ * Entries that are copied from another shard are *cold*: they are put at the old end, so that they evict each other and
+ * not the entries that clients are using.
+ *
  * A walk goes from the oldest entry to the one that was the newest when the walk began. Its two ends are updated when
  * their entries are moved or removed. Entries that are used during the walk are marked, since it will not reach them.
  */
@@ -26,6 +29,8 @@ export interface LruWalk {
 export class LruEvictionOrder {
   newest: Ref = 0;
   oldest: Ref = 0;
+  /** The newest of the cold entries, or 0 if there are none. */
+  #newestCold: Ref = 0;
   readonly #times: UseTimes;
   #untilMark = 0;
   /** Uses until the next sample, if a section has begun before it. */
@@ -68,6 +73,28 @@ export class LruEvictionOrder {
     if (this.#walks.length > 0) words[at + STATE] |= USED_IN_WALK;
   }
 
+  /** Moves the newest entry to the old end, where it is the newest of the cold entries. */
+  makeNewestCold(): void {
+    const ref = this.newest;
+    const words = this.#arena.wordsOf(ref);
+    const at = this.#arena.wordAt(ref);
+    const older = this.#newestCold;
+    if (older !== ref && older !== words[at + OLDER]) {
+      this.#unlink(ref, words, at);
+      const newer = older === 0 ? this.oldest : this.#arena.wordsOf(older)[this.#arena.wordAt(older) + NEWER];
+      words[at + NEWER] = newer;
+      words[at + OLDER] = older;
+      this.#setOlder(newer, ref);
+      this.#setNewer(older, ref);
+    }
+    this.#newestCold = ref;
+  }
+
+  /** The next cold entry will be the oldest of all. */
+  endCold(): void {
+    this.#newestCold = 0;
+  }
+
   /** The entry was moved, with its words. */
   replace(from: Ref, to: Ref): void {
     const words = this.#arena.wordsOf(to);
@@ -75,6 +102,7 @@ export class LruEvictionOrder {
     this.#setOlder(words[at + NEWER], to);
     this.#setNewer(words[at + OLDER], to);
     if (words[at + STATE] & MARKED) this.#times.moved(from, to);
+    if (from === this.#newestCold) this.#newestCold = to;
     for (const walk of this.#walks) {
       if (walk.next === from) walk.next = to;
       if (walk.last === from) walk.last = to;
@@ -84,6 +112,7 @@ export class LruEvictionOrder {
   clear(): void {
     this.newest = 0;
     this.oldest = 0;
+    this.#newestCold = 0;
     this.#times.clear();
     for (const walk of this.#walks) setEnds(walk, 0, 0);
   }
@@ -144,6 +173,7 @@ export class LruEvictionOrder {
     const older = words[at + OLDER];
     if (this.#walks.length > 0) this.#leave(ref, newer, older);
     if (words[at + STATE] & MARKED) this.#times.left(ref, older);
+    if (ref === this.#newestCold) this.#newestCold = older;
     this.#setOlder(newer, older);
     this.#setNewer(older, newer);
   }

@@ -79,5 +79,6 @@ export {
   MAX_ZONE_LENGTH,
   nodeProblems,
   topologyProblems,
+  writeLeaseRangeMs,
 } from './topology-validation.js';
 export { chooseVoters, initiatorOf, voterCount } from './voter-choice.js';

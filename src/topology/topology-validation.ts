@@ -33,6 +33,9 @@ export const MAX_ZONE_LENGTH = 64;
 /** A lease shorter than a heartbeat cannot be renewed. After a failure the shard has no writer for this long. */
 const MIN_LEASE_MS = 50;
 const MAX_LEASE_MS = 60_000;
+
+/** The write leases that an operator may choose for a new cluster. */
+export const writeLeaseRangeMs = Object.freeze({ min: 500, max: MAX_LEASE_MS });
 /** Worse clocks are broken. */
 const MAX_DRIFT_PERMILLE = 500;
 const MAX_SLACK_MS = 10_000;

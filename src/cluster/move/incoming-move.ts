@@ -39,9 +39,9 @@ export class IncomingMove<W> {
     return this.#batches;
   }
 
-  isArriving(slot: number, { monotonicMs }: Clocks): boolean {
-    if (monotonicMs >= this.#sourcePausedMs + ARRIVAL_MS) return false;
-    return this.move.ranges.some(({ first, last }) => first <= slot && slot <= last);
+  /** Returns whether the source has paused so recently that it is probably proposing the move. */
+  isArriving({ monotonicMs }: Clocks): boolean {
+    return monotonicMs < this.#sourcePausedMs + ARRIVAL_MS;
   }
 
   /** Applies the next batch, and ignores a duplicate. Returns false if an earlier batch is missing. */

@@ -50,7 +50,7 @@ export class MoveTarget<W> {
     return this.#sweep !== undefined;
   }
 
-  get incoming(): Pick<IncomingMove<W>, 'isArriving'> | undefined {
+  get incoming(): Pick<IncomingMove<W>, 'move' | 'isArriving'> | undefined {
     return this.#incoming;
   }
 

@@ -11,7 +11,7 @@
  *
  * Before each call, all writes that the primary has executed must have been appended to the shard copy.
  */
-import { isEqualData, type NodeLife, type Topology } from '../../topology/index.js';
+import { isEqualData, type NodeLife, type SlotSpan, type Topology } from '../../topology/index.js';
 import type { Clocks, Outbox } from '../step.js';
 import type { MoveMessage } from './messages.js';
 import type { MoveConditions, MoveParts } from './move-parts.js';
@@ -51,9 +51,10 @@ export class SlotMover<W> implements ResizeTimes {
     return this.#primary?.source.isMoving === true || this.#primary?.target.incoming !== undefined;
   }
 
-  /** Returns whether this slot is probably about to move here, or has moved here in a topology that is on its way. */
-  isArriving(slot: number, clocks: Clocks): boolean {
-    return this.#primary?.target.incoming?.isArriving(slot, clocks) === true;
+  /** Returns the slots that are about to move here, or have moved here in a topology that is still on its way. */
+  arrivingSlots(clocks: Clocks): readonly SlotSpan[] | undefined {
+    const incoming = this.#primary?.target.incoming;
+    return incoming?.isArriving(clocks) === true ? incoming.move.ranges : undefined;
   }
 
   /** True if `sweep` has more to do. */

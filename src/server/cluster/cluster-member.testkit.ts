@@ -12,6 +12,7 @@ import {
   type NodeLife,
   type Replica,
   type Shard,
+  type SlotSpan,
   type Topology,
   type TopologyNode,
   topologyDefaults,
@@ -84,6 +85,7 @@ export class FakeMember implements ClusterMember {
   isFull = false;
   isStaleForMs = 0;
   mayReadExactly = false;
+  arriving: readonly SlotSpan[] | undefined;
   /** Undefined: writes are confirmed at once. */
   confirmedUpTo: number | undefined;
   followers: Follower[] = [];
@@ -103,6 +105,10 @@ export class FakeMember implements ClusterMember {
   }
 
   setInEvent(): void {}
+
+  arrivingSlots(): readonly SlotSpan[] | undefined {
+    return this.arriving;
+  }
 
   holdsLease(): boolean {
     this.leaseChecks++;

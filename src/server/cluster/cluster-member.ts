@@ -4,7 +4,7 @@
  * - A lost lease is never regained in the same epoch. A node that holds it before and after a write held it throughout.
  * - `changed` is called in the tick in which `role`, `shard` or `topology` change, before another command runs.
  */
-import type { Topology, TopologyNode } from '../../topology/index.js';
+import type { SlotSpan, Topology, TopologyNode } from '../../topology/index.js';
 import type { Publication } from '../pubsub/publication-codec.js';
 
 export interface ClusterMember {
@@ -25,6 +25,8 @@ export interface ClusterMember {
   staleMs(): number;
   /** Whether reads on this replica are as current as on its primary. Reads the clocks, so call it before each use. */
   hasReadLease(): boolean;
+  /** The slots that are about to move to this primary, or have moved here in a topology that is still on its way. */
+  arrivingSlots(): readonly SlotSpan[] | undefined;
 
   /** Offset of the last write, including those of the running command; on a replica, of the last write applied. */
   readonly offset: number;

@@ -6,17 +6,28 @@
  *               <──messages, proposals──    │    <──captured changes────────
  *                                           └──confirmed, changed──> gate
  *
+ * While slots move between shards, move/move-host.ts sends and receives their keys on the same streams.
+ *
  * - All changes since the last flush are one write of the stream.
  * - Changes are flushed before ShardCopy learns a new epoch, so that no change counts in a later epoch than its own.
  * - The permission to write is never remembered: each use checks the lease.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { type Clocks, type Outbox, type ReplicationMessage, ShardCopy } from '../../cluster/index.js';
-import type { NodeId, NodeLife, Topology, TopologyNode } from '../../topology/index.js';
+import {
+  type Clocks,
+  type MoveMessage,
+  type MoveStatus,
+  type Outbox,
+  type ReplicationMessage,
+  ShardCopy,
+} from '../../cluster/index.js';
+import type { NodeId, NodeLife, SlotSpan, Topology, TopologyNode } from '../../topology/index.js';
 import { BusError } from '../bus/bus-error.js';
 import type { Publication } from '../pubsub/publication-codec.js';
 import { Publications, type PublicationsNode } from '../pubsub/publications.js';
 import type { ClusterMember, Follower, MemberListener } from './cluster-member.js';
+import { decodeMove, isMoveMessage } from './move/move-codec.js';
+import { MoveHost, type MoveHostNode } from './move/move-host.js';
 import { type EffectGroup, groupBytes, groupMemory, releaseGroup } from './replication/effects.js';
 import { FlushScheduler } from './replication/flush-scheduler.js';
 import { encodeToSend, ReplicationDecoder } from './replication/replication-codec.js';
@@ -37,10 +48,8 @@ export type ShardAgent = Pick<AgentClient, keyof AgentClient>;
 
 const noListener: MemberListener = { confirmed() {}, hasRoom() {}, changed() {} };
 
-export interface ShardHostNode extends ShardStoreNode, PublicationsNode {
-  readonly gate: { recheckLease(): void; expectChange(withinMs: number): void } | undefined;
-  beginEvent(session: undefined): void;
-  endEvent(): void;
+export interface ShardHostNode extends ShardStoreNode, PublicationsNode, MoveHostNode {
+  readonly gate: MoveHostNode['gate'];
 }
 
 export class ShardHost implements ClusterMember {
@@ -52,6 +61,7 @@ export class ShardHost implements ClusterMember {
   isFull = false;
   readonly #node: ShardHostNode;
   readonly #store: ShardStore;
+  readonly #moves: MoveHost;
   readonly #decoder = new ReplicationDecoder();
   readonly #publications: Publications;
   readonly #outbox: Outbox<Message>;
@@ -73,7 +83,7 @@ export class ShardHost implements ClusterMember {
     const backlogBytes = backlogBudget(node.store.maxBytes);
     this.#store = new ShardStore(node, backlogBytes);
     this.#store.onChanged = () => this.#flushes.wrote(this.#store.changeCount);
-    this.#store.takesReads = () => !this.#isHandingOver && this.holdsLease();
+    this.#store.takesReads = () => this.isActive();
     this.copy = new ShardCopy<EffectGroup>({
       self: agent.self,
       store: this.#store,
@@ -83,6 +93,7 @@ export class ShardHost implements ClusterMember {
       backlogBytes,
     });
     this.#store.backlog = this.copy.backlog;
+    this.#moves = new MoveHost(node, this, this.#store);
     this.#outbox = {
       send: (to, message) =>
         agent.sendReplication(
@@ -135,9 +146,15 @@ export class ShardHost implements ClusterMember {
     return role === 'primary' && shard !== undefined && this.agent.lease.mayWrite(shard.id, shard.epoch);
   }
 
+  /** Returns whether this node holds the write lease, and is not handing its shard over. */
+  isActive(): boolean {
+    return !this.#isHandingOver && this.holdsLease();
+  }
+
   writeProblem(): 'lease' | 'replicas' | undefined {
     if (!this.holdsLease()) return 'lease';
-    return !this.#isHandingOver && this.copy.mayWrite(this.agent.lease) ? undefined : 'replicas';
+    const isPaused = this.#isHandingOver || this.#moves.mover.pausesWrites;
+    return !isPaused && this.copy.mayWrite(this.agent.lease) ? undefined : 'replicas';
   }
 
   staleMs(): number {
@@ -146,6 +163,15 @@ export class ShardHost implements ClusterMember {
 
   hasReadLease(): boolean {
     return this.copy.hasReadLease(this.#clocks());
+  }
+
+  arrivingSlots(): readonly SlotSpan[] | undefined {
+    return this.#moves.mover.arrivingSlots(this.#clocks());
+  }
+
+  /** The step of a resize that is in progress, if this node is the primary of its source. */
+  get moveStatus(): MoveStatus | undefined {
+    return this.#moves.mover.status(this.#clocks());
   }
 
   get offset(): number {
@@ -210,6 +236,7 @@ export class ShardHost implements ClusterMember {
   #stop(): void {
     clearInterval(this.#timer);
     this.#flushes.stop();
+    this.#moves.stop();
   }
 
   #tick(): void {
@@ -239,6 +266,7 @@ export class ShardHost implements ClusterMember {
       const { shard } = this.copy;
       if (this.copy.role !== role || shard?.id !== before?.id || shard?.epoch !== before?.epoch)
         this.#takeRole();
+      this.#moves.learn(topology);
       this.listener.changed();
     });
     this.flush();
@@ -259,6 +287,7 @@ export class ShardHost implements ClusterMember {
   }
 
   #append(group: EffectGroup): number {
+    this.#moves.mover.wrote(group);
     const offset = this.copy.append(group);
     if (!this.isFull && this.copy.isFull(this.#clocks(), false)) {
       this.isFull = true;
@@ -275,16 +304,18 @@ export class ShardHost implements ClusterMember {
   }
 
   #receive(from: NodeLife, bytes: Uint8Array<ArrayBuffer>): void {
-    let message: Message;
+    let message: Message | MoveMessage<EffectGroup>;
     try {
-      message = this.#decoder.decode(bytes);
+      message = isMoveMessage(bytes) ? decodeMove(bytes) : this.#decoder.decode(bytes);
     } catch (error) {
       if (!(error instanceof BusError)) throw error;
       this.agent.log.warn(`Ignoring an invalid replication message from ${from.node}: ${error.message}.`);
       return;
     }
     if (message.kind === 'replication/attach') this.#queueAttach(from, message);
-    else this.#handle(from, message);
+    else if (message.kind === 'replication/batch' || message.kind === 'replication/done')
+      this.#handle(from, message);
+    else this.#event(() => this.#moves.receive(from, message));
   }
 
   #handle(from: NodeLife, message: Message): void {
@@ -296,6 +327,8 @@ export class ShardHost implements ClusterMember {
       if (this.copy.role === 'primary') this.listener.confirmed();
     });
     this.#updateIsFull();
+    // A move may be waiting for this replica.
+    if (this.#moves.mover.isMoving) this.flushSoon();
   }
 
   /**
@@ -320,6 +353,7 @@ export class ShardHost implements ClusterMember {
   /** Sends all changes to replicas, and proposes the topology changes that the copy asks for. */
   flush(): void {
     this.#store.flush();
+    this.#moves.advance();
     this.#advance();
     this.#updateIsFull();
   }

@@ -25,9 +25,9 @@ const ATTACH = 1;
 const BATCH = 2;
 const DONE = 3;
 
-const HEAD_BYTES = 2;
-const WORD_BYTES = 4;
-const NUMBER_BYTES = 8;
+export const HEAD_BYTES = 2;
+export const WORD_BYTES = 4;
+export const NUMBER_BYTES = 8;
 const ATTACH_BYTES = HEAD_BYTES + WORD_BYTES + 2 * NUMBER_BYTES + 1;
 const BATCH_BYTES = HEAD_BYTES + WORD_BYTES + 7 * NUMBER_BYTES + 1 + 2 * WORD_BYTES;
 const DONE_BYTES = HEAD_BYTES + WORD_BYTES + 6 * NUMBER_BYTES + 1;
@@ -36,7 +36,7 @@ const FULL = 1;
 const COMPLETE = 2;
 
 /** Memory of this length for a message. Undefined: it gets a buffer of its own. */
-type Room = (length: number) => Uint8Array | undefined;
+export type Room = (length: number) => Uint8Array | undefined;
 
 export function encodeReplication(message: Message, room?: Room): Uint8Array {
   if (message.kind === 'replication/batch') return encodeBatch(message, room);
@@ -58,13 +58,10 @@ export class ReplicationDecoder {
   /** Throws a BusError with code `garbage` or `version` for an invalid message. */
   decode(bytes: Uint8Array): Message {
     const reader = new Reader(new Block(bytes));
-    const format = reader.byte();
-    if (format !== FORMAT)
-      throw new BusError('version', `replication in format ${format}, and ours is ${FORMAT}`);
-    const kind = reader.byte();
+    const kind = reader.kind();
     if (!Object.hasOwn(decoders, kind)) garbage('an unknown kind of replication message');
     const message = decoders[kind as keyof typeof decoders](reader);
-    if (reader.left !== 0) garbage('extra bytes after the end of the replication message');
+    reader.end();
     if (message.kind !== 'replication/batch') return message;
     return { ...message, writes: this.#keep(message.writes) };
   }
@@ -145,7 +142,7 @@ function decodeDone(reader: Reader): Done {
 
 const decoders = { [ATTACH]: decodeAttach, [BATCH]: decodeBatch, [DONE]: decodeDone };
 
-class Writer {
+export class Writer {
   readonly bytes: Uint8Array;
   readonly #block: Block;
   #at = 0;
@@ -183,7 +180,7 @@ class Writer {
   }
 }
 
-class Reader {
+export class Reader {
   readonly #block: Block;
   readonly #effects = new EffectReader();
   #at = 0;
@@ -194,6 +191,18 @@ class Reader {
 
   get left(): number {
     return this.#block.bytes.length - this.#at;
+  }
+
+  /** Reads the head of the message, and returns its kind. */
+  kind(): number {
+    const format = this.byte();
+    if (format !== FORMAT)
+      throw new BusError('version', `replication in format ${format}, and ours is ${FORMAT}`);
+    return this.byte();
+  }
+
+  end(): void {
+    if (this.left !== 0) garbage('extra bytes after the end of the replication message');
   }
 
   byte(): number {

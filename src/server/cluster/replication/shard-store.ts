@@ -11,7 +11,14 @@
 import { assert, Block } from '../../../base/index.js';
 import type { ReplicatedStore, StoreWalk } from '../../../cluster/index.js';
 import type { Request } from '../../../resp/index.js';
-import { type EntryWalk, MAX_KEY_BYTES, MOST_LOADED, type Ref, type Store } from '../../../store/index.js';
+import {
+  type EntryWalk,
+  MAX_KEY_BYTES,
+  MOST_LOADED,
+  type Ref,
+  type Store,
+  TAG,
+} from '../../../store/index.js';
 import type { Log } from '../../config/options.js';
 import type { Capture, ChangedPart, Keyspace, ValuePart } from '../../keyspace/keyspace.js';
 import {
@@ -70,6 +77,8 @@ export class ShardStore implements ReplicatedStore<EffectGroup>, Capture {
   backlog: BacklogState;
   /** Something has changed since the last `flush`, which should follow soon. */
   onChanged: () => void = () => {};
+  /** A client is flushing the store of this primary. */
+  onFlushed: () => void = () => {};
   /** Whether reads may be sent without changes. Each takes an offset, which may be ahead of a new primary's. */
   takesReads: () => boolean = () => true;
   isPart = false;
@@ -194,6 +203,7 @@ export class ShardStore implements ReplicatedStore<EffectGroup>, Capture {
   flushed(): void {
     this.#writer.cleared();
     this.#hasChanged();
+    this.onFlushed();
   }
 
   #hasChanged(): void {
@@ -226,6 +236,40 @@ export class ShardStore implements ReplicatedStore<EffectGroup>, Capture {
     }
   }
 
+  /**
+   * Executes the effects of another shard as writes of this primary, for a move of slots. Only the replicas are
+   * notified, because clients cannot see these keys yet.
+   */
+  import({ block, at, length }: EffectGroup): void {
+    assert(this.isPrimary, 'only a primary imports keys');
+    const end = at + length;
+    for (let place = at; place < end; ) {
+      const count = this.#loadEntries(block, place, end);
+      for (let i = 0; i < count; i++) {
+        const next = this.#reader.read(block, place, end);
+        this.#importOne({ block, at: place, length: next - place }, this.#hashes[i]);
+        place = next;
+      }
+    }
+  }
+
+  #importOne(effect: EffectGroup, hash: number): void {
+    const { store } = this.#node;
+    const { block } = effect;
+    const { kind, keyAt, keyLength } = this.#reader;
+    // This shard's own tag of that name must stay, or all values with the tag would be gone.
+    const existing = store.hasTags ? store.peek(0, block, keyAt, keyLength) : 0;
+    if (existing !== 0 && store.type(existing) === TAG) return;
+    if (kind === EffectKind.REMOVED || !this.#write(kind, block, hash)) {
+      this.#remove(block, keyAt, keyLength);
+      this.removed(block, keyAt, keyLength);
+      return;
+    }
+    if (kind === EffectKind.ENTRY) store.makeNewestCold();
+    this.#writer.copy(effect);
+    this.#hasChanged();
+  }
+
   /** Loads the entries of the next effects together, and keeps their hashes. Returns for how many effects. */
   #loadEntries(block: Block, at: number, end: number): number {
     const { store } = this.#node;
@@ -253,7 +297,8 @@ export class ShardStore implements ReplicatedStore<EffectGroup>, Capture {
     if (this.isPrimary) keyspace.capture = this;
   }
 
-  walk(): StoreWalk<EffectGroup> {
+  /** @param wants Chooses the entries. By default, the walk reads all of them. */
+  walk(wants?: (ref: Ref) => boolean): StoreWalk<EffectGroup> {
     const { store } = this.#node;
     const walk = store.walkByUse();
     this.#walks.add(walk);
@@ -264,7 +309,7 @@ export class ShardStore implements ReplicatedStore<EffectGroup>, Capture {
       bytes += group.length;
     });
     const visit = (ref: Ref): boolean => {
-      writer.entry(store, ref);
+      if (wants === undefined || wants(ref)) writer.entry(store, ref);
       return bytes + writer.openBytes < SLICE_BYTES;
     };
     const end = (): void => {

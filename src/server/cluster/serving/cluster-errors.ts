@@ -1,6 +1,8 @@
 /** Errors of a cluster node that does not execute a command. */
 import type { TopologyNode } from '../../../topology/index.js';
 
+const MOVED = 'MOVED ';
+
 export const clusterErrors = {
   crossSlot: "CROSSSLOT Keys in request don't hash to the same slot",
   notServed: 'CLUSTERDOWN Hash slot not served',
@@ -16,13 +18,19 @@ export const clusterErrors = {
   stale: 'CLUSTERDOWN data on this node may be older than max-stale allows: try again',
   /** An incomplete copy is never served, however stale reads may be. Also sent before a replica shuts down. */
   incompleteCopy: 'CLUSTERDOWN this node has an incomplete copy of its shard, or is shutting down: try again',
+  scanDuringMove: 'CLUSTERDOWN slots are moving to or from this node, so a scan could miss keys: try again',
   readOnlyReplica: "READONLY You can't write against a read only replica.",
   roleChanged: 'UNBLOCKED force unblock from blocking operation, instance state changed (master -> replica?)',
 } as const;
 
 /** For a slot of another shard: names its primary. */
 export function movedError(slot: number, { host, port }: TopologyNode): string {
-  return `MOVED ${slot} ${host}:${port}`;
+  return `${MOVED}${slot} ${host}:${port}`;
+}
+
+/** Returns the slot of a MOVED error, or undefined for any other error. */
+export function movedSlot(error: string): number | undefined {
+  return error.startsWith(MOVED) ? Number.parseInt(error.slice(MOVED.length), 10) : undefined;
 }
 
 /** Errors that end soon: this node learns the topology or gets its lease, or another node takes the shard. */

@@ -34,6 +34,7 @@ import { ClusterReplies } from './cluster-replies.js';
 import { changesData, readsOnly, writes } from './data-changes.js';
 import type { HeldReplies } from './held-replies.js';
 import { CopyReads, type CopyReadsNode } from './hot-key-replica-reads.js';
+import { MoveGuard } from './move-guard.js';
 import { TopologySubscribers, type TopologySubscribersNode } from './topology-subscribers.js';
 import { TopologyView } from './topology-view.js';
 
@@ -75,6 +76,7 @@ export class Gate implements MemberListener {
   roleVersion = 0;
   readonly #node: GateNode;
   readonly #keys = new CommandKeys();
+  readonly #moveGuard: MoveGuard;
   /** As of the last change. */
   #role: ClusterMember['role'] = 'none';
   #shard: ClusterMember['shard'];
@@ -98,6 +100,7 @@ export class Gate implements MemberListener {
     this.subscribers = new TopologySubscribers(node);
     this.copyReads = new CopyReads(node, member, this.subscribers);
     this.replies = new ClusterReplies(member.self, undefined);
+    this.#moveGuard = new MoveGuard(member, node.clock, () => this.hasRoom());
     member.listener = this;
   }
 
@@ -140,6 +143,7 @@ export class Gate implements MemberListener {
   shouldWait(session: Session, refusal: string): boolean {
     // The replicas answer, but are slow: soon they have caught up or leave the in-sync set.
     if (refusal === clusterErrors.silentReplicas && this.member.isFull) return true;
+    if (this.#moveGuard.delays(refusal, this.subscribers.has(session))) return true;
     if (this.#node.clock.monotonicMs() >= this.#changeExpectedUntilMs) return false;
     if (!temporaryRefusals.has(refusal) || this.subscribers.has(session)) return false;
     this.#retryTimer ??= setInterval(() => this.#retryWaiting(), RETRY_MS).unref();
@@ -198,6 +202,7 @@ export class Gate implements MemberListener {
     const { flags } = command;
     if ((flags & Trait.EXECUTES) !== 0) return this.#transactionError(session);
     if (this.view === undefined && discoveryCommands.has(command.name)) return clusterErrors.noTopology;
+    if (command.name === 'scan' && this.#moveGuard.refusesScans()) return clusterErrors.scanDuringMove;
     return this.#errorFor(session, this.#slotOf(command, request), flags, changesData(command, request));
   }
 
@@ -353,7 +358,13 @@ export class Gate implements MemberListener {
         }
       }
     }
-    if (hasNewRole || (before !== undefined && this.view !== undefined && before.losesSlotsTo(this.view))) {
+    const hasLostSlots = this.view !== undefined && before?.losesSlotsTo(this.view) === true;
+    if (role === 'primary' && before?.own !== undefined) {
+      // Near caches may still hold the keys of new slots under read leases from the source, as after a failover.
+      if (this.view?.losesSlotsTo(before) === true) node.acks.begin();
+      if (hasLostSlots) this.#moveGuard.slotsLeft();
+    }
+    if (hasNewRole || hasLostSlots) {
       // Keys may change elsewhere from now on.
       node.tracking.flushed();
       node.watches.breakAll();

@@ -11,6 +11,7 @@ import {
   type NodeId,
   type NodeLife,
   type Shard,
+  SlotSet,
   SlotTable,
   type Topology,
   type TopologyNode,
@@ -37,8 +38,8 @@ export class TopologyView {
   /** The shard of which this node, in its current incarnation, has a copy. */
   readonly own: ShardRoute | undefined;
   readonly #routeOf = new Uint16Array(SLOT_COUNT);
-  /** A bit for each slot of `own`. Unlike the table above, it stays in the CPU's cache. */
-  readonly #ownSlots = new Int32Array(SLOT_COUNT / 32);
+  /** The slots of `own`. Unlike the table above, this set stays in the CPU's cache. */
+  readonly #ownSlots: SlotSet;
 
   constructor(topology: Topology, self: TopologyNode, deadNodes: ReadonlySet<NodeId>) {
     this.topology = topology;
@@ -53,13 +54,17 @@ export class TopologyView {
     this.routes.forEach(({ ranges }, i) => {
       for (const [first, last] of ranges) this.#routeOf.fill(i, first, last + 1);
     });
-    for (const [first, last] of this.own?.ranges ?? [])
-      for (let slot = first; slot <= last; slot++) this.#ownSlots[slot >>> 5] |= 1 << slot;
+    this.#ownSlots = new SlotSet(this.own === undefined ? [] : table.rangesOf(this.own.shard.id));
   }
 
   routeOf(slot: number): ShardRoute {
-    if (this.own !== undefined && (this.#ownSlots[slot >>> 5] & (1 << slot)) !== 0) return this.own;
+    if (this.own !== undefined && this.#ownSlots.has(slot)) return this.own;
     return this.routes[this.#routeOf[slot]];
+  }
+
+  /** Returns whether this node has a copy of the shard that owns the slot. */
+  hasSlot(slot: number): boolean {
+    return this.#ownSlots.has(slot);
   }
 
   /** Slots whose primary is alive. */

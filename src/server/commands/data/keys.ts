@@ -12,6 +12,7 @@ import {
   deletedMissing,
   findKey,
   inspectKey,
+  isListed,
   locateKey,
   notify,
   readKey,
@@ -49,7 +50,7 @@ export const keyHandlers = {
 
   randomkey(session) {
     const { out, node } = session;
-    const ref = node.store.random(session.db);
+    const ref = node.store.random(session.db, (one) => isListed(node, one));
     if (ref === 0) return out.nil();
     const length = node.store.keyLength(ref);
     node.store.copyKey(ref, scratch, 0);

@@ -3,14 +3,14 @@
  * limited, so that one client cannot block the others. KEYS is limited only in a cluster: see time-limit.ts.
  */
 import { type CommandName, type GlobPattern, MAX_TEXT_BYTES, type Request } from '../../../resp/index.js';
-import { type Ref, TAG } from '../../../store/index.js';
+import type { Ref } from '../../../store/index.js';
 import type { CommandSession, Handler } from '../../dispatch/command-node.js';
 import { integerArgument, patternArgument } from '../arguments.js';
 import { errors } from '../errors.js';
 import { fail } from '../reply.js';
 import { TimeLimit } from '../time-limit.js';
 import { typeName } from './keys.js';
-import { replyKeys, scratch } from './values.js';
+import { isListed, replyKeys, scratch } from './values.js';
 
 const DEFAULT_COUNT = 10;
 /** About 10 ms of work. */
@@ -85,13 +85,12 @@ class KeyList {
     const { store } = this.#session.node;
     const length = store.keyLength(ref);
     this.#isLate = this.#limit.isReachedAfter(length);
-    // In a cluster each shard has its own entry of a tag, so a command with that name would get MOVED.
-    if (store.type(ref) === TAG) return;
     if (this.#type !== undefined && typeName(store.type(ref)) !== this.#type) return;
     if (this.#pattern !== undefined) {
       store.copyKey(ref, scratch, 0);
       if (!this.#pattern.matches(scratch, 0, length)) return;
     }
+    if (!isListed(this.#session.node, ref)) return;
     this.#found.push(ref);
     this.#replyBytes += MIN_BULK_BYTES + length;
   };

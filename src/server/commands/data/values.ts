@@ -21,9 +21,10 @@ import {
   type Ref,
   STRING,
   type Store,
+  TAG,
 } from '../../../store/index.js';
 import { Mode } from '../../connection/session.js';
-import type { CommandSession } from '../../dispatch/command-node.js';
+import type { CommandNode, CommandSession } from '../../dispatch/command-node.js';
 import type { KeyEventName } from '../../keyspace/keyspace-notifications.js';
 import { errors, valueTooLong } from '../errors.js';
 import { fail } from '../reply.js';
@@ -237,6 +238,14 @@ export function replyPart(out: ReplyWriter, store: Store, ref: Ref, from: number
   store.copyValue(ref, from, length, out.block, at);
   out.advance(length);
   out.crlf();
+}
+
+/**
+ * Whether commands that list keys show this entry. A client could not use the name of any other entry, because the node
+ * would redirect it: each shard has its own entry for a tag, and keys of other slots are here only while they move.
+ */
+export function isListed({ store, gate }: CommandNode, ref: Ref): boolean {
+  return store.type(ref) !== TAG && (gate === undefined || gate.view?.hasSlot(store.slotOf(ref)) === true);
 }
 
 /** Replies with an array of the keys of these entries. */

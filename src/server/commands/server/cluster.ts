@@ -7,7 +7,7 @@ import { ownShardId } from '../../cluster/serving/cluster-replies.js';
 import { nodeIdOf } from '../../cluster/serving/topology-view.js';
 import type { CommandSession, Handler } from '../../dispatch/command-node.js';
 import { integerArgument } from '../arguments.js';
-import { replyKeys } from '../data/values.js';
+import { isListed, replyKeys } from '../data/values.js';
 import { reply } from '../reply.js';
 import { TimeLimit } from '../time-limit.js';
 
@@ -119,7 +119,7 @@ function walkSlot({ node, out }: CommandSession, slot: number, visit: (ref: Ref)
   let wantsMore = true;
   const isWanted = (one: number): boolean => one === slot;
   const visitWanted = (ref: Ref): void => {
-    wantsMore &&= visit(ref);
+    if (isListed(node, ref)) wantsMore &&= visit(ref);
   };
   let cursor = 0;
   do cursor = node.store.scanSlots(cursor, isWanted, visitWanted);
