@@ -8,10 +8,21 @@ export function voterCount(nodes: number): number {
   return nodes < 3 ? 1 : nodes < 5 ? 3 : 5;
 }
 
+/**
+ * Returns how many of these nodes should vote. If two of three machines run a single node, five voters would give the
+ * third machine a majority of its own, whereas three voters survive the loss of any machine.
+ */
+export function voterCountFor(nodes: readonly TopologyNode[]): number {
+  const sizes = new Map<string, number>();
+  for (const { host } of nodes) sizes.set(host, (sizes.get(host) ?? 0) + 1);
+  const isLopsided = sizes.size === 3 && [...sizes.values()].filter((size) => size === 1).length >= 2;
+  return isLopsided ? 3 : voterCount(nodes.length);
+}
+
 /** The ids of `count` nodes, sorted, including `kept`. */
 export function chooseVoters(
   nodes: readonly TopologyNode[],
-  count = voterCount(nodes.length),
+  count = voterCountFor(nodes),
   kept: readonly NodeId[] = [],
 ): NodeId[] {
   const left = nodes.filter(({ node }) => !kept.includes(node)).sort((a, b) => (a.node < b.node ? -1 : 1));
