@@ -9,12 +9,15 @@
  *   register ── accepted, committed topology ──> lease grants, write lease, membership
  *   write lease ── needs a new epoch ──> register
  *   lease grants ── expired here ──> answers to the leader ──> planner
+ *   exit notice ──> lease grants, membership, register
  */
 import { addressText, HolderClock } from '../base/index.js';
 import {
   deposals,
   describeProposal,
+  hasFeature,
   type NodeLife,
+  type Shard,
   type Topology,
   type TopologyChange,
   type TopologyDiff,
@@ -23,6 +26,7 @@ import {
 import type { AgentMessage, AgentOptions, AgentOutbox, ClockReading } from './agent-options.js';
 import { EmbeddedRegister, type RegisterRole } from './consensus/consensus.js';
 import type { PositionedValue, ProposalOutcome } from './consensus/messages.js';
+import { contactTiming } from './consensus/options.js';
 import { type CallbackSources, StepCallbacks } from './consensus-callbacks.js';
 import { DuplicateNodeDetector } from './duplicate-nodes.js';
 import type { ExpiryReport } from './failover/expired-grants.js';
@@ -30,15 +34,18 @@ import { Planner, successorOf } from './failover/failover-planner.js';
 import { NodeWatch } from './failover/node-watch.js';
 import { type ClusterHealth, type PlanOptions, planDefaults } from './failover/planner-inputs.js';
 import { ShardWatch } from './failover/shard-watch.js';
+import { type PreparedExitNotice, prepareExitNotice } from './lease/exit-notice.js';
 import { LeaseGrants } from './lease/lease-grants.js';
+import type { ExitNotice } from './lease/messages.js';
 import { WriteLease } from './lease/write-lease.js';
 import { Membership } from './membership/membership.js';
 import { isSwimMessage } from './membership/messages.js';
 import type { Clocks } from './step.js';
 import { topologyKind, voterVersionOfBase } from './topology-kind.js';
 
-/** Interval at which the leader plans. */
+/** Interval at which the leader plans. It also plans as soon as a voter reports another expired grant. */
 const PLAN_MS = 100;
+const AT_ONCE = Number.NEGATIVE_INFINITY;
 const ASK_AGAIN_MS = 500;
 
 export class ClusterAgent {
@@ -59,6 +66,8 @@ export class ClusterAgent {
   #binding: PositionedValue<Topology> | undefined;
   #planAtMs = 0;
   #askAtMs = 0;
+  /** This voter's report of expired grants as JSON, when it was last passed on. */
+  #report = '';
   readonly #outcomes: ProposalOutcome[] = [];
   /** The agent's own open proposals, by id, and what they ask for. */
   readonly #own = new Map<number, string>();
@@ -158,6 +167,11 @@ export class ClusterAgent {
     return this.#membership;
   }
 
+  /** What the supervisor of this node should send if the node exits now. */
+  get exitNotice(): PreparedExitNotice | undefined {
+    return this.#committed && prepareExitNotice(this.#committed, this.#self);
+  }
+
   /** The outcomes of proposals that were decided since the last call. */
   takeOutcomes(): readonly ProposalOutcome[] {
     return this.#outcomes.splice(0);
@@ -171,9 +185,10 @@ export class ClusterAgent {
     this.#membership.tick(step.clocks, outbox);
     this.#register.tick(step);
     this.#lease.tick(step.clocks, outbox);
+    this.passOnReport(step);
     this.#end(step);
     this.#requestEpoch(step);
-    if (this.#register.role === 'leader' && step.nowMs >= this.#planAtMs) this.#plan(step);
+    this.#plan(step);
   }
 
   /** The sender belongs to this cluster, or to none yet. */
@@ -190,11 +205,21 @@ export class ClusterAgent {
     if (isSwimMessage(message)) {
       const isStranger = cluster === undefined && this.clusterId !== undefined;
       this.#membership.receive(from, message, outbox, isStranger);
-    } else if (message.kind === 'lease/answer') this.#lease.receive(from.node, message, clocks, outbox);
-    else if (message.kind === 'lease/heartbeat' || message.kind === 'lease/release')
+    } else if (message.kind === 'lease/answer') {
+      this.#lease.receive(from.node, message, clocks, outbox);
+    } else if (message.kind === 'lease/heartbeat') {
       this.#grants.receive(from.node, message, clocks, outbox);
-    else this.#register.receive(from.node, message, step);
+    } else if (message.kind === 'lease/release') {
+      this.#grants.receive(from.node, message, clocks, outbox);
+      this.passOnReport(step);
+    } else if (message.kind === 'lease/exit') {
+      this.#exited(message, step);
+    } else {
+      if (message.kind === 'register/check-answer') this.#noteReport(from, message.report);
+      this.#register.receive(from.node, message, step);
+    }
     this.#end(step);
+    if (this.#planAtMs === AT_ONCE) this.#plan(step);
   }
 
   persisted(number: number, reading: ClockReading, outbox: AgentOutbox): void {
@@ -260,6 +285,8 @@ export class ClusterAgent {
   /** False if duplicate-nodes.ts excludes the sender. */
   protected admits(from: NodeLife, message: AgentMessage, outbox: AgentOutbox): boolean {
     if (this.hasEnded) return false;
+    // The sender of a notice is not a node.
+    if (message.kind === 'lease/exit') return true;
     const isSwim = isSwimMessage(message);
     this.#duplicates.observe(isSwim ? [from, ...message.news] : [from], outbox);
     if (this.hasEnded) this.#membership.leave(outbox);
@@ -287,6 +314,7 @@ export class ClusterAgent {
     }
     if (committed !== undefined && committed !== this.#committed) {
       this.#committed = committed;
+      this.#register.contactTiming = contactTiming(committed.lease.leaseMs);
       this.#watch.learn(committed, clocks.monotonicMs);
       this.#grants.committed(committedTerm, committed, clocks);
       this.#lease.learn(committed, clocks, outbox);
@@ -303,6 +331,37 @@ export class ClusterAgent {
     for (const outcome of this.#register.takeOutcomes()) {
       if (!this.#own.delete(outcome.id)) this.#outcomes.push(outcome);
     }
+  }
+
+  /** A failover or a hand-over may be waiting for this voter's report, so the register acts on a change at once. */
+  protected passOnReport(step: Step): void {
+    const { voters = [], previousVoters = [] } = this.#committed ?? {};
+    if (!voters.includes(this.#self.node) && !previousVoters.includes(this.#self.node)) return;
+    const report = JSON.stringify(step.callbacks.report);
+    if (report === this.#report) return;
+    this.#report = report;
+    this.#planAtMs = AT_ONCE;
+    this.#register.reconsider(step);
+  }
+
+  #noteReport({ node }: NodeLife, { lapsed }: ExpiryReport): void {
+    const before = this.#register.reports.get(node)?.report.lapsed ?? [];
+    if (lapsed.length > before.length) this.#planAtMs = AT_ONCE;
+  }
+
+  #exited(notice: ExitNotice, step: Step): void {
+    const membership = this.#membership;
+    this.#grants.exited(notice, step.clocks, step.outbox);
+    if (membership.exited(notice, step.outbox)) {
+      const { nodes = [], voters = [] } = this.#committed ?? {};
+      const successors = nodes.flatMap((one) =>
+        voters.includes(one.node) && hasFeature(one, 'exit-notices') && !membership.isGone(one.node)
+          ? [one.node]
+          : [],
+      );
+      this.#register.exited(notice.node, successors, step);
+    }
+    this.passOnReport(step);
   }
 
   /** Asks for a new epoch if this primary needs one. */
@@ -326,14 +385,16 @@ export class ClusterAgent {
     this.#own.set(this.#register.propose([change], step), text);
   }
 
+  /** On the leader, plans if that is due. */
   #plan(step: Step): void {
     const { clocks, nowMs } = step;
+    if (this.#register.role !== 'leader' || nowMs < this.#planAtMs) return;
     this.#planAtMs = nowMs + PLAN_MS;
     const topology = this.#committed;
     if (topology === undefined) return;
     const nodes = new Map(topology.nodes.map((node) => [node.node, node]));
     const health: ClusterHealth = {
-      hasExpired: (shard) => this.#watch.hasExpired(shard, topology.lease.leaseMs, nowMs),
+      hasExpired: (shard) => this.#needsPrimary(shard, topology.lease.leaseMs, clocks),
       hasPrimary: (shard) => this.#grants.silentMs(shard, clocks) < topology.lease.leaseMs / 3,
       lostForMs: (shard) => this.#watch.lostForMs(shard, nowMs),
       // A shard must not depend on a node whose main thread hangs.
@@ -354,6 +415,21 @@ export class ClusterAgent {
     this.#nodeWatch.update(topology, nowMs, (node) => this.#membership.isGone(node));
     for (const change of new Planner(topology, health, this.#planOptions).plan())
       this.#proposeOnce(change, step);
+  }
+
+  /** Whether a quorum reports no grant to the shard's primary, and the primary is not about to act by itself. */
+  #needsPrimary(shard: Shard, leaseMs: number, clocks: Clocks): boolean {
+    const isDead = shard.primary !== undefined && this.#membership.stateOf(shard.primary) === 'dead';
+    if (isDead) return this.#watch.hasExpired(shard, 0, clocks.monotonicMs);
+    return (
+      this.#watch.hasExpired(shard, leaseMs, clocks.monotonicMs) &&
+      !this.awaitsProposal(this.#grants.releasedForMs(shard, clocks), leaseMs)
+    );
+  }
+
+  /** A primary proposes a hand-over or a slot move right after its release. A failover must not overtake that. */
+  protected awaitsProposal(releasedForMs: number, leaseMs: number): boolean {
+    return releasedForMs < leaseMs / 3;
   }
 
   #read({ monotonicMs, wallMs }: ClockReading): { clocks: Clocks; jumped: boolean } {

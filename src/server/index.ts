@@ -6,6 +6,7 @@ export {
   type ResolvedClusterOptions,
 } from './cluster/cluster-options.js';
 export { JoinError } from './cluster/join-error.js';
+export { type SendableExitNotice, sendExitNotice } from './cluster/send-exit-notice.js';
 export type {
   ClusterStatus,
   CopyStatus,
@@ -45,4 +46,10 @@ export {
   tlsProblems,
 } from './connection/tls-options.js';
 export { makeFolder } from './data-directory/create-directory.js';
-export { type ClusterControl, type NodeTraffic, type RunningNode, startNode } from './node.js';
+export {
+  type ClusterControl,
+  followExitNotice,
+  type NodeTraffic,
+  type RunningNode,
+  startNode,
+} from './node.js';

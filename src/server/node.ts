@@ -3,6 +3,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { FirstPlan } from './cluster/cluster-admin.js';
 import { joinCluster } from './cluster/join-cluster.js';
 import { handOverBeforeShutdown } from './cluster/run-hand-over.js';
+import type { SendableExitNotice } from './cluster/send-exit-notice.js';
 import type { ClusterStatus } from './cluster/serving/cluster-status.js';
 import type { ShardHost } from './cluster/shard-host.js';
 import { defaultMemoryBytes } from './config/available-memory.js';
@@ -184,6 +185,14 @@ export async function startCacheNode(
   return { running, inside };
 }
 
+/**
+ * Calls `listener` with the notice that a supervisor should send if this node exits: once the node belongs to a
+ * cluster, and again after each new topology.
+ */
+export function followExitNotice(node: RunningNode, listener: (sendable: SendableExitNotice) => void): void {
+  if (node instanceof Running) node.followExitNotice(listener);
+}
+
 class Running implements RunningNode {
   readonly host: string;
   readonly port: number;
@@ -226,6 +235,14 @@ class Running implements RunningNode {
       );
     if (problems.length > 0) throw new OptionsError(problems);
     this.#listener.renewTls(tls);
+  }
+
+  followExitNotice(listener: (sendable: SendableExitNotice) => void): void {
+    const agent = this.#member?.agent;
+    const { cluster } = this.#node.options;
+    if (agent === undefined || cluster === undefined) return;
+    agent.onExitNotice = () => agent.exitNotice && listener({ ...agent.exitNotice, secret: cluster.secret });
+    agent.onExitNotice();
   }
 
   drain({ handsOver = true, withinMs }: DrainOptions = {}): Promise<void> {

@@ -12,6 +12,7 @@ import type { Pending } from './voter-state.js';
 
 export class Acceptor<V, C, D, R> {
   readonly #context: RegisterContext<V, C, D>;
+  #lastCheck: { readonly from: NodeId; readonly check: Check } | undefined;
 
   constructor(context: RegisterContext<V, C, D>) {
     this.#context = context;
@@ -64,8 +65,10 @@ export class Acceptor<V, C, D, R> {
   }
 
   /** Answers a check of the leader. */
-  answerCheck(from: NodeId, { term, number }: Check, { callbacks, outbox }: Step<V, C, D, R>): void {
+  answerCheck(from: NodeId, check: Check, { callbacks, outbox }: Step<V, C, D, R>): void {
     const { voterState, position } = this.#context;
+    const { term, number } = check;
+    this.#lastCheck = { from, check };
     outbox.send(from, {
       kind: 'register/check-answer',
       committed: position,
@@ -75,6 +78,12 @@ export class Acceptor<V, C, D, R> {
       held: voterState.pending?.position,
       report: callbacks.report,
     });
+  }
+
+  /** Answers the last check of this term again, so that the leader need not wait for its next one to get a new report. */
+  reportAgain(step: Step<V, C, D, R>): void {
+    const last = this.#lastCheck;
+    if (last?.check.term === this.#context.voterState.term) this.answerCheck(last.from, last.check, step);
   }
 
   #valueOf({ content }: Publish<V, D>): V | undefined {

@@ -9,7 +9,7 @@ import type {
   RegisterDisk,
   RegisterMessage,
 } from './messages.js';
-import { registerTiming } from './options.js';
+import { type ContactTiming, registerTiming } from './options.js';
 import { isLater, type Position } from './position.js';
 import type { RegisterCallbacks, ValueKind } from './value-kind.js';
 import { VoterState } from './voter-state.js';
@@ -39,6 +39,7 @@ export class RegisterContext<V, C, D> {
   adopted: PositionedValue<V> | undefined;
   /** The last known leader. */
   leader: LeaderHint | undefined;
+  contactTiming: ContactTiming = registerTiming;
 
   constructor({ self, kind, random, saved }: RegisterParts<V, C, D>) {
     this.self = self;
@@ -66,8 +67,7 @@ export class RegisterContext<V, C, D> {
     return this.position?.version === version;
   }
 
-  electionMs(): number {
-    const { electionMinMs, electionMaxMs } = registerTiming;
+  electionMs({ electionMinMs, electionMaxMs }: ContactTiming = registerTiming): number {
     return electionMinMs + this.random.below(electionMaxMs - electionMinMs + 1);
   }
 

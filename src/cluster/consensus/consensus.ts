@@ -24,7 +24,7 @@ import {
   type RegisterMessage,
   termOf,
 } from './messages.js';
-import { registerTiming } from './options.js';
+import { type ContactTiming, registerTiming } from './options.js';
 import { OwnProposals } from './own-proposals.js';
 import { isLater, type Position } from './position.js';
 import type { Electorate } from './quorum.js';
@@ -109,6 +109,10 @@ export class EmbeddedRegister<V, C, D, R> {
     return this.#role.kind === 'leader' ? this.#role.reports : NO_REPORTS;
   }
 
+  set contactTiming(timing: ContactTiming) {
+    this.#context.contactTiming = timing;
+  }
+
   tick(step: Step<V, C, D, R>): void {
     this.#proposals.tick(step);
     if (this.#context.voterState.isBroken && step.nowMs >= this.#retryAtMs)
@@ -143,6 +147,30 @@ export class EmbeddedRegister<V, C, D, R> {
   noteCommitted(from: NodeId, position: Position, step: Step<V, C, D, R>): void {
     this.#commits.noteCommitted(from, position, step);
     this.#updateRole(step);
+  }
+
+  /** Acts at once on a change in the owner's report, instead of at the next tick or check. */
+  reconsider(step: Step<V, C, D, R>): void {
+    this.#acceptor.tryAccept(step);
+    if (this.#role.kind === 'leader') this.#role.publishNext(step);
+    else this.#acceptor.reportAgain(step);
+  }
+
+  /**
+   * Starts an election without the usual wait, if the node that has exited was the leader. The voters take turns in
+   * the order of `successors`, so that they do not split the vote. The first one skips the pre-vote, which the others
+   * would refuse if their own notice is still on its way.
+   */
+  exited(node: NodeId, successors: readonly NodeId[], step: Step<V, C, D, R>): void {
+    const { leader, self, voterState } = this.#context;
+    const role = this.#role;
+    if (leader?.node !== node || role.kind !== 'follower') return;
+    this.#heardLeaderMs = Number.NEGATIVE_INFINITY;
+    const turn = successors.indexOf(self);
+    const hasVotedSince = this.term > leader.term && voterState.votedFor !== undefined;
+    if (turn === -1 || hasVotedSince || !this.#canLead()) return;
+    if (turn === 0) this.#becomeCandidate(this.term + 1, step);
+    else role.electionAtMs = step.nowMs + turn * registerTiming.successionMs;
   }
 
   persisted(number: number, step: Step<V, C, D, R>): void {
@@ -243,8 +271,8 @@ export class EmbeddedRegister<V, C, D, R> {
     this.#role.tick(step);
   }
 
-  #becomeFollower({ nowMs }: Step<V, C, D, R>): void {
-    this.#role = { kind: 'follower', electionAtMs: nowMs + this.#context.electionMs() };
+  #becomeFollower({ nowMs }: Step<V, C, D, R>, timing?: ContactTiming): void {
+    this.#role = { kind: 'follower', electionAtMs: nowMs + this.#context.electionMs(timing) };
   }
 
   #stepDown(why: string, step: Step<V, C, D, R>): void {
@@ -350,7 +378,9 @@ export class EmbeddedRegister<V, C, D, R> {
 
   /** Returns whether a leader has recently been in contact. While that is so, this node grants no pre-vote. */
   protected hearsLeader(nowMs: number): boolean {
-    return this.#role.kind === 'leader' || nowMs < this.#heardLeaderMs + registerTiming.electionMinMs;
+    return (
+      this.#role.kind === 'leader' || nowMs < this.#heardLeaderMs + this.#context.contactTiming.electionMinMs
+    );
   }
 
   /** Returns whether the sender leads the current term. A leader of an older term is notified of the newer one. */
@@ -366,7 +396,7 @@ export class EmbeddedRegister<V, C, D, R> {
     assert(this.#role.kind !== 'leader', 'a term has one leader');
     this.#context.noteLeader({ node: from, term });
     this.#heardLeaderMs = step.nowMs;
-    this.#becomeFollower(step);
+    this.#becomeFollower(step, this.#context.contactTiming);
     return true;
   }
 

@@ -97,17 +97,17 @@ export class Leader<V, C, D, R> {
   tick(step: Step<V, C, D, R>): boolean {
     if (step.nowMs >= this.#checkAtMs) {
       if (!this.hearsQuorum(step.nowMs)) return false;
-      this.#checkAtMs = step.nowMs + registerTiming.checkMs;
+      this.#checkAtMs = step.nowMs + this.context.contactTiming.checkMs;
       this.#check(step);
     }
-    this.#publishNext(step);
+    this.publishNext(step);
     return true;
   }
 
   propose(from: NodeId, id: number, changes: readonly C[], step: Step<V, C, D, R>): void {
     const inOpen = this.#open?.proposals.some((one) => one.from === from && one.id === id) ?? false;
     if (!inOpen) this.#queue.add({ from, id, changes, sinceMs: step.nowMs }, step);
-    this.#publishNext(step);
+    this.publishNext(step);
     // The queue may wait for reports that voters can give now, as after a release of a lease.
     if (this.#open === undefined && !this.#queue.isEmpty) this.#check(step);
   }
@@ -118,13 +118,14 @@ export class Leader<V, C, D, R> {
     step: Step<V, C, D, R>,
   ): void {
     this.#heardMs.set(from, step.nowMs);
-    if (number > (this.#answered.get(from) ?? 0)) {
+    // A voter answers the same check again when its report has changed.
+    if (number >= (this.#answered.get(from) ?? 0)) {
       this.#answered.set(from, number);
       this.#reports.set(from, { report, atMs: step.nowMs });
     }
     const open = this.#open;
     if (open === undefined) {
-      this.#publishNext(step);
+      this.publishNext(step);
       return;
     }
     if (this.isOf(open, accepted)) this.receiveAccepted(from, open.position, step);
@@ -182,7 +183,7 @@ export class Leader<V, C, D, R> {
   }
 
   protected hearsQuorum(nowMs: number): boolean {
-    const afterMs = nowMs - registerTiming.electionMaxMs;
+    const afterMs = nowMs - this.context.contactTiming.electionMaxMs;
     if (this.#sinceMs > afterMs) return true;
     const heard = new Set([this.context.self]);
     for (const [voter, heardMs] of this.#heardMs) if (heardMs > afterMs) heard.add(voter);
@@ -203,7 +204,8 @@ export class Leader<V, C, D, R> {
     return isSamePosition(open.position, accepted);
   }
 
-  #publishNext(step: Step<V, C, D, R>): void {
+  /** Publishes the waiting proposals that may be published now, unless a publication is open. */
+  publishNext(step: Step<V, C, D, R>): void {
     if (this.#open !== undefined || this.#queue.isEmpty || this.#mustStepDown) return;
     const { kind } = this.context;
     const base = this.context.committed!;
@@ -275,6 +277,6 @@ export class Leader<V, C, D, R> {
     for (const one of proposals) {
       this.#queue.decided(one, { kind: 'done', version: position.version }, step);
     }
-    this.#publishNext(step);
+    this.publishNext(step);
   }
 }

@@ -37,8 +37,8 @@ export type Verdict = 'publish' | 'wait' | { readonly refuse: string };
 /** R: what a voter reports to the leader. */
 export interface RegisterCallbacks<V, C, R> {
   /**
-   * Whether this voter may accept `next`, which was derived from `base`, after `current`. Asked again at each tick
-   * until it may.
+   * Whether this voter may accept `next`, which was derived from `base`, after `current`. Asked again at each tick,
+   * and by `reconsider`, until it may.
    */
   gate(current: V | undefined, next: V, base: Base): boolean;
   /** Asked right before the leader publishes, since the state of the nodes may have changed. */

@@ -58,10 +58,10 @@ export class ShardWatch {
     }
   }
 
-  /** A quorum of voters reports no grant, although the primary had time to ask. */
-  hasExpired({ id, epoch }: Shard, leaseMs: number, nowMs: number): boolean {
+  /** A quorum of voters reports no grant, although the primary has had `askMs` to ask for one. */
+  hasExpired({ id, epoch }: Shard, askMs: number, nowMs: number): boolean {
     const seen = this.#seen.get(id);
-    return seen?.epoch === epoch && seen.hasExpired && nowMs - seen.sinceMs >= leaseMs;
+    return seen?.epoch === epoch && seen.hasExpired && nowMs - seen.sinceMs >= askMs;
   }
 
   lostForMs({ id }: Shard, nowMs: number): number {

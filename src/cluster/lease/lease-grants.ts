@@ -3,13 +3,13 @@
  * is a majority of them. The rules and their reasons are in docs/internals.md.
  *
  *   none ── heartbeat of the accepted primary ──> granted ── none for G ──> expired
- *                                                    └── release ──> released, for good
+ *                                                    └── release or exit notice ──> released, for good
  *
  * Time is the monotonic clock's: if it stands still, grants only last longer. Nothing is kept on disk.
  */
 import { graceMs, type LeaseTerms, type NodeId, type Shard, type Topology } from '../../topology/index.js';
 import type { Clocks, Outbox } from '../step.js';
-import type { LeaseAnswer, LeaseHeartbeat, LeaseRelease } from './messages.js';
+import type { ExitNotice, LeaseAnswer, LeaseHeartbeat, LeaseRelease } from './messages.js';
 import { type Deposal, epochOf, type FindDeposals, namesPrimary } from './shard-lookup.js';
 
 export interface LeaseGrantsOptions {
@@ -46,8 +46,8 @@ export class LeaseGrants {
   #withheld: Withheld | undefined;
   /** By shard. */
   readonly #granted = new Map<number, Grant>();
-  /** By shard: the last epoch that its primary has released. */
-  readonly #released = new Map<number, number>();
+  /** By shard: the last epoch that its primary has released, and when this voter was first notified of that. */
+  readonly #released = new Map<number, { readonly epoch: number; readonly atMs: number }>();
   protected readonly startedMs: number;
   protected votersKnownMs = Number.NEGATIVE_INFINITY;
   #voterVersion = 0;
@@ -74,8 +74,27 @@ export class LeaseGrants {
   ): void {
     const { shard, epoch, incarnation } = message;
     const primary = { shard, epoch, life: { node: from, incarnation } };
-    if (message.kind === 'lease/release') this.#release(primary, outbox);
-    else this.#answerHeartbeat(from, primary, message, clocks, outbox);
+    if (message.kind === 'lease/heartbeat') this.#answerHeartbeat(from, primary, message, clocks, outbox);
+    else if (this.#release(primary, clocks))
+      outbox.note(`${from} has released the write lease of shard ${shard} at epoch ${epoch}.`);
+  }
+
+  /** Ends the grant to a primary whose process has exited. */
+  exited(notice: ExitNotice, clocks: Clocks, outbox: Outbox<never>): void {
+    const primary = this.primaryNamedBy(notice, this.#accepted);
+    if (primary === undefined || !this.#release(primary, clocks)) return;
+    outbox.note(
+      `The write lease of shard ${primary.shard} at epoch ${primary.epoch} has ended, because the supervisor of ${notice.node} has seen it exit.`,
+    );
+  }
+
+  /** A notice can arrive after the node has restarted and become primary again, so the node alone does not count. */
+  protected primaryNamedBy(
+    { node, incarnation, primaryOf }: ExitNotice,
+    accepted: Topology | undefined,
+  ): Deposal | undefined {
+    const primary = primaryOf && { ...primaryOf, life: { node, incarnation } };
+    return primary && accepted && namesPrimary(accepted, primary) ? primary : undefined;
   }
 
   /**
@@ -120,7 +139,7 @@ export class LeaseGrants {
     if (topology.version <= this.#committedVersion) return;
     this.#committedTerm = term;
     this.#committedVersion = topology.version;
-    for (const [shard, epoch] of this.#released) {
+    for (const [shard, { epoch }] of this.#released) {
       if (epochOf(topology, shard) !== epoch) this.#released.delete(shard);
     }
   }
@@ -145,6 +164,12 @@ export class LeaseGrants {
     return grant !== undefined && grant.epoch === epoch
       ? this.now(clocks) - grant.grantedMs
       : Number.POSITIVE_INFINITY;
+  }
+
+  /** Time since the primary of this epoch released its write lease, or Infinity if it has not. */
+  releasedForMs({ id, epoch }: Shard, clocks: Clocks): number {
+    const released = this.#released.get(id);
+    return released?.epoch === epoch ? this.now(clocks) - released.atMs : Number.POSITIVE_INFINITY;
   }
 
   #answerHeartbeat(
@@ -197,7 +222,7 @@ export class LeaseGrants {
   }
 
   protected hasReleased({ shard, epoch }: Deposal): boolean {
-    return epoch <= (this.#released.get(shard) ?? 0);
+    return epoch <= (this.#released.get(shard)?.epoch ?? 0);
   }
 
   #isWithheld({ shard, epoch }: Deposal, nowMs: number): boolean {
@@ -216,16 +241,15 @@ export class LeaseGrants {
     });
   }
 
-  #release(primary: Deposal, outbox: Outbox<never>): void {
+  /** Returns whether this is the first release of the accepted primary's epoch. */
+  #release(primary: Deposal, clocks: Clocks): boolean {
     const grant = this.#granted.get(primary.shard);
     const isGranted = grant?.epoch === primary.epoch && grant.life.incarnation === primary.life.incarnation;
     if (isGranted) this.#granted.delete(primary.shard);
-    if (this.#accepted === undefined || !namesPrimary(this.#accepted, primary)) return;
-    if (this.#released.get(primary.shard) === primary.epoch) return;
-    this.#released.set(primary.shard, primary.epoch);
-    outbox.note(
-      `${primary.life.node} has released the write lease of shard ${primary.shard} at epoch ${primary.epoch}.`,
-    );
+    if (this.#accepted === undefined || !namesPrimary(this.#accepted, primary)) return false;
+    if (this.#released.get(primary.shard)?.epoch === primary.epoch) return false;
+    this.#released.set(primary.shard, { epoch: primary.epoch, atMs: this.now(clocks) });
+    return true;
   }
 
   /** Why these primaries cannot be deposed yet. */

@@ -2,10 +2,12 @@
  * The messages of the write lease. Each names the shard, its epoch and the incarnation of the primary, so that a late
  * one does no harm.
  *
- *   primary ── heartbeat ──> voter     each 250 ms; asks for a grant, or only for an answer
+ *   primary ── heartbeat ──> voter     at least each 250 ms; asks for a grant, or only for an answer
  *   primary <── answer ───── voter     whether it is granted, and the newest committed version that the voter knows
  *   primary ── release ────> voter     the primary never writes at this epoch again: the grant ends at once
+ *   supervisor ── exit ────> voter     the node's process has exited: the grant ends at once (see exit-notice.ts)
  */
+import type { NodeLife } from '../../topology/index.js';
 
 interface OfPrimary {
   readonly shard: number;
@@ -43,4 +45,11 @@ export interface LeaseRelease extends OfPrimary {
   readonly kind: 'lease/release';
 }
 
-export type LeaseMessage = LeaseHeartbeat | LeaseAnswer | LeaseRelease;
+/** Names the node and incarnation that has exited, which is not the sender. */
+export interface ExitNotice extends NodeLife {
+  readonly kind: 'lease/exit';
+  /** Undefined if the node was not a primary. */
+  readonly primaryOf: { readonly shard: number; readonly epoch: number } | undefined;
+}
+
+export type LeaseMessage = LeaseHeartbeat | LeaseAnswer | LeaseRelease | ExitNotice;

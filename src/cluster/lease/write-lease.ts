@@ -19,6 +19,11 @@ import type { LeaseAnswer, LeaseHeartbeat, LeaseRelease } from './messages.js';
 
 /** Several, so that some may be lost: every 250 ms for a lease of 1.5 s. */
 const HEARTBEATS_PER_LEASE = 6;
+/**
+ * A longer lease is renewed just as often, because the answers also show whether the primary is cut off (see
+ * in-sync-set.ts), and whether its clock has stood still.
+ */
+const MAX_HEARTBEAT_MS = 250;
 /** If a voter's clock advanced that much more than ours between two answers, ours stood still. */
 const VOTER_AHEAD_MS = 200;
 
@@ -283,7 +288,8 @@ export class WriteLease {
   #sendHeartbeat(clocks: Clocks, outbox: Outbox<LeaseHeartbeat | LeaseRelease>): void {
     const role = this.role;
     if (role.kind === 'none') return;
-    this.#heartbeatDueMs = clocks.holderMs + role.terms.leaseMs / HEARTBEATS_PER_LEASE;
+    this.#heartbeatDueMs =
+      clocks.holderMs + Math.min(role.terms.leaseMs / HEARTBEATS_PER_LEASE, MAX_HEARTBEAT_MS);
     if (role.kind === 'released') this.sendRelease(role, outbox);
     const heartbeat: LeaseHeartbeat = {
       kind: 'lease/heartbeat',

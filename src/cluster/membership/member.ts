@@ -6,6 +6,7 @@
  *       ^                     │                               │
  *       └───── refuted, with a higher assertion ──────────────┘
  *     any ── the node says that it stops ──> left        any ── a later incarnation ──> alive
+ *     alive, suspect ── its supervisor has seen it exit ──> dead
  *
  * A later incarnation is newer, then a higher assertion, then the worse state (alive < suspect < dead < left). So
  * members that heard the same claims agree, in whatever order they came.

@@ -197,6 +197,17 @@ export class Membership {
     }
   }
 
+  /**
+   * Takes the node for dead without suspecting it first, because its supervisor has seen it exit. Returns false if the
+   * node has announced its shutdown, or if this is not its newest known incarnation.
+   */
+  exited({ node, incarnation }: NodeLife, outbox: Outbox<SwimMessage>): boolean {
+    const believed = this.#members.get(node);
+    if (believed?.incarnation !== incarnation || believed.state === 'left') return false;
+    this.#declareDead(believed, outbox);
+    return true;
+  }
+
   /** For a node that is about to stop. Nothing else may be called afterwards. */
   leave(outbox: Outbox<SwimMessage>): void {
     this.#self = { ...this.#self, state: 'left' };
@@ -314,9 +325,12 @@ export class Membership {
       if (suspicion.endMs > this.#nowMs) continue;
       const believed = this.#members.get(node);
       assert(believed?.state === 'suspect', 'a member with a suspicion is suspect');
-      const { by: _, ...claim } = believed;
-      this.#setClaim({ ...claim, state: 'dead' }, outbox);
+      this.#declareDead(believed, outbox);
     }
+  }
+
+  #declareDead({ by: _, ...claim }: Claim, outbox: Outbox<SwimMessage>): void {
+    this.#setClaim({ ...claim, state: 'dead' }, outbox);
   }
 
   /**

@@ -25,7 +25,7 @@ const ASK_AGAIN_MS = 500;
 const TICK_MS = 50;
 /** How much uptime replicas get to answer after this node was stopped. Uptime is the time in which it ticked. */
 const ANSWER_MS = 100;
-/** Voters answer six times per lease. Without an answer for this time, the node was cut off. */
+/** Voters answer at least every 250 ms. Without an answer for this time, the node was cut off. */
 const MIN_CUT_OFF_MS = 400;
 /** After a cut, connections to replicas may need this long to come back. */
 const RECONNECT_MS = 900;

@@ -21,6 +21,14 @@ export const agentMutants: Mutants = {
     'two processes with copies of one data folder are ignored',
     always(ClusterAgent, 'admits', true),
   ),
+  'reports-wait': mutant(
+    'a voter reports an ended grant at once',
+    always(ClusterAgent, 'passOnReport', undefined),
+  ),
+  'failover-overtakes': mutant(
+    'a primary that has released its write lease gets time to propose its own change',
+    always(ClusterAgent, 'awaitsProposal', false),
+  ),
   'gone-voter-stays': mutant('a voter that is gone is replaced', always(VoterPlanner, 'whyGone', new Map())),
   'few-voters-stay': mutant(
     'more nodes become voters when there are enough',

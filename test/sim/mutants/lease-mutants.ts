@@ -1,8 +1,8 @@
 /** The rules of the write lease. docs/internals.md says what happens without each. */
 import { HolderClock } from '#layers/base';
-import type { LeaseTerms } from '#layers/topology';
+import type { LeaseTerms, Topology } from '#layers/topology';
 import { LeaseGrants } from '#src/cluster/lease/lease-grants.js';
-import type { LeaseAnswer, LeaseHeartbeat, LeaseRelease } from '#src/cluster/lease/messages.js';
+import type { ExitNotice, LeaseAnswer, LeaseHeartbeat, LeaseRelease } from '#src/cluster/lease/messages.js';
 import { WriteLease } from '#src/cluster/lease/write-lease.js';
 import type { Clocks, Outbox } from '#src/cluster/step.js';
 import { always, type Mutants, mutant } from './define-mutant.js';
@@ -66,6 +66,15 @@ export const leaseMutants: Mutants = {
     class extends WriteLease {
       override release(_clocks: Clocks, outbox: HolderOutbox) {
         if (this.role.kind === 'primary') this.sendRelease(this.role, outbox);
+      }
+    },
+  ),
+  'notice-for-any-life': mutant(
+    'an exit notice ends only the write lease of the incarnation and epoch that it names',
+    class extends LeaseGrants {
+      protected override primaryNamedBy({ node }: ExitNotice, accepted: Topology | undefined) {
+        const own = accepted?.shards.find(({ primary }) => primary?.node === node);
+        return own?.primary && { shard: own.id, epoch: own.epoch, life: own.primary };
       }
     },
   ),

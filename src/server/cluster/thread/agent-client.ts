@@ -21,6 +21,7 @@ import type { Delivery } from '../../pubsub/publications.js';
 import { addressedLog } from '../addressed-log.js';
 import { hostClocks } from '../host-clocks.js';
 import { JoinError } from '../join-error.js';
+import type { PreparedExitNotice } from '../send-exit-notice.js';
 import { LeaseReader } from './lease-reader.js';
 import { SendWindow } from './send-window.js';
 import { SharedMessages } from './shared-messages.js';
@@ -56,6 +57,10 @@ export class AgentClient {
   deadNodes: ReadonlySet<NodeId> = new Set();
   /** Called with each new committed topology. */
   onTopology: (topology: Topology) => void = () => {};
+  /** What a supervisor should send if this node exits, according to the newest committed topology. */
+  exitNotice?: PreparedExitNotice | undefined;
+  /** Called when `exitNotice` has been replaced. */
+  onExitNotice?: () => void;
   /** Called when the set of dead nodes changes. */
   onDeadNodes: (nodes: ReadonlySet<NodeId>) => void = () => {};
   /** Called with each complete message of another node. */
@@ -96,7 +101,9 @@ export class AgentClient {
       this.#onStarted();
     },
     refused: ({ message, code }) => this.#onRefused(Object.assign(new Error(message), { code })),
-    topology: ({ topology }) => {
+    topology: ({ topology, exitNotice }) => {
+      this.exitNotice = exitNotice;
+      this.onExitNotice?.();
       this.topology = topology;
       this.onTopology(topology);
     },
@@ -174,7 +181,7 @@ export class AgentClient {
     return this.#self;
   }
 
-  /** To be called every 100 ms or so. After 1 s without a call the lease is not renewed. */
+  /** To be called every 100 ms or so. Without these calls, the lease is not renewed: see hang-detector.ts. */
   alive(): void {
     // Keeps the clocks compared even when nobody writes.
     this.lease.readClocks();

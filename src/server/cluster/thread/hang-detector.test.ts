@@ -20,3 +20,14 @@ test('the main thread hangs after a second of silence, but much later while it h
   main.heartbeat();
   assert.deepEqual(hungAt(58_000), [false]);
 });
+
+test('the allowed silence follows the write lease, but is at least half a second', () => {
+  for (const [leaseMs, allowedMs] of [
+    [500, 500],
+    [3000, 2000],
+  ] as const) {
+    const detector = new HangDetector(new SharedState(newSharedMemory()));
+    const hung = [0, allowedMs - 1, allowedMs].map((nowMs) => detector.isHung(nowMs, leaseMs));
+    assert.deepEqual(hung, [false, false, true]);
+  }
+});

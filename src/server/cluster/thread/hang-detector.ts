@@ -5,10 +5,13 @@
  * writes, and would only make the client send the same command to the next primary. So the node's own events get much
  * more time than anything else that blocks the thread, such as the application that has embedded the node.
  */
+import { topologyDefaults } from '../../../topology/index.js';
 import type { SharedState } from './shared-state.js';
 
-/** How long the main thread may be silent outside of an event: ten times its usual pause. */
-const MAX_SILENCE_MS = 1_000;
+/** Outside of an event, the main thread may be silent for this share of the write lease, which is 1 s by default. */
+const SILENCE_PER_LEASE = 2 / 3;
+/** It gets at least this long, so that a garbage collection is not taken for a hang. */
+const MIN_SILENCE_MS = 500;
 /** How long one event may take. Redis Cluster waits as long for a node that is blocked. */
 export const MAX_EVENT_MS = 15_000;
 
@@ -23,7 +26,7 @@ export class HangDetector {
   }
 
   /** Must be called regularly. */
-  isHung(nowMs: number): boolean {
+  isHung(nowMs: number, leaseMs: number = topologyDefaults.lease.leaseMs): boolean {
     const { heartbeats, events } = this.#shared;
     if (heartbeats !== this.#heartbeats || events !== this.#events || this.#changedAtMs === undefined) {
       this.#heartbeats = heartbeats;
@@ -31,6 +34,7 @@ export class HangDetector {
       this.#changedAtMs = nowMs;
     }
     const isInEvent = (events & 1) === 1;
-    return nowMs - this.#changedAtMs >= (isInEvent ? MAX_EVENT_MS : MAX_SILENCE_MS);
+    const maxSilenceMs = Math.max(MIN_SILENCE_MS, leaseMs * SILENCE_PER_LEASE);
+    return nowMs - this.#changedAtMs >= (isInEvent ? MAX_EVENT_MS : maxSilenceMs);
   }
 }

@@ -19,6 +19,7 @@ import type {
   TopologyChange,
   TopologyNode,
 } from '../../../topology/index.js';
+import type { PreparedExitNotice } from '../send-exit-notice.js';
 import type { TimelineEntry } from '../timeline.js';
 
 export interface AgentHostOptions {
@@ -97,7 +98,11 @@ export type FromWorker =
   | { readonly kind: 'started'; readonly self: TopologyNode }
   | { readonly kind: 'refused'; readonly message: string; readonly code: string | undefined }
   | { readonly kind: 'answer'; readonly number: number; readonly answer: Questions[QuestionKind]['answer'] }
-  | { readonly kind: 'topology'; readonly topology: Topology }
+  | {
+      readonly kind: 'topology';
+      readonly topology: Topology;
+      readonly exitNotice: PreparedExitNotice | undefined;
+    }
   | { readonly kind: 'deadNodes'; readonly nodes: readonly NodeId[] }
   | { readonly kind: 'replication'; readonly from: NodeLife; readonly bytes: Uint8Array<ArrayBuffer> }
   /** More of a large replication message has arrived. */

@@ -149,7 +149,7 @@ export class AgentHost {
     this.#publications.tick(monotonicMs);
     const dropped = this.#fan.takeDropped();
     if (dropped > 0) this.#events.publicationsDropped(dropped);
-    this.loop.tick(this.#hangs.isHung(monotonicMs));
+    this.loop.tick(this.#hangs.isHung(monotonicMs, this.loop.leaseMs));
   }
 
   /** Takes over the message, which may be lost. */

@@ -33,6 +33,7 @@ import type { Log } from '../../config/options.js';
 import { ConsensusStateWriter, type StateDisk } from '../../data-directory/consensus-state-writer.js';
 import type { HostClocks } from '../host-clocks.js';
 import { JoinError } from '../join-error.js';
+import type { PreparedExitNotice } from '../send-exit-notice.js';
 import type { SharedState } from '../thread/shared-state.js';
 import type { AgentStatus } from '../thread/thread-messages.js';
 import { Timeline } from '../timeline.js';
@@ -44,7 +45,7 @@ const MAX_DESCRIBED_CHANGES = 50;
 const ALONE_WARNING_MS = 10_000;
 
 export interface AgentLoopEvents {
-  topology(topology: Topology): void;
+  topology(topology: Topology, exitNotice: PreparedExitNotice | undefined): void;
   deadNodes(nodes: readonly NodeId[]): void;
   /** The outcome of a proposal, by the id from `propose`. */
   outcome(outcome: ProposalOutcome): void;
@@ -106,6 +107,11 @@ export class AgentLoop {
 
   get clusterId(): string | undefined {
     return this.#agent.clusterId;
+  }
+
+  /** The duration of the cluster's write lease, if this node knows a topology. */
+  get leaseMs(): number | undefined {
+    return this.#topology?.lease.leaseMs;
   }
 
   /** HOST:PORT of a node's bus. Cost: a scan of all members. */
@@ -237,7 +243,7 @@ export class AgentLoop {
       this.#describe(committed, reading.wallMs);
       this.#topology = committed;
       this.#notedProposals.clear();
-      events.topology(committed);
+      events.topology(committed, this.#agent.exitNotice);
     }
     for (const outcome of this.#agent.takeOutcomes()) events.outcome(outcome);
   }

@@ -130,6 +130,10 @@ const claim: Schema<Claim> = (value, at, problems) => {
 };
 const news = list(claim, MAX_CLAIMS);
 
+const shardEpoch = fields<{ readonly shard: number; readonly epoch: number }>({
+  shard: aCount,
+  epoch: aCount,
+});
 const ofPrimary = { shard: aCount, epoch: aCount, incarnation: aLife };
 const asked = { ...ofPrimary, voterVersion: aCount, leaseMs: aNumber, sentAtMs: aNumber };
 
@@ -154,7 +158,7 @@ const body = byKind<AgentMessage>({
     number: aCount,
     accepted,
     held: optional(position),
-    report: fields({ lapsed: list(fields({ shard: aCount, epoch: aCount }), MAX_SHARDS) }),
+    report: fields({ lapsed: list(shardEpoch, MAX_SHARDS) }),
   },
   'register/outdated': { committed, term: aCount },
   'register/fetch': { committed },
@@ -177,6 +181,7 @@ const body = byKind<AgentMessage>({
     voterClockMs: aNumber,
   },
   'lease/release': ofPrimary,
+  'lease/exit': { node: aNodeId, incarnation: aLife, primaryOf: optional(shardEpoch) },
 });
 
 const envelopeSchema = fields<Envelope>({

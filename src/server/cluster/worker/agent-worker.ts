@@ -35,7 +35,7 @@ const logAt = (level: 'debug' | 'info' | 'warn' | 'error') => (message: string) 
 const log: Log = { debug: logAt('debug'), info: logAt('info'), warn: logAt('warn'), error: logAt('error') };
 
 AgentHost.start(options, shared, log, {
-  topology: (topology) => send({ kind: 'topology', topology }),
+  topology: (topology, exitNotice) => send({ kind: 'topology', topology, exitNotice }),
   deadNodes: (nodes) => send({ kind: 'deadNodes', nodes }),
   replicationProgress: (from) => send({ kind: 'replicationProgress', from }),
   replicationSettled: (message) => sharedMessages.release(message),
