@@ -8,7 +8,7 @@ import type { Channel } from './channel.js';
 import { type Frame, FrameType } from './frame.js';
 
 /** Longer writes are split, which bounds what the reader must buffer. */
-export const MAX_CHUNK_BYTES = 64 * 1024;
+export const MAX_CHUNK_BYTES = 256 * 1024;
 
 export class ByteStream extends Duplex {
   readonly #channel: Channel;
@@ -21,6 +21,7 @@ export class ByteStream extends Duplex {
     this.#channel = channel;
     // It may fail before its user can add a listener. The error stays in `errored`, and 'close' follows.
     this.on('error', () => {});
+    channel.offerBulk();
   }
 
   override _read(): void {
@@ -33,7 +34,7 @@ export class ByteStream extends Duplex {
       return;
     }
     for (let at = 0; at < chunk.length; at += MAX_CHUNK_BYTES) {
-      this.#channel.send(FrameType.BYTES, chunk.subarray(at, at + MAX_CHUNK_BYTES));
+      this.#channel.sendBytes(chunk.subarray(at, at + MAX_CHUNK_BYTES));
     }
     if (this.#channel.hasRoom) done();
     else this.#resume = done;
@@ -51,13 +52,13 @@ export class ByteStream extends Duplex {
     done(error);
   }
 
-  frame({ type, body }: Frame): void {
+  frame({ type, parts }: Frame): void {
     if (type === FrameType.END) {
       this.#inputEnded = true;
       this.push(null);
       this.#leave();
-    } else if (type === FrameType.BYTES && !this.#inputEnded) {
-      if (!this.push(body)) this.#channel.pause();
+    } else if ((type === FrameType.BYTES || type === FrameType.BULK) && !this.#inputEnded) {
+      for (const part of parts) if (!this.push(part)) this.#channel.pause();
     } else this.#channel.close(new BusError('garbage', `a frame of type ${type} in a stream`));
   }
 

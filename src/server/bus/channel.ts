@@ -1,6 +1,9 @@
 /**
  * One connection between two nodes: a handshake, then authenticated frames. An idle side sends ALIVE frames, and a side
  * that hears nothing closes, so no half-open connection remains.
+ *
+ * Released nodes do not know BULK frames, and refuse unknown fields in the handshake. But they ignore the body of an
+ * ALIVE frame, so a side that reads BULK frames offers that in such a body. Until an offer arrives, BYTES frames are sent.
  */
 import type { Socket } from 'node:net';
 import { BusError } from './bus-error.js';
@@ -20,13 +23,18 @@ const HANDSHAKE_MS = 5_000;
 const ALIVE_EVERY_MS = 1_000;
 /** Enough for some lost packets and a long garbage collection. */
 const SILENCE_MS = 5_000;
-/** From this size on frames share a buffer. New memory for each would keep the garbage collector busy. */
-const BUFFER_FROM_BYTES = 4 * 1024;
-const BUFFER_BYTES = 65 * 1024;
+/**
+ * From this size on, frames share a buffer, since new memory for each would keep the garbage collector busy. BULK frames
+ * also pay off only from about this size.
+ */
+const LARGE_FRAME_BYTES = 4 * 1024;
+const BUFFER_BYTES = 257 * 1024;
 /** Longest time between two ticks that counts. */
 const MAX_TICK_MS = 1_000;
 
 const nothing = Buffer.alloc(0);
+/** A bit in the first byte of an ALIVE frame's body. Other bits and bytes are ignored. */
+const READS_BULK = 1;
 
 export interface ChannelEvents {
   opened(peer: PeerInfo): void;
@@ -45,6 +53,7 @@ export class Channel {
   #result: HandshakeResult | undefined;
   #isClosed = false;
   #isEnding = false;
+  #peerReadsBulk = false;
   /** The error that the other side is being told. */
   #refusal: BusError | undefined;
   #silentMs = 0;
@@ -80,13 +89,24 @@ export class Channel {
   send(type: number, body: Uint8Array): void {
     this.#idleMs = 0;
     const { sending } = this.#result as HandshakeResult;
-    if (body.length < BUFFER_FROM_BYTES) {
+    if (body.length < LARGE_FRAME_BYTES) {
       this.#socket.write(sending.frame(type, body));
       return;
     }
     this.#buffer ??= Buffer.allocUnsafeSlow(BUFFER_BYTES);
     this.#socket.write(sending.frame(type, body, this.#buffer));
     if (this.#socket.writableLength > 0) this.#buffer = undefined;
+  }
+
+  /** Tells the other side that it may send BULK frames. Only while open. */
+  offerBulk(): void {
+    this.send(FrameType.ALIVE, Buffer.of(READS_BULK));
+  }
+
+  /** Sends bytes of a stream, in the type of frame that costs the least. Only while open. */
+  sendBytes(body: Uint8Array): void {
+    const isBulk = this.#peerReadsBulk && body.length >= LARGE_FRAME_BYTES;
+    this.send(isBulk ? FrameType.BULK : FrameType.BYTES, body);
   }
 
   pause(): void {
@@ -132,6 +152,7 @@ export class Channel {
           const frame = this.#result.receiving.open(raw);
           this.#silentMs = 0;
           if (frame.type !== FrameType.ALIVE) this.#events.frame(frame);
+          else if ((frame.body[0] ?? 0) & READS_BULK) this.#peerReadsBulk = true;
         }
       }
     } catch (error) {

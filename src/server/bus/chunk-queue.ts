@@ -33,18 +33,26 @@ export class ChunkQueue {
 
   /** Fills `target` with the first bytes and removes them. */
   takeInto<T extends Uint8Array>(target: T): T {
-    this.length -= target.length;
     let filled = 0;
-    let used = 0;
-    while (filled < target.length) {
-      const chunk = this.#chunks[used];
-      const part = chunk.subarray(0, target.length - filled);
+    for (const part of this.takeParts(target.length)) {
       target.set(part, filled);
       filled += part.length;
-      if (part.length === chunk.length) used++;
-      else this.#chunks[used] = chunk.subarray(part.length);
     }
-    this.#chunks.splice(0, used);
     return target;
+  }
+
+  /** Removes and returns the first bytes, without copying them. */
+  takeParts(bytes: number): Buffer[] {
+    const chunks = this.#chunks;
+    this.length -= bytes;
+    let left = bytes;
+    let whole = 0;
+    while (left > 0 && chunks[whole].length <= left) left -= chunks[whole++].length;
+    const parts = chunks.splice(0, whole);
+    if (left > 0) {
+      parts.push(chunks[0].subarray(0, left));
+      chunks[0] = chunks[0].subarray(left);
+    }
+    return parts;
   }
 }

@@ -2,12 +2,12 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
 import { BusError } from './bus-error.js';
-import { type Frame, FrameReader, frameOf } from './frame.js';
+import { type Frame, FrameReader, FrameType, frameOf } from './frame.js';
 import { FrameMac } from './frame-mac.js';
 
 const MAX_BYTES = 64;
 const aFrame = fc.record({
-  type: fc.integer({ min: 0, max: 255 }),
+  type: fc.oneof(fc.integer({ min: 0, max: 255 }), fc.constant(FrameType.BULK)),
   body: fc.uint8Array({ maxLength: MAX_BYTES }),
 });
 
@@ -105,8 +105,22 @@ test('only the next authenticated frame is accepted, and only unchanged', () => 
   );
 });
 
-function readOne(bytes: Buffer): Frame & { readonly authenticated: Buffer } {
+test('a tag is verified wherever the chunks of its frame end', () => {
+  const key = Buffer.alloc(32, 7);
+  fc.assert(
+    fc.property(fc.array(aFrame), cutsOf, (frames, cuts) => {
+      const [sending, receiving] = [new FrameMac(key), new FrameMac(key)];
+      const bytes = Buffer.concat(frames.map(({ type, body }) => sending.frame(type, body)));
+      assert.deepEqual(
+        readAll(new FrameReader(MAX_BYTES + 32), bytes, cuts).map((frame) => [...receiving.open(frame).body]),
+        frames.map(({ body }) => [...body]),
+      );
+    }),
+  );
+});
+
+function readOne(bytes: Buffer): Frame {
   const reader = new FrameReader(MAX_BYTES + 32);
   reader.push(bytes);
-  return reader.next() as Frame & { readonly authenticated: Buffer };
+  return reader.next() as Frame;
 }

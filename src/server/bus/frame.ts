@@ -2,7 +2,7 @@
  * Frames on connections between nodes. Memory grows with the bytes received, never with an announced length.
  *
  *   length   version  type   body        tag
- *   4 bytes  1        1      0 or more   32, after the handshake (frame-mac.ts)
+ *   4 bytes  1        1      0 or more   32 or 16, after the handshake (frame-mac.ts)
  *   └ of all that follows, big endian
  */
 import { MAX_TOPOLOGY_BYTES } from '../../topology/index.js';
@@ -29,15 +29,27 @@ export const FrameType = {
   /** The connection is refused; the body has the reason. */
   REFUSED: 3,
   MESSAGE: 4,
-  /** Sent when there is nothing else to send. */
+  /** Sent when there is nothing else to send. Its body may be an offer: see channel.ts. */
   ALIVE: 5,
   BYTES: 6,
   END: 7,
+  /** Like BYTES, but with a tag that is faster to compute. Only for nodes that have offered to read it. */
+  BULK: 8,
 } as const;
 
-export interface Frame {
+/** A received frame. A large body stays in the chunks in which it arrived, so that a stream need not copy it. */
+export class Frame {
   readonly type: number;
-  readonly body: Buffer;
+  readonly parts: readonly Buffer[];
+
+  constructor(type: number, parts: readonly Buffer[]) {
+    this.type = type;
+    this.parts = parts;
+  }
+
+  get body(): Buffer {
+    return this.parts.length === 1 ? this.parts[0] : Buffer.concat(this.parts);
+  }
 }
 
 /** A frame, with room for a tag. It is written to `buffer` if that is large enough. */
@@ -65,8 +77,8 @@ export class FrameReader {
     this.#received.push(chunk);
   }
 
-  /** The next complete frame, its tag still in the body, and the authenticated bytes. Throws BusError. */
-  next(): (Frame & { readonly authenticated: Buffer }) | undefined {
+  /** The next complete frame, with its tag still in the body. Throws BusError. */
+  next(): Frame | undefined {
     const received = this.#received;
     if (received.length < LENGTH_BYTES) return undefined;
     const length = received.peekUint32();
@@ -77,7 +89,7 @@ export class FrameReader {
     if (version !== BUS_VERSION)
       throw new BusError('version', `version ${version}, and ours is ${BUS_VERSION}`);
     if (received.length < LENGTH_BYTES + length) return undefined;
-    const authenticated = received.take(LENGTH_BYTES + length).subarray(LENGTH_BYTES);
-    return { type: authenticated[1], body: authenticated.subarray(HEAD_BYTES), authenticated };
+    const type = received.take(LENGTH_BYTES + HEAD_BYTES)[LENGTH_BYTES + 1];
+    return new Frame(type, received.takeParts(length - HEAD_BYTES));
   }
 }

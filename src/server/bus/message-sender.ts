@@ -138,7 +138,7 @@ export class MessageSender {
       const bytes = Math.min(PIECE_BYTES, message.length - this.#sentBytes);
       const buffer = bytes < LEAST_PIECE_BYTES ? undefined : takeBuffer();
       const piece = pieceOf(message, this.#sentBytes, PIECE_BYTES, buffer);
-      budget.take(Math.max(bytes, LEAST_PIECE_BYTES));
+      budget.take(Math.max(LENGTH_BYTES + bytes, LEAST_PIECE_BYTES));
       this.#sentBytes += bytes;
       this.#queuedBytes -= bytes;
       if (this.#sentBytes === message.length) {

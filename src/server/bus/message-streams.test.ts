@@ -3,6 +3,7 @@ import { Duplex } from 'node:stream';
 import { test } from 'node:test';
 import { Random } from '../../base/index.js';
 import { recordingLog } from '../data-directory/states.testkit.js';
+import { MAX_CHUNK_BYTES } from './byte-stream.js';
 import { MessageStreams } from './message-streams.js';
 import { REPLICATION } from './stream-kinds.js';
 
@@ -250,7 +251,7 @@ test('progress of a large message is reported at each tick in which more of it a
   const [stream] = a.opened;
   assert.ok(stream !== undefined);
   stream.isHeld = true;
-  a.say('y'.repeat(200_000));
+  a.say('y'.repeat(3 * MAX_CHUNK_BYTES));
   await settled();
   b.advance(200);
   assert.deepEqual(b.arriving, ['a/3-c']);
@@ -269,7 +270,7 @@ test('each message is reported once, as sent or as dropped', async () => {
   const [stream] = a.opened;
   assert.ok(stream !== undefined);
   stream.isHeld = true;
-  for (const text of ['2', '3']) a.say(text.repeat(100_000));
+  for (const text of ['2', '3']) a.say(text.repeat(1.5 * MAX_CHUNK_BYTES));
   a.say('4');
   stream.destroy();
   await settled();
