@@ -34,7 +34,7 @@ const EXPIRIES = 8;
 const EXPIRED_AT = 12;
 const KEPT_EXPIRIES = 8;
 const TIME_BYTES = 8;
-const STATE_BYTES = EXPIRED_AT + KEPT_EXPIRIES * TIME_BYTES;
+export const STATE_BYTES = EXPIRED_AT + KEPT_EXPIRIES * TIME_BYTES;
 /** What an entry has of the state. */
 const KEPT_BYTES = EXPIRED_AT;
 const LENGTH_BYTES = 2;
@@ -192,6 +192,17 @@ export class EntryTags {
     bodies.read(ref, end - length, length, this.#states, 0);
     return length;
   }
+}
+
+/** Whether the value of a tagged entry that another node has sent ends with well-formed states of its tags. */
+export function endsWithTagStates({ view }: Block, valueAt: number, valueLength: number): boolean {
+  if (valueLength < LENGTH_BYTES) return false;
+  const end = valueAt + valueLength - LENGTH_BYTES;
+  const length = view.getUint16(end);
+  if (length > Math.min(valueLength, MAX_STATES_BYTES)) return false;
+  let at = end + LENGTH_BYTES - length;
+  while (at < end) at += LENGTH_BYTES + view.getUint16(at) + KEPT_BYTES;
+  return at === end;
 }
 
 /** Where the state has the time of this expiry, counted from 0. */

@@ -7,6 +7,8 @@ const BACKLOG_SHARE = 1 / 32;
 const MIN_BATCH_BYTES = 256 * 1024;
 const MAX_BATCH_BYTES = 1024 * 1024;
 const MIN_WINDOW_BYTES = 1024 * 1024;
+const SLICES_SHARE = 1 / 16;
+const MIN_SLICES_WINDOW_BYTES = 256 * 1024;
 
 /** A batch ends with the write that reaches this. */
 export function batchBytesFor(backlogBytes: number): number {
@@ -16,4 +18,9 @@ export function batchBytesFor(backlogBytes: number): number {
 /** Most bytes that a replica has not confirmed: one batch can travel while it applies another. */
 export function windowBytesFor(backlogBytes: number): number {
   return Math.max(MIN_WINDOW_BYTES, 2 * batchBytesFor(backlogBytes));
+}
+
+/** Most bytes of a full sync that a replica has not confirmed. This is room for about four slices. */
+export function slicesWindowBytesFor(backlogBytes: number, windowBytes: number): number {
+  return Math.min(windowBytes, Math.max(MIN_SLICES_WINDOW_BYTES, backlogBytes * SLICES_SHARE));
 }

@@ -137,3 +137,15 @@ test('an answer of the replica sends only the writes that have waited for room i
     assert.equal(sent.length, 2);
   }
 });
+
+test('new writes are sent while the slices of a full sync fill their window, but without a further slice', () => {
+  const { stream, sent, outbox, attach } = newPrimary(1000);
+  attach(1, []);
+  const slices = sent.length;
+  for (let ms = 2; ms < 102; ms++) {
+    stream.append({ key: 'k', value: ms });
+    stream.tick([replica], at(ms), outbox);
+    assert.equal(stream.isFull(at(ms), false), false);
+  }
+  assert.equal(sent.length, slices + 100);
+});

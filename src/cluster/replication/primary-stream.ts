@@ -12,14 +12,12 @@ import { isSameLife, type NodeId, type NodeLife } from '../../topology/index.js'
 import { READ_LEASE_GRACE_MS } from '../lease/near-cache-read-leases.js';
 import type { Clocks, Outbox } from '../step.js';
 import type { Backlog } from './backlog.js';
-import { batchBytesFor, windowBytesFor } from './batch-limits.js';
+import { batchBytesFor, slicesWindowBytesFor, windowBytesFor } from './batch-limits.js';
 import { type History, isWithin, type Takeover } from './history.js';
 import type { ReplicationMessage } from './messages.js';
 import { NOTHING, newSession, type ReplicaProgress, type ReplicaSession } from './replica-session.js';
 import type { ReplicatedStore } from './store.js';
 
-/** A full sync sends the next slice only below this, so that it does not keep either side busy for long. */
-const SLICES_WINDOW_BYTES = 256 * 1024;
 /** Reading a slice takes time even if it is empty. */
 const MAX_SLICES = 8;
 /** A replica gets a message at least this often. */
@@ -147,11 +145,11 @@ export class PrimaryStream<W> {
   isFull({ monotonicMs }: Clocks, wasFull: boolean): boolean {
     const { backlog } = this.options;
     const mostBytes = backlog.maxBytes / (wasFull ? 4 : 2);
-    for (const { heardAtMs, sentOffset, walk, slicedAtMs } of this.#attached.values()) {
+    for (const { heardAtMs, sentOffset, walk, allSentAtMs } of this.#attached.values()) {
       const silentMs = monotonicMs - heardAtMs;
       if (silentMs >= HEARD_MS || sentOffset === backlog.last) continue;
       const isFilled = walk !== undefined && silentMs < FILLS_MS;
-      if (isFilled && monotonicMs - slicedAtMs >= SLICE_WAITS_MS) return true;
+      if (isFilled && monotonicMs - allSentAtMs >= SLICE_WAITS_MS) return true;
       if (backlog.bytesBehind(sentOffset) >= mostBytes) return true;
     }
     return false;
@@ -279,8 +277,9 @@ export class PrimaryStream<W> {
     attached.hasBegun = true;
     const { underWay } = attached;
     const hadRoom = attached.walk === undefined && attached.underWayBytes < this.#windowBytes;
-    for (let left = underWay.length - (attached.batches - batches); left > 0; left--) {
-      attached.underWayBytes -= underWay.shift() ?? 0;
+    for (const { bytes, sliceBytes } of underWay.splice(0, underWay.length - (attached.batches - batches))) {
+      attached.underWayBytes -= bytes;
+      attached.underWaySliceBytes -= sliceBytes;
     }
     if (isComplete) {
       progress.offset = Math.max(progress.offset, offset);
@@ -300,10 +299,7 @@ export class PrimaryStream<W> {
     outbox: Outbox<ReplicationMessage<W>>,
   ): void {
     const { backlog } = this.options;
-    while (
-      attached.underWayBytes <
-      (attached.sentOffset === this.offset ? this.#slicesWindowBytes : this.#windowBytes)
-    ) {
+    while (this.#hasRoom(attached)) {
       if (!backlog.reaches(attached.sentOffset)) {
         // The replica is too slow, and will attach again for a full sync.
         this.#detach(attached.life.node);
@@ -318,6 +314,12 @@ export class PrimaryStream<W> {
     }
   }
 
+  /** Slices have a window of their own, so that new writes, and the clients behind them, need not wait for a full sync. */
+  #hasRoom({ sentOffset, underWayBytes, underWaySliceBytes }: ReplicaSession<W>): boolean {
+    if (sentOffset === this.offset) return underWayBytes < this.#slicesWindowBytes;
+    return underWayBytes - Math.min(underWaySliceBytes, this.#slicesWindowBytes) < this.#windowBytes;
+  }
+
   #sendBatch(attached: ReplicaSession<W>, nowMs: number, outbox: Outbox<ReplicationMessage<W>>): void {
     const { shard, takeover, backlog, sizeOf } = this.options;
     const offset = attached.sentOffset;
@@ -330,15 +332,10 @@ export class PrimaryStream<W> {
       bytes += sizeOf(write);
     }
     const isAllSent = attached.sentOffset === backlog.last;
-    const slice = isAllSent ? attached.walk?.next() : [];
-    if (isAllSent) attached.slicedAtMs = nowMs;
+    if (isAllSent) attached.allSentAtMs = nowMs;
+    const slice = isAllSent ? this.#nextSlice(attached) : undefined;
+    const sliceBytes = slice === undefined ? 0 : this.#bytesOfSlice(slice);
     const isFirst = attached.batches === 0;
-    if (slice === undefined) attached.walk = undefined;
-    else if (isAllSent)
-      bytes += Math.max(
-        slice.reduce((sum, write) => sum + sizeOf(write), 0),
-        this.#slicesWindowBytes / MAX_SLICES,
-      );
     outbox.send(attached.life.node, {
       kind: 'replication/batch',
       shard,
@@ -354,9 +351,23 @@ export class PrimaryStream<W> {
       heardMs: attached.currentMs,
       askedMs: isFirst ? attached.askedMs : this.#grantReads(attached, isAllSent),
     });
-    attached.underWay.push(bytes);
-    attached.underWayBytes += bytes;
+    attached.underWay.push({ bytes: bytes + sliceBytes, sliceBytes });
+    attached.underWayBytes += bytes + sliceBytes;
+    attached.underWaySliceBytes += sliceBytes;
     attached.sentAtMs = nowMs;
+  }
+
+  /** Returns undefined if the copy is complete, or if the window has no room for a slice. */
+  #nextSlice(attached: ReplicaSession<W>): readonly W[] | undefined {
+    if (attached.underWaySliceBytes >= this.#slicesWindowBytes) return undefined;
+    const slice = attached.walk?.next();
+    if (slice === undefined) attached.walk = undefined;
+    return slice;
+  }
+
+  #bytesOfSlice(slice: readonly W[]): number {
+    const bytes = slice.reduce((sum, write) => sum + this.options.sizeOf(write), 0);
+    return Math.max(bytes, Math.ceil(this.#slicesWindowBytes / MAX_SLICES));
   }
 
   /** Returns the start of the replica's read lease, on its own clock; NOTHING without one. */
@@ -376,7 +387,7 @@ export class PrimaryStream<W> {
   }
 
   get #slicesWindowBytes(): number {
-    return Math.min(this.#windowBytes, SLICES_WINDOW_BYTES);
+    return slicesWindowBytesFor(this.options.backlog.maxBytes, this.#windowBytes);
   }
 
   #detach(node: NodeId): void {

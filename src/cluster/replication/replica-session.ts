@@ -14,11 +14,12 @@ export interface ReplicaSession<W> {
   batches: number;
   sentOffset: number;
   walk: StoreWalk<W> | undefined;
-  /** When the last slice of a full copy was sent. */
-  slicedAtMs: number;
-  /** The size of each unanswered batch. */
-  readonly underWay: number[];
+  /** When all writes had last been sent, so that a slice of a full sync could follow. */
+  allSentAtMs: number;
+  /** The size of each unanswered batch, and of the slice in it. */
+  readonly underWay: { readonly bytes: number; readonly sliceBytes: number }[];
   underWayBytes: number;
+  underWaySliceBytes: number;
   sentAtMs: number;
   /** When its last message arrived. */
   heardAtMs: number;
@@ -59,9 +60,10 @@ export function newSession(
   return {
     life,
     batches: 0,
-    slicedAtMs: nowMs,
+    allSentAtMs: nowMs,
     underWay: [],
     underWayBytes: 0,
+    underWaySliceBytes: 0,
     sentAtMs: Number.NEGATIVE_INFINITY,
     hasBegun: false,
     askedMs: replicaMs,

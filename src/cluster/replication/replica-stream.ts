@@ -20,6 +20,9 @@ const MAX_RETRY_MS = 2_000;
 /** A primary sends every 100 ms. */
 const SILENT_MS = 1_000;
 const DONE_MS = 100;
+/** The pause after a message that this replica cannot read. It doubles with each attempt that fails in this way. */
+const FIRST_PAUSE_MS = 10_000;
+const MAX_PAUSE_MS = 600_000;
 
 export interface ReplicaStreamOptions<W> {
   readonly shard: number;
@@ -45,6 +48,8 @@ export class ReplicaStream<W> {
   #attachAtMs = 0;
   #retryMs = RETRY_MS;
   #doneAtMs = 0;
+  #pauseMs = 0;
+  #pausedUntilMs = Number.NEGATIVE_INFINITY;
   #heardMs: number;
   #currentMs: number;
   /** The `replicaMs` of the attach that began this session. */
@@ -83,7 +88,7 @@ export class ReplicaStream<W> {
       );
     }
     if (this.#session === undefined) {
-      if (monotonicMs < this.#attachAtMs) return;
+      if (monotonicMs < Math.max(this.#attachAtMs, this.#pausedUntilMs)) return;
       const { shard, epoch, primary } = this.#options;
       this.#attachAtMs = monotonicMs + this.#retryMs;
       const [held, replicaMs] = [this.#held, holderMs];
@@ -107,7 +112,7 @@ export class ReplicaStream<W> {
     const { shard, epoch, primary } = this.#options;
     const { monotonicMs, holderMs } = clocks;
     if (message.kind !== 'replication/batch' || message.shard !== shard) return;
-    if (message.epoch !== epoch || !isSameLife(from, primary)) return;
+    if (message.epoch !== epoch || !isSameLife(from, primary) || monotonicMs < this.#pausedUntilMs) return;
     if (message.session !== this.#session && !this.#begin(message, holderMs)) return;
     if (message.number < this.#batches) return;
     if (this.isBehindGap(message)) {
@@ -133,6 +138,25 @@ export class ReplicaStream<W> {
     if (!isSameLife(from, this.#options.primary)) return;
     this.#heardMs = monotonicMs;
     this.#attachAtMs = Math.max(this.#attachAtMs, monotonicMs + this.#retryMs);
+  }
+
+  /**
+   * A message could not be read, for example because it has an entry of a type that only a newer version knows. If it
+   * came from the primary, the replica ends its session and falls silent, so the primary removes it from the in-sync
+   * set. The primary would send the same data again, perhaps at the end of a full sync, so the replica pauses before it
+   * attaches again. It does try again, since the entry may have been deleted by then.
+   *
+   * Returns the time until the next attempt, or undefined if the message came from another node.
+   */
+  refuse(from: NodeLife, { monotonicMs }: Clocks): number | undefined {
+    if (!isSameLife(from, this.#options.primary)) return undefined;
+    // Batches that were in flight belong to the same attempt.
+    if (monotonicMs >= this.#pausedUntilMs) {
+      this.#session = undefined;
+      this.#pauseMs = Math.min(MAX_PAUSE_MS, Math.max(FIRST_PAUSE_MS, 2 * this.#pauseMs));
+      this.#pausedUntilMs = monotonicMs + this.#pauseMs;
+    }
+    return this.#pausedUntilMs - monotonicMs;
   }
 
   /** Adapts the interval between two attaches to the round trip. */

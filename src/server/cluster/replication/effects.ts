@@ -16,11 +16,14 @@ import { assert, Block, copyBytes } from '../../../base/index.js';
 import type { Request } from '../../../resp/index.js';
 import {
   EntryFacts,
+  endsWithTagStates,
   MAX_KEY_BYTES,
   MAX_VALUE_BYTES,
   type Ref,
   STRING,
   type Store,
+  TAG,
+  TAG_STATE_BYTES,
   TAGGED,
 } from '../../../store/index.js';
 import { EffectBlockPool, KEPT_BLOCKS, type PooledBlock } from './pooled-blocks.js';
@@ -52,10 +55,12 @@ const PART_HEAD_BYTES = 16;
 const LIFETIMES_HEAD_BYTES = 20;
 const LOAD_MASK = TAGGED - 1;
 
-/** Size of a block, and of a slice of a full sync. */
+/** The size of a block in the backlog. */
 export const BLOCK_BYTES = 64 * 1024;
-/** Larger effects get a block of their own. */
-const MAX_SHARED_BYTES = BLOCK_BYTES / 4;
+/** The size of a block for slices, which do not stay in the backlog. A whole batch fits into one or two. */
+const SLICE_BLOCK_BYTES = 1024 * 1024;
+/** Effects that would take more than this share of a block get a block of their own. */
+const MAX_SHARE = 1 / 4;
 /** A received group of this size takes a block of the pool, too. */
 const NEARLY_FULL_BYTES = (BLOCK_BYTES * 7) / 8;
 /** Larger transactions are split: a growing group is copied each time. */
@@ -91,8 +96,8 @@ export function releaseGroup({ pooled }: EffectGroup): void {
 /** Most that `groupMemory` misses: the oldest block, the open ones of a writer and a decoder, and the free ones. */
 export const UNCOUNTED_BYTES = (3 + KEPT_BLOCKS) * (BLOCK_BYTES + BLOCK_OBJECT_BYTES);
 
-/** One pool for all writers of the process, so that an idle writer keeps no free blocks. */
-const blocks = new EffectBlockPool(BLOCK_BYTES);
+/** One pool for all backlogs of the process, so that an idle writer keeps no free blocks. */
+const backlogBlocks = new EffectBlockPool(BLOCK_BYTES);
 
 interface Position {
   readonly block: Block;
@@ -103,6 +108,8 @@ interface Position {
 
 export class EffectWriter {
   readonly #take: (group: EffectGroup) => void;
+  readonly #blocks: EffectBlockPool;
+  readonly #maxSharedBytes: number;
   readonly #facts = new EntryFacts();
   #block = Block.ofLength(0);
   #pooled: PooledBlock | undefined;
@@ -113,8 +120,15 @@ export class EffectWriter {
   /** Where to continue after a large effect with a block of its own. */
   #shared: Position | undefined;
 
-  constructor(take: (group: EffectGroup) => void) {
+  constructor(take: (group: EffectGroup) => void, blocks = backlogBlocks) {
     this.#take = take;
+    this.#blocks = blocks;
+    this.#maxSharedBytes = blocks.blockBytes * MAX_SHARE;
+  }
+
+  /** A writer for groups that are released as soon as they are encoded. Its blocks are freed together with it. */
+  static forSlices(take: (group: EffectGroup) => void): EffectWriter {
+    return new EffectWriter(take, new EffectBlockPool(SLICE_BLOCK_BYTES));
   }
 
   get isOpen(): boolean {
@@ -190,7 +204,7 @@ export class EffectWriter {
 
   copy({ block, at, length }: EffectGroup): void {
     // Groups of a busy primary fill whole blocks.
-    const to = this.#room(length, length > NEARLY_FULL_BYTES ? BLOCK_BYTES : MAX_SHARED_BYTES);
+    const to = this.#room(length, length > NEARLY_FULL_BYTES ? BLOCK_BYTES : this.#maxSharedBytes);
     copyBytes(this.#block, to, block, at, length);
   }
 
@@ -246,7 +260,7 @@ export class EffectWriter {
   }
 
   /** Makes room for an effect behind the open group, and returns its position. */
-  #room(bytes: number, maxSharedBytes = MAX_SHARED_BYTES): number {
+  #room(bytes: number, maxSharedBytes = this.#maxSharedBytes): number {
     // Atomic effects move to the next block together.
     let kept = this.#atomicFrom === NOT_ATOMIC ? 0 : this.#end - this.#atomicFrom;
     if (kept + bytes > ATOMIC_BYTES) kept = 0;
@@ -255,7 +269,7 @@ export class EffectWriter {
     if (this.#shared !== undefined) this.#growOwn(bytes);
     else if (isLarge) this.#begin(kept, Block.ofLength(kept + bytes), undefined);
     else if (this.#end + bytes > this.#block.bytes.length) {
-      const pooled = blocks.take();
+      const pooled = this.#blocks.take();
       this.#begin(kept, pooled.block, pooled);
     }
     const at = this.#end;
@@ -325,6 +339,29 @@ export class EffectReader {
     if (isOfLifetimes) return this.#readLifetimes(block, at, end, word);
     this.keyAt = at + HEAD_BYTES;
     return this.keyAt + this.keyLength <= end ? this.keyAt + this.keyLength : -1;
+  }
+
+  /**
+   * Returns what is wrong with the effects that another node has sent, or undefined if this version can apply all of
+   * them. A value of an unknown type must never reach the store, which would serve its bytes as a string.
+   */
+  problemOf(block: Block, at: number, end: number): string | undefined {
+    for (let place = at; place < end; ) {
+      place = this.read(block, place, end);
+      if (this.kind > EffectKind.LIFETIMES) return `a change of the unknown kind ${this.kind}`;
+      if (place < 0) return 'a change that is malformed or has unknown flags';
+      const problem = this.kind === EffectKind.ENTRY ? this.#problemOfEntry(block) : undefined;
+      if (problem !== undefined) return problem;
+    }
+    return undefined;
+  }
+
+  #problemOfEntry(block: Block): string | undefined {
+    const { type, isTagged, valueAt, valueLength } = this;
+    if (type === TAG) return valueLength === TAG_STATE_BYTES && !isTagged ? undefined : 'a malformed tag';
+    if (type !== STRING) return `an entry of the unknown type ${type}`;
+    if (isTagged && !endsWithTagStates(block, valueAt, valueLength)) return 'an entry with malformed tags';
+    return undefined;
   }
 
   #readPart({ view }: Block, at: number, end: number): number {

@@ -11,16 +11,16 @@ import { assert, Block } from '../../../base/index.js';
 export const KEPT_BLOCKS = 4;
 
 export class EffectBlockPool {
-  readonly #blockBytes: number;
+  readonly blockBytes: number;
   readonly #free: PooledBlock[] = [];
 
   constructor(blockBytes: number) {
-    this.#blockBytes = blockBytes;
+    this.blockBytes = blockBytes;
   }
 
   /** Returns a block that the caller retains. Its content is undefined. */
   take(): PooledBlock {
-    const taken = this.#free.pop() ?? new PooledBlock(Block.ofLength(this.#blockBytes), this.#free);
+    const taken = this.#free.pop() ?? new PooledBlock(Block.ofLength(this.blockBytes), this.#free);
     taken.retain();
     return taken;
   }

@@ -238,17 +238,11 @@ export class Reader {
       const length = this.word();
       if (length === 0) garbage('an empty write');
       const at = this.#take(length);
-      this.#check(at, at + length);
+      const problem = this.#effects.problemOf(this.#block, at, at + length);
+      if (problem !== undefined) garbage(problem);
       groups.push({ block: this.#block, at, length });
     }
     return groups;
-  }
-
-  #check(at: number, end: number): void {
-    for (let place = at; place < end; ) {
-      place = this.#effects.read(this.#block, place, end);
-      if (place < 0) garbage('an invalid effect');
-    }
   }
 
   #take(length: number): number {

@@ -22,7 +22,6 @@ import {
 import type { Log } from '../../config/options.js';
 import type { Capture, ChangedPart, Keyspace, ValuePart } from '../../keyspace/keyspace.js';
 import {
-  BLOCK_BYTES,
   type EffectGroup,
   EffectKind,
   EffectReader,
@@ -37,8 +36,15 @@ const MIN_BACKLOG_BYTES = 256 * 1024;
 const MAX_BACKLOG_BYTES = 64 * 2 ** 20;
 /** Share of its memory that a primary leaves free: its replicas may need a little more. */
 const SLACK_SHARE = 1 / 256;
-/** A slice of a full sync ends with the entry that exceeds this. */
-const SLICE_BYTES = BLOCK_BYTES;
+/**
+ * A slice of a full sync ends with the entry that exceeds this share of the backlog, within these limits. Each slice and
+ * its answer wake four threads, so large slices take less CPU.
+ */
+const SLICE_SHARE = 1 / 64;
+const MIN_SLICE_BYTES = 64 * 1024;
+const MAX_SLICE_BYTES = 512 * 1024;
+/** A slice also ends after this many steps of the walk, so that small entries do not keep clients waiting. */
+const SLICE_STEPS = 4;
 /** From this length on, only the changed part of a value is sent, if it is less than half. */
 const LONG_VALUE_BYTES = 1024;
 /** Changing a value of this length takes some microseconds, so the lease is checked again. */
@@ -304,13 +310,18 @@ export class ShardStore implements ReplicatedStore<EffectGroup>, Capture {
     this.#walks.add(walk);
     let groups: EffectGroup[] = [];
     let bytes = 0;
-    const writer = new EffectWriter((group) => {
+    const writer = EffectWriter.forSlices((group) => {
       groups.push(group);
       bytes += group.length;
     });
+    const sliceBytes = Math.min(
+      MAX_SLICE_BYTES,
+      Math.max(MIN_SLICE_BYTES, this.backlog.maxBytes * SLICE_SHARE),
+    );
+    const hasRoom = (): boolean => bytes + writer.openBytes < sliceBytes;
     const visit = (ref: Ref): boolean => {
       if (wants === undefined || wants(ref)) writer.entry(store, ref);
-      return bytes + writer.openBytes < SLICE_BYTES;
+      return hasRoom();
     };
     const end = (): void => {
       walk.end();
@@ -324,7 +335,7 @@ export class ShardStore implements ReplicatedStore<EffectGroup>, Capture {
       this.#assertFlushed();
       groups = [];
       bytes = 0;
-      walk.next(visit);
+      for (let step = 0; step < SLICE_STEPS && hasRoom(); step++) walk.next(visit);
       writer.close();
       return groups;
     };
