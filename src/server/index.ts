@@ -14,6 +14,7 @@ export type {
   MemberStatus,
 } from './cluster/serving/cluster-status.js';
 export type { TimelineEntry } from './cluster/timeline.js';
+export { availableCores } from './config/available-cores.js';
 export {
   DEFAULT_MEMORY_SHARE,
   defaultMemoryBytes,

@@ -91,6 +91,12 @@ export interface DrainOptions {
   readonly handsOver?: boolean;
   /** The time limit for the whole shutdown, in milliseconds. Default: `drainTimeoutMs` plus 25 seconds. */
   readonly withinMs?: number;
+  /**
+   * Called after the clients have been drained. A cluster node keeps voting until the returned promise resolves, or
+   * until the time limit is near. When you stop several nodes at once, use this to keep all of them in the cluster until
+   * each has handed its shard over.
+   */
+  readonly beforeLeaving?: () => Promise<void>;
 }
 
 /** A node that `startNode` has started. */
@@ -245,14 +251,14 @@ class Running implements RunningNode {
     agent.onExitNotice();
   }
 
-  drain({ handsOver = true, withinMs }: DrainOptions = {}): Promise<void> {
+  drain({ handsOver = true, withinMs, beforeLeaving }: DrainOptions = {}): Promise<void> {
     const { clock, options } = this.#node;
     const ms = withinMs ?? options.drainTimeoutMs + BESIDES_DRAIN_MS;
     if (!(typeof ms === 'number' && ms >= 0))
       return Promise.reject(
         new OptionsError([`withinMs must be a number of 0 or more, but is ${String(ms)}.`]),
       );
-    this.#ended ??= this.#drain(handsOver, new StopTime(clock, ms));
+    this.#ended ??= this.#drain(handsOver, new StopTime(clock, ms), beforeLeaving);
     return this.#ended;
   }
 
@@ -263,7 +269,7 @@ class Running implements RunningNode {
     return this.#ended;
   }
 
-  async #drain(handsOver: boolean, time: StopTime): Promise<void> {
+  async #drain(handsOver: boolean, time: StopTime, beforeLeaving?: () => Promise<void>): Promise<void> {
     if (handsOver && this.#member !== undefined) {
       let isHandedOver = await this.#handOver(time);
       if (isHandedOver !== false) {
@@ -275,6 +281,7 @@ class Running implements RunningNode {
     }
     this.#listener.close();
     await drain(this.#node, time.drainMs);
+    await Promise.race([beforeLeaving?.(), sleep(time.drainMs, undefined, { ref: false })]);
     await this.#member?.close();
     this.#end();
   }
