@@ -405,6 +405,7 @@ export class ClusterAgent {
       goneForMs: (node) => this.#nodeWatch.goneForMs(node, nowMs),
       isReplaced: (node) => this.#membership.isReplaced(nodes.get(node)),
       votersForMs: () => this.#nodeWatch.votersForMs(nowMs),
+      unchangedForMs: () => this.#nodeWatch.unchangedForMs(nowMs),
     };
     this.#watch.update(
       topology,

@@ -61,6 +61,7 @@ export function testPlans(cases: readonly Case[]): void {
         goneForMs: (node) => goneForMs[node] ?? 0,
         isReplaced: (node) => replaced.includes(node),
         votersForMs: () => votersForMs,
+        unchangedForMs: () => 0,
       };
       const changes = new Planner(topology, health, planDefaults).plan();
       assert.deepEqual(changes.map(shortOf), expected);

@@ -1,6 +1,6 @@
 /**
- * Measures how long nodes have been gone, and how long the voters have been the same. It counts only while this node
- * leads, since a new leader does not know what happened before.
+ * Measures how long nodes have been gone, and how long the voters and the topology have been the same. It counts only
+ * while this node leads, since a new leader does not know what happened before.
  */
 import type { NodeId, Topology } from '../../topology/index.js';
 
@@ -12,15 +12,21 @@ export class NodeWatch {
   readonly #goneMs = new Map<NodeId, number>();
   #voterVersion = 0;
   #votersMs = 0;
+  #version = 0;
+  #changedMs = 0;
   #updatedMs = Number.NEGATIVE_INFINITY;
 
-  update({ nodes, voterVersion }: Topology, nowMs: number, isGone: (node: NodeId) => boolean): void {
+  update({ nodes, version, voterVersion }: Topology, nowMs: number, isGone: (node: NodeId) => boolean): void {
     const isNew = nowMs - this.#updatedMs > MAX_GAP_MS;
     this.#updatedMs = nowMs;
     if (isNew) this.#goneMs.clear();
     if (isNew || voterVersion !== this.#voterVersion) {
       this.#voterVersion = voterVersion;
       this.#votersMs = nowMs;
+    }
+    if (isNew || version !== this.#version) {
+      this.#version = version;
+      this.#changedMs = nowMs;
     }
     const gone = new Set(nodes.flatMap(({ node }) => (isGone(node) ? [node] : [])));
     for (const node of this.#goneMs.keys()) if (!gone.has(node)) this.#goneMs.delete(node);
@@ -35,5 +41,9 @@ export class NodeWatch {
 
   votersForMs(nowMs: number): number {
     return nowMs - this.#votersMs;
+  }
+
+  unchangedForMs(nowMs: number): number {
+    return nowMs - this.#changedMs;
   }
 }

@@ -21,6 +21,8 @@ export interface ClusterHealth {
   isReplaced(node: NodeId): boolean;
   /** For how long the voters have not changed. */
   votersForMs(): number;
+  /** For how long the topology has not changed at all. */
+  unchangedForMs(): number;
 }
 
 export interface PlanOptions {
