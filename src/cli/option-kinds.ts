@@ -89,8 +89,8 @@ export function duration(unit: 'ms' | 'us', range: Range, words: Words = {}): Ki
   return numeric({ placeholder: '<time>', noun: 'a duration with a unit', form, range, words, read, format });
 }
 
-export function integer(range: Range): Kind<number> {
-  return whole('<number>', `a whole number from ${range.min} to ${range.max}`, range);
+export function integer(range: Range, words: Words = {}): Kind<number> {
+  return whole('<number>', `a whole number from ${range.min} to ${range.max}${orWords(words)}`, range, words);
 }
 
 export function port(words: Words = {}): Kind<number> {

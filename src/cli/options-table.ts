@@ -35,6 +35,11 @@ import {
 import { type OptionSpec, option, pemFile } from './option-spec.js';
 import { logLevels } from './start/log.js';
 
+/** The values of the option `processes` that are not a number of processes. */
+export const processesWords = { auto: -1, off: 0 } as const;
+/** A cluster has at most 1,024 nodes, so this limit leaves room for four machines. */
+export const MAX_PROCESSES = 256;
+
 export const optionsTable = {
   port: option({
     kind: port(),
@@ -77,7 +82,13 @@ export const optionsTable = {
     kind: toggle(),
     default: false,
     group: 'Cluster',
-    help: 'Run as a cluster node. After starting the nodes, create the cluster with `nuthatch cluster init`. Setting `join` or `voter` turns this option on too',
+    help: 'Run as a cluster node. After starting the nodes, create the cluster with `nuthatch cluster init`. Setting `processes`, `join` or `voter` turns this option on too',
+  }),
+  processes: option({
+    kind: integer({ min: 1, max: MAX_PROCESSES }, processesWords),
+    default: processesWords.off,
+    group: 'Cluster',
+    help: 'Run this many cluster nodes, each in its own process, and restart those that exit. "auto" runs one node per CPU core that the machine or container may use. The nodes listen on consecutive ports that begin at `port`, share `max-memory` equally, and each get a subdirectory of `data`',
   }),
   join: option({
     kind: nodeAddresses(),
@@ -97,7 +108,7 @@ export const optionsTable = {
     default: '',
     defaultNote: 'the value of `host`',
     group: 'Cluster',
-    help: 'Address or host name that clients and other nodes use to reach this node. You must set it if `host` is 0.0.0.0 or ::',
+    help: 'Address or host name that clients and other nodes use to reach this node. If `host` is 0.0.0.0 or ::, you must either set this option, or list the address of this machine in `join`',
   }),
   'cluster-secret': option({
     kind: secret(MIN_SECRET_LENGTH),
@@ -148,7 +159,7 @@ export const optionsTable = {
     default: { percent: DEFAULT_MEMORY_SHARE * 100 },
     defaultNote: 'of the memory of the machine or container',
     group: 'Memory',
-    help: 'Maximum memory for the cache, including keys, values, the index and fragmentation. When the cache is full, the least recently used keys are evicted',
+    help: 'Maximum memory for the cache, including keys, values, the index and fragmentation. When the cache is full, the least recently used keys are evicted. With `processes`, this is the total for all nodes',
   }),
   'max-value': option({
     kind: size(optionRanges.maxBulkBytes),
@@ -276,7 +287,7 @@ export const optionsTable = {
     kind: toggle(),
     default: false,
     group: 'Logging',
-    help: 'Show traffic statistics. On a terminal, the statistics appear in a line that is updated every second. Otherwise they are logged every 10 seconds',
+    help: 'Show traffic statistics. On a terminal, the statistics appear in a line that is updated every second. Otherwise, and with `processes`, they are logged every 10 seconds',
   }),
 
   'slowlog-threshold': option({

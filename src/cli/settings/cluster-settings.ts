@@ -1,10 +1,19 @@
-/** Validates the cluster settings of a node. They take effect only if `cluster`, `join` or `voter` is set. */
+/** Validates the cluster settings of a node. They take effect only if `cluster`, `processes`, `join` or `voter` is set. */
 import { addressText, BUS_PORT_OFFSET, MAX_PORT } from '../../base/index.js';
 import { type ClusterOptions, isAnyAddress, isLoopback } from '../../server/index.js';
-import { type OptionName, optionNames, optionSpec, type Settings } from '../options-table.js';
+import { type OptionName, optionNames, optionSpec, processesWords, type Settings } from '../options-table.js';
 
 export function isOfCluster(settings: Settings): boolean {
-  return settings.cluster || settings.voter || settings.join.length > 0;
+  return settings.cluster || settings.voter || settings.join.length > 0 || hasProcesses(settings);
+}
+
+export function announcedHost(settings: Settings): string {
+  return settings['announce-host'] || settings.host;
+}
+
+/** Returns true if the command supervises nodes in other processes, instead of being a node itself. */
+export function hasProcesses(settings: Settings): boolean {
+  return settings.processes !== processesWords.off;
 }
 
 /**
@@ -19,8 +28,8 @@ export function checkCluster(
   const problems: string[] = [];
   const warnings: string[] = [];
   if (!isOfCluster(settings)) {
-    // If `join` is set at this point, its value is invalid, and that has already been reported.
-    if (placeOf('join') !== undefined) return { problems, warnings };
+    // If one of these is set at this point, it is either off, or invalid and has already been reported.
+    if (placeOf('join') !== undefined || placeOf('processes') !== undefined) return { problems, warnings };
     // These are only warnings, because a standalone node may share its environment or its file with cluster nodes.
     for (const name of optionNames)
       if (optionSpec(name).group === 'Cluster' && name !== 'cluster' && placeOf(name) !== undefined)
@@ -37,7 +46,8 @@ export function checkCluster(
     problems.push(
       `${placeOf('bus-port')} is the same as the client port. Use a different port for the cluster bus.`,
     );
-  if (announceHost === '' && isAnyAddress(host))
+  // If `join` is set, the node looks for its own address there (see own-address.ts).
+  if (announceHost === '' && isAnyAddress(host) && placeOf('join') === undefined)
     problems.push(
       `${placeOf('host')} listens on all addresses, so other nodes cannot tell which address to connect to. Specify one with --announce-host.`,
     );
@@ -55,7 +65,15 @@ export function checkCluster(
     problems.push(
       `${placeOf('free-port')} cannot be used in a cluster, because cluster nodes need fixed ports. Set --port for each node instead.`,
     );
-  const announced = announceHost || host;
+  if (hasProcesses(settings) && (port === 0 || settings['bus-port'] === 0))
+    problems.push(
+      `${placeOf(port === 0 ? 'port' : 'bus-port')} cannot be used with ${placeOf('processes')}, because the nodes need consecutive ports. Set the port of the first node.`,
+    );
+  if (settings.voter && settings.processes > 1)
+    problems.push(
+      `${placeOf('processes')} cannot be used for a witness, because several witnesses on one machine would all fail together. Use --processes 1.`,
+    );
+  const announced = announcedHost(settings);
   const far = settings.join.find((other) => !isLoopback(other.host));
   if (isLoopback(announced) && far !== undefined)
     warnings.push(

@@ -85,9 +85,7 @@ export async function loadSettings(
   }
   readSecretFile('password', values, places, problems);
   readSecretFile('cluster-secret', values, places, problems);
-  const settings = Object.fromEntries(
-    optionNames.map((name) => [name, values.has(name) ? values.get(name) : optionSpec(name).default]),
-  ) as Settings;
+  const settings = withDefaults(values);
   const placeOf = (name: OptionName) => {
     const place = places.get(name);
     return place && `${place.place}${place.shown}`;
@@ -109,6 +107,23 @@ export async function loadSettings(
   ];
   if (problems.length > 0) throw new SettingsError(problems, warnings);
   return { settings, tls, warnings };
+}
+
+/**
+ * Completes the settings that a supervisor has validated and sent to this node. The TLS files are read again, because
+ * they may have been renewed. Options may be missing, because Nuthatch may have been upgraded while the supervisor ran.
+ */
+export function assignedSettings(assigned: Partial<Settings>): LoadedSettings {
+  const settings = withDefaults(new Map(Object.entries(assigned)));
+  const { tls, problems } = readTlsFiles(settings, (name) => `${flagOf(name)} ${settings[name]}`);
+  if (problems.length > 0) throw new SettingsError(problems, []);
+  return { settings, tls, warnings: [] };
+}
+
+function withDefaults(values: ReadonlyMap<string, unknown>): Settings {
+  return Object.fromEntries(
+    optionNames.map((name) => [name, values.has(name) ? values.get(name) : optionSpec(name).default]),
+  ) as Settings;
 }
 
 function fromFlags(flags: Flags): Given[] {

@@ -1,6 +1,7 @@
 /** The banner that `nuthatch start` prints on a terminal. It shows how to connect, and the memory limit. */
 import { basename, join, relative } from 'node:path';
 import { addressText, readableBytes } from '../../base/index.js';
+import { counted } from '../cluster/cluster-summary.js';
 import { reachableHost } from '../connection/node-address.js';
 import { painter } from '../terminal/text-style.js';
 import { type BannerRow, bannerRows, cacheRow, clusterClientRows } from './client-examples.js';
@@ -20,9 +21,47 @@ export interface BannerFacts {
   readonly speaksTls: boolean;
 }
 
+export interface MachineBannerFacts extends Omit<BannerFacts, 'port' | 'takenPort' | 'isOfCluster'> {
+  readonly ports: readonly number[];
+  /** The address that the first node announces. */
+  readonly address: string;
+}
+
 export function banner(facts: BannerFacts, color: boolean): string {
   const { bold, dim } = painter(color);
-  const { version, host, port, takenPort, hasPassword, budget, command, isOfCluster, speaksTls } = facts;
+  const { version, host, port, takenPort, budget } = facts;
+  const rows: readonly BannerRow[] = [
+    ...connectionRows(facts),
+    ['memory', `up to ${readableBytes(budget.bytes)}, ${budget.reason} (--max-memory)`],
+    ['stop', `Ctrl-C, or kill ${facts.pid}`],
+  ];
+  const taken = takenPort === undefined ? '' : ` (port ${takenPort} is in use)`;
+  const title = `${bold(`Nuthatch ${version}`)} is ready on ${bold(addressText(host, port))}${taken}`;
+  return `\n${title}\n\n${bannerRows(rows, dim)}\n`;
+}
+
+/** The banner of `nuthatch start --processes`. */
+export function machineBanner(facts: MachineBannerFacts, color: boolean): string {
+  const { bold, dim } = painter(color);
+  const { version, host, ports, address, budget, command } = facts;
+  const [port] = ports;
+  const share = `${readableBytes(Math.floor(budget.bytes / ports.length))} per node`;
+  const rows: readonly BannerRow[] = [
+    ...connectionRows({ ...facts, port, takenPort: undefined, isOfCluster: true }),
+    [
+      'create',
+      `${command} cluster init ${facts.speaksTls ? '--tls ' : ''}${address}   # once, with one address per machine`,
+    ],
+    ['memory', `up to ${share} and ${readableBytes(budget.bytes)} in total, ${budget.reason} (--max-memory)`],
+    ['stop', `Ctrl-C, or kill ${facts.pid}`],
+  ];
+  const range = ports.length === 1 ? `port ${port}` : `ports ${port} to ${ports.at(-1)}`;
+  const title = `${bold(`Nuthatch ${version}`)} is running ${counted(ports.length, 'cluster node')} on ${bold(`${host}, ${range}`)}`;
+  return `\n${title}\n\n${bannerRows(rows, dim)}\n`;
+}
+
+function connectionRows(facts: BannerFacts): BannerRow[] {
+  const { host, port, hasPassword, command, isOfCluster, speaksTls } = facts;
   const client = reachableHost(host);
   const password = hasPassword && !isOfCluster ? ':PASSWORD@' : '';
   const url = `${speaksTls ? 'rediss' : 'redis'}://${password}${addressText(client, port)}`;
@@ -30,7 +69,7 @@ export function banner(facts: BannerFacts, color: boolean): string {
   const [redisCli, nuthatch] = ['-h', '--host'].map(
     (flag) => `${tls}${client === '127.0.0.1' ? '' : `${flag} ${client} `}-p ${port}`,
   );
-  const rows: readonly BannerRow[] = [
+  return [
     ['redis-cli', `redis-cli ${isOfCluster ? '-c ' : ''}${redisCli}${hasPassword ? ' --askpass' : ''}`],
     ['shell', `${command} call ${nuthatch} SET key value`],
     ...(isOfCluster
@@ -43,12 +82,7 @@ export function banner(facts: BannerFacts, color: boolean): string {
           ['ioredis', `new Redis('${url}')`] as const,
           ['node-redis', `createClient({ url: '${url}' })`] as const,
         ]),
-    ['memory', `up to ${readableBytes(budget.bytes)}, ${budget.reason} (--max-memory)`],
-    ['stop', `Ctrl-C, or kill ${facts.pid}`],
   ];
-  const taken = takenPort === undefined ? '' : ` (port ${takenPort} is in use)`;
-  const title = `${bold(`Nuthatch ${version}`)} is ready on ${bold(addressText(host, port))}${taken}`;
-  return `\n${title}\n\n${bannerRows(rows, dim)}\n`;
 }
 
 /** Returns the command that runs `program` from the directory `folder`, such as "npx nuthatch". */

@@ -12,7 +12,7 @@ export function listenProblem(
   switch ((error as NodeJS.ErrnoException).code) {
     case 'EADDRINUSE':
       return (
-        `Port ${port} on ${host} is already in use. Run \`ss -tanp 'sport = :${port}'\` to see which program uses it.\n` +
+        `${portInUse(host, port)}\n` +
         `Choose another port with --port${isOfCluster ? '' : ', or add --free-port to use any free one'}.`
       );
     case 'EACCES':
@@ -25,4 +25,8 @@ export function listenProblem(
     default:
       return undefined;
   }
+}
+
+export function portInUse(host: string, port: number): string {
+  return `Port ${port} on ${host} is already in use. Run \`ss -tanp 'sport = :${port}'\` to see which program uses it.`;
 }

@@ -11,7 +11,7 @@ import { writeSync } from 'node:fs';
 import { setTimeout as delay } from 'node:timers/promises';
 import type { Log } from '../../server/index.js';
 import { escaped, escapedJson } from '../terminal/safe-text.js';
-import type { Screen } from '../terminal/screen.js';
+import { Screen, wantsColor } from '../terminal/screen.js';
 
 export const logLevels = ['debug', 'info', 'warn', 'error'] as const;
 export type LogLevel = (typeof logLevels)[number];
@@ -33,8 +33,21 @@ const FLUSH_MS = 500;
 
 interface Sink {
   readonly write: (level: LogLevel, message: string, facts: Facts) => void;
+  /** Writes an entry that is already complete, with its level, time and process id. */
+  readonly relay: (entry: Facts) => void;
   readonly setLevel: (level: LogLevel) => void;
   readonly flush: () => void;
+}
+
+/** Returns the options for a log on standard output. */
+export function logOptions(settings: {
+  readonly 'log-level': LogLevel;
+  readonly 'log-format': LogOptions['format'] | 'auto';
+}): LogOptions {
+  const { 'log-level': level, 'log-format': given } = settings;
+  const screen = new Screen(process.stdout);
+  const format = given === 'auto' ? (screen.isTerminal ? 'human' : 'json') : given;
+  return { level, format, color: wantsColor(process.stdout, process.env), screen };
 }
 
 export class NodeLog implements Log {
@@ -61,6 +74,16 @@ export class NodeLog implements Log {
   readonly info = (message: string, facts: Facts = {}): void => this.#write('info', message, facts);
   readonly warn = (message: string, facts: Facts = {}): void => this.#write('warn', message, facts);
   readonly error = (message: string, facts: Facts = {}): void => this.#write('error', message, facts);
+
+  /**
+   * Writes a line from the JSON log of a supervised node, and adds the port of that node as `nodePort`. The node has
+   * already applied its own log level. This method must not be called before `open` has resolved.
+   */
+  relay(nodePort: number, line: string): void {
+    const entry = parsedEntry(line);
+    if (entry === undefined) this.warn(line, { nodePort });
+    else this.#sink?.relay({ ...entry, nodePort });
+  }
 
   async open(): Promise<void> {
     await delay(LOAD_DELAY_MS);
@@ -95,6 +118,16 @@ export class NodeLog implements Log {
   }
 }
 
+/** Returns undefined if the line is not a log entry, for example because it was too long and has been cut off. */
+function parsedEntry(line: string): Facts | undefined {
+  try {
+    const entry = Object(JSON.parse(line)) as Facts;
+    return typeof entry['message'] === 'string' ? entry : undefined;
+  } catch {
+    return undefined;
+  }
+}
+
 function writeNow(line: string): void {
   try {
     writeSync(1, line);
@@ -119,7 +152,8 @@ async function jsonSink(level: LogLevel): Promise<Sink> {
       output.destroy();
     }
   };
-  return { ...(await pinoWriter(level, output)), flush };
+  const relay = (entry: Facts): void => void output.write(`${JSON.stringify(entry)}\n`);
+  return { ...(await pinoWriter(level, output)), relay, flush };
 }
 
 async function humanSink({ level, color, screen }: LogOptions): Promise<Sink> {
@@ -130,7 +164,8 @@ async function humanSink({ level, color, screen }: LogOptions): Promise<Sink> {
     messageKey: 'message',
     errorLikeObjectKeys: ['error'],
     translateTime: 'SYS:HH:MM:ss',
-    ignore: 'pid',
+    ignore: 'pid,nodePort',
+    messageFormat: ({ nodePort, message }) => `${nodePort === undefined ? '' : `[${nodePort}] `}${message}`,
   });
   const write = (line: string) => screen.print(pretty(line));
   const writer = await pinoWriter(level, { write });
@@ -138,6 +173,7 @@ async function humanSink({ level, color, screen }: LogOptions): Promise<Sink> {
   return {
     ...writer,
     write: (at, message, facts) => writer.write(at, escaped(message), facts),
+    relay: (entry) => write(JSON.stringify({ ...entry, message: escaped(String(entry['message'])) })),
     flush: () => {},
   };
 }

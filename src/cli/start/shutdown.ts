@@ -11,6 +11,7 @@ import { readableSeconds } from '../../base/index.js';
 import { JoinError, type RunningNode } from '../../server/index.js';
 import { ExitCode } from '../exit-codes.js';
 import type { Variables } from '../settings/variables.js';
+import type { SupervisorLink } from '../supervisor/supervisor-link.js';
 import type { NodeLog } from './log.js';
 
 /** `docker stop` kills the process after 10 s, and the last steps can take a second on a busy machine. */
@@ -21,11 +22,6 @@ const LONG_STOP_MS = 25_000;
 const BESIDES_DRAIN_MS = 3_000;
 /** How long to wait for another thread to finish writing a log line. */
 const LAST_WRITE_MS = 100;
-
-/** The message with which `nuthatch up` tells a node to stop as soon as the `up` process has exited. */
-export const STOP_WITH_ME = 'nuthatch: stop with me';
-/** The message with which `nuthatch up` tells a node to stop now, without handing its shard over. */
-export const ALL_END = 'nuthatch: all end';
 
 export interface Ending {
   started(node: RunningNode): void;
@@ -43,9 +39,10 @@ export function stopTimeout(givenMs: number, drainTimeoutMs: number, variables: 
   return Math.max(stopMs, drainTimeoutMs + BESIDES_DRAIN_MS);
 }
 
-export function stopOnSignals(log: NodeLog, stopTimeoutMs: number): Ending {
+export function stopOnSignals(log: NodeLog, stopTimeoutMs: number, supervisor?: SupervisorLink): Ending {
   let node: RunningNode | undefined;
   let isStopping = false;
+  let isSignalled = false;
   const undos: (() => void)[] = [];
 
   const cleanUp = () => {
@@ -56,7 +53,14 @@ export function stopOnSignals(log: NodeLog, stopTimeoutMs: number): Ending {
     cleanUp();
     process.exit(code);
   };
-  const stop = (why: string, handsOver = true) => {
+  const drain = async (isOrdered: boolean) => {
+    if (node === undefined) return;
+    // If the supervisor stops the whole cluster, there is no node to hand a shard over to.
+    const handsOver = !isOrdered || (await supervisor?.hasOtherNodes(node)) === true;
+    const options = { handsOver, withinMs: stopTimeoutMs, beforeLeaving: async () => supervisor?.drained() };
+    await node.drain(options);
+  };
+  const stop = (why: string, isOrdered = false) => {
     if (isStopping) return;
     isStopping = true;
     log.info(`stopping: ${why}`);
@@ -66,10 +70,7 @@ export function stopOnSignals(log: NodeLog, stopTimeoutMs: number): Ending {
       );
       endAtOnce('SIGTERM', ExitCode.OK);
     }, stopTimeoutMs).unref();
-    Promise.resolve(node?.drain({ handsOver, withinMs: stopTimeoutMs })).then(
-      () => exit(ExitCode.OK),
-      failed,
-    );
+    drain(isOrdered).then(() => exit(ExitCode.OK), failed);
   };
   // A hung disk would block `process.exit`, so a cluster node kills itself with a signal instead. The kernel ignores
   // that signal for process 1, which is why `exit` is still called afterwards.
@@ -95,12 +96,15 @@ export function stopOnSignals(log: NodeLog, stopTimeoutMs: number): Ending {
 
   for (const signal of ['SIGTERM', 'SIGINT'] as const) {
     process.on(signal, () => {
-      if (isStopping) endAtOnce(signal, 128 + constants.signals[signal]);
+      // systemd signals a supervisor and its nodes together, so the supervisor's request may come just before the signal.
+      const isSecond = supervisor === undefined ? isStopping : isSignalled;
+      isSignalled = true;
+      if (isSecond) endAtOnce(signal, 128 + constants.signals[signal]);
       else stop(signal);
     });
   }
   process.on('uncaughtException', failed);
-  stopWithParent((why) => stop(why, false));
+  void supervisor?.stopped.then((why) => stop(why, true));
   return {
     started(running) {
       node = running;
@@ -110,17 +114,4 @@ export function stopOnSignals(log: NodeLog, stopTimeoutMs: number): Ending {
     },
     stop: () => stop('a client sent SHUTDOWN'),
   };
-}
-
-function stopWithParent(stop: (why: string) => void): void {
-  if (process.channel === undefined) return;
-  const parentGone = (): void => stop('the parent process has exited');
-  process.on('message', (message) => {
-    if (message === ALL_END) stop('the whole cluster is shutting down');
-    if (message !== STOP_WITH_ME) return;
-    if (!process.connected) parentGone();
-    process.once('disconnect', parentGone);
-  });
-  // The channel must not keep the process alive.
-  process.channel.unref();
 }

@@ -4,25 +4,31 @@ import { ExitCode, exitCodeMeanings } from '../exit-codes.js';
 import { defaultText, optionGroups } from '../option-spec.js';
 import { flagOf, type OptionName, optionNames, optionSpec } from '../options-table.js';
 import type { Flags } from '../settings/settings.js';
+import { SUPERVISED_FLAG } from '../supervisor/messages.js';
 import { wrapped } from '../terminal/text-style.js';
 
 export function addStart(program: Command, version: string): void {
   const command = program
     .command('start')
     .addHelpOption(new Option('-h, --help', 'Print this help').helpGroup('Startup and shutdown:'))
-    .summary('start one cache node')
+    .summary('start a cache node, or one cluster node per core')
     .description(
-      'Starts one cache node, which runs until you stop it. By default, it accepts connections only from this machine.\n\n' +
+      'Starts one cache node, which runs until you stop it. By default, it accepts connections only from this machine. ' +
+        'With --processes, it starts several cluster nodes and supervises them.\n\n' +
         'You can set each option as a flag (--max-memory), as an environment variable (NUTHATCH_MAX_MEMORY), or in the ' +
         'file that you pass with --config (max-memory = "2gb"). Flags override environment variables, which override the file.',
     )
+    .addOption(new Option(SUPERVISED_FLAG).hideHelp())
     .addHelpText('after', startExamples)
     // Unknown arguments are allowed here so that `loadSettings` can report them together with all other problems.
     .allowUnknownOption()
     .allowExcessArguments()
     .action(async (flags: Record<string, string | boolean>, { args }: Command) => {
       const { start } = await import('./start.js');
-      await start(byName(flags), args, version);
+      await start(
+        { flags: byName(flags), others: args, isSupervised: flags['supervised'] === true },
+        version,
+      );
     });
   for (const group of optionGroups) {
     for (const name of optionNames.filter((one) => optionSpec(one).group === group)) addOption(command, name);
@@ -57,6 +63,10 @@ Examples:
     nuthatch start -p 7000 --max-memory 2gb --status
   Accept connections from other machines:
     nuthatch start --host 0.0.0.0 --password-file secret
+  Run a cluster node on each core, with the same command on each machine:
+    nuthatch start --processes auto --host 0.0.0.0 \\
+      --join 10.0.0.1,10.0.0.2,10.0.0.3 \\
+      --password-file password --cluster-secret-file cluster-secret
   Use up to 75% of the memory of a container:
     NUTHATCH_MAX_MEMORY=75% nuthatch start
   Read the options from a file:

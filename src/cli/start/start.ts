@@ -1,4 +1,7 @@
-/** `nuthatch start`: loads the settings, starts a node, and shows how to connect. See shutdown.ts for how it stops. */
+/**
+ * `nuthatch start`: loads the settings, starts a node, and shows how to connect. See shutdown.ts for how the node stops,
+ * and run-machine.ts for what the command does with `--processes`.
+ */
 
 import diagnostics from 'node:diagnostics_channel';
 import { addressText } from '../../base/index.js';
@@ -13,25 +16,55 @@ import {
 } from '../../server/index.js';
 import { ExitCode } from '../exit-codes.js';
 import { flagOf, type Settings } from '../options-table.js';
-import { clusterOptions, isOfCluster } from '../settings/cluster-settings.js';
-import { type Flags, loadSettings, SettingsError } from '../settings/settings.js';
+import { clusterOptions, hasProcesses, isOfCluster } from '../settings/cluster-settings.js';
+import {
+  assignedSettings,
+  type Flags,
+  type LoadedSettings,
+  loadSettings,
+  SettingsError,
+} from '../settings/settings.js';
 import { readTlsFiles } from '../settings/tls-files.js';
+import { SUPERVISED_FLAG } from '../supervisor/messages.js';
+import { SupervisorLink } from '../supervisor/supervisor-link.js';
 import { shownMessage } from '../terminal/safe-text.js';
-import { Screen, wantsColor } from '../terminal/screen.js';
 import { banner, commandName } from './banner.js';
 import { listenProblem } from './listen-problem.js';
-import { NodeLog } from './log.js';
+import { logOptions, NodeLog } from './log.js';
 import { type MemoryBudget, memoryBudget } from './memory-budget.js';
+import { withFormerDirectory } from './node-directories.js';
+import { withOwnAddress } from './own-address.js';
 import { stopOnSignals, stopTimeout } from './shutdown.js';
+import { StartError } from './start-error.js';
 import { showTraffic } from './traffic.js';
 
 /** Tells `npm start`, which runs this command in its own process, how to connect. */
 const listening = diagnostics.channel('nuthatch:listening');
 
-/** @param others The command-line arguments that Commander did not recognize. */
-export async function start(flags: Flags, others: readonly string[], version: string): Promise<void> {
+export interface StartArguments {
+  readonly flags: Flags;
+  /** The command-line arguments that Commander did not recognize. */
+  readonly others: readonly string[];
+  readonly isSupervised: boolean;
+}
+
+export async function start({ flags, others, isSupervised }: StartArguments, version: string): Promise<void> {
   try {
-    await startWith(flags, others, version);
+    const supervisor = isSupervised ? new SupervisorLink() : undefined;
+    if ((await supervisor?.open()) === false)
+      throw new StartError(
+        `${SUPERVISED_FLAG} is for internal use only. Did you mean --processes?`,
+        ExitCode.USAGE,
+      );
+    const loaded =
+      supervisor?.assignment === undefined
+        ? await loadSettings(flags, process.env, others)
+        : assignedSettings(supervisor.assignment.settings);
+    const completed = { ...loaded, settings: await withOwnAddress(loaded.settings) };
+    if (hasProcesses(loaded.settings)) {
+      const { runMachine } = await import('./run-machine.js');
+      await runMachine(completed, version);
+    } else await runNode(completed, version, supervisor);
   } catch (error) {
     const code = exitCodeFor(error);
     if (code === undefined) throw error;
@@ -40,19 +73,24 @@ export async function start(flags: Flags, others: readonly string[], version: st
   }
 }
 
-async function startWith(flags: Flags, others: readonly string[], version: string): Promise<void> {
-  const { settings, tls, warnings } = await loadSettings(flags, process.env, others);
+async function runNode(
+  loaded: LoadedSettings,
+  version: string,
+  supervisor: SupervisorLink | undefined,
+): Promise<void> {
+  const { tls } = loaded;
+  // A supervisor has already chosen the directories of its nodes.
+  const { settings, warnings } = supervisor === undefined ? withFormerDirectory(loaded) : loaded;
   const budget = memoryBudget(settings['max-memory'], optionRanges.maxMemoryBytes);
-  const screen = new Screen(process.stdout);
-  const color = wantsColor(process.stdout, process.env);
-  const format =
-    settings['log-format'] === 'auto' ? (screen.isTerminal ? 'human' : 'json') : settings['log-format'];
-  const log = new NodeLog({ level: settings['log-level'], format, color, screen });
+  const output = logOptions(settings);
+  const { screen, color, format } = output;
+  const log = new NodeLog(output);
   const stopMs = stopTimeout(settings['stop-timeout'], settings['drain-timeout'], process.env);
-  const ending = stopOnSignals(log, stopMs);
+  const ending = stopOnSignals(log, stopMs, supervisor);
   const node = await listen(nodeOptions(settings, tls, budget, log, ending.stop), settings['free-port']);
   ending.started(node);
   if (tls !== undefined) process.on('SIGHUP', () => renewTls(node, settings, log));
+  supervisor?.ready();
 
   const { host, port } = node;
   const takenPort = settings.port !== 0 && port !== settings.port ? settings.port : undefined;
@@ -98,9 +136,6 @@ function renewTls(node: RunningNode, settings: Settings, log: NodeLog): void {
   log.info('The certificate was reloaded. New connections will use it.');
 }
 
-/** The node cannot listen on its address. The message says why, and what to do. */
-class ListenError extends Error {}
-
 type ListenOptions = NodeOptions & { readonly host: string; readonly port: number };
 
 /** With `--free-port`, the node tries this many ports above the configured one before it lets the system choose. */
@@ -115,7 +150,7 @@ async function listen(options: ListenOptions, mayMove: boolean): Promise<Running
       const taken = (error as NodeJS.ErrnoException).code === 'EADDRINUSE';
       if (taken && mayMove && port !== 0) continue;
       const problem = listenProblem(error, options.host, port, options.cluster !== undefined);
-      throw problem === undefined ? error : new ListenError(problem);
+      throw problem === undefined ? error : new StartError(problem, ExitCode.UNAVAILABLE);
     }
   }
 }
@@ -164,5 +199,6 @@ function nodeOptions(
 /** Returns the exit code for an expected error, or undefined if the error is a bug. */
 function exitCodeFor(error: unknown): ExitCode | undefined {
   if (error instanceof SettingsError || error instanceof OptionsError) return ExitCode.USAGE;
-  return error instanceof ListenError || error instanceof JoinError ? ExitCode.UNAVAILABLE : undefined;
+  if (error instanceof StartError) return error.code;
+  return error instanceof JoinError ? ExitCode.UNAVAILABLE : undefined;
 }

@@ -12,7 +12,7 @@ import { portOf, type UpFacts } from './up-text.js';
 
 export interface KillsOptions {
   readonly random: RandomSource;
-  readonly pids: () => readonly (number | undefined)[];
+  readonly pids: () => Iterable<number | undefined>;
   readonly kill: (pid: number) => void;
   readonly print: (line: string) => void;
   readonly nowMs: () => number;

@@ -1,12 +1,10 @@
 import assert from 'node:assert/strict';
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
-import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, describe, it } from 'node:test';
 import { makeFolder } from '../../server/index.js';
 import { LogFile, shownLogLine } from './node-logs.js';
-import { freeRow, takenPort } from './ports.js';
 import { readShape, writeShape } from './up-shape.js';
 
 const folder = mkdtempSync(join(tmpdir(), 'nuthatch-up-test-'));
@@ -41,24 +39,6 @@ describe('logs of nodes', () => {
     assert.equal(readFileSync(join(folder, 'log'), 'utf8'), `${now}more\n`);
     // Writing to a directory that does not exist must not throw.
     new LogFile(join(folder, 'none')).write('x');
-  });
-});
-
-describe('ports of nuthatch up', () => {
-  it('finds consecutive free ports whose bus ports are free too', async () => {
-    const host = '127.0.0.1';
-    const start = (await freeRow(host, 21_000, 4)) ?? assert.fail();
-    assert.equal(await takenPort(host, start, 4), undefined);
-    for (const taken of [start + 1, start + 10_002]) {
-      const server = createServer().listen(taken, host);
-      await new Promise((resolve) => server.once('listening', resolve));
-      const found = await takenPort(host, start, 4);
-      assert.deepEqual(found, { port: taken > start + 9000 ? taken - 10_000 : taken, taken });
-      const next = (await freeRow(host, start, 4)) ?? assert.fail();
-      assert.ok(next > (found?.port ?? 0));
-      await new Promise((resolve) => server.close(resolve));
-    }
-    assert.equal(await freeRow(host, 55_534, 4), undefined);
   });
 });
 

@@ -31,7 +31,7 @@ export interface UpDisplayOptions {
   readonly access: Access;
   readonly screen: Screen;
   readonly paint: Paint;
-  readonly pids: () => readonly (number | undefined)[];
+  readonly pids: () => ReadonlyMap<number, number>;
   readonly hint: string;
   readonly onUpdate: (facts: UpFacts) => void;
 }
@@ -81,7 +81,7 @@ export class UpDisplay {
   }
 
   #show(view: ClusterView): void {
-    const { screen, paint, ports, pids, hint, onUpdate } = this.#options;
+    const { screen, paint, pids, hint, onUpdate } = this.#options;
     const nowMs = performance.now();
     const rates = new Map<string, NodeRate>();
     for (const { node, info, asked } of view.nodes) {
@@ -95,9 +95,7 @@ export class UpDisplay {
       summary: summarize(view),
       history: mergeTimelines(view.nodes),
       rates,
-      pids: new Map(
-        view.nodes.map(({ node, address }) => [node, running[ports.indexOf(Number(portOf(address)))]]),
-      ),
+      pids: new Map(view.nodes.map(({ node, address }) => [node, running.get(Number(portOf(address)))])),
       nowMs: Date.now(),
       hint,
     };

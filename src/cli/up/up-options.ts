@@ -10,9 +10,8 @@ import type { NodeTls } from '../connection/node-connection.js';
 import { directory, integer, knownPort, type MemoryAmount, memory } from '../option-kinds.js';
 import { optionSpec } from '../options-table.js';
 import type { Variables } from '../settings/variables.js';
+import { LAST_PORT } from '../supervisor/ports.js';
 import { shownValue } from '../terminal/safe-text.js';
-import { LAST_PORT } from './ports.js';
-import type { NodePlan } from './supervisor.js';
 import type { UpShape } from './up-shape.js';
 
 /** Starting a node takes 1.5 s of CPU time, so a larger number of nodes would not be ready in time. */
@@ -39,6 +38,14 @@ export interface UpOptions {
   readonly rest: readonly string[];
 }
 
+export interface UpNode {
+  readonly port: number;
+  readonly name: string;
+  readonly args: readonly string[];
+  /** The directory for the log file, or undefined if the log is not kept. */
+  readonly logFolder: string | undefined;
+}
+
 type Size = Pick<UpShape, 'shards' | 'replicas'>;
 
 /** Matches the node options that `up` has as flags of its own, and that must therefore come before `--`. */
@@ -46,7 +53,7 @@ const upFlags = /^--(max-memory|password|password-file|tls-cert|tls-key|tls-ca|t
 
 /** Matches the flags that `nodePlans` sets for each node, which the user must not override. */
 const ownFlags =
-  /^(-p|--(cluster|join|host|announce-host|port|bus-port|data|(no-)?voter|(no-)?free-port|(no-)?status|log-format))(=|$)/;
+  /^(-p|--(cluster|processes|join|host|announce-host|port|bus-port|data|(no-)?voter|(no-)?free-port|(no-)?status|log-format))(=|$)/;
 
 export function upOptions(
   flags: TextFlags,
@@ -143,7 +150,7 @@ export function nodePlans(
   maxMemory: string,
   folderOf: (number: number) => string,
   keepsLogs: boolean,
-): NodePlan[] {
+): UpNode[] {
   const ports = Array.from({ length: nodeCount(shape) }, (_, i) => shape.port + i);
   return ports.map((port, i) => {
     const others = ports.filter((other) => other !== port).map((other) => `${UP_HOST}:${other}`);
@@ -153,11 +160,16 @@ export function nodePlans(
     const args = [
       ['start', '--max-memory', isWitness ? WITNESS_MEMORY : maxMemory],
       rest,
-      ['--cluster', ...(others.length === 0 ? [] : ['--join', others.join(',')])],
+      ['--cluster', '--processes', 'off', ...(others.length === 0 ? [] : ['--join', others.join(',')])],
       ['--host', UP_HOST, '--announce-host', UP_HOST],
       ['--port', String(port), '--bus-port', String(port + BUS_PORT_OFFSET), '--no-free-port'],
       ['--data', data, isWitness ? '--voter' : '--no-voter', '--no-status', '--log-format', 'json'],
     ];
-    return { name: `node ${i + 1} (${port})`, logFolder: keepsLogs ? data : undefined, args: args.flat() };
+    return {
+      port,
+      name: `node ${i + 1} (${port})`,
+      logFolder: keepsLogs ? data : undefined,
+      args: args.flat(),
+    };
   });
 }

@@ -24,14 +24,16 @@ import { ExitCode } from '../exit-codes.js';
 import { reasonOf } from '../settings/file-problem.js';
 import { commandName } from '../start/banner.js';
 import { memoryBudget } from '../start/memory-budget.js';
+import { StartError } from '../start/start-error.js';
+import { freeRow, takenPort } from '../supervisor/ports.js';
+import { FailedStart } from '../supervisor/supervisor.js';
 import { shownValue } from '../terminal/safe-text.js';
 import { Screen, wantsColor } from '../terminal/screen.js';
 import { painter } from '../terminal/text-style.js';
 import { listenToKeys } from './keys.js';
 import { Kills } from './kills.js';
-import { freeRow, takenPort } from './ports.js';
-import { Supervisor } from './supervisor.js';
 import { UpDisplay } from './up-display.js';
+import { UpNodes } from './up-nodes.js';
 import {
   holdingCount,
   nodeCount,
@@ -58,18 +60,9 @@ const END_SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const;
 /** Tells `npm start` how to connect. */
 const listening = diagnostics.channel('nuthatch:listening');
 
-class UpError extends Error {
-  readonly code: ExitCode;
-
-  constructor(message: string, code: ExitCode) {
-    super(message);
-    this.code = code;
-  }
-}
-
 export async function up(options: UpOptions, version: string): Promise<ExitCode> {
   let temporary: string | undefined;
-  let supervisor: Supervisor | undefined;
+  let supervisor: UpNodes | undefined;
   let isEnding = false;
   let end: (code: ExitCode) => void = () => {};
   let lastSignal: (typeof END_SIGNALS)[number] | undefined;
@@ -99,37 +92,25 @@ export async function up(options: UpOptions, version: string): Promise<ExitCode>
     const args = [...options.tlsArgs, ...options.rest];
     const plans = nodePlans(shape, args, memory.text, folderOf, options.data !== undefined);
     for (let i = 1; i <= plans.length; i++) makeNodeFolder(folderOf(i), folder);
-    const nodes = new Supervisor(plans, {
-      program: process.argv[1] ?? '',
-      variables: { ...process.env, NUTHATCH_PASSWORD: options.password, NUTHATCH_PASSWORD_FILE: '' },
-      print: (line) => screen.print(`${line}\n`),
-    });
+    const nodes = new UpNodes(options.password, (line) => screen.print(`${line}\n`));
     supervisor = nodes;
-    const failed = new Promise<never>((_, reject) => {
-      nodes.onFailedStart = (name, { code, signal }, complaints) => {
-        const reason = `The cluster could not start, because ${name} exited (${signal ?? `code ${code}`}).`;
-        const exitCode = code === ExitCode.USAGE ? ExitCode.USAGE : ExitCode.UNAVAILABLE;
-        reject(new UpError([reason, ...complaints].join('\n'), exitCode));
-      };
-    });
     screen.print(`Starting ${counted(plans.length, 'node')}. This takes a few seconds.\n`);
-    nodes.start();
-    const ports = plans.map((_, i) => shape.port + i);
-    const code = await Promise.race([create(shape, options, ports), failed, ended]);
+    const ports = plans.map(({ port }) => port);
+    const code = await Promise.race([nodes.start(plans).then(() => create(shape, options, ports)), ended]);
     if (code === undefined) {
-      nodes.settled();
       endDisplay = display(shape, options, { version, memory: memory.words, ports, nodes, screen });
     }
     return await ended;
   } catch (error) {
-    if (!(error instanceof UpError)) throw error;
-    process.stderr.write(`${error.message}\n`);
+    if (!(error instanceof StartError || error instanceof FailedStart)) throw error;
+    const cause = error instanceof FailedStart ? 'The cluster could not start, because ' : '';
+    process.stderr.write(`${cause}${error.message}\n`);
     return error.code;
   } finally {
     isEnding = true;
     endDisplay();
     if (supervisor !== undefined) screen.print('Now stopping the nodes. Press Ctrl-C again to kill them.\n');
-    await supervisor?.stop();
+    await supervisor?.close();
     if (temporary !== undefined) rmSync(temporary, { recursive: true, force: true });
     for (const signal of END_SIGNALS) process.off(signal, onSignal);
     if (lastSignal === 'SIGHUP') endAs(lastSignal, ExitCode.OK);
@@ -147,7 +128,7 @@ interface Running {
   readonly version: string;
   readonly memory: string;
   readonly ports: readonly number[];
-  readonly nodes: Supervisor;
+  readonly nodes: UpNodes;
   readonly screen: Screen;
 }
 
@@ -159,7 +140,7 @@ function display(shape: UpShape, options: UpOptions, running: Running): () => vo
   const pids = () => nodes.pids;
   const kills = new Kills({
     random: new Random(Math.floor(Math.random() * 2 ** 32)),
-    pids,
+    pids: () => nodes.pids.values(),
     kill: (pid) => process.kill(pid, 'SIGKILL'),
     print: (line) => screen.print(`${line}\n`),
     nowMs: () => Date.now(),
@@ -216,18 +197,18 @@ function clientTls(args: readonly string[]): UpTls {
 async function plannedShape(options: UpOptions): Promise<UpShape> {
   const { data, takesFreePorts } = options;
   const shape = shapeOf(options, data === undefined ? undefined : shapeIn(data));
-  if (isRefusal(shape)) throw new UpError(shape.refused, ExitCode.USAGE);
+  if (isRefusal(shape)) throw new StartError(shape.refused, ExitCode.USAGE);
   const count = nodeCount(shape);
   if (takesFreePorts) {
     const port = await freeRow(UP_HOST, shape.port, count);
     if (port !== undefined) return { ...shape, port };
     const message = `Could not find ${count} consecutive free ports at or above ${shape.port}. Use a lower --port.`;
-    throw new UpError(message, ExitCode.UNAVAILABLE);
+    throw new StartError(message, ExitCode.UNAVAILABLE);
   }
   const found = await takenPort(UP_HOST, shape.port, count);
   if (found === undefined) return shape;
   const bus = found.taken === found.port ? '' : `, the bus port of the node on ${found.port},`;
-  throw new UpError(
+  throw new StartError(
     `Port ${found.taken}${bus} is already in use. Run \`ss -tanp 'sport = :${found.taken}'\` to see which program uses it.\n` +
       `The cluster needs the ports ${shape.port} to ${shape.port + count - 1}, and the bus ports that are 10000 higher. Choose another range with --port, or add --free-ports to find a free one.`,
     ExitCode.UNAVAILABLE,
@@ -238,7 +219,7 @@ function makeTemporaryFolder(): string {
   try {
     return mkdtempSync(join(tmpdir(), 'nuthatch-up-'));
   } catch (error) {
-    throw new UpError(
+    throw new StartError(
       `Could not create a temporary directory (${reasonOf(error)}). Pass a directory with --data, or set TMPDIR to a writable directory.`,
       ExitCode.UNAVAILABLE,
     );
@@ -250,7 +231,7 @@ function makeNodeFolder(path: string, data: string): void {
     makeFolder(path);
   } catch (error) {
     const remedy = 'Choose a directory that this user can write to and that has free space';
-    throw new UpError(
+    throw new StartError(
       `--data ${shownValue(data)} cannot be used: ${reasonOf(error)}. ${remedy}.`,
       ExitCode.UNAVAILABLE,
     );
@@ -261,7 +242,7 @@ function shapeIn(folder: string): UpShape | undefined {
   try {
     return readShape(folder);
   } catch (error) {
-    throw new UpError(`--data ${shownValue(folder)} cannot be used: ${reasonOf(error)}.`, ExitCode.USAGE);
+    throw new StartError(`--data ${shownValue(folder)} cannot be used: ${reasonOf(error)}.`, ExitCode.USAGE);
   }
 }
 
@@ -301,16 +282,16 @@ async function create(
   if (haveCluster.includes(true)) {
     const missing = await waitUntilServed(nodes, access);
     if (missing === undefined) return undefined;
-    throw new UpError(`The cluster does not serve all slots: ${missing}.`, ExitCode.ERROR_REPLY);
+    throw new StartError(`The cluster does not serve all slots: ${missing}.`, ExitCode.ERROR_REPLY);
   }
   try {
     const done = await init({ nodes, shards, replicas, access });
     if (!isRefusal(done)) return undefined;
-    if ('isCreated' in done) throw new UpError(done.refused, ExitCode.ERROR_REPLY);
+    if ('isCreated' in done) throw new StartError(done.refused, ExitCode.ERROR_REPLY);
     if (data !== undefined) forgetShape(data);
-    throw new UpError(`The cluster could not be created. ${done.refused}`, ExitCode.ERROR_REPLY);
+    throw new StartError(`The cluster could not be created. ${done.refused}`, ExitCode.ERROR_REPLY);
   } catch (error) {
-    throw isExpected(error) ? new UpError((error as Error).message, ExitCode.ERROR_REPLY) : error;
+    throw isExpected(error) ? new StartError((error as Error).message, ExitCode.ERROR_REPLY) : error;
   }
 }
 
@@ -324,7 +305,7 @@ async function hasCluster(port: number, access: Access): Promise<boolean> {
       if (!isExpected(error)) throw error;
       // Only connection errors are retried. If the node rejects the command, waiting would not help.
       if (performance.now() > endMs || !(error instanceof ConnectionError))
-        throw new UpError((error as Error).message, ExitCode.UNAVAILABLE);
+        throw new StartError((error as Error).message, ExitCode.UNAVAILABLE);
       await new Promise((resolve) => setTimeout(resolve, POLL_MS));
     }
   }

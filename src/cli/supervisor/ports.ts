@@ -33,7 +33,7 @@ export async function freeRow(host: string, first: number, count: number): Promi
 }
 
 /** Only EADDRINUSE counts as not free. The node will run into any other error too, and will report it. */
-function isFree(host: string, port: number): Promise<boolean> {
+export function isFree(host: string, port: number): Promise<boolean> {
   return new Promise((resolve) => {
     const server = createServer();
     server.once('error', (error: NodeJS.ErrnoException) => resolve(error.code !== 'EADDRINUSE'));

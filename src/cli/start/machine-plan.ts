@@ -1,0 +1,91 @@
+/** Derives the settings of each node from those of `nuthatch start --processes`. */
+import { addressText, BUS_PORT_OFFSET, MAX_PORT, readableBytes } from '../../base/index.js';
+import { type MemoryLimit, optionRanges } from '../../server/index.js';
+import type { NodeAddress } from '../connection/node-address.js';
+import { MAX_PROCESSES, processesWords, type Settings } from '../options-table.js';
+import { announcedHost } from '../settings/cluster-settings.js';
+import { SettingsError } from '../settings/settings.js';
+import { type MemoryBudget, memoryBudget } from './memory-budget.js';
+import { formerNodeCount, nodeDirectory, unusedDirectoryWarnings } from './node-directories.js';
+
+/**
+ * `auto` starts at most one node for this much memory, because each process needs about 100 MB besides its cache. A
+ * container often has a small memory limit, but may use all cores of a large machine.
+ */
+const MEMORY_PER_PROCESS_BYTES = 256 * 2 ** 20;
+
+export interface Resources {
+  readonly cores: number;
+  readonly memory: MemoryLimit;
+}
+
+export interface MachinePlan {
+  /** The settings of each node, in the order of their ports. */
+  readonly nodes: readonly Settings[];
+  /** The client address that each node announces. */
+  readonly addresses: readonly string[];
+  /** The memory of all nodes together. */
+  readonly budget: MemoryBudget;
+  readonly warnings: readonly string[];
+}
+
+/** @throws {SettingsError} If there are not enough ports or memory for the nodes. */
+export function planMachine(settings: Settings, resources: Resources): MachinePlan {
+  const { port } = settings;
+  const count = nodeCount(settings, resources);
+  const busPort = settings['bus-port'] < 0 ? port + BUS_PORT_OFFSET : settings['bus-port'];
+  const budget = memoryBudget(settings['max-memory'], optionRanges.maxMemoryBytes, resources.memory);
+  const problems = [...portProblems(port, busPort, count), ...memoryProblems(budget.bytes, count)];
+  if (problems.length > 0) throw new SettingsError(problems, []);
+  const host = announcedHost(settings);
+  const siblings = Array.from(
+    { length: count },
+    (_, i): NodeAddress => ({ host, port: port + i, busPort: busPort + i }),
+  );
+  const nodes = siblings.map(
+    (own): Settings => ({
+      ...settings,
+      cluster: true,
+      processes: processesWords.off,
+      port: own.port,
+      'bus-port': own.busPort,
+      join: [...settings.join, ...siblings].filter(
+        (other) => other.host !== host || other.busPort !== own.busPort,
+      ),
+      data: nodeDirectory(settings, own.port),
+      'max-memory': { bytes: Math.floor(budget.bytes / count) },
+      'log-format': 'json',
+    }),
+  );
+  return {
+    nodes,
+    addresses: siblings.map((node) => addressText(host, node.port)),
+    budget,
+    warnings: [
+      ...(budget.warning === undefined ? [] : [budget.warning]),
+      ...unusedDirectoryWarnings(settings, count),
+    ],
+  };
+}
+
+function nodeCount(settings: Settings, { cores, memory }: Resources): number {
+  if (settings.processes !== processesWords.auto) return settings.processes;
+  if (settings.voter) return 1;
+  const fitting = Math.min(cores, Math.floor(memory.bytes / MEMORY_PER_PROCESS_BYTES));
+  // If the machine has become smaller, its former nodes still run, because the cluster may need their votes.
+  return Math.min(MAX_PROCESSES, Math.max(1, fitting, formerNodeCount(settings)));
+}
+
+function* portProblems(port: number, busPort: number, count: number): Generator<string> {
+  const range = (first: number): string => `${first} to ${first + count - 1}`;
+  const need = `${count} nodes need the ports ${range(port)} and the bus ports ${range(busPort)}`;
+  if (Math.max(port, busPort) + count - 1 > MAX_PORT)
+    yield `${need}, but the highest port is ${MAX_PORT}. Lower --port, --bus-port or --processes.`;
+  if (Math.abs(port - busPort) < count) yield `${need}, but these ranges overlap. Choose another --bus-port.`;
+}
+
+function* memoryProblems(bytes: number, count: number): Generator<string> {
+  const { min } = optionRanges.maxMemoryBytes;
+  if (bytes < count * min)
+    yield `--max-memory is ${readableBytes(bytes)} for all ${count} nodes together, but each node needs at least ${readableBytes(min)}. Raise --max-memory, or lower --processes.`;
+}

@@ -1,0 +1,118 @@
+/**
+ * `nuthatch start --processes`: runs the cluster nodes of one machine as child processes, and merges their logs.
+ *
+ * The settings are read once, so a node that is restarted gets the same ones even if a file has changed since then.
+ * SIGTERM and SIGINT stop the nodes gracefully, and a second signal kills them. With TLS, SIGHUP is passed on to them.
+ */
+import { constants } from 'node:os';
+import { availableCores, memoryLimit } from '../../server/index.js';
+import { counted } from '../cluster/cluster-summary.js';
+import { ExitCode } from '../exit-codes.js';
+import type { Settings } from '../options-table.js';
+import type { LoadedSettings } from '../settings/settings.js';
+import { isFree } from '../supervisor/ports.js';
+import { FailedStart, type NodePlan, Supervisor } from '../supervisor/supervisor.js';
+import { commandName, machineBanner } from './banner.js';
+import { portInUse } from './listen-problem.js';
+import { logOptions, NodeLog } from './log.js';
+import { planMachine } from './machine-plan.js';
+import { stopTimeout } from './shutdown.js';
+import { StartError } from './start-error.js';
+
+/** A node exits by itself at its stop timeout. It is killed if it is still running this much later. */
+const KILL_AFTER_MS = 1000;
+
+/** Resolves when the nodes have been stopped. Rejects with a StartError if one of them cannot start. */
+export async function runMachine(
+  { settings, tls, warnings }: LoadedSettings,
+  version: string,
+): Promise<void> {
+  // The nodes cannot work out the default themselves, because only this process is the main process of a service.
+  const stopMs = stopTimeout(settings['stop-timeout'], settings['drain-timeout'], process.env);
+  const plan = planMachine(
+    { ...settings, 'stop-timeout': stopMs },
+    { cores: availableCores(), memory: memoryLimit() },
+  );
+  const output = logOptions(settings);
+  const log = new NodeLog(output);
+  const supervisor = new Supervisor({
+    graceMs: stopMs + KILL_AFTER_MS,
+    logged: ({ port }, line) => log.relay(port, line),
+    complained: ({ port }, line) => log.warn(line, { nodePort: port }),
+    reported: ({ port }, text) => log.warn(`The node ${text}.`, { nodePort: port }),
+  });
+  const signalled = firstSignal((signal) => {
+    supervisor.kill();
+    log.flush();
+    process.exit(128 + constants.signals[signal]);
+  });
+  if (tls !== undefined) process.on('SIGHUP', () => supervisor.signal('SIGHUP'));
+  await checkPorts(plan.nodes);
+  await log.open();
+  try {
+    const early = await Promise.race([supervisor.start(nodePlans(plan.nodes)), signalled]);
+    if (early === undefined) {
+      const ports = plan.nodes.map(({ port }) => port);
+      const { host } = settings;
+      const { addresses, budget } = plan;
+      if (output.format === 'human') {
+        const command = commandName(process.argv[1], process.cwd());
+        const facts = { version, host, ports, budget, command, pid: process.pid };
+        const access = { hasPassword: settings.password !== '', speaksTls: tls !== undefined };
+        output.screen.print(machineBanner({ ...facts, ...access, address: addresses[0] }, output.color));
+      } else {
+        const facts = { version, host, ports, maxMemoryBytes: budget.bytes, maxMemoryReason: budget.reason };
+        log.info(`supervising ${counted(ports.length, 'node')}: ${addresses.join(', ')}`, facts);
+      }
+      for (const warning of [...warnings, ...plan.warnings]) log.warn(warning);
+    }
+    log.info(`stopping all nodes: ${await signalled}`);
+  } catch (error) {
+    if (!(error instanceof FailedStart)) throw error;
+    throw new StartError(`The nodes could not start, because ${error.message}`, error.code);
+  } finally {
+    await supervisor.close();
+    log.flush();
+  }
+}
+
+/** Resolves with the first SIGTERM or SIGINT, and calls `again` for the next one. */
+function firstSignal(again: (signal: NodeJS.Signals) => void): Promise<NodeJS.Signals> {
+  return new Promise((resolve) => {
+    let isSignalled = false;
+    const received = (signal: NodeJS.Signals): void => {
+      if (isSignalled) again(signal);
+      isSignalled = true;
+      resolve(signal);
+    };
+    process.on('SIGTERM', received).on('SIGINT', received);
+  });
+}
+
+/** Checks all ports in advance. Otherwise, the other nodes would join the cluster only to leave it a moment later. */
+async function checkPorts(nodes: readonly Settings[]): Promise<void> {
+  const range = (name: 'port' | 'bus-port'): string =>
+    nodes.length === 1 ? `port ${nodes[0][name]}` : `ports ${nodes[0][name]} to ${nodes.at(-1)?.[name]}`;
+  for (const { host, port, 'bus-port': busPort } of nodes) {
+    for (const one of [port, busPort]) {
+      if (await isFree(host, one)) continue;
+      throw new StartError(
+        `${portInUse(host, one)}\nThis command needs the ${range('port')} and the bus ${range('bus-port')}. Choose others with --port or --bus-port.`,
+        ExitCode.UNAVAILABLE,
+      );
+    }
+  }
+}
+
+function nodePlans(nodes: readonly Settings[]): NodePlan[] {
+  const ports = nodes.map(({ port }) => port);
+  return nodes.map((settings) => ({
+    port: settings.port,
+    name: `the node on port ${settings.port}`,
+    program: process.argv[1],
+    // The node takes its port from the assignment. The flag tells the nodes apart in the process list.
+    args: ['start', '--port', String(settings.port)],
+    variables: process.env,
+    assignment: { settings, ports },
+  }));
+}

@@ -1,0 +1,31 @@
+/**
+ * The messages that a supervisor and its nodes exchange over their IPC channel. Both sides ignore unknown messages.
+ *
+ *   supervisor                          node
+ *   start, with the settings ─────────> starts to listen
+ *                            <───────── ready
+ *   stop ─────────────────────────────> hands its shard over, and drains its clients
+ *                            <───────── drained
+ *   leave, once all are drained ──────> leaves the cluster, and exits
+ *
+ * The nodes leave together, because one of them may be the leader, which the others need for their hand-overs.
+ */
+import type { Settings } from '../options-table.js';
+
+/** The flag of `nuthatch start` that makes it wait for the message `start`. The help does not list it. */
+export const SUPERVISED_FLAG = '--supervised';
+
+/** The configuration of a node of `nuthatch start --processes`. It is sent as a message because it contains secrets. */
+export interface Assignment {
+  readonly settings: Settings;
+  /** The client ports of all nodes of this supervisor. */
+  readonly ports: readonly number[];
+}
+
+export type SupervisorMessage =
+  | { readonly kind: 'start'; readonly assignment: Assignment | undefined }
+  | { readonly kind: 'stop' | 'leave' };
+
+export interface NodeMessage {
+  readonly kind: 'ready' | 'drained';
+}

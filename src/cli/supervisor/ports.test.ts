@@ -1,0 +1,22 @@
+import assert from 'node:assert/strict';
+import { createServer } from 'node:net';
+import { describe, it } from 'node:test';
+import { freeRow, takenPort } from './ports.js';
+
+describe('ports of nodes', () => {
+  it('finds consecutive free ports whose bus ports are free too', async () => {
+    const host = '127.0.0.1';
+    const start = (await freeRow(host, 21_000, 4)) ?? assert.fail();
+    assert.equal(await takenPort(host, start, 4), undefined);
+    for (const taken of [start + 1, start + 10_002]) {
+      const server = createServer().listen(taken, host);
+      await new Promise((resolve) => server.once('listening', resolve));
+      const found = await takenPort(host, start, 4);
+      assert.deepEqual(found, { port: taken > start + 9000 ? taken - 10_000 : taken, taken });
+      const next = (await freeRow(host, start, 4)) ?? assert.fail();
+      assert.ok(next > (found?.port ?? 0));
+      await new Promise((resolve) => server.close(resolve));
+    }
+    assert.equal(await freeRow(host, 55_534, 4), undefined);
+  });
+});

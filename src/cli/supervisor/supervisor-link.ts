@@ -1,0 +1,71 @@
+/** A node's end of the channel to its supervisor. See messages.ts for what the two exchange. */
+import { addressText } from '../../base/index.js';
+import type { RunningNode } from '../../server/index.js';
+import { announcedHost } from '../settings/cluster-settings.js';
+import type { Assignment, NodeMessage, SupervisorMessage } from './messages.js';
+
+export class SupervisorLink {
+  /** Resolves with the reason when the supervisor asks the node to stop, or has exited. */
+  readonly stopped: Promise<string>;
+  readonly #start = nextMessage('start');
+  readonly #leave = nextMessage('leave');
+  #assignment: Assignment | undefined;
+
+  constructor() {
+    this.stopped = nextMessage('stop').then((message) =>
+      message === undefined ? 'the supervisor has exited' : 'the supervisor has asked for it',
+    );
+  }
+
+  /** The settings from the supervisor. If this is undefined after `open`, the node reads its own command line. */
+  get assignment(): Assignment | undefined {
+    return this.#assignment;
+  }
+
+  /** Waits for the first message of the supervisor. Resolves with false if there is no supervisor. */
+  async open(): Promise<boolean> {
+    const message = await this.#start;
+    // The channel must not keep a node alive that has failed to start.
+    process.channel?.unref();
+    if (message?.kind !== 'start') return false;
+    this.#assignment = message.assignment;
+    return true;
+  }
+
+  ready(): void {
+    send({ kind: 'ready' });
+  }
+
+  /** Reports that the node has drained its clients, and resolves when it may leave the cluster. */
+  async drained(): Promise<void> {
+    send({ kind: 'drained' });
+    await this.#leave;
+  }
+
+  /** Returns true if a part of the cluster keeps running after the nodes of this supervisor have stopped. */
+  async hasOtherNodes(node: RunningNode): Promise<boolean> {
+    if (this.#assignment === undefined || node.cluster === undefined) return false;
+    const { settings, ports } = this.#assignment;
+    const siblings = ports.map((port) => addressText(announcedHost(settings), port));
+    const { members } = await node.cluster.status();
+    return members.some(
+      ({ address, state }) => (state === 'alive' || state === 'suspect') && !siblings.includes(address),
+    );
+  }
+}
+
+/** Resolves with the first message of this kind, or with undefined once the channel is closed. */
+function nextMessage(kind: SupervisorMessage['kind']): Promise<SupervisorMessage | undefined> {
+  return new Promise((resolve) => {
+    if (!process.connected) resolve(undefined);
+    process.once('disconnect', () => resolve(undefined));
+    process.on('message', (message: SupervisorMessage) => {
+      if (message.kind === kind) resolve(message);
+    });
+  });
+}
+
+function send(message: NodeMessage): void {
+  // The empty callback swallows the error that occurs if the supervisor has exited.
+  process.send?.(message, () => {});
+}

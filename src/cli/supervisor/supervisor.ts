@@ -1,0 +1,176 @@
+/**
+ * Runs the nodes of `nuthatch start --processes` and `nuthatch up`, each in its own process.
+ *
+ * If a node exits before it has been ready once, its start has failed, and the caller decides what happens next. After
+ * that, a node that exits is restarted with a delay (see restart-policy.ts).
+ */
+import { Random, readableSeconds } from '../../base/index.js';
+import { ExitCode } from '../exit-codes.js';
+import { type NodeCommand, type NodeEnd, NodeProcess } from './node-process.js';
+import { RestartPolicy } from './restart-policy.js';
+
+const MAX_COMPLAINTS = 20;
+
+export interface NodePlan extends NodeCommand {
+  /** The client port, which identifies the node among those of its supervisor. */
+  readonly port: number;
+  /** The name of the node in messages, such as "node 3 (6381)". */
+  readonly name: string;
+}
+
+export interface SupervisorOptions<Plan> {
+  /** How long a node gets to shut down before it is killed. */
+  readonly graceMs: number;
+  /** Receives a line of a node's log, which is one JSON object. */
+  logged(plan: Plan, line: string): void;
+  /** Receives a line of standard error, unless the line becomes part of a FailedStart. */
+  complained(plan: Plan, line: string): void;
+  /** Receives the rest of a sentence about a node, such as "has exited (SIGKILL) and will be restarted in 0.7 s". */
+  reported(plan: Plan, text: string): void;
+}
+
+/** A node has exited before it was ready. The message says which one, and quotes its standard error. */
+export class FailedStart extends Error {
+  readonly code: ExitCode;
+
+  constructor(name: string, end: NodeEnd, complaints: readonly string[]) {
+    super([`${name} exited (${endText(end)}).`, ...complaints].join('\n'));
+    this.code = end.code === ExitCode.USAGE ? ExitCode.USAGE : ExitCode.UNAVAILABLE;
+  }
+}
+
+interface Supervised<Plan> {
+  readonly plan: Plan;
+  readonly policy: RestartPolicy;
+  process: NodeProcess | undefined;
+  restartTimer: NodeJS.Timeout | undefined;
+  isStopping: boolean;
+  /** The state of the first start. It is undefined once the node has been ready. */
+  firstStart: FirstStart | undefined;
+}
+
+interface FirstStart {
+  complaints: readonly string[];
+  resolve(): void;
+  reject(error: FailedStart): void;
+}
+
+export class Supervisor<Plan extends NodePlan = NodePlan> {
+  readonly #options: SupervisorOptions<Plan>;
+  readonly #nodes = new Map<number, Supervised<Plan>>();
+  #isClosed = false;
+
+  constructor(options: SupervisorOptions<Plan>) {
+    this.#options = options;
+  }
+
+  /** The process id of each node that is running, keyed by its port. */
+  get pids(): ReadonlyMap<number, number> {
+    const pids = new Map<number, number>();
+    for (const [port, { process }] of this.#nodes)
+      if (process?.pid !== undefined) pids.set(port, process.pid);
+    return pids;
+  }
+
+  /**
+   * Starts more nodes, and resolves when all of them are listening. It rejects with a FailedStart if one of them exits
+   * first, and it never settles if the nodes are stopped in the meantime.
+   */
+  async start(plans: readonly Plan[]): Promise<void> {
+    const started = (plan: Plan): Promise<void> =>
+      new Promise((resolve, reject) => {
+        if (this.#isClosed) return;
+        const node: Supervised<Plan> = {
+          plan,
+          policy: new RestartPolicy(new Random(Math.floor(Math.random() * 2 ** 32))),
+          process: undefined,
+          restartTimer: undefined,
+          isStopping: false,
+          firstStart: { complaints: [], resolve, reject },
+        };
+        this.#nodes.set(plan.port, node);
+        this.#spawn(node);
+      });
+    await Promise.all(plans.map(started));
+  }
+
+  /** Shuts down the nodes on these ports, and resolves when they have exited. */
+  async stop(ports: readonly number[]): Promise<void> {
+    const nodes = ports.flatMap((port) => this.#nodes.get(port) ?? []);
+    const processes = nodes.flatMap((node) => this.#cancelRestarts(node) ?? []);
+    const timer = setTimeout(() => {
+      for (const process of processes) process.signal('SIGKILL');
+    }, this.#options.graceMs);
+    for (const process of processes) process.send({ kind: 'stop' });
+    await Promise.all(processes.map(({ drained }) => drained));
+    for (const process of processes) process.send({ kind: 'leave' });
+    await Promise.all(processes.map(({ ended }) => ended));
+    clearTimeout(timer);
+    for (const port of ports) this.#nodes.delete(port);
+  }
+
+  /** Shuts down all nodes. No node can be started afterwards. */
+  close(): Promise<void> {
+    this.#isClosed = true;
+    return this.stop([...this.#nodes.keys()]);
+  }
+
+  kill(): void {
+    this.#isClosed = true;
+    for (const node of this.#nodes.values()) this.#cancelRestarts(node)?.signal('SIGKILL');
+  }
+
+  /** Sends a signal to the nodes that are ready. The others have not installed their signal handlers yet. */
+  signal(name: NodeJS.Signals): void {
+    for (const { process } of this.#nodes.values()) if (process?.isReady) process.signal(name);
+  }
+
+  #cancelRestarts(node: Supervised<Plan>): NodeProcess | undefined {
+    node.isStopping = true;
+    clearTimeout(node.restartTimer);
+    return node.process;
+  }
+
+  #spawn(node: Supervised<Plan>): void {
+    const { plan, policy } = node;
+    const { logged, complained } = this.#options;
+    policy.started(performance.now());
+    const process = new NodeProcess(plan, {
+      logged: (line) => logged(plan, line),
+      complained: (line) => {
+        const { firstStart } = node;
+        if (firstStart === undefined) complained(plan, line);
+        else firstStart.complaints = [...firstStart.complaints, line].slice(-MAX_COMPLAINTS);
+      },
+      ready: () => {
+        for (const line of node.firstStart?.complaints ?? []) complained(plan, line);
+        node.firstStart?.resolve();
+        node.firstStart = undefined;
+      },
+    });
+    node.process = process;
+    // A node that somebody else has stopped does not have to wait for the others.
+    void process.drained.then(() => node.isStopping || process.send({ kind: 'leave' }));
+    void process.ended.then((end) => this.#ended(node, end));
+  }
+
+  #ended(node: Supervised<Plan>, end: NodeEnd): void {
+    const { plan, policy, firstStart, isStopping } = node;
+    node.process = undefined;
+    if (isStopping) return;
+    if (firstStart !== undefined) {
+      firstStart.reject(new FailedStart(plan.name, end, firstStart.complaints));
+      return;
+    }
+    const waitMs = policy.ended(performance.now());
+    this.#options.reported(
+      plan,
+      `has exited (${endText(end)}) and will be restarted in ${readableSeconds(waitMs)}`,
+    );
+    node.restartTimer = setTimeout(() => this.#spawn(node), waitMs);
+  }
+}
+
+function endText({ signal, code }: NodeEnd): string {
+  return signal ?? `code ${code}`;
+}
