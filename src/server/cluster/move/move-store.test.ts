@@ -1,0 +1,155 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import fc from 'fast-check';
+import { SLOT_COUNT, textSlot } from '../../../base/index.js';
+import type { SlotExport, SlotImport } from '../../../cluster/index.js';
+import type { SlotSpan } from '../../../topology/index.js';
+import { anyCommand } from '../../commands/any-command.testkit.js';
+import { DirectClient, encodeAll } from '../../dispatch/direct-client.testkit.js';
+import type { NodeRuntime } from '../../node-runtime.js';
+import type { EffectGroup } from '../replication/effects.js';
+import { ShardStore } from '../replication/shard-store.js';
+import { assertSame, contentsOf, keysByUse, nodeOf } from '../replication/stores.testkit.js';
+import { MoveStore } from './move-store.js';
+
+const MEMORY_BYTES = 4 * 2 ** 20;
+const ALL_SLOTS = [{ first: 0, last: SLOT_COUNT - 1 }];
+
+const slotsWith = (...keys: string[]): SlotSpan[] =>
+  keys.map((key) => ({ first: textSlot(key), last: textSlot(key) }));
+
+/** A primary that serves all slots, and the store of its replica. */
+class Shard {
+  readonly node: NodeRuntime;
+  readonly replica = nodeOf(2 * MEMORY_BYTES);
+  readonly moves: MoveStore;
+  onWrite: (group: EffectGroup) => void = () => {};
+  readonly #shardStore: ShardStore;
+  readonly #client: DirectClient;
+
+  constructor() {
+    this.node = nodeOf(MEMORY_BYTES);
+    this.#shardStore = new ShardStore(this.node, 0);
+    const replicaStore = new ShardStore(this.replica, 0);
+    this.#shardStore.setRole((group) => {
+      this.onWrite(group);
+      replicaStore.apply(group);
+    });
+    this.moves = new MoveStore(this.node.store, this.#shardStore);
+    this.#client = new DirectClient(this.node);
+  }
+
+  run(...commands: (readonly string[])[]): string {
+    const replies = this.#client.send(encodeAll(...commands));
+    this.#shardStore.flush();
+    return replies;
+  }
+
+  keys(): string[] {
+    assertSame(this.replica.store, this.node.store, 'the replica');
+    this.node.store.verify();
+    return keysByUse(this.node.store);
+  }
+}
+
+/** Copies slots from one shard to the other, as far as the test lets it. */
+class Copy {
+  readonly #export: SlotExport<EffectGroup>;
+  readonly #import: SlotImport<EffectGroup>;
+
+  constructor(source: Shard, target: Shard, ranges: readonly SlotSpan[]) {
+    this.#export = source.moves.beginExport(ranges);
+    this.#import = target.moves.beginImport();
+    source.onWrite = (group) => this.#import.apply(this.#export.select(group));
+  }
+
+  get progress(): number {
+    return this.#export.progress;
+  }
+
+  walk(): void {
+    for (let slice = this.#export.next(); slice !== undefined; slice = this.#export.next())
+      this.#import.apply(slice);
+  }
+}
+
+const fill = (key: string, value: string, ...options: string[]) => [
+  'LEASE.FILL',
+  key,
+  '*',
+  value,
+  ...options,
+];
+
+test('the target gets the keys of the moving slots as they are, whatever happens before and after the walk', () => {
+  const long = fc.tuple(fc.constant('SET'), fc.constantFrom('a', 'b', 'c'), fc.constant('x'.repeat(3_000)));
+  const loaded = fc
+    .constantFrom('a', 'b', 'c')
+    .map((key) => fill(key, 'v', 'PX', '900', 'FRESH', '50', 'LOAD', '7'));
+  const command = fc.oneof({ weight: 6, arbitrary: anyCommand(['0']) }, long, loaded);
+  const commands = fc.array(
+    command.filter(([name]) => name !== 'FLUSHDB'),
+    { maxLength: 30, size: 'max' },
+  );
+  const [source, target] = [new Shard(), new Shard()];
+  const property = fc.property(commands, commands, commands, (before, during, after) => {
+    source.onWrite = () => {};
+    for (const shard of [source, target]) shard.run(['FLUSHALL']);
+    source.run(...before);
+    const copy = new Copy(source, target, slotsWith('a', 'b'));
+    source.run(...during);
+    copy.walk();
+    source.run(...after);
+    const expected = [...contentsOf(source.node.store)].filter(([key]) => key === 'a' || key === 'b');
+    assert.deepEqual(contentsOf(target.node.store), new Map(expected));
+    assertSame(target.replica.store, target.node.store, 'the replica of the target');
+  });
+  fc.assert(property, { numRuns: 40 });
+});
+
+test('values with tags are not copied, and a write with tags deletes the copy of the previous value', () => {
+  const [source, target] = [new Shard(), new Shard()];
+  source.run(fill('tagged', 'v', 'TAGS', '1', 'tag'), fill('plain', 'v'), fill('later', 'old'));
+  new Copy(source, target, ALL_SLOTS).walk();
+  assert.deepEqual(target.keys().sort(), ['later', 'plain']);
+  source.run(fill('later', 'new', 'TAGS', '1', 'other'), ['LEASE.EXPIRETAG', 'tag']);
+  assert.deepEqual(target.keys(), ['plain']);
+});
+
+test("the target's own tags survive whatever happens to the same names at the source", () => {
+  const [source, target] = [new Shard(), new Shard()];
+  target.run(fill('own', 'v', 'TAGS', '2', 'tag', 'name'));
+  source.run(fill('key', 'v', 'TAGS', '1', 'tag'), ['SET', 'name', 'v']);
+  new Copy(source, target, slotsWith('tag', 'name')).walk();
+  source.run(['LEASE.EXPIRETAG', 'tag'], ['LEASE.DELTAG', 'tag'], ['PEXPIRE', 'name', '1'], ['DEL', 'name']);
+  assert.equal(target.run(['GET', 'own'], ['PTTL', 'name']), '$1\r\nv\r\n:-1\r\n');
+});
+
+test('copies keep their order of use, and are evicted before the keys of the target', () => {
+  const [source, target] = [new Shard(), new Shard()];
+  const keysOf = (prefix: string, count: number) => Array.from({ length: count }, (_, i) => `${prefix}${i}`);
+  const [own, copied] = [keysOf('own', 2_000), keysOf('copy', 2_000)];
+  target.run(...own.map((key) => ['SET', key, 'v'.repeat(1_000)]));
+  source.run(...copied.map((key) => ['SET', key, 'v'.repeat(1_000)]));
+  const copy = new Copy(source, target, ALL_SLOTS);
+  assert.equal(copy.progress, 0);
+  copy.walk();
+  assert.equal(copy.progress, 1);
+  const keys = target.keys();
+  const kept = keys.length - own.length;
+  assert.ok(kept > 0 && kept < copied.length, `${kept} copies were kept`);
+  assert.deepEqual(keys, [...copied.slice(-kept), ...own]);
+});
+
+test('a sweep removes the keys of other slots from all copies of the shard, and keeps the tags', () => {
+  const shard = new Shard();
+  const foreign = Array.from({ length: 10_000 }, (_, i) => ['SET', `{foreign}${i}`, 'v']);
+  shard.run(...foreign, fill('own', 'v', 'TAGS', '1', 'tag'), fill('deleted', 'v', 'TAGS', '1', 'gone'));
+  shard.run(['LEASE.DELTAG', 'gone']);
+  const sweep = shard.moves.beginSweep(slotsWith('own'));
+  let steps = 1;
+  while (sweep.next()) steps++;
+  assert.ok(steps > 1, 'clients are served between the steps');
+  assert.deepEqual(shard.keys().sort(), ['own', 'tag']);
+  assert.equal(shard.run(['GET', 'own']), '$1\r\nv\r\n');
+});

@@ -1,0 +1,94 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { Block } from '../../../base/index.js';
+import { READ_LEASE_GRACE_MS } from '../../../cluster/index.js';
+import type { Topology } from '../../../topology/index.js';
+import { DirectClient, encodeAll } from '../../dispatch/direct-client.testkit.js';
+import { eventually } from '../../test-client.testkit.js';
+import { error, FakeMember, moved, OK, p, q, twoShards } from '../cluster-member.testkit.js';
+import { nodeOf, put } from '../replication/stores.testkit.js';
+import { clusterErrors } from './cluster-errors.js';
+
+const FOO_SLOT = 12_182;
+const BAR_SLOT = 5_061;
+
+/** A topology in which shard 1 owns the slots up to `last`. */
+function ownsUpTo(last: number, epoch: number): Topology {
+  const slots = [
+    { first: 0, last, shard: 1 },
+    { first: last + 1, last: 16_383, shard: 2 },
+  ];
+  return { ...twoShards({ epoch }, 2), slots };
+}
+
+/** The primary of shard 1, with a clock that the test advances. It has the keys `bar` and, hidden, `foo`. */
+function primary() {
+  const time = { ms: 0 };
+  const node = nodeOf(2 ** 22, { clock: { wallMs: () => 1_800_000_000_000, monotonicMs: () => time.ms } });
+  const member = new FakeMember(node, p, twoShards());
+  node.enterCluster(member);
+  for (const key of ['foo', 'bar']) put(node.store, key, 'v');
+  const connect = () => {
+    const client = new DirectClient(node);
+    const replies = async (): Promise<string> => {
+      let text = '';
+      await eventually(() => {
+        text += client.takeWrites().join('');
+        return text !== '';
+      });
+      return text;
+    };
+    return { send: (line: string) => client.send(encodeAll(line.split(' '))), replies };
+  };
+  const subscriber = connect();
+  subscriber.send('HELLO 3');
+  subscriber.send('CLUSTER TOPOLOGY PUSH');
+  return { node, member, time, client: connect(), subscriber };
+}
+
+test('commands that list keys show neither tags nor the keys of other slots', () => {
+  const { node, client } = primary();
+  node.store.addTag(0, Block.of('{bar}tag'));
+  assert.equal(client.send('SCAN 0 COUNT 1000'), '*2\r\n$1\r\n0\r\n*1\r\n$3\r\nbar\r\n');
+  assert.equal(client.send('KEYS *'), '*1\r\n$3\r\nbar\r\n');
+  for (let i = 0; i < 30; i++) assert.equal(client.send('RANDOMKEY'), '$3\r\nbar\r\n');
+  assert.equal(client.send(`CLUSTER COUNTKEYSINSLOT ${BAR_SLOT}`), ':1\r\n');
+  assert.equal(client.send(`CLUSTER GETKEYSINSLOT ${FOO_SLOT} 5`), '*0\r\n');
+});
+
+test('a request for an arriving slot waits, and is served once the move is known', async () => {
+  const { member, client, subscriber } = primary();
+  member.arriving = [{ first: FOO_SLOT, last: FOO_SLOT }];
+  assert.equal(client.send('GET a'), moved(15_495, q.port));
+  assert.equal(client.send('GET foo'), '');
+  assert.equal(subscriber.send('SCAN 0'), error(clusterErrors.scanDuringMove));
+  member.arriving = undefined;
+  member.become('primary', 1, ownsUpTo(FOO_SLOT, 1));
+  assert.equal(await client.replies(), '$1\r\nv\r\n');
+});
+
+test('a request for an arriving slot is redirected if the move has failed', async () => {
+  const { member, client } = primary();
+  member.arriving = [{ first: FOO_SLOT, last: FOO_SLOT }];
+  assert.equal(client.send('GET foo'), '');
+  member.arriving = undefined;
+  assert.equal(await client.replies(), moved(FOO_SLOT, q.port));
+});
+
+test('a primary that has gained slots acknowledges no delete until the read leases of the source have expired', async () => {
+  const { member, time, client } = primary();
+  member.become('primary', 1, ownsUpTo(FOO_SLOT, 1));
+  assert.equal(client.send('SET foo w'), OK);
+  assert.equal(client.send('DEL foo'), '');
+  time.ms += READ_LEASE_GRACE_MS;
+  assert.equal(await client.replies(), ':1\r\n');
+});
+
+test('after giving slots away, a primary answers no scan until its clients know of the move', async () => {
+  const { member, time, client, subscriber } = primary();
+  member.become('primary', 2, ownsUpTo(BAR_SLOT - 1, 2));
+  assert.equal(subscriber.send('SCAN 0'), error(clusterErrors.scanDuringMove));
+  assert.equal(client.send('SCAN 0 COUNT 1000'), '');
+  time.ms += READ_LEASE_GRACE_MS;
+  assert.equal(await client.replies(), '*2\r\n$1\r\n0\r\n*0\r\n');
+});

@@ -1,0 +1,32 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { featuresOf, hasFeature, isIncarnation, lifeNumber, newIncarnation, nodesWithout } from './index.js';
+import { cluster, nodesOf } from './topology.testkit.js';
+
+const lifeWith = (incarnation: string) => ({ node: 'n1', incarnation });
+
+test('a new incarnation announces all features, in a form that released nodes accept', () => {
+  for (const random of [0, 0xab, 2 ** 32 - 1]) {
+    const incarnation = newIncarnation(12, random);
+    assert.ok(isIncarnation(incarnation), incarnation);
+    assert.equal(lifeNumber(incarnation), 12);
+    assert.deepEqual(featuresOf(lifeWith(incarnation)), ['slot-moves', 'exit-notices']);
+  }
+});
+
+test('the incarnation of a released node has no features, whatever its random digits are', () => {
+  for (const incarnation of ['1-a', '7-9f3a01c2', '100-ffffffff', '1-00000001'])
+    assert.deepEqual(featuresOf(lifeWith(incarnation)), []);
+});
+
+test('a node of a later release has the features of this one', () => {
+  for (const incarnation of ['7-9f3a01c202', '7-9f3a01c21f', '7-9f3a01c202abcdef'])
+    assert.ok(hasFeature(lifeWith(incarnation), 'slot-moves'), incarnation);
+});
+
+test('nodesWithout lists the members that lack a feature', () => {
+  const nodes = nodesOf(3).map((node, i) =>
+    i === 1 ? node : { ...node, incarnation: newIncarnation(1, i) },
+  );
+  assert.deepEqual(nodesWithout(cluster(1, 0, nodes), 'slot-moves'), [nodes[1]]);
+});
