@@ -263,6 +263,11 @@ export class ShardCopy<W> {
     if (this.#role.kind === 'replica') this.#role.stream.arriving(from, clocks);
   }
 
+  /** A message could not be read. If it came from this replica's primary, returns the time until the next attempt. */
+  refuse(from: NodeLife, clocks: Clocks): number | undefined {
+    return this.#role.kind === 'replica' ? this.#role.stream.refuse(from, clocks) : undefined;
+  }
+
   /** Returns changes to ask the register for. */
   tick(clocks: Clocks, outbox: Outbox<ReplicationMessage<W>>): TopologyChange[] {
     const role = this.#role;

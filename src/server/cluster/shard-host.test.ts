@@ -2,9 +2,10 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Block } from '../../base/index.js';
 import type { ReplicationMessage } from '../../cluster/index.js';
+import { recordingLog } from '../data-directory/states.testkit.js';
 import { p, r, twoShards } from './cluster-member.testkit.js';
 import type { EffectGroup } from './replication/effects.js';
-import { put } from './replication/stores.testkit.js';
+import { batchOf, put } from './replication/stores.testkit.js';
 import { HostedNode } from './shard-host.testkit.js';
 
 const nextTurn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
@@ -130,5 +131,23 @@ test('after a released lease, only the lease decides about writes, even if the o
   const done = { session, clockMs, batches: 1, offset: 0, isComplete: true, replicaMs: 1 };
   told.hear(r, { kind: 'replication/done', shard: 1, epoch: 1, ...done });
   while (told.member.writeProblem() !== undefined) await nextTurn();
+  await told.member.close();
+});
+
+test('a replica that receives an entry of an unknown type stores nothing, says why once, and falls silent', async () => {
+  const log = recordingLog();
+  const told = new HostedNode(r, { log });
+  told.learn(twoShards());
+  const sent = told.sent.length;
+  // The key k with the value v, of type 2.
+  const block = Block.of('\x42\x02\x00\x00\x01\x00\x00\x00kv');
+  for (let i = 0; i < 3; i++) told.hear(p, batchOf([{ block, at: 0, length: block.bytes.length }]));
+  told.hear(p, batchOf([]));
+  told.member.flush();
+  assert.equal(told.node.store.count(0), 0);
+  assert.equal(told.sent.length, sent);
+  const errors = log.lines.filter((line) => line.startsWith('error'));
+  assert.equal(errors.length, 1);
+  assert.match(errors[0], /primary n-p: .*an entry of the unknown type 2/);
   await told.member.close();
 });

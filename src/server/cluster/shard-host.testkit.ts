@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import type { ReplicationMessage } from '../../cluster/index.js';
 import type { NodeLife, Topology, TopologyChange, TopologyNode } from '../../topology/index.js';
-import type { Log } from '../config/options.js';
+import type { Log, NodeOptions } from '../config/options.js';
 import type { NodeRuntime } from '../node-runtime.js';
 import { hostClocks } from './host-clocks.js';
 import type { EffectGroup } from './replication/effects.js';
@@ -82,10 +82,10 @@ export class HostedNode {
   readonly agent: FakeAgent;
   readonly #worker: SharedState;
 
-  constructor(self: TopologyNode) {
+  constructor(self: TopologyNode, options: NodeOptions = {}) {
     const memory = newSharedMemory();
     this.#worker = new SharedState(memory);
-    this.node = nodeOf(MEMORY_BYTES);
+    this.node = nodeOf(MEMORY_BYTES, options);
     this.agent = new FakeAgent(self, new SharedState(memory), this.node.log);
     this.member = new ShardHost(this.node, this.agent);
     this.node.enterCluster(this.member);

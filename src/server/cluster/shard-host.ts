@@ -30,6 +30,7 @@ import { decodeMove, isMoveMessage } from './move/move-codec.js';
 import { MoveHost, type MoveHostNode } from './move/move-host.js';
 import { type EffectGroup, groupBytes, groupMemory, releaseGroup } from './replication/effects.js';
 import { FlushScheduler } from './replication/flush-scheduler.js';
+import { RefusalLog } from './replication/refusal-log.js';
 import { encodeToSend, ReplicationDecoder } from './replication/replication-codec.js';
 import { backlogBudget, ShardStore, type ShardStoreNode } from './replication/shard-store.js';
 import { handOver } from './run-hand-over.js';
@@ -63,6 +64,7 @@ export class ShardHost implements ClusterMember {
   readonly #store: ShardStore;
   readonly #moves: MoveHost;
   readonly #decoder = new ReplicationDecoder();
+  readonly #refusals: RefusalLog;
   readonly #publications: Publications;
   readonly #outbox: Outbox<Message>;
   /** Attach requests to be answered in the next turn of the loop. */
@@ -80,6 +82,7 @@ export class ShardHost implements ClusterMember {
     this.#node = node;
     this.agent = agent;
     this.self = agent.self;
+    this.#refusals = new RefusalLog(agent.log);
     const backlogBytes = backlogBudget(node.store.maxBytes);
     this.#store = new ShardStore(node, backlogBytes);
     this.#store.onChanged = () => this.#flushes.wrote(this.#store.changeCount);
@@ -309,7 +312,8 @@ export class ShardHost implements ClusterMember {
       message = isMoveMessage(bytes) ? decodeMove(bytes) : this.#decoder.decode(bytes);
     } catch (error) {
       if (!(error instanceof BusError)) throw error;
-      this.agent.log.warn(`Ignoring an invalid replication message from ${from.node}: ${error.message}.`);
+      const clocks = this.#clocks();
+      this.#refusals.refused(from.node, error, this.copy.refuse(from, clocks), clocks.monotonicMs);
       return;
     }
     if (message.kind === 'replication/attach') this.#queueAttach(from, message);
