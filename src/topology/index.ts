@@ -81,4 +81,4 @@ export {
   topologyProblems,
   writeLeaseRangeMs,
 } from './topology-validation.js';
-export { chooseVoters, initiatorOf, voterCount } from './voter-choice.js';
+export { chooseVoters, initiatorOf, voterCount, voterCountFor } from './voter-choice.js';
