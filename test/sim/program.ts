@@ -13,6 +13,7 @@ import type { Clocks, Outbox } from '#layers/cluster';
 import type { Incarnation, NodeId } from '#layers/topology';
 import type { Checker } from './checker.js';
 import type { Mutants } from './mutants/mutants.js';
+import type { PreparedMessage } from './supervisors.js';
 
 export interface HostClocks extends Clocks {
   /** In ms; it jumps. */
@@ -62,6 +63,8 @@ export interface Life<M, D, F> {
   leave?(clocks: HostClocks, effects: Effects<M, D, F>): void;
   /** The main thread hangs, or has recovered. */
   hang?(isHung: boolean, clocks: HostClocks, effects: Effects<M, D, F>): void;
+  /** The messages that a supervisor sends if this life ends now. */
+  exitNotices?(): readonly PreparedMessage<M>[];
 }
 
 export interface Program<M, D, F> {
@@ -75,6 +78,8 @@ export interface TrialSetup {
   readonly clients: readonly NodeId[];
   /** Nodes are distributed over these in turn; 0: no zones. */
   readonly zones: number;
+  /** The duration of the write lease. */
+  readonly leaseMs: number;
   /** For choices of the experiment. */
   readonly random: RandomSource;
 }

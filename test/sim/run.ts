@@ -116,6 +116,7 @@ function run<M, D, F>(
     nodes,
     clients,
     zones: settings.zones,
+    leaseMs: settings.leaseMs,
     random,
   });
   const observers = new Observers(checkers, options.trace, options.traced);

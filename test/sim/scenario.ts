@@ -29,6 +29,8 @@ const QUIET: Settings = {
   nodes: 3,
   clients: 0,
   zones: 0,
+  leaseMs: 1500,
+  noticePermille: 0,
   delayUs: 1000,
   tailPermille: 0,
   tailFactor: 1,

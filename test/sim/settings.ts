@@ -14,6 +14,10 @@ export interface Settings extends PlanShape {
   readonly clients: number;
   /** 0: none. */
   readonly zones: number;
+  /** The duration of the write lease. */
+  readonly leaseMs: number;
+  /** The share of the exits of nodes that a supervisor sees and reports. */
+  readonly noticePermille: number;
   /**
    * Delay of a message: one to two times `delayUs`, and for `tailPermille` of them up to `tailFactor` times as much.
    */
@@ -85,6 +89,8 @@ export function drawSettings(seed: number, ranges: Ranges, overrides: Overrides 
     aimPermille: isCalm || chance(random, 0.3) ? 0 : 500,
     aimKinds: some(random, AIMED_KINDS, 0.5).filter(isAllowed),
     zones: pick(random, [0, 2, 3]),
+    leaseMs: pick(random, [500, 500, 1500, 1500, 1500, 2500]),
+    noticePermille: pick(random, [0, 500, 1000]),
   };
 }
 
@@ -95,6 +101,7 @@ export function describeSettings(settings: Settings): string[] {
     permille > 0 ? `, ${permille / 10} % ${what}` : '';
   return [
     `hosts: ${nodes} nodes in ${zones || 'no'} zones, ${clients} clients`,
+    `write lease: ${settings.leaseMs} ms${share(settings.noticePermille, 'of exits are reported by supervisors')}`,
     `messages: delay ${delayUs} to ${2 * delayUs} us` +
       share(settings.tailPermille, `up to ${settings.tailFactor} times as long`) +
       share(settings.lossPermille, 'lost') +

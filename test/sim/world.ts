@@ -9,7 +9,7 @@
  * - A host sees the world only through its inputs and clocks.
  */
 import { assert } from '#layers/base';
-import type { NodeId } from '#layers/topology';
+import { type NodeId, newIncarnation } from '#layers/topology';
 import type { Moment } from './checker.js';
 import { SimClocks } from './clocks.js';
 import { deepFreeze } from './deep-freeze.js';
@@ -22,6 +22,7 @@ import type { Observers } from './observers.js';
 import type { Effects, Program } from './program.js';
 import { chance, mixed, stream } from './random-streams.js';
 import type { Settings } from './settings.js';
+import { type Observation, Supervisors } from './supervisors.js';
 import { describeData } from './trace.js';
 
 const TICK = 1;
@@ -61,6 +62,7 @@ export class World<M, D, F> {
   readonly #heap = new EventHeap();
   readonly #random;
   readonly #delivery: MessageDelivery<M, F>;
+  readonly #supervisors: Supervisors;
   #lives = 0;
   #isHealed = false;
 
@@ -77,6 +79,7 @@ export class World<M, D, F> {
     this.#listener = listener;
     this.#options = options;
     this.#random = stream(seed, 'world');
+    this.#supervisors = new Supervisors(stream(seed, 'supervisors'), settings.noticePermille);
     const all = [...names.nodes, ...names.clients];
     this.network = new Network(stream(seed, 'network'), all.length, settings);
     this.#delivery = new MessageDelivery(all.length, this.network, this.#heap, observers, options.isStrict);
@@ -151,14 +154,25 @@ export class World<M, D, F> {
     const fate = host.disk.crash(this.nowUs);
     if (fate !== 'none') this.#observers.count(`disk/${fate}`);
     this.#observers.trace(this.nowUs, host.id, how, fate === 'none' ? '' : `the write under way was ${fate}`);
+    this.#supervise(host, 'exit');
     host.forget();
     host.clocks.resume(this.nowUs);
     this.#observers.crashed(this.#momentOf(host));
   }
 
+  #supervise({ index, name, life }: SimHost<M, D, F>, observation: Observation): void {
+    const notices = life?.exitNotices?.() ?? [];
+    for (const delayMs of this.#supervisors.noticeDelaysMs(observation))
+      for (const { to, message } of notices)
+        this.later(this.nowUs + Math.round(delayMs * 1000), () =>
+          this.#delivery.send(index, `supervisor-${name}`, to, message, this.nowUs),
+        );
+  }
+
   /** Like SIGSTOP, or a suspend of the whole machine. */
   stop(host: SimHost<M, D, F>, isSuspend: boolean): void {
     host.stops++;
+    this.#supervise(host, 'silence');
     if (isSuspend) host.clocks.suspend(this.nowUs);
   }
 
@@ -238,7 +252,7 @@ export class World<M, D, F> {
     host.lifeNumber = ++this.#lives;
     host.isUp = true;
     host.clocks.begin(this.nowUs, chance(host.random, 0.5));
-    const incarnation = `${host.starts}-${host.random.uint32().toString(16).padStart(8, '0')}`;
+    const incarnation = newIncarnation(host.starts, host.random.uint32());
     if (contents.kind !== 'damaged' && contents.hasTornWrite) this.#observers.count('disk/torn-seen');
     if (this.#observers.traces('start')) {
       this.#observers.trace(this.nowUs, host.id, 'start', `life ${incarnation}, disk ${contents.kind}`);

@@ -46,6 +46,7 @@ export const clusterExperiment: Experiment<Envelope, AgentState, ClusterFact> = 
     'lease',
     'lost-lease',
     'release',
+    'exit-notice',
     'promote',
     'rehome',
     'renew-epoch',

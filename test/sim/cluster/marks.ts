@@ -9,6 +9,7 @@ const MARKS: readonly [start: string, mark: string][] = [
   ['Publishing topology', 'publish-again'],
   ['This node now holds the write lease', 'lease'],
   ['Releasing the write lease', 'release'],
+  ['The write lease of shard', 'exit-notice'],
   ['Proposing to promote', 'promote'],
   ['Proposing to restart shard', 'rehome'],
   ['Proposing to start a new epoch', 'renew-epoch'],

@@ -11,6 +11,7 @@ import type { Shard } from '#layers/topology';
 import { KnownHotKeys } from '#src/client/routing/cluster/known-hot-keys.pure.js';
 import { always, type Mutants, clusterMutants as machineMutants, mutant } from '../mutants/mutants.js';
 import type { HostClocks } from '../program.js';
+import { Supervisors } from '../supervisors.js';
 import { MapStore, type Write } from './map-store.js';
 import { type NearConnection, NearReader } from './near/near-reader.js';
 import { NodeTracking } from './near/node-tracking.js';
@@ -90,6 +91,10 @@ const nearMutants: Mutants = {
 };
 
 const serviceMutants: Mutants = {
+  'notice-for-silence': mutant(
+    'a supervisor reports only a process that has exited, not one that does not respond',
+    always(Supervisors, 'isProof', true),
+  ),
   'nothing-deleted-by-one': mutant(
     'a delete of a missing key also waits for the in-sync set, since other nodes may have the key',
     class extends NodeService {
@@ -194,6 +199,8 @@ export const UNNOTICED: Readonly<Record<string, string>> = {
   'renews-at-once': 'it only costs time during faults',
   'deaf-counts-out': 'it costs time, and data if the shard starts empty',
   'current-without-lease': 'clients seldom read from a replica that is cut off together with its primary',
+  'reports-wait': 'it only costs time',
+  'failover-overtakes': 'it only turns a hand-over into a failover',
   'no-handover': 'it only costs the time of an election',
   'any-cluster': 'the simulator has only one cluster',
   'heartbeat-without-lease-extends': 'it only costs time while answers are lost',

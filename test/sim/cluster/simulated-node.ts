@@ -24,6 +24,7 @@ import {
   topologyDefaults,
 } from '#layers/topology';
 import type { Effects, Host, HostClocks, Life, TrialSetup } from '../program.js';
+import type { PreparedMessage } from '../supervisors.js';
 import type { ClusterFact } from './facts.js';
 import { MapStore, type Write } from './map-store.js';
 import { markOf } from './marks.js';
@@ -70,6 +71,7 @@ export class SimulatedNode implements Life<Envelope, AgentState, ClusterFact> {
   readonly #copy: ShardCopy<Write>;
   readonly #service: NodeService;
   readonly #clusterId: string;
+  readonly #leaseMs: number;
   readonly #voter: VoterFacts;
   /** The last committed topology, and those that the shard copy and the service have not received yet. */
   #committed: Topology | undefined;
@@ -88,13 +90,14 @@ export class SimulatedNode implements Life<Envelope, AgentState, ClusterFact> {
 
   constructor(
     host: Host<AgentState>,
-    { nodes, zones }: TrialSetup,
+    { nodes, zones, leaseMs }: TrialSetup,
     shape: ClusterShape,
     effects: ClusterEffects,
   ) {
     const { id, incarnation, disk, clocks, random } = host;
     this.#shape = shape;
     this.#nodes = nodes;
+    this.#leaseMs = leaseMs;
     this.#clusterId = `c${random.uint32()}`;
     // The incarnation ends with random digits.
     this.#drainMs = Number.parseInt(incarnation.slice(-6), 16) % MOST_DRAIN_MS;
@@ -148,6 +151,13 @@ export class SimulatedNode implements Life<Envelope, AgentState, ClusterFact> {
 
   leave(clocks: HostClocks): void {
     this.#leaving ??= new GracefulStop(clocks);
+  }
+
+  exitNotices(): readonly PreparedMessage<Envelope>[] {
+    const prepared = this.#agent.exitNotice;
+    if (prepared === undefined) return [];
+    const message = { life: '1-0', cluster: prepared.clusterId, body: prepared.notice };
+    return prepared.voters.map(({ node }) => ({ to: node, message }));
   }
 
   receive(from: NodeId, envelope: Envelope, clocks: HostClocks, effects: ClusterEffects): void {
@@ -250,6 +260,7 @@ export class SimulatedNode implements Life<Envelope, AgentState, ClusterFact> {
       clusterId: this.#clusterId,
       nodes,
       ...topologyDefaults,
+      lease: { ...topologyDefaults.lease, leaseMs: this.#leaseMs },
       ...this.#shape,
     });
     if (isRefusal(first)) throw new Error(`no first topology: ${first.refused}`);

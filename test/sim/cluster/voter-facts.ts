@@ -60,6 +60,8 @@ export function reportHeard(
   self: NodeLife,
   effects: ClusterEffects,
 ): void {
+  // The checker of the lease, which knows who is really alive, finds out whether the notice is true.
+  if (body.kind === 'lease/exit' && body.primaryOf) effects.report({ kind: 'released', ...body.primaryOf });
   if (body.kind !== 'lease/answer' || !body.isGranted || body.incarnation !== self.incarnation) return;
   const { shard, epoch, voterVersion, sentAtMs } = body;
   effects.report({ kind: 'was-promised', voter, shard, epoch, voterVersion, sentAtMs });
