@@ -90,7 +90,7 @@ async function runNode(
   const node = await listen(nodeOptions(settings, tls, budget, log, ending.stop), settings['free-port']);
   ending.started(node);
   if (tls !== undefined) process.on('SIGHUP', () => renewTls(node, settings, log));
-  supervisor?.ready();
+  supervisor?.ready(node);
 
   const { host, port } = node;
   const takenPort = settings.port !== 0 && port !== settings.port ? settings.port : undefined;

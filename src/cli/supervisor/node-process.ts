@@ -5,6 +5,7 @@
  * node has its own process group, so that Ctrl-C reaches only this process, which then stops all nodes.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
+import { reportExitOf } from '../exit-notices.js';
 import { type Assignment, type NodeMessage, SUPERVISED_FLAG, type SupervisorMessage } from './messages.js';
 
 const MAX_LINE = 16 * 1024;
@@ -46,6 +47,7 @@ export class NodeProcess {
       detached: process.platform !== 'win32',
     });
     this.#child = child;
+    reportExitOf(child);
     this.send({ kind: 'start', assignment });
     lines(child.stdout, (line) => events.logged(line));
     lines(child.stderr, (line) => events.complained(line));

@@ -1,6 +1,7 @@
 /** A node's end of the channel to its supervisor. See messages.ts for what the two exchange. */
 import { addressText } from '../../base/index.js';
 import type { RunningNode } from '../../server/index.js';
+import { informSupervisor } from '../exit-notices.js';
 import { announcedHost } from '../settings/cluster-settings.js';
 import type { Assignment, NodeMessage, SupervisorMessage } from './messages.js';
 
@@ -32,7 +33,8 @@ export class SupervisorLink {
     return true;
   }
 
-  ready(): void {
+  ready(node: RunningNode): void {
+    informSupervisor(node);
     send({ kind: 'ready' });
   }
 
