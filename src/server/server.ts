@@ -1,6 +1,6 @@
 /** The exports of `nuthatch/server`, which runs a node inside an application. Start with `startNode` in node.ts. */
 
-export type { FirstPlan } from './cluster/cluster-admin.js';
+export type { FirstPlan, ResizeOptions } from './cluster/cluster-admin.js';
 export type { ClusterOptions } from './cluster/cluster-options.js';
 export { JoinError } from './cluster/join-error.js';
 export type {
@@ -8,6 +8,7 @@ export type {
   CopyStatus,
   FollowerStatus,
   MemberStatus,
+  MoveStatus,
 } from './cluster/serving/cluster-status.js';
 export type { TimelineEntry } from './cluster/timeline.js';
 export {

@@ -6,6 +6,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { createCache } from '../client/index.js';
+import { writeLeaseRangeMs } from '../topology/index.js';
 import { startTestCluster } from './index.js';
 import { type TestCluster, TestNode } from './test-cluster.js';
 
@@ -105,13 +106,14 @@ async function isKeptWhile(cluster: TestCluster, nodes: readonly TestNode[]): Pr
 }
 
 test('an impossible cluster is refused before any node is started', async () => {
-  const wrong = { shard: 1, shards: 0, replicas: -1, witnesses: 1.5 };
+  const wrong = { shard: 1, shards: 0, replicas: -1, witnesses: 1.5, writeLeaseMs: 499 };
   await assert.rejects(startTestCluster(wrong), ({ problems }: { problems: string[] }) => {
     assert.deepEqual(problems, [
-      'shard is not an option of a test cluster. The options are shards, replicas, witnesses, maxMemoryBytes, node.',
+      'shard is not an option of a test cluster. The options are shards, replicas, witnesses, maxMemoryBytes, writeLeaseMs, node.',
       'shards must be an integer from 1 to 64, but is 0.',
       'replicas must be an integer from 0 to 64, but is -1.',
       'witnesses must be an integer from 0 to 64, but is 1.5.',
+      `writeLeaseMs must be an integer from 500 to ${writeLeaseRangeMs.max}, but is 499.`,
     ]);
     return true;
   });

@@ -2,8 +2,21 @@
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { type NodeOptions, OptionsError, type RunningNode, startNode } from '../server/index.js';
-import { initiatorOf } from '../topology/index.js';
+import {
+  type ClusterStatus,
+  type CopyStatus,
+  type NodeOptions,
+  OptionsError,
+  type RunningNode,
+  startNode,
+} from '../server/index.js';
+import {
+  initiatorOf,
+  isSameLife,
+  type NodeLife,
+  topologyDefaults,
+  writeLeaseRangeMs,
+} from '../topology/index.js';
 
 const MIB = 2 ** 20;
 const CHECK_EVERY_MS = 20;
@@ -25,11 +38,16 @@ export interface TestClusterOptions {
   readonly witnesses?: number;
   /** The memory limit of each node, in bytes. Default: 32 MiB. */
   readonly maxMemoryBytes?: number;
+  /**
+   * The duration of the write lease in milliseconds, from 500 to 5,000. A shorter lease makes failovers faster, but
+   * causes needless ones on a busy machine. Default: 1,500.
+   */
+  readonly writeLeaseMs?: number;
   /** Further options that are passed to `startNode` for every node. */
   readonly node?: Omit<NodeOptions, 'cluster' | 'host' | 'port' | 'maxMemoryBytes'>;
 }
 
-const optionNames = ['shards', 'replicas', 'witnesses', 'maxMemoryBytes', 'node'];
+const optionNames = ['shards', 'replicas', 'witnesses', 'maxMemoryBytes', 'writeLeaseMs', 'node'];
 
 /**
  * Starts a Nuthatch cluster inside this process. It listens on free loopback ports and uses temporary directories. Each
@@ -48,26 +66,22 @@ const optionNames = ['shards', 'replicas', 'witnesses', 'maxMemoryBytes', 'node'
  * await cluster.stop();
  */
 export async function startTestCluster(options: TestClusterOptions = {}): Promise<TestCluster> {
-  const { shards = 1, replicas = 1 } = options;
+  const { shards = 1, replicas = 1, writeLeaseMs = topologyDefaults.lease.leaseMs } = options;
   const holding = shards * (1 + replicas);
   const { witnesses = holding === 2 ? 1 : 0 } = options;
   const problems = [...optionProblems(options, { shards, replicas, witnesses })];
   if (problems.length > 0) throw new OptionsError(problems);
   const folder = await mkdtemp(join(tmpdir(), 'nuthatch-'));
   const nodes: TestNode[] = [];
-  const cluster = new TestCluster(folder, nodes);
+  const cluster = new TestCluster(folder, nodes, options);
   try {
-    for (let i = 0; i < holding + witnesses; i++) {
-      const node = new TestNode(options, join(folder, `${i + 1}`), i >= holding, nodes);
-      await node.start();
-      nodes.push(node);
-    }
+    for (let i = 0; i < holding + witnesses; i++) await startAnother(nodes, options, folder, i >= holding);
     const addresses = nodes.map(({ address }) => address);
     const statuses = await Promise.all(nodes.map(({ control }) => control.status()));
     // All nodes have the same host, so only their ids matter.
     const id = initiatorOf(statuses.map((status) => ({ ...status, host: '', port: 0, busPort: 0 })));
     const initiator = nodes[statuses.findIndex(({ node }) => node === id)];
-    const problem = await initiator?.control.begin({ shards, replicas, addresses });
+    const problem = await initiator?.control.begin({ shards, replicas, addresses, writeLeaseMs });
     if (problem !== undefined) throw new Error(`The test cluster could not be created: ${problem}.`);
     await cluster.ready();
   } catch (error) {
@@ -77,8 +91,19 @@ export async function startTestCluster(options: TestClusterOptions = {}): Promis
   return cluster;
 }
 
+async function startAnother(
+  nodes: TestNode[],
+  options: TestClusterOptions,
+  folder: string,
+  isWitness: boolean,
+): Promise<void> {
+  const node = new TestNode(options, join(folder, `${nodes.length + 1}`), isWitness, nodes);
+  await node.start();
+  nodes.push(node);
+}
+
 function* optionProblems(
-  options: object,
+  options: TestClusterOptions,
   counts: Required<Pick<TestClusterOptions, 'shards' | 'replicas' | 'witnesses'>>,
 ): Generator<string> {
   for (const name of Object.keys(options).filter((name) => !optionNames.includes(name)))
@@ -88,6 +113,10 @@ function* optionProblems(
     if (!Number.isInteger(count) || count < least || count > MAX_NODES)
       yield `${name} must be an integer from ${least} to ${MAX_NODES}, but is ${String(count)}.`;
   }
+  const { min, max } = writeLeaseRangeMs;
+  const { writeLeaseMs = min } = options;
+  if (!Number.isInteger(writeLeaseMs) || writeLeaseMs < min || writeLeaseMs > max)
+    yield `writeLeaseMs must be an integer from ${min} to ${max}, but is ${String(writeLeaseMs)}.`;
   const nodes = counts.shards * (1 + counts.replicas) + counts.witnesses;
   if (nodes > MAX_NODES)
     yield `These options need ${nodes} nodes, but a test cluster can have at most ${MAX_NODES}. Use fewer shards or replicas.`;
@@ -95,13 +124,20 @@ function* optionProblems(
 
 /** A cluster that runs inside this process. Use `startTestCluster` to create one. */
 export class TestCluster {
-  /** All nodes of the cluster, including those that have been stopped. Witnesses come last. */
+  /**
+   * All nodes of the cluster, including those that have been stopped. The initial data nodes come first, then the
+   * witnesses, and then the nodes that `addShard` has started.
+   */
   readonly nodes: readonly TestNode[];
+  readonly #nodes: TestNode[];
   readonly #folder: string;
+  readonly #options: TestClusterOptions;
 
-  constructor(folder: string, nodes: readonly TestNode[]) {
+  constructor(folder: string, nodes: readonly TestNode[], options: TestClusterOptions = {}) {
     this.#folder = folder;
     this.nodes = nodes;
+    this.#nodes = nodes as TestNode[];
+    this.#options = options;
   }
 
   /** The URL of each running node, as `redis://HOST:PORT`. Pass them to `createCache` as `nodes`. */
@@ -145,25 +181,91 @@ export class TestCluster {
 
   /**
    * Waits until every running node is ready. A primary is ready when it accepts writes, a replica when it is up to
-   * date, and a witness when it knows the topology.
+   * date, and a witness when it knows the topology. A spare is ready when it knows the topology and no shard needs it.
    *
    * @throws {Error} If that takes longer than 60 seconds.
    */
   async ready(): Promise<void> {
     await until('all nodes to become ready', async () => {
-      const running = this.#running;
-      const statuses = await Promise.all(running.map(({ control }) => control.status()));
+      const statuses = await this.#statuses();
       const runningIds = new Set(statuses.map(({ node }) => node));
-      return statuses.every(({ copy, version }, i) =>
-        copy === undefined ? running[i]?.isWitness && version > 0 : isReady(copy, runningIds),
-      );
+      const copies = statuses.filter(({ copy }) => copy !== undefined).length;
+      return statuses.every(({ copy, version, holdsData, shards }) => {
+        if (copy !== undefined) return isReady(copy, runningIds);
+        return version > 0 && (!holdsData || copies >= shards.length * this.#nodesPerShard);
+      });
     });
+  }
+
+  /**
+   * Adds a shard, and waits until its slots have moved to it. That takes at least 5 seconds. The shard uses spare nodes
+   * if there are any. Otherwise, this method starts new nodes and appends them to `nodes`.
+   *
+   * @param options Pass `{ copy: false }` to move the slots without their keys.
+   * @returns A promise that resolves to the id of the new shard.
+   * @throws {Error} If the cluster refuses the change, or if the move takes longer than 60 seconds.
+   * @example
+   * const id = await cluster.addShard();
+   * await cluster.removeShard(id);
+   */
+  async addShard(options: ResizeOptions = {}): Promise<number> {
+    await this.ready();
+    const spares = (await this.#statuses()).filter(({ copy, holdsData }) => holdsData && copy === undefined);
+    const missing = this.#nodesPerShard - spares.length;
+    if (this.nodes.length + missing > MAX_NODES)
+      throw new Error(`The shard could not be added: a test cluster can have at most ${MAX_NODES} nodes.`);
+    for (let i = 0; i < missing; i++) await startAnother(this.#nodes, this.#options, this.#folder, false);
+    await until('the new nodes to join', async () => {
+      const statuses = await this.#statuses();
+      const isKnown = (life: NodeLife) =>
+        statuses[0]?.members.some((one) => isSameLife(one, life) && one.state === 'alive');
+      return statuses.every((status) => status.version > 0 && isKnown(status));
+    });
+    const shards = await this.#resize('added', (control) => control.addShards(1, options));
+    return Math.max(...shards);
+  }
+
+  /**
+   * Removes a shard, and waits until its slots have moved to the other shards. Its nodes keep running as spares.
+   *
+   * @param id The id of the shard. The initial shards have the ids 1, 2, 3 and so on.
+   * @param options Pass `{ copy: false }` to move the slots without their keys.
+   * @throws {Error} If the cluster refuses the change, or if the move takes longer than 60 seconds.
+   */
+  async removeShard(id: number, options: ResizeOptions = {}): Promise<void> {
+    await this.#resize('removed', (control) => control.removeShards([id], options));
+  }
+
+  /** Resolves with the ids of the shards, once all running nodes know that the move is complete. */
+  async #resize(
+    done: 'added' | 'removed',
+    request: (control: Resizing) => Promise<string | undefined>,
+  ): Promise<readonly number[]> {
+    const control = this.#running[0]?.control as unknown as Resizing & TestNode['control'];
+    const problem = control === undefined ? 'no node is running' : await request(control);
+    if (problem !== undefined) throw new Error(`The shard could not be ${done}: ${problem}.`);
+    const requested = await control.status();
+    await until(`the shard to be ${done}`, async () =>
+      (await this.#statuses()).every(
+        ({ version, isResizing }) => version >= requested.version && !isResizing,
+      ),
+    );
+    await this.ready();
+    return requested.shards;
   }
 
   /** Stops all nodes immediately and removes their data directories. */
   async stop(): Promise<void> {
     await Promise.all(this.nodes.map((node) => node.kill()));
     await rm(this.#folder, { recursive: true, force: true });
+  }
+
+  #statuses(): Promise<ClusterStatus[]> {
+    return Promise.all(this.#running.map(({ control }) => control.status()));
+  }
+
+  get #nodesPerShard(): number {
+    return 1 + (this.#options.replicas ?? 1);
   }
 
   get #running(): TestNode[] {
@@ -262,7 +364,14 @@ export class TestNode {
   }
 }
 
-type CopyStatus = NonNullable<Awaited<ReturnType<TestNode['control']['status']>>['copy']>;
+interface ResizeOptions {
+  readonly copy?: boolean;
+}
+
+interface Resizing {
+  addShards(count: number, options: ResizeOptions): Promise<string | undefined>;
+  removeShards(ids: readonly number[], options: ResizeOptions): Promise<string | undefined>;
+}
 
 /** A replica that has every write of the last second is up to date. */
 const FOLLOWS_MS = 1_000;

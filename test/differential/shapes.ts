@@ -9,7 +9,8 @@ const newerCommands =
   /^(client\|no-touch|client\|setinfo|cluster\|myshardid|delifeq|hotkeys(\|(get|help|reset|start|stop))?)$/;
 
 /** The names of our own commands. */
-const ownCommands = /^(lease\.|cluster\|(handover|init|status|topology)$|hotkeys\|top$)/;
+const ownCommands =
+  /^(lease\.|cluster\|(addshards|handover|init|removenode|removeshards|status|topology)$|hotkeys\|top$)/;
 
 /** The differences between the replies to COMMAND, as lines `command: fact redis -> ours`. */
 export async function commandDifferences(redis: TestServer, node: TestServer): Promise<string[]> {

@@ -5,9 +5,12 @@ import { NEED_MORE, READY, ReplyReader } from '../../resp/index.js';
 import type { ClusterStatus, TimelineEntry } from '../../server/index.js';
 import {
   encodeTopology,
+  featuresOf,
   firstTopology,
   isRefusal,
+  isResizing,
   isSameLife,
+  newIncarnation,
   type Topology,
   type TopologyNode,
   topologyDefaults,
@@ -23,7 +26,7 @@ export interface FakeShape {
 export function nodeNamed(i: number, more: Partial<TopologyNode> = {}): TopologyNode {
   return {
     node: `n-${String(i).padStart(12, '0')}`,
-    incarnation: '1-a',
+    incarnation: newIncarnation(1, 0xa),
     host: `10.0.0.${i}`,
     port: 6379,
     busPort: 16_379,
@@ -61,7 +64,9 @@ export function wellStatus(node: TopologyNode, topology: Topology | undefined): 
     node: node.node,
     incarnation: node.incarnation,
     address: `${node.host}:${node.port}`,
+    machinePorts: [],
     nuthatch: '0.1.0',
+    features: featuresOf(node),
     zone: node.zone,
     holdsData: node.holdsData,
     ...(topology && { clusterId: topology.clusterId }),
@@ -70,6 +75,8 @@ export function wellStatus(node: TopologyNode, topology: Topology | undefined): 
     term: topology === undefined ? 0 : 3,
     version,
     acceptedVersion: version,
+    shards: topology?.shards.map(({ id }) => id) ?? [],
+    isResizing: topology !== undefined && isResizing(topology),
     members: (topology?.nodes ?? [node]).map((one) => ({
       node: one.node,
       incarnation: one.incarnation,

@@ -25,11 +25,14 @@ export function readStatus(text: string): ClusterStatus | undefined {
   if (node === '') return undefined;
   const clusterId = textOf(fields['clusterId']);
   const copy = copyOf(fields['copy']);
+  const move = moveOf(fields['move']);
   return {
     node,
     incarnation: textOf(fields['incarnation']),
     address: textOf(fields['address']),
+    machinePorts: itemsOf(fields['machinePorts']).map((port) => numberOf(port)),
     nuthatch: textOf(fields['nuthatch']),
+    features: itemsOf(fields['features']).map(textOf),
     zone: textOf(fields['zone']),
     holdsData: fields['holdsData'] !== false,
     ...(clusterId === '' ? {} : { clusterId }),
@@ -38,8 +41,11 @@ export function readStatus(text: string): ClusterStatus | undefined {
     term: numberOf(fields['term']),
     version: numberOf(fields['version']),
     acceptedVersion: numberOf(fields['acceptedVersion'], numberOf(fields['version'])),
+    shards: itemsOf(fields['shards']).map((id) => numberOf(id)),
+    isResizing: fields['isResizing'] === true,
     members: listOf(fields['members'], memberOf),
     ...(copy === undefined ? {} : { copy }),
+    ...(move === undefined ? {} : { move }),
     ...(typeof fields['diskProblem'] === 'string' && { diskProblem: textOf(fields['diskProblem']) }),
     timeline: listOf(fields['timeline'], entryOf),
   };
@@ -71,6 +77,21 @@ function copyOf(value: unknown): CopyStatus | undefined {
   };
 }
 
+function moveOf(value: unknown): ClusterStatus['move'] {
+  if (typeof value !== 'object' || value === null) return undefined;
+  const fields = fieldsOf(value);
+  const reason = textOf(fields['reason']);
+  return {
+    source: numberOf(fields['source']),
+    target: numberOf(fields['target']),
+    slots: numberOf(fields['slots']),
+    phase: oneOf(fields['phase'], ['waiting', 'preparing', 'copying', 'paused', 'proposed']),
+    ...(reason === '' ? {} : { reason }),
+    progress: Math.min(1, Math.max(0, numberOf(fields['progress']))),
+    copiedBytes: numberOf(fields['copiedBytes']),
+  };
+}
+
 function followerOf(fields: Fields): FollowerStatus {
   return {
     node: textOf(fields['node']),
@@ -94,7 +115,11 @@ function fieldsOf(value: unknown): Fields {
 }
 
 function listOf<T>(value: unknown, item: (fields: Fields) => T): T[] {
-  return Array.isArray(value) ? value.slice(0, MAX_ITEMS).map((one) => item(fieldsOf(one))) : [];
+  return itemsOf(value).map((one) => item(fieldsOf(one)));
+}
+
+function itemsOf(value: unknown): unknown[] {
+  return Array.isArray(value) ? value.slice(0, MAX_ITEMS) : [];
 }
 
 /** Removes control characters, which would break the output on a terminal. */

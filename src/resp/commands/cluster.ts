@@ -1,7 +1,7 @@
 import type { CommandEntry } from '../command-spec.js';
 import { helpOf } from './help.js';
 
-/** HANDOVER, INIT, STATUS and TOPOLOGY exist only in Nuthatch. */
+/** ADDSHARDS, HANDOVER, INIT, REMOVENODE, REMOVESHARDS, STATUS and TOPOLOGY exist only in Nuthatch. */
 export const clusterCommands = [
   {
     name: 'asking',
@@ -151,7 +151,35 @@ export const clusterCommands = [
         since: '0.1.0',
         complexity: 'O(N*N) for N nodes',
         summary: 'Creates a cluster of the nodes at these addresses.',
-        syntax: 'shards replicas host:port [host:port ...]',
+        syntax: 'shards replicas host:port [host:port ...] [WRITELEASE milliseconds]',
+      },
+      {
+        name: 'cluster|addshards',
+        arity: -3,
+        flags: ['admin', 'stale'],
+        since: '0.1.0',
+        complexity: 'O(N) for N nodes',
+        summary: 'Adds shards on free nodes. Their slots move to them in the background.',
+        syntax: 'count [NOCOPY]',
+      },
+      {
+        name: 'cluster|removenode',
+        arity: 3,
+        flags: ['admin', 'stale'],
+        since: '0.1.0',
+        complexity: 'O(N) for N nodes',
+        summary: 'Removes a dead node from the cluster without the usual wait.',
+        syntax: 'node-id',
+      },
+      {
+        name: 'cluster|removeshards',
+        arity: -3,
+        flags: ['admin', 'stale'],
+        since: '0.1.0',
+        complexity: 'O(N) for N nodes',
+        summary:
+          'Moves the slots of these shards to the others in the background, and then removes the shards.',
+        syntax: 'shard-id [shard-id ...] [NOCOPY]',
       },
       {
         name: 'cluster|status',

@@ -1,22 +1,27 @@
-/** What operators ask of a node: CLUSTER STATUS, INIT and HANDOVER. */
+/** What operators ask of a node: its status, and to create a cluster, resize it, or hand a shard over. */
 import { randomUUID } from 'node:crypto';
 import { addressText, Block, keySlot } from '../../base/index.js';
 import {
+  featuresOf,
   firstTopology,
   initiatorOf,
   isRefusal,
+  isResizing,
   type NodeId,
+  nodesWithout,
   type TopologyNode,
   topologyDefaults,
+  writeLeaseRangeMs,
 } from '../../topology/index.js';
 import { isLoopback } from '../connection/addresses.js';
 import type { DiskProbe } from '../data-directory/disk-probe.js';
 import { NUTHATCH_VERSION } from '../version.js';
 import type { HandOverMember } from './run-hand-over.js';
-import { type ClusterStatus, type CopyStatus, roleNames } from './serving/cluster-status.js';
+import { type ClusterStatus, type CopyStatus, type MoveStatus, roleNames } from './serving/cluster-status.js';
 import { TopologyView } from './serving/topology-view.js';
 import type { AgentClient } from './thread/agent-client.js';
 import type { AgentStatus } from './thread/thread-messages.js';
+import { addShards, forget, removeShards } from './topology-requests.js';
 
 /** Nodes that have just started need time to find each other. */
 const WAIT_MS = 10_000;
@@ -30,19 +35,37 @@ export interface FirstPlan {
   readonly replicas: number;
   /** The client address of each node, as `HOST:PORT` or `HOST:PORT@BUSPORT`. */
   readonly addresses: readonly string[];
+  /**
+   * The duration of the write lease in milliseconds, from 500 to 5,000. With a shorter lease, a primary that is cut off
+   * is replaced sooner, but a shorter stall of a machine or of the network is enough to cause a failover. You cannot
+   * change it later. Default: 1,500.
+   */
+  readonly writeLeaseMs?: number;
+}
+
+/** The options for adding and removing shards. */
+export interface ResizeOptions {
+  /**
+   * Whether the keys of a slot are copied to its new shard. If this is false, the slots move without their keys. Values
+   * with tags are never copied. Default: true.
+   */
+  readonly copy?: boolean;
 }
 
 export interface AdministeredMember extends HandOverMember {
   readonly agent: HandOverMember['agent'] & Pick<AgentClient, 'status' | 'begin'>;
+  readonly moveStatus?: MoveStatus | undefined;
 }
 
 export class ClusterAdmin {
   readonly #member: AdministeredMember;
   readonly #disk: DiskProbe | undefined;
+  readonly #machinePorts: readonly number[];
 
-  constructor(member: AdministeredMember, disk?: DiskProbe) {
+  constructor(member: AdministeredMember, disk?: DiskProbe, machinePorts: readonly number[] = []) {
     this.#member = member;
     this.#disk = disk;
+    this.#machinePorts = machinePorts;
   }
 
   get busPort(): number {
@@ -62,13 +85,15 @@ export class ClusterAdmin {
     const probed = await this.#disk?.problem();
     const agent = await this.#member.agent.status();
     const diskProblem = agent.diskProblem ?? probed;
-    const { self } = this.#member;
+    const { self, topology, moveStatus: move } = this.#member;
     const copy = this.#copyStatus(agent);
     return {
       node: self.node,
       incarnation: self.incarnation,
       address: addressOf(self),
+      machinePorts: this.#machinePorts,
       nuthatch: NUTHATCH_VERSION,
+      features: featuresOf(self),
       zone: self.zone,
       holdsData: self.holdsData,
       ...(agent.clusterId !== undefined && { clusterId: agent.clusterId }),
@@ -77,18 +102,25 @@ export class ClusterAdmin {
       term: agent.term,
       version: agent.committedVersion,
       acceptedVersion: agent.acceptedVersion,
+      shards: topology?.shards.map(({ id }) => id) ?? [],
+      isResizing: topology !== undefined && isResizing(topology),
       members: agent.members.map((claim) => {
         const { node, incarnation, state } = claim;
         return { node, incarnation, address: addressOf(claim), state };
       }),
       ...(copy !== undefined && { copy }),
+      ...(move !== undefined && { move }),
       ...(diskProblem !== undefined && { diskProblem }),
       timeline: agent.timeline,
     };
   }
 
   /** Creates a cluster of these nodes. Resolves with undefined once it is agreed, otherwise with the reason. */
-  async begin({ shards, replicas, addresses }: FirstPlan): Promise<string | undefined> {
+  async begin(plan: FirstPlan): Promise<string | undefined> {
+    const { shards, replicas, addresses, writeLeaseMs = topologyDefaults.lease.leaseMs } = plan;
+    const { min, max } = writeLeaseRangeMs;
+    if (!Number.isInteger(writeLeaseMs) || writeLeaseMs < min || writeLeaseMs > max)
+      return `the write lease must be an integer from ${min} to ${max} milliseconds, but is ${writeLeaseMs}`;
     const found = await this.#find(addresses);
     if (typeof found === 'string') return found;
     const first = firstTopology({
@@ -97,8 +129,13 @@ export class ClusterAdmin {
       shards,
       replicasPerShard: replicas,
       ...topologyDefaults,
+      lease: { ...topologyDefaults.lease, leaseMs: writeLeaseMs },
     });
     if (isRefusal(first)) return first.refused;
+    // Older nodes are safe with any lease, but their other timeouts do not follow it.
+    const [older] = nodesWithout(first, 'exit-notices');
+    if (older !== undefined && writeLeaseMs !== topologyDefaults.lease.leaseMs)
+      return `${addressOf(older)} runs an older release of Nuthatch, which supports only the default write lease`;
     const initiator = first.nodes.find(({ node }) => node === initiatorOf(found));
     if (initiator !== undefined && initiator.node !== this.#member.self.node)
       return `only ${addressOf(initiator)} can create a cluster of these nodes, so that there is never a second one: send the request there`;
@@ -117,6 +154,18 @@ export class ClusterAdmin {
 
   handOver(to?: NodeId): Promise<string | undefined> {
     return this.#member.handOver(to);
+  }
+
+  addShards(count: number, { copy = true }: ResizeOptions = {}): Promise<string | undefined> {
+    return addShards(this.#member, count, copy);
+  }
+
+  removeShards(ids: readonly number[], { copy = true }: ResizeOptions = {}): Promise<string | undefined> {
+    return removeShards(this.#member, ids, copy);
+  }
+
+  forget(node: NodeId): Promise<string | undefined> {
+    return forget(this.#member, node);
   }
 
   /** The nodes at these addresses, in the same order, or a message that names the missing ones. */

@@ -13,6 +13,7 @@ describe('the options of a cluster node', () => {
       dataFolder: './nuthatch-data/7000',
       zone: '',
       isWitness: false,
+      machinePorts: [],
     });
     assert.equal(resolve({}).cluster, undefined);
     assert.equal(resolve({ port: 0, cluster: {} }).cluster?.busPort, 0);
@@ -27,6 +28,7 @@ describe('the options of a cluster node', () => {
       dataFolder: '',
       zone: 'a b',
       isWitness: 1 as unknown as boolean,
+      machinePorts: [7000, 0],
       more: 1,
     };
     assert.throws(
@@ -44,6 +46,7 @@ describe('the options of a cluster node', () => {
           'dataFolder',
           'zone',
           'isWitness',
+          'machinePorts',
         ]);
         return true;
       },

@@ -1,7 +1,7 @@
 /** The options of a node that belongs to a cluster: `NodeOptions.cluster`. */
 import { isIPv6 } from 'node:net';
 import { BUS_PORT_OFFSET, MAX_PORT, splitAddress } from '../../base/index.js';
-import { MAX_ZONE_LENGTH } from '../../topology/index.js';
+import { MAX_TOPOLOGY_NODES, MAX_ZONE_LENGTH } from '../../topology/index.js';
 import { MIN_SECRET_LENGTH } from '../bus/cluster-secret.js';
 import { isAnyAddress, isLoopback } from '../connection/addresses.js';
 
@@ -44,6 +44,12 @@ export interface ClusterOptions {
   readonly zone?: string;
   /** If true, the node is a witness, which votes but holds no data. Default: false. */
   readonly isWitness?: boolean;
+  /**
+   * The client ports of all nodes that were started together with this one on its machine. `nuthatch cluster init`
+   * takes the address of any of these nodes to mean all of them. `nuthatch start --processes` sets this option.
+   * Default: none.
+   */
+  readonly machinePorts?: readonly number[];
 }
 
 export type ResolvedClusterOptions = Readonly<Required<ClusterOptions>>;
@@ -57,6 +63,7 @@ export const clusterDefaults = Object.freeze({
   secret: '',
   zone: '',
   isWitness: false,
+  machinePorts: Object.freeze([]) as readonly number[],
 });
 
 export interface ClientAddress {
@@ -116,7 +123,7 @@ function* addressProblems(
 }
 
 function* otherProblems(
-  { secret, dataFolder, zone, isWitness }: ResolvedClusterOptions,
+  { secret, dataFolder, zone, isWitness, machinePorts }: ResolvedClusterOptions,
   host: string,
 ): Generator<string> {
   if (typeof secret !== 'string') yield 'cluster.secret must be a string.';
@@ -130,6 +137,10 @@ function* otherProblems(
     yield `cluster.zone must be a string of at most ${MAX_ZONE_LENGTH} characters without whitespace, but is ${JSON.stringify(zone)}.`;
   if (typeof isWitness !== 'boolean')
     yield `cluster.isWitness must be a boolean, but is ${String(isWitness)}.`;
+  if (!Array.isArray(machinePorts) || machinePorts.length > MAX_TOPOLOGY_NODES)
+    yield `cluster.machinePorts must be an array of at most ${MAX_TOPOLOGY_NODES} ports.`;
+  else if (!machinePorts.every((port) => isPort(port) && port !== 0))
+    yield `cluster.machinePorts must contain only ports from 1 to ${MAX_PORT}, but is ${JSON.stringify(machinePorts)}.`;
 }
 
 function isBusAddress(address: unknown): boolean {

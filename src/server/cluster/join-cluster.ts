@@ -64,7 +64,7 @@ async function joinOn(node: JoiningNode, cluster: ResolvedClusterOptions, port: 
     throw error.code === undefined ? error : new JoinError(error.message, { cause: error });
   });
   const member = new ShardHost(node, agent);
-  node.enterCluster(member, new ClusterAdmin(member, new DiskProbe(place.folder)));
+  node.enterCluster(member, new ClusterAdmin(member, new DiskProbe(place.folder), cluster.machinePorts));
   const { acceptedVersion } = await agent.status();
   // After a restart the other nodes will soon tell the current topology.
   if (acceptedVersion > 0) node.gate?.expectChange(KNOWN_WITHIN_MS);

@@ -19,8 +19,12 @@ export interface ClusterStatus {
   readonly incarnation: Incarnation;
   /** The address to which clients connect, as `HOST:PORT`. */
   readonly address: string;
+  /** The value of the option `cluster.machinePorts`, which lists the nodes that were started together with this one. */
+  readonly machinePorts: readonly number[];
   /** The version of Nuthatch that the node runs. */
   readonly nuthatch: string;
+  /** The features of the cluster protocol that the node supports, such as `'slot-moves'`. */
+  readonly features: readonly string[];
   /** The node's zone, or an empty string if it has none. */
   readonly zone: string;
   /** False if the node is a witness, which only votes. */
@@ -44,6 +48,10 @@ export interface ClusterStatus {
    * change is in progress.
    */
   readonly acceptedVersion: number;
+  /** The ids of all shards in the newest committed topology that the node knows, in ascending order. */
+  readonly shards: readonly number[];
+  /** True if shards are still being added or removed, according to that topology. */
+  readonly isResizing: boolean;
   /**
    * If the node currently cannot write to its data directory, this is the error message. After the node has failed to
    * save a vote or a topology, it grants no votes and no write leases until the disk works again.
@@ -53,6 +61,8 @@ export interface ClusterStatus {
   readonly members: readonly MemberStatus[];
   /** The node's copy of a shard. It is missing if the node is neither a primary nor a replica. */
   readonly copy?: CopyStatus;
+  /** The step of a resize that is in progress. It is present only on the primary that gives slots away in that step. */
+  readonly move?: MoveStatus;
   /** The most recent events as this node saw them, oldest first. At most 500 are kept. */
   readonly timeline: readonly TimelineEntry[];
 }
@@ -93,6 +103,27 @@ export interface CopyStatus {
   readonly staleMs: number;
   /** On a primary, the state of its replicas. */
   readonly followers: readonly FollowerStatus[];
+}
+
+/** One step of a resize, in which one shard gives slots to another. */
+export interface MoveStatus {
+  /** The id of the shard that gives the slots away. */
+  readonly source: number;
+  /** The id of the shard that receives them. */
+  readonly target: number;
+  /** The number of slots that move in this step. */
+  readonly slots: number;
+  /**
+   * The phase of the step. While it is `'preparing'`, the target removes leftover keys. While it is `'paused'` or
+   * `'proposed'`, the source executes no writes, because it is handing the slots over.
+   */
+  readonly phase: 'waiting' | 'preparing' | 'copying' | 'paused' | 'proposed';
+  /** Why the step has not started, or why its last attempt failed. The wording may change between versions. */
+  readonly reason?: string;
+  /** An estimate of how much of this step has been copied, from 0 to 1. */
+  readonly progress: number;
+  /** The number of bytes that the target has confirmed in this attempt. */
+  readonly copiedBytes: number;
 }
 
 /** What a primary knows about one of its replicas. */

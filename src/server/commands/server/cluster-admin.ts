@@ -1,8 +1,9 @@
-/** CLUSTER INIT, STATUS and HANDOVER, which are not in Redis. They reply when the work is done. */
+/** The subcommands of CLUSTER that manage a cluster, which are not in Redis. They reply when the work is done. */
 import type { ReplyWriter, SubcommandName } from '../../../resp/index.js';
 import type { ClusterAdmin } from '../../cluster/cluster-admin.js';
 import type { CommandSession, Handler } from '../../dispatch/command-node.js';
 import { integerArgument, textsFrom } from '../arguments.js';
+import { errors } from '../errors.js';
 import { fail } from '../reply.js';
 
 type Answer = (out: ReplyWriter) => void;
@@ -14,7 +15,38 @@ export const clusterAdminHandlers = {
     const replicas = integerArgument(session, request, 3);
     if (replicas === undefined) return;
     const addresses = textsFrom(request, 4);
-    answerLater(session, async (admin) => okOr(await admin.begin({ shards, replicas, addresses })));
+    let lease = {};
+    if (request.count > 6 && request.is(request.count - 2, 'WRITELEASE')) {
+      const writeLeaseMs = integerArgument(session, request, request.count - 1);
+      if (writeLeaseMs === undefined) return;
+      lease = { writeLeaseMs };
+      addresses.length -= 2;
+    }
+    answerLater(session, async (admin) => okOr(await admin.begin({ shards, replicas, addresses, ...lease })));
+  },
+
+  'cluster|addshards'(session, request) {
+    const count = integerArgument(session, request, 2);
+    if (count === undefined) return;
+    const copy = request.count === 3;
+    if (!copy && (request.count > 4 || !request.is(3, 'NOCOPY'))) return fail(session, errors.syntax);
+    answerLater(session, async (admin) => okOr(await admin.addShards(count, { copy })));
+  },
+
+  'cluster|removeshards'(session, request) {
+    const copy = request.count === 3 || !request.is(request.count - 1, 'NOCOPY');
+    const ids: number[] = [];
+    for (let i = 2; i < request.count - (copy ? 0 : 1); i++) {
+      const id = integerArgument(session, request, i);
+      if (id === undefined) return;
+      ids.push(id);
+    }
+    answerLater(session, async (admin) => okOr(await admin.removeShards(ids, { copy })));
+  },
+
+  'cluster|removenode'(session, request) {
+    const node = request.text(2);
+    answerLater(session, async (admin) => okOr(await admin.forget(node)));
   },
 
   'cluster|status'(session) {
