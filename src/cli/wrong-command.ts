@@ -6,6 +6,10 @@ import { shownValue } from './terminal/safe-text.js';
 
 const COLUMNS = 80;
 
+const ADD_NODE_HINT = 'To add a node, start it with --join. Then run `nuthatch cluster add-shard`.';
+const REMOVE_NODE_HINT = 'To remove a node, stop it. Then run `nuthatch cluster forget HOST:PORT`.';
+const RESIZE_HINT = 'Use `nuthatch cluster add-shard` or `nuthatch cluster remove-shard`.';
+
 /** Commands that do not exist but that users are likely to try, each with advice on what to run instead. */
 const hints: Readonly<Record<string, string>> = {
   status:
@@ -24,6 +28,13 @@ const hints: Readonly<Record<string, string>> = {
     '`nuthatch cluster init` to create one from nodes that are already running.',
   'cluster info': 'Use `nuthatch cluster status` to see the state of a cluster.',
   'cluster nodes': 'Use `nuthatch cluster status` to see the nodes of a cluster.',
+  'cluster add-node': ADD_NODE_HINT,
+  'cluster meet': ADD_NODE_HINT,
+  'cluster del-node': REMOVE_NODE_HINT,
+  'cluster remove-node': REMOVE_NODE_HINT,
+  'cluster rebalance': RESIZE_HINT,
+  'cluster reshard': RESIZE_HINT,
+  'cluster resize': RESIZE_HINT,
   'cluster check': 'Use `nuthatch cluster doctor` to check a cluster for problems.',
 };
 

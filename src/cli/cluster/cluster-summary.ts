@@ -5,6 +5,8 @@
  *   degraded   No shard is known to reject writes, but a copy or a node is missing, or a disk cannot be written.
  *   down       A shard does not accept writes, or no node has received the topology since it started.
  *   not begun  No cluster has been created yet.
+ *
+ * A shard without slots holds no keys, so it does not count. A resize makes the state degraded only if it is held up.
  */
 import { addressText, SLOT_COUNT } from '../../base/index.js';
 import {
@@ -17,6 +19,7 @@ import {
 } from '../../topology/index.js';
 import { NOTHING_LISTENS, OUT_OF_REACH } from '../connection/node-connection.js';
 import type { ClusterView, NodeReport } from './cluster-view.js';
+import { type ResizeSummary, summarizeResize } from './resize-summary.js';
 
 export interface ClusterSummary {
   readonly state: 'ok' | 'degraded' | 'down' | 'not begun';
@@ -26,8 +29,11 @@ export interface ClusterSummary {
   readonly version: number;
   readonly term: number;
   readonly leader: NodeId | undefined;
+  readonly replicasPerShard: number;
   readonly shards: readonly ShardSummary[];
   readonly nodes: readonly NodeSummary[];
+  /** It is undefined unless shards are being added or removed. */
+  readonly resize: ResizeSummary | undefined;
 }
 
 export interface ShardSummary {
@@ -74,7 +80,8 @@ export function summarize(view: ClusterView): ClusterSummary {
   const term = Math.max(0, ...nodes.map(({ status }) => status?.term ?? 0));
   const leader = nodes.find(({ status }) => status?.role === 'leader' && status.term === term)?.node;
   const shards = topology?.shards.map((shard) => shardSummary(shard, topology, reports)) ?? [];
-  const reasons = topology === undefined ? [] : shards.flatMap((shard) => shardReasons(shard, topology));
+  const serving = shards.filter(({ slotCount }) => slotCount > 0);
+  const reasons = topology === undefined ? [] : serving.flatMap((shard) => shardReasons(shard, topology));
   for (const report of nodes) {
     const { address, status, node } = report;
     const isMember = topology?.nodes.some((known) => known.node === node);
@@ -87,15 +94,18 @@ export function summarize(view: ClusterView): ClusterSummary {
   const clusterId = topology?.clusterId ?? nodes.find(({ status }) => status?.clusterId)?.status?.clusterId;
   if (topology === undefined && clusterId !== undefined)
     reasons.push('the reachable nodes have had no contact with a majority of the voters since startup');
+  const cluster = { leader, shards, nodes: nodes.map((report) => nodeSummary(report, topology, leader)) };
+  const resize = topology && summarizeResize(topology, nodes, cluster);
+  if (resize?.remedy !== undefined) reasons.push('the move of slots is held up');
   return {
-    state: stateOf(clusterId, shards, reasons),
+    state: stateOf(clusterId, serving, reasons),
     reasons,
     clusterId,
     version: topology?.version ?? 0,
     term,
-    leader,
-    shards,
-    nodes: nodes.map((report) => nodeSummary(report, topology, leader)),
+    replicasPerShard: topology?.replicasPerShard ?? 0,
+    ...cluster,
+    resize,
   };
 }
 

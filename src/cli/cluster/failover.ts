@@ -12,6 +12,7 @@ import { ask, connectToNode } from '../connection/node-client.js';
 import { shownValue } from '../terminal/safe-text.js';
 import { summarize } from './cluster-summary.js';
 import { type ClusterView, HARMFUL_SKEW_MS, viewCluster } from './cluster-view.js';
+import { NO_TOPOLOGY } from './cluster-watch.js';
 
 const TIMEOUT_MS = 10_000;
 const POLL_MS = 50;
@@ -78,11 +79,7 @@ export async function handOver(
 ): Promise<HandOverDone | Refusal> {
   const view = await viewCluster(asked);
   const { topology } = view;
-  if (topology === undefined)
-    return {
-      refused:
-        'None of the reachable nodes knows the cluster topology. Run `nuthatch cluster doctor` to see why.',
-    };
+  if (topology === undefined) return NO_TOPOLOGY;
   const plan = planHandOver(topology, id, to);
   if (isRefusal(plan)) return plan;
   const primary = topology.nodes.find(({ node }) => node === plan.from.node);

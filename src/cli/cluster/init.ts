@@ -1,22 +1,28 @@
 /** `nuthatch cluster init`: creates a cluster from running nodes. */
-import { readableSeconds, splitAddress } from '../../base/index.js';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { BUS_PORT_OFFSET, readableSeconds, splitAddress } from '../../base/index.js';
+import { mostShards } from '../../cluster/index.js';
 import type { ClusterStatus } from '../../server/index.js';
-import { initiatorOf, type Refusal, type TopologyNode } from '../../topology/index.js';
+import { initiatorOf, type Refusal, type TopologyNode, topologyDefaults } from '../../topology/index.js';
 import type { Access } from '../connection/flag-reader.js';
 import { type NodeAddress, nodeAddressText, reachableHost } from '../connection/node-address.js';
 import { ask, askText, connectToNode } from '../connection/node-client.js';
 import { ConnectionError, NOTHING_LISTENS, type NodeConnection } from '../connection/node-connection.js';
 import { counted, summarize } from './cluster-summary.js';
 import { isExpected, statusOf, viewCluster } from './cluster-view.js';
+import { addressOf, listed } from './wording.js';
 
 /** How long to wait for a new cluster, whose nodes first have to find each other and elect a leader. */
 const TIMEOUT_MS = 30_000;
+/** How long to wait for a node that is starting together with a listed one. */
+const START_MS = 10_000;
 const POLL_MS = 100;
 
 export interface InitPlan {
   readonly nodes: readonly NodeAddress[];
   readonly shards: number | undefined;
   readonly replicas: number;
+  readonly writeLeaseMs?: number | undefined;
   readonly access: Access;
 }
 
@@ -62,7 +68,7 @@ export function planInit(
   }
   if (problems.length > 0) return { refused: problems.join('\n') };
   const most = Math.floor(holding / (1 + replicas));
-  const wanted = shards ?? most;
+  const wanted = shards ?? defaultShards(candidates, replicas, most);
   if (wanted >= 1 && wanted <= most) return wanted;
   const least = Math.max(1, wanted);
   return {
@@ -72,15 +78,28 @@ export function planInit(
   };
 }
 
+/**
+ * On machines that run `--processes`, the default leaves some nodes as spares if that keeps the copies of each shard
+ * apart. Nodes that were started one by one are all used.
+ */
+function defaultShards(candidates: readonly Candidate[], replicas: number, most: number): number {
+  const hasMachines = candidates.some((one) => 'status' in one && one.status.machinePorts.length > 0);
+  return hasMachines ? Math.max(1, mostShards(nodesOf(candidates), replicas)) : most;
+}
+
 export function initiatorAmong(candidates: readonly Candidate[]): number {
-  const nodes = candidates.flatMap((candidate): TopologyNode[] => {
+  const nodes = nodesOf(candidates);
+  const initiator = initiatorOf(nodes);
+  return nodes.findIndex(({ node }) => node === initiator);
+}
+
+function nodesOf(candidates: readonly Candidate[]): TopologyNode[] {
+  return candidates.flatMap((candidate): TopologyNode[] => {
     if ('problem' in candidate) return [];
     const { node, incarnation, address, zone, holdsData } = candidate.status;
     const { host = '', port = 0 } = splitAddress(address) ?? {};
     return [{ node, incarnation, host, port, busPort: 0, zone, holdsData }];
   });
-  const initiator = initiatorOf(nodes);
-  return nodes.findIndex(({ node }) => node === initiator);
 }
 
 /** The result of `init` if the cluster was created but did not become ready in time. */
@@ -90,22 +109,71 @@ export interface InitLate extends Refusal {
 
 /** Creates the cluster and waits until it is ready. Rejects if a connection fails or the node rejects CLUSTER INIT. */
 export async function init(plan: InitPlan): Promise<InitDone | InitLate | Refusal> {
-  const candidates = await Promise.all(plan.nodes.map((address) => candidateAt(address, plan.access)));
+  const found = await withWholeMachines(plan.nodes, plan.access);
+  const nodes = found.map(({ node }) => node);
+  const candidates = found.map(({ candidate }) => candidate);
   const shards = planInit(candidates, plan.shards, plan.replicas);
   if (typeof shards !== 'number') return shards;
-  const names = plan.nodes.map(nodeAddressText);
-  const client = await connectTo(plan.nodes[initiatorAmong(candidates)], plan.access);
+  const lease = leaseArguments(candidates, plan.writeLeaseMs);
+  if ('refused' in lease) return lease;
+  const words = [String(shards), String(plan.replicas), ...nodes.map(nodeAddressText), ...lease];
+  const client = await connectTo(nodes[initiatorAmong(candidates)], plan.access);
   try {
-    await ask(client, ['CLUSTER', 'INIT', String(shards), String(plan.replicas), ...names], TIMEOUT_MS);
+    await ask(client, ['CLUSTER', 'INIT', ...words], TIMEOUT_MS);
   } finally {
     client.close();
   }
-  const missing = await waitUntilServed(plan.nodes, plan.access);
+  const missing = await waitUntilServed(nodes, plan.access);
   if (missing === undefined) return { shards, replicas: plan.replicas };
   return {
     isCreated: true,
     refused: `The cluster was created, but is still not ready after ${readableSeconds(TIMEOUT_MS)}: ${missing}. Run \`nuthatch cluster doctor\` to see what to do.`,
   };
+}
+
+/** Nodes of older releases accept only the default, for which the option is therefore left out. */
+function leaseArguments(
+  candidates: readonly Candidate[],
+  leaseMs: number = topologyDefaults.lease.leaseMs,
+): string[] | Refusal {
+  if (leaseMs === topologyDefaults.lease.leaseMs) return [];
+  const older = candidates.filter((one) => 'status' in one && !one.status.features.includes('exit-notices'));
+  if (older.length === 0) return ['WRITELEASE', String(leaseMs)];
+  return {
+    refused: `--write-lease needs a newer release of Nuthatch on ${listed(older.map(({ address }) => address))}. Upgrade all nodes, or omit the option.`,
+  };
+}
+
+interface Found {
+  readonly node: NodeAddress;
+  readonly candidate: Candidate;
+}
+
+/** Asks the listed nodes for their status. Each is followed by the unlisted nodes that were started together with it. */
+async function withWholeMachines(nodes: readonly NodeAddress[], access: Access): Promise<Found[]> {
+  const candidates = await Promise.all(nodes.map((node) => candidateAt(node, access)));
+  // These are the announced addresses, since the user may have several names for one machine.
+  const known = new Set(nodesOf(candidates).map(addressOf));
+  const found = nodes.flatMap((node, i) => {
+    const candidate = candidates[i];
+    const { address = '', machinePorts = [] } = 'status' in candidate ? candidate.status : {};
+    const host = splitAddress(address)?.host ?? node.host;
+    const others = machinePorts.filter((port) => !known.has(addressOf({ host, port })));
+    for (const port of others) known.add(addressOf({ host, port }));
+    return [{ node, candidate }, ...others.map((port) => startingNode(node.host, port, access))];
+  });
+  return Promise.all(found);
+}
+
+async function startingNode(host: string, port: number, access: Access): Promise<Found> {
+  // CLUSTER INIT does not compare the bus port if it is the default, and the node knows the real one.
+  const node = { host, port, busPort: port + BUS_PORT_OFFSET };
+  const endMs = performance.now() + START_MS;
+  for (;;) {
+    const candidate = await candidateAt(node, access, 'Check the log of `nuthatch start` on that machine');
+    if ('status' in candidate || performance.now() > endMs) return { node, candidate };
+    await sleep(POLL_MS);
+  }
 }
 
 /**
@@ -120,7 +188,7 @@ export async function waitUntilServed(
   for (;;) {
     const missing = await whatIsMissing(nodes, access);
     if (missing === undefined || performance.now() > endMs) return missing;
-    await new Promise((resolve) => setTimeout(resolve, POLL_MS));
+    await sleep(POLL_MS);
   }
 }
 
@@ -150,7 +218,11 @@ async function isReady(address: NodeAddress, access: Access): Promise<boolean> {
   }
 }
 
-async function candidateAt(node: NodeAddress, access: Access): Promise<Candidate> {
+async function candidateAt(
+  node: NodeAddress,
+  access: Access,
+  advice = 'Start a node there with --join, or list a different address',
+): Promise<Candidate> {
   const address = nodeAddressText(node);
   try {
     return { address, status: await statusOf(targetOf(node, access)) };
@@ -158,7 +230,7 @@ async function candidateAt(node: NodeAddress, access: Access): Promise<Candidate
     if (!isExpected(error)) throw error;
     const problem =
       error instanceof ConnectionError && error.brief === NOTHING_LISTENS
-        ? `Nothing is listening on ${address}. Start a node there with --join, or list a different address.`
+        ? `Nothing is listening on ${address}. ${advice}.`
         : (error as Error).message;
     return { address, problem };
   }

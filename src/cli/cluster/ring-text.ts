@@ -8,10 +8,12 @@
  *   14:03:07.250  shard 1: primary 127.0.0.1:7000 -> 127.0.0.1:7003 (epoch 2)
  */
 import { readableShare } from '../../base/index.js';
-import { type SlotRange, withAddresses } from '../../topology/index.js';
+import { withAddresses } from '../../topology/index.js';
 import { type Paint, wrapped } from '../terminal/text-style.js';
 import { type ClusterSummary, counted, type ShardSummary } from './cluster-summary.js';
+import { resizeSentence } from './status-text.js';
 import { clockText, type HistoryEntry } from './timeline.js';
+import { rangesText } from './wording.js';
 
 const MAX_BAR = 30;
 const INDENT = ' '.repeat(10);
@@ -30,6 +32,8 @@ export function ringText({ summary, history, nowMs }: RingFacts, columns: number
     lines.push(`The slots are not known, because ${summary.reasons.join('; ')}.`);
   const largest = Math.max(0, ...summary.shards.map(({ share }) => share));
   for (const shard of summary.shards) lines.push(...shareLines(shard, largest, columns, paint));
+  if (summary.resize !== undefined)
+    lines.push('', wrapped(`${resizeSentence(summary.resize)}.`, columns, ''));
   lines.push('', paint.bold('History'), '');
   if (history.length === 0) lines.push('The nodes have not recorded any events.');
   const addresses = new Map(summary.nodes.map(({ node, address }) => [node, address]));
@@ -50,10 +54,10 @@ function shareLines(shard: ShardSummary, largest: number, columns: number, paint
   const owner = shard.primary?.address ?? 'no primary';
   const room = columns - label.length - owner.length - 10;
   const width = Math.max(5, Math.min(MAX_BAR, room));
-  const full = largest === 0 ? 0 : Math.max(1, Math.round((shard.share / largest) * width));
+  const full = shard.share === 0 ? 0 : Math.max(1, Math.round((shard.share / largest) * width));
   const bar = `${'█'.repeat(full)}${'░'.repeat(width - full)}`;
   const share = readableShare(shard.share, 1).padStart(6);
-  const ranges = shard.slots.map(rangeText).join(' ');
+  const ranges = rangesText(shard.slots) || 'no slots';
   return [
     `${label}${paint.good(bar)} ${share}  ${owner}`,
     paint.dim(wrapped(ranges, columns, INDENT, INDENT)),
@@ -65,8 +69,4 @@ export function entryText(entry: HistoryEntry, addresses: ReadonlyMap<string, st
   const [first] = entry.nodes;
   const who = entry.isAgreed || first === undefined ? '' : `${addresses.get(first) ?? first}: `;
   return who + withAddresses(entry.text, (node) => addresses.get(node));
-}
-
-function rangeText({ first, last }: SlotRange): string {
-  return first === last ? String(first) : `${first}-${last}`;
 }

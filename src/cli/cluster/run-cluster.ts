@@ -1,5 +1,6 @@
 /** Runs the subcommands of `nuthatch cluster`. Each reads its flags, prints its result, and returns the exit code. */
-import { isRefusal, MAX_REPLICAS, MAX_SHARDS } from '../../topology/index.js';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { isRefusal, MAX_REPLICAS, MAX_SHARDS, writeLeaseRangeMs } from '../../topology/index.js';
 import { FlagReader, type TextFlags } from '../connection/flag-reader.js';
 import {
   type NodeAddress,
@@ -8,7 +9,7 @@ import {
   reachableHost,
 } from '../connection/node-address.js';
 import { ExitCode } from '../exit-codes.js';
-import { integer } from '../option-kinds.js';
+import { duration, integer } from '../option-kinds.js';
 import { shownValue } from '../terminal/safe-text.js';
 import { summarize } from './cluster-summary.js';
 import { type ClusterView, viewCluster } from './cluster-view.js';
@@ -20,18 +21,30 @@ import { ringText } from './ring-text.js';
 import { statusText } from './status-text.js';
 import { mergeTimelines } from './timeline.js';
 
+/** A step of a move pauses the writes of its source for less than this. */
+const STEP_PAUSE_MS = 500;
+
 export async function runView(what: 'status' | 'ring' | 'doctor', flags: TextFlags): Promise<ExitCode> {
   const reader = new FlagReader(flags, process.env);
   const asked = reader.askedNode();
-  return printResult(flags, reader.problems, async () =>
-    views[what](await viewCluster(asked, { maxMemory: what === 'doctor' })),
-  );
+  return printResult(flags, reader.problems, async () => {
+    const look = () => viewCluster(asked, { maxMemory: what === 'doctor' });
+    const view = await look();
+    const { state, resize } = summarize(view);
+    if (state !== 'down' || resize === undefined) return views[what](view);
+    // That pause is no outage, so it must not raise an alarm.
+    await sleep(STEP_PAUSE_MS);
+    return views[what](await look());
+  });
 }
+
+const writeLease = duration('ms', writeLeaseRangeMs);
 
 export async function runInit(names: readonly string[], flags: TextFlags): Promise<ExitCode> {
   const reader = new FlagReader(flags, process.env);
   const shards = reader.read(integer({ min: 1, max: MAX_SHARDS }), 'shards', undefined as number | undefined);
   const replicas = reader.read(integer({ min: 0, max: MAX_REPLICAS }), 'replicas', 1);
+  const writeLeaseMs = reader.read<number | undefined>(writeLease, 'write-lease', undefined);
   const access = reader.access();
   const nodes: NodeAddress[] = [];
   for (const name of names) {
@@ -42,7 +55,7 @@ export async function runInit(names: readonly string[], flags: TextFlags): Promi
     else nodes.push(node);
   }
   return printResult(flags, reader.problems, async () => {
-    const done = await init({ nodes, shards, replicas, access });
+    const done = await init({ nodes, shards, replicas, writeLeaseMs, access });
     if (isRefusal(done)) return done.refused;
     const [{ host, port }] = nodes;
     const status = views.status(await viewCluster({ host: reachableHost(host), port, ...access }));

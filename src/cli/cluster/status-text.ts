@@ -16,14 +16,17 @@ import {
   type NodeSummary,
   type ShardSummary,
 } from './cluster-summary.js';
+import type { ResizeSummary } from './resize-summary.js';
+import { shardsAre, slotsCounted } from './wording.js';
 
 export function statusText(summary: ClusterSummary, columns: number, paint: Paint): string {
-  const { state, shards, version, term, clusterId } = summary;
+  const { state, shards, version, term, clusterId, resize } = summary;
   if (state === 'not begun') return notCreated(summary, columns);
   const known = version === 0 ? 'not known yet' : `version ${version}, election term ${term}`;
   const lines = [
     verdict(summary, columns, paint),
-    ...shards.flatMap((shard) => ['', ...shardLines(shard, paint)]),
+    ...(resize === undefined ? [] : ['', wrapped(`${resizeSentence(resize)}.`, columns, '')]),
+    ...shards.flatMap((shard) => ['', ...shardLines(shard, resize, paint)]),
     '',
     ...nodeLines(summary, columns),
     row('topology', known, columns),
@@ -34,13 +37,34 @@ export function statusText(summary: ClusterSummary, columns: number, paint: Pain
 
 export function verdict(summary: ClusterSummary, columns: number, paint: Paint): string {
   const { state, reasons, shards, nodes } = summary;
-  const replicas = Math.max(0, ...shards.map((shard) => shard.replicas.length));
+  // A shard has an extra replica while one of its replicas moves to another machine.
+  const replicas = Math.min(
+    summary.replicasPerShard,
+    Math.max(0, ...shards.map((shard) => shard.replicas.length)),
+  );
   const parts = `${counted(shards.length, 'shard')} with ${counted(replicas, 'replica')} each on `;
   const size = `${shards.length === 0 ? '' : parts}${counted(nodes.length, 'node')}`;
   const why = reasons.length === 0 ? '' : `: ${reasons.join('; ')}`;
   const color = state === 'ok' ? paint.good : state === 'degraded' ? paint.warn : paint.bad;
   const text = wrapped(`${state}  ${size}${why}`, columns, '  ');
   return color(state) + text.slice(state.length);
+}
+
+/** Describes a resize in one or two sentences, without the final full stop. */
+export function resizeSentence({ adding, removing, slotsLeft, step, waitingFor }: ResizeSummary): string {
+  const what =
+    removing.length > 0 ? `${shardsAre(removing)} being removed` : `${shardsAre(adding)} being added`;
+  const left = slotsLeft === 0 ? 'no slots' : slotsCounted(slotsLeft);
+  const state = `${what}, with ${left} left to move`;
+  if (step !== undefined && step.progress > 0)
+    return `${state}. Shard ${step.source} has copied ${Math.floor(100 * step.progress)}% of its part to shard ${step.target}`;
+  return waitingFor === undefined ? state : `${state}. The move is waiting, because ${waitingFor}`;
+}
+
+/** Returns ", being added", ", being removed" or an empty string. */
+function resizeNote(id: number, resize: ResizeSummary | undefined): string {
+  if (resize?.removing.includes(id)) return ', being removed';
+  return resize?.adding.includes(id) ? ', being added' : '';
 }
 
 function notCreated({ nodes }: ClusterSummary, columns: number): string {
@@ -57,14 +81,17 @@ function notCreated({ nodes }: ClusterSummary, columns: number): string {
   return `${lines.join('\n')}\n`;
 }
 
-function shardLines({ id, share, epoch, writes, primary, replicas }: ShardSummary, paint: Paint): string[] {
+function shardLines(shard: ShardSummary, resize: ResizeSummary | undefined, paint: Paint): string[] {
+  const { id, share, epoch, writes, primary, replicas } = shard;
+  const slots = share === 0 ? 'no slots' : `${readableShare(share, 1)} of the slots`;
+  const noPrimary = share === 0 ? 'no primary' : 'no primary: the keys of this shard are lost or unreachable';
   const width = Math.max(...[primary, ...replicas].map((copy) => copy?.address.length ?? 0));
   const lineOf = (part: string, copy: CopySummary, words: string) =>
     `  ${paint.dim(part)}  ${copy.address.padEnd(width)}  ${words}`;
   return [
-    `${paint.bold(`shard ${id}`)}   ${readableShare(share, 1)} of the slots, epoch ${epoch}`,
+    `${paint.bold(`shard ${id}`)}   ${slots}, epoch ${epoch}${resizeNote(id, resize)}`,
     primary === undefined
-      ? `  ${paint.bad('no primary: the keys of this shard are lost or unreachable')}`
+      ? `  ${paint.bad(noPrimary)}`
       : lineOf('primary', primary, writesWords(writes, paint)),
     ...replicas.map((replica) => lineOf('replica', replica, replicaWords(replica, paint))),
   ];

@@ -1,0 +1,120 @@
+/** Derives from the replies of the nodes how far a resize has come, and what it is waiting for. */
+import {
+  copiesKeys,
+  isLeaving,
+  isResizing,
+  nextMove,
+  nodesWithout,
+  pendingMoves,
+  slotCount,
+  type Topology,
+} from '../../topology/index.js';
+import type { ClusterSummary, ShardSummary } from './cluster-summary.js';
+import type { NodeReport } from './cluster-view.js';
+import { addressOf, listed } from './wording.js';
+
+export interface ResizeSummary {
+  /** The new shards that still have to receive slots. */
+  readonly adding: readonly number[];
+  readonly removing: readonly number[];
+  readonly slotsLeft: number;
+  readonly copiesKeys: boolean;
+  /** The slots that move next. It is undefined if only shards without slots remain to be removed. */
+  readonly step: ResizeStep | undefined;
+  /** Why the step is waiting or had to start again, as a clause without a capital letter or a full stop. */
+  readonly waitingFor: string | undefined;
+  /** What the operator can do. It is set only if the resize is held up by a fault, and omits its full stop. */
+  readonly remedy: string | undefined;
+}
+
+export interface ResizeStep {
+  readonly source: number;
+  readonly target: number;
+  readonly slots: number;
+  /** How much of this step has been copied, from 0 to 1. */
+  readonly progress: number;
+  readonly copiedBytes: number;
+}
+
+type Cluster = Pick<ClusterSummary, 'shards' | 'nodes' | 'leader'>;
+type Obstacle = Pick<ResizeSummary, 'waitingFor' | 'remedy'>;
+
+/** Returns undefined if no shard is being added or removed. */
+export function summarizeResize(
+  topology: Topology,
+  reports: readonly NodeReport[],
+  cluster: Cluster,
+): ResizeSummary | undefined {
+  if (!isResizing(topology)) return undefined;
+  const removing = topology.shards.filter(isLeaving).map(({ id }) => id);
+  const next = nextMove(topology);
+  const primary = cluster.shards.find(({ id }) => id === next?.source)?.primary;
+  const status = reports.find(({ node }) => node === primary?.node)?.status;
+  const move = status?.version === topology.version ? status.move : undefined;
+  const involved = next === undefined ? removing : [next.source, next.target];
+  const waitingFor =
+    move?.reason ??
+    (move?.phase === 'preparing' ? `shard ${move.target} is not ready for the slots yet` : undefined);
+  return {
+    adding: shardsBeingAdded(topology),
+    removing,
+    slotsLeft: pendingMoves(topology).reduce((sum, { ranges }) => sum + slotCount(ranges), 0),
+    copiesKeys: copiesKeys(topology),
+    step: next && {
+      source: next.source,
+      target: next.target,
+      slots: slotCount(next.ranges),
+      progress: move?.progress ?? 0,
+      copiedBytes: move?.copiedBytes ?? 0,
+    },
+    ...(obstacle(topology, cluster, involved) ?? { waitingFor, remedy: undefined }),
+  };
+}
+
+/** Only a new shard receives slots from a shard that stays. */
+export function shardsBeingAdded(topology: Topology): number[] {
+  const staying = new Set(topology.shards.filter((shard) => !isLeaving(shard)).map(({ id }) => id));
+  const moves = pendingMoves(topology).filter(({ source }) => staying.has(source));
+  return [...new Set(moves.map(({ target }) => target))];
+}
+
+/** Finds the members that run a release which cannot move slots. */
+export function olderRelease(topology: Topology): { waitingFor: string; remedy: string } | undefined {
+  const older = nodesWithout(topology, 'slot-moves').map(addressOf);
+  if (older.length === 0) return undefined;
+  return {
+    waitingFor: `${listed(older)} ${older.length === 1 ? 'runs' : 'run'} an older release of Nuthatch, which cannot move slots`,
+    remedy:
+      'Upgrade all nodes, one at a time. If a node is gone for good, remove it with `nuthatch cluster forget`',
+  };
+}
+
+function obstacle(topology: Topology, cluster: Cluster, involved: readonly number[]): Obstacle | undefined {
+  const voters = cluster.nodes.filter(({ isVoter }) => isVoter);
+  const silent = voters.filter(({ isHere }) => !isHere).map(({ address }) => address);
+  if (cluster.leader === undefined && 2 * silent.length >= voters.length)
+    return {
+      waitingFor: 'a majority of the voters does not answer',
+      remedy: `Restart ${listed(silent)} with the original --data directories, or repair the network`,
+    };
+  const shards = cluster.shards.filter(({ id }) => involved.includes(id));
+  const hasSpare = cluster.nodes.some(({ part, isHere }) => part === 'spare' && isHere);
+  const needsReplica = ({ id, slotCount, replicas }: ShardSummary): boolean =>
+    id === nextMove(topology)?.target &&
+    slotCount === 0 &&
+    topology.replicasPerShard > 0 &&
+    !replicas.some(({ isHere }) => isHere);
+  const orphan = shards.find(({ primary }) => primary?.isHere !== true);
+  if (orphan !== undefined)
+    return {
+      waitingFor: `shard ${orphan.id} has no primary that answers`,
+      remedy: `If no other node takes over, restart ${orphan.primary?.address ?? 'the nodes of that shard'}, or start a new node with --join`,
+    };
+  const lonely = hasSpare ? undefined : shards.find(needsReplica);
+  if (lonely !== undefined)
+    return {
+      waitingFor: `shard ${lonely.id} needs a replica, and no node is free`,
+      remedy: 'Restart the missing node, or start a new one with --join',
+    };
+  return olderRelease(topology);
+}

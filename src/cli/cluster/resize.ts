@@ -1,0 +1,116 @@
+/**
+ * `nuthatch cluster add-shard` and `remove-shard`: request a resize, and follow it until it is complete.
+ *
+ * The request changes the plan in the topology, and the primaries carry that plan out by themselves. This command only
+ * watches them, so the resize does not depend on it, nor on the node that it talks to.
+ */
+import { readableSeconds } from '../../base/index.js';
+import { isLeaving, isRefusal, isSameLife, type Refusal, type Topology } from '../../topology/index.js';
+import type { AskedNode } from '../connection/flag-reader.js';
+import { RefusedError } from '../connection/node-client.js';
+import { ConnectionError } from '../connection/node-connection.js';
+import { summarize } from './cluster-summary.js';
+import { ClusterWatch } from './cluster-watch.js';
+import { planResize, type ResizePlan, type ResizeRequest } from './resize-plan.js';
+import type { ResizeSummary } from './resize-summary.js';
+import { shardsAre } from './wording.js';
+
+/** How long to wait for nodes that are joining, for the effect of a request, and for the end of the last step. */
+const SETTLE_MS = 5_000;
+const MAX_REQUESTS = 3;
+/** The command gives up when a fault has held the resize up for this long. The cluster repairs most faults sooner. */
+const BLOCKED_MS = 120_000;
+
+export interface PreparedResize {
+  readonly watch: ClusterWatch;
+  readonly plan: ResizePlan;
+}
+
+/** Plans the resize, without changing anything. Rejects with the same errors as `viewCluster`. */
+export async function prepareResize(
+  asked: AskedNode,
+  request: ResizeRequest,
+): Promise<PreparedResize | Refusal> {
+  const watch = await ClusterWatch.start(asked, { info: true });
+  if (isRefusal(watch)) return watch;
+  const isQuiet = () => summarize(watch.view).leader !== undefined && !isAnyNodeJoining(watch);
+  await watch.until(isQuiet, SETTLE_MS, { info: true });
+  const plan = planResize(watch.view, watch.topology, request);
+  return isRefusal(plan) ? plan : { watch, plan };
+}
+
+function isAnyNodeJoining({ view, topology }: ClusterWatch): boolean {
+  return view.nodes.some(({ status }) => status && !topology.nodes.some((node) => isSameLife(node, status)));
+}
+
+/** Resolves with undefined when the resize is complete, and otherwise with the reason. */
+export async function carryOut(
+  { watch, plan }: PreparedResize,
+  onProgress: (resize: ResizeSummary) => void,
+  blockedMs = BLOCKED_MS,
+): Promise<Refusal | undefined> {
+  const ids = plan.shards.map(({ id }) => id);
+  if (!plan.isInProgress && !(await request(watch, plan)))
+    return { refused: 'The request has not taken effect. Run `nuthatch cluster doctor` to see why.' };
+  for (let unblockedAtMs = performance.now(); ; await watch.next()) {
+    if (!isPlanned(watch.topology, plan))
+      return {
+        refused: `${shardsAre(ids, 'was', 'were')} not added, because \`remove-shard\` has canceled that.`,
+      };
+    const { resize } = summarize(watch.view);
+    if (resize === undefined) break;
+    onProgress(resize);
+    if (resize.remedy === undefined) unblockedAtMs = performance.now();
+    else if (performance.now() - unblockedAtMs >= blockedMs)
+      return {
+        refused: `The move has been held up for ${readableSeconds(blockedMs)}, because ${resize.waitingFor}. ${resize.remedy}. The move will then continue by itself.`,
+      };
+  }
+  // The last step has ended an epoch, so its source needs a moment to get the write lease again.
+  await watch.until(() => isSettled(watch), SETTLE_MS);
+  return undefined;
+}
+
+/** Returns whether the request has taken effect. If its outcome is lost, the topology shows whether to send it again. */
+async function request(watch: ClusterWatch, plan: ResizePlan): Promise<boolean> {
+  const { version } = watch.topology;
+  const words = [
+    'CLUSTER',
+    ...(plan.action === 'add'
+      ? ['ADDSHARDS', String(plan.shards.length)]
+      : ['REMOVESHARDS', ...plan.shards.map(({ id }) => String(id))]),
+    ...(plan.copiesKeys ? [] : ['NOCOPY']),
+  ];
+  const hasEffect = () => watch.topology.version > version && isPlanned(watch.topology, plan);
+  for (let sent = 1; ; sent++) {
+    try {
+      await watch.send(words);
+    } catch (error) {
+      if (!isOutcomeUnknown(error)) throw error;
+      if (await watch.until(hasEffect, SETTLE_MS)) return true;
+      if (sent === MAX_REQUESTS) throw error;
+      continue;
+    }
+    return watch.until(hasEffect, SETTLE_MS);
+  }
+}
+
+function isOutcomeUnknown(error: unknown): boolean {
+  return (
+    error instanceof ConnectionError ||
+    (error instanceof RefusedError && /may or may not/.test(error.message))
+  );
+}
+
+/** Returns whether the shards are, or are going to be, as the plan wants them. */
+function isPlanned({ shards }: Topology, plan: ResizePlan): boolean {
+  const stays = (id: number) => shards.some((shard) => shard.id === id && !isLeaving(shard));
+  return plan.shards.every(({ id }) => stays(id) === (plan.action === 'add'));
+}
+
+function isSettled({ view, topology }: ClusterWatch): boolean {
+  const isCurrent = view.nodes.every(
+    ({ status }) => status === undefined || status.version >= topology.version,
+  );
+  return isCurrent && summarize(view).state !== 'down';
+}
