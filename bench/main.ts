@@ -10,6 +10,7 @@ const benches: Record<string, string> = {
   node: 'the server, compared with Redis, Valkey and memcached: CPU, memory and latency',
   lru: 'the in-process cache nuthatch/lru, compared with lru-cache',
   replication: 'the cost of a replica for its primary',
+  move: 'how long it takes to move slots to a new shard, compared with Valkey',
   values: 'the cost of serializers, and of the check for values that JSON would change',
   tags: 'what tags cost, on a Nuthatch node and on Redis',
   client: 'the client library, compared with ioredis, node-redis, bentocache and cacheable',

@@ -17,6 +17,13 @@ export class OptionChecks {
     return value;
   }
 
+  integer(name: string, text: string, least: number): number {
+    const value = Number(text);
+    if (!Number.isInteger(value) || value < least)
+      this.problems.push(`--${name} must be a whole number of at least ${least}, but is "${text}".`);
+    return value;
+  }
+
   numbers(name: string, texts: readonly string[], least: number): number[] {
     if (texts.length === 0) this.problems.push(`--${name} needs one or more numbers of at least ${least}.`);
     return texts.map((text) => this.number(name, text, least));

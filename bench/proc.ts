@@ -33,11 +33,21 @@ export function residentBytes(pid: number, which: 'VmRSS' | 'VmHWM' = 'VmRSS'): 
   return Number(match[1]) * 1024;
 }
 
+/** CPU time of the child processes that have ended, in milliseconds. */
+export function childrenCpuMs(pid: number): number {
+  const fields = statFields(pid);
+  return (Number(fields[13]) + Number(fields[14])) * MS_PER_TICK;
+}
+
 function cpuMsFromTicks(pid: number): number {
+  const fields = statFields(pid);
+  return (Number(fields[11]) + Number(fields[12])) * MS_PER_TICK;
+}
+
+function statFields(pid: number): string[] {
   const text = readFileSync(`/proc/${pid}/stat`, 'latin1');
   // The name in the second field may contain blanks and parentheses, so fields are counted after its last one.
-  const fields = text.slice(text.lastIndexOf(')') + 2).split(' ');
-  return (Number(fields[11]) + Number(fields[12])) * MS_PER_TICK;
+  return text.slice(text.lastIndexOf(')') + 2).split(' ');
 }
 
 function readOrNothing(path: string): string | undefined {

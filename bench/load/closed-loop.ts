@@ -8,10 +8,15 @@
 import { cpuMs } from '../proc.js';
 import { answerAsChild, askChild } from '../processes.js';
 import { SeededRandom } from '../random.js';
+import { waitForInfo } from './admin-client.js';
 import { LoadConnections } from './connections.js';
 import { LatencyHistogram } from './latency-histogram.js';
 import type { Dialect } from './reply-scanner.js';
-import { Fill, type RequestSource, Tape, type Traffic } from './requests.js';
+import { Fill, KEY_BYTES, type RequestSource, Tape, type Traffic } from './requests.js';
+
+const ANSWER_MS = 30_000;
+const FILL_CONNECTIONS = 8;
+const FILL_PIPELINE_BYTES = 32 * 1024;
 
 export interface ClosedLoopJob {
   readonly dialect: Dialect;
@@ -47,6 +52,17 @@ export interface ClosedLoopResult {
 /** Runs the job in a child process on `core`. */
 export function runClosedLoop(core: number, job: ClosedLoopJob): Promise<ClosedLoopResult> {
   return askChild(core, new URL(import.meta.url), job, ['--max-semi-space-size=64']);
+}
+
+/** Writes the first `keys` keys to a RESP server, as fast as it takes them. Rejects if a write fails. */
+export async function fillKeys(port: number, keys: number, valueBytes: number): Promise<void> {
+  const info = await waitForInfo(port, () => true, ANSWER_MS);
+  const pipeline = Math.ceil(FILL_PIPELINE_BYTES / (KEY_BYTES + valueBytes));
+  const { errors, firstError } = await runClosedLoop(1, {
+    ...{ dialect: 'resp', port, serverPid: Number(info.get('process_id')), connections: FILL_CONNECTIONS },
+    ...{ pipeline, valueBytes, keys, seed: 1, work: { kind: 'fill', firstKey: 0, lifetimeS: 0 } },
+  });
+  if (errors > 0) throw new Error(`${errors} writes have failed, the first with: ${firstError}`);
 }
 
 interface Window {

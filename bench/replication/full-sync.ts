@@ -4,24 +4,22 @@
  *   create the cluster ── SIGKILL the replica ── fill the primary ── start the replica again ─── until it is online
  *                                                                     └─ both loops are probed ──────────┘
  *
- * The start of the replica's process, which compiles its code, is not counted.
+ * The duration includes the start of the replica's process. The pauses during that start, in which it compiles its
+ * code, are not counted.
  */
 import { spawnSync } from 'node:child_process';
 import { join } from 'node:path';
 import { freePort } from '../../test/harness/servers.js';
 import { AdminClient, waitForInfo } from '../load/admin-client.js';
-import { runClosedLoop } from '../load/closed-loop.js';
+import { fillKeys } from '../load/closed-loop.js';
 import { judgeBlocks } from '../node/blocks.js';
 import { Probe } from '../node/probe.js';
 import { removeDirectory, spawnPinned, stopChild, temporaryDirectory } from '../processes.js';
 
-const VALUE_BYTES = 1024;
 const MIB = 2 ** 20;
 const START_DEADLINE_MS = 30_000;
 const SYNC_DEADLINE_MS = 600_000;
 const FIRST_MOMENTS_MS = 1_000;
-const CONNECTIONS = 50;
-const PIPELINE = 16;
 
 interface Member {
   readonly port: number;
@@ -31,7 +29,7 @@ interface Member {
 }
 
 /** Returns one line of figures. */
-export async function runFullSync(program: string, mib: number): Promise<string> {
+export async function runFullSync(program: string, mib: number, valueBytes: number): Promise<string> {
   const directory = temporaryDirectory();
   const members = await newMembers(directory, program);
   const [primary, replica, witness] = members;
@@ -44,7 +42,7 @@ export async function runFullSync(program: string, mib: number): Promise<string>
     await waitForInfo(primary.port, isOnline, START_DEADLINE_MS);
     children.get(replica)?.kill('SIGKILL');
     await waitForInfo(primary.port, (info) => !isOnline(info), START_DEADLINE_MS);
-    await fill(primary.port, mib);
+    await fillKeys(primary.port, Math.ceil((mib * MIB) / valueBytes), valueBytes);
     const pid = Number((await infoOf(primary.port)).get('process_id'));
     await primary.probe.report(pid);
     const startedMs = Date.now();
@@ -64,7 +62,7 @@ export async function runFullSync(program: string, mib: number): Promise<string>
     );
     const worst = (figures: typeof atPrimary): string =>
       `${figures?.longest[0]?.ownMs.toFixed(1) ?? 'less than 2'} ms`;
-    return `full sync of ${mib} MiB in ${seconds.toFixed(1)} s: the longest pause was ${worst(atPrimary)} on the primary and ${worst(atReplica)} on the replica`;
+    return `full sync of ${mib} MiB in values of ${valueBytes} bytes took ${seconds.toFixed(1)} s: the longest pause was ${worst(atPrimary)} on the primary and ${worst(atReplica)} on the replica`;
   } finally {
     for (const member of [primary, replica, witness]) {
       const child = children.get(member);
@@ -100,16 +98,6 @@ function start({ probe, arguments: args }: Member) {
     stdio: 'ignore',
     env,
   });
-}
-
-async function fill(port: number, mib: number): Promise<void> {
-  const keys = Math.ceil((mib * MIB) / VALUE_BYTES);
-  const pid = Number((await infoOf(port)).get('process_id'));
-  const result = await runClosedLoop(1, {
-    ...{ dialect: 'resp', port, serverPid: pid, connections: CONNECTIONS, pipeline: PIPELINE },
-    ...{ valueBytes: VALUE_BYTES, keys, seed: 1, work: { kind: 'fill', firstKey: 0, lifetimeS: 0 } },
-  });
-  if (result.errors > 0) throw new Error(`${result.errors} errors, the first: ${result.firstError}`);
 }
 
 function isOnline(info: ReadonlyMap<string, string>): boolean {

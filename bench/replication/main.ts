@@ -49,6 +49,13 @@ interface Turn {
 }
 
 export async function run(options: ReplicationBenchOptions): Promise<number> {
+  const { onlySync, fullSyncMib, syncValueBytes } = options;
+  if (!onlySync) await runWrites(options);
+  if (fullSyncMib > 0) console.log(await runFullSync(program, fullSyncMib, syncValueBytes));
+  return 0;
+}
+
+async function runWrites(options: ReplicationBenchOptions): Promise<void> {
   const [lonePort, clusterPort] = [await freePort(), await freePort()];
   const children = [
     spawnPinned(
@@ -93,8 +100,6 @@ export async function run(options: ReplicationBenchOptions): Promise<number> {
   } finally {
     for (const child of children) await stopChild(child);
   }
-  if (options.fullSyncMib > 0) console.log(await runFullSync(program, options.fullSyncMib));
-  return 0;
 }
 
 /** Waits until INFO reports the expected state. */

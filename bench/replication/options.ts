@@ -13,6 +13,9 @@ export interface ReplicationBenchOptions {
   readonly firstReads: boolean;
   /** Amount of data for the full sync; 0: none. */
   readonly fullSyncMib: number;
+  readonly syncValueBytes: number;
+  /** Whether to run nothing but the full sync. */
+  readonly onlySync: boolean;
 }
 
 export const help = `npm run bench -- replication: the cost of a replica for its primary
@@ -33,7 +36,9 @@ Options
   --rounds N           The number of rounds (default: 5).
   --seconds S          How long each node is measured per round (default: 2).
   --no-first-reads     Skip part 1.
-  --full-sync MIB      The amount of data in part 3 (default: 1024). 0 skips that part.`;
+  --full-sync MIB      The amount of data in part 3 (default: 1024). 0 skips that part.
+  --sync-value N       The size of a value in part 3, in bytes (default: 1024).
+  --only-sync          Skip parts 1 and 2.`;
 
 /** Returns the options, all problems together, or 'help'. */
 export function parseOptions(given: string[]): Parsed<ReplicationBenchOptions> {
@@ -49,6 +54,8 @@ function resolve(values: ReturnType<typeof parse>, checks: OptionChecks): Replic
     seconds: checks.number('seconds', values.seconds ?? '2', 0.1),
     firstReads: values['no-first-reads'] !== true,
     fullSyncMib: checks.number('full-sync', values['full-sync'] ?? '1024', 0),
+    syncValueBytes: checks.integer('sync-value', values['sync-value'] ?? '1024', 1),
+    onlySync: values['only-sync'] === true,
   };
 }
 
@@ -64,6 +71,8 @@ function parse(given: string[]) {
       rounds: text,
       seconds: text,
       'full-sync': text,
+      'sync-value': text,
+      'only-sync': { type: 'boolean' },
       'no-first-reads': { type: 'boolean' },
     },
   }).values;
