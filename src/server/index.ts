@@ -1,5 +1,6 @@
 export { DEFAULT_STOP_MS } from '../cluster/index.js';
 export { MIN_SECRET_LENGTH } from './bus/cluster-secret.js';
+export type { ResizeOptions } from './cluster/cluster-admin.js';
 export {
   type ClusterOptions,
   clusterDefaults,
@@ -12,6 +13,7 @@ export type {
   CopyStatus,
   FollowerStatus,
   MemberStatus,
+  MoveStatus,
 } from './cluster/serving/cluster-status.js';
 export type { TimelineEntry } from './cluster/timeline.js';
 export { availableCores } from './config/available-cores.js';

@@ -1,6 +1,6 @@
 /** Starts and stops a node. After `drain` or `stop`, the node no longer keeps the process alive. */
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { FirstPlan } from './cluster/cluster-admin.js';
+import type { FirstPlan, ResizeOptions } from './cluster/cluster-admin.js';
 import { joinCluster } from './cluster/join-cluster.js';
 import { handOverBeforeShutdown } from './cluster/run-hand-over.js';
 import type { SendableExitNotice } from './cluster/send-exit-notice.js';
@@ -80,6 +80,26 @@ export interface ClusterControl {
    *   says why the hand-over failed.
    */
   handOver(to?: string): Promise<string | undefined>;
+  /**
+   * Adds shards on free nodes. Their slots then move to them in the background, for as long as `status` reports
+   * `isResizing`.
+   *
+   * @param count The number of new shards. Each needs a free node for its primary, and one for each replica.
+   * @param options Pass `{ copy: false }` to move the slots without their keys.
+   * @returns A promise that resolves to `undefined` once the cluster has agreed to the change. Otherwise, it resolves to
+   *   a string that says why the change was refused.
+   */
+  addShards(count: number, options?: ResizeOptions): Promise<string | undefined>;
+  /**
+   * Moves the slots of shards to the other shards in the background, and then removes the shards. Unlike
+   * `nuthatch cluster remove-shard`, this method does not check whether the other shards have enough memory.
+   *
+   * @param ids The ids of the shards to remove.
+   * @param options Pass `{ copy: false }` to move the slots without their keys.
+   * @returns A promise that resolves to `undefined` once the cluster has agreed to the change. Otherwise, it resolves to
+   *   a string that says why the change was refused.
+   */
+  removeShards(ids: readonly number[], options?: ResizeOptions): Promise<string | undefined>;
 }
 
 /** The options of `RunningNode.drain`. */

@@ -33,9 +33,8 @@ export const MAX_ZONE_LENGTH = 64;
 /** A lease shorter than a heartbeat cannot be renewed. After a failure the shard has no writer for this long. */
 const MIN_LEASE_MS = 50;
 const MAX_LEASE_MS = 60_000;
-
-/** The write leases that an operator may choose for a new cluster. */
-export const writeLeaseRangeMs = Object.freeze({ min: 500, max: MAX_LEASE_MS });
+/** The write leases that an operator may choose. A proposal waits at most 5 s for the grants of one to expire. */
+export const writeLeaseRangeMs = Object.freeze({ min: 500, max: 5_000 });
 /** Worse clocks are broken. */
 const MAX_DRIFT_PERMILLE = 500;
 const MAX_SLACK_MS = 10_000;
