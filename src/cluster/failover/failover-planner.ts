@@ -17,7 +17,10 @@ import {
   type TopologyChange,
   type TopologyNode,
 } from '../../topology/index.js';
+import { freeNodes, Machines } from './machines.js';
 import { type ClusterHealth, type PlanOptions, whyGivenUp, whyGone } from './planner-inputs.js';
+import { isDrained, ReplicaPlanner, replicaCount } from './replica-planner.js';
+import { Spares } from './spares.js';
 import { VoterPlanner } from './voter-planner.js';
 
 /**
@@ -36,10 +39,10 @@ export class Planner {
   readonly #options: PlanOptions;
   protected readonly health: ClusterHealth;
   readonly #nodes: ReadonlyMap<NodeId, TopologyNode>;
-  /** Nodes with a copy of some shard. */
-  readonly #serving: ReadonlySet<NodeId | undefined>;
-  /** Nodes that are alive and have no copy; this plan takes from them. */
-  readonly #free: TopologyNode[];
+  readonly #machines: Machines;
+  /** The nodes for data that have no copy of a shard, whether or not they are alive. */
+  readonly #free: ReadonlySet<TopologyNode>;
+  readonly #spares: Spares;
   readonly #wasAnyFree: boolean;
 
   constructor(topology: Topology, health: ClusterHealth, options: PlanOptions) {
@@ -47,16 +50,10 @@ export class Planner {
     this.#options = options;
     this.health = health;
     this.#nodes = new Map(topology.nodes.map((node) => [node.node, node]));
-    const serving = new Set<NodeId | undefined>();
-    for (const { primary, replicas } of topology.shards) {
-      serving.add(primary?.node);
-      for (const { node } of replicas) serving.add(node);
-    }
-    this.#serving = serving;
-    this.#free = topology.nodes.filter(
-      (node) => node.holdsData && !serving.has(node.node) && health.stateOf(node) === 'alive',
-    );
-    this.#wasAnyFree = this.#free.length > 0;
+    this.#machines = new Machines(this.#nodes);
+    this.#free = new Set(freeNodes(topology));
+    this.#spares = new Spares([...this.#free].filter((node) => health.stateOf(node) === 'alive'));
+    this.#wasAnyFree = this.#spares.nodes.size > 0;
   }
 
   plan(): TopologyChange[] {
@@ -66,7 +63,7 @@ export class Planner {
     const orphans = shards.filter(isOrphan);
     // Free nodes go first to shards without a primary, then to those with the fewest replicas.
     const others = shards
-      .filter((shard) => !isOrphan(shard))
+      .filter((shard) => !isOrphan(shard) && !isDrained(shard, this.#topology))
       .map((shard) => ({ shard, reachable: this.#reachable(shard) }))
       .sort((a, b) => a.reachable - b.reachable || a.shard.id - b.shard.id);
     const takeovers = orphans.map((shard) => this.#planPrimary(shard));
@@ -81,6 +78,16 @@ export class Planner {
           health.lostForMs(shard) < this.#options.rehomeAfterMs,
       );
     const voters = new VoterPlanner(this.#topology, health, this.#options);
+    const replicas = new ReplicaPlanner({
+      topology: this.#topology,
+      health,
+      options: this.#options,
+      machines: this.#machines,
+      spares: this.#spares,
+      shards: others.map(({ shard }) => shard),
+      isFailingOver: orphans.length > 0,
+      isDead: (copy) => this.isDead(copy),
+    });
     return [
       ...voters.settle(),
       ...(isFailingOver ? [] : voters.plan()),
@@ -88,7 +95,7 @@ export class Planner {
       ...nodes.flatMap((node) => this.#planNode(node)),
       ...this.planRemovals(),
       ...takeovers.flat(),
-      ...others.flatMap(({ shard }) => this.#planReplicas(shard)),
+      ...replicas.plan(),
       ...release,
     ];
   }
@@ -107,12 +114,10 @@ export class Planner {
     return isSameLife(this.#nodes.get(life.node), life);
   }
 
-  /** Takes a free node for a copy of the shard, if possible from a zone without one. */
-  #takeFree({ primary, replicas }: Shard): TopologyNode | undefined {
-    if (this.#free.length === 0) return undefined;
-    const zones = new Set([primary, ...replicas].map((copy) => copy && this.#nodes.get(copy.node)?.zone));
-    const elsewhere = this.#free.findIndex(({ zone }) => !zones.has(zone));
-    return this.#free.splice(Math.max(0, elsewhere), 1)[0];
+  #takeFree(shard: Shard): TopologyNode | undefined {
+    const spare = this.#spares.bestFor(this.#machines.spreadOf(shard));
+    if (spare !== undefined) this.#spares.take(spare);
+    return spare;
   }
 
   #planNewNodes(): TopologyChange[] {
@@ -149,11 +154,13 @@ export class Planner {
   /** Removes nodes that are gone for long, have no copy and do not vote. */
   protected planRemovals(): TopologyChange[] {
     const { nodes, voters, previousVoters } = this.#topology;
-    const isNeeded = (id: NodeId): boolean =>
-      this.#serving.has(id) || voters.includes(id) || previousVoters.includes(id);
+    const isNeeded = (node: TopologyNode): boolean =>
+      (node.holdsData && !this.#free.has(node)) ||
+      voters.includes(node.node) ||
+      previousVoters.includes(node.node);
     return nodes.flatMap((node) => {
       const why = whyGivenUp(node, this.health, this.#options.forgetAfterMs, this.#options);
-      if (why === undefined || isNeeded(node.node)) return [];
+      if (why === undefined || isNeeded(node)) return [];
       return [{ kind: 'node-left', life: lifeOf(node), reason: `${node.node} ${why}` } as const];
     });
   }
@@ -190,31 +197,6 @@ export class Planner {
   }
 
   /**
-   * Adds a free node to a shard that lacks a replica. A dead replica that is not in sync makes room for it; if it comes
-   * back, it can be added again.
-   */
-  #planReplicas(shard: Shard): TopologyChange[] {
-    const { id, epoch, replicas } = shard;
-    const wanted = this.#topology.replicasPerShard;
-    const without = (replica: Replica, reason: string): TopologyChange[] => [
-      { kind: 'remove-replica', shard: id, epoch, replica: lifeOf(replica), reason },
-    ];
-    const dead = replicas.find((replica) => !replica.isInSync && this.isDead(replica));
-    if (replicas.length > wanted) {
-      const spare = dead ?? replicas.find(({ isInSync }) => !isInSync) ?? (replicas.at(-1) as Replica);
-      return without(spare, `shard ${id} has ${replicaCount(replicas.length)}, but needs only ${wanted}`);
-    }
-    if (replicas.length === wanted && dead === undefined) return [];
-    const free = this.#takeFree(shard);
-    if (free === undefined) return [];
-    // One change at a time: if the removal is refused, the addition would make one replica too many.
-    if (replicas.length === wanted)
-      return without(dead as Replica, `${dead?.node} is dead, and ${free.node} is free to replace it`);
-    const reason = `shard ${id} has ${replicas.length} of ${wanted} replicas, and ${free.node} is free`;
-    return [{ kind: 'add-replica', shard: id, epoch, replica: lifeOf(free), reason }];
-  }
-
-  /**
    * Frees a node for the shard that has the fewest replicas, or for `stranded`, which has no copy at all: removes a
    * replica from the shard with the most, if that one has at least two more. Its primary must be alive, since otherwise
    * the replica may have to take its place. `others` are ordered by their number of replicas.
@@ -224,8 +206,18 @@ export class Planner {
     const { rehomeAfterMs } = this.#options;
     const least = stranded === undefined ? others[0] : { shard: stranded, reachable: -1 };
     if (least === undefined || this.#wasAnyFree) return [];
+    // A shard with one replica too many is relocating it, which frees a node anyway.
+    const { replicasPerShard } = this.#topology;
+    if (stranded === undefined && others.some(({ shard }) => shard.replicas.length > replicasPerShard))
+      return [];
+    const living = least.shard.replicas.filter((one) => !this.isDead(one));
+    const spread = this.#machines.spreadOf(least.shard, living);
+    // A node on a machine that the shard already uses would be given back to its old shard.
+    const isUseful = (one: Replica): boolean =>
+      stranded !== undefined || spread.suits(this.#machines.nodeOf(one));
     const most = others.findLast(
-      ({ shard, reachable }) => reachable - least.reachable >= 2 && health.hasPrimary(shard),
+      ({ shard, reachable }) =>
+        reachable - least.reachable >= 2 && health.hasPrimary(shard) && shard.replicas.some(isUseful),
     );
     if (most === undefined) return [];
     const isLongGone = ({ node }: Replica): boolean => health.goneForMs(node) >= rehomeAfterMs;
@@ -239,8 +231,8 @@ export class Planner {
     const inSync = alive.filter(({ isInSync }) => isInSync);
     // The last in-sync replica is taken only for a shard that has no copy at all.
     const replica =
-      alive.find(({ isInSync }) => !isInSync) ??
-      (inSync.length > 1 || stranded !== undefined ? inSync.at(-1) : undefined);
+      alive.find((one) => !one.isInSync && isUseful(one)) ??
+      (inSync.length > 1 || stranded !== undefined ? inSync.findLast(isUseful) : undefined);
     if (replica === undefined) return [];
     const has = stranded === undefined ? replicaCount(least.reachable) : 'no copy';
     const reason = `shard ${least.shard.id} has ${has} while shard ${id} has ${replicaCount(most.reachable)}, and no other node is free`;
@@ -286,8 +278,4 @@ export function successorOf(
     if (state === 'suspect') suspected ??= replica;
   }
   return suspected;
-}
-
-function replicaCount(count: number): string {
-  return count === 1 ? '1 replica' : `${count} replicas`;
 }

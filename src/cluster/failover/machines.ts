@@ -1,5 +1,5 @@
 /** Looks at a topology by machine. A machine is a distinct `host` among the nodes. */
-import type { NodeId, Topology, TopologyNode } from '../../topology/index.js';
+import type { NodeId, NodeLife, Shard, Topology, TopologyNode } from '../../topology/index.js';
 
 /** A number for each machine, which is 0 until something is added. */
 export class HostCounts extends Map<string, number> {
@@ -31,4 +31,75 @@ export function freeNodes({ nodes, shards }: Topology): TopologyNode[] {
     for (const { node } of replicas) serving.add(node);
   }
   return nodes.filter(({ node, holdsData }) => holdsData && !serving.has(node));
+}
+
+export class Machines {
+  readonly #nodes: ReadonlyMap<NodeId, TopologyNode>;
+  /** The number of machines that have a node for data. */
+  readonly #count: number;
+
+  constructor(nodes: ReadonlyMap<NodeId, TopologyNode>) {
+    this.#nodes = nodes;
+    const hosts = new Set<string>();
+    for (const { host, holdsData } of nodes.values()) if (holdsData) hosts.add(host);
+    this.#count = hosts.size;
+  }
+
+  /** A valid topology lists the node of every copy. */
+  nodeOf({ node }: NodeLife): TopologyNode {
+    return this.#nodes.get(node) as TopologyNode;
+  }
+
+  /** Returns the spread of the shard's primary together with these replicas. */
+  spreadOf(shard: Shard, replicas: readonly NodeLife[] = shard.replicas): Spread {
+    const copies = replicas.map((replica) => this.nodeOf(replica));
+    if (shard.primary !== undefined) copies.push(this.nodeOf(shard.primary));
+    return new Spread(copies, this.#count);
+  }
+}
+
+/**
+ * How the copies of one shard are spread over the machines. The aim is that no machine has two copies more than another
+ * one. Usually this means one copy at most on each machine, but it also covers shards with more copies than there are
+ * machines. If there is only one machine, every node suits every shard, and no shard is crowded.
+ */
+export class Spread {
+  /** Whether moving a copy to another machine could improve the spread. */
+  readonly isCrowded: boolean;
+  readonly #copies: readonly TopologyNode[];
+  /** The number of copies on the machine that has the fewest. */
+  readonly #fewest: number;
+
+  constructor(copies: readonly TopologyNode[], machines: number) {
+    this.#copies = copies;
+    const counts = copies.map((copy) => this.onMachineOf(copy));
+    const isOnAll = copies.length >= machines && new Set(copies.map(({ host }) => host)).size === machines;
+    this.#fewest = isOnAll ? Math.min(...counts) : 0;
+    this.isCrowded = counts.some((count) => count >= this.#fewest + 2);
+  }
+
+  /** Returns whether no machine would be a better place for another copy than the machine of this node. */
+  suits(node: TopologyNode): boolean {
+    return this.onMachineOf(node) === this.#fewest;
+  }
+
+  onMachineOf({ host }: TopologyNode): number {
+    return this.#copies.reduce((count, copy) => count + (copy.host === host ? 1 : 0), 0);
+  }
+
+  inZoneOf({ zone }: TopologyNode): number {
+    return this.#copies.reduce((count, copy) => count + (copy.zone === zone ? 1 : 0), 0);
+  }
+}
+
+/** Returns the first item with the lowest rank. Ranks are compared like words in a dictionary. */
+export function lowest<T>(items: Iterable<T>, rankOf: (item: T) => readonly number[]): T | undefined {
+  let best: T | undefined;
+  let bestRank: readonly number[] | undefined;
+  for (const item of items) {
+    const rank = rankOf(item);
+    const at = rank.findIndex((value, i) => value !== bestRank?.[i]);
+    if (bestRank === undefined || (at !== -1 && rank[at] < bestRank[at])) [best, bestRank] = [item, rank];
+  }
+  return best;
 }

@@ -10,7 +10,7 @@ import {
   type Topology,
   type TopologyNode,
 } from '../../topology/index.js';
-import { countByHost, freeNodes, hostsOf } from './machines.js';
+import { countByHost, freeNodes, hostsOf, lowest } from './machines.js';
 
 /** Returns the free nodes on which to start `count` new shards, so that the primaries are spread over the machines. */
 export function choosePrimaries(
@@ -27,10 +27,8 @@ export function choosePrimaries(
   const hosts = hostsOf(topology);
   const primaries = countByHost(topology.shards.flatMap(({ primary }) => hosts.get(primary?.node) ?? []));
   const spares = countByHost(free.map(({ host }) => host));
-  const compare = (a: TopologyNode, b: TopologyNode): number =>
-    primaries.of(a.host) - primaries.of(b.host) || spares.of(b.host) - spares.of(a.host);
   return Array.from({ length: count }, () => {
-    const chosen = free.reduce((best, node) => (compare(node, best) < 0 ? node : best));
+    const chosen = lowest(free, ({ host }) => [primaries.of(host), -spares.of(host)]) as TopologyNode;
     free.splice(free.indexOf(chosen), 1);
     primaries.add(chosen.host, 1);
     spares.add(chosen.host, -1);
@@ -60,7 +58,6 @@ function whyTooFew({ replicasPerShard }: Topology, count: number, free: number):
   return `${shards} ${needs}, but the cluster has ${free}: start ${counted(needed - free, 'more node')} with --join`;
 }
 
-/** A cluster whose copies already share machines may still grow, as long as that does not make it worse. */
 function whyCrowded(
   { nodes, shards, replicasPerShard }: Topology,
   count: number,
@@ -68,10 +65,8 @@ function whyCrowded(
   isAlive: (node: NodeId) => boolean,
 ): string | undefined {
   const hosts = nodes.filter(({ node, holdsData }) => holdsData && isAlive(node)).map(({ host }) => host);
-  const crowdedWith = (added: number): number =>
-    crowdedCopies(hosts, shards.length + added, replicasPerShard);
-  const missing = crowdedWith(count) - crowdedWith(0);
-  if (missing <= 0) return undefined;
+  const missing = crowdedCopies(hosts, shards.length + count, replicasPerShard);
+  if (missing === 0) return undefined;
   const sizes = countByHost(hosts);
   const { host } = free.reduce((a, b) => (sizes.of(b.host) > sizes.of(a.host) ? b : a));
   return `with ${counted(shards.length + count, 'shard')}, two copies of a shard would share a machine, because ${host} runs ${sizes.of(host)} of the ${hosts.length} nodes: start ${counted(missing, 'more node')} on other machines`;

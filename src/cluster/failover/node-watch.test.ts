@@ -37,3 +37,11 @@ test('the age of the voters begins when their version changes', () => {
   watch.update({ ...topology, voterVersion: 2 }, 1100, () => false);
   assert.equal(watch.votersForMs(1200), 100);
 });
+
+test('the age of the topology begins when its version changes', () => {
+  const watch = new NodeWatch();
+  lookFrom(watch, 0, 1000, []);
+  assert.equal(watch.unchangedForMs(1000), 1000);
+  watch.update({ ...topology, version: 2 }, 1100, () => false);
+  assert.equal(watch.unchangedForMs(1200), 100);
+});

@@ -9,8 +9,9 @@ import {
   type Topology,
   type TopologyChange,
   type TopologyNode,
-  voterCount,
+  voterCountFor,
 } from '../../topology/index.js';
+import { countByHost } from './machines.js';
 import { type ClusterHealth, type PlanOptions, whyGivenUp } from './planner-inputs.js';
 
 export class VoterPlanner {
@@ -43,8 +44,9 @@ export class VoterPlanner {
     if (this.#isUnderWay) return [];
     const whyGone = this.whyGone();
     const gone = [...whyGone.keys()];
-    const wanted = this.mayGrow ? Math.max(voters.length, voterCount(this.#present.length)) : voters.length;
-    if (gone.length === 0 && wanted === voters.length) return this.mayGrow ? this.spread() : [];
+    const wanted = this.mayGrow ? Math.max(voters.length, voterCountFor(this.#present)) : voters.length;
+    if (gone.length === 0 && wanted === voters.length)
+      return this.mayGrow || this.dependsOnOneMachine() ? this.spread() : [];
     const next = this.#nextVoters(gone, wanted);
     const there = next.filter((id) => this.#present.some(({ node }) => node === id));
     if (next.join() === voters.join() || 2 * there.length <= next.length) return [];
@@ -74,11 +76,29 @@ export class VoterPlanner {
     return this.#health.votersForMs() >= this.#options.replaceVoterAfterMs;
   }
 
+  /**
+   * Whether one machine has a majority of the voters although there are three machines. That is what remains after a
+   * machine was away for long enough to lose its votes. It cannot wait, since the next machine may be restarted soon.
+   */
+  protected dependsOnOneMachine(): boolean {
+    const { voters } = this.#topology;
+    const voting = countByHost(
+      this.#present.flatMap(({ node, host }) => (voters.includes(node) ? [host] : [])),
+    );
+    const hasMajority = [...voting.values()].some((count) => count > 1 && 2 * count > voters.length);
+    return hasMajority && new Set(this.#present.map(({ host }) => host)).size >= 3;
+  }
+
   /** The replacement of a voter may share a zone with another one, and keeps its vote when the first one comes back. */
   protected spread(): TopologyChange[] {
     const { voters, voterVersion } = this.#topology;
     const voting = this.#present.filter(({ node }) => voters.includes(node));
     if (voting.length < voters.length) return [];
+    const count = voterCountFor(this.#present);
+    if (count < voters.length) {
+      const reason = `one machine has a majority of the ${voters.length} voters, so ${count} nodes will vote instead`;
+      return [{ kind: 'set-voters', voterVersion, voters: chooseVoters(this.#present), reason }];
+    }
     for (const place of ['zone', 'host'] as const) {
       const votersAt = (one: string): number => voting.filter((node) => node[place] === one).length;
       const crowded = voting.reduce((a, b) => (votersAt(b[place]) > votersAt(a[place]) ? b : a));
@@ -86,9 +106,10 @@ export class VoterPlanner {
       if (!this.#present.some((node) => votersAt(node[place]) <= most - 2)) continue;
       const others = voters.filter((id) => id !== crowded.node);
       const next = chooseVoters(this.#present, voters.length, others);
-      const added = next.find((id) => !voters.includes(id));
-      if (added === undefined) continue;
-      const reason = `${most} voters share the ${place} '${crowded[place]}', so ${added} will vote instead of ${crowded.node}`;
+      const added = this.#present.find(({ node }) => next.includes(node) && !voters.includes(node));
+      // Zones come first in that choice, so it may not help the hosts.
+      if (added === undefined || votersAt(added[place]) > most - 2) continue;
+      const reason = `${most} voters share the ${place} '${crowded[place]}', so ${added.node} will vote instead of ${crowded.node}`;
       return [{ kind: 'set-voters', voterVersion, voters: next, reason }];
     }
     return [];
