@@ -26,16 +26,7 @@ export { murmur3, murmur3Text } from './murmur3.js';
 export { withAddresses } from './node-names.js';
 export { isRefusal, type Refusal, shown } from './refusal.js';
 export { nextShardId, whySlotsCannotMove } from './resize-changes.js';
-export {
-  addShard,
-  type PlacedShard,
-  type Placement,
-  placeFirst,
-  placementOf,
-  removeShard,
-  reweighShard,
-  type WeighedShard,
-} from './slot-placement.js';
+export { type Placement, placeAgain, placeFirst } from './slot-placement.js';
 export { gainsSlots, MAX_SHARD_ID, SlotSet, type SlotSpan, SlotTable, slotCount, slotsOf } from './slots.js';
 export {
   graceMs,

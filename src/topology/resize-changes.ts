@@ -77,7 +77,7 @@ function withNewShards(topology: Topology, change: Change<'add-shards'>): Topolo
       vnodes: [],
     });
   }
-  return withPlan({ ...topology, shards }, placeAgain(topology, shards), change.copiesKeys);
+  return withPlan({ ...topology, shards }, placeAgain(topology, shards).shards, change.copiesKeys);
 }
 
 function withDrainedShards(topology: Topology, change: Change<'drain-shards'>): Topology | string {
@@ -95,7 +95,7 @@ function withDrainedShards(topology: Topology, change: Change<'drain-shards'>): 
     [source, target].every((id) => staying.some((shard) => shard.id === id));
   if (pendingMoves(topology).some(isFilling))
     return 'slots are still moving to a new shard: wait until that move is complete, or remove all new shards';
-  return withPlan(topology, placeAgain(topology, staying), change.copiesKeys);
+  return withPlan(topology, placeAgain(topology, staying).shards, change.copiesKeys);
 }
 
 function withMovedSlots(topology: Topology, change: Change<'move-slots'>): Topology | string {

@@ -4,14 +4,12 @@ import { test } from 'node:test';
 import fc from 'fast-check';
 import { InvariantError, SLOT_COUNT } from '../base/index.js';
 import {
-  addShard,
   type Placement,
+  placeAgain,
   placeFirst,
-  placementOf,
-  removeShard,
-  reweighShard,
+  plannedOwners,
   type WeighedShard,
-} from './index.js';
+} from './slot-placement.js';
 import { slotOwners } from './slots.js';
 
 const SLOT_DISTANCE = 2 ** 32 / SLOT_COUNT;
@@ -19,6 +17,14 @@ const SLOT_DISTANCE = 2 ** 32 / SLOT_COUNT;
 function shardsOf(count: number, weightOf: (id: number) => number = () => 1): WeighedShard[] {
   return Array.from({ length: count }, (_, i) => ({ id: i + 1, weight: weightOf(i + 1) }));
 }
+
+const addShard = (placement: Placement, shard: WeighedShard) =>
+  placeAgain(placement, [...placement.shards, shard]);
+const removeShard = (placement: Placement, id: number) =>
+  placeAgain(
+    placement,
+    placement.shards.filter((shard) => shard.id !== id),
+  );
 
 /** Slots of each shard per weight, relative to the mean. */
 function sharesOf({ shards, slots }: Placement): number[] {
@@ -62,7 +68,7 @@ test('with 3 to 100 shards no shard has more than 1.04 times the mean, and a new
   let placement = placeFirst(shardsOf(1));
   const shares = new Map<number, number>();
   for (let count = 2; count <= 100; count++) {
-    const after = addShard(placement.shards, { id: count, weight: 1 });
+    const after = addShard(placement, { id: count, weight: 1 });
     const moves = movesOf(placement, after);
     assert.ok([...moves.keys()].every((move) => move.endsWith(` ${count}`)));
     const least = SLOT_COUNT / count;
@@ -80,27 +86,17 @@ test('with 3 to 100 shards no shard has more than 1.04 times the mean, and a new
   assert.deepEqual(placement, placeFirst(shardsOf(100)));
 });
 
-test('weights are respected, at the start and when they change', () => {
+test('weights are respected', () => {
   const weightOf = (id: number) => [1, 2, 1.5, 4][id % 4];
   for (const count of [3, 10, 30, 100])
     assert.ok(largest(placeFirst(shardsOf(count, weightOf))) <= 1.04, `${count}`);
-  for (const count of [3, 10, 30, 100]) {
-    const before = placeFirst(shardsOf(count));
-    const heavier = reweighShard(before.shards, 2, 3);
-    assert.ok(Math.abs(sharesOf(heavier)[1] - 1) < 0.01 && largest(heavier) <= 1.06, `${count}`);
-    const moves = movesOf(before, heavier);
-    assert.ok([...moves.keys()].every((move) => move.endsWith(' 2')));
-    const lighter = reweighShard(heavier.shards, 2, 1);
-    assert.ok([...movesOf(heavier, lighter).keys()].every((move) => move.startsWith('2 ')));
-    assert.ok(largest(lighter) <= 1.04, `${count}`);
-  }
 });
 
 test('when a shard is removed all others get some of its slots, and no other slots move', () => {
   for (const count of [3, 4, 10, 30, 100]) {
     const before = placeFirst(shardsOf(count));
     for (const id of [1, 2, count]) {
-      const after = removeShard(before.shards, id);
+      const after = removeShard(before, id);
       const moves = movesOf(before, after);
       assert.ok([...moves.keys()].every((move) => move.startsWith(`${id} `)));
       assert.ok(largest(after) <= 1.04, `${id} of ${count} slots`);
@@ -113,9 +109,9 @@ test('after many changes, shares are still even and there are few ranges', () =>
     let placement = placeFirst(shardsOf(count));
     let worst = 0;
     for (let turn = 0; turn < 60; turn++) {
-      placement = addShard(placement.shards, { id: 1000 + turn, weight: 1 });
+      placement = addShard(placement, { id: 1000 + turn, weight: 1 });
       worst = Math.max(worst, largest(placement));
-      placement = removeShard(placement.shards, placement.shards[(turn * 5) % count].id);
+      placement = removeShard(placement, placement.shards[(turn * 5) % count].id);
       worst = Math.max(worst, largest(placement));
     }
     assert.ok(worst <= 1.06, `with ${count} shards, the largest share is ${worst} times the mean`);
@@ -126,18 +122,9 @@ test('after many changes, shares are still even and there are few ranges', () =>
   }
 });
 
-test('repeated changes of a weight do not add ranges each time', () => {
-  let placement = placeFirst(shardsOf(10));
-  for (let turn = 0; turn < 100; turn++) {
-    placement = reweighShard(placement.shards, 3, 2);
-    placement = reweighShard(placement.shards, 3, 1);
-  }
-  assert.ok(placement.slots.length / 10 <= 20);
-});
-
-type Step = readonly ['add' | 'remove' | 'reweigh', number, number];
+type Step = readonly ['add' | 'remove', number, number];
 const step: fc.Arbitrary<Step> = fc.tuple(
-  fc.constantFrom('add', 'remove', 'reweigh'),
+  fc.constantFrom('add', 'remove'),
   fc.nat(),
   fc.constantFrom(0.001, 0.5, 1, 2, 1000),
 );
@@ -151,12 +138,7 @@ test('after any changes the slots follow the vnodes, only the necessary slots mo
           const { shards } = placement;
           if (kind === 'remove' && shards.length === 1) continue;
           const id = kind === 'add' ? 100 + i : shards[number % shards.length].id;
-          const after =
-            kind === 'add'
-              ? addShard(shards, { id, weight })
-              : kind === 'remove'
-                ? removeShard(shards, id)
-                : reweighShard(shards, id, weight);
+          const after = kind === 'add' ? addShard(placement, { id, weight }) : removeShard(placement, id);
           check(placement, after, id);
           placement = after;
         }
@@ -170,7 +152,7 @@ test('after any changes the slots follow the vnodes, only the necessary slots mo
         assert.ok(after.shards.every(({ vnodes }) => vnodes.length > 0));
       });
       assert.deepEqual([...slotOwners(end.slots)], ownersByVnodes(end));
-      assert.deepEqual(placementOf(end.shards), end);
+      assert.deepEqual(plannedOwners(end.shards), slotOwners(end.slots));
       assert.deepEqual(
         run(() => {}),
         end,
@@ -188,10 +170,8 @@ test('1,024 shards have 16 slots each', () => {
   assert.deepEqual(new Set(counts.values()), new Set([16]));
 });
 
-test('neither the last shard nor an unknown one can be removed, and ids must be unique', () => {
-  const { shards } = placeFirst(shardsOf(1));
-  assert.throws(() => removeShard(shards, 1), InvariantError);
-  assert.throws(() => reweighShard(shards, 2, 1), InvariantError);
-  assert.throws(() => addShard(shards, { id: 1, weight: 1 }), InvariantError);
+test('the last shard cannot be removed, and ids must be unique', () => {
+  assert.throws(() => removeShard(placeFirst(shardsOf(1)), 1), InvariantError);
+  assert.throws(() => placeFirst([...shardsOf(2), { id: 2, weight: 1 }]), InvariantError);
   assert.throws(() => placeFirst([]), InvariantError);
 });

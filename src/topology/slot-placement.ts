@@ -15,8 +15,8 @@
  */
 import { assert, SLOT_COUNT } from '../base/index.js';
 import { POSITIONS } from './hash-ring.js';
-import { slotRanges } from './slots.js';
-import type { Shard, SlotRange, Topology } from './topology.js';
+import { slotOwners, slotRanges } from './slots.js';
+import type { Shard, SlotRange } from './topology.js';
 
 /** Vnodes of a shard of mean weight: the number of owners that give slots to a new shard. */
 const VNODES_PER_SHARD = 16;
@@ -26,59 +26,33 @@ const SLOT_DISTANCE = POSITIONS / SLOT_COUNT;
 export type WeighedShard = Pick<Shard, 'id' | 'weight'>;
 export type PlacedShard = Pick<Shard, 'id' | 'weight' | 'vnodes'>;
 
-export interface Placement {
-  /** In the given order, a new one last. */
-  readonly shards: readonly PlacedShard[];
+interface Owners {
+  readonly shards: readonly WeighedShard[];
   readonly slots: readonly SlotRange[];
 }
 
-/** The slots of shards that already have vnodes. */
-export function placementOf(shards: readonly PlacedShard[]): Placement {
-  return new Plan(shards).placement();
+export interface Placement extends Owners {
+  /** In the given order, a new one last. */
+  readonly shards: readonly PlacedShard[];
 }
 
 /** Places shards as if they were added one by one. */
 export function placeFirst(shards: readonly WeighedShard[]): Placement {
   assert(shards.length > 0, 'a ring has a shard');
-  const plan = new Plan([{ ...shards[0], vnodes: [(SLOT_COUNT - 1) * SLOT_DISTANCE] }]);
-  for (const shard of shards.slice(1)) plan.add(shard);
-  return plan.placement();
-}
-
-export function addShard(shards: readonly PlacedShard[], { id, weight }: WeighedShard): Placement {
-  const plan = new Plan(shards);
-  plan.add({ id, weight });
-  return plan.placement();
-}
-
-/** The last shard cannot be removed. */
-export function removeShard(shards: readonly PlacedShard[], id: number): Placement {
-  const plan = new Plan(shards);
-  plan.remove(id);
-  return plan.placement();
-}
-
-export function reweighShard(shards: readonly PlacedShard[], id: number, weight: number): Placement {
-  const plan = new Plan(shards);
-  plan.reweigh(id, weight);
-  return plan.placement();
+  return placeAgain({ shards, slots: [{ first: 0, last: SLOT_COUNT - 1, shard: shards[0].id }] }, shards);
 }
 
 /**
- * Plans the slots for these shards, starting from the present owners. Shards without slots get their share, and the
- * slots of shards that are not in the list are given away. No other slot moves.
+ * Plans the slots for the wanted shards, starting from the present owners. Shards without slots get their share, and the
+ * slots of shards that are not wanted are given away. No other slot moves.
  */
-export function placeAgain(topology: Topology, wanted: readonly WeighedShard[]): readonly PlacedShard[] {
-  const vnodesOf = new Map(topology.slots.map(({ shard }): [number, number[]] => [shard, []]));
-  for (const { last, shard } of topology.slots) vnodesOf.get(shard)?.push(last * SLOT_DISTANCE);
-  const owners = topology.shards.flatMap(({ id, weight }) => {
-    const vnodes = vnodesOf.get(id);
-    return vnodes === undefined ? [] : [{ id, weight, vnodes }];
-  });
-  const plan = new Plan(owners);
-  for (const { id, weight } of wanted) if (!vnodesOf.has(id)) plan.add({ id, weight });
+export function placeAgain(present: Owners, wanted: readonly WeighedShard[]): Placement {
+  const ownerIds = new Set(present.slots.map(({ shard }) => shard));
+  const owners = present.shards.filter(({ id }) => ownerIds.has(id));
+  const plan = new Plan({ shards: owners, slots: present.slots });
+  for (const { id, weight } of wanted) if (!ownerIds.has(id)) plan.add({ id, weight });
   for (const { id } of owners) if (!wanted.some((shard) => shard.id === id)) plan.remove(id);
-  return plan.placement().shards;
+  return plan.placement();
 }
 
 /** Returns, for each slot, the id of the shard that has the next vnode clockwise. There must be a vnode. */
@@ -111,10 +85,13 @@ class Plan {
   /** Slots per shard. */
   readonly #counts: number[];
 
-  constructor(shards: readonly PlacedShard[]) {
+  constructor({ shards, slots }: Owners) {
     this.#shards = shards.map(({ id, weight }) => ({ id, weight }));
     this.#counts = shards.map(() => 0);
-    this.#owners = plannedOwners(shards.map(({ vnodes }, index) => ({ id: index, vnodes })));
+    const indexOf = new Map(shards.map(({ id }, index) => [id, index]));
+    this.#owners = slotOwners(
+      slots.map((range) => ({ ...range, shard: indexOf.get(range.shard) as number })),
+    );
     for (const owner of this.#owners) this.#counts[owner]++;
   }
 
@@ -129,18 +106,10 @@ class Plan {
   remove(id: number): void {
     assert(this.#shards.length > 1, 'the last shard has all slots and cannot leave');
     const removed = this.#indexOf(id);
-    this.#giveSlots(removed, this.#counts[removed]);
+    this.#giveSlots(removed);
     this.#shards.splice(removed, 1);
     this.#counts.splice(removed, 1);
     for (let slot = 0; slot < SLOT_COUNT; slot++) if (this.#owners[slot] > removed) this.#owners[slot]--;
-  }
-
-  reweigh(id: number, weight: number): void {
-    const index = this.#indexOf(id);
-    this.#shards[index] = { id, weight };
-    const missing = Math.max(1, this.#fairShare(index)) - this.#counts[index];
-    if (missing > 0) this.#takeSlots(index, missing);
-    else this.#giveSlots(index, -missing);
   }
 
   placement(): Placement {
@@ -153,38 +122,37 @@ class Plan {
 
   /** Takes `count` slots, piece by piece, each from the owner with most slots for its weight. */
   #takeSlots(receiver: number, count: number): void {
-    // With enough vnodes it extends its arcs, since each change of weight would add more otherwise.
-    const extendsArcs = this.#arcsOf(receiver).length >= this.#vnodesDue(this.#counts[receiver] + count);
     const piece = pieceOf(count, this.#vnodesDue(count));
     let left = count;
     while (left > 0) {
       const donor = this.#largest(receiver);
       if (donor === -1) return;
-      const arc = this.#arcToCut(donor, Math.min(piece, left), extendsArcs ? receiver : -1);
+      const arc = this.#arcToCut(donor, Math.min(piece, left));
       const taken = Math.min(piece, left, lengthOf(arc), this.#counts[donor] - 1);
       this.#move(arc.first, taken, receiver);
       left -= taken;
     }
   }
 
-  /** Takes from the longest arc, preferably beside an arc of `beside`, or a whole arc of an owner with too many. */
-  #arcToCut(owner: number, piece: number, beside: number): Arc {
+  /** Takes from the longest arc, or a whole arc of an owner with too many. */
+  #arcToCut(owner: number, piece: number): Arc {
     const arcs = this.#arcsOf(owner);
     if (arcs.length > this.#vnodesDue(this.#counts[owner])) {
       const whole = longest(arcs.filter((arc) => lengthOf(arc) <= piece));
       if (whole !== undefined) return whole;
     }
-    const joined = arcs.filter(({ first }) => first > 0 && this.#owners[first - 1] === beside);
-    const arc = longest(joined) ?? longest(arcs);
+    const arc = longest(arcs);
     assert(arc !== undefined, 'an owner with slots has an arc');
     return arc;
   }
 
-  /** Gives `count` slots away: first to neighbors, up to their share, then to the smallest owners. */
-  #giveSlots(donor: number, count: number): void {
+  /** Gives all slots of the donor away: first to neighbors, up to their share, then to the smallest owners. */
+  #giveSlots(donor: number): void {
+    const count = this.#counts[donor];
     const weights = this.#shards.reduce((sum, { weight }) => sum + weight, 0) - this.#shards[donor].weight;
-    const fullLoad = (SLOT_COUNT - this.#counts[donor] + count) / weights;
-    let left = this.#giveToNeighbors(donor, count, fullLoad);
+    const fullLoad = SLOT_COUNT / weights;
+    this.#giveToNeighbors(donor, fullLoad);
+    let left = this.#counts[donor];
     const piece = pieceOf(left, this.#vnodesDue(count));
     while (left > 0) {
       const arc = longest(this.#arcsOf(donor));
@@ -195,21 +163,17 @@ class Plan {
     }
   }
 
-  /** Returns how many slots are left. */
-  #giveToNeighbors(donor: number, count: number, fullLoad: number): number {
-    let left = count;
+  #giveToNeighbors(donor: number, fullLoad: number): void {
     for (let { first, last } of this.#arcsOf(donor)) {
-      while (left > 0 && first <= last) {
+      while (first <= last) {
         const before = first > 0 ? this.#owners[first - 1] : -1;
         const after = last < SLOT_COUNT - 1 ? this.#owners[last + 1] : -1;
         const isBefore = after === -1 || (before !== -1 && this.#load(before) < this.#load(after));
         const receiver = isBefore ? before : after;
         if (receiver === -1 || this.#load(receiver) >= fullLoad) break;
         this.#move(isBefore ? first++ : last--, 1, receiver);
-        left--;
       }
     }
-    return left;
   }
 
   #smallest(except: number): number {

@@ -2,15 +2,14 @@
 import assert from 'node:assert/strict';
 import { Random } from '../base/index.js';
 import {
-  addShard,
   applyChange,
   firstTopology,
   isRefusal,
   lifeOf,
   type NodeLife,
   type Placement,
+  placeAgain,
   type Refusal,
-  removeShard,
   type Shard,
   type Topology,
   type TopologyChange,
@@ -103,13 +102,16 @@ function moved(topology: Topology, random: Random): Topology {
         replicas: [],
         vnodes: [],
       };
-      return placed({ ...topology, shards: [...shards, newcomer] }, addShard(shards, newcomer));
+      return placed(
+        { ...topology, shards: [...shards, newcomer] },
+        placeAgain(topology, [...shards, newcomer]),
+      );
     }
     case 1: {
       if (shards.length === 1) return topology;
       const { id } = pick(shards, random);
       const left = shards.filter((shard) => shard.id !== id);
-      return placed({ ...topology, shards: left }, removeShard(shards, id));
+      return placed({ ...topology, shards: left }, placeAgain(topology, left));
     }
     case 2: {
       const owners = slotOwners(topology.slots);
