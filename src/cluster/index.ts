@@ -11,6 +11,7 @@ export type { RegisterRole } from './consensus/consensus.js';
 export type { Outcome, ProposalOutcome } from './consensus/messages.js';
 export { forgetNode } from './failover/forget-node.js';
 export { choosePrimaries, mostShards } from './failover/new-shards.js';
+export { PrimaryBalancer } from './failover/primary-balancer.js';
 export { READ_LEASE_GRACE_MS, ReadLeases } from './lease/near-cache-read-leases.js';
 export type { Claim, MemberState } from './membership/member.js';
 export { Membership } from './membership/membership.js';

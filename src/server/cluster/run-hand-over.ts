@@ -29,7 +29,11 @@ export interface HandOverMember extends ClusterMember {
 }
 
 /** Resolves with the reason if it fails. The caller blocks writes from before the call until `released`. */
-export async function handOver(member: HandOverSource, to: NodeId | undefined): Promise<string | undefined> {
+export async function handOver(
+  member: HandOverSource,
+  to: NodeId | undefined,
+  reason?: string,
+): Promise<string | undefined> {
   const { agent, copy } = member;
   if (copy.role === 'primary' && !member.holdsLease())
     return 'this node does not hold the lease of its shard';
@@ -43,7 +47,7 @@ export async function handOver(member: HandOverSource, to: NodeId | undefined): 
   if (isRefusal(next)) return next.refused;
   await agent.release();
   member.released();
-  const outcome = await agent.propose([next]);
+  const outcome = await agent.propose([{ ...next, reason: reason ?? next.reason }]);
   if (outcome.kind === 'done') return undefined;
   const why = outcome.kind === 'not-leader' ? 'no voter leads at present' : outcome.why;
   return `the register refused the change: ${why}`;

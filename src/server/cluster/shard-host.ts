@@ -18,6 +18,7 @@ import {
   type MoveMessage,
   type MoveStatus,
   type Outbox,
+  PrimaryBalancer,
   type ReplicationMessage,
   ShardCopy,
 } from '../../cluster/index.js';
@@ -63,6 +64,7 @@ export class ShardHost implements ClusterMember {
   readonly #node: ShardHostNode;
   readonly #store: ShardStore;
   readonly #moves: MoveHost;
+  readonly #balancer: PrimaryBalancer;
   readonly #decoder = new ReplicationDecoder();
   readonly #refusals: RefusalLog;
   readonly #publications: Publications;
@@ -97,6 +99,7 @@ export class ShardHost implements ClusterMember {
     });
     this.#store.backlog = this.copy.backlog;
     this.#moves = new MoveHost(node, this, this.#store);
+    this.#balancer = new PrimaryBalancer(agent.self);
     this.#outbox = {
       send: (to, message) =>
         agent.sendReplication(
@@ -194,12 +197,12 @@ export class ShardHost implements ClusterMember {
   }
 
   /** Hands the shard over to `to`, or to any in-sync replica. Resolves with the reason if it fails. */
-  async handOver(to?: NodeId): Promise<string | undefined> {
+  async handOver(to?: NodeId, reason?: string): Promise<string | undefined> {
     if (this.#handOver !== undefined) return 'a hand-over is in progress already';
     // Writes are blocked before the hand-over begins.
     this.#isHandingOver = true;
     this.#node.gate?.expectChange(HAND_OVER_MS);
-    this.#handOver = Promise.resolve().then(() => handOver(this, to));
+    this.#handOver = Promise.resolve().then(() => handOver(this, to, reason));
     try {
       return await this.#handOver;
     } finally {
@@ -249,6 +252,17 @@ export class ShardHost implements ClusterMember {
     this.#heldLease = holdsLease;
     if (isLost) this.listener.changed();
     this.flush();
+    const successor = this.#balancer.tick(this.topology, this.#clocks());
+    if (successor !== undefined) void this.#balance(successor);
+  }
+
+  async #balance(successor: NodeId): Promise<void> {
+    const problem = await this.handOver(
+      successor,
+      'this spreads the primaries more evenly over the machines',
+    );
+    if (problem !== undefined)
+      this.agent.log.info(`A hand-over to spread the primaries has failed, and will be retried: ${problem}.`);
   }
 
   /** Tells the copy how long the lease lasts, by the clocks that were read for it. */
