@@ -11,6 +11,7 @@ const benches: Record<string, string> = {
   lru: 'the in-process cache nuthatch/lru, compared with lru-cache',
   replication: 'the cost of a replica for its primary',
   move: 'how long it takes to move slots to a new shard, compared with Valkey',
+  failover: 'how long a shard cannot be written after its primary has failed, compared with Valkey',
   values: 'the cost of serializers, and of the check for values that JSON would change',
   tags: 'what tags cost, on a Nuthatch node and on Redis',
   client: 'the client library, compared with ioredis, node-redis, bentocache and cacheable',
