@@ -28,7 +28,8 @@ const cluster = ['--shards', '3', '--replicas', '1', ...memory];
 
 const help = `Usage: npm start [-- options]
 
-Starts a cluster on free ports, and the demo shop on that cluster.
+Starts a cluster on free ports, and the demo shop on that cluster. While it is
+running, press k to kill a primary, a to add a shard, or r to remove one.
 
   --no-shop     Start only the cluster.
   --lone        Start a standalone node instead, with the options of nuthatch start.

@@ -83,8 +83,15 @@ export function checkCluster(
   return { problems, warnings };
 }
 
-/** Returns the cluster options for `startNode`, or undefined for a standalone node. */
-export function clusterOptions(settings: Settings): ClusterOptions | undefined {
+/**
+ * Returns the cluster options for `startNode`, or undefined for a standalone node.
+ *
+ * @param machinePorts The ports of all nodes of `--processes`, if this node is one of them.
+ */
+export function clusterOptions(
+  settings: Settings,
+  machinePorts?: readonly number[],
+): ClusterOptions | undefined {
   if (!isOfCluster(settings)) return undefined;
   const { data } = settings;
   return {
@@ -94,6 +101,7 @@ export function clusterOptions(settings: Settings): ClusterOptions | undefined {
     isWitness: settings.voter,
     ...(settings['bus-port'] < 0 ? {} : { busPort: settings['bus-port'] }),
     ...(settings['announce-host'] === '' ? {} : { announceHost: settings['announce-host'] }),
+    ...(machinePorts === undefined ? {} : { machinePorts }),
     ...(data === '' ? {} : { dataFolder: data }),
   };
 }

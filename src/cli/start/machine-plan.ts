@@ -42,6 +42,8 @@ export function planMachine(settings: Settings, resources: Resources): MachinePl
     { length: count },
     (_, i): NodeAddress => ({ host, port: port + i, busPort: busPort + i }),
   );
+  const isSame = (a: NodeAddress, b: NodeAddress): boolean => a.host === b.host && a.busPort === b.busPort;
+  const others = settings.join.filter((other) => !siblings.some((sibling) => isSame(sibling, other)));
   const nodes = siblings.map(
     (own): Settings => ({
       ...settings,
@@ -49,9 +51,7 @@ export function planMachine(settings: Settings, resources: Resources): MachinePl
       processes: processesWords.off,
       port: own.port,
       'bus-port': own.busPort,
-      join: [...settings.join, ...siblings].filter(
-        (other) => other.host !== host || other.busPort !== own.busPort,
-      ),
+      join: [...others, ...siblings.filter((sibling) => sibling !== own)],
       data: nodeDirectory(settings, own.port),
       'max-memory': { bytes: Math.floor(budget.bytes / count) },
       'log-format': 'json',

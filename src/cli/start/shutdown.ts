@@ -56,9 +56,12 @@ export function stopOnSignals(log: NodeLog, stopTimeoutMs: number, supervisor?: 
   const drain = async (isOrdered: boolean) => {
     if (node === undefined) return;
     // If the supervisor stops the whole cluster, there is no node to hand a shard over to.
-    const handsOver = !isOrdered || (await supervisor?.hasOtherNodes(node)) === true;
-    const options = { handsOver, withinMs: stopTimeoutMs, beforeLeaving: async () => supervisor?.drained() };
-    await node.drain(options);
+    const handsOver = !isOrdered || (await supervisor?.isClusterKept(node)) === true;
+    await node.drain({
+      handsOver,
+      withinMs: stopTimeoutMs,
+      beforeLeaving: async () => supervisor?.drained(),
+    });
   };
   const stop = (why: string, isOrdered = false) => {
     if (isStopping) return;

@@ -33,6 +33,7 @@ import { listenProblem } from './listen-problem.js';
 import { logOptions, NodeLog } from './log.js';
 import { type MemoryBudget, memoryBudget } from './memory-budget.js';
 import { withFormerDirectory } from './node-directories.js';
+import { warnIfAlone } from './other-machines.js';
 import { withOwnAddress } from './own-address.js';
 import { stopOnSignals, stopTimeout } from './shutdown.js';
 import { StartError } from './start-error.js';
@@ -79,6 +80,7 @@ async function runNode(
   supervisor: SupervisorLink | undefined,
 ): Promise<void> {
   const { tls } = loaded;
+  const assignment = supervisor?.assignment;
   // A supervisor has already chosen the directories of its nodes.
   const { settings, warnings } = supervisor === undefined ? withFormerDirectory(loaded) : loaded;
   const budget = memoryBudget(settings['max-memory'], optionRanges.maxMemoryBytes);
@@ -87,10 +89,17 @@ async function runNode(
   const log = new NodeLog(output);
   const stopMs = stopTimeout(settings['stop-timeout'], settings['drain-timeout'], process.env);
   const ending = stopOnSignals(log, stopMs, supervisor);
-  const node = await listen(nodeOptions(settings, tls, budget, log, ending.stop), settings['free-port']);
+  const node = await listen(
+    {
+      ...nodeOptions(settings, tls, budget, log, ending.stop),
+      cluster: clusterOptions(settings, assignment?.ports),
+    },
+    settings['free-port'],
+  );
   ending.started(node);
   if (tls !== undefined) process.on('SIGHUP', () => renewTls(node, settings, log));
   supervisor?.ready(node);
+  if (node.cluster !== undefined && assignment !== undefined) warnIfAlone(node.cluster, assignment, log);
 
   const { host, port } = node;
   const takenPort = settings.port !== 0 && port !== settings.port ? settings.port : undefined;
@@ -190,10 +199,9 @@ function nodeOptions(
     maxStaleMs: settings['max-stale'],
     drainTimeoutMs: settings['drain-timeout'],
     tls,
-    cluster: clusterOptions(settings),
     log,
     onShutdown,
-  } satisfies Required<Omit<NodeOptions, 'clock'>>;
+  } satisfies Required<Omit<NodeOptions, 'clock' | 'cluster'>>;
 }
 
 /** Returns the exit code for an expected error, or undefined if the error is a bug. */

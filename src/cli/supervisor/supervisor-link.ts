@@ -1,8 +1,7 @@
 /** A node's end of the channel to its supervisor. See messages.ts for what the two exchange. */
-import { addressText } from '../../base/index.js';
 import type { RunningNode } from '../../server/index.js';
 import { informSupervisor } from '../exit-notices.js';
-import { announcedHost } from '../settings/cluster-settings.js';
+import { hasOtherNodes } from '../start/other-machines.js';
 import type { Assignment, NodeMessage, SupervisorMessage } from './messages.js';
 
 export class SupervisorLink {
@@ -44,14 +43,10 @@ export class SupervisorLink {
     await this.#leave;
   }
 
-  /** Returns true if a part of the cluster keeps running after the nodes of this supervisor have stopped. */
-  async hasOtherNodes(node: RunningNode): Promise<boolean> {
-    if (this.#assignment === undefined || node.cluster === undefined) return false;
-    const { settings, ports } = this.#assignment;
-    const siblings = ports.map((port) => addressText(announcedHost(settings), port));
-    const { members } = await node.cluster.status();
-    return members.some(
-      ({ address, state }) => (state === 'alive' || state === 'suspect') && !siblings.includes(address),
+  /** Returns true if a part of the cluster keeps running after the supervisor has stopped its nodes. */
+  async isClusterKept({ cluster }: RunningNode): Promise<boolean> {
+    return (
+      cluster !== undefined && this.#assignment !== undefined && hasOtherNodes(cluster, this.#assignment)
     );
   }
 }

@@ -18,15 +18,15 @@ export interface NodePlan extends NodeCommand {
   readonly name: string;
 }
 
-export interface SupervisorOptions<Plan> {
+export interface SupervisorOptions {
   /** How long a node gets to shut down before it is killed. */
   readonly graceMs: number;
   /** Receives a line of a node's log, which is one JSON object. */
-  logged(plan: Plan, line: string): void;
+  logged(plan: NodePlan, line: string): void;
   /** Receives a line of standard error, unless the line becomes part of a FailedStart. */
-  complained(plan: Plan, line: string): void;
+  complained(plan: NodePlan, line: string): void;
   /** Receives the rest of a sentence about a node, such as "has exited (SIGKILL) and will be restarted in 0.7 s". */
-  reported(plan: Plan, text: string): void;
+  reported(plan: NodePlan, text: string): void;
 }
 
 /** A node has exited before it was ready. The message says which one, and quotes its standard error. */
@@ -39,8 +39,8 @@ export class FailedStart extends Error {
   }
 }
 
-interface Supervised<Plan> {
-  readonly plan: Plan;
+interface Supervised {
+  readonly plan: NodePlan;
   readonly policy: RestartPolicy;
   process: NodeProcess | undefined;
   restartTimer: NodeJS.Timeout | undefined;
@@ -55,12 +55,12 @@ interface FirstStart {
   reject(error: FailedStart): void;
 }
 
-export class Supervisor<Plan extends NodePlan = NodePlan> {
-  readonly #options: SupervisorOptions<Plan>;
-  readonly #nodes = new Map<number, Supervised<Plan>>();
+export class Supervisor {
+  readonly #options: SupervisorOptions;
+  readonly #nodes = new Map<number, Supervised>();
   #isClosed = false;
 
-  constructor(options: SupervisorOptions<Plan>) {
+  constructor(options: SupervisorOptions) {
     this.#options = options;
   }
 
@@ -76,11 +76,11 @@ export class Supervisor<Plan extends NodePlan = NodePlan> {
    * Starts more nodes, and resolves when all of them are listening. It rejects with a FailedStart if one of them exits
    * first, and it never settles if the nodes are stopped in the meantime.
    */
-  async start(plans: readonly Plan[]): Promise<void> {
-    const started = (plan: Plan): Promise<void> =>
+  async start(plans: readonly NodePlan[]): Promise<void> {
+    const started = (plan: NodePlan): Promise<void> =>
       new Promise((resolve, reject) => {
         if (this.#isClosed) return;
-        const node: Supervised<Plan> = {
+        const node: Supervised = {
           plan,
           policy: new RestartPolicy(new Random(Math.floor(Math.random() * 2 ** 32))),
           process: undefined,
@@ -125,13 +125,13 @@ export class Supervisor<Plan extends NodePlan = NodePlan> {
     for (const { process } of this.#nodes.values()) if (process?.isReady) process.signal(name);
   }
 
-  #cancelRestarts(node: Supervised<Plan>): NodeProcess | undefined {
+  #cancelRestarts(node: Supervised): NodeProcess | undefined {
     node.isStopping = true;
     clearTimeout(node.restartTimer);
     return node.process;
   }
 
-  #spawn(node: Supervised<Plan>): void {
+  #spawn(node: Supervised): void {
     const { plan, policy } = node;
     const { logged, complained } = this.#options;
     policy.started(performance.now());
@@ -154,7 +154,7 @@ export class Supervisor<Plan extends NodePlan = NodePlan> {
     void process.ended.then((end) => this.#ended(node, end));
   }
 
-  #ended(node: Supervised<Plan>, end: NodeEnd): void {
+  #ended(node: Supervised, end: NodeEnd): void {
     const { plan, policy, firstStart, isStopping } = node;
     node.process = undefined;
     if (isStopping) return;

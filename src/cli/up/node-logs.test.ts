@@ -49,6 +49,12 @@ describe('data directory of nuthatch up', () => {
     makeFolder(data);
     writeShape(data, { shards: 3, replicas: 1, port: 7000 });
     assert.deepEqual(readShape(data), { shards: 3, replicas: 1, port: 7000 });
+    writeShape(data, { shards: 3, replicas: 1, port: 7000, nodes: [1, 2, 5] });
+    assert.deepEqual(readShape(data)?.nodes, [1, 2, 5]);
+    for (const nodes of [[], [2], [1, 3, 3], [1, 2.5], 7 as never]) {
+      writeShape(data, { shards: 3, replicas: 1, port: 7000, nodes });
+      assert.throws(() => readShape(data), /is damaged\. Delete/);
+    }
     assert.throws(() => {
       writeShape(data, { shards: 'x' as never, replicas: 1, port: 7000 });
       readShape(data);

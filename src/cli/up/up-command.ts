@@ -79,6 +79,8 @@ Examples:
 Things to try while the cluster is running:
   Press k to kill a primary, and watch its replica take over. If there is no
   terminal, send SIGUSR2 to the command instead.
+  Press a to add a shard, or r to remove one, and watch the slots move. The
+  command starts and stops the nodes that this takes.
   Run \`nuthatch cluster ring\` to see what happened, when and why.
   Run \`nuthatch cluster failover 1\` to promote a replica without losing writes.
 

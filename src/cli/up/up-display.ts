@@ -7,13 +7,12 @@
  */
 import diagnostics from 'node:diagnostics_channel';
 import { summarize } from '../cluster/cluster-summary.js';
-import { type ClusterView, isExpected, viewCluster } from '../cluster/cluster-view.js';
+import type { ClusterView } from '../cluster/cluster-view.js';
 import { entryText } from '../cluster/ring-text.js';
 import { clockText, mainEntries, mergeTimelines } from '../cluster/timeline.js';
-import type { Access } from '../connection/flag-reader.js';
 import type { Screen } from '../terminal/screen.js';
 import type { Paint } from '../terminal/text-style.js';
-import { UP_HOST } from './up-options.js';
+import type { UpCluster } from './up-cluster.js';
 import { type NodeRate, type NodeReading, rateOf, readingOf } from './up-readings.js';
 import { portOf, portsOf, type UpFacts, upBlock, upLine } from './up-text.js';
 
@@ -27,8 +26,7 @@ const LINE_INTERVAL_MS = 10_000;
 export type UpBlock = (columns: number, rows: number) => string;
 
 export interface UpDisplayOptions {
-  readonly ports: readonly number[];
-  readonly access: Access;
+  readonly cluster: UpCluster;
   readonly screen: Screen;
   readonly paint: Paint;
   readonly pids: () => ReadonlyMap<number, number>;
@@ -60,24 +58,10 @@ export class UpDisplay {
   }
 
   async #update(): Promise<void> {
-    const view = await this.#view();
+    const view = await this.#options.cluster.view({ info: true });
     if (this.#isEnded) return;
     if (view !== undefined) this.#show(view);
     this.#timer = setTimeout(() => void this.#update(), POLL_MS);
-  }
-
-  /** Fetches a view of the cluster through the first node that answers. */
-  async #view(): Promise<ClusterView | undefined> {
-    const { ports, access } = this.#options;
-    for (const port of ports) {
-      try {
-        const { password, tls } = access;
-        return await viewCluster({ host: UP_HOST, port, password, tls }, { info: true });
-      } catch (error) {
-        if (!isExpected(error)) throw error;
-      }
-    }
-    return undefined;
   }
 
   #show(view: ClusterView): void {

@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { describe, it } from 'node:test';
-import { isOfCluster } from '../settings/cluster-settings.js';
+import { hasProcesses, isOfCluster } from '../settings/cluster-settings.js';
 import { type Flags, loadSettings } from '../settings/settings.js';
 import { nodeCount, nodePlans, shapeOf, type UpOptions, upOptions } from './up-options.js';
 
@@ -112,6 +112,19 @@ describe('options of nuthatch up', () => {
     assert.equal(nodeCount({ shards: 3, replicas: 1 }), 6);
   });
 
+  it('start the same nodes again after shards were added and removed', () => {
+    const before = { shards: 1, replicas: 1, port: 7000, nodes: [1, 3, 5] };
+    assert.deepEqual(shapeOf(options({ data: './d', shards: '1' }), before, 4), before);
+    assert.deepEqual(
+      nodePlans(before, [], '64mb', String, false).map(({ name, args }) => [name, args.includes('--voter')]),
+      [
+        ['node 1 (7000)', false],
+        ['node 3 (7002)', true],
+        ['node 5 (7004)', false],
+      ],
+    );
+  });
+
   it('override the inherited environment variables for each node', async () => {
     const variables = {
       NUTHATCH_PORT: '1',
@@ -121,6 +134,7 @@ describe('options of nuthatch up', () => {
       NUTHATCH_FREE_PORT: 'true',
       NUTHATCH_DATA: './mine',
       NUTHATCH_JOIN: 'other',
+      NUTHATCH_PROCESSES: 'auto',
     };
     const shape = { shards: 1, replicas: 1, port: 7000 };
     const plans = nodePlans(shape, ['--max-stale', '5s'], '64mb', (i) => `d/${i}`, true);
@@ -130,7 +144,7 @@ describe('options of nuthatch up', () => {
     );
     for (const [i, { args }] of plans.entries()) {
       const { settings } = await loadSettings(flagsOf(args), variables);
-      assert.ok(isOfCluster(settings));
+      assert.ok(isOfCluster(settings) && !hasProcesses(settings));
       assert.deepEqual(
         [
           settings.port,

@@ -1,7 +1,6 @@
 /** Reads the options of `nuthatch up`, and derives the command line of each node from them. */
-import { availableParallelism } from 'node:os';
 import { BUS_PORT_OFFSET } from '../../base/index.js';
-import { optionRanges } from '../../server/index.js';
+import { availableCores, optionRanges } from '../../server/index.js';
 import { MAX_REPLICAS, MAX_SHARDS, type Refusal } from '../../topology/index.js';
 import { counted } from '../cluster/cluster-summary.js';
 import { FlagReader, type TextFlags } from '../connection/flag-reader.js';
@@ -15,7 +14,7 @@ import { shownValue } from '../terminal/safe-text.js';
 import type { UpShape } from './up-shape.js';
 
 /** Starting a node takes 1.5 s of CPU time, so a larger number of nodes would not be ready in time. */
-const MAX_NODES_PER_CORE = 16;
+export const MAX_NODES_PER_CORE = 16;
 const WITNESS_MEMORY = '2mb';
 
 export const UP_HOST = '127.0.0.1';
@@ -101,15 +100,16 @@ export function upOptions(
 export function shapeOf(
   options: UpOptions,
   before: UpShape | undefined,
-  cores = availableParallelism(),
+  cores = availableCores(),
 ): UpShape | Refusal {
   const shape = {
     shards: options.shards ?? before?.shards ?? cores,
     replicas: options.replicas ?? before?.replicas ?? 1,
     port: options.port ?? before?.port ?? DEFAULT_PORT,
+    ...(before?.nodes && { nodes: before.nodes }),
   };
-  const count = nodeCount(shape);
-  const lastPort = shape.port + count - 1;
+  const count = nodeNumbers(shape).length;
+  const lastPort = shape.port + portCount(shape) - 1;
   if (lastPort > LAST_PORT)
     return {
       refused: `${count} nodes would need ports up to ${lastPort}, but the highest usable port is ${LAST_PORT}, because each node also needs a bus port that is 10000 higher. Use a lower --port.`,
@@ -122,7 +122,7 @@ export function shapeOf(
   if (before !== undefined && (before.shards !== shape.shards || before.replicas !== shape.replicas))
     return {
       refused:
-        `${options.data} contains a cluster of ${sizeText(before)}, but you asked for ${sizeText(shape)}. ` +
+        `${options.data} contains a cluster ${before.nodes ? 'that was created with' : 'of'} ${sizeText(before)}, but you asked for ${sizeText(shape)}. ` +
         `Use --shards ${before.shards} --replicas ${before.replicas}, or a different --data directory.`,
     };
   return shape;
@@ -143,6 +143,16 @@ export function nodeCount(size: Size): number {
   return holding === 2 && size.replicas === 1 ? 3 : holding;
 }
 
+/** Returns the numbers of the nodes in ascending order. There are gaps where nodes have been removed. */
+export function nodeNumbers(shape: UpShape): readonly number[] {
+  return shape.nodes ?? Array.from({ length: nodeCount(shape) }, (_, i) => i + 1);
+}
+
+/** Returns the size of the range of ports in which the nodes listen. */
+export function portCount(shape: UpShape): number {
+  return nodeNumbers(shape).at(-1) ?? 0;
+}
+
 /** @param folderOf Returns the data directory of a node, given its number. The first node has the number 1. */
 export function nodePlans(
   shape: UpShape,
@@ -151,11 +161,13 @@ export function nodePlans(
   folderOf: (number: number) => string,
   keepsLogs: boolean,
 ): UpNode[] {
-  const ports = Array.from({ length: nodeCount(shape) }, (_, i) => shape.port + i);
-  return ports.map((port, i) => {
+  const numbers = nodeNumbers(shape);
+  const ports = numbers.map((number) => shape.port + number - 1);
+  return numbers.map((number, i) => {
+    const port = ports[i];
     const others = ports.filter((other) => other !== port).map((other) => `${UP_HOST}:${other}`);
-    const data = folderOf(i + 1);
-    const isWitness = i >= holdingCount(shape);
+    const data = folderOf(number);
+    const isWitness = number > holdingCount(shape) && number <= nodeCount(shape);
     // Every option is passed explicitly, because the inherited environment variables may be meant for another node.
     const args = [
       ['start', '--max-memory', isWitness ? WITNESS_MEMORY : maxMemory],
@@ -167,7 +179,7 @@ export function nodePlans(
     ];
     return {
       port,
-      name: `node ${i + 1} (${port})`,
+      name: `node ${number} (${port})`,
       logFolder: keepsLogs ? data : undefined,
       args: args.flat(),
     };

@@ -6,9 +6,12 @@ import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 
 export interface UpShape {
+  /** The number of shards with which the cluster was created. */
   readonly shards: number;
   readonly replicas: number;
   readonly port: number;
+  /** The numbers of the nodes in ascending order, once nodes have been added or removed. Node 1 listens on `port`. */
+  readonly nodes?: readonly number[];
 }
 
 const FILE = 'up.json';
@@ -27,14 +30,16 @@ export function readShape(folder: string): UpShape | undefined {
   try {
     shape = Object(JSON.parse(text)) as Partial<UpShape>;
   } catch {}
-  const { shards = Number.NaN, replicas = Number.NaN, port = Number.NaN } = shape;
-  if (![shards, replicas, port].every(Number.isInteger))
+  const { shards = Number.NaN, replicas = Number.NaN, port = Number.NaN, nodes = [1] } = shape;
+  const isList =
+    Array.isArray(nodes) && nodes[0] === 1 && nodes.every((one, i) => i === 0 || one > nodes[i - 1]);
+  if (!isList || ![shards, replicas, port, ...nodes].every(Number.isInteger))
     throw new Error(`${path} is damaged. Delete ${folder} to create a new cluster`);
-  return { shards, replicas, port };
+  return { shards, replicas, port, ...(shape.nodes && { nodes }) };
 }
 
-export function writeShape(folder: string, { shards, replicas, port }: UpShape): void {
-  writeFileSync(join(folder, FILE), `${JSON.stringify({ shards, replicas, port })}\n`);
+export function writeShape(folder: string, shape: UpShape): void {
+  writeFileSync(join(folder, FILE), `${JSON.stringify(shape)}\n`);
 }
 
 /** Deletes the file. This is needed if the cluster could not be created after the file was written. */

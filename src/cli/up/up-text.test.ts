@@ -63,6 +63,24 @@ describe('output of nuthatch up', () => {
     assert.match(narrow, /primary +replicas +keys\n/);
   });
 
+  it('shows a move of slots in progress', () => {
+    const facts = factsOf();
+    const step = { source: 2, target: 1, slots: 8192, progress: 0.5, copiedBytes: 2 ** 20 };
+    const resize = {
+      adding: [],
+      removing: [2],
+      slotsLeft: 8192,
+      copiesKeys: true,
+      step,
+      waitingFor: undefined,
+      remedy: undefined,
+    };
+    const moving = { ...facts, summary: { ...facts.summary, resize } };
+    assert.match(upBlock(moving, 80, 24, plain), /on 4 nodes\nShard 2 is being removed.*8,192.*50%/);
+    assert.match(upLine(moving), /4\.0 GB\. Shard 2 is being removed.*8,192.*50%/);
+    for (const line of upBlock(moving, 40, 24, plain).split('\n')) assert.ok(line.length < 40, line);
+  });
+
   it('is one line without a terminal', () => {
     assert.equal(upLine(factsOf()), 'ok: 2 shards, 2.4M keys, 49.4k ops/s, 1.2 GB of 4.0 GB');
     assert.match(upLine(factsOf({ away: [3] })), /^degraded \(127\.0\.0\.1:7002 does not answer\): 2 shards/);

@@ -9,7 +9,7 @@
  *
  *   14:03:07.250  shard 2: primary 6380 -> 6382 (epoch 2)
  *
- *   Press k to kill a primary, or Ctrl-C to stop.
+ *   Press k to kill a primary, a to add a shard, r to remove one, Ctrl-C to stop.
  */
 import { readableBytes, readableCount } from '../../base/index.js';
 import {
@@ -19,10 +19,10 @@ import {
   type ShardSummary,
 } from '../cluster/cluster-summary.js';
 import { entryText } from '../cluster/ring-text.js';
-import { verdict } from '../cluster/status-text.js';
+import { resizeSentence, verdict } from '../cluster/status-text.js';
 import { clockText, type HistoryEntry, mainEntries } from '../cluster/timeline.js';
 import { type BannerRow, bannerRows, clusterClientRows } from '../start/client-examples.js';
-import type { Paint } from '../terminal/text-style.js';
+import { type Paint, wrapped } from '../terminal/text-style.js';
 import type { NodeRate } from './up-readings.js';
 
 const MAX_EVENTS = 5;
@@ -42,7 +42,14 @@ export interface UpFacts {
 export function upBlock(facts: UpFacts, columns: number, rows: number, paint: Paint): string {
   const { summary, history, nowMs, hint } = facts;
   const width = columns - 1;
-  const lines = ['', ...verdict(summary, width, paint).split('\n'), '', ...table(facts, width, paint)];
+  const moving = summary.resize ? wrapped(`${resizeSentence(summary.resize)}.`, width, '').split('\n') : [];
+  const lines = [
+    '',
+    ...verdict(summary, width, paint).split('\n'),
+    ...moving,
+    '',
+    ...table(facts, width, paint),
+  ];
   const last = hint === '' ? [] : ['', paint.dim(cut(hint, width))];
   const ports = portsOf(summary);
   // An empty line comes before the events.
@@ -57,11 +64,12 @@ export function upBlock(facts: UpFacts, columns: number, rows: number, paint: Pa
 
 export function upLine({ summary, rates }: UpFacts): string {
   const total = (field: keyof NodeRate) => sum(rates.values(), field);
-  const { state, reasons, shards } = summary;
+  const { state, reasons, shards, resize } = summary;
   const why = reasons.length === 0 ? '' : ` (${reasons.join('; ')})`;
   return (
     `${state}${why}: ${counted(shards.length, 'shard')}, ${readableCount(primaryKeys(summary, rates))} keys, ` +
-    `${readableCount(total('opsPerSecond'))} ops/s, ${readableBytes(total('usedBytes'))} of ${readableBytes(total('maxBytes'))}`
+    `${readableCount(total('opsPerSecond'))} ops/s, ${readableBytes(total('usedBytes'))} of ${readableBytes(total('maxBytes'))}` +
+    (resize === undefined ? '' : `. ${resizeSentence(resize)}.`)
   );
 }
 
@@ -83,6 +91,8 @@ export interface UpBannerFacts {
   readonly data: string | undefined;
   readonly command: string;
   readonly killing: string;
+  /** How to add and remove a shard. It is undefined if the command does not read keys. */
+  readonly resizing?: string | undefined;
 }
 
 export function upBanner(facts: UpBannerFacts, paint: Paint): string {
@@ -96,6 +106,7 @@ export function upBanner(facts: UpBannerFacts, paint: Paint): string {
     ['inspect', `${command} cluster status ${forNuthatch}-p ${first}   # or: ring, doctor`],
     ['failover', `${command} cluster failover 1 ${forNuthatch}-p ${first}`],
     ['kill', facts.killing],
+    ...(facts.resizing === undefined ? [] : [['resize', facts.resizing] as const]),
     ['memory', facts.memory],
     [
       'data',

@@ -11,11 +11,12 @@ import diagnostics from 'node:diagnostics_channel';
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { constants, tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { BUS_PORT_OFFSET, Random, readableBytes } from '../../base/index.js';
-import { makeFolder, optionRanges } from '../../server/index.js';
+import { availableCores, memoryLimit, optionRanges } from '../../server/index.js';
 import { isRefusal } from '../../topology/index.js';
-import { counted } from '../cluster/cluster-summary.js';
-import { isExpected, statusOf } from '../cluster/cluster-view.js';
+import { counted, summarize } from '../cluster/cluster-summary.js';
+import { type ClusterView, isExpected, statusOf } from '../cluster/cluster-view.js';
 import { init, waitUntilServed } from '../cluster/init.js';
 import type { Access } from '../connection/flag-reader.js';
 import type { NodeAddress } from '../connection/node-address.js';
@@ -32,12 +33,14 @@ import { Screen, wantsColor } from '../terminal/screen.js';
 import { painter } from '../terminal/text-style.js';
 import { listenToKeys } from './keys.js';
 import { Kills } from './kills.js';
+import { Resizes } from './resizes.js';
+import { UpCluster } from './up-cluster.js';
 import { UpDisplay } from './up-display.js';
 import { UpNodes } from './up-nodes.js';
 import {
   holdingCount,
-  nodeCount,
-  nodePlans,
+  MAX_NODES_PER_CORE,
+  portCount,
   shapeOf,
   sizeText,
   UP_HOST,
@@ -52,6 +55,9 @@ const POLL_MS = 100;
 const SHARE_PERCENT = 50;
 
 const KILL_KEY = 'k';
+const ADD_KEY = 'a';
+const REMOVE_KEY = 'r';
+const HINT = `Press ${KILL_KEY} to kill a primary, ${ADD_KEY} to add a shard, ${REMOVE_KEY} to remove one, Ctrl-C to stop.`;
 /** This signal has the same effect as KILL_KEY, and works without a terminal. It does not exist on Windows. */
 const KILL_SIGNAL = 'SIGUSR2';
 
@@ -88,17 +94,27 @@ export async function up(options: UpOptions, version: string): Promise<ExitCode>
     const shape = await plannedShape(options);
     const folder = options.data ?? (temporary = makeTemporaryFolder());
     const memory = memoryOf(options, holdingCount(shape));
-    const folderOf = (number: number) => join(folder, `node${number}`);
-    const args = [...options.tlsArgs, ...options.rest];
-    const plans = nodePlans(shape, args, memory.text, folderOf, options.data !== undefined);
-    for (let i = 1; i <= plans.length; i++) makeNodeFolder(folderOf(i), folder);
-    const nodes = new UpNodes(options.password, (line) => screen.print(`${line}\n`));
+    const print = (line: string): void => screen.print(`${line}\n`);
+    const { maxNodes, text: maxMemory } = memory;
+    const nodes = new UpNodes(shape, { ...options, folder, maxMemory, maxNodes, print });
     supervisor = nodes;
-    screen.print(`Starting ${counted(plans.length, 'node')}. This takes a few seconds.\n`);
-    const ports = plans.map(({ port }) => port);
-    const code = await Promise.race([nodes.start(plans).then(() => create(shape, options, ports)), ended]);
-    if (code === undefined) {
-      endDisplay = display(shape, options, { version, memory: memory.words, ports, nodes, screen });
+    const cluster = new UpCluster(() => nodes.ports, options);
+    const started = async (): Promise<ClusterView | undefined> => {
+      await nodes.start();
+      await create(shape, options, nodes.ports);
+      return cluster.view();
+    };
+    print(`Starting ${counted(nodes.ports.length, 'node')}. This takes a few seconds.`);
+    const view = await Promise.race([started(), ended]);
+    if (typeof view !== 'number') {
+      const shards = view?.topology?.shards.length ?? shape.shards;
+      endDisplay = display({ ...shape, shards }, options, {
+        version,
+        memory: memory.words,
+        cluster,
+        nodes,
+        screen,
+      });
     }
     return await ended;
   } catch (error) {
@@ -127,7 +143,7 @@ function endAs(signal: (typeof END_SIGNALS)[number], code: number): never {
 interface Running {
   readonly version: string;
   readonly memory: string;
-  readonly ports: readonly number[];
+  readonly cluster: UpCluster;
   readonly nodes: UpNodes;
   readonly screen: Screen;
 }
@@ -135,20 +151,35 @@ interface Running {
 /** Prints how to connect, and shows the state until the returned function is called. */
 function display(shape: UpShape, options: UpOptions, running: Running): () => void {
   const { password, tls, data } = options;
-  const { version, memory, ports, nodes, screen } = running;
+  const { version, memory, cluster, nodes, screen } = running;
+  const { ports } = nodes;
+  const print = (line: string): void => screen.print(`${line}\n`);
   const paint = painter(wantsColor(process.stdout, process.env));
   const pids = () => nodes.pids;
   const kills = new Kills({
     random: new Random(Math.floor(Math.random() * 2 ** 32)),
     pids: () => nodes.pids.values(),
     kill: (pid) => process.kill(pid, 'SIGKILL'),
-    print: (line) => screen.print(`${line}\n`),
+    print,
     nowMs: () => Date.now(),
   });
+  const resizes = new Resizes({
+    replicas: shape.replicas,
+    firstPort: shape.port,
+    nodes,
+    summary: () => cluster.view().then((view) => view && summarize(view)),
+    ask: (words) => cluster.change(words),
+    print,
+    sleep,
+    nowMs: () => performance.now(),
+  });
   const killPrimary = () => kills.killPrimary();
-  const endKeys = screen.isTerminal
-    ? listenToKeys(process.stdin, (key) => key === KILL_KEY && killPrimary())
-    : undefined;
+  const pressed = (key: string): void => {
+    if (key === KILL_KEY) killPrimary();
+    else if (key === ADD_KEY) void resizes.addShard();
+    else if (key === REMOVE_KEY) void resizes.removeShard();
+  };
+  const endKeys = screen.isTerminal ? listenToKeys(process.stdin, pressed) : undefined;
   const ways = endKeys === undefined ? [] : [`press ${KILL_KEY}`];
   if (process.platform !== 'win32') {
     process.on(KILL_SIGNAL, killPrimary);
@@ -164,16 +195,17 @@ function display(shape: UpShape, options: UpOptions, running: Running): () => vo
     data,
     command: commandName(process.argv[1] ?? '', process.cwd()),
     killing: `${ways.join(' or ')} to kill a primary and see a failover`,
+    resizing:
+      endKeys && `press ${ADD_KEY} to add a shard, or ${REMOVE_KEY} to remove one, and see the slots move`,
   };
   screen.print(upBanner(facts, paint));
   listening.publish({ host: UP_HOST, port: shape.port, ports, password });
   const live = new UpDisplay({
-    ports,
-    access: options,
+    cluster,
     screen,
     paint,
     pids,
-    hint: endKeys === undefined ? '' : `Press ${KILL_KEY} to kill a primary, or Ctrl-C to stop.`,
+    hint: endKeys === undefined ? '' : HINT,
     onUpdate: (facts) => kills.update(facts),
   });
   live.start();
@@ -198,7 +230,7 @@ async function plannedShape(options: UpOptions): Promise<UpShape> {
   const { data, takesFreePorts } = options;
   const shape = shapeOf(options, data === undefined ? undefined : shapeIn(data));
   if (isRefusal(shape)) throw new StartError(shape.refused, ExitCode.USAGE);
-  const count = nodeCount(shape);
+  const count = portCount(shape);
   if (takesFreePorts) {
     const port = await freeRow(UP_HOST, shape.port, count);
     if (port !== undefined) return { ...shape, port };
@@ -226,18 +258,6 @@ function makeTemporaryFolder(): string {
   }
 }
 
-function makeNodeFolder(path: string, data: string): void {
-  try {
-    makeFolder(path);
-  } catch (error) {
-    const remedy = 'Choose a directory that this user can write to and that has free space';
-    throw new StartError(
-      `--data ${shownValue(data)} cannot be used: ${reasonOf(error)}. ${remedy}.`,
-      ExitCode.UNAVAILABLE,
-    );
-  }
-}
-
 function shapeIn(folder: string): UpShape | undefined {
   try {
     return readShape(folder);
@@ -246,29 +266,37 @@ function shapeIn(folder: string): UpShape | undefined {
   }
 }
 
-/** Returns the memory limit of each node, both as a value for `--max-memory` and as a description for the banner. */
-function memoryOf(
-  { maxMemory }: UpOptions,
-  count: number,
-): { readonly text: string; readonly words: string } {
-  const range = optionRanges.maxMemoryBytes;
-  const all = memoryBudget(maxMemory ?? { percent: SHARE_PERCENT }, range);
-  if (maxMemory !== undefined)
-    return {
-      text: String(all.bytes),
-      words: `up to ${readableBytes(all.bytes)} per node, as configured (--max-memory)`,
-    };
-  const bytes = Math.min(range.max, Math.max(range.min, Math.floor(all.bytes / count)));
-  const words = `up to ${readableBytes(bytes)} per node: ${all.reason}, shared by ${counted(count, 'node')} (change it with --max-memory)`;
-  return { text: String(bytes), words };
+interface NodeMemory {
+  /** The memory limit of each node, as a value for `--max-memory`. */
+  readonly text: string;
+  /** The description for the banner. */
+  readonly words: string;
+  /** The number of nodes to which the cluster may grow. */
+  readonly maxNodes: number;
 }
 
-/** Waits for the nodes to start, and creates the cluster unless they already belong to one. */
+function memoryOf({ maxMemory }: UpOptions, count: number): NodeMemory {
+  const range = optionRanges.maxMemoryBytes;
+  const all = memoryBudget(maxMemory ?? { percent: SHARE_PERCENT }, range);
+  const share = Math.min(range.max, Math.max(range.min, Math.floor(all.bytes / count)));
+  const bytes = maxMemory === undefined ? share : all.bytes;
+  const why =
+    maxMemory === undefined
+      ? `: ${all.reason}, shared by ${counted(count, 'node')} (change it with --max-memory)`
+      : ', as configured (--max-memory)';
+  return {
+    text: String(bytes),
+    words: `up to ${readableBytes(bytes)} per node${why}`,
+    maxNodes: Math.min(availableCores() * MAX_NODES_PER_CORE, Math.floor(memoryLimit().bytes / bytes)),
+  };
+}
+
+/** Creates the cluster, unless the nodes already belong to one, and waits until it serves all slots. */
 async function create(
   shape: UpShape,
   { data, password, tls }: UpOptions,
   ports: readonly number[],
-): Promise<undefined> {
+): Promise<void> {
   const { shards, replicas } = shape;
   const access = { password, tls };
   const nodes: NodeAddress[] = ports.map((port) => ({
@@ -281,12 +309,12 @@ async function create(
   if (data !== undefined) writeShape(data, shape);
   if (haveCluster.includes(true)) {
     const missing = await waitUntilServed(nodes, access);
-    if (missing === undefined) return undefined;
+    if (missing === undefined) return;
     throw new StartError(`The cluster does not serve all slots: ${missing}.`, ExitCode.ERROR_REPLY);
   }
   try {
     const done = await init({ nodes, shards, replicas, access });
-    if (!isRefusal(done)) return undefined;
+    if (!isRefusal(done)) return;
     if ('isCreated' in done) throw new StartError(done.refused, ExitCode.ERROR_REPLY);
     if (data !== undefined) forgetShape(data);
     throw new StartError(`The cluster could not be created. ${done.refused}`, ExitCode.ERROR_REPLY);
@@ -306,7 +334,7 @@ async function hasCluster(port: number, access: Access): Promise<boolean> {
       // Only connection errors are retried. If the node rejects the command, waiting would not help.
       if (performance.now() > endMs || !(error instanceof ConnectionError))
         throw new StartError((error as Error).message, ExitCode.UNAVAILABLE);
-      await new Promise((resolve) => setTimeout(resolve, POLL_MS));
+      await sleep(POLL_MS);
     }
   }
 }

@@ -1,0 +1,40 @@
+/** Reads the state of the cluster of `nuthatch up`, and sends commands to it. */
+import { type ClusterView, isExpected, type ViewOptions, viewCluster } from '../cluster/cluster-view.js';
+import type { Access } from '../connection/flag-reader.js';
+import { ask, connectToNode } from '../connection/node-client.js';
+import { UP_HOST } from './up-options.js';
+
+/** A node may need this long for a change of the topology, if a leader has to be elected first. */
+const CHANGE_TIMEOUT_MS = 30_000;
+
+export class UpCluster {
+  readonly #ports: () => readonly number[];
+  readonly #access: Access;
+
+  constructor(ports: () => readonly number[], { password, tls }: Access) {
+    this.#ports = ports;
+    this.#access = { password, tls };
+  }
+
+  /** Fetches a view through the first node that answers. It resolves with undefined if none does. */
+  async view(options: ViewOptions = {}): Promise<ClusterView | undefined> {
+    for (const port of this.#ports()) {
+      try {
+        return await viewCluster({ host: UP_HOST, port, ...this.#access }, options);
+      } catch (error) {
+        if (!isExpected(error)) throw error;
+      }
+    }
+    return undefined;
+  }
+
+  /** Sends a command that changes the topology to the first node, which is never removed. */
+  async change(words: readonly string[]): Promise<void> {
+    const client = await connectToNode({ host: UP_HOST, port: this.#ports()[0], ...this.#access });
+    try {
+      await ask(client, words, CHANGE_TIMEOUT_MS);
+    } finally {
+      client.close();
+    }
+  }
+}
