@@ -6,7 +6,6 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { createCache } from '../client/index.js';
-import { writeLeaseRangeMs } from '../topology/index.js';
 import { startTestCluster } from './index.js';
 import { type TestCluster, TestNode } from './test-cluster.js';
 
@@ -113,7 +112,7 @@ test('an impossible cluster is refused before any node is started', async () => 
       'shards must be an integer from 1 to 64, but is 0.',
       'replicas must be an integer from 0 to 64, but is -1.',
       'witnesses must be an integer from 0 to 64, but is 1.5.',
-      `writeLeaseMs must be an integer from 500 to ${writeLeaseRangeMs.max}, but is 499.`,
+      'writeLeaseMs must be an integer from 500 to 5000, but is 499.',
     ]);
     return true;
   });

@@ -3,10 +3,12 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import {
+  type ClusterControl,
   type ClusterStatus,
   type CopyStatus,
   type NodeOptions,
   OptionsError,
+  type ResizeOptions,
   type RunningNode,
   startNode,
 } from '../server/index.js';
@@ -239,10 +241,11 @@ export class TestCluster {
   /** Resolves with the ids of the shards, once all running nodes know that the move is complete. */
   async #resize(
     done: 'added' | 'removed',
-    request: (control: Resizing) => Promise<string | undefined>,
+    request: (control: ClusterControl) => Promise<string | undefined>,
   ): Promise<readonly number[]> {
-    const control = this.#running[0]?.control as unknown as Resizing & TestNode['control'];
-    const problem = control === undefined ? 'no node is running' : await request(control);
+    const control = this.#running.at(0)?.control;
+    if (control === undefined) throw new Error(`The shard could not be ${done}: no node is running.`);
+    const problem = await request(control);
     if (problem !== undefined) throw new Error(`The shard could not be ${done}: ${problem}.`);
     const requested = await control.status();
     await until(`the shard to be ${done}`, async () =>
@@ -362,15 +365,6 @@ export class TestNode {
     this.#node = undefined;
     await node?.drain();
   }
-}
-
-interface ResizeOptions {
-  readonly copy?: boolean;
-}
-
-interface Resizing {
-  addShards(count: number, options: ResizeOptions): Promise<string | undefined>;
-  removeShards(ids: readonly number[], options: ResizeOptions): Promise<string | undefined>;
 }
 
 /** A replica that has every write of the last second is up to date. */

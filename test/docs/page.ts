@@ -4,6 +4,7 @@
  *   sh              is run, and must succeed         console   input lines are run, and their output is compared
  *   sh serve        starts the node of the page      js, ts    are run as a module, whose output is in `// => x` lines
  *   json, toml      must be valid                    text      is not run, like every block marked no-run
+ *   sh machines     starts a machine for each line (see machines.ts), in place of the node of the page
  *   js NAME.mjs     is saved under that name in the folder of the page, for later blocks to run or import
  *
  * The node has a free port. It replaces $PORT and 6379 (or the port on which the page starts the node) in all blocks,
@@ -19,6 +20,7 @@ import { RawConnection } from '../harness/connection.js';
 import { decode } from '../harness/frames.js';
 import { freePort, installed, startNuthatch, type TestServer } from '../harness/servers.js';
 import { type Block, blocksOf, matches, stepsOf } from './blocks.js';
+import { Machines } from './machines.js';
 import { showReply, splitArguments } from './transcript.js';
 
 export interface PageResult {
@@ -53,6 +55,10 @@ export async function runPage(page: string, markdown: string): Promise<PageResul
     for (const block of blocksOf(page, markdown)) {
       if (block.words.includes('no-run')) continue;
       const where = `${block.page}:${block.line}:`;
+      if (block.words.includes('machines') && process.platform !== 'linux') {
+        result.skips.push(`${where} and the blocks after it need the loopback addresses of Linux`);
+        break;
+      }
       const missing = missingProgram(block);
       if (missing) {
         result.skips.push(`${where} needs ${missing}: ${optionalPrograms[missing]}`);
@@ -89,15 +95,18 @@ class PageSession {
   #writtenPort = defaultPort;
   #node: TestServer | undefined;
   #served: ChildProcess | undefined;
+  #machines: Machines | undefined;
   #connection: RawConnection | undefined;
   /** The last lease token in an output. */
   #token = '';
 
   async run(block: Block): Promise<void> {
     const text = block.text;
+    await this.#machines?.endAsTold(block.words);
     switch (block.language) {
       case 'sh':
         if (block.words.includes('serve')) await this.#serve(text);
+        else if (block.words.includes('machines')) await this.#startMachines(text);
         else await this.#mustSucceed('bash', ['-euo', 'pipefail', '-c', text]);
         return;
       case 'console':
@@ -133,6 +142,7 @@ class PageSession {
     this.#connection?.close();
     killGroup(this.#served);
     await this.#node?.stop();
+    await this.#machines?.killAll();
     rmSync(this.#folder, { recursive: true, force: true });
   }
 
@@ -168,6 +178,15 @@ class PageSession {
     }
   }
 
+  async #startMachines(text: string): Promise<void> {
+    if (this.#machines === undefined) {
+      this.#machines = await Machines.create(this.#folder);
+      this.#port = this.#machines.port;
+      this.#linkPrograms();
+    }
+    await this.#machines.start(text, (command, folder) => this.#spawn('bash', ['-c', command], folder));
+  }
+
   async #mustSucceed(program: string, args: string[]): Promise<string> {
     await this.#ensureNode();
     const { code, output, stdout } = await this.#complete(program, args);
@@ -180,7 +199,7 @@ class PageSession {
     for (const { prompt, input, expected } of stepsOf(block)) {
       const actual =
         prompt === '$'
-          ? (await this.#complete('script', ['-qec', input, '/dev/null'])).output
+          ? withoutErasedLines((await this.#complete('script', ['-qec', input, '/dev/null'])).output)
           : await this.#typed(splitArguments(input));
       if (!matches(expected, actual)) {
         throw new Error(
@@ -249,6 +268,7 @@ class PageSession {
   #spawn(
     program: string,
     args: string[],
+    folder = this.#folder,
   ): { process: ChildProcess; output: () => string; stdout: () => string } {
     const env = {
       ...process.env,
@@ -257,13 +277,14 @@ class PageSession {
       NUTHATCH_PORT: String(this.#port),
       NO_COLOR: '1',
       SHELL: '/bin/bash',
+      ...this.#machines?.variables,
     };
     // The input of `script` stays open: it would pass the end on to its command, and the terminal would echo that.
     const child = spawn(
       program,
       args.map((arg) => this.#withPort(arg)),
       {
-        cwd: this.#folder,
+        cwd: folder,
         env,
         detached: true,
         stdio: [program === 'script' ? 'pipe' : 'ignore', 'pipe', 'pipe'],
@@ -307,14 +328,21 @@ class PageSession {
   }
 
   #withPort(text: string): string {
+    if (this.#machines !== undefined) return this.#machines.withRealAddresses(text);
     return text
       .replace(new RegExp(`\\b${this.#writtenPort}\\b`, 'g'), String(this.#port))
       .replace(new RegExp(`\\b${writtenWebPort}\\b`, 'g'), String(this.#webPort));
   }
 
   #withDefaultPort(text: string): string {
+    if (this.#machines !== undefined) return this.#machines.withWrittenAddresses(text);
     return text.replace(new RegExp(`\\b${this.#port}\\b`, 'g'), String(this.#writtenPort));
   }
+}
+
+/** Returns what remains on a terminal after a progress bar has been redrawn and removed. */
+function withoutErasedLines(output: string): string {
+  return output.replace(/^[^\n]*\u001b\[2K/gm, '');
 }
 
 function newFolder(): string {

@@ -66,6 +66,8 @@ export interface NodeSummary {
   readonly part: 'primary' | 'replica' | 'witness' | 'spare' | 'stranger';
   readonly shard: number | undefined;
   readonly zone: string;
+  /** The ports of the nodes that were started together with this one, if it runs under `start --processes`. */
+  readonly machinePorts: readonly number[];
   readonly isVoter: boolean;
   readonly isLeader: boolean;
   readonly isHere: boolean;
@@ -231,6 +233,7 @@ function nodeSummary(
     part,
     shard: (led ?? followed)?.id,
     zone: known?.zone ?? status?.zone ?? '',
+    machinePorts: status?.machinePorts ?? [],
     isVoter: topology?.voters.includes(node) ?? false,
     isLeader: node === leader,
     isHere: status !== undefined,

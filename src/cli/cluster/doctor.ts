@@ -5,6 +5,7 @@
  *   risky   Everything works, but the cluster is not as well protected against failures as it could be.
  */
 import { formatBytes, readableBytes, readableSeconds } from '../../base/index.js';
+import { mostShards } from '../../cluster/index.js';
 import type { NodeId, Topology, TopologyNode } from '../../topology/index.js';
 import { type Paint, wrapped } from '../terminal/text-style.js';
 import {
@@ -16,6 +17,9 @@ import {
   type ShardSummary,
 } from './cluster-summary.js';
 import { type ClusterView, HARMFUL_SKEW_MS, type NodeReport } from './cluster-view.js';
+import { olderRelease } from './resize-summary.js';
+import { resizeSentence } from './status-text.js';
+import { addressOf } from './wording.js';
 
 /** A problem and its remedy. Both strings omit their final full stop, which `doctorText` adds. */
 export interface Finding {
@@ -54,16 +58,18 @@ export function examine(view: ClusterView, summary: ClusterSummary): Finding[] {
   else if (topology === undefined)
     findings.wrong(
       'No cluster has been created yet, so the nodes own no slots and reject all commands on keys',
-      'Run `nuthatch cluster init` once, with the HOST:PORT of every node',
+      'Run `nuthatch cluster init` once, with the HOST:PORT of every node. One address is enough for a machine that uses --processes',
     );
   else {
-    for (const shard of summary.shards) examineShard(findings, shard, topology);
+    // A shard without slots has no keys to lose. If it holds up the resize, that is reported instead.
+    for (const shard of summary.shards) if (shard.slotCount > 0) examineShard(findings, shard, topology);
+    examineResize(findings, summary);
     for (const shard of summary.shards) examineMemory(findings, shard, nodes);
     examineDisks(findings, topology, nodes);
     for (const report of nodes) examineNode(findings, report, topology, nodes);
     examineLeader(findings, summary, nodes);
     examineVoters(findings, topology, nodes);
-    examinePlacement(findings, topology);
+    examinePlacement(findings, topology, nodes);
     examineClocks(findings, nodes);
     examineVersions(
       findings,
@@ -117,6 +123,16 @@ function examineShard(
       );
 }
 
+function examineResize(findings: Findings, { resize }: ClusterSummary): void {
+  if (resize === undefined) return;
+  if (resize.remedy !== undefined) findings.wrong(resizeSentence(resize), resize.remedy);
+  else
+    findings.risky(
+      resizeSentence(resize),
+      'The move continues by itself. Wait until it is complete before you stop or upgrade nodes',
+    );
+}
+
 function examineMemory(
   findings: Findings,
   { id, primary, replicas }: ShardSummary,
@@ -128,10 +144,12 @@ function examineMemory(
   if (primary === undefined || primaryBytes === undefined) return;
   for (const { node, address } of replicas) {
     const bytes = memoryOf(node);
+    // With --processes, --max-memory is divided among the nodes of the machine.
+    const processes = reports.find((report) => report.node === node)?.status?.machinePorts.length || 1;
     if (bytes !== undefined && bytes < primaryBytes * MIN_REPLICA_MEMORY_SHARE)
       findings.risky(
         `The replica ${address} of shard ${id} has less memory (${readableBytes(bytes)}) than its primary ${primary.address} (${readableBytes(primaryBytes)}). It will evict keys that the primary still has, and those keys will be missing after a failover`,
-        `Restart ${address} with --max-memory ${formatBytes(primaryBytes)}, or lower the memory limit of the primary`,
+        `Restart ${address} with --max-memory ${formatBytes(primaryBytes * processes)}, or lower the memory limit of the primary`,
       );
   }
 }
@@ -168,12 +186,12 @@ function examineNode(
     else if (isNeeded(node, topology))
       findings.wrong(
         `${isVoter ? 'The voter ' : ''}${address} does not answer (${problem})`,
-        `Restart the node with the same --data directory. If that directory is lost, start a new node with --join. If the node is running, check the network between it and this machine${isVoter ? vote : ''}`,
+        `Restart the node with the same --data directory. If that directory is lost, start a new node with --join, and run \`nuthatch cluster forget ${address}\`. If the node is running, check the network between it and this machine${isVoter ? vote : ''}`,
       );
     else
       findings.risky(
         `${address} does not answer (${problem}), but the cluster does not currently need it`,
-        'Restart it if you want to keep it as a spare. Otherwise, the cluster will forget it within a day',
+        'Restart it if you want to keep it as a spare. Otherwise, remove it with `nuthatch cluster forget`, or the cluster will forget it within a day',
       );
     return;
   }
@@ -228,7 +246,7 @@ function examineVoters(findings: Findings, topology: Topology, reports: readonly
     );
   if (voters.length === 1 && nodes.length > 1)
     findings.risky(
-      `${voting[0]?.host}:${voting[0]?.port} is the only voter. If it fails, no shard can fail over`,
+      `${voting.map(addressOf).join()} is the only voter. If it fails, no shard can fail over`,
       nodes.length === 2
         ? 'Add a third node. A witness, which votes but stores no keys, is enough: run `nuthatch start --voter --join ...`'
         : 'Keep the nodes running. The cluster will have 3 voters a few minutes after the third node has joined',
@@ -236,10 +254,13 @@ function examineVoters(findings: Findings, topology: Topology, reports: readonly
   const hosts = new Set(nodes.map(({ host }) => host));
   for (const [place, keyOf] of placesOf(nodes)) {
     const most = largestGroup(voting, keyOf);
+    const available = new Set(answering(topology, reports).map(keyOf)).size;
     if (voters.length > 1 && hosts.size > 1 && most !== undefined && 2 * most.count > voters.length)
       findings.risky(
         `${most.count} of ${voters.length} voters share the ${place} ${most.key}. If that ${place} fails, no shard can fail over`,
-        `Spread the nodes over 3 ${place}s. The third ${place} only needs a witness, which you start with \`nuthatch start --voter\``,
+        available >= 3
+          ? 'The cluster chooses other voters by itself within about 5 minutes, provided that all voters are running'
+          : `Spread the nodes over 3 ${place}s. The third ${place} only needs a witness, which you start with \`nuthatch start --voter\``,
       );
   }
   if (voters.join() !== previousVoters.join())
@@ -255,7 +276,8 @@ function examineVoters(findings: Findings, topology: Topology, reports: readonly
       );
 }
 
-function examinePlacement(findings: Findings, { nodes, shards }: Topology): void {
+function examinePlacement(findings: Findings, topology: Topology, reports: readonly NodeReport[]): void {
+  const { nodes, shards, replicasPerShard } = topology;
   // If all nodes are on one host, that is reported once instead of once per shard.
   const isOneHost = nodes.length > 1 && new Set(nodes.map(({ host }) => host)).size === 1;
   if (isOneHost)
@@ -263,6 +285,14 @@ function examinePlacement(findings: Findings, { nodes, shards }: Topology): void
       `All nodes are on one host, ${nodes[0]?.host}. The cluster can survive the failure of a process, but not the failure of that host`,
       'Start nodes on several machines with --join',
     );
+  const holding = answering(topology, reports).filter(({ holdsData }) => holdsData);
+  const hasEnoughHosts = new Set(holding.map(({ host }) => host)).size > replicasPerShard;
+  const hostRemedy = (host: string | undefined): string => {
+    if (!hasEnoughHosts) return 'Add nodes with --join, so that the cluster spans more hosts';
+    return mostShards(holding, replicasPerShard) >= shards.length
+      ? 'Wait for the cluster to move a replica to another host. It does so by itself, provided that all nodes are running'
+      : `Start another node with --join on a host other than ${host}. The cluster then moves a replica by itself`;
+  };
   for (const { id, primary, replicas } of isOneHost ? [] : shards) {
     const copies = nodes.filter(({ node }) => [primary, ...replicas].some((copy) => copy?.node === node));
     const groups = placesOf(nodes).map(([place, keyOf]) => ({ place, ...largestGroup(copies, keyOf) }));
@@ -270,7 +300,9 @@ function examinePlacement(findings: Findings, { nodes, shards }: Topology): void
     if (most !== undefined)
       findings.risky(
         `${most.count} nodes of shard ${id} share the ${most.place} ${most.key}. If that ${most.place} fails, they will fail together`,
-        `Add nodes with --join, so that the cluster spans more ${most.place}s`,
+        most.place === 'host'
+          ? hostRemedy(most.key)
+          : 'Add nodes with --join, so that the cluster spans more zones',
       );
   }
 }
@@ -298,6 +330,9 @@ function examineVersions(findings: Findings, topology: Topology, reports: readon
       `The nodes run different versions of Nuthatch: ${[...versions].map(([version, of]) => `${version || 'unknown'} (${of.join(', ')})`).join('; ')}`,
       'Upgrade the nodes to the newest version, one at a time. Run `nuthatch cluster failover` before you stop a primary',
     );
+  // Releases may differ although their version numbers do not.
+  const older = olderRelease(topology);
+  if (versions.size <= 1 && older !== undefined) findings.risky(older.waitingFor, older.remedy);
   const behind = here.filter(
     ({ status }) => status.clusterId === topology.clusterId && status.version < topology.version,
   );
@@ -323,6 +358,13 @@ function largestGroup(nodes: readonly TopologyNode[], keyOf: KeyOf) {
     if (keyOf(node) !== '') counts.set(keyOf(node), (counts.get(keyOf(node)) ?? 0) + 1);
   const [most] = [...counts].sort((a, b) => b[1] - a[1]);
   return most && { key: most[0], count: most[1] };
+}
+
+function answering(topology: Topology, reports: readonly NodeReport[]): TopologyNode[] {
+  return nodesOf(
+    topology,
+    reports.flatMap(({ status }) => status?.node ?? []),
+  );
 }
 
 function nodesOf({ nodes }: Topology, ids: readonly NodeId[]): TopologyNode[] {

@@ -7,6 +7,7 @@ import type {
   CopyStatus,
   FollowerStatus,
   MemberStatus,
+  MoveStatus,
   TimelineEntry,
 } from '../../server/index.js';
 
@@ -77,7 +78,7 @@ function copyOf(value: unknown): CopyStatus | undefined {
   };
 }
 
-function moveOf(value: unknown): ClusterStatus['move'] {
+function moveOf(value: unknown): MoveStatus | undefined {
   if (typeof value !== 'object' || value === null) return undefined;
   const fields = fieldsOf(value);
   const reason = textOf(fields['reason']);

@@ -249,7 +249,7 @@ function whyTooSmall({ action, shortages }: ResizePlan): string | undefined {
   return [
     `The ${action === 'add' ? 'new' : 'remaining'} shards lack the memory for the keys. Shard ${worst.shard} would need about ${readableBytes(worst.neededBytes)}, but ${worst.address} has a limit of ${readableBytes(worst.maxMemoryBytes)}.`,
     ...(others.length === 0 ? [] : [`${shardsAre(others)} too small as well.`]),
-    `Restart their nodes with --max-memory ${formatBytes(enough)} or more.`,
+    `Raise --max-memory, so that each of their nodes has at least ${formatBytes(enough)}.`,
     'If the cache is meant to be full, pass --allow-eviction, and the keys that do not fit will be evicted.',
   ].join(' ');
 }

@@ -73,12 +73,20 @@ function notCreated({ nodes }: ClusterSummary, columns: number): string {
   const lines = [
     wrapped(`No cluster has been created yet. ${waiting}: ${addresses.join(', ')}.`, columns, ''),
     'To create it, run this command once, and list all nodes:',
-    `  nuthatch cluster init ${addresses.join(' ')}`,
+    `  nuthatch cluster init ${nodes
+      .filter(isFirstOfMachine)
+      .map(({ address }) => address)
+      .join(' ')}`,
   ];
   const hint =
     'If this node was started to join an existing cluster, then it cannot reach that cluster or has a different cluster secret. Check its log.';
   if (nodes.length === 1) lines.push(wrapped(hint, columns, ''));
   return `${lines.join('\n')}\n`;
+}
+
+/** `init` needs only one address for the nodes that were started together. */
+function isFirstOfMachine({ address, machinePorts }: NodeSummary): boolean {
+  return machinePorts.length === 0 || address.endsWith(`:${machinePorts[0]}`);
 }
 
 function shardLines(shard: ShardSummary, resize: ResizeSummary | undefined, paint: Paint): string[] {

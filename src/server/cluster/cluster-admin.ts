@@ -54,7 +54,7 @@ export interface ResizeOptions {
 
 export interface AdministeredMember extends HandOverMember {
   readonly agent: HandOverMember['agent'] & Pick<AgentClient, 'status' | 'begin'>;
-  readonly moveStatus?: MoveStatus | undefined;
+  readonly moveStatus: MoveStatus | undefined;
 }
 
 export class ClusterAdmin {
