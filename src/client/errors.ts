@@ -240,6 +240,16 @@ export function isOutOfMemory(error: unknown): boolean {
   return error instanceof ReplyFailure && error.replyCode === 'OOM';
 }
 
+/** Returns true if a cluster node has refused a fill, because it may not write at the moment. */
+export function isCutOff(error: unknown): boolean {
+  return error instanceof ReplyFailure && error.replyCode === 'CUTOFF';
+}
+
+/** Returns true if a cluster node has executed a write, but could not acknowledge it. */
+export function isUncertain(error: unknown): boolean {
+  return error instanceof ReplyFailure && error.replyCode === 'UNCERTAIN';
+}
+
 export function isUnknownCommand(error: unknown): boolean {
   return error instanceof ReplyFailure && error.reply.startsWith('ERR unknown command');
 }

@@ -35,6 +35,8 @@ export interface DriverConnectionOptions {
   readonly setup: readonly (readonly Argument[])[];
   /** See `ConnectionOptions`. */
   readonly optionalSetup?: readonly (readonly Argument[])[];
+  /** A command that is sent last in each handshake, and the function that receives its reply. */
+  readonly question?: { readonly command: readonly Argument[]; onAnswer(answer: unknown): void } | undefined;
   /** The command that enables invalidations for an on-demand read lease. Set it if the server may grant read leases. */
   readonly tracking?: readonly Argument[];
   /** Receives the server's pushes. For an invalidation, the `EngineListener` is called first. */
@@ -69,6 +71,7 @@ export function openDriverConnection(
     heartbeat.stop();
     leases.stop();
     if (event.kind === 'ready') {
+      needs.question?.onAnswer(event.server.answer);
       if (isOnDemand) listener.onReadLeasesOffered?.(true, node);
       if (isOnDemand || (tracks && needs.tracking !== undefined)) leases.start();
       else if (tracks) startUnleased();
@@ -89,8 +92,9 @@ export function openDriverConnection(
     needs.onPush(items);
   };
   const onReached = (): void => listener.onSocketConnected?.();
-  const { setup, optionalSetup = [] } = needs;
-  const connection = new Connection({ ...server, setup, optionalSetup, onReached, onEvent, onPush });
+  const { setup, optionalSetup = [], question } = needs;
+  const handshake = { setup, optionalSetup, ...(question !== undefined && { question: question.command }) };
+  const connection = new Connection({ ...server, ...handshake, onReached, onEvent, onPush });
   const heartbeat = new Heartbeat(connection, time, {
     command: needs.heartbeat,
     onReply: (reply, sentMs) => {

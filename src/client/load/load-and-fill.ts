@@ -139,7 +139,7 @@ export class LoadAndFill {
       const { stored, payload } = encodeLoaded(this.#codec, key, loaded, freshMs, request.options);
       this.#rememberUnstored(name, loaded, payload);
       const shared = this.#local.near?.shareFill(stored);
-      return { stored, accepted: this.#store(load, lease, shared, payload) };
+      return { stored, accepted: this.#store(load, lease, answer.node, shared, payload) };
     } catch (error) {
       void lease.release();
       throw error;
@@ -149,6 +149,7 @@ export class LoadAndFill {
   async #store(
     { key: name, request }: LoadTarget,
     lease: LoadLease,
+    node: number,
     shared: SharedValue | undefined,
     payload: Payload,
   ): Promise<boolean> {
@@ -162,8 +163,8 @@ export class LoadAndFill {
     }
     const { freshMs, loadMs } = payload;
     const refreshes = request.options.earlyRefresh;
-    const node = this.#source.engine.nodeOf(name);
-    if (this.#local.mayFillEnterNear(name, payload))
+    // If the key has moved since `node` granted the load lease, it is unclear which node will report its changes.
+    if (node === this.#source.engine.nodeOf(name) && this.#local.mayFillEnterNear(name, payload))
       near?.enter(name, shared, { node, sentMs, freshMs, loadMs, refreshes }, ticket);
     return true;
   }

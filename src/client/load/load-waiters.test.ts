@@ -79,13 +79,9 @@ test('after wakeAll, no read that was sent earlier goes to sleep', async () => {
   const world = new World();
   const { waiters } = world;
   const since = waiters.sequence;
-  let isWoken = false;
-  void waiters.sleep('a', since, 100, world).then(() => {
-    isWoken = true;
-  });
+  const sleep = waiters.sleep('a', since, 100, world);
   waiters.wakeAll();
-  await undefined;
-  assert.equal(isWoken, true);
+  assert.equal(await sleep, 'interrupted');
   assert.equal(await world.isOver('b', since), true);
   assert.equal(await world.isOver('b', waiters.sequence), false);
 });

@@ -15,7 +15,8 @@ import type { Timer, TimeSource } from '../time.js';
 /** Each remembered wake-up takes about 100 bytes. */
 const MAX_REMEMBERED = 1_024;
 
-type SleepResult = 'woken' | 'timeout';
+/** 'interrupted' means that the server has not reported anything about the load, which may still be running. */
+type SleepResult = 'woken' | 'interrupted' | 'timeout';
 
 class Sleeper {
   readonly #resolve: (result: SleepResult) => void;
@@ -89,7 +90,7 @@ export class LoadWaiters {
     this.#remembered.clear();
     const all = [...this.#sleepers.values()];
     this.#sleepers.clear();
-    for (const sleepers of all) for (const sleeper of sleepers) sleeper.end('woken');
+    for (const sleepers of all) for (const sleeper of sleepers) sleeper.end('interrupted');
   }
 
   #remember(key: string): void {

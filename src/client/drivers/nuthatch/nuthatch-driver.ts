@@ -68,7 +68,7 @@ export interface NuthatchNode {
    * keys of a command to be in the same slot.
    */
   readonly isOfCluster?: boolean;
-  /** Called when the node announces a new version of the cluster's topology. */
+  /** Called with the version of the node's topology when the connection is ready, and whenever that version changes. */
   readonly topologyChanged?: (version: number) => void;
   /** Called when the node announces which hot keys can be read from its replicas. */
   readonly hotKeysChanged?: (keys: readonly string[]) => void;
@@ -122,16 +122,17 @@ export class NuthatchDriver implements Engine {
       copy: ['LEASE.GET', '', 'COPY'],
     };
     const tracking = ['CLIENT', 'TRACKING', 'ON', 'NOLOOP', ...(isKeptNear === undefined ? [] : ['OPTIN'])];
+    const onVersion = (version: unknown): void => {
+      if (typeof version === 'number') topologyChanged?.(version);
+    };
     const { connection, leases } = openDriverConnection(server, options, listener, {
-      setup: [
-        ...(isOfCluster ? [['READONLY'], ['CLUSTER', 'TOPOLOGY', 'PUSH']] : []),
-        ...(options.tracks ? [tracking] : []),
-      ],
+      setup: [...(isOfCluster ? [['READONLY']] : []), ...(options.tracks ? [tracking] : [])],
+      question: isOfCluster ? { command: ['CLUSTER', 'TOPOLOGY', 'PUSH'], onAnswer: onVersion } : undefined,
       optionalSetup: [['LEASE.ACKS', 'PUSH']],
       tracking,
       onPush: ([kind, what, key]) => {
         if (kind === 'lease') listener.onLoadFinished(String(what));
-        else if (kind === 'topology') topologyChanged?.(Number(what));
+        else if (kind === 'topology') onVersion(what);
         else if (kind === 'copies' && Array.isArray(what)) hotKeysChanged?.(what.map(String));
         else if (kind === 'busy' && (what === 'reads' || what === 'writes'))
           listener.onBusyKey?.(String(key), what, addressOf(server));
@@ -225,9 +226,10 @@ export class NuthatchDriver implements Engine {
   }
 
   async invalidateTag(tag: string, kind: InvalidationKind, deadlineMs: number): Promise<void> {
-    const caller = this.#isOfCluster ? retryingRefused(this.#connection, this.#time) : this.#connection;
     const confirmed = this.#pendingTags?.sending(tag, this);
-    await caller.call([kind === 'delete' ? 'LEASE.DELTAG' : 'LEASE.EXPIRETAG', tag], { deadlineMs });
+    await this.#connection.call([kind === 'delete' ? 'LEASE.DELTAG' : 'LEASE.EXPIRETAG', tag], {
+      deadlineMs,
+    });
     confirmed?.();
   }
 

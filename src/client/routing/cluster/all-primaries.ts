@@ -1,15 +1,12 @@
 /**
- * Sends a call to all primaries of a cluster in parallel. This is used to invalidate keys by prefix or by tag. If the
- * primary of a shard changes during the call, some keys may have been missed, so the call does not report success.
+ * Sends calls to the primaries of a cluster, and stops waiting for a primary as soon as it is replaced. This class also
+ * deletes a prefix in a Redis or Valkey cluster, where keys migrate one at a time. For Nuthatch, see shard-fan-out.ts.
  */
 import { ClientError } from '../../errors.js';
-import type { InvalidationKind } from '../../invalidate/retry-queue.pure.js';
 import { allOrError } from '../all-or-error.js';
 import type { ClusterNode, ClusterNodes } from './cluster-nodes.js';
 
 export interface AllPrimariesOptions {
-  /** See `ClusterKind.movesKeys`. */
-  readonly movesKeys: boolean;
   readonly nodes: ClusterNodes;
   /**
    * Returns the primary of each shard, or undefined for a shard without a primary. Throws if the topology is unknown.
@@ -42,14 +39,22 @@ export class AllPrimaries {
     if (this.#moves === moves) return deleted;
     // Scan again, because a key that migrated during the scan may have been missed on both nodes. The key is unlikely
     // to migrate twice.
-    if (this.#options.movesKeys) return deleted + (await this.#clear(prefix, deadlineMs, destinations));
-    throw primaryChanged(`the keys that begin with '${prefix}' were being deleted`);
+    return deleted + (await this.#clear(prefix, deadlineMs, destinations));
   }
 
-  async invalidateTag(tag: string, kind: InvalidationKind, deadlineMs: number): Promise<void> {
-    const moves = this.#moves;
-    await this.#callAll((node) => node.invalidateTag(tag, kind, deadlineMs));
-    if (this.#moves !== moves) throw primaryChanged('a tag was being invalidated');
+  /** Calls one primary. Pass undefined for a shard that has none, in which case the call rejects. */
+  async call<T>(
+    primary: number | undefined,
+    call: (node: ClusterNode, number: number) => Promise<T>,
+  ): Promise<T> {
+    const { nodes, onError } = this.#options;
+    if (primary === undefined) throw this.#noPrimary();
+    try {
+      return await this.#untilReplaced(primary, call(nodes.get(primary), primary));
+    } catch (error) {
+      onError(primary, error);
+      throw error;
+    }
   }
 
   /** Called when the primary of a shard changes, or when keys migrate. `to` lists the nodes that may have received keys. */
@@ -63,30 +68,13 @@ export class AllPrimaries {
     for (const call of this.#callsInFlight) if (nodes.includes(call.primary)) call.onReplaced();
   }
 
-  async #clear(prefix: string, deadlineMs: number, otherNodes: Iterable<number> = []): Promise<number> {
-    const deleted = await this.#callAll(
-      (node) => node.send('always', deadlineMs, () => node.source.clear(prefix, deadlineMs)),
-      otherNodes,
-    );
-    return deleted.reduce((sum, count) => sum + count, 0);
-  }
-
   /** Waits for all primaries and for `otherNodes`, and then rejects if one of them has failed. */
-  async #callAll<T>(
-    call: (node: ClusterNode) => Promise<T>,
-    otherNodes: Iterable<number> = [],
-  ): Promise<T[]> {
-    const { primaries, nodes, onError } = this.#options;
-    const calls = [...new Set([...primaries(), ...otherNodes])].map(async (primary) => {
-      if (primary === undefined) throw this.#noPrimary();
-      try {
-        return await this.#untilReplaced(primary, call(nodes.get(primary)));
-      } catch (error) {
-        onError(primary, error);
-        throw error;
-      }
-    });
-    return allOrError(calls);
+  async #clear(prefix: string, deadlineMs: number, otherNodes: Iterable<number> = []): Promise<number> {
+    const clear = (node: ClusterNode): Promise<number> =>
+      node.send('always', deadlineMs, () => node.source.clear(prefix, deadlineMs));
+    const nodes = new Set([...this.#options.primaries(), ...otherNodes]);
+    const deleted = await allOrError([...nodes].map((node) => this.call(node, clear)));
+    return deleted.reduce((sum, count) => sum + count, 0);
   }
 
   /** Rejects as soon as the node is no longer a primary, because the node may hang while its successor is available. */
@@ -102,9 +90,4 @@ export class AllPrimaries {
     const message = `There is currently no primary for one of the shards in ${this.#options.description()}.`;
     return new ClientError('NODE_DOWN', message);
   }
-}
-
-function primaryChanged(during: string): ClientError {
-  const message = `The primary of a shard changed while ${during}. Try again.`;
-  return new ClientError('NODE_DOWN', message, { mayHaveRun: true });
 }

@@ -46,6 +46,8 @@ export interface ClusterMember extends EngineSource {
   readonly caller: CommandSender | undefined;
   /** Sends the commands for the tags that are stored on this node. */
   readonly tagKeys?: TagKeys;
+  /** The version of the node's topology, as of its most recent reply. Only Nuthatch nodes report it. */
+  readonly topologyVersion?: number;
   /** Skips the pause before the next attempt to connect. */
   hurry(): void;
   /** Deletes the keys with a prefix from this node, and resolves to the number of deleted keys. */

@@ -5,8 +5,9 @@
  *   a hit, or any answer of a primary                passes it to the caller
  *   a replica has no fresh value                     asks the primary for the load lease, and falls back to this answer
  *   a replica has no current value of a hot key      the same
- *   the primary answers without a write lease        waits for its successor
+ *   the primary answers without a write lease        asks again until it has one, or has a successor
  *   MOVED or ASK                                     asks the node that the reply names
+ *   the nodes disagree about who owns the slot       asks the primary again after a pause
  *   no answer, or CLUSTERDOWN                        asks the next copy; in a Redis Cluster, the primary after a pause
  *
  * It is safe to retry a read. If an abandoned attempt is granted a load lease later, the driver releases that lease.
@@ -17,12 +18,14 @@
 import { isOverloaded } from '../../batch/backpressure.js';
 import { type Answer, withoutLease, withToken } from '../../drivers/answer.js';
 import type { Engine, ReadHandler, ReadMode } from '../../drivers/engine.js';
-import { isRefusedForNow, PAUSE_MS } from '../../drivers/nuthatch/retry-refused.js';
-import { ClientError } from '../../errors.js';
-import { leftMs, pause, type TimeSource } from '../../time.js';
+import { pauseBeforeRetry } from '../../drivers/nuthatch/retry-refused.js';
+import { ClientError, ReplyFailure } from '../../errors.js';
+import { leftMs, type TimeSource } from '../../time.js';
 import type { ClusterRoutes } from './cluster-routes.pure.js';
+import { isMoved } from './parse-redirection.js';
 
 export const MAX_REDIRECTIONS = 3;
+const NO_RETRY = Object.freeze({ mayTryNext: false, redirectedTo: undefined });
 
 /** The services that the cluster router provides to a read. */
 export interface ReadContext {
@@ -37,7 +40,7 @@ export interface ReadContext {
   onWriteLeaseHeld(node: number): void;
   /**
    * Returns true if a primary lost its write lease only a moment ago. In that case, a read does not immediately return
-   * a hit from this node. The read first waits for the new primary, which may have accepted deletes in the meantime.
+   * a hit from this node. The read first waits for a primary with a write lease, which may have accepted deletes.
    */
   hasJustLostWriteLease(node: number): boolean;
   /**
@@ -85,7 +88,9 @@ export class ClusterRead<R> implements ReadHandler<R> {
   #isHotKeyReplica = false;
   /** The answer to use if no primary replies. */
   #fallback: Answer | undefined;
+  /** A node that is listed as the primary, but has replied as a replica. */
   #formerPrimary: number | undefined;
+  #isWaitingForWriteLease = false;
 
   constructor(
     context: ReadContext,
@@ -124,26 +129,34 @@ export class ClusterRead<R> implements ReadHandler<R> {
     if (isListedAsPrimary)
       this.#context.onWriteLeaseMissing(this.#node, isFromReplica ? 'replica' : 'primary');
     if (status === 'hit') {
-      if (isListedAsPrimary && this.#context.hasJustLostWriteLease(this.#node)) return this.#giveUpOn(answer);
+      if (isListedAsPrimary && this.#context.hasJustLostWriteLease(this.#node))
+        return this.#waitForWriteLease(answer);
       return this.#handler.onAnswer(this.#withoutPrimary(answer));
     }
     // A primary grants load leases and tracks their holders even while it is partitioned from the other nodes.
     if (!isFromReplica) return this.#handler.onAnswer(withWrappedToken(answer, this.#node));
-    if (isListedAsPrimary && this.#mode !== 'look') return this.#giveUpOn(answer);
-    return this.#askPrimary(answer);
+    if (!isListedAsPrimary || this.#mode === 'look') return this.#askPrimary(answer);
+    this.#formerPrimary = this.#node;
+    return this.#waitForWriteLease(answer);
   }
 
   onError(error: unknown): R | Promise<R> {
     // The node is healthy, but the connection is overloaded. The caller waits for capacity instead of asking a replica.
     if (isOverloaded(error)) return this.#handler.onError(error);
-    if (this.#formerPrimary !== undefined && isRefusedForNow(error)) return this.#askSuccessor();
+    const { mayTryNext, redirectedTo } =
+      error instanceof ClientError ? this.#context.onError(this.#node, error, this.#slot) : NO_RETRY;
+    const remainingMs = this.#endMs - this.#context.time.now();
+    if (redirectedTo !== undefined && remainingMs > 0 && this.#redirections++ < MAX_REDIRECTIONS)
+      return this.#ask(redirectedTo, remainingMs);
+    if (this.#isWaitingForWriteLease && mayTryNext) return this.#retryPrimary(error);
+    // The slot is changing its owner. The replicas of the previous owner know even less about that.
+    if (isMoved(error) || (this.#redirections > 0 && isClusterDown(error))) return this.#retryPrimary(error);
     // Fall back to the primary, because a replica that runs an older version refuses reads of hot keys.
     const primary = this.#isHotKeyReplica ? this.#primary : undefined;
-    const next = this.#nextNodeAfter(error) ?? primary;
-    const remainingMs = next === undefined ? 0 : this.#endMs - this.#context.time.now();
+    const next = (mayTryNext ? this.#nextCopy() : undefined) ?? primary;
     if (next !== undefined && remainingMs > 0) return this.#ask(next, remainingMs);
-    if (this.#fallback !== undefined) return this.#handler.onAnswer(this.#withoutPrimary(this.#fallback));
-    return this.#context.shouldRetryPrimary(error) ? this.#retryPrimary(error) : this.#handler.onError(error);
+    const mayRetry = this.#fallback === undefined && this.#context.shouldRetryPrimary(error);
+    return mayRetry ? this.#retryPrimary(error) : this.#giveUp(error);
   }
 
   get #primary(): number | undefined {
@@ -154,7 +167,8 @@ export class ClusterRead<R> implements ReadHandler<R> {
     const isPrimary = node === this.#primary;
     this.#node = node;
     this.#hasAskedPrimary ||= isPrimary;
-    this.#isHotKeyReplica = this.#isHotKey && !isPrimary;
+    // A redirection always names a primary, even if the topology does not say so yet.
+    this.#isHotKeyReplica = this.#isHotKey && !isPrimary && this.#redirections === 0;
     const isLast = this.#index + 1 >= this.#order.length;
     const deadlineMs = isLast ? remainingMs : Math.max(1, remainingMs / 2);
     const mode = this.#isHotKeyReplica ? 'copy' : this.#mode;
@@ -173,43 +187,33 @@ export class ClusterRead<R> implements ReadHandler<R> {
   }
 
   /**
-   * Treats the node that has just replied as a former primary. The node's answer, `fallback`, is used only if no new
-   * primary appears in time.
+   * Waits until the slot has a primary with a write lease again. After a failover, that is another node. After a move, it
+   * may be the same one. No node grants useful load leases until then, so without this wait every reader would run its
+   * loader. `fallback` is used only if the wait takes too long.
    */
-  #giveUpOn(fallback: Answer): Promise<R> {
+  #waitForWriteLease(fallback: Answer): Promise<R> {
     this.#fallback = fallback;
-    this.#formerPrimary = this.#node;
-    return this.#askSuccessor();
+    this.#isWaitingForWriteLease = true;
+    return this.#retryPrimary(undefined);
   }
 
-  /**
-   * Waits for the new primary. No node grants load leases until the new primary can write, so without this wait every
-   * reader would run its loader.
-   */
-  async #askSuccessor(): Promise<R> {
+  async #retryPrimary(error: unknown): Promise<R> {
     const { time } = this.#context;
-    while (time.now() + PAUSE_MS < this.#endMs) {
-      await pause(time, PAUSE_MS);
+    while (await pauseBeforeRetry(time, this.#endMs)) {
       const primary = this.#primary;
       if (primary === undefined || primary === this.#formerPrimary) continue;
       this.#index = this.#order.length;
       return this.#ask(primary, leftMs(this.#endMs, time));
     }
-    return this.#handler.onAnswer(this.#withoutPrimary(this.#fallback as Answer));
+    return this.#giveUp(error);
   }
 
-  async #retryPrimary(error: unknown): Promise<R> {
-    const { time } = this.#context;
-    if (time.now() + PAUSE_MS >= this.#endMs) return this.#handler.onError(error);
-    await pause(time, PAUSE_MS);
-    return this.#ask(this.#primary ?? this.#node, leftMs(this.#endMs, time));
+  #giveUp(error: unknown): R | Promise<R> {
+    if (this.#fallback === undefined) return this.#handler.onError(error);
+    return this.#handler.onAnswer(this.#withoutPrimary(this.#fallback));
   }
 
-  #nextNodeAfter(error: unknown): number | undefined {
-    if (!(error instanceof ClientError)) return undefined;
-    const { mayTryNext, redirectedTo } = this.#context.onError(this.#node, error, this.#slot);
-    if (!mayTryNext) return undefined;
-    if (redirectedTo !== undefined && this.#redirections++ < MAX_REDIRECTIONS) return redirectedTo;
+  #nextCopy(): number | undefined {
     while (++this.#index < this.#order.length) {
       const node = this.#order[this.#index];
       const wasAsked = this.#hasAskedPrimary && node === this.#primary;
@@ -236,6 +240,10 @@ export function wrapToken(granter: number, driverToken: string): string {
 export function unwrapToken(token: string): { readonly granter: number; readonly driverToken: string } {
   const colon = token.indexOf(':');
   return { granter: Number(token.slice(0, colon)), driverToken: token.slice(colon + 1) };
+}
+
+function isClusterDown(error: unknown): boolean {
+  return error instanceof ReplyFailure && error.replyCode === 'CLUSTERDOWN';
 }
 
 function withWrappedToken(answer: Answer, granter: number): Answer {

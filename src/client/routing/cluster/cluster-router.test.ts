@@ -4,12 +4,14 @@ import { Random } from '../../../base/index.js';
 import { firstTopology, isRefusal, topologyDefaults } from '../../../topology/index.js';
 import { eventually, ManualTime } from '../../connection/fake-server.testkit.js';
 import type { Answer } from '../../drivers/answer.js';
+import { PAUSE_MS } from '../../drivers/nuthatch/retry-refused.js';
 import { recordingListener } from '../../drivers/recording-listener.testkit.js';
 import { type ClientError, ReplyFailure } from '../../errors.js';
 import { jsonSerializer } from '../../values/serializer.js';
+import { MAX_REDIRECTIONS } from './cluster-read.js';
 import { ClusterRouter } from './cluster-router.js';
 import { KEY, lateOutcome, outcome, withCluster } from './cluster-stage.testkit.js';
-import { array, FakeCluster, withPrimary } from './fake-cluster.testkit.js';
+import { array, FakeCluster, page, withPrimary } from './fake-cluster.testkit.js';
 import { nuthatchClusterKind } from './nuthatch-cluster.js';
 
 const HIT = array('hit', '"v"', 1_000, 0);
@@ -146,14 +148,17 @@ test('when the primary is cut off, the other nodes are asked for the topology to
   }
 });
 
-test('a call fails if two nodes redirect it to each other', async () => {
+test('a call fails at its deadline if two nodes keep redirecting it to each other', async () => {
   await withCluster(async (stage) => {
     const { p, r, read } = stage;
     p.answer = () => `-MOVED 1 127.0.0.1:${r.port}\r\n`;
     r.answer = () => `-MOVED 1 127.0.0.1:${p.port}\r\n`;
-    assert.equal(((await outcome(read())).error as ReplyFailure).replyCode, 'MOVED');
-    assert.ok(p.asked.length + r.asked.length <= 6);
-    const { error } = await outcome(stage.engine.remove(KEY, 1_000));
+    assert.equal(((await lateOutcome(stage, read())).error as ReplyFailure).replyCode, 'MOVED');
+    assert.ok(
+      p.asked.length + r.asked.length <= 1 + MAX_REDIRECTIONS + 200 / PAUSE_MS,
+      'it pauses between attempts',
+    );
+    const { error } = await lateOutcome(stage, stage.engine.remove(KEY, 200));
     assert.equal((error as ReplyFailure).replyCode, 'MOVED');
   });
 });
@@ -344,7 +349,7 @@ test('clear waits while a primary may not write', async () => {
     const { p, engine } = stage;
     let refusals = 3;
     p.answer = ([command]) => {
-      if (command === 'SCAN') return '*2\r\n$1\r\n0\r\n*2\r\n$3\r\na:1\r\n$3\r\na:2\r\n';
+      if (command === 'SCAN') return page('a:1', 'a:2');
       return refusals-- > 0 ? DOWN : ':1\r\n';
     };
     const { value, error } = await lateOutcome(stage, engine.clear('a:', 1_000));
@@ -370,17 +375,18 @@ test('clear does not wait for a node that has become a replica, and waits only b
   });
 });
 
-test('clear does not wait for a primary that hangs once it has a successor', async () => {
+test('clear does not wait for a primary that hangs, but continues on its successor', async () => {
   await withCluster(async (stage) => {
-    const { cluster, p, engine, time, passes } = stage;
+    const { cluster, p, r, engine, time, passes } = stage;
     p.hangs = true;
+    r.answer = ([command]) => (command === 'SCAN' ? page('a:1') : ':1\r\n');
     const startMs = time.now();
     const cleared = outcome(engine.clear('a:', 60_000));
     await passes(() => p.asked.length > 0, 'it is asked');
     cluster.agree(withPrimary(cluster.first(), 1));
     await passes(() => engine.cluster.stats()?.version === 2, 'the topology is learnt');
-    const { error } = await cleared;
-    assert.deepEqual([error?.code, error?.retryable], ['NODE_DOWN', true]);
+    r.pushTopology();
+    assert.deepEqual((await lateOutcome(stage, cleared)).value, { value: 1 });
     assert.ok(time.now() - startMs < 5_000);
   });
 });

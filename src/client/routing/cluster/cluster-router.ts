@@ -2,7 +2,7 @@
  * The router for a Nuthatch, Redis or Valkey cluster. For the differences between them, see cluster-kind.ts.
  *
  *   read                 goes to the copies of the key's shard, in order, until one replies (cluster-read.ts)
- *   clear                goes to all primaries (all-primaries.ts)
+ *   clear, tags          go to all primaries (shard-fan-out.ts, or all-primaries.ts for Redis and Valkey)
  *   all other calls      go to the primary, or to the node that a MOVED or ASK reply names
  *
  * topology-watch.ts keeps the topology up to date, and cluster-routes.pure.ts maps a slot to its nodes. The router
@@ -11,7 +11,8 @@
  * - A call that was certainly not executed (MOVED, CLUSTERDOWN) is retried within its deadline. The router does not
  *   retry a call that may have been executed (UNCERTAIN, a broken connection). The cache itself does retry such a call
  *   if it is an invalidation, because invalidations are idempotent.
- * - When the primary or epoch of a shard changes, the near cache drops the values from both the old and the new
+ * - A write that would otherwise lose its value also waits for a primary that is pausing (write-pauses.ts).
+ * - When the primary, epoch or slots of a shard change, the near cache drops the values from both the old and the new
  *   primary. In addition, waiting reads are woken and pending invalidations are retried.
  * - A node that has no write lease reports this in each reply and heartbeat, and its values do not enter the near
  *   cache. As a result, the near cache never keeps a value after the epoch of its shard has changed.
@@ -25,33 +26,41 @@ import type {
   EngineCluster,
   EngineListener,
   KeyPlace,
+  Payload,
   ReadHandler,
   ReadMode,
 } from '../../drivers/engine.js';
 import { forwardingListener, handleRead, mayUseNearCache } from '../../drivers/engine.js';
-import { PAUSE_MS } from '../../drivers/nuthatch/retry-refused.js';
+import { pauseBeforeRetry } from '../../drivers/nuthatch/retry-refused.js';
 import type { TagTracker } from '../../drivers/redis/tags/tag-invalidation.js';
 import type { TagKeys } from '../../drivers/redis/tags/tag-keys.js';
-import { ClientError, ReplyFailure } from '../../errors.js';
+import { ClientError, isCutOff, isUncertain } from '../../errors.js';
 import type { InvalidationKind } from '../../invalidate/retry-queue.pure.js';
 import { SharedWait } from '../../shared-wait.js';
-import { leftMs, pause } from '../../time.js';
+import { leftMs } from '../../time.js';
 import { DelegatingEngine, type EngineCall } from '../delegating-engine.js';
 import type { FeedServers } from '../feed-servers.js';
 import { AllPrimaries } from './all-primaries.js';
 import type { AskedNode, ClusterKind, MemberContext, NamedNode } from './cluster-kind.js';
 import { type ClusterNode, ClusterNodes, type ClusterNodesOptions } from './cluster-nodes.js';
 import { ClusterRead, MAX_REDIRECTIONS, type ReadContext, unwrapToken, wrapToken } from './cluster-read.js';
-import { ClusterRoutes, type ReadsFrom, type TopologyChanges } from './cluster-routes.pure.js';
+import {
+  ClusterRoutes,
+  type ClusterTopology,
+  type ReadsFrom,
+  type TopologyChanges,
+} from './cluster-routes.pure.js';
 import { HotKeyReplicaReads } from './hot-key-replica-reads.js';
 import { redirectionOf } from './parse-redirection.js';
+import { ShardFanOut } from './shard-fan-out.js';
 import { slotOf } from './slot-of.js';
 import { TopologyWatch } from './topology-watch.js';
+import { MAX_WRITE_PAUSE_MS, WritePauses } from './write-pauses.js';
 
 const RELEASE_DEADLINE_MS = 1_000;
 /**
- * How long reads wait for a new primary after the old one has lost its write lease. During this time, they do not use
- * hits from the old primary. This is long enough to discover the new primary after a planned failover.
+ * How long reads wait after a primary has lost its write lease. During this time, they do not use hits from that primary
+ * unless it has the lease again. This is long enough to learn the outcome of a planned failover or a move.
  */
 const SUCCESSOR_WAIT_MS = 300;
 
@@ -61,6 +70,13 @@ export interface ClusterRouterOptions extends ClusterNodesOptions {
   readonly feedServers?: FeedServers | undefined;
   /** Implements `Engine.homeOf`. By default, all keys share one queue of pending invalidations. */
   readonly homeOf?: (key: string) => number;
+}
+
+interface SendOptions {
+  /** The node to which the call goes first. The default is the primary. */
+  readonly first?: number | undefined;
+  /** If this is set, the deadline is extended while the primary pauses its writes. */
+  readonly pauses?: WritePauses | undefined;
 }
 
 export class ClusterRouter extends DelegatingEngine {
@@ -75,6 +91,9 @@ export class ClusterRouter extends DelegatingEngine {
   readonly #watch: TopologyWatch;
   readonly #nodes: ClusterNodes;
   readonly #allPrimaries: AllPrimaries;
+  readonly #fanOut: ShardFanOut;
+  /** Undefined for Redis and Valkey, which delay writes during a pause instead of refusing them. */
+  readonly #writePauses: WritePauses | undefined;
   readonly #tags: TagTracker | undefined;
   readonly #hotKeyReads: HotKeyReplicaReads;
   readonly #readContext: ReadContext;
@@ -120,15 +139,22 @@ export class ClusterRouter extends DelegatingEngine {
       this.#contextOf(node),
     );
     this.#allPrimaries = new AllPrimaries({
-      movesKeys: kind.movesKeys,
       nodes: this.#nodes,
-      primaries: () => {
-        if (this.#routes.topology === undefined) throw this.#noTopology;
-        return [...this.#routes.shards].map(({ primary }) => primary);
-      },
+      primaries: () => this.#topology().shards.map(({ id }) => this.#routes.shard(id)?.primary),
       description: () => this.description,
       onError: (node, error) => this.#onCallFailed(node, error),
     });
+    this.#fanOut = new ShardFanOut({
+      time,
+      routes: this.#routes,
+      primaries: this.#allPrimaries,
+      topology: () => this.#topology(),
+      fetchTopology: async (node) => {
+        const informed = this.#nodes.connectedNode(node);
+        if (informed !== undefined) await this.#watch.fetchFrom(informed);
+      },
+    });
+    this.#writePauses = kind.movesKeys ? undefined : new WritePauses(time);
     this.#watch = new TopologyWatch({
       seeds,
       time,
@@ -189,20 +215,39 @@ export class ClusterRouter extends DelegatingEngine {
     return new ClusterRead(this.#readContext, key, slot, mode, deadlineMs, plan).start(deadlineMs);
   }
 
+  override async fill(key: string, token: string, payload: Payload, deadlineMs: number): Promise<boolean> {
+    const { granter } = unwrapToken(token);
+    try {
+      const isAccepted = await super.fill(key, token, payload, deadlineMs);
+      this.#writePauses?.end(granter);
+      return isAccepted;
+    } catch (error) {
+      const pauseEndMs = this.#writePauses?.onFailed(granter, error) ?? Number.NEGATIVE_INFINITY;
+      if (isCutOff(error) && this.#options.time.now() < pauseEndMs) return false;
+      throw error;
+    }
+  }
+
+  override put(key: string, payload: Payload, deadlineMs: number): Promise<void> {
+    const put = (node: ClusterNode, ms: number): Promise<void> => node.put(key, payload, ms);
+    return this.#sendToPrimary(textSlot(key), deadlineMs, put, { pauses: this.#writePauses });
+  }
+
   override beginWrite(key: string, deadlineMs: number): Promise<string | undefined> {
-    return this.#sendToPrimary(textSlot(key), deadlineMs, async (node, ms, number) => {
+    const begin = async (node: ClusterNode, ms: number, number: number): Promise<string | undefined> => {
       const token = await node.beginWrite(key, ms);
       return token === undefined ? undefined : wrapToken(number, token);
-    });
+    };
+    return this.#sendToPrimary(textSlot(key), deadlineMs, begin, { pauses: this.#writePauses });
   }
 
   override clear(prefix: string, deadlineMs: number): Promise<number> {
-    return this.#allPrimaries.clear(prefix, deadlineMs);
+    return (this.#kind.movesKeys ? this.#allPrimaries : this.#fanOut).clear(prefix, deadlineMs);
   }
 
   override invalidateTag(tag: string, kind: InvalidationKind, deadlineMs: number): Promise<void> {
     if (this.#tags !== undefined) return this.#tags.change(tag, kind, deadlineMs);
-    return this.#allPrimaries.invalidateTag(tag, kind, deadlineMs);
+    return this.#fanOut.invalidateTag(tag, kind, deadlineMs);
   }
 
   close(): void {
@@ -219,33 +264,37 @@ export class ClusterRouter extends DelegatingEngine {
   protected delegate<T>(key: string, deadlineMs: number, call: EngineCall<T>, token?: string): Promise<T> {
     const { granter = -1, driverToken } = token === undefined ? {} : unwrapToken(token);
     const first = this.#kind.movesKeys ? undefined : this.#routes.node(granter)?.number;
-    return this.#sendToPrimary(textSlot(key), deadlineMs, (node, ms) => call(node, ms, driverToken), first);
+    return this.#sendToPrimary(textSlot(key), deadlineMs, (node, ms) => call(node, ms, driverToken), {
+      first,
+    });
   }
 
-  /**
-   * Sends a call to the primary of a slot. If `first` is set, the call goes to that node first. The method follows
-   * redirections, and retries calls that are temporarily refused.
-   */
+  /** Sends a call to the primary of a slot. It follows redirections, and retries calls that are temporarily refused. */
   async #sendToPrimary<T>(
     slot: number,
     deadlineMs: number,
     send: (node: ClusterNode, deadlineMs: number, number: number) => Promise<T>,
-    first?: number,
+    { first, pauses }: SendOptions = {},
   ): Promise<T> {
     const { time } = this.#options;
-    const endMs = time.now() + deadlineMs;
+    const startMs = time.now();
+    let endMs = startMs + deadlineMs;
     let node = first ?? this.#routes.primaryOf(slot);
     for (let redirections = 0; ; ) {
       if (node === undefined) throw this.#unservedSlotError(slot);
       try {
-        return await send(this.#nodes.get(node), leftMs(endMs, time), node);
+        const result = await send(this.#nodes.get(node), leftMs(endMs, time), node);
+        pauses?.end(node);
+        return result;
       } catch (error) {
         const next = this.#onCallFailed(node, error, slot);
+        if (pauses !== undefined)
+          endMs = Math.max(endMs, Math.min(pauses.onFailed(node, error), startMs + MAX_WRITE_PAUSE_MS));
         const isRedirected = next !== undefined && redirections++ < MAX_REDIRECTIONS;
-        if (!isRedirected && !this.#kind.isRefusedForNow(error)) throw error;
-        const pauseMs = isRedirected ? 0 : PAUSE_MS;
-        if (time.now() + pauseMs >= endMs || this.#isClosed) throw error;
-        if (pauseMs > 0) await pause(time, pauseMs);
+        const mayRetry = isRedirected
+          ? time.now() < endMs
+          : this.#kind.isRefusedForNow(error) && (await pauseBeforeRetry(time, endMs));
+        if (!mayRetry || this.#isClosed) throw error;
         node = isRedirected ? next : this.#routes.primaryOf(slot);
       }
     }
@@ -256,8 +305,7 @@ export class ClusterRouter extends DelegatingEngine {
     if (!(error instanceof ClientError) || isOverloaded(error)) return undefined;
     const redirection = redirectionOf(error, this.#routes.node(node)?.host ?? '');
     if (redirection === undefined) {
-      const isUncertain = error instanceof ReplyFailure && error.replyCode === 'UNCERTAIN';
-      if (error.retryable || isUncertain) this.#suspect(node);
+      if (error.retryable || isUncertain(error)) this.#suspect(node);
       return undefined;
     }
     const { kind, host, port } = redirection;
@@ -268,6 +316,12 @@ export class ClusterRouter extends DelegatingEngine {
     const next = this.#routes.numberAt(host, port);
     if (kind === 'ASK' && slot !== undefined) this.#nodes.get(next).source.startImporting?.(slot);
     return next;
+  }
+
+  #topology(): ClusterTopology {
+    const { topology } = this.#routes;
+    if (topology === undefined || this.#isClosed) throw this.#noTopology;
+    return topology;
   }
 
   #primaryOnly(slot: number): readonly number[] {
@@ -365,9 +419,21 @@ export class ClusterRouter extends DelegatingEngine {
     this.#routes.setUnreachable(node, problem !== undefined);
     if (problem !== undefined) {
       this.#hotKeyReads.setHotKeys(node, []);
+      if (this.#abandonIfStopped(node)) return;
       this.#suspect(node);
     }
     this.#listener.onReachability(problem, this.#home, server);
+  }
+
+  /**
+   * Stops reconnecting to an unreachable node whose shard has been removed. Operators stop such nodes, and that is not an
+   * outage. Returns true if the node was abandoned.
+   */
+  #abandonIfStopped(node: number): boolean {
+    if (!this.#routes.isLeftOver(node) || !this.#routes.isUnreachable(node)) return false;
+    this.#nodes.remove([node]);
+    this.#routes.setUnreachable(node, false);
+    return true;
   }
 
   /**
@@ -391,6 +457,13 @@ export class ClusterRouter extends DelegatingEngine {
     this.#primaries = primaries;
     this.#nodes.remove(gone);
     this.#nodes.stopImporting();
+    for (const { number } of this.#routes.nodes) this.#abandonIfStopped(number);
+    // The number of a node that has left may already belong to a new node, which has other hot keys.
+    for (const node of gone) this.#hotKeyReads.setHotKeys(node, []);
+    for (const node of moved) {
+      this.#withoutWriteLeaseSinceMs.delete(node);
+      this.#writePauses?.end(node);
+    }
     if (mayUseNearCache(this.#options)) for (const node of moved) this.#nodeListener.onUntrusted(node);
     this.#tags?.left(gone);
     for (const { primary, copies } of this.#routes.shards) {

@@ -89,7 +89,9 @@ export class ClusterRoutes {
   readonly #shardAt = new Uint16Array(SLOT_COUNT);
   readonly #routes = new Map<number, Route>();
   #replicas: ReadonlySet<number> = new Set();
+  readonly #leftOver = new Set<number>();
   #topology: ClusterTopology | undefined;
+  #slotsVersion = 0;
 
   constructor(reads: ReadsFrom) {
     this.#reads = reads;
@@ -97,6 +99,11 @@ export class ClusterRoutes {
 
   get topology(): ClusterTopology | undefined {
     return this.#topology;
+  }
+
+  /** The version of the first topology in which this client has seen the current assignment of slots to shards. */
+  get slotsVersion(): number {
+    return this.#slotsVersion;
   }
 
   get nodes(): Iterable<ClusterNode> {
@@ -124,6 +131,10 @@ export class ClusterRoutes {
     return this.nodeAt(host, port)?.number ?? this.#numberOf({ node: serverName(host, port), host, port });
   }
 
+  shard(id: number): ShardRoute | undefined {
+    return this.#routes.get(id);
+  }
+
   shardOf(slot: number): ShardRoute | undefined {
     return this.#routes.get(this.#shardAt[slot]);
   }
@@ -145,6 +156,11 @@ export class ClusterRoutes {
   /** Returns true if the node is a replica of some shard. */
   isReplica(number: number): boolean {
     return this.#replicas.has(number);
+  }
+
+  /** Returns true if the node's shard has been removed, and the node has not joined another shard since. */
+  isLeftOver(number: number): boolean {
+    return this.#leftOver.has(number);
   }
 
   /** Returns the slot ranges for which the node is the primary, as a string such as "0-5460 5462-5462". */
@@ -188,6 +204,10 @@ export class ClusterRoutes {
       if (isSame ? topology.version <= before.version : !acceptsAny) return undefined;
     }
     this.#topology = topology;
+    if (before === undefined || !hasSameSlots(before, topology)) this.#slotsVersion = topology.version;
+    const ids = new Set(topology.shards.map(({ id }) => id));
+    for (const [id, { copies }] of this.#routes)
+      if (!ids.has(id)) for (const copy of copies) this.#leftOver.add(copy);
     const moved = before === undefined ? new Set<number>() : this.#movedBetween(before, topology);
     const gone = this.#forgetNodes(topology);
     for (const number of gone) moved.add(number);
@@ -196,6 +216,7 @@ export class ClusterRoutes {
     this.#routes.clear();
     for (const shard of topology.shards) this.#routes.set(shard.id, this.#routeOf(shard, topology));
     const routes = [...this.#routes.values()];
+    for (const { copies } of routes) for (const copy of copies) this.#leftOver.delete(copy);
     this.#replicas = new Set(
       routes.flatMap(({ primary, copies }) => copies.filter((copy) => copy !== primary)),
     );
@@ -232,6 +253,7 @@ export class ClusterRoutes {
       this.#numbers.delete(name);
       this.#nodes.delete(number);
       this.#unreachable.delete(number);
+      this.#leftOver.delete(number);
       this.#roundTripsMs.delete(number);
       gone.push(number);
     }
@@ -294,6 +316,12 @@ function nodeOf(topology: ClusterTopology, life: NodeLife): RoutedNode {
   const found = topology.nodes.find(({ node }) => node === life.node);
   assert(found !== undefined, 'A shard refers to a node that is not in the topology.');
   return found;
+}
+
+function hasSameSlots(a: ClusterTopology, b: ClusterTopology): boolean {
+  const isSame = ({ first, last, shard }: SlotRange, i: number): boolean =>
+    first === b.slots[i].first && last === b.slots[i].last && shard === b.slots[i].shard;
+  return a.clusterId === b.clusterId && a.slots.length === b.slots.length && a.slots.every(isSame);
 }
 
 function slotsOfShards({ slots }: ClusterTopology): Map<number, string> {

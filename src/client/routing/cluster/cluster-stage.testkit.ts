@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict';
 import { setTimeout as sleep, setImmediate as turn } from 'node:timers/promises';
 import { Random } from '../../../base/index.js';
+import type { Topology } from '../../../topology/index.js';
 import { ManualTime } from '../../connection/fake-server.testkit.js';
 import type { Answer } from '../../drivers/answer.js';
 import { type ReadMode, returnAnswer } from '../../drivers/engine.js';
@@ -53,16 +54,23 @@ export async function timePasses(time: ManualTime, until: () => boolean, what: s
   }
 }
 
+export interface StageOptions {
+  readonly reads?: ReadsFrom;
+  readonly tracks?: boolean;
+  /** Returns the first topology. By default, `p` is the primary of the only shard. */
+  readonly first?: (cluster: FakeCluster) => Topology;
+}
+
 /** Runs `body` with a primary and a replica, both of which answer every read with a miss. */
 export async function withCluster(
   body: (stage: Stage) => Promise<void>,
-  { reads = 'primary', tracks = false }: { reads?: ReadsFrom; tracks?: boolean } = {},
+  { reads = 'primary', tracks = false, first = (cluster) => cluster.first() }: StageOptions = {},
 ): Promise<void> {
   const cluster = await FakeCluster.start(2);
   const time = new ManualTime();
   const told: string[] = [];
   const sinceMs: number[] = [];
-  cluster.agree(cluster.first());
+  cluster.agree(first(cluster));
   const options = { serializer: jsonSerializer, leaseMs: 5_000, tracks };
   const seeds = cluster.nodes.map(({ port }) => ({ port, time, random: new Random(1) }));
   const engine = new ClusterRouter(

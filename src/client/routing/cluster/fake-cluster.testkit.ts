@@ -24,6 +24,8 @@ const PONG = '+PONG\r\n';
 export const bulk = (text: string): string => `$${Buffer.byteLength(text)}\r\n${text}\r\n`;
 export const array = (...items: readonly (string | number | null)[]): string =>
   `*${items.length}\r\n${items.map((item) => (typeof item === 'string' ? bulk(item) : item === null ? '_\r\n' : `:${item}\r\n`)).join('')}`;
+/** The last page of a scan. */
+export const page = (...keys: readonly string[]): string => `*2\r\n${bulk('0')}${array(...keys)}`;
 
 export class FakeNode {
   readonly port: number;
@@ -54,7 +56,7 @@ export class FakeNode {
   }
 
   static async start(): Promise<FakeNode> {
-    const server = createServer();
+    const server = createServer({ noDelay: true });
     server.listen(0, '127.0.0.1');
     await once(server, 'listening');
     const address = server.address();

@@ -44,8 +44,9 @@ export class FanOut {
   }
 
   /** Returns the ids of the shards whose primaries the next round must call. */
-  shardsToCall({ slots }: ClusterTopology): number[] {
-    return [...new Set(slots.filter((range) => this.#leftOf(range).length > 0).map(({ shard }) => shard))];
+  shardsToCall({ shards, slots }: ClusterTopology): number[] {
+    const owners = new Set(slots.filter((range) => this.#leftOf(range).length > 0).map(({ shard }) => shard));
+    return shards.map(({ id }) => id).filter((id) => owners.has(id));
   }
 
   /**

@@ -10,6 +10,7 @@ import { isRefusedForNow } from '../../drivers/nuthatch/retry-refused.js';
 import { ClientError } from '../../errors.js';
 import { fixedSource } from '../engine-source.js';
 import type { ClusterKind, TopologyReader } from './cluster-kind.js';
+import { isMoved } from './parse-redirection.js';
 import { TOPOLOGY_CALL } from './topology-watch.js';
 
 export const nuthatchClusterKind: ClusterKind = {
@@ -17,9 +18,13 @@ export const nuthatchClusterKind: ClusterKind = {
   movesKeys: false,
   createTopologyReader: () => reader,
   connect: (server, options, listener, { onTopologyChanged, onHotKeysChanged }) => {
+    let topologyVersion = 0;
     const driver = new NuthatchDriver(server, options, listener, {
       isOfCluster: true,
-      topologyChanged: onTopologyChanged,
+      topologyChanged: (version) => {
+        topologyVersion = version;
+        onTopologyChanged(version);
+      },
       hotKeysChanged: onHotKeysChanged,
     });
     return {
@@ -27,11 +32,15 @@ export const nuthatchClusterKind: ClusterKind = {
       get caller() {
         return driver.caller;
       },
+      get topologyVersion() {
+        return topologyVersion;
+      },
       hurry: () => driver.hurry(),
       clear: (prefix, deadlineMs) => driver.clear(prefix, deadlineMs),
     };
   },
-  isRefusedForNow,
+  // Right after a move, the source and the target may redirect a command to each other, or to a node that is still unknown.
+  isRefusedForNow: (error) => isRefusedForNow(error) || isMoved(error),
 };
 
 const reader: TopologyReader = {

@@ -15,6 +15,10 @@ export interface Redirection {
   readonly port: number;
 }
 
+export function isMoved(error: unknown): boolean {
+  return error instanceof ReplyFailure && error.replyCode === 'MOVED';
+}
+
 /** Returns undefined if the error is not a redirection. An empty host in the reply stands for `senderHost`. */
 export function redirectionOf(error: ClientError, senderHost: string): Redirection | undefined {
   if (!(error instanceof ReplyFailure)) return undefined;

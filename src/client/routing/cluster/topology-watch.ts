@@ -67,6 +67,8 @@ export class TopologyWatch {
   #seedAskedMs = Number.NEGATIVE_INFINITY;
   /** A node that probably has a newer topology. */
   #informedNode: AskedNode | undefined;
+  /** The request that `fetchFrom` has sent, while it is in flight. */
+  #fetch: Promise<void> | undefined;
   #isClosed = false;
 
   constructor(options: TopologyWatchOptions) {
@@ -95,6 +97,14 @@ export class TopologyWatch {
     if (version <= known || this.#informedNode !== undefined) return;
     this.#informedNode = informed;
     this.#schedule();
+  }
+
+  /** Asks a node for its newer topology immediately. Concurrent callers share one request. It never rejects. */
+  fetchFrom(informed: AskedNode): Promise<void> {
+    this.#fetch ??= this.#askNode(informed, { expectsNewer: true }).finally(() => {
+      this.#fetch = undefined;
+    });
+    return this.#fetch;
   }
 
   close(): void {
