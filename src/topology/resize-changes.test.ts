@@ -206,14 +206,14 @@ test('a step is refused if it is late, or is not part of the plan', () => {
   const { shard, epoch, from } = ofPrimary(planned, 3);
   const renewed = commit(planned, { kind: 'renew-epoch', shard, epoch, primary: from, reason });
   assert.match(refusal(renewed, step), /was prepared for the slots in epoch/);
-  assert.match(refusal(commit(planned, draining(planned, 3)), step), /the plan does not move these slots/);
+  assert.match(refusal(commit(planned, draining(planned, 3)), step), /is not the next step of the plan/);
   const { first } = step.ranges[0];
   for (const range of [
     { first: 0, last: SLOT_COUNT },
-    { first, last: first - 1 },
+    { first, last: first },
     { first, last: first + 0.5 },
   ])
-    assert.match(refusal(planned, { ...step, ranges: [range] }), /the plan does not move these slots/);
+    assert.match(refusal(planned, { ...step, ranges: [range] }), /is not the next step of the plan/);
   for (const id of [1, 3])
     assert.match(
       refusal(planned, { kind: 'remove-shard', ...ofPrimary(planned, id) }),

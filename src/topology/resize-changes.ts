@@ -7,11 +7,12 @@
  */
 import { addressText } from '../base/index.js';
 import type { Change, ResizeChange } from './change-types.js';
+import { isEqualData } from './data-schema.js';
 import { nodesWithout } from './features.js';
-import { isLeaving, isResizing, pendingMoves, withPlan } from './move-plan.js';
+import { isLeaving, isResizing, nextMove, pendingMoves, withPlan } from './move-plan.js';
 import { isServedBy, notPresent, withShardChange } from './shard-changes.js';
 import { placeAgain } from './slot-placement.js';
-import { MAX_SHARD_ID, SlotSet, slotOwners, slotRanges } from './slots.js';
+import { MAX_SHARD_ID, slotOwners, slotRanges } from './slots.js';
 import { lifeOf, type Shard, type Topology } from './topology.js';
 import { MAX_SHARDS } from './topology-validation.js';
 
@@ -102,9 +103,9 @@ function withMovedSlots(topology: Topology, change: Change<'move-slots'>): Topol
   const { shard: source, target, targetEpoch, ranges } = change;
   const next = withNextEpoch(topology, change);
   if (typeof next === 'string') return next;
-  const move = pendingMoves(topology).find((one) => one.source === source && one.target === target);
-  if (move === undefined || ranges.length === 0 || !new SlotSet(move.ranges).hasAll(ranges))
-    return `the plan does not move these slots from shard ${source} to shard ${target}`;
+  // The target keeps the copied keys only for as long as this is the next step.
+  if (!isEqualData(nextMove(topology), { source, target, ranges }))
+    return `moving these slots from shard ${source} to shard ${target} is not the next step of the plan`;
   // A new primary of the target knows nothing of the copy, and removes its keys.
   const { epoch } = topology.shards.find(({ id }) => id === target) as Shard;
   if (epoch !== targetEpoch)

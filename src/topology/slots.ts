@@ -65,11 +65,8 @@ export class SlotSet {
     return (this.#bits[slot >>> 5] & (1 << slot)) !== 0;
   }
 
-  /** Returns false as well if a range does not consist of valid slots. */
   hasAll(ranges: readonly SlotSpan[]): boolean {
     return ranges.every(({ first, last }) => {
-      if (!Number.isInteger(first) || !Number.isInteger(last)) return false;
-      if (first < 0 || first > last || last >= SLOT_COUNT) return false;
       for (let slot = first; slot <= last; slot++) if (!this.has(slot)) return false;
       return true;
     });

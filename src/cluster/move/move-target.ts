@@ -80,7 +80,8 @@ export class MoveTarget<W> {
   ): void {
     if (message.kind === 'move/offer') this.#receiveOffer(from, message, outbox);
     else if (this.#incoming !== undefined && isSameAttempt(message, this.#incoming.id)) {
-      if (!isActive || !this.#incoming.apply(message, clocks)) this.endIncoming();
+      // A batch that is ignored counts as lost. It may also be a duplicate, so only the next offer can tell.
+      if (isActive && !this.#incoming.apply(message, clocks)) this.endIncoming();
     }
   }
 

@@ -130,7 +130,8 @@ export class OutgoingMove<W> {
   ): Change<'move-slots'> | undefined {
     if (this.phase === 'proposed') return undefined;
     const { monotonicMs } = clocks;
-    if (this.phase !== 'preparing') this.#sendPending(outbox);
+    // In a pause, keys only expire or are evicted. If such a batch were lost, the target would give up a complete copy.
+    if (this.phase === 'copying') this.#sendPending(outbox);
     if (monotonicMs >= this.#offerAtMs) this.#offer(monotonicMs, outbox);
     if (this.phase === 'copying' && conditions.isActive && monotonicMs >= this.#dueMs && this.#isCloseBehind)
       this.#pause(monotonicMs, outbox);
