@@ -8,6 +8,7 @@ VOLUME /data
 ENV NUTHATCH_HOST=0.0.0.0
 # Huge pages save CPU time.
 ENV GLIBC_TUNABLES=glibc.malloc.hugetlb=1
+# With --processes, the other nodes use the ports that follow these two.
 EXPOSE 6379 16379
 # In brackets: otherwise a shell receives SIGTERM instead of the node.
 CMD ["nuthatch", "start"]
