@@ -17,21 +17,21 @@ import {
   TAG_BYTES,
 } from './frame.js';
 import type { Handshake, HandshakeResult, PeerInfo } from './handshake.js';
+import { SpareBuffer } from './spare-buffer.js';
 
 /** A handshake takes two round trips. */
 const HANDSHAKE_MS = 5_000;
 const ALIVE_EVERY_MS = 1_000;
 /** Enough for some lost packets and a long garbage collection. */
 const SILENCE_MS = 5_000;
-/**
- * From this size on, frames share a buffer, since new memory for each would keep the garbage collector busy. BULK frames
- * also pay off only from about this size.
- */
+/** From this size on, it pays to reuse a buffer, and to send BULK frames. */
 const LARGE_FRAME_BYTES = 4 * 1024;
+/** Enough for the largest frame of a stream: see byte-stream.ts. */
 const BUFFER_BYTES = 257 * 1024;
 /** Longest time between two ticks that counts. */
 const MAX_TICK_MS = 1_000;
 
+const spareBuffer = new SpareBuffer(BUFFER_BYTES);
 const nothing = Buffer.alloc(0);
 /** A bit in the first byte of an ALIVE frame's body. Other bits and bytes are ignored. */
 const READS_BULK = 1;
@@ -59,8 +59,6 @@ export class Channel {
   #silentMs = 0;
   #idleMs = 0;
   #tickedAtMs: number | undefined;
-  /** The reused buffer; undefined while the system has not taken its last frame. */
-  #buffer: Buffer | undefined;
 
   constructor(socket: Socket, handshake: Handshake, events: ChannelEvents) {
     this.#socket = socket;
@@ -89,13 +87,8 @@ export class Channel {
   send(type: number, body: Uint8Array): void {
     this.#idleMs = 0;
     const { sending } = this.#result as HandshakeResult;
-    if (body.length < LARGE_FRAME_BYTES) {
-      this.#socket.write(sending.frame(type, body));
-      return;
-    }
-    this.#buffer ??= Buffer.allocUnsafeSlow(BUFFER_BYTES);
-    this.#socket.write(sending.frame(type, body, this.#buffer));
-    if (this.#socket.writableLength > 0) this.#buffer = undefined;
+    if (body.length < LARGE_FRAME_BYTES) this.#socket.write(sending.frame(type, body));
+    else spareBuffer.write(this.#socket, (buffer) => sending.frame(type, body, buffer));
   }
 
   /** Tells the other side that it may send BULK frames. Only while open. */

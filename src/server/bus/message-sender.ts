@@ -15,6 +15,7 @@ import type { NodeId } from '../../topology/index.js';
 import type { ByteBudget } from './byte-budget.js';
 import { MAX_CHUNK_BYTES } from './byte-stream.js';
 import { LENGTH_BYTES, pieceOf } from './message-frames.js';
+import { SpareBuffer } from './spare-buffer.js';
 
 /** With the length of its message, a piece fits into one frame. */
 const PIECE_BYTES = MAX_CHUNK_BYTES - LENGTH_BYTES;
@@ -22,6 +23,8 @@ const PIECE_BYTES = MAX_CHUNK_BYTES - LENGTH_BYTES;
 const LEAST_PIECE_BYTES = 4 * 1024;
 /** An idle stream is closed after this time. A primary sends something every 100 ms. */
 const IDLE_MS = 30_000;
+
+const spareBuffer = new SpareBuffer(MAX_CHUNK_BYTES);
 
 export interface SenderOptions {
   readonly to: NodeId;
@@ -126,7 +129,7 @@ export class MessageSender {
   }
 
   #pump(): void {
-    const { budget, backoff, settled } = this.#options;
+    const { budget, backoff } = this.#options;
     const stream = this.#stream;
     while (stream !== undefined && stream === this.#stream && !stream.writableNeedDrain) {
       const message = this.#queue[0];
@@ -136,20 +139,24 @@ export class MessageSender {
         return;
       }
       const bytes = Math.min(PIECE_BYTES, message.length - this.#sentBytes);
-      const buffer = bytes < LEAST_PIECE_BYTES ? undefined : takeBuffer();
-      const piece = pieceOf(message, this.#sentBytes, PIECE_BYTES, buffer);
       budget.take(Math.max(LENGTH_BYTES + bytes, LEAST_PIECE_BYTES));
-      this.#sentBytes += bytes;
-      this.#queuedBytes -= bytes;
-      if (this.#sentBytes === message.length) {
-        this.#queue.shift();
-        this.#sentBytes = 0;
-        settled(message, true);
-      }
       backoff.reset();
-      stream.write(piece);
-      if (buffer !== undefined && stream.writableLength === 0) spareBuffer = buffer;
+      if (bytes < LEAST_PIECE_BYTES) stream.write(this.#takePiece(message, bytes, undefined));
+      else spareBuffer.write(stream, (buffer) => this.#takePiece(message, bytes, buffer));
     }
+  }
+
+  /** Returns a copy of the next bytes of the first message in the queue. */
+  #takePiece(message: Uint8Array, bytes: number, buffer: Buffer | undefined): Uint8Array {
+    const piece = pieceOf(message, this.#sentBytes, bytes, buffer);
+    this.#sentBytes += bytes;
+    this.#queuedBytes -= bytes;
+    if (this.#sentBytes === message.length) {
+      this.#queue.shift();
+      this.#sentBytes = 0;
+      this.#options.settled(message, true);
+    }
+    return piece;
   }
 
   #drop(stream: Duplex | undefined): void {
@@ -167,13 +174,4 @@ export class MessageSender {
     this.#queuedBytes = 0;
     for (const message of queue) this.#options.settled(message, false);
   }
-}
-
-/** The buffer of the last large piece, for reuse: a new one for each piece would keep the garbage collector busy. */
-let spareBuffer: Buffer | undefined;
-
-function takeBuffer(): Buffer {
-  const buffer = spareBuffer ?? Buffer.allocUnsafeSlow(MAX_CHUNK_BYTES);
-  spareBuffer = undefined;
-  return buffer;
 }
