@@ -1,7 +1,7 @@
 /**
  * Memory in pages and cells, outside the JavaScript heap.
  *
- *   chunk (one ArrayBuffer, 64 MB)   [page][page][page]...
+ *   chunk (one ArrayBuffer)          [page][page][page]...
  *   page of a class (64 KB)          [cell][cell][cell]...[not yet used]
  *
  * A page belongs to a size class or to a table (index, list of lifetimes), or is free. A class is *rich* when its free

@@ -57,6 +57,14 @@ export class KeyIndex {
     return (page << (this.#segmentShift - 1)) | ((bucket & this.#segmentMask) >> 1);
   }
 
+  /** The chain of the bucket that is split by this further insert, counted from 0. It is 0 if that splits none. */
+  chainToSplit(insert: number): Ref {
+    const splits = this.entries + insert - this.buckets;
+    const bucket = this.#split + splits;
+    if (splits < 0 || bucket >= 1 << this.#level) return 0;
+    return this.#segments[bucket >>> this.#segmentShift][bucket & this.#segmentMask];
+  }
+
   get growsBySegment(): boolean {
     return this.entries >= this.buckets && (this.buckets & this.#segmentMask) === 0;
   }
@@ -97,8 +105,8 @@ export class KeyIndex {
       if (reverseBits(words[at + HASH]) >= cursor) visit(ref);
       ref = next;
     }
-    const low = bucket & (2 ** this.#level - 1);
-    const width = 2 ** (32 - (low < this.#split ? this.#level + 1 : this.#level));
+    const low = bucket & ((1 << this.#level) - 1);
+    const width = 1 << (32 - (low < this.#split ? this.#level + 1 : this.#level));
     const end = cursor - (cursor % width) + width;
     return end === 2 ** 32 ? 0 : end;
   }

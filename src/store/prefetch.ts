@@ -53,6 +53,25 @@ export class Prefetch {
     while (left > 0) left = this.#follow(left);
   }
 
+  /** Reads the entries that the index will visit when it grows by `count` inserts, which is at most MOST_LOADED. */
+  loadForInserts(count: number): void {
+    const arena = this.#arena;
+    let left = 0;
+    for (let i = 0; i < count; i++) {
+      refs[left] = this.#index.chainToSplit(i);
+      if (refs[left] !== 0) left++;
+    }
+    while (left > 0) {
+      this.seen = arena.read(refs, left);
+      const chains = left;
+      left = 0;
+      for (let i = 0; i < chains; i++) {
+        refs[left] = arena.wordsOf(refs[i])[arena.wordAt(refs[i]) + CHAIN];
+        if (refs[left] !== 0) left++;
+      }
+    }
+  }
+
   /** Returns how many chains go on. */
   #follow(count: number): number {
     const arena = this.#arena;

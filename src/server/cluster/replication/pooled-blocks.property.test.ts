@@ -66,3 +66,11 @@ test('a block is free after its last release, and not before', () => {
   first.release();
   assert.throws(() => first.release(), /as often as it was retained/);
 });
+
+test('the blocks of a whole batch are reused, although they are more than the pool keeps', () => {
+  const blocks = new EffectBlockPool(16);
+  const takeBatch = () => Array.from({ length: 4 * KEPT_BLOCKS }, () => blocks.take());
+  const first = takeBatch();
+  for (const block of first) block.release();
+  assert.equal(new Set([...first, ...takeBatch()]).size, first.length);
+});

@@ -7,12 +7,22 @@
  */
 import { assert, Block } from '../../../base/index.js';
 
-/** Free blocks to keep. 16 would save a replica 3 % of its CPU, but they count in the memory budget. */
+/** Free blocks to keep. They count in the memory budget. */
 export const KEPT_BLOCKS = 4;
+/**
+ * A replica takes the blocks for a whole batch before its backlog releases as many. Further free blocks are therefore
+ * reused too, unless the garbage collector has taken them. This many are enough for the largest batch.
+ */
+const WEAK_BLOCKS = 16;
 
 export class EffectBlockPool {
   readonly blockBytes: number;
-  readonly #free: PooledBlock[] = [];
+  readonly #kept: PooledBlock[] = [];
+  readonly #weak: WeakRef<PooledBlock>[] = [];
+  readonly #onFree = (block: PooledBlock): void => {
+    if (this.#kept.length < KEPT_BLOCKS) this.#kept.push(block);
+    else if (this.#weak.length < WEAK_BLOCKS) this.#weak.push(new WeakRef(block));
+  };
 
   constructor(blockBytes: number) {
     this.blockBytes = blockBytes;
@@ -20,7 +30,8 @@ export class EffectBlockPool {
 
   /** Returns a block that the caller retains. Its content is undefined. */
   take(): PooledBlock {
-    const taken = this.#free.pop() ?? new PooledBlock(Block.ofLength(this.blockBytes), this.#free);
+    const free = this.#kept.pop() ?? this.#weak.pop()?.deref();
+    const taken = free ?? new PooledBlock(Block.ofLength(this.blockBytes), this.#onFree);
     taken.retain();
     return taken;
   }
@@ -28,12 +39,12 @@ export class EffectBlockPool {
 
 export class PooledBlock {
   readonly block: Block;
-  readonly #free: PooledBlock[];
+  readonly #onFree: (block: PooledBlock) => void;
   #references = 0;
 
-  constructor(block: Block, free: PooledBlock[]) {
+  constructor(block: Block, onFree: (block: PooledBlock) => void) {
     this.block = block;
-    this.#free = free;
+    this.#onFree = onFree;
   }
 
   retain(): void {
@@ -42,7 +53,6 @@ export class PooledBlock {
 
   release(): void {
     assert(this.#references > 0, 'a block is released only as often as it was retained');
-    this.#references--;
-    if (this.#references === 0 && this.#free.length < KEPT_BLOCKS) this.#free.push(this);
+    if (--this.#references === 0) this.#onFree(this);
   }
 }

@@ -12,31 +12,32 @@
  */
 import { Block } from '../../../base/index.js';
 import type { History, ReplicationMessage } from '../../../cluster/index.js';
-import { BusError } from '../../bus/bus-error.js';
-import { type EffectGroup, EffectReader, EffectWriter, releaseGroup } from './effects.js';
+import { type EffectGroup, EffectWriter, releaseGroup } from './effects.js';
+import {
+  garbage,
+  HEAD_BYTES,
+  NUMBER_BYTES,
+  Reader,
+  type Room,
+  WORD_BYTES,
+  Writer,
+} from './message-fields.js';
 
 type Message = ReplicationMessage<EffectGroup>;
 type Attach = Extract<Message, { kind: 'replication/attach' }>;
 type Batch = Extract<Message, { kind: 'replication/batch' }>;
 type Done = Extract<Message, { kind: 'replication/done' }>;
 
-const FORMAT = 1;
 const ATTACH = 1;
 const BATCH = 2;
 const DONE = 3;
 
-export const HEAD_BYTES = 2;
-export const WORD_BYTES = 4;
-export const NUMBER_BYTES = 8;
 const ATTACH_BYTES = HEAD_BYTES + WORD_BYTES + 2 * NUMBER_BYTES + 1;
 const BATCH_BYTES = HEAD_BYTES + WORD_BYTES + 7 * NUMBER_BYTES + 1 + 2 * WORD_BYTES;
 const DONE_BYTES = HEAD_BYTES + WORD_BYTES + 6 * NUMBER_BYTES + 1;
 
 const FULL = 1;
 const COMPLETE = 2;
-
-/** Memory of this length for a message. Undefined: it gets a buffer of its own. */
-export type Room = (length: number) => Uint8Array | undefined;
 
 export function encodeReplication(message: Message, room?: Room): Uint8Array {
   if (message.kind === 'replication/batch') return encodeBatch(message, room);
@@ -142,117 +143,4 @@ function decodeDone(reader: Reader): Done {
 
 const decoders = { [ATTACH]: decodeAttach, [BATCH]: decodeBatch, [DONE]: decodeDone };
 
-export class Writer {
-  readonly bytes: Uint8Array;
-  readonly #block: Block;
-  #at = 0;
-
-  constructor(kind: number, length: number, room: Room | undefined) {
-    // Not from the pool, since it is transferred. Every byte is overwritten.
-    this.bytes = room?.(length) ?? new Uint8Array(Buffer.allocUnsafeSlow(length).buffer);
-    this.#block = new Block(this.bytes);
-    this.byte(FORMAT);
-    this.byte(kind);
-  }
-
-  byte(value: number): void {
-    this.bytes[this.#at++] = value;
-  }
-
-  word(value: number): void {
-    this.#block.view.setUint32(this.#at, value, true);
-    this.#at += WORD_BYTES;
-  }
-
-  numbers(...values: readonly number[]): void {
-    for (const value of values) {
-      this.#block.view.setFloat64(this.#at, value, true);
-      this.#at += NUMBER_BYTES;
-    }
-  }
-
-  group({ block, at, length }: EffectGroup): void {
-    this.word(length);
-    const { buffer, byteOffset } = this.bytes;
-    // `set` would copy to shared memory byte by byte.
-    Buffer.from(buffer, byteOffset + this.#at, length).fill(block.bytes.subarray(at, at + length));
-    this.#at += length;
-  }
-}
-
-export class Reader {
-  readonly #block: Block;
-  readonly #effects = new EffectReader();
-  #at = 0;
-
-  constructor(block: Block) {
-    this.#block = block;
-  }
-
-  get left(): number {
-    return this.#block.bytes.length - this.#at;
-  }
-
-  /** Reads the head of the message, and returns its kind. */
-  kind(): number {
-    const format = this.byte();
-    if (format !== FORMAT)
-      throw new BusError('version', `replication in format ${format}, and ours is ${FORMAT}`);
-    return this.byte();
-  }
-
-  end(): void {
-    if (this.left !== 0) garbage('extra bytes after the end of the replication message');
-  }
-
-  byte(): number {
-    return this.#block.view.getUint8(this.#take(1));
-  }
-
-  /** A byte in which only these bits may be set. */
-  flags(known: number): number {
-    const flags = this.byte();
-    return (flags & ~known) === 0 ? flags : garbage('an unknown flag');
-  }
-
-  word(): number {
-    return this.#block.view.getUint32(this.#take(WORD_BYTES), true);
-  }
-
-  count(): number {
-    const value = this.#block.view.getFloat64(this.#take(NUMBER_BYTES), true);
-    return Number.isSafeInteger(value) && value >= 0 ? value : garbage(`${value} is not a count`);
-  }
-
-  /** A time in ms, or -1. */
-  time(): number {
-    const value = this.#block.view.getFloat64(this.#take(NUMBER_BYTES), true);
-    return Number.isFinite(value) && value >= -1 ? value : garbage(`${value} is not a time`);
-  }
-
-  /** Reads `count` groups, and checks every effect. */
-  groups(count: number): EffectGroup[] {
-    if (count * WORD_BYTES > this.left) garbage(`${count} writes in ${this.left} bytes`);
-    const groups: EffectGroup[] = [];
-    for (let i = 0; i < count; i++) {
-      const length = this.word();
-      if (length === 0) garbage('an empty write');
-      const at = this.#take(length);
-      const problem = this.#effects.problemOf(this.#block, at, at + length);
-      if (problem !== undefined) garbage(problem);
-      groups.push({ block: this.#block, at, length });
-    }
-    return groups;
-  }
-
-  #take(length: number): number {
-    if (length > this.left) garbage('it is incomplete');
-    const at = this.#at;
-    this.#at += length;
-    return at;
-  }
-}
-
-function garbage(detail: string): never {
-  throw new BusError('garbage', detail);
-}
+export { HEAD_BYTES, NUMBER_BYTES, Reader, type Room, WORD_BYTES, Writer };

@@ -11,24 +11,11 @@
 import { assert, Block } from '../../../base/index.js';
 import type { ReplicatedStore, StoreWalk } from '../../../cluster/index.js';
 import type { Request } from '../../../resp/index.js';
-import {
-  type EntryWalk,
-  MAX_KEY_BYTES,
-  MOST_LOADED,
-  type Ref,
-  type Store,
-  TAG,
-} from '../../../store/index.js';
+import { type EntryWalk, MAX_KEY_BYTES, type Ref, type Store } from '../../../store/index.js';
 import type { Log } from '../../config/options.js';
 import type { Capture, ChangedPart, Keyspace, ValuePart } from '../../keyspace/keyspace.js';
-import {
-  type EffectGroup,
-  EffectKind,
-  EffectReader,
-  EffectWriter,
-  releaseGroup,
-  UNCOUNTED_BYTES,
-} from './effects.js';
+import { EffectApplier } from './effect-applier.js';
+import { type EffectGroup, EffectWriter, releaseGroup, UNCOUNTED_BYTES } from './effects.js';
 
 /** The backlog's share of the memory budget, and its limits in bytes. */
 const BACKLOG_SHARE = 1 / 32;
@@ -92,8 +79,7 @@ export class ShardStore implements ReplicatedStore<EffectGroup>, Capture {
   dropped = 0;
   readonly #node: ShardStoreNode;
   readonly #writer: EffectWriter;
-  readonly #reader = new EffectReader();
-  readonly #hashes = new Int32Array(MOST_LOADED);
+  readonly #applier: EffectApplier;
   readonly #walks = new Set<EntryWalk>();
   #append: Append | undefined;
   changeCount = 0;
@@ -113,6 +99,14 @@ export class ShardStore implements ReplicatedStore<EffectGroup>, Capture {
       this.#hasChanges = false;
       if (isNeeded) this.#append?.(group);
       else releaseGroup(group);
+    });
+    this.#applier = new EffectApplier(node, {
+      dropped: () => this.#entryDropped(),
+      imported: (effect) => {
+        this.#writer.copy(effect);
+        this.#hasChanged();
+      },
+      removed: (block, at, length) => this.removed(block, at, length),
     });
     node.shardStore = this;
     this.setRole(undefined);
@@ -230,66 +224,15 @@ export class ShardStore implements ReplicatedStore<EffectGroup>, Capture {
     this.#hasChanges = hadChanges;
   }
 
-  apply({ block, at, length }: EffectGroup): void {
+  apply(group: EffectGroup): void {
     assert(!this.isPrimary, 'a primary applies no effects');
-    const end = at + length;
-    for (let place = at; place < end; ) {
-      const count = this.#loadEntries(block, place, end);
-      for (let i = 0; i < count; i++) {
-        place = this.#reader.read(block, place, end);
-        this.#applyOne(block, this.#hashes[i]);
-      }
-    }
+    this.#applier.apply(group);
   }
 
-  /**
-   * Executes the effects of another shard as writes of this primary, for a move of slots. Only the replicas are
-   * notified, because clients cannot see these keys yet.
-   */
-  import({ block, at, length }: EffectGroup): void {
+  /** Executes the effects of another shard as writes of this primary, for a move of slots. */
+  import(group: EffectGroup): void {
     assert(this.isPrimary, 'only a primary imports keys');
-    const end = at + length;
-    for (let place = at; place < end; ) {
-      const count = this.#loadEntries(block, place, end);
-      for (let i = 0; i < count; i++) {
-        const next = this.#reader.read(block, place, end);
-        this.#importOne({ block, at: place, length: next - place }, this.#hashes[i]);
-        place = next;
-      }
-    }
-  }
-
-  #importOne(effect: EffectGroup, hash: number): void {
-    const { store } = this.#node;
-    const { block } = effect;
-    const { kind, keyAt, keyLength } = this.#reader;
-    // This shard's own tag of that name must stay, or all values with the tag would be gone.
-    const existing = store.hasTags ? store.peek(0, block, keyAt, keyLength) : 0;
-    if (existing !== 0 && store.type(existing) === TAG) return;
-    if (kind === EffectKind.REMOVED || !this.#write(kind, block, hash)) {
-      this.#remove(block, keyAt, keyLength);
-      this.removed(block, keyAt, keyLength);
-      return;
-    }
-    if (kind === EffectKind.ENTRY) store.makeNewestCold();
-    this.#writer.copy(effect);
-    this.#hasChanged();
-  }
-
-  /** Loads the entries of the next effects together, and keeps their hashes. Returns for how many effects. */
-  #loadEntries(block: Block, at: number, end: number): number {
-    const { store } = this.#node;
-    const reader = this.#reader;
-    let count = 0;
-    for (let place = at; place < end && count < MOST_LOADED; ) {
-      place = reader.read(block, place, end);
-      assert(place > 0, 'received effects were checked');
-      this.#hashes[count++] = store.hashOf(0, block, reader.keyAt, reader.keyLength);
-      // It changes the hashes of all keys.
-      if (reader.kind === EffectKind.CLEARED) break;
-    }
-    store.load(this.#hashes, count);
-    return count;
+    this.#applier.import(group);
   }
 
   /** Empties the store without telling replicas. */
@@ -340,74 +283,6 @@ export class ShardStore implements ReplicatedStore<EffectGroup>, Capture {
       return groups;
     };
     return { next, end };
-  }
-
-  #applyOne(block: Block, hash: number): void {
-    const { store, keyspace } = this.#node;
-    const { kind, keyAt, keyLength } = this.#reader;
-    if (kind === EffectKind.CLEARED) {
-      keyspace.flushing(0);
-      store.flush(0);
-      return;
-    }
-    if (kind === EffectKind.TOUCHED) {
-      const ref = store.peek(0, block, keyAt, keyLength);
-      if (ref !== 0) store.touch(ref);
-      return;
-    }
-    if (kind === EffectKind.REMOVED) {
-      this.#remove(block, keyAt, keyLength);
-    } else if (!this.#write(kind, block, hash)) {
-      // The entry is larger than the whole store.
-      this.#remove(block, keyAt, keyLength);
-      this.#entryDropped();
-    }
-    keyspace.changed(undefined, 0, block, keyAt, keyLength);
-  }
-
-  /** Returns false if there is no room. */
-  #write(kind: number, block: Block, hash: number): boolean {
-    if (kind === EffectKind.ENTRY) return this.#set(block, hash) !== 0;
-    const { store } = this.#node;
-    const { keyAt, keyLength } = this.#reader;
-    const ref = store.peek(0, block, keyAt, keyLength);
-    // A missing key was dropped here, or comes with a later slice.
-    if (ref === 0) return true;
-    return kind === EffectKind.PART ? this.#setPart(ref, block) : this.#setLifetimes(ref);
-  }
-
-  #set(block: Block, hash: number): Ref {
-    const { store } = this.#node;
-    const { keyAt, keyLength, valueAt, valueLength, expiry, type, isAttributed } = this.#reader;
-    if (!isAttributed)
-      return store.set(0, block, keyAt, keyLength, block, valueAt, valueLength, expiry, type, hash);
-    const { freshUntil, loadMs, isAbsent, isTagged } = this.#reader;
-    const value = { value: block, at: valueAt, length: valueLength };
-    const loaded = { ...value, expiry, freshUntil, loadMs, isAbsent, isTagged };
-    return store.setLoaded(0, block, keyAt, keyLength, loaded, type);
-  }
-
-  #setPart(ref: Ref, block: Block): boolean {
-    const { store } = this.#node;
-    const { valueAt, valueLength, partAt, partLength } = this.#reader;
-    const to = store.valueLength(ref) === valueLength ? ref : store.resizeValue(ref, valueLength);
-    if (to !== 0) store.writeValue(to, partAt, block, valueAt, partLength);
-    return to !== 0;
-  }
-
-  #setLifetimes(ref: Ref): boolean {
-    const { store } = this.#node;
-    const { expiry, isAttributed, freshUntil } = this.#reader;
-    let to = store.setExpiry(ref, expiry);
-    if (to !== 0 && isAttributed) to = store.setFreshUntil(to, freshUntil);
-    if (to !== 0) store.touch(to);
-    return to !== 0;
-  }
-
-  #remove(block: Block, at: number, length: number): void {
-    const { store } = this.#node;
-    const ref = store.peek(0, block, at, length);
-    if (ref !== 0) store.remove(ref);
   }
 
   #entryDropped(): void {

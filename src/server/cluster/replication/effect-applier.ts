@@ -1,0 +1,159 @@
+/**
+ * Applies received effects to a store: those of its primary on a replica, and those of another shard on the target of a
+ * move. Most of the time goes into waiting for memory, so it loads the entries of several effects together.
+ */
+import { assert, type Block } from '../../../base/index.js';
+import { MOST_LOADED, type Ref, type Store, TAG } from '../../../store/index.js';
+import type { Keyspace } from '../../keyspace/keyspace.js';
+import { type EffectGroup, EffectKind, EffectReader } from './effects.js';
+
+export interface ApplierNode {
+  readonly store: Store;
+  readonly keyspace: Keyspace;
+}
+
+export interface ApplierEvents {
+  /** `apply` has dropped an entry that is larger than the whole store. */
+  dropped(): void;
+  /** `import` has executed this effect. */
+  imported(effect: EffectGroup): void;
+  /** `import` has removed this key. */
+  removed(key: Block, at: number, length: number): void;
+}
+
+export class EffectApplier {
+  readonly #node: ApplierNode;
+  readonly #events: ApplierEvents;
+  readonly #reader = new EffectReader();
+  readonly #hashes = new Int32Array(MOST_LOADED);
+
+  constructor(node: ApplierNode, events: ApplierEvents) {
+    this.#node = node;
+    this.#events = events;
+  }
+
+  /** Applies the effects on a replica, and notifies the clients that watch or track the keys. */
+  apply({ block, at, length }: EffectGroup): void {
+    const end = at + length;
+    for (let place = at; place < end; ) {
+      const count = this.#loadEntries(block, place, end);
+      for (let i = 0; i < count; i++) {
+        place = this.#reader.read(block, place, end);
+        this.#applyOne(block, this.#hashes[i]);
+      }
+    }
+  }
+
+  /** Applies the effects on the target of a move. Clients are not notified, because they cannot see these keys yet. */
+  import({ block, at, length }: EffectGroup): void {
+    const end = at + length;
+    for (let place = at; place < end; ) {
+      const count = this.#loadEntries(block, place, end);
+      for (let i = 0; i < count; i++) {
+        const next = this.#reader.read(block, place, end);
+        this.#importOne({ block, at: place, length: next - place }, this.#hashes[i]);
+        place = next;
+      }
+    }
+  }
+
+  /** Loads the entries of the next effects together, and keeps their hashes. Returns for how many effects. */
+  #loadEntries(block: Block, at: number, end: number): number {
+    const { store } = this.#node;
+    const reader = this.#reader;
+    let count = 0;
+    for (let place = at; place < end && count < MOST_LOADED; ) {
+      place = reader.read(block, place, end);
+      assert(place > 0, 'received effects were checked');
+      this.#hashes[count++] = store.hashOf(0, block, reader.keyAt, reader.keyLength);
+      // It changes the hashes of all keys.
+      if (reader.kind === EffectKind.CLEARED) break;
+    }
+    store.load(this.#hashes, count);
+    return count;
+  }
+
+  #importOne(effect: EffectGroup, hash: number): void {
+    const { store } = this.#node;
+    const { block } = effect;
+    const { kind, keyAt, keyLength } = this.#reader;
+    // This shard's own tag of that name must stay, or all values with the tag would be gone.
+    const existing = store.hasTags ? store.peek(0, block, keyAt, keyLength) : 0;
+    if (existing !== 0 && store.type(existing) === TAG) return;
+    if (kind === EffectKind.REMOVED || !this.#write(kind, block, hash)) {
+      this.#remove(block, keyAt, keyLength);
+      this.#events.removed(block, keyAt, keyLength);
+      return;
+    }
+    if (kind === EffectKind.ENTRY) store.makeNewestCold();
+    this.#events.imported(effect);
+  }
+
+  #applyOne(block: Block, hash: number): void {
+    const { store, keyspace } = this.#node;
+    const { kind, keyAt, keyLength } = this.#reader;
+    if (kind === EffectKind.CLEARED) {
+      keyspace.flushing(0);
+      store.flush(0);
+      return;
+    }
+    if (kind === EffectKind.TOUCHED) {
+      const ref = store.peek(0, block, keyAt, keyLength);
+      if (ref !== 0) store.touch(ref);
+      return;
+    }
+    if (kind === EffectKind.REMOVED) {
+      this.#remove(block, keyAt, keyLength);
+    } else if (!this.#write(kind, block, hash)) {
+      // The entry is larger than the whole store.
+      this.#remove(block, keyAt, keyLength);
+      this.#events.dropped();
+    }
+    keyspace.changed(undefined, 0, block, keyAt, keyLength);
+  }
+
+  /** Returns false if there is no room. */
+  #write(kind: number, block: Block, hash: number): boolean {
+    if (kind === EffectKind.ENTRY) return this.#set(block, hash) !== 0;
+    const { store } = this.#node;
+    const { keyAt, keyLength } = this.#reader;
+    const ref = store.peek(0, block, keyAt, keyLength);
+    // A missing key was dropped here, or comes with a later slice.
+    if (ref === 0) return true;
+    return kind === EffectKind.PART ? this.#setPart(ref, block) : this.#setLifetimes(ref);
+  }
+
+  #set(block: Block, hash: number): Ref {
+    const { store } = this.#node;
+    const { keyAt, keyLength, valueAt, valueLength, expiry, type, isAttributed } = this.#reader;
+    if (!isAttributed)
+      return store.set(0, block, keyAt, keyLength, block, valueAt, valueLength, expiry, type, hash);
+    const { freshUntil, loadMs, isAbsent, isTagged } = this.#reader;
+    const value = { value: block, at: valueAt, length: valueLength };
+    const loaded = { ...value, expiry, freshUntil, loadMs, isAbsent, isTagged };
+    return store.setLoaded(0, block, keyAt, keyLength, loaded, type);
+  }
+
+  #setPart(ref: Ref, block: Block): boolean {
+    const { store } = this.#node;
+    const { valueAt, valueLength, partAt, partLength } = this.#reader;
+    const to = store.valueLength(ref) === valueLength ? ref : store.resizeValue(ref, valueLength);
+    if (to !== 0) store.writeValue(to, partAt, block, valueAt, partLength);
+    return to !== 0;
+  }
+
+  #setLifetimes(ref: Ref): boolean {
+    const { store } = this.#node;
+    const { expiry, isAttributed, freshUntil } = this.#reader;
+    let to = store.setExpiry(ref, expiry);
+    if (to !== 0 && isAttributed) to = store.setFreshUntil(to, freshUntil);
+    if (to !== 0) store.touch(to);
+    return to !== 0;
+  }
+
+  #remove(block: Block, at: number, length: number): void {
+    const { store } = this.#node;
+    const ref = store.peek(0, block, at, length);
+    if (ref !== 0) store.remove(ref);
+  }
+}
