@@ -1,3 +1,6 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { testRule } from '#test/sim/mutants/rule.testkit.js';
 import { clusterOf } from '../topology.testkit.js';
 import {
   agreed,
@@ -7,6 +10,8 @@ import {
   withVoters,
   withZones,
 } from './failover-planner.testkit.js';
+import { MachineCluster } from './machines.testkit.js';
+import { planDefaults } from './planner-inputs.js';
 
 /** n01, n02 and n03 vote. In `spare` n03 and n04 have no copy. */
 const two = clusterOf(2, 1, 4);
@@ -208,3 +213,25 @@ const cases: readonly Case[] = [
 ];
 
 testPlans(cases);
+
+testRule('voter-majority-waits', 'a machine that was away gets its votes back at once', () => {
+  const cluster = new MachineCluster('AB BC CA AB', 'C');
+  cluster.kill(cluster.nodesOn('C'), planDefaults.replaceVoterAfterMs);
+  assert.equal(cluster.settle().voterHosts, 'AAABB');
+  assert.equal(cluster.restart('c1').settle().voterHosts, 'AABBC');
+});
+
+test('voters spread to new machines until none of them has a majority, and later until they are even', () => {
+  const cluster = new MachineCluster('AA AA AA');
+  assert.equal(cluster.join('BBCC').settle().voterHosts, 'AABBC');
+  assert.equal(cluster.join('DE').settle().voterHosts, 'AABBC');
+  cluster.calmMs = planDefaults.replaceVoterAfterMs;
+  assert.equal(cluster.settle().voterHosts, 'ABCDE');
+});
+
+test('three nodes vote if five would give one of three machines a majority', () => {
+  assert.equal(new MachineCluster('AB', 'AAAW').voterHosts, 'ABW');
+  const cluster = new MachineCluster('AB', 'AAA').join('W');
+  cluster.calmMs = planDefaults.replaceVoterAfterMs;
+  assert.equal(cluster.settle().voterHosts, 'ABW');
+});
