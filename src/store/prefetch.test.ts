@@ -42,3 +42,26 @@ for (const [where, firstPage] of [
     }
   });
 }
+
+test('the entries that new keys will move to another bucket are loaded, and no others', (t) => {
+  const sizes = { maxBytes: 2 ** 22, pageBytes: PAGE_BYTES };
+  const store = new Store({ ...sizes, hash: new KeyHash(1, 2), random: new Random(5) });
+  const keys = Array.from({ length: KEYS + MOST_LOADED }, (_, i) => Block.of(`key:${1000 + i}`));
+  for (const key of keys.slice(0, KEYS)) store.set(0, key, 0, 8, key, 0, 0, 0);
+  const loaded: number[] = [];
+  t.mock.method(Arena.prototype, 'read', (refs: Int32Array, count: number) =>
+    loaded.push(...refs.subarray(0, count)),
+  );
+  store.loadForInserts(MOST_LOADED);
+  // The index has a bucket for each key, and splits those from KEYS - 1024 on.
+  const isSplit = (key: Block): boolean => {
+    const bucket = store.hashOf(0, key, 0, 8) & 1023;
+    return bucket >= KEYS - 1024 && bucket < KEYS - 1024 + MOST_LOADED;
+  };
+  const expected = keys
+    .slice(0, KEYS)
+    .filter(isSplit)
+    .map((key) => store.find(0, key, 0, 8));
+  assert.ok(expected.length > 0);
+  assert.deepEqual(loaded.sort(), expected.sort());
+});

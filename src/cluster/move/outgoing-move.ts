@@ -32,7 +32,7 @@ const MAX_PAUSE_MS = 300;
 const LONGEST_PAUSE_MS = 1_000;
 const PAUSE_AGAIN_MS = 2_000;
 /** Reading a slice takes time even if none of its keys moves, so one call reads at most this many. */
-const MAX_SLICES = 8;
+const MAX_SLICES = 2;
 /** The window holds this many batches, so that some can travel while the target applies others. */
 const BATCHES_PER_WINDOW = 8;
 /** The attempt fails when new writes of this many windows are waiting to be sent. */

@@ -31,6 +31,7 @@ import { decodeMove, isMoveMessage } from './move/move-codec.js';
 import { MoveHost, type MoveHostNode } from './move/move-host.js';
 import { type EffectGroup, groupBytes, groupMemory, releaseGroup } from './replication/effects.js';
 import { FlushScheduler } from './replication/flush-scheduler.js';
+import { freeMessage } from './replication/free-message.js';
 import { RefusalLog } from './replication/refusal-log.js';
 import { encodeToSend, ReplicationDecoder } from './replication/replication-codec.js';
 import { backlogBudget, ShardStore, type ShardStoreNode } from './replication/shard-store.js';
@@ -111,7 +112,11 @@ export class ShardHost implements ClusterMember {
       note: (text) => agent.log.info(text),
     };
     agent.onTopology = (topology) => this.#learn(topology);
-    agent.onReplication = (from, bytes) => this.#receive(from, bytes);
+    agent.onReplication = (from, bytes) => {
+      this.#receive(from, bytes);
+      // Writes that stay in the backlog have been copied, and everything else has been applied.
+      freeMessage(bytes);
+    };
     agent.onReplicationProgress = (from) => this.copy.arriving(from, this.#clocks());
     this.#publications = new Publications(node, agent.log, (to, batch) => agent.sendPublications(to, batch));
     agent.onPublications = (from, batch) => {

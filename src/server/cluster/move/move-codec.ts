@@ -18,7 +18,7 @@ import {
   type Room,
   WORD_BYTES,
   Writer,
-} from '../replication/replication-codec.js';
+} from '../replication/message-fields.js';
 
 type Message = MoveMessage<EffectGroup>;
 

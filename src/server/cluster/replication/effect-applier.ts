@@ -26,6 +26,8 @@ export class EffectApplier {
   readonly #events: ApplierEvents;
   readonly #reader = new EffectReader();
   readonly #hashes = new Int32Array(MOST_LOADED);
+  /** The number of entries when `#loadEntries` was last called. */
+  #entries = 0;
 
   constructor(node: ApplierNode, events: ApplierEvents) {
     this.#node = node;
@@ -70,6 +72,10 @@ export class EffectApplier {
       if (reader.kind === EffectKind.CLEARED) break;
     }
     store.load(this.#hashes, count);
+    // A store that has just grown will probably keep growing, as it does throughout a full sync or a move.
+    const added = store.count(0) - this.#entries;
+    this.#entries += added;
+    if (added > 0) store.loadForInserts(Math.min(added, count));
     return count;
   }
 

@@ -142,5 +142,3 @@ function decodeDone(reader: Reader): Done {
 }
 
 const decoders = { [ATTACH]: decodeAttach, [BATCH]: decodeBatch, [DONE]: decodeDone };
-
-export { HEAD_BYTES, NUMBER_BYTES, Reader, type Room, WORD_BYTES, Writer };
