@@ -15,6 +15,7 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { BUS_PORT_OFFSET } from '#layers/base';
 
+const HOSTS = Array.from({ length: 9 }, (_, i) => `127.0.0.${i + 1}`);
 const WRITTEN_PORTS = [6379, 6380];
 /** These ports and their bus ports lie below those that the system hands out. */
 const FIRST_PORT = 20_000;
@@ -37,7 +38,8 @@ export class Machines {
     for (;;) {
       const port = FIRST_PORT + Math.floor(Math.random() * PORT_CHOICES);
       const ports = WRITTEN_PORTS.flatMap((_, i) => [port + i, port + i + BUS_PORT_OFFSET]);
-      if ((await Promise.all(ports.map(isFree))).every(Boolean)) return new Machines(folder, port);
+      const checks = HOSTS.flatMap((host) => ports.map((one) => isFree(host, one)));
+      if ((await Promise.all(checks)).every(Boolean)) return new Machines(folder, port);
     }
   }
 
@@ -77,8 +79,8 @@ export class Machines {
   }
 
   async #startOne(command: string, spawn: Spawn): Promise<void> {
-    const host = /--host (10\.0\.0\.\d+)/.exec(command)?.[1];
-    if (host === undefined) throw new Error(`\`${command}\` needs --host 10.0.0.N.`);
+    const host = /--host (10\.0\.0\.[1-9])\b/.exec(command)?.[1];
+    if (host === undefined) throw new Error(`\`${command}\` needs a --host from 10.0.0.1 to 10.0.0.9.`);
     const folder = join(this.#folder, host);
     mkdirSync(folder, { recursive: true });
     const child = spawn(`exec ${command}`, folder);
@@ -104,10 +106,10 @@ export class Machines {
   }
 }
 
-function isFree(port: number): Promise<boolean> {
+function isFree(host: string, port: number): Promise<boolean> {
   return new Promise((resolve) => {
     const server = createServer().once('error', () => resolve(false));
-    server.listen(port, '127.0.0.1', () => server.close(() => resolve(true)));
+    server.listen(port, host, () => server.close(() => resolve(true)));
   });
 }
 

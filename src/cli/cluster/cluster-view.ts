@@ -14,6 +14,7 @@ import { ask, askText, connectToNode, RefusedError } from '../connection/node-cl
 import { ConnectionError, type NodeConnection } from '../connection/node-connection.js';
 import { escaped } from '../terminal/safe-text.js';
 import { readStatus } from './read-status.js';
+import { compareAddresses } from './wording.js';
 
 const AT_ONCE = 64;
 /** If two clocks differ by more than this, keys expire noticeably too early or too late after a failover. */
@@ -69,8 +70,7 @@ export async function viewCluster(asked: AskedNode, options: ViewOptions = {}): 
     }
   };
   await Promise.all(Array.from({ length: Math.min(AT_ONCE, waiting.length) }, worker));
-  const byAddress = new Intl.Collator('en', { numeric: true });
-  return { topology, nodes: [...nodes.values()].sort((a, b) => byAddress.compare(a.address, b.address)) };
+  return { topology, nodes: [...nodes.values()].sort((a, b) => compareAddresses(a.address, b.address)) };
 }
 
 /** The cluster ids are compared too, because a known address may by now belong to a node of another cluster. */

@@ -29,7 +29,12 @@ export class ClusterWatch {
   /** Rejects like `viewCluster`. */
   static async start(asked: AskedNode, options?: ViewOptions): Promise<ClusterWatch | Refusal> {
     const view = await viewCluster(asked, options);
-    return view.topology === undefined ? NO_TOPOLOGY : new ClusterWatch(asked, view, view.topology);
+    if (view.topology !== undefined) return new ClusterWatch(asked, view, view.topology);
+    if (view.nodes.some(({ status }) => status?.clusterId !== undefined)) return NO_TOPOLOGY;
+    return {
+      refused:
+        'This node belongs to no cluster yet. Create one with `nuthatch cluster init`. If the node was started to join an existing cluster, try again in a moment, or check its log.',
+    };
   }
 
   private constructor(asked: AskedNode, view: ClusterView, topology: Topology) {

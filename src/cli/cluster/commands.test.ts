@@ -60,6 +60,9 @@ describe('CLUSTER STATUS', () => {
     const nodes = nodesNamed(2);
     const status = wellStatus(nodes[0], topologyOf({ shards: 1, replicas: 1, nodes }));
     assert.deepEqual(readStatus(JSON.stringify(status)), status);
+    const move = { source: 1, target: 2, slots: 3, phase: 'copying', reason: 'r', progress: 0.5, copiedBytes: 4 };
+    const moving = { ...status, machinePorts: [1, 2], isResizing: true, move };
+    assert.deepEqual(readStatus(JSON.stringify(moving)), moving);
   });
 
   it('is parsed even if fields are missing or unknown, and control characters are removed', () => {
@@ -82,6 +85,44 @@ describe('cluster init', () => {
     assert.deepEqual(await init(plan(cluster)), { shards: 2, replicas: 1 });
     const names = cluster.nodes.map(({ port, busPort }) => `127.0.0.1:${port}@${busPort}`);
     assert.deepEqual(cluster.commands, [`1: CLUSTER INIT 2 1 ${names.join(' ')}`]);
+  });
+
+  it('takes one address to mean all nodes that were started together with it', async () => {
+    for (const listed of [[2], [2, 0]]) {
+      const cluster = await started(4, false);
+      const ports = cluster.nodes.map(({ port }) => port);
+      cluster.says = { machinePorts: ports };
+      cluster.onCommand = () => {
+        cluster.topology = topologyOf({ shards: 2, replicas: 1, nodes: cluster.nodes });
+        return '+OK';
+      };
+      const nodes = listed.map((i) => cluster.nodes[i]);
+      assert.deepEqual(await init({ ...plan(cluster), nodes }), { shards: 2, replicas: 1 });
+      const sent = [...cluster.commands[0].matchAll(/127\.0\.0\.1:(\d+)/g)].map(([, port]) => Number(port));
+      assert.deepEqual(sent.toSorted(), ports.toSorted());
+    }
+  });
+
+  it('leaves spares on uneven machines by default, unless the nodes were started one by one', () => {
+    const uneven = (machinePorts: number[]) =>
+      [1, 1, 1, 1, 2, 2].map((machine, i) => {
+        const node = nodeNamed(i + 1, { host: `10.0.0.${machine}`, port: 7000 + i });
+        return { address: `${node.host}:${node.port}`, status: { ...wellStatus(node, undefined), machinePorts } };
+      });
+    assert.equal(planInit(uneven([7000]), undefined, 1), 2);
+    assert.equal(planInit(uneven([7000]), 3, 1), 3);
+    assert.equal(planInit(uneven([]), undefined, 1), 3);
+  });
+
+  it('sends a write lease only if it is not the default, and refuses it for older nodes', async () => {
+    const cluster = await started(2, false);
+    cluster.onCommand = () => '-ERR no';
+    for (const writeLeaseMs of [500, 1500]) await assert.rejects(init({ ...plan(cluster), writeLeaseMs }));
+    assert.match(cluster.commands[0], / WRITELEASE 500$/);
+    assert.doesNotMatch(cluster.commands[1], /WRITELEASE/);
+    cluster.says = { features: [] };
+    const done = await init({ ...plan(cluster), writeLeaseMs: 500 });
+    assert.match((done as { refused: string }).refused, /needs a newer release of Nuthatch on 127\.0\.0\.1:/);
   });
 
   it('reports all problems before it creates anything', async () => {

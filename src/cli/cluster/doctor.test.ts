@@ -177,6 +177,25 @@ describe('the doctor', () => {
     );
   });
 
+  it('says whether the cluster will separate copies and voters that share a host by itself', () => {
+    const remedies = (hosts: readonly number[]) => {
+      const placed = nodes.map((node, i) => ({ ...node, host: `10.0.0.${hosts[i]}`, port: 7000 + i }));
+      const view = viewOf({ ...topology, nodes: placed }, placed);
+      return examine(view, summarize(view)).map(({ what, remedy }) => `${what}. ${remedy}`).join('\n');
+    };
+    assert.match(remedies([1, 2, 3, 1, 2, 3]), /of shard 1 share the host 10\.0\.0\.1\..* Wait for the cluster to move/);
+    assert.match(remedies([1, 1, 1, 1, 2, 2]), /of shard 1 share .* on a host other than 10\.0\.0\.1\./);
+    assert.match(remedies([1, 1, 1, 2, 2, 2]), /3 of 5 voters share the host .* only needs a witness/);
+    assert.match(remedies([1, 1, 1, 2, 2, 3]), /3 of 5 voters share the host .* chooses other voters by itself/);
+  });
+
+  it('reports a node of an older release, although its version number is the same', () => {
+    const mixed = nodes.with(1, { ...nodes[1], incarnation: '1-0000000a' });
+    assert.deepEqual(found(topologyOf({ shards: 3, replicas: 1, nodes: mixed }), mixed), [
+      'risky 10.0.0.2:6379 runs an older release of Nuthatch, which cannot move slots',
+    ]);
+  });
+
   it('counts the host of a witness when it checks how the voters are spread', () => {
     const three = [nodeNamed(1), nodeNamed(2), nodeNamed(3, { holdsData: false })];
     assert.deepEqual(found(topologyOf({ shards: 1, replicas: 1, nodes: three }), three), []);

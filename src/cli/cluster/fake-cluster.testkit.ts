@@ -147,6 +147,8 @@ export class FakeCluster {
   readonly commands: string[] = [];
   /** Returns the RESP reply to one of those commands, such as '+OK' or '-ERR ...'. */
   onCommand: (node: number, words: readonly string[]) => string = () => '+OK';
+  /** Overrides for the status of every node. */
+  says: Partial<ClusterStatus> = {};
   readonly #servers: Server[] = [];
   readonly #sockets = new Set<Socket>();
 
@@ -190,7 +192,8 @@ export class FakeCluster {
   #answer(i: number, words: readonly string[]): string {
     const bulk = (text: string) => `$${Buffer.byteLength(text)}\r\n${text}\r\n`;
     const name = words.join(' ').toUpperCase();
-    if (name === 'CLUSTER STATUS') return bulk(JSON.stringify(wellStatus(this.nodes[i - 1], this.topology)));
+    if (name === 'CLUSTER STATUS') 
+      return bulk(JSON.stringify({ ...wellStatus(this.nodes[i - 1], this.topology), ...this.says }));
     if (name === 'CLUSTER TOPOLOGY') {
       const text = this.topology && encodeTopology(this.topology);
       return text === undefined

@@ -11,7 +11,7 @@ import { summarize } from './cluster-summary.js';
 import { type ClusterView, isExpected } from './cluster-view.js';
 import { ClusterWatch } from './cluster-watch.js';
 import { namedNodes } from './named-nodes.js';
-import { addressOf, listed } from './wording.js';
+import { addressOf, compareAddresses, listed } from './wording.js';
 
 /** The other nodes notice within this time that a node has died. */
 const DETECTION_MS = 20_000;
@@ -67,10 +67,11 @@ async function silentNodes(
   { view, topology }: ClusterWatch,
   name: string,
 ): Promise<TopologyNode[] | Refusal> {
-  const { nodes, isAmbiguous } = await namedNodes(topology.nodes, name);
+  const members = topology.nodes.toSorted((a, b) => compareAddresses(addressOf(a), addressOf(b)));
+  const { nodes, isAmbiguous } = await namedNodes(members, name);
   const answers = ({ node }: TopologyNode) => view.nodes.some(({ status }) => status?.node === node);
   if (nodes.length === 0) {
-    const missing = topology.nodes.filter((node) => !answers(node)).map(addressOf);
+    const missing = members.filter((node) => !answers(node)).map(addressOf);
     const hint =
       missing.length === 0 ? 'All members answer.' : `These members do not answer: ${listed(missing)}.`;
     return {

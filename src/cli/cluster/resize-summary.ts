@@ -9,7 +9,7 @@ import {
   slotCount,
   type Topology,
 } from '../../topology/index.js';
-import type { ClusterSummary, ShardSummary } from './cluster-summary.js';
+import type { ClusterSummary } from './cluster-summary.js';
 import type { NodeReport } from './cluster-view.js';
 import { addressOf, listed } from './wording.js';
 
@@ -98,23 +98,30 @@ function obstacle(topology: Topology, cluster: Cluster, involved: readonly numbe
       remedy: `Restart ${listed(silent)} with the original --data directories, or repair the network`,
     };
   const shards = cluster.shards.filter(({ id }) => involved.includes(id));
-  const hasSpare = cluster.nodes.some(({ part, isHere }) => part === 'spare' && isHere);
-  const needsReplica = ({ id, slotCount, replicas }: ShardSummary): boolean =>
-    id === nextMove(topology)?.target &&
-    slotCount === 0 &&
-    topology.replicasPerShard > 0 &&
-    !replicas.some(({ isHere }) => isHere);
   const orphan = shards.find(({ primary }) => primary?.isHere !== true);
   if (orphan !== undefined)
     return {
       waitingFor: `shard ${orphan.id} has no primary that answers`,
       remedy: `If no other node takes over, restart ${orphan.primary?.address ?? 'the nodes of that shard'}, or start a new node with --join`,
     };
-  const lonely = hasSpare ? undefined : shards.find(needsReplica);
-  if (lonely !== undefined)
+  return olderRelease(topology) ?? missingReplica(topology, cluster);
+}
+
+/** A new shard gets no slots before it has an in-sync replica. */
+function missingReplica(topology: Topology, { shards, nodes }: Cluster): Obstacle | undefined {
+  const { replicasPerShard } = topology;
+  const target = shards.find(({ id }) => id === nextMove(topology)?.target);
+  if (target === undefined || target.slotCount > 0 || replicasPerShard === 0) return undefined;
+  if (target.replicas.some(({ isHere }) => isHere)) return undefined;
+  const donor = shards.find(({ replicas }) => replicas.length > replicasPerShard);
+  if (donor !== undefined)
     return {
-      waitingFor: `shard ${lonely.id} needs a replica, and no node is free`,
-      remedy: 'Restart the missing node, or start a new one with --join',
+      waitingFor: `a replica of shard ${donor.id} is moving to free a node for shard ${target.id}`,
+      remedy: undefined,
     };
-  return olderRelease(topology);
+  if (nodes.some(({ part, isHere }) => part === 'spare' && isHere)) return undefined;
+  return {
+    waitingFor: `shard ${target.id} needs a replica, and no node is free`,
+    remedy: 'Restart the missing node, or start a new one with --join',
+  };
 }

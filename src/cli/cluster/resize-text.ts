@@ -6,7 +6,7 @@
  *     shard 1 -> shard 4  1,365 slots, about 83.2k keys (12.1 MB)
  *                         0-340 1024-1365 2048-2389
  *
- *   ████████░░░░░░░░░░░░  42%  shard 2 -> shard 4, 3.2 MB copied
+ *   ██████░░░░░░░░░░  42%  shard 2 -> shard 4, 3.2 MB copied
  */
 import {
   readableBytes,
@@ -18,12 +18,13 @@ import {
 import { escaped } from '../terminal/safe-text.js';
 import type { Screen } from '../terminal/screen.js';
 import { type Paint, wrapped } from '../terminal/text-style.js';
+import { counted } from './cluster-summary.js';
 import type { PlannedMove, ResizePlan } from './resize-plan.js';
 import type { ResizeSummary } from './resize-summary.js';
 import { listed, rangesText, shardsAre, shardsNamed, slotsCounted } from './wording.js';
 
 const MAX_MOVES_SHOWN = 12;
-const BAR_WIDTH = 20;
+const BAR_WIDTH = 16;
 /** Without a terminal, a line is printed whenever the step or the reason for waiting changes, and at least this often. */
 const LINE_EVERY_MS = 5_000;
 /** A fault that lasts this long is explained with its remedy. Shorter ones are ordinary failovers. */
@@ -104,17 +105,18 @@ export class ProgressDisplay {
     this.#explainFault(resize, nowMs);
     const { step, slotsLeft } = resize;
     const moved = this.#slots - slotsLeft + (step === undefined ? 0 : step.slots * step.progress);
-    const share = this.#slots === 0 ? 1 : Math.max(0, moved / this.#slots);
+    // The last keys of a step arrive before its slots do.
+    const share = slotsLeft === 0 ? 1 : Math.min(0.99, Math.max(0, moved / this.#slots));
     const activity = activityOf(resize);
     const copied =
       step === undefined || step.copiedBytes === 0 ? '' : `, ${readableBytes(step.copiedBytes)} copied`;
     const text = escaped(`${String(Math.floor(100 * share)).padStart(3)}%  ${activity}${copied}`);
     if (this.#screen.isTerminal) {
       const room = this.#screen.columns - 1;
-      const width = Math.min(BAR_WIDTH, Math.floor(room / 4));
+      const width = Math.min(BAR_WIDTH, Math.floor(room / 5));
       const full = Math.floor(share * width);
       const bar = this.#paint.good('█'.repeat(full) + '░'.repeat(width - full));
-      this.#screen.live(`${bar} ${text.slice(0, Math.max(0, room - width - 1))}`);
+      this.#screen.live(`${bar} ${shortened(text, room - width - 1)}`);
     } else if (activity !== this.#printed.activity || nowMs - this.#printed.atMs >= LINE_EVERY_MS) {
       this.#printed = { activity, atMs: nowMs };
       this.#screen.print(`${text}\n`);
@@ -140,6 +142,10 @@ export class ProgressDisplay {
   }
 }
 
+function shortened(text: string, length: number): string {
+  return text.length <= length ? text : `${text.slice(0, Math.max(0, length - 1))}…`;
+}
+
 function activityOf({ step, waitingFor, removing }: ResizeSummary): string {
   if (step !== undefined && step.progress > 0)
     return waitingFor === undefined ? direction(step) : `${direction(step)} (retrying: ${waitingFor})`;
@@ -156,7 +162,7 @@ export function doneText(
 ): string {
   const ids = plan.shards.map(({ id }) => id);
   const done = `${shardsAre(ids, 'was', 'were')} ${plan.action === 'add' ? 'added' : 'removed'} in ${readableSeconds(tookMs)}.`;
-  const size = `The cluster now has ${shardCount} ${shardCount === 1 ? 'shard' : 'shards'}`;
+  const size = `The cluster now has ${counted(shardCount, 'shard')}`;
   if (spares.length === 0) return `${done} ${size}.`;
   return `${done} ${size}, and ${listed(spares)} ${spares.length === 1 ? 'is a spare' : 'are spares'}.`;
 }

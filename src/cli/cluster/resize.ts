@@ -52,6 +52,7 @@ export async function carryOut(
   const ids = plan.shards.map(({ id }) => id);
   if (!plan.isInProgress && !(await request(watch, plan)))
     return { refused: 'The request has not taken effect. Run `nuthatch cluster doctor` to see why.' };
+  let slotsLeft = plan.slots;
   for (let unblockedAtMs = performance.now(); ; await watch.next()) {
     if (!isPlanned(watch.topology, plan))
       return {
@@ -60,7 +61,10 @@ export async function carryOut(
     const { resize } = summarize(watch.view);
     if (resize === undefined) break;
     onProgress(resize);
-    if (resize.remedy === undefined) unblockedAtMs = performance.now();
+    // Slots may move although this command cannot reach their primaries.
+    const hasMoved = resize.slotsLeft !== slotsLeft;
+    slotsLeft = resize.slotsLeft;
+    if (resize.remedy === undefined || hasMoved) unblockedAtMs = performance.now();
     else if (performance.now() - unblockedAtMs >= blockedMs)
       return {
         refused: `The move has been held up for ${readableSeconds(blockedMs)}, because ${resize.waitingFor}. ${resize.remedy}. The move will then continue by itself.`,

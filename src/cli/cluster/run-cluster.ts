@@ -9,7 +9,7 @@ import {
   reachableHost,
 } from '../connection/node-address.js';
 import { ExitCode } from '../exit-codes.js';
-import { duration, integer } from '../option-kinds.js';
+import { duration, integer, type Kind } from '../option-kinds.js';
 import { shownValue } from '../terminal/safe-text.js';
 import { summarize } from './cluster-summary.js';
 import { type ClusterView, viewCluster } from './cluster-view.js';
@@ -38,13 +38,24 @@ export async function runView(what: 'status' | 'ring' | 'doctor', flags: TextFla
   });
 }
 
-const writeLease = duration('ms', writeLeaseRangeMs);
+/** The usual examples of a duration are too long for a write lease. */
+function writeLease(): Kind<number> {
+  const kind = duration('ms', writeLeaseRangeMs);
+  const form = `a duration from ${kind.format(writeLeaseRangeMs.min)} to ${kind.format(writeLeaseRangeMs.max)}`;
+  return {
+    ...kind,
+    parse(text) {
+      const parsed = kind.parse(text);
+      return 'value' in parsed ? parsed : { problem: parsed.problem.replace(kind.form, form) };
+    },
+  };
+}
 
 export async function runInit(names: readonly string[], flags: TextFlags): Promise<ExitCode> {
   const reader = new FlagReader(flags, process.env);
   const shards = reader.read(integer({ min: 1, max: MAX_SHARDS }), 'shards', undefined as number | undefined);
   const replicas = reader.read(integer({ min: 0, max: MAX_REPLICAS }), 'replicas', 1);
-  const writeLeaseMs = reader.read<number | undefined>(writeLease, 'write-lease', undefined);
+  const writeLeaseMs = reader.read<number | undefined>(writeLease(), 'write-lease', undefined);
   const access = reader.access();
   const nodes: NodeAddress[] = [];
   for (const name of names) {

@@ -9,6 +9,11 @@ export function addressOf({ host, port }: HostPort): string {
   return addressText(host, port);
 }
 
+/** Sorts 10.0.0.9 before 10.0.0.10. */
+export function compareAddresses(a: string, b: string): number {
+  return a.localeCompare(b, 'en', { numeric: true });
+}
+
 /** Returns "a", "a and b" or "a, b and c". A long list ends with "and 5 more". */
 export function listed(items: readonly (string | number)[]): string {
   const named =

@@ -1,0 +1,71 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import type { Outcome } from '../../cluster/index.js';
+import {
+  firstTopology,
+  isRefusal,
+  newIncarnation,
+  type Topology,
+  type TopologyChange,
+  type TopologyNode,
+  topologyDefaults,
+} from '../../topology/index.js';
+import type { AgentStatus } from './thread/thread-messages.js';
+import { addShards, removeShards } from './topology-requests.js';
+
+const nodes = [1, 2, 3].map(
+  (i): TopologyNode => ({
+    node: `n${i}`,
+    incarnation: newIncarnation(1, i),
+    host: `10.0.0.${i}`,
+    port: 6379,
+    busPort: 16_379,
+    zone: '',
+    holdsData: true,
+  }),
+);
+
+function topologyOf(members: readonly TopologyNode[]): Topology {
+  const plan = { clusterId: 'c', nodes: members, shards: 2, replicasPerShard: 0, ...topologyDefaults };
+  const topology = firstTopology(plan);
+  return isRefusal(topology) ? assert.fail(topology.refused) : topology;
+}
+
+/** A node that sees all of `nodes` alive, and whose proposals have these outcomes. */
+function memberOf(topology: Topology, ...outcomes: Outcome[]) {
+  const proposed: TopologyChange[] = [];
+  const members = nodes.map((node) => ({ ...node, state: 'alive' }));
+  const agent = {
+    status: async () => ({ members }) as unknown as AgentStatus,
+    async propose(changes: readonly TopologyChange[]): Promise<Outcome> {
+      proposed.push(...changes);
+      return outcomes.shift() ?? { kind: 'done', version: 1 };
+    },
+  };
+  return { topology, agent, proposed };
+}
+
+test('adding a shard waits for a node that is joining', async () => {
+  const member = memberOf(topologyOf(nodes.slice(0, 2)));
+  const added = addShards(member, 1, false);
+  setImmediate(() => {
+    member.topology = topologyOf(nodes);
+  });
+  assert.equal(await added, undefined);
+  const [change] = member.proposed;
+  assert.ok(change.kind === 'add-shards');
+  assert.deepEqual([change.firstId, change.primaries[0].node, change.copiesKeys], [3, 'n3', false]);
+});
+
+test('a proposal whose outcome is unknown is not repeated', async () => {
+  const member = memberOf(topologyOf(nodes), { kind: 'unknown', why: 'the leader has failed' });
+  assert.match((await addShards(member, 1, true)) ?? '', /^the change may or may not have been made/);
+  assert.equal(member.proposed.length, 1);
+});
+
+test('nothing is proposed while a member runs an older release', async () => {
+  const member = memberOf(topologyOf(nodes.with(0, { ...nodes[0], incarnation: '1-0000000a' })));
+  for (const problem of [await addShards(member, 1, true), await removeShards(member, [2], true)])
+    assert.match(problem ?? '', /older release .* upgrade 10\.0\.0\.1:6379/);
+  assert.deepEqual(member.proposed, []);
+});
