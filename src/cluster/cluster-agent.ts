@@ -376,10 +376,14 @@ export class ClusterAgent {
     this.#proposeOnce({ kind: 'renew-epoch', shard, epoch, primary: { node, incarnation }, reason }, step);
   }
 
-  /** Proposes a change unless the same one is open. */
+  /**
+   * Proposes a change unless the same one is open. For the replicas of a shard, only one change may be open at all: the
+   * planner does not see open changes, so it could remove two different replicas when the shard has one too many.
+   */
   #proposeOnce(change: TopologyChange, step: Step): void {
     const { reason: _, ...what } = change;
-    const text = JSON.stringify(what);
+    const isOfReplicas = change.kind === 'add-replica' || change.kind === 'remove-replica';
+    const text = isOfReplicas ? `replicas of ${change.shard}` : JSON.stringify(what);
     for (const other of this.#own.values()) if (other === text) return;
     step.outbox.note(describeProposal(change));
     this.#own.set(this.#register.propose([change], step), text);
