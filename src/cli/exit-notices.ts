@@ -1,14 +1,7 @@
 /**
  * Lets a supervisor report the exit of its child to the voters, so that a failover need not wait for the write lease to
- * expire. The two processes talk over their IPC channel:
- *
- *   child ── OFFER ──────────────> supervisor     when the node has started
- *   child <── ACCEPT ───────────── supervisor
- *   child ── prepared notice ────> supervisor     now, and after each new topology
- *   child exits                    supervisor ──> voters
- *
- * The prepared notice includes the cluster secret. The child waits for ACCEPT so that it never passes the secret to
- * another kind of parent, such as a process manager.
+ * expire. After each new topology, the child prepares the notice and sends it to the supervisor over their IPC channel.
+ * The supervisor keeps the newest notice, and sends it when the child has exited.
  */
 import type { ChildProcess } from 'node:child_process';
 import {
@@ -18,12 +11,8 @@ import {
   sendExitNotice,
 } from '../server/index.js';
 
-const OFFER = 'nuthatch: exit notices offered';
-const ACCEPT = 'nuthatch: exit notices accepted';
-const PREPARED = 'nuthatch: exit notice';
-
 interface PreparedMessage {
-  readonly kind: typeof PREPARED;
+  readonly kind: 'exit-notice';
   /** The process in which the node runs. */
   readonly pid: number;
   readonly sendable: SendableExitNotice;
@@ -32,30 +21,20 @@ interface PreparedMessage {
 /** The supervisor's side. Call it right after spawning a node with an IPC channel. */
 export function reportExitOf(child: ChildProcess): void {
   let sendable: SendableExitNotice | undefined;
-  child.on('message', (message) => {
-    // The empty callback swallows the error that occurs if the process has already exited.
-    if (message === OFFER) child.send(ACCEPT, () => {});
+  child.on('message', (message: PreparedMessage) => {
     // If the child only relays the messages of another process, its exit proves nothing about the node.
-    else if (isPrepared(message) && message.pid === child.pid) sendable = message.sendable;
+    if (message.kind === 'exit-notice' && message.pid === child.pid) sendable = message.sendable;
   });
   child.once('exit', () => {
     if (sendable !== undefined) void sendExitNotice(sendable);
   });
 }
 
-/** The child's side. It does nothing for a standalone node, or without an IPC channel. */
+/** The child's side. The notice includes the cluster secret, so call this only if the parent is a supervisor. */
 export function informSupervisor(node: RunningNode): void {
-  if (node.cluster === undefined || process.channel === undefined) return;
-  const send = (message: typeof OFFER | PreparedMessage) => process.send?.(message, () => {});
-  process.on('message', (message) => {
-    if (message === ACCEPT)
-      followExitNotice(node, (sendable) => send({ kind: PREPARED, pid: process.pid, sendable }));
+  followExitNotice(node, (sendable) => {
+    const message: PreparedMessage = { kind: 'exit-notice', pid: process.pid, sendable };
+    // The empty callback swallows the error that occurs if the supervisor has exited.
+    process.send?.(message, () => {});
   });
-  // The channel must not keep the process alive.
-  process.channel.unref();
-  send(OFFER);
-}
-
-function isPrepared(message: unknown): message is PreparedMessage {
-  return (message as Partial<PreparedMessage> | null)?.kind === PREPARED;
 }
