@@ -35,8 +35,9 @@ const introduction = `<!-- This page is generated from src/cli/options-table.ts 
 
 # Configuration
 
-This page lists the options of \`nuthatch start\`, which starts one node. You can set each option in three ways. A flag
-overrides an environment variable, and an environment variable overrides the configuration file.
+This page lists the options of \`nuthatch start\`, which starts one node, or all
+[cluster nodes of a machine](cluster.md#the-nodes-of-a-machine). You can set each option in three ways. A flag overrides an
+environment variable, and an environment variable overrides the configuration file.
 
 | source | example |
 |---|---|

@@ -1,4 +1,4 @@
-/** Validates the cluster settings of a node. They take effect only if `cluster`, `processes`, `join` or `voter` is set. */
+/** Validates the cluster settings of a node. They take effect only if `isOfCluster` returns true. */
 import { addressText, BUS_PORT_OFFSET, MAX_PORT } from '../../base/index.js';
 import { type ClusterOptions, isAnyAddress, isLoopback } from '../../server/index.js';
 import { type OptionName, optionNames, optionSpec, processesWords, type Settings } from '../options-table.js';

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { banner, commandName } from './banner.js';
+import { banner, commandName, machineBanner } from './banner.js';
 import { listenProblem } from './listen-problem.js';
 import { memoryBudget } from './memory-budget.js';
 
@@ -125,5 +125,27 @@ describe('listenProblem', () => {
     assert.equal(problem('EMFILE'), '');
     const taken = Object.assign(new Error(), { code: 'EADDRINUSE' });
     assert.doesNotMatch(listenProblem(taken, '10.0.0.1', 80, true) ?? '', /free-port/);
+  });
+});
+
+describe('the banner of a supervisor', () => {
+  it('shows the ports, the memory of each node, and the address for cluster init', () => {
+    const text = machineBanner(
+      {
+        version: '0.1.0',
+        host: '0.0.0.0',
+        ports: [6379, 6380, 6381, 6382],
+        address: '10.0.0.1:6379',
+        hasPassword: false,
+        speaksTls: true,
+        budget: { bytes: 8 * GB, reason: 'as configured', warning: undefined },
+        pid: 7,
+        command: 'nuthatch',
+      },
+      false,
+    );
+    assert.match(text, /is running 4 cluster nodes on 0\.0\.0\.0, ports 6379 to 6382\n/);
+    assert.match(text, /redis-cli -c --tls -p 6379\n.*nuthatch cluster init --tls 10\.0\.0\.1:6379 /s);
+    assert.match(text, /up to 2\.0 GB per node and 8\.0 GB in total/);
   });
 });

@@ -1,6 +1,6 @@
 /**
  * Chooses the data directories of the nodes on a machine. With `--processes`, each node has a subdirectory that is
- * named after its port. Without `--data`, these are the directories that the nodes would use if they were started singly.
+ * named after its port. Without `--data`, these are the default directories of single nodes.
  *
  *   DATA/meta        a node that was started without --processes
  *   DATA/6379/meta   the nodes of --processes
@@ -50,7 +50,7 @@ export function unusedDirectoryWarnings(place: Place, count: number): string[] {
 /** Makes a node that runs without `--processes` continue as the first node of an earlier run with that option. */
 export function withFormerDirectory(loaded: LoadedSettings): LoadedSettings {
   const { settings, warnings } = loaded;
-  // The default directory is the same with and without the option, and it is normal for several nodes to share its parent.
+  // The default directory is the same with and without the option, and other nodes may share its parent.
   if (!isOfCluster(settings) || settings.data === '') return loaded;
   const former = nodeDirectory(settings, settings.port);
   return {

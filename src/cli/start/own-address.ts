@@ -2,7 +2,7 @@
  * Finds the address that a cluster node announces if it listens on all addresses and `announce-host` is not set. It is
  * the one address in `join` that belongs to this machine, so that all machines can run the same command line.
  *
- * The node never guesses. In a container, for example, the only local address is often one that no other machine can reach.
+ * The node never guesses. In a container, for example, other machines often cannot reach the only local address.
  */
 import { lookup } from 'node:dns/promises';
 import { networkInterfaces } from 'node:os';

@@ -99,7 +99,7 @@ export function stopOnSignals(log: NodeLog, stopTimeoutMs: number, supervisor?: 
 
   for (const signal of ['SIGTERM', 'SIGINT'] as const) {
     process.on(signal, () => {
-      // systemd signals a supervisor and its nodes together, so the supervisor's request may come just before the signal.
+      // systemd signals a supervisor and its nodes together, so the supervisor's request may precede the signal.
       const isSecond = supervisor === undefined ? isStopping : isSignalled;
       isSignalled = true;
       if (isSecond) endAtOnce(signal, 128 + constants.signals[signal]);

@@ -1,6 +1,6 @@
 /**
- * `nuthatch start`: loads the settings, starts a node, and shows how to connect. See shutdown.ts for how the node stops,
- * and run-machine.ts for what the command does with `--processes`.
+ * `nuthatch start`: loads the settings, starts a node, and shows how to connect. See shutdown.ts for how the node
+ * stops, and run-machine.ts for what the command does with `--processes`.
  */
 
 import diagnostics from 'node:diagnostics_channel';

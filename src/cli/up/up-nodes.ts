@@ -1,6 +1,6 @@
 /**
- * Runs the nodes of `nuthatch up`, and keeps track of which nodes the cluster consists of. It prints their warnings, and
- * writes their logs to disk if the cluster is kept.
+ * Runs the nodes of `nuthatch up`, and keeps track of which nodes the cluster consists of. It prints their warnings,
+ * and writes their logs to disk if the cluster is kept.
  */
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';

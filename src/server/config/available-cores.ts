@@ -1,10 +1,10 @@
-/** The number of CPU cores that this process may keep busy: those that it may run on, or fewer if a cgroup has a quota. */
+/** The CPU cores that this process may keep busy: those that it may run on, or fewer if a cgroup has a quota. */
 import { availableParallelism } from 'node:os';
 import { cgroups } from './cgroups.js';
 
 /**
- * A quota is rounded down, but not below 1. The kernel pauses all processes of a group that has used up its quota, so an
- * additional process for a fraction of a core would stall the others.
+ * A quota is rounded down, but not below 1. The kernel pauses all processes of a group that has used up its quota, so
+ * an additional process for a fraction of a core would stall the others.
  *
  * @param root A directory that is put before every path, for tests.
  */

@@ -1,8 +1,8 @@
 /**
  * The memory that this process may use: that of the machine, or less if a cgroup limits it.
  *
- * `process.constrainedMemory()` ignores the groups above that of the process (libuv 1.46 to 1.51), and so would miss the
- * limit of a slice or pod.
+ * `process.constrainedMemory()` ignores the groups above that of the process (libuv 1.46 to 1.51), and so would miss
+ * the limit of a slice or pod.
  */
 import { totalmem } from 'node:os';
 import { posix } from 'node:path';
