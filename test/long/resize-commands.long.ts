@@ -38,7 +38,10 @@ async function reply(command: string): Promise<string> {
 }
 
 test('the cluster has the write lease that was asked for, and refuses invalid requests', async () => {
-  assert.match((await nuthatch(['call', ...at(cluster.nodes[0]), 'CLUSTER', 'TOPOLOGY'])).stdout, /"leaseMs":2000,/);
+  assert.match(
+    (await nuthatch(['call', ...at(cluster.nodes[0]), 'CLUSTER', 'TOPOLOGY'])).stdout,
+    /"leaseMs":2000,/,
+  );
   const { node } = await cluster.nodes[0].control.status();
   const refusals: Record<string, RegExp> = {
     'INIT 1 0 127.0.0.1:1 WRITELEASE 499': /from 500 to 5000 milliseconds, but is 499/,
@@ -58,7 +61,10 @@ test('the cluster has the write lease that was asked for, and refuses invalid re
 
 test('a test cluster adds and removes a shard, and keeps its keys', async () => {
   assert.equal(await cluster.addShard(), 3);
-  assert.ok(keys.some((key) => cluster.nodes.indexOf(cluster.primaryOf(key)) > 4), 'a new node serves some keys');
+  assert.ok(
+    keys.some((key) => cluster.nodes.indexOf(cluster.primaryOf(key)) > 4),
+    'a new node serves some keys',
+  );
   await cluster.removeShard(3);
   assert.deepEqual(await shardIds(), [1, 2]);
   assert.deepEqual(await values(), keys);
@@ -102,7 +108,9 @@ test('add-shard is interrupted, is run again, and outlives the primary that it t
 });
 
 test('remove-shard --no-copy drops the keys of that shard, and no others', async () => {
-  const owners = await Promise.all(keys.map(async (key) => (await cluster.primaryOf(key).control.status()).copy?.shard));
+  const owners = await Promise.all(
+    keys.map(async (key) => (await cluster.primaryOf(key).control.status()).copy?.shard),
+  );
   // Without copying, the steps are 5 s apart, so this looks only at the first.
   const removing = new Command(['cluster', 'remove-shard', '3', '--no-copy', ...at(cluster.nodes[4])]);
   try {

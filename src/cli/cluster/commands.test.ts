@@ -60,7 +60,15 @@ describe('CLUSTER STATUS', () => {
     const nodes = nodesNamed(2);
     const status = wellStatus(nodes[0], topologyOf({ shards: 1, replicas: 1, nodes }));
     assert.deepEqual(readStatus(JSON.stringify(status)), status);
-    const move = { source: 1, target: 2, slots: 3, phase: 'copying', reason: 'r', progress: 0.5, copiedBytes: 4 };
+    const move = {
+      source: 1,
+      target: 2,
+      slots: 3,
+      phase: 'copying',
+      reason: 'r',
+      progress: 0.5,
+      copiedBytes: 4,
+    };
     const moving = { ...status, machinePorts: [1, 2], isResizing: true, move };
     assert.deepEqual(readStatus(JSON.stringify(moving)), moving);
   });
@@ -107,7 +115,10 @@ describe('cluster init', () => {
     const uneven = (machinePorts: number[]) =>
       [1, 1, 1, 1, 2, 2].map((machine, i) => {
         const node = nodeNamed(i + 1, { host: `10.0.0.${machine}`, port: 7000 + i });
-        return { address: `${node.host}:${node.port}`, status: { ...wellStatus(node, undefined), machinePorts } };
+        return {
+          address: `${node.host}:${node.port}`,
+          status: { ...wellStatus(node, undefined), machinePorts },
+        };
       });
     assert.equal(planInit(uneven([7000]), undefined, 1), 2);
     assert.equal(planInit(uneven([7000]), 3, 1), 3);

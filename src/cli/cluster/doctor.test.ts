@@ -181,12 +181,20 @@ describe('the doctor', () => {
     const remedies = (hosts: readonly number[]) => {
       const placed = nodes.map((node, i) => ({ ...node, host: `10.0.0.${hosts[i]}`, port: 7000 + i }));
       const view = viewOf({ ...topology, nodes: placed }, placed);
-      return examine(view, summarize(view)).map(({ what, remedy }) => `${what}. ${remedy}`).join('\n');
+      return examine(view, summarize(view))
+        .map(({ what, remedy }) => `${what}. ${remedy}`)
+        .join('\n');
     };
-    assert.match(remedies([1, 2, 3, 1, 2, 3]), /of shard 1 share the host 10\.0\.0\.1\..* Wait for the cluster to move/);
+    assert.match(
+      remedies([1, 2, 3, 1, 2, 3]),
+      /of shard 1 share the host 10\.0\.0\.1\..* Wait for the cluster to move/,
+    );
     assert.match(remedies([1, 1, 1, 1, 2, 2]), /of shard 1 share .* on a host other than 10\.0\.0\.1\./);
     assert.match(remedies([1, 1, 1, 2, 2, 2]), /3 of 5 voters share the host .* only needs a witness/);
-    assert.match(remedies([1, 1, 1, 2, 2, 3]), /3 of 5 voters share the host .* chooses other voters by itself/);
+    assert.match(
+      remedies([1, 1, 1, 2, 2, 3]),
+      /3 of 5 voters share the host .* chooses other voters by itself/,
+    );
   });
 
   it('reports a node of an older release, although its version number is the same', () => {

@@ -192,7 +192,7 @@ export class FakeCluster {
   #answer(i: number, words: readonly string[]): string {
     const bulk = (text: string) => `$${Buffer.byteLength(text)}\r\n${text}\r\n`;
     const name = words.join(' ').toUpperCase();
-    if (name === 'CLUSTER STATUS') 
+    if (name === 'CLUSTER STATUS')
       return bulk(JSON.stringify({ ...wellStatus(this.nodes[i - 1], this.topology), ...this.says }));
     if (name === 'CLUSTER TOPOLOGY') {
       const text = this.topology && encodeTopology(this.topology);

@@ -22,7 +22,14 @@ describe('the name of a node', () => {
   it('is an address, a machine or an id, in any common spelling', async () => {
     const redisId = createHash('sha1').update('node:n-abcdef012345').digest('hex');
     const expected = {
-      '1': ['10.0.0.1:6379', ' redis://10.0.0.1:6379/', '10.0.0.1:6379@16379', 'N-ABCDEF012345', 'abcdef01', redisId],
+      '1': [
+        '10.0.0.1:6379',
+        ' redis://10.0.0.1:6379/',
+        '10.0.0.1:6379@16379',
+        'N-ABCDEF012345',
+        'abcdef01',
+        redisId,
+      ],
       '2': ['10.0.0.1:60000', '60000', ':60000'],
       '1,2': ['10.0.0.1'],
       '3': ['[fd00::3]:6379', 'fd00:0::3', '[FD00::0:3]'],
@@ -55,7 +62,10 @@ describe('cluster forget', () => {
     assert.equal(await outcome(`127.0.0.1:${port}`), dead.node);
     assert.match(await outcome(cluster.nodes[3].node), /is still running/);
     assert.match(await outcome('127.0.0.1'), /are still running/);
-    assert.match(await outcome('redis://a:secret@b/\u001b'), /^redis:\/\/\*\*\*@b\/\\u001b is not the address or the id/);
+    assert.match(
+      await outcome('redis://a:secret@b/\u001b'),
+      /^redis:\/\/\*\*\*@b\/\\u001b is not the address or the id/,
+    );
     assert.deepEqual(cluster.commands, []);
   });
 });

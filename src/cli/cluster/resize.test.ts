@@ -1,6 +1,12 @@
 import assert from 'node:assert/strict';
 import { describe, it, type TestContext } from 'node:test';
-import { applyChange, isRefusal, nextMove, type Topology, type TopologyChange } from '../../topology/index.js';
+import {
+  applyChange,
+  isRefusal,
+  nextMove,
+  type Topology,
+  type TopologyChange,
+} from '../../topology/index.js';
 import { Screen } from '../terminal/screen.js';
 import { painter } from '../terminal/text-style.js';
 import { summarize } from './cluster-summary.js';
@@ -19,7 +25,13 @@ const nodes = nodesNamed(10);
 /** Nodes 1 to 3 are the primaries, 4 to 6 the replicas, and 7 to 10 are spares. */
 const three = topologyOf({ shards: 3, replicas: 1, nodes });
 const adding = withNewShard(three, 6);
-const removing = changed(three, { kind: 'drain-shards', version: 1, shards: [3], copiesKeys: true, reason: '' });
+const removing = changed(three, {
+  kind: 'drain-shards',
+  version: 1,
+  shards: [3],
+  copiesKeys: true,
+  reason: '',
+});
 
 const mode = { copiesKeys: true, allowsEviction: false };
 const add = (count: number | 'all' = 1): ResizeRequest => ({ action: 'add', count, ...mode });
@@ -33,14 +45,32 @@ function changed(topology: Topology, change: TopologyChange): Topology {
 
 function withNewShard(topology: Topology, node: number): Topology {
   const firstId = topology.shards.length + 1;
-  return changed(topology, { kind: 'add-shards', firstId, primaries: [topology.nodes[node]], copiesKeys: true, reason: '' });
+  return changed(topology, {
+    kind: 'add-shards',
+    firstId,
+    primaries: [topology.nodes[node]],
+    copiesKeys: true,
+    reason: '',
+  });
 }
 
 function afterStep(topology: Topology): Topology {
   const { source, target, ranges } = nextMove(topology) ?? assert.fail('no slots have to move');
-  const [{ epoch, primary }, { epoch: targetEpoch }] = [topology.shards[source - 1], topology.shards[target - 1]];
+  const [{ epoch, primary }, { epoch: targetEpoch }] = [
+    topology.shards[source - 1],
+    topology.shards[target - 1],
+  ];
   const from = primary ?? assert.fail('the source has no primary');
-  return changed(topology, { kind: 'move-slots', shard: source, epoch, from, target, targetEpoch, ranges, reason: '' });
+  return changed(topology, {
+    kind: 'move-slots',
+    shard: source,
+    epoch,
+    from,
+    target,
+    targetEpoch,
+    ranges,
+    reason: '',
+  });
 }
 
 interface Setting extends ViewChanges {
@@ -96,13 +126,19 @@ describe('the plan of a resize', () => {
 
   it('only follows a move that is in progress, although there are free nodes', () => {
     const again = accepted(afterStep(adding), add());
-    assert.deepEqual([again.isInProgress, again.shards.map(({ id }) => id), again.moves.length], [true, [4], 2]);
+    assert.deepEqual(
+      [again.isInProgress, again.shards.map(({ id }) => id), again.moves.length],
+      [true, [4], 2],
+    );
     assert.ok(accepted(removing, remove(3, 9), { usedMib: 100 }).isInProgress, 'shard 9 is gone already');
     assert.ok(!accepted(removing, { ...remove(3), copiesKeys: false }).isInProgress);
   });
 
   it('cancels a new shard, and refuses any other resize meanwhile', () => {
-    assert.match(planText(accepted(adding, remove(4)), 80, plain), /^Removing shard 4\. No slots have to move\./);
+    assert.match(
+      planText(accepted(adding, remove(4)), 80, plain),
+      /^Removing shard 4\. No slots have to move\./,
+    );
     assert.ok(accepted(afterStep(adding), remove(4)).moves.every(({ source }) => source === 4));
     assert.match(refused(adding, remove(1)), /^Shard 4 is still being added.*remove-shard 4`\.$/);
     assert.match(refused(removing, add()), /^Shard 3 is still being removed/);
@@ -111,7 +147,10 @@ describe('the plan of a resize', () => {
   it('refuses if the keys do not fit, unless they may be evicted or are not copied', () => {
     const full = { usedMib: 100 };
     assert.deepEqual(accepted(three, remove(3)).shortages, []);
-    assert.match(refused(three, remove(3), full), /would need about 150 MB, .* limit of 100 MB.*--allow-eviction/);
+    assert.match(
+      refused(three, remove(3), full),
+      /would need about 150 MB, .* limit of 100 MB.*--allow-eviction/,
+    );
     assert.match(refused(three, remove(3), { small: [4] }), /but 10\.0\.0\.4:6379 has a limit of 10\.0 MB/);
     const evicting = accepted(three, { ...remove(3), allowsEviction: true }, full);
     assert.match(planText(evicting, 400, plain), /Shards 1 and 2 lack the memory/);
@@ -145,12 +184,16 @@ describe('a move in progress', () => {
   it('is shown by status, ring and doctor, and a shard without slots or replicas is no fault', () => {
     const move = { source: 1, target: 4, slots: 9, phase: 'copying', progress: 0.4, copiedBytes: 1 } as const;
     const { summary, findings } = seen(adding, { says: { 1: { move } } });
-    const sentence = 'Shard 4 is being added, with 4,096 slots left to move. Shard 1 has copied 40% of its part to shard 4';
+    const sentence =
+      'Shard 4 is being added, with 4,096 slots left to move. Shard 1 has copied 40% of its part to shard 4';
     assert.deepEqual(findings, [`risky ${sentence}`]);
     const status = statusText(summary, 200, plain);
     assert.ok(status.startsWith(`ok  4 shards with 1 replica each on 10 nodes\n\n${sentence}.\n`), status);
     assert.match(status, /^shard 4 {3}no slots, epoch 2, being added$/m);
-    assert.match(ringText({ summary, history: [], nowMs: 0 }, 200, plain), /^shard 4 +░+ .*\n +no slots\n\nShard 4 is/m);
+    assert.match(
+      ringText({ summary, history: [], nowMs: 0 }, 200, plain),
+      /^shard 4 +░+ .*\n +no slots\n\nShard 4 is/m,
+    );
   });
 
   it('names the fault that holds it up', () => {
@@ -165,7 +208,13 @@ describe('a move in progress', () => {
   });
 
   it('is not held up while the last spare copies another shard to free a node', () => {
-    const relocating = changed(adding, { kind: 'add-replica', shard: 2, epoch: 1, replica: nodes[7], reason: '' });
+    const relocating = changed(adding, {
+      kind: 'add-replica',
+      shard: 2,
+      epoch: 1,
+      replica: nodes[7],
+      reason: '',
+    });
     const { state, resize } = seen(relocating, { away: [9, 10] }).summary;
     assert.deepEqual([state, resize?.remedy], ['ok', undefined]);
     assert.match(resize?.waitingFor ?? '', /^a replica of shard 2 is moving/);
@@ -174,7 +223,15 @@ describe('a move in progress', () => {
 
 describe('the progress display', () => {
   const step = { source: 1, target: 4, slots: 50, progress: 0.5, copiedBytes: 2048 };
-  const copying = { adding: [4], removing: [], slotsLeft: 50, copiesKeys: true, step, waitingFor: undefined, remedy: undefined };
+  const copying = {
+    adding: [4],
+    removing: [],
+    slotsLeft: 50,
+    copiesKeys: true,
+    step,
+    waitingFor: undefined,
+    remedy: undefined,
+  };
   const output = (isTTY: boolean, ...shown: [ResizeSummary, number][]) => {
     const written: string[] = [];
     const screen = new Screen({ isTTY, columns: 50, write: (text) => written.push(text) });
@@ -184,7 +241,9 @@ describe('the progress display', () => {
   };
 
   it('is a bar that fits into a terminal, and an occasional line elsewhere', () => {
-    assert.deepEqual(output(true, [copying, 0]), ['\r\u001b[2K██████░░░  75%  shard 1 -> shard 4, 2.0 KB copied']);
+    assert.deepEqual(output(true, [copying, 0]), [
+      '\r\u001b[2K██████░░░  75%  shard 1 -> shard 4, 2.0 KB copied',
+    ]);
     const line = ' 75%  shard 1 -> shard 4, 2.0 KB copied\n';
     assert.deepEqual(output(false, [copying, 0], [copying, 1000], [copying, 5000]), [line, line]);
   });
@@ -192,7 +251,9 @@ describe('the progress display', () => {
   it('explains a lasting fault once', () => {
     const held = { ...copying, step: { ...step, progress: 0 }, waitingFor: 'it rains', remedy: 'Wait' };
     const explained = (...times: number[]) =>
-      output(true, ...times.map((ms): [ResizeSummary, number] => [held, ms])).filter((text) => text.includes('Wait.'));
+      output(true, ...times.map((ms): [ResizeSummary, number] => [held, ms])).filter((text) =>
+        text.includes('Wait.'),
+      );
     assert.deepEqual([explained(0, 4000).length, explained(0, 5000, 6000).length], [0, 1]);
   });
 });
@@ -209,7 +270,10 @@ describe('carrying out a resize', () => {
       cluster.topology = withNewShard(first, 2);
       return onRequest(cluster);
     };
-    const resize = await prepareResize({ host: '127.0.0.1', port: cluster.nodes[3].port, password: '' }, add());
+    const resize = await prepareResize(
+      { host: '127.0.0.1', port: cluster.nodes[3].port, password: '' },
+      add(),
+    );
     return { cluster, resize: isRefusal(resize) ? assert.fail(resize.refused) : resize };
   }
 
@@ -222,7 +286,10 @@ describe('carrying out a resize', () => {
       cluster.topology = afterStep(cluster.topology as Topology);
     });
     assert.equal(failure, undefined);
-    assert.deepEqual(cluster.commands.filter((line) => !line.endsWith('INFO')), ['4: CLUSTER ADDSHARDS 1']);
+    assert.deepEqual(
+      cluster.commands.filter((line) => !line.endsWith('INFO')),
+      ['4: CLUSTER ADDSHARDS 1'],
+    );
   });
 
   it('fails if the new shard is removed meanwhile', async (t) => {
@@ -240,6 +307,9 @@ describe('carrying out a resize', () => {
       return '+OK';
     });
     const failure = await carryOut(resize, () => {}, 0);
-    assert.match(failure?.refused ?? '', /because shard 2 has no primary that answers\. .*continue by itself\.$/);
+    assert.match(
+      failure?.refused ?? '',
+      /because shard 2 has no primary that answers\. .*continue by itself\.$/,
+    );
   });
 });
