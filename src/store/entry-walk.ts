@@ -11,18 +11,22 @@
 import { type Ref, STATE, USED_IN_WALK } from './layout.js';
 import type { LiveEntries } from './live-entries.js';
 import type { LruWalk } from './lru-eviction-order.js';
+import { MOST_LOADED, Prefetch } from './prefetch.js';
 
 const STEPS_AT_ONCE = 1024;
 
 export class EntryWalk {
   readonly #live: LiveEntries;
   readonly #byUse: LruWalk;
+  readonly #prefetch: Prefetch;
+  #visitedBuckets = 0;
   /** In the second part; undefined before it. */
   #cursor: number | undefined;
   #isOver = false;
 
   constructor(live: LiveEntries) {
     this.#live = live;
+    this.#prefetch = new Prefetch(live.entries);
     this.#byUse = live.entries.recency.beginWalk();
   }
 
@@ -60,6 +64,7 @@ export class EntryWalk {
 
   #visitMarked(cursor: number, visit: (ref: Ref) => boolean): boolean {
     const { arena, index, recency } = this.#live.entries;
+    if (this.#visitedBuckets++ % MOST_LOADED === 0) this.#prefetch.loadForWalk(cursor);
     // Another walk may still need the marks.
     const clears = recency.walks === 1;
     let wantsMore = true;

@@ -105,7 +105,17 @@ export class KeyIndex {
       if (reverseBits(words[at + HASH]) >= cursor) visit(ref);
       ref = next;
     }
-    const low = bucket & ((1 << this.#level) - 1);
+    return this.cursorAfter(cursor);
+  }
+
+  /** A hash in the bucket that `walk` visits for this cursor. */
+  hashAt(cursor: number): number {
+    return reverseBits(cursor) | 0;
+  }
+
+  /** The cursor that `walk` returns for this one. */
+  cursorAfter(cursor: number): number {
+    const low = reverseBits(cursor) & ((1 << this.#level) - 1);
     const width = 1 << (32 - (low < this.#split ? this.#level + 1 : this.#level));
     const end = cursor - (cursor % width) + width;
     return end === 2 ** 32 ? 0 : end;

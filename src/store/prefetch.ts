@@ -55,13 +55,34 @@ export class Prefetch {
 
   /** Reads the entries that the index will visit when it grows by `count` inserts, which is at most MOST_LOADED. */
   loadForInserts(count: number): void {
-    const arena = this.#arena;
-    let left = 0;
+    let chains = 0;
     for (let i = 0; i < count; i++) {
-      refs[left] = this.#index.chainToSplit(i);
-      if (refs[left] !== 0) left++;
+      refs[chains] = this.#index.chainToSplit(i);
+      if (refs[chains] !== 0) chains++;
     }
-    while (left > 0) {
+    this.#loadChains(chains);
+  }
+
+  /** Reads the entries of the next MOST_LOADED buckets that a walk of the index will visit. */
+  loadForWalk(cursor: number): void {
+    const index = this.#index;
+    for (let i = 0, next = cursor; i < MOST_LOADED; i++, next = index.cursorAfter(next)) {
+      wanted[i] = index.hashAt(next);
+      addresses[i] = index.addressOf(wanted[i]);
+    }
+    this.seen = this.#arena.read(addresses, MOST_LOADED);
+    let chains = 0;
+    for (let i = 0; i < MOST_LOADED; i++) {
+      refs[chains] = index.chainOf(wanted[i]);
+      if (refs[chains] !== 0) chains++;
+    }
+    this.#loadChains(chains);
+  }
+
+  /** Reads all entries of the chains that start at the first `count` of `refs`. */
+  #loadChains(count: number): void {
+    const arena = this.#arena;
+    for (let left = count; left > 0; ) {
       this.seen = arena.read(refs, left);
       const chains = left;
       left = 0;
