@@ -25,10 +25,10 @@ after(async () => {
 
 const at = ({ address }: TestNode): string[] => ['--url', `redis://${address}`];
 const values = () => Promise.all(keys.map((key) => cache.get(key)));
-const shardIds = async () => (await cluster.nodes[4].control.status()).shards;
+const shardIds = async () => (await cluster.nodes[0].control.status()).shards;
 
 async function reply(command: string): Promise<string> {
-  const connection = await RawConnection.open(Number(cluster.nodes[4].address.split(':')[1]));
+  const connection = await RawConnection.open(Number(cluster.nodes[0].address.split(':')[1]));
   try {
     connection.request(...command.split(' '));
     return String(decode((await connection.frame()) ?? assert.fail('the connection was closed')).value);
@@ -71,21 +71,39 @@ test('a test cluster adds and removes a shard, and keeps its keys', async () => 
   await assert.rejects(cluster.removeShard(3), /could not be removed: there is no shard 3/);
 });
 
+/** Runs `add-shard`, and then kills the node that the new shard needs as its replica, so that no slot moves. */
+async function heldUpAddShard(asked: TestNode): Promise<{ command: Command; killed: TestNode }> {
+  const command = new Command(['cluster', 'add-shard', ...at(asked)]);
+  let killed: TestNode | undefined;
+  await eventually(async () => {
+    for (const node of cluster.nodes) {
+      const { copy } = await node.control.status();
+      if (copy?.shard === 3 && copy.role === 'replica') killed = node;
+    }
+    return killed !== undefined;
+  }, 'the new shard gets a replica');
+  assert.ok(killed !== undefined);
+  await killed.kill();
+  await command.printed(/shard 3 needs a replica, and no node is free/);
+  return { command, killed };
+}
+
 test('remove-shard cancels add-shard', async () => {
-  const adding = new Command(['cluster', 'add-shard', ...at(cluster.nodes[0])]);
-  await adding.printed(/% {2}/);
+  const { command, killed } = await heldUpAddShard(cluster.nodes[0]);
   const removed = await nuthatch(['cluster', 'remove-shard', '3', '--json', ...at(cluster.nodes[1])]);
   assert.equal(removed.code, 0, removed.stderr);
-  assert.deepEqual(JSON.parse(removed.stdout).spares.length, 2);
-  const added = await adding.ended;
+  const { slots, spares } = JSON.parse(removed.stdout);
+  assert.deepEqual([slots, spares.length], [0, 1]);
+  const added = await command.ended;
   assert.deepEqual([added.code, /was not added/.test(added.stderr)], [1, true], added.stderr);
   assert.deepEqual(await shardIds(), [1, 2]);
+  await killed.start();
+  await cluster.ready();
 });
 
 test('add-shard is interrupted, is run again, and outlives the primary that it talks to', async () => {
   const primary = cluster.primaryOf(keys[0]);
-  const first = new Command(['cluster', 'add-shard', ...at(primary)]);
-  await first.printed(/% {2}/);
+  const { command: first, killed } = await heldUpAddShard(primary);
   first.signal('SIGINT');
   const interrupted = await first.ended;
   assert.equal(interrupted.code, 130);
@@ -94,16 +112,25 @@ test('add-shard is interrupted, is run again, and outlives the primary that it t
   const second = new Command(['cluster', 'add-shard', ...at(primary)]);
   await second.printed(/^Shard 3 is already being added/);
   await primary.kill();
+  await cluster.writable(keys[0]);
+  await killed.start();
+  await primary.start();
   const { code, stdout, stderr } = await second.ended;
   assert.equal(code, 0, stdout + stderr);
   assert.match(stdout, /Shard 3 was added in .* The cluster now has 3 shards/);
   assert.deepEqual(await values(), keys);
+  await cluster.ready();
+});
 
-  const forgotten = await nuthatch(['cluster', 'forget', primary.address, ...at(cluster.nodes[4])]);
+test('forget replaces a voter that has just died', async () => {
+  const witness = cluster.nodes[4];
+  await witness.kill();
+  const forgotten = await nuthatch(['cluster', 'forget', witness.address, ...at(cluster.nodes[0])]);
   assert.equal(forgotten.code, 0, forgotten.stderr);
-  const status = await nuthatch(['cluster', 'status', '--json', ...at(cluster.nodes[4])]);
+  assert.match(forgotten.stdout, /which was a voter/);
+  const status = await nuthatch(['cluster', 'status', '--json', ...at(cluster.nodes[0])]);
   const { nodes } = JSON.parse(status.stdout) as { nodes: { address: string; isVoter: boolean }[] };
-  assert.ok(!nodes.some(({ address }) => address === primary.address));
+  assert.ok(!nodes.some(({ address }) => address === witness.address));
   assert.equal(nodes.filter(({ isVoter }) => isVoter).length, 5);
 });
 
@@ -112,7 +139,7 @@ test('remove-shard --no-copy drops the keys of that shard, and no others', async
     keys.map(async (key) => (await cluster.primaryOf(key).control.status()).copy?.shard),
   );
   // Without copying, the steps are 5 s apart, so this looks only at the first.
-  const removing = new Command(['cluster', 'remove-shard', '3', '--no-copy', ...at(cluster.nodes[4])]);
+  const removing = new Command(['cluster', 'remove-shard', '3', '--no-copy', ...at(cluster.nodes[0])]);
   try {
     await eventually(async () => (await values()).includes(undefined));
     const lost = (await values()).flatMap((value, i) => (value === undefined ? [owners[i]] : []));

@@ -19,7 +19,7 @@ import {
 } from '../../topology/index.js';
 import { NOTHING_LISTENS, OUT_OF_REACH } from '../connection/node-connection.js';
 import type { ClusterView, NodeReport } from './cluster-view.js';
-import { type ResizeSummary, summarizeResize } from './resize-summary.js';
+import { isHandingSlotsOver, type ResizeSummary, summarizeResize } from './resize-summary.js';
 
 export interface ClusterSummary {
   readonly state: 'ok' | 'degraded' | 'down' | 'not begun';
@@ -43,8 +43,11 @@ export interface ShardSummary {
   /** The shard's fraction of all slots, from 0 to 1. */
   readonly share: number;
   readonly slots: readonly SlotRange[];
-  /** Whether the shard accepts writes. This is 'unknown' if its primary does not answer but is not known to be dead. */
-  readonly writes: 'yes' | 'no' | 'unknown';
+  /**
+   * Whether the shard accepts writes. This is 'unknown' if its primary does not answer but is not known to be dead. It
+   * is 'paused' for a moment while the primary hands slots over, which is no fault.
+   */
+  readonly writes: 'yes' | 'no' | 'unknown' | 'paused';
   readonly primary: CopySummary | undefined;
   readonly replicas: readonly CopySummary[];
 }
@@ -184,13 +187,17 @@ function shardSummary(
     slotCount,
     share: slotCount / SLOT_COUNT,
     slots,
-    writes: writesOf(shard, reports),
+    writes: writesOf(shard, topology, reports),
     primary: shard.primary && copyOf(shard.primary, true),
     replicas: shard.replicas.map((replica) => copyOf(replica, replica.isInSync)),
   };
 }
 
-function writesOf(shard: Shard, reports: ReadonlyMap<NodeId, NodeReport>): ShardSummary['writes'] {
+function writesOf(
+  shard: Shard,
+  topology: Topology,
+  reports: ReadonlyMap<NodeId, NodeReport>,
+): ShardSummary['writes'] {
   const { primary, epoch, id } = shard;
   if (primary === undefined) return 'no';
   const status = reports.get(primary.node)?.status;
@@ -201,7 +208,9 @@ function writesOf(shard: Shard, reports: ReadonlyMap<NodeId, NodeReport>): Shard
   }
   const { copy } = status;
   const isPrimary = copy?.role === 'primary' && copy.shard === id && copy.epoch === epoch;
-  return isPrimary && copy.leaseLeftMs > 0 ? 'yes' : 'no';
+  if (isPrimary && copy.leaseLeftMs > 0) return 'yes';
+  const hasLeader = [...reports.values()].some((report) => report.status?.role === 'leader');
+  return hasLeader && isSameLife(status, primary) && isHandingSlotsOver(status, topology) ? 'paused' : 'no';
 }
 
 function shardReasons(shard: ShardSummary, { replicasPerShard }: Topology): string[] {

@@ -1,4 +1,5 @@
 /** Derives from the replies of the nodes how far a resize has come, and what it is waiting for. */
+import type { ClusterStatus } from '../../server/index.js';
 import {
   copiesKeys,
   isLeaving,
@@ -11,7 +12,11 @@ import {
 } from '../../topology/index.js';
 import type { ClusterSummary } from './cluster-summary.js';
 import type { NodeReport } from './cluster-view.js';
+import { isSlotMove } from './timeline.js';
 import { addressOf, listed } from './wording.js';
+
+/** The source of a step has its write lease again within this time, unless something is wrong. */
+const NEW_LEASE_MS = 1_000;
 
 export interface ResizeSummary {
   /** The new shards that still have to receive slots. */
@@ -69,6 +74,15 @@ export function summarizeResize(
     },
     ...(obstacle(topology, cluster, involved) ?? { waitingFor, remedy: undefined }),
   };
+}
+
+/** The source of a step releases its write lease, and gets a new one once the voters have agreed to the step. */
+export function isHandingSlotsOver(
+  { move, version, timeline, wallMs }: ClusterStatus,
+  topology: Topology,
+): boolean {
+  if (move !== undefined && (move.phase === 'proposed' || version < topology.version)) return true;
+  return timeline.some((entry) => wallMs - entry.atMs < NEW_LEASE_MS && isSlotMove(entry));
 }
 
 /** Only a new shard receives slots from a shard that stays. */

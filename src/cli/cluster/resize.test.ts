@@ -1,7 +1,9 @@
 import assert from 'node:assert/strict';
 import { describe, it, type TestContext } from 'node:test';
+import type { ClusterStatus, CopyStatus } from '../../server/index.js';
 import {
   applyChange,
+  describeChanges,
   isRefusal,
   nextMove,
   type Topology,
@@ -11,7 +13,14 @@ import { Screen } from '../terminal/screen.js';
 import { painter } from '../terminal/text-style.js';
 import { summarize } from './cluster-summary.js';
 import { examine } from './doctor.js';
-import { FakeCluster, nodesNamed, topologyOf, type ViewChanges, viewOf } from './fake-cluster.testkit.js';
+import {
+  FakeCluster,
+  nodesNamed,
+  topologyOf,
+  type ViewChanges,
+  viewOf,
+  wellStatus,
+} from './fake-cluster.testkit.js';
 import { carryOut, prepareResize } from './resize.js';
 import { planResize, type ResizePlan, type ResizeRequest } from './resize-plan.js';
 import type { ResizeSummary } from './resize-summary.js';
@@ -194,6 +203,23 @@ describe('a move in progress', () => {
       ringText({ summary, history: [], nowMs: 0 }, 200, plain),
       /^shard 4 +░+ .*\n +no slots\n\nShard 4 is/m,
     );
+  });
+
+  it('does not make the cluster down while a source is between two write leases', () => {
+    const done = afterStep(afterStep(afterStep(adding)));
+    const writesOf = (topology: Topology, says: Partial<ClusterStatus>) => {
+      const copy = { ...(wellStatus(nodes[2], topology).copy as CopyStatus), leaseLeftMs: 0 };
+      const { state, shards } = seen(topology, { says: { 3: { copy, wallMs: 10_000, ...says } } }).summary;
+      return [shards[2].writes, state === 'down'];
+    };
+    const move = { source: 3, target: 4, slots: 9, phase: 'proposed', progress: 1, copiedBytes: 1 } as const;
+    const movedAt = (atMs: number) => ({
+      timeline: describeChanges(adding, done).map((text) => ({ atMs, text, version: done.version })),
+    });
+    assert.deepEqual(writesOf(adding, { move }), ['paused', false]);
+    assert.deepEqual(writesOf(done, movedAt(9_900)), ['paused', false]);
+    assert.deepEqual(writesOf(adding, { move: { ...move, phase: 'copying' } }), ['no', true]);
+    assert.deepEqual(writesOf(done, movedAt(8_000)), ['no', true]);
   });
 
   it('names the fault that holds it up', () => {

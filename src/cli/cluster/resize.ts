@@ -116,5 +116,5 @@ function isSettled({ view, topology }: ClusterWatch): boolean {
   const isCurrent = view.nodes.every(
     ({ status }) => status === undefined || status.version >= topology.version,
   );
-  return isCurrent && summarize(view).state !== 'down';
+  return isCurrent && summarize(view).shards.every(({ writes }) => writes === 'yes');
 }

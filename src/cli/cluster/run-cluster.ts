@@ -1,5 +1,4 @@
 /** Runs the subcommands of `nuthatch cluster`. Each reads its flags, prints its result, and returns the exit code. */
-import { setTimeout as sleep } from 'node:timers/promises';
 import { isRefusal, MAX_REPLICAS, MAX_SHARDS, writeLeaseRangeMs } from '../../topology/index.js';
 import { FlagReader, type TextFlags } from '../connection/flag-reader.js';
 import {
@@ -21,21 +20,12 @@ import { ringText } from './ring-text.js';
 import { statusText } from './status-text.js';
 import { mergeTimelines } from './timeline.js';
 
-/** A step of a move pauses the writes of its source for less than this. */
-const STEP_PAUSE_MS = 500;
-
 export async function runView(what: 'status' | 'ring' | 'doctor', flags: TextFlags): Promise<ExitCode> {
   const reader = new FlagReader(flags, process.env);
   const asked = reader.askedNode();
-  return printResult(flags, reader.problems, async () => {
-    const look = () => viewCluster(asked, { maxMemory: what === 'doctor' });
-    const view = await look();
-    const { state, resize } = summarize(view);
-    if (state !== 'down' || resize === undefined) return views[what](view);
-    // That pause is no outage, so it must not raise an alarm.
-    await sleep(STEP_PAUSE_MS);
-    return views[what](await look());
-  });
+  return printResult(flags, reader.problems, async () =>
+    views[what](await viewCluster(asked, { maxMemory: what === 'doctor' })),
+  );
 }
 
 /** The usual examples of a duration are too long for a write lease. */

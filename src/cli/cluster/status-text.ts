@@ -107,6 +107,7 @@ function shardLines(shard: ShardSummary, resize: ResizeSummary | undefined, pain
 
 function writesWords(writes: ShardSummary['writes'], paint: Paint): string {
   if (writes === 'yes') return paint.good('accepts writes');
+  if (writes === 'paused') return 'pauses writes to move slots';
   return writes === 'no' ? paint.bad('does not accept writes') : paint.warn('does not answer');
 }
 

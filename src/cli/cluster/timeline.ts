@@ -4,6 +4,7 @@
  * Several nodes may record the same event a few milliseconds apart. It is shown once, with the earliest time. All times
  * are converted to the clock of this machine.
  */
+import type { TimelineEntry } from '../../server/index.js';
 import { isProposalText, type NodeId } from '../../topology/index.js';
 import type { NodeReport } from './cluster-view.js';
 
@@ -48,6 +49,10 @@ export function mergeTimelines(reports: readonly NodeReport[]): HistoryEntry[] {
 /** Returns only the changes of the topology and the proposals that led to them. */
 export function mainEntries(history: readonly HistoryEntry[]): HistoryEntry[] {
   return history.filter(({ isAgreed, text }) => isAgreed || isProposalText(text));
+}
+
+export function isSlotMove({ text, version }: TimelineEntry): boolean {
+  return version !== undefined && text.startsWith('slots ');
 }
 
 /** Formats a time as 14:03:07.250. The date is prepended if it is not today. */
