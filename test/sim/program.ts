@@ -78,6 +78,8 @@ export interface TrialSetup {
   readonly clients: readonly NodeId[];
   /** Nodes are distributed over these in turn; 0: no zones. */
   readonly zones: number;
+  /** The same for machines; 0 if each node has its own. */
+  readonly machines: number;
   /** The duration of the write lease. */
   readonly leaseMs: number;
   /** For choices of the experiment. */

@@ -9,6 +9,7 @@ import { assert } from '#layers/base';
 import { AimedFaults, ScriptedFaults } from './aimed-faults.js';
 import { Violation } from './checker.js';
 import { drawLastingFault, drawPlan, type Fault, type HostList } from './faults.js';
+import { withMachineRestarts } from './machines.js';
 import { withMutants } from './mutants/mutants.js';
 import { Nemesis } from './nemesis.js';
 import { Observers } from './observers.js';
@@ -116,6 +117,7 @@ function run<M, D, F>(
     nodes,
     clients,
     zones: settings.zones,
+    machines: settings.machines,
     leaseMs: settings.leaseMs,
     random,
   });
@@ -140,7 +142,11 @@ function run<M, D, F>(
     tickMs: experiment.tickMs,
     isStrict: options.isStrict ?? false,
   });
-  nemesis.begin(world, script?.faults ?? drawPlan(stream(seed, 'plan'), settings, hostList, healMs));
+  nemesis.begin(
+    world,
+    script?.faults ??
+      withMachineRestarts(drawPlan(stream(seed, 'plan'), settings, hostList, healMs), settings),
+  );
   let violation: RunViolation | undefined;
   try {
     const starts = stream(seed, 'starts');

@@ -29,6 +29,7 @@ const QUIET: Settings = {
   nodes: 3,
   clients: 0,
   zones: 0,
+  machines: 0,
   leaseMs: 1500,
   noticePermille: 0,
   delayUs: 1000,

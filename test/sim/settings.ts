@@ -14,6 +14,8 @@ export interface Settings extends PlanShape {
   readonly clients: number;
   /** 0: none. */
   readonly zones: number;
+  /** The number of machines that the nodes share; 0 if each node has its own. See machines.ts. */
+  readonly machines: number;
   /** The duration of the write lease. */
   readonly leaseMs: number;
   /** The share of the exits of nodes that a supervisor sees and reports. */
@@ -67,6 +69,7 @@ export function drawSettings(seed: number, ranges: Ranges, overrides: Overrides 
   const isAllowed = (kind: FaultKind): boolean => !overrides.without?.includes(kind);
   const isLossy = chance(random, 0.5);
   const mostDurationMs = spread(random, 500, 20_000);
+  const machines = pick(stream(seed, 'machines'), [0, 0, 0, 2, 3]);
   return {
     nodes: overrides.nodes ?? nodes,
     clients,
@@ -88,7 +91,9 @@ export function drawSettings(seed: number, ranges: Ranges, overrides: Overrides 
     maxActive: between(random, 1, 5),
     aimPermille: isCalm || chance(random, 0.3) ? 0 : 500,
     aimKinds: some(random, AIMED_KINDS, 0.5).filter(isAllowed),
-    zones: pick(random, [0, 2, 3]),
+    // A machine is in one zone.
+    zones: pick(random, machines === 0 ? [0, 2, 3] : [0, 0, machines]),
+    machines,
     leaseMs: pick(random, [500, 500, 1500, 1500, 1500, 2500]),
     noticePermille: pick(random, [0, 500, 1000]),
   };
@@ -100,7 +105,7 @@ export function describeSettings(settings: Settings): string[] {
   const share = (permille: number, what: string): string =>
     permille > 0 ? `, ${permille / 10} % ${what}` : '';
   return [
-    `hosts: ${nodes} nodes in ${zones || 'no'} zones, ${clients} clients`,
+    `hosts: ${nodes} nodes on ${settings.machines || nodes} machines in ${zones || 'no'} zones, ${clients} clients`,
     `write lease: ${settings.leaseMs} ms${share(settings.noticePermille, 'of exits are reported by supervisors')}`,
     `messages: delay ${delayUs} to ${2 * delayUs} us` +
       share(settings.tailPermille, `up to ${settings.tailFactor} times as long`) +

@@ -22,6 +22,7 @@ import { SingleWriter } from './checkers/single-writer.js';
 import { StaleReadsEnd } from './checkers/stale-reads-end.js';
 import { VotersByStep } from './checkers/voters-by-step.js';
 import { WaitersWoken } from './checkers/waiters-woken.js';
+import { WellPlaced } from './checkers/well-placed.js';
 import type { ClusterFact } from './facts.js';
 import type { Envelope } from './messages.js';
 import { clusterMutants, UNNOTICED } from './model-mutants.js';
@@ -71,6 +72,7 @@ export const clusterExperiment: Experiment<Envelope, AgentState, ClusterFact> = 
     'replace-voter',
     'more-voters',
     'forget-node',
+    'balance',
   ],
 
   begin(setup: TrialSetup) {
@@ -126,6 +128,7 @@ export const clusterExperiment: Experiment<Envelope, AgentState, ClusterFact> = 
         new KeptByQuorum(),
         new AllWritable(clients.votersPermille > 0),
         new AllInSync(),
+        new WellPlaced(),
         new NodesMaintained(shape.forgets),
       ],
       // At least three nodes vote, unless an operator changes that.

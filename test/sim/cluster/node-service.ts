@@ -180,10 +180,10 @@ export class NodeService {
   }
 
   /** Starts a hand-over, if this node is a primary with an in-sync replica. */
-  handOver(step: ServiceStep): void {
+  handOver(step: ServiceStep, to?: NodeId): void {
     const { self, copy } = this.#parts;
     if (this.isHandingOver) return;
-    const begun = HandOver.begin(self, copy, undefined, step.clocks);
+    const begun = HandOver.begin(self, copy, to, step.clocks);
     if (isRefusal(begun)) return;
     step.mark('hand-over');
     step.report({ kind: 'begins-hand-over' });

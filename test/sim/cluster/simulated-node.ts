@@ -11,6 +11,7 @@ import {
   ClusterAgent,
   GracefulStop,
   type History,
+  PrimaryBalancer,
   type ReplicationMessage,
   ShardCopy,
   type StoppingNode,
@@ -23,6 +24,7 @@ import {
   type TopologyNode,
   topologyDefaults,
 } from '#layers/topology';
+import { machineAddressOf, recipientAt } from '../machines.js';
 import type { Effects, Host, HostClocks, Life, TrialSetup } from '../program.js';
 import type { PreparedMessage } from '../supervisors.js';
 import type { ClusterFact } from './facts.js';
@@ -58,6 +60,7 @@ const HEARS_MS = 250;
 const NOTHING: History = { epoch: 0, offset: 0 };
 /** These delays are shorter than in the product, so that runs reach them. */
 const PLAN = { rehomeAfterMs: 3_000, replaceVoterAfterMs: 3_000, leftAfterMs: 2_000 };
+const BALANCE = { calmMs: 1_000, pauseMs: 3_000 };
 const FORGET_AFTER_MS = 4_000;
 
 type ClusterEffects = Effects<Envelope, AgentState, ClusterFact>;
@@ -70,6 +73,7 @@ export class SimulatedNode implements Life<Envelope, AgentState, ClusterFact> {
   readonly #store: MapStore;
   readonly #copy: ShardCopy<Write>;
   readonly #service: NodeService;
+  readonly #balancer: PrimaryBalancer;
   readonly #clusterId: string;
   readonly #leaseMs: number;
   readonly #voter: VoterFacts;
@@ -90,7 +94,7 @@ export class SimulatedNode implements Life<Envelope, AgentState, ClusterFact> {
 
   constructor(
     host: Host<AgentState>,
-    { nodes, zones, leaseMs }: TrialSetup,
+    { nodes, zones, machines, leaseMs }: TrialSetup,
     shape: ClusterShape,
     effects: ClusterEffects,
   ) {
@@ -103,10 +107,14 @@ export class SimulatedNode implements Life<Envelope, AgentState, ClusterFact> {
     this.#drainMs = Number.parseInt(incarnation.slice(-6), 16) % MOST_DRAIN_MS;
     const zone = zoneOf(id, zones);
     const place = shape.keepsAddress ? (id.split('-')[0] as string) : id;
-    this.#self = { node: id, incarnation, host: place, port: 1, busPort: BUS_PORT, zone, holdsData: true };
+    const address = machineAddressOf(id, machines) ?? { host: place, busPort: BUS_PORT };
+    this.#self = { node: id, incarnation, ...address, port: 1, zone, holdsData: true };
+    this.#balancer = new PrimaryBalancer(this.#self, BALANCE);
     const saved = disk.kind === 'kept' ? disk.state : undefined;
     this.#voter = new VoterFacts(saved, effects);
-    const seeds = nodes.map((node) => `${node}:${BUS_PORT}`);
+    const seeds = nodes
+      .map((node) => machineAddressOf(node, machines) ?? { host: node, busPort: BUS_PORT })
+      .map(({ host, busPort }) => `${host}:${busPort}`);
     const forgetAfterMs = shape.forgets ? FORGET_AFTER_MS : Number.POSITIVE_INFINITY;
     const plan = { ...PLAN, forgetAfterMs };
     this.#agent = new ClusterAgent({ self: this.#self, saved, random, seeds, plan }, clocks);
@@ -221,6 +229,11 @@ export class SimulatedNode implements Life<Envelope, AgentState, ClusterFact> {
     }
     this.#service.tick(this.#step(clocks, effects));
     this.#tellHolds(clocks, effects);
+    const successor = this.#balancer.tick(this.#committed, clocks);
+    if (successor !== undefined) {
+      effects.mark('balance', successor);
+      this.#service.handOver(this.#step(clocks, effects), successor);
+    }
     if (this.#leaving === undefined || this.#service.isHandingOver) return;
     const next = this.#leaving.next(this.#asLeaving(clocks, effects), clocks);
     if (next === 'wait') effects.mark('end-waits');
@@ -372,7 +385,7 @@ export class SimulatedNode implements Life<Envelope, AgentState, ClusterFact> {
   #idOf(to: NodeId): NodeId {
     if (!to.startsWith('@')) return to;
     const place = to.split(':')[0] as NodeId;
-    return this.#shape.keepsAddress ? place : place.slice(1);
+    return recipientAt(to) ?? (this.#shape.keepsAddress ? place : place.slice(1));
   }
 
   #copyOutbox(effects: ClusterEffects) {
