@@ -262,12 +262,17 @@ test('clear voids the load leases first, and then deletes the keys page by page 
     peer.write('*2\r\n$1\r\n0\r\n*1\r\n$3\r\na*2\r\n');
     assert.deepEqual(await peer.request(), ['UNLINK', 'a*2']);
     peer.write(':1\r\n');
+    // The reply to this waits for the deletes of other clients, whose keys the scan no longer found.
+    assert.deepEqual(await peer.request(), ['LEASE.VOID', 'a*\0']);
+    peer.write(':0\r\n');
     assert.equal(await cleared, 3);
     const all = driver.clear('', 1_000);
     assert.deepEqual(await peer.request(), ['LEASE.VOID', '']);
     peer.write(':0\r\n');
     assert.deepEqual(await peer.request(), ['SCAN', '0', 'COUNT', '1000']);
     peer.write('*2\r\n$1\r\n0\r\n*0\r\n');
+    assert.deepEqual(await peer.request(), ['LEASE.VOID', '\0']);
+    peer.write(':0\r\n');
     assert.equal(await all, 0);
   });
 });

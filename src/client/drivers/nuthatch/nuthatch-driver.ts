@@ -3,7 +3,7 @@
  *
  *   read        LEASE.GET          remove          UNLINK
  *   fill, put   LEASE.FILL         markStale       LEASE.EXPIRE
- *   renew       LEASE.RENEW        clear           LEASE.VOID, then SCAN and UNLINK
+ *   renew       LEASE.RENEW        clear           LEASE.VOID, SCAN and UNLINK, LEASE.VOID
  *   fail        LEASE.FAIL         invalidateTag   LEASE.DELTAG or LEASE.EXPIRETAG
  *   beginWrite  LEASE.GET WRITE    increment       LEASE.INCR
  *
@@ -222,7 +222,11 @@ export class NuthatchDriver implements Engine {
       const groups = this.#isOfCluster ? keys.map((key) => [key]) : groupsOf(keys);
       return groups.map((group) => caller.call(['UNLINK', ...group], { deadlineMs: ms, take: Number }));
     };
-    return deleteByPrefix(caller, { prefix, deadlineMs, time: this.#time, remove });
+    const deleted = await deleteByPrefix(caller, { prefix, deadlineMs, time: this.#time, remove });
+    // The scan does not list a key that another client has just deleted, but a replica or a near cache may still have it.
+    // This command is acknowledged only after all earlier deletes. Its prefix spares the loads that have begun since.
+    await caller.call(['LEASE.VOID', `${prefix}\0`], { deadlineMs: callDeadline(deadlineMs) });
+    return deleted;
   }
 
   async invalidateTag(tag: string, kind: InvalidationKind, deadlineMs: number): Promise<void> {

@@ -203,6 +203,8 @@ export class ClusterRead<R> implements ReadHandler<R> {
       const primary = this.#primary;
       if (primary === undefined || primary === this.#formerPrimary) continue;
       this.#index = this.#order.length;
+      // The topology may still be out of date, so this attempt may follow one redirection.
+      this.#redirections = Math.min(this.#redirections, MAX_REDIRECTIONS - 1);
       return this.#ask(primary, leftMs(this.#endMs, time));
     }
     return this.#giveUp(error);

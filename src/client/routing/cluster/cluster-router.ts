@@ -296,6 +296,8 @@ export class ClusterRouter extends DelegatingEngine {
           : this.#kind.isRefusedForNow(error) && (await pauseBeforeRetry(time, endMs));
         if (!mayRetry || this.#isClosed) throw error;
         node = isRedirected ? next : this.#routes.primaryOf(slot);
+        // The topology may still be out of date after the pause, so the next attempt may follow one redirection.
+        if (!isRedirected) redirections = Math.min(redirections, MAX_REDIRECTIONS - 1);
       }
     }
   }

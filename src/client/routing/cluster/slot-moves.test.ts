@@ -121,7 +121,7 @@ test('a scan that straddles a move is repeated, and counts the keys of both roun
       return page('a:stays');
     };
     assert.equal(await engine.clear('a:', 1_000), 2);
-    assert.deepEqual(r.asked.at(-1), 'UNLINK a:moved');
+    assert.ok(r.asked.includes('UNLINK a:moved'));
   });
 });
 
@@ -139,7 +139,7 @@ test('a scan is repeated on a target that learns of the move after the client, a
       return page();
     };
     assert.deepEqual(await lateOutcome(stage, engine.clear('a:', 1_000)), { value: 1 });
-    assert.deepEqual(commandsOf(p), ['LEASE.VOID', 'SCAN']);
+    assert.deepEqual(commandsOf(p), ['LEASE.VOID', 'SCAN', 'LEASE.VOID']);
   });
 });
 
@@ -204,11 +204,8 @@ test('calls succeed although the source and the target redirect them to each oth
     const { engine, p, r, read } = stage;
     const [hit, sum] = [array('hit', '"v"', 1_000, 0), ':7\r\n'];
     let bounces = 0;
-    p.answer = () => {
-      if (bounces > 1) learn(moved(twoShards(stage.cluster)), p);
-      return movedTo(r);
-    };
-    r.answer = ([command]) => (bounces++ < 4 ? movedTo(p) : command === 'LEASE.GET' ? hit : sum);
+    p.answer = () => movedTo(r);
+    r.answer = ([command]) => (bounces++ < 6 ? movedTo(p) : command === 'LEASE.GET' ? hit : sum);
     const both = Promise.all([read(), engine.increment(KEY, 1, 1_000, 1_000)]);
     const { value } = await lateOutcome(stage, both);
     assert.deepEqual([value?.[0].value, value?.[1]], ['v', 7]);
@@ -225,6 +222,22 @@ test('a read that is redirected asks the target for the load lease, even if the 
     r.answer = (words) => (words[2] === 'COPY' ? array('miss', 0) : array('load', 'token', 5_000));
     const { value } = await lateOutcome({ passes }, read());
     assert.equal(value?.token, '1:token');
+  });
+});
+
+test('a new node does not inherit the hot keys of a node that has left', async () => {
+  await withCluster(async (stage) => {
+    const { cluster, p, r, read } = stage;
+    p.answer = r.answer = () => array('hit', '"v"', 1_000, 0);
+    p.pushHotKeys(KEY);
+    while (r.asked.length === 0) await read();
+    const renamed = JSON.stringify({ ...cluster.first(), version: 2 }).replaceAll('"n-0"', '"n-00"');
+    const next: Topology = JSON.parse(renamed);
+    learn(next, p, r);
+    await untilKnown(stage, next);
+    r.asked.length = 0;
+    for (let i = 0; i < 20; i++) await read();
+    assert.deepEqual(r.asked, []);
   });
 });
 
