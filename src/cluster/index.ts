@@ -17,7 +17,7 @@ export type { Claim, MemberState } from './membership/member.js';
 export { Membership } from './membership/membership.js';
 export type { SwimMessage } from './membership/messages.js';
 export { membershipTiming } from './membership/timing.js';
-export { ABORTED, type MoveMessage } from './move/messages.js';
+export { ABORTED, type MoveMessage, STEP_OUTCOME_MS } from './move/messages.js';
 export type { MovableStore, SlotExport, SlotImport, SlotSweep } from './move/movable-store.js';
 export { type MoveConditions, type MoveOptions, moveDefaults } from './move/move-parts.js';
 export type { EpochEndingChange, MoveStatus } from './move/move-source.js';

@@ -7,12 +7,16 @@
  */
 import type { NodeLife, SlotMove } from '../../topology/index.js';
 import type { Clocks, Outbox } from '../step.js';
-import { type MoveAttempt, type MoveBatch, type MoveMessage, NOT_CLEAN } from './messages.js';
+import {
+  type MoveAttempt,
+  type MoveBatch,
+  type MoveMessage,
+  type MoveOffer,
+  NOT_CLEAN,
+  STEP_OUTCOME_MS,
+} from './messages.js';
 import type { SlotImport } from './movable-store.js';
 import type { MoveParts } from './move-parts.js';
-
-/** After the source has paused its writes, this node knows of the move within this time, unless the move has failed. */
-const ARRIVAL_MS = 1_000;
 
 export class IncomingMove<W> {
   readonly id: MoveAttempt;
@@ -34,14 +38,9 @@ export class IncomingMove<W> {
     this.#sourcePrimary = sourcePrimary;
   }
 
-  /** The number of batches that have been applied. */
-  get batches(): number {
-    return this.#batches;
-  }
-
-  /** Returns whether the source has paused so recently that it is probably proposing the move. */
+  /** Returns whether the source has paused its writes, and is probably proposing the move. */
   isArriving({ monotonicMs }: Clocks): boolean {
-    return monotonicMs < this.#sourcePausedMs + ARRIVAL_MS;
+    return monotonicMs < this.#sourcePausedMs + STEP_OUTCOME_MS;
   }
 
   /** Applies the next batch, and ignores a duplicate. Returns false if an earlier batch is missing. */
@@ -71,10 +70,18 @@ export class IncomingMove<W> {
       this.#unconfirmed.shift();
       this.#confirmed++;
     }
-    if (this.#confirmed > before) this.answer(outbox);
+    if (this.#confirmed > before) this.#answer(outbox);
   }
 
-  answer(outbox: Outbox<MoveMessage<W>>): void {
+  /** Answers an offer. Returns false, without answering, if a batch that was sent before it is missing. */
+  receiveOffer({ batches, isPaused }: MoveOffer, outbox: Outbox<MoveMessage<W>>): boolean {
+    if (batches > this.#batches) return false;
+    if (batches === this.#batches && !isPaused) this.#sourcePausedMs = Number.NEGATIVE_INFINITY;
+    this.#answer(outbox);
+    return true;
+  }
+
+  #answer(outbox: Outbox<MoveMessage<W>>): void {
     outbox.send(this.#sourcePrimary.node, { kind: 'move/answer', ...this.id, confirmed: this.#confirmed });
   }
 

@@ -22,6 +22,8 @@ export interface MoveOffer extends MoveAttempt {
   readonly ranges: readonly SlotSpan[];
   /** The number of batches that were sent before this offer, by which the target notices a loss. */
   readonly batches: number;
+  /** False if the source executes writes, as it does again after a pause that took too long. */
+  readonly isPaused: boolean;
 }
 
 export interface MoveBatch<W> extends MoveAttempt {
@@ -40,6 +42,9 @@ export interface MoveAnswer extends MoveAttempt {
    */
   readonly confirmed: number;
 }
+
+/** After the source has paused its writes, all nodes know the outcome within this time, unless something has failed. */
+export const STEP_OUTCOME_MS = 5_000;
 
 export const NOT_CLEAN = -1;
 export const ABORTED = -2;

@@ -110,7 +110,7 @@ export class MoveTarget<W> {
   }
 
   #receiveOffer(from: NodeLife, offer: MoveOffer, outbox: Outbox<MoveMessage<W>>): void {
-    const { shard, epoch, attempt, targetEpoch, ranges, batches } = offer;
+    const { shard, epoch, attempt, targetEpoch, ranges } = offer;
     // One of the two nodes lacks a topology. The offer is repeated until both have it.
     if (targetEpoch !== this.#shard.epoch || !isSameLife(this.#sourceOf(offer), from)) return;
     const id = { shard, epoch, attempt };
@@ -120,13 +120,10 @@ export class MoveTarget<W> {
       const move = { source: shard, target: this.#shard.id, ranges };
       this.#incoming = new IncomingMove(this.#parts, id, move, from);
     }
-    const incoming =
-      this.#incoming !== undefined && isSameAttempt(this.#incoming.id, id) ? this.#incoming : undefined;
-    if (incoming !== undefined && batches <= incoming.batches) {
-      incoming.answer(outbox);
-      return;
+    if (this.#incoming !== undefined && isSameAttempt(this.#incoming.id, id)) {
+      if (this.#incoming.receiveOffer(offer, outbox)) return;
+      this.endIncoming();
     }
-    if (incoming !== undefined) this.endIncoming();
     outbox.send(from.node, { kind: 'move/answer', ...id, confirmed: ABORTED });
   }
 

@@ -229,6 +229,7 @@ export class OutgoingMove<W> {
       targetEpoch,
       ranges,
       batches: this.#batches,
+      isPaused: this.phase === 'paused',
     });
   }
 

@@ -24,7 +24,7 @@ function messages(): MoveMessage<EffectGroup>[] {
     { first: 9, last: 16_383 },
   ];
   return [
-    { kind: 'move/offer', ...id, targetEpoch: 5, batches: 12, ranges },
+    { kind: 'move/offer', ...id, targetEpoch: 5, batches: 12, isPaused: true, ranges },
     { kind: 'move/batch', ...id, number: 0, writes: [] },
     { kind: 'move/batch', ...id, number: 1, writes: [deleteOf('a'), deleteOf('bc')] },
     ...[ABORTED, -1, 0, 99].map((confirmed) => ({ kind: 'move/answer', ...id, confirmed }) as const),

@@ -3,7 +3,7 @@
  * the messages in replication-codec.ts.
  *
  *   all      shard, epoch, attempt
- *   offer    target's epoch, batches, count of ranges, then for each: first slot, last slot
+ *   offer    target's epoch, batches, flag paused, count of ranges, then for each: first slot, last slot
  *   batch    number, count of writes, then for each: length, effects
  *   answer   confirmed, plus 2 so that it is not negative
  */
@@ -43,9 +43,10 @@ export function encodeMove(message: Message, room?: Room): Uint8Array {
   };
   switch (message.kind) {
     case 'move/offer': {
-      const { targetEpoch, batches, ranges } = message;
-      const writer = begin(OFFER, 2 * NUMBER_BYTES + WORD_BYTES * (1 + 2 * ranges.length));
+      const { targetEpoch, batches, isPaused, ranges } = message;
+      const writer = begin(OFFER, 2 * NUMBER_BYTES + 1 + WORD_BYTES * (1 + 2 * ranges.length));
       writer.numbers(targetEpoch, batches);
+      writer.byte(isPaused ? 1 : 0);
       writer.word(ranges.length);
       for (const { first, last } of ranges) {
         writer.word(first);
@@ -84,9 +85,9 @@ function readMessage(kind: number, reader: Reader): Message {
   if (kind === ANSWER) return { kind: 'move/answer', ...id, confirmed: reader.count() + ABORTED };
   if (kind === BATCH)
     return { kind: 'move/batch', ...id, number: reader.count(), writes: reader.groups(reader.word()) };
-  const counts = { targetEpoch: reader.count(), batches: reader.count() };
+  const state = { targetEpoch: reader.count(), batches: reader.count(), isPaused: reader.flags(1) === 1 };
   // The target accepts only the ranges that its own topology names, so their values need no check.
   const ranges: SlotSpan[] = [];
   for (let left = reader.word(); left > 0; left--) ranges.push({ first: reader.word(), last: reader.word() });
-  return { kind: 'move/offer', ...id, ...counts, ranges };
+  return { kind: 'move/offer', ...id, ...state, ranges };
 }

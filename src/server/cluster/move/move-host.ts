@@ -12,6 +12,7 @@ import {
   type Outbox,
   type ShardCopy,
   SlotMover,
+  STEP_OUTCOME_MS,
 } from '../../../cluster/index.js';
 import type { Store } from '../../../store/index.js';
 import type { NodeLife, Topology } from '../../../topology/index.js';
@@ -23,8 +24,6 @@ import { MoveStore } from './move-store.js';
 
 /** The time between two steps of a sweep, which therefore takes about a fifth of a core. */
 const SWEEP_GAP_MS = 5;
-/** A pause ends within this time, and so does the change of the topology that follows it. */
-const PAUSE_MS = 1_000;
 
 type Message = MoveMessage<EffectGroup>;
 
@@ -111,7 +110,7 @@ export class MoveHost {
     const change = mover.tick(this.#conditions(), this.#clocks(), this.#outbox);
     if (mover.pausesWrites && (!wasPaused || change !== undefined)) {
       this.#node.gate?.recheckLease();
-      this.#node.gate?.expectChange(PAUSE_MS);
+      this.#node.gate?.expectChange(STEP_OUTCOME_MS);
     }
     if (change !== undefined) void this.#endEpoch(change);
     if (mover.isBusy) this.#member.flushSoon();

@@ -136,7 +136,8 @@ export class Gate implements MemberListener {
    * most of them would pass on to the application.
    */
   expectChange(withinMs: number): void {
-    this.#changeExpectedUntilMs = this.#node.clock.monotonicMs() + withinMs;
+    const untilMs = this.#node.clock.monotonicMs() + withinMs;
+    this.#changeExpectedUntilMs = Math.max(this.#changeExpectedUntilMs, untilMs);
   }
 
   /** Whether the request waits instead of getting this error. Subscribers of the topology know when to retry. */
