@@ -12,8 +12,8 @@ import { LAST_PORT, takenPort } from '../supervisor/ports.js';
 import { type NodePlan, Supervisor } from '../supervisor/supervisor.js';
 import { shownValue } from '../terminal/safe-text.js';
 import { LogFile, shownLogLine } from './node-logs.js';
-import type { ResizedNodes } from './resizes.js';
 import { nodeNumbers, nodePlans, UP_HOST, type UpOptions } from './up-options.js';
+import type { ResizedNodes } from './up-resizer.js';
 import { type UpShape, writeShape } from './up-shape.js';
 
 /** How long the nodes get to shut down. By default, a node drains its clients for up to 5 s. */

@@ -33,7 +33,6 @@ import { Screen, wantsColor } from '../terminal/screen.js';
 import { painter } from '../terminal/text-style.js';
 import { listenToKeys } from './keys.js';
 import { Kills } from './kills.js';
-import { Resizes } from './resizes.js';
 import { UpCluster } from './up-cluster.js';
 import { UpDisplay } from './up-display.js';
 import { UpNodes } from './up-nodes.js';
@@ -46,6 +45,7 @@ import {
   UP_HOST,
   type UpOptions,
 } from './up-options.js';
+import { UpResizer } from './up-resizer.js';
 import { forgetShape, readShape, type UpShape, writeShape } from './up-shape.js';
 import { type UpTls, upBanner } from './up-text.js';
 
@@ -163,7 +163,7 @@ function display(shape: UpShape, options: UpOptions, running: Running): () => vo
     print,
     nowMs: () => Date.now(),
   });
-  const resizes = new Resizes({
+  const resizer = new UpResizer({
     replicas: shape.replicas,
     firstPort: shape.port,
     nodes,
@@ -176,8 +176,8 @@ function display(shape: UpShape, options: UpOptions, running: Running): () => vo
   const killPrimary = () => kills.killPrimary();
   const pressed = (key: string): void => {
     if (key === KILL_KEY) killPrimary();
-    else if (key === ADD_KEY) void resizes.addShard();
-    else if (key === REMOVE_KEY) void resizes.removeShard();
+    else if (key === ADD_KEY) void resizer.addShard();
+    else if (key === REMOVE_KEY) void resizer.removeShard();
   };
   const endKeys = screen.isTerminal ? listenToKeys(process.stdin, pressed) : undefined;
   const ways = endKeys === undefined ? [] : [`press ${KILL_KEY}`];

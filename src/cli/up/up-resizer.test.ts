@@ -3,12 +3,12 @@ import { describe, it } from 'node:test';
 import { type ClusterSummary, summarize } from '../cluster/cluster-summary.js';
 import { nodeNamed, topologyOf, viewOf } from '../cluster/fake-cluster.testkit.js';
 import { RefusedError } from '../connection/node-client.js';
-import { Resizes } from './resizes.js';
+import { UpResizer } from './up-resizer.js';
 
-/** A cluster whose shards change at once. It records what `Resizes` does to it. */
+/** A cluster whose shards change at once. It records what `UpResizer` does to it. */
 class InstantCluster {
   readonly events: string[] = [];
-  readonly resizes: Resizes;
+  readonly resizer: UpResizer;
   ports: number[];
   shards: number;
   /** The number of commands to refuse from now on, keyed by their second word. */
@@ -20,7 +20,7 @@ class InstantCluster {
     let nowMs = 0;
     this.shards = shards;
     this.ports = Array.from({ length: nodeCount }, (_, i) => i + 1);
-    this.resizes = new Resizes({
+    this.resizer = new UpResizer({
       replicas,
       firstPort: 1,
       nodes: {
@@ -66,7 +66,7 @@ class InstantCluster {
 describe('adding a shard to nuthatch up', () => {
   it('starts the nodes that the spares do not cover', async () => {
     const cluster = new InstantCluster(2, 5);
-    await cluster.resizes.addShard();
+    await cluster.resizer.addShard();
     assert.deepEqual(cluster.events, [
       'Adding a shard, which needs 1 more node.',
       'start 6',
@@ -77,10 +77,10 @@ describe('adding a shard to nuthatch up', () => {
 
   it('refuses while another change is in progress, or while the cluster is degraded', async () => {
     const cluster = new InstantCluster(2, 4);
-    await Promise.all([cluster.resizes.addShard(), cluster.resizes.removeShard()]);
+    await Promise.all([cluster.resizer.addShard(), cluster.resizer.removeShard()]);
     assert.equal(cluster.events[0], 'Cannot remove a shard before the previous change is complete.');
     cluster.adjust = (summary) => ({ ...summary, state: 'degraded' });
-    await cluster.resizes.addShard();
+    await cluster.resizer.addShard();
     assert.match(
       cluster.events.at(-1) ?? '',
       /^Could not add a shard\. Try again when the state of the cluster is ok/,
@@ -91,8 +91,8 @@ describe('adding a shard to nuthatch up', () => {
   it('reports a refusal, and reuses the nodes in the next attempt', async () => {
     const cluster = new InstantCluster(2, 4);
     cluster.refusals.set('ADDSHARDS', 1);
-    await cluster.resizes.addShard();
-    await cluster.resizes.addShard();
+    await cluster.resizer.addShard();
+    await cluster.resizer.addShard();
     assert.deepEqual(cluster.events.slice(1, 5), [
       'start 5,6',
       'Could not add a shard. Not now.',
@@ -106,7 +106,7 @@ describe('removing a shard from nuthatch up', () => {
   it('stops and forgets the spares one at a time, and retries until the cluster knows that they are gone', async () => {
     const cluster = new InstantCluster(3, 6);
     cluster.refusals.set('REMOVENODE', 2);
-    await cluster.resizes.removeShard();
+    await cluster.resizer.removeShard();
     assert.deepEqual(
       cluster.events.filter((event) => !event.endsWith('.')),
       ['REMOVESHARDS 3', 'stop 6', 'REMOVENODE 6', 'stop 5', 'REMOVENODE 5'],
@@ -116,14 +116,14 @@ describe('removing a shard from nuthatch up', () => {
   it('stops no second node if the first one cannot be forgotten', async () => {
     const cluster = new InstantCluster(3, 6);
     cluster.refusals.set('REMOVENODE', Number.POSITIVE_INFINITY);
-    await cluster.resizes.removeShard();
+    await cluster.resizer.removeShard();
     assert.deepEqual(cluster.events.slice(-2), ['stop 6', 'Could not stop a spare node. Not now.']);
   });
 
   it('keeps three nodes and the last shard', async () => {
     const cluster = new InstantCluster(2, 4);
-    await cluster.resizes.removeShard();
-    await cluster.resizes.removeShard();
+    await cluster.resizer.removeShard();
+    await cluster.resizer.removeShard();
     assert.deepEqual([cluster.shards, cluster.ports], [1, [1, 2, 3]]);
     assert.equal(cluster.events.at(-1), 'Could not remove a shard. The cluster has only one shard.');
   });
@@ -138,7 +138,7 @@ describe('removing a shard from nuthatch up', () => {
         isVoter: node.address.endsWith(':6'),
       })),
     });
-    await cluster.resizes.removeShard();
+    await cluster.resizer.removeShard();
     assert.deepEqual(cluster.stops, ['stop 5']);
   });
 });

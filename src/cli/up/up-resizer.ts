@@ -19,7 +19,7 @@ const NOTICE_MS = 30_000;
 /** A cluster with fewer voters cannot fail over. */
 const FEWEST_VOTERS = 3;
 
-export interface ResizesOptions {
+export interface UpResizerOptions {
   readonly replicas: number;
   /** The port in the banner. Its node is never stopped, because clients may know no other address. */
   readonly firstPort: number;
@@ -43,11 +43,11 @@ export interface ResizedNodes {
 
 class Refused extends Error {}
 
-export class Resizes {
-  readonly #options: ResizesOptions;
+export class UpResizer {
+  readonly #options: UpResizerOptions;
   #isBusy = false;
 
-  constructor(options: ResizesOptions) {
+  constructor(options: UpResizerOptions) {
     this.#options = options;
   }
 
