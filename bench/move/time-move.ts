@@ -61,9 +61,17 @@ export async function timeMove(
     const [source, target] = [sourcePort, targetPort].map((port) => nodes[ports.indexOf(port)]);
     const usedBytes = (): Promise<number> => infoNumber(target, 'memory', 'used_memory:');
     const emptyBytes = await usedBytes();
+    const now = () => ({ ms: performance.now(), cpuSeconds: cpuSeconds() });
+    // A busy target answers late, so the move counts from the last check that found it still empty.
+    let start = now();
+    const hasStarted = async (): Promise<boolean> => {
+      const asked = now();
+      if ((await usedBytes()) > emptyBytes + FIRST_BYTES) return true;
+      start = asked;
+      return false;
+    };
     await cluster.startMove();
-    await eventually(async () => (await usedBytes()) > emptyBytes + FIRST_BYTES, 'the move starts', POLL);
-    const start = { ms: performance.now(), cpuSeconds: cpuSeconds() };
+    await eventually(hasStarted, 'the move starts', POLL);
 
     const pings = new Pings(source);
     let ranges: SlotRange[] = [];
