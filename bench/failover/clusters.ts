@@ -1,4 +1,5 @@
 /** The clusters of the benchmark. Each has three shards with one replica each, and a network namespace for each node. */
+import { rmSync } from 'node:fs';
 import type { ClusterStatus } from '#layers/server';
 import { loopback } from '../../test/chaos/loopback.js';
 import { type Net, Network, networkProblem } from '../../test/chaos/network.js';
@@ -49,7 +50,11 @@ export async function withCluster<T>(
   const names = Array.from({ length: NODES }, (_, i) => `n${i + 1}`);
   const network = networkProblem() === undefined ? new Network(names) : await loopback(names);
   const real = new RealCluster({ product, network, nodes: NODES, shards: SHARDS, hasSmallDisks: false });
-  const destroy = (): void => real.destroy(false);
+  const destroy = (): void => {
+    real.destroy(true);
+    // A node can outlive its supervisor for a moment, and write to its data directory meanwhile.
+    rmSync(real.nodes.folder, { recursive: true, force: true, maxRetries: 10 });
+  };
   process.once('exit', destroy);
   try {
     await real.form();

@@ -12,8 +12,11 @@ export const registerTiming = Object.freeze({
   waitMs: 5000,
   /** A proposal without an answer for this time has the outcome 'unknown'. Longer than `waitMs` and a lease. */
   answerMs: 10_000,
-  /** After the leader has exited, each voter waits this much longer than the one before it to start an election. */
-  successionMs: 150,
+  /**
+   * After the leader has exited, each voter waits this much longer than the one before it to start an election. A
+   * candidate must have saved its own vote and asked the others by then, even on a slow disk.
+   */
+  successionMs: 300,
 });
 
 /** The times after which a leader and its voters notice that they have lost each other. */
