@@ -59,9 +59,12 @@ export class AimedFaults implements FaultsAtMarks {
   readonly #seed: number;
   readonly #settings: Settings;
   readonly #actions: readonly FaultKind[];
+  readonly #names: readonly string[] | undefined;
   readonly #rules = new Map<string, Rule | undefined>();
 
-  constructor(seed: number, settings: Settings) {
+  /** `names`: the marks at which faults may be aimed; by default all. */
+  constructor(seed: number, settings: Settings, names?: readonly string[]) {
+    this.#names = names;
     this.#seed = seed;
     this.#settings = settings;
     this.#actions = settings.aimKinds;
@@ -108,7 +111,7 @@ export class AimedFaults implements FaultsAtMarks {
   }
 
   #ruleFor(name: string): Rule | undefined {
-    if (this.#rules.has(name)) return this.#rules.get(name);
+    if (this.#rules.has(name) || this.#names?.includes(name) === false) return this.#rules.get(name);
     const random = stream(this.#seed, `aim ${name}`);
     const isAimed = this.#actions.length > 0 && chance(random, this.#settings.aimPermille / 1000);
     const rule = isAimed ? { key: textHash(name), probability: spread(random, 0.003, 0.5) } : undefined;

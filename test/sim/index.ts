@@ -1,5 +1,7 @@
 export { type Checker, type Moment, Violation } from './checker.js';
 export { clusterExperiment } from './cluster/cluster-experiment.js';
+export { resizeExperiment } from './cluster/resize/resize-experiment.js';
+export { MOVE_MARK } from './cluster/resize/resize-log.js';
 export { describeFault, FAULT_KINDS, type Fault, type FaultKind } from './faults.js';
 export type {
   DiskContents,

@@ -13,6 +13,7 @@ import type { Clocks, Outbox } from '#layers/cluster';
 import type { Incarnation, NodeId } from '#layers/topology';
 import type { Checker } from './checker.js';
 import type { Mutants } from './mutants/mutants.js';
+import type { Settings } from './settings.js';
 import type { PreparedMessage } from './supervisors.js';
 
 export interface HostClocks extends Clocks {
@@ -94,6 +95,8 @@ export interface Trial<M, D, F> {
   readonly maxLostDisks: number;
   /** Whether clients are killed and stopped, too, and their clocks go wrong. */
   readonly clientsFail?: boolean;
+  /** Called when all faults end, so that the program can stop causing work of its own. */
+  readonly onHeal?: () => void;
 }
 
 export interface Range {
@@ -108,6 +111,9 @@ export interface Experiment<M, D, F> {
   readonly nodes: Range;
   readonly clients: Range;
   readonly tickMs: number;
+  /** The usual length of a run, and the time without faults at its end. The defaults are 60 s and 15 s. */
+  readonly lengthMs?: number;
+  readonly healedMs?: number;
   /** Largest drift of the clocks. */
   readonly driftPermille: number;
   readonly mutants: Mutants;
@@ -115,5 +121,9 @@ export interface Experiment<M, D, F> {
   readonly unnoticed?: Readonly<Record<string, string>>;
   /** Marks that many seeds together must reach. */
   readonly marks: readonly string[];
+  /** If this is set, faults are aimed only at these marks. */
+  readonly aimsAt?: readonly string[];
+  /** Adapts the settings that a seed has drawn. */
+  adapt?(settings: Settings): Settings;
   begin(setup: TrialSetup): Trial<M, D, F>;
 }

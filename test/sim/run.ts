@@ -71,13 +71,20 @@ export interface Outcome {
   readonly violation?: RunViolation;
 }
 
-export function healAtMs(lengthMs: number): number {
-  return lengthMs - Math.min(HEALED_MS, Math.floor(lengthMs / 3));
+export function healAtMs(lengthMs: number, healedMs = HEALED_MS): number {
+  return lengthMs - Math.min(healedMs, Math.floor(lengthMs / 3));
 }
 
 export function runSeed<M, D, F>(experiment: Experiment<M, D, F>, options: RunOptions): Outcome {
-  const settings = drawSettings(options.seed, experiment, options);
-  return runWithMutants(experiment, options, settings, healAtMs(options.lengthMs), undefined);
+  const drawn = drawSettings(options.seed, experiment, options);
+  const settings = experiment.adapt?.(drawn) ?? drawn;
+  return runWithMutants(
+    experiment,
+    options,
+    settings,
+    healAtMs(options.lengthMs, experiment.healedMs),
+    undefined,
+  );
 }
 
 export function runScript<M, D, F>(experiment: Experiment<M, D, F>, script: ScriptedRun): Outcome {
@@ -113,7 +120,7 @@ function run<M, D, F>(
   const clients = namesOf('c', settings.clients);
   const names = [...nodes, ...clients];
   const random = stream(seed, 'experiment');
-  const { program, checkers, maxLostDisks, clientsFail } = experiment.begin({
+  const { program, checkers, maxLostDisks, clientsFail, onHeal } = experiment.begin({
     nodes,
     clients,
     zones: settings.zones,
@@ -129,7 +136,9 @@ function run<M, D, F>(
     nameOf: (host) => names[host],
   };
   const aim =
-    script === undefined ? new AimedFaults(seed, settings) : new ScriptedFaults(script.faultsAtMarks);
+    script === undefined
+      ? new AimedFaults(seed, settings, experiment.aimsAt)
+      : new ScriptedFaults(script.faultsAtMarks);
   const limits = {
     maxActive: script === undefined ? settings.maxActive : Number.POSITIVE_INFINITY,
     maxLostDisks,
@@ -161,6 +170,7 @@ function run<M, D, F>(
     }
     world.runUntil(healMs * 1000);
     nemesis.heal();
+    onHeal?.();
     observers.healed(healMs);
     world.runUntil(lengthMs * 1000);
     observers.ended(lengthMs);

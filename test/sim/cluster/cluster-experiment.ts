@@ -1,6 +1,7 @@
 /** A cluster of 3 to 7 nodes with clients, and its invariants. */
+import type { RandomSource } from '#layers/base';
 import type { AgentState } from '#layers/cluster';
-import type { Effects, Experiment, Host, TrialSetup } from '../program.js';
+import type { Effects, Experiment, Host, Trial, TrialSetup } from '../program.js';
 import { pick } from '../random-streams.js';
 import { AllInSync } from './checkers/all-in-sync.js';
 import { AllWritable } from './checkers/all-writable.js';
@@ -80,18 +81,7 @@ export const clusterExperiment: Experiment<Envelope, AgentState, ClusterFact> = 
     const replicasPerShard = 1 + random.below(Math.min(2, nodes.length - 1));
     const most = Math.max(1, Math.floor(nodes.length / (1 + replicasPerShard)));
     const shards = 1 + random.below(most);
-    const clients: Omit<ClientShape, 'hasNear'> = {
-      // Enough for all shards.
-      keys: 16 + random.below(16),
-      pauseMs: 20 + random.below(200),
-      handOverPermille: pick(random, [0, 0, 5, 20]),
-      votersPermille: pick(random, [0, 0, 5, 20]),
-      burstPercent: pick(random, [0, 0, 10, 50]),
-      sourceKeys: 2 + random.below(6),
-      loadPauseMs: 50 + random.below(500),
-      loadMs: pick(random, [200, 1_000, 3_000]),
-      invalidatePercent: pick(random, [10, 30, 60]),
-    };
+    const clients = drawClients(random);
     const shape: ClusterShape = {
       shards,
       replicasPerShard,
@@ -99,41 +89,72 @@ export const clusterExperiment: Experiment<Envelope, AgentState, ClusterFact> = 
       keepsAddress: random.below(2) > 0,
       hasHotKeys: random.below(2) === 0,
     };
-    const hasNear = shape.hasHotKeys;
-    const source = new SourceDatabase();
-    return {
-      program: {
-        start: (host: Host<AgentState>, effects: Effects<Envelope, AgentState, ClusterFact>) =>
-          host.isClient
-            ? new SimulatedClient(host as Host<never>, setup, { ...clients, hasNear }, source)
-            : new SimulatedNode(host, setup, shape, effects),
-      },
-      checkers: [
-        new SingleWriter(),
-        new OwnSlots(),
-        new OneChain(),
-        new NothingReturns(),
-        new CopiesCurrent(),
-        new NoStaleFill(),
-        new WaitersWoken(),
-        new StaleReadsEnd(),
-        new SetHasAll(),
-        new BoundedLoss(),
-        new LivingSuccessor(),
-        new PointsOfHistory(),
-        new LeaseInTime(),
-        new GrantsLast(),
-        new VotersByStep(),
-        new ElectedByQuorum(),
-        new KeptByQuorum(),
-        new AllWritable(clients.votersPermille > 0),
-        new AllInSync(),
-        new WellPlaced(),
-        new NodesMaintained(shape.forgets),
-      ],
-      // At least three nodes vote, unless an operator changes that.
-      maxLostDisks: clients.votersPermille > 0 ? 0 : 1,
-      clientsFail: hasNear,
-    };
+    return clusterTrial(setup, shape, clients);
   },
 };
+
+type Clients = Omit<ClientShape, 'hasNear' | 'resize'>;
+
+export function drawClients(random: RandomSource): Clients {
+  return {
+    // Enough for all shards.
+    keys: 16 + random.below(16),
+    pauseMs: 20 + random.below(200),
+    handOverPermille: pick(random, [0, 0, 5, 20]),
+    votersPermille: pick(random, [0, 0, 5, 20]),
+    burstPercent: pick(random, [0, 0, 10, 50]),
+    sourceKeys: 2 + random.below(6),
+    loadPauseMs: 50 + random.below(500),
+    loadMs: pick(random, [200, 1_000, 3_000]),
+    invalidatePercent: pick(random, [10, 30, 60]),
+  };
+}
+
+/** Returns the nodes, the clients and the checkers of one run. */
+export function clusterTrial(
+  setup: TrialSetup,
+  shape: ClusterShape,
+  clients: Clients,
+): Trial<Envelope, AgentState, ClusterFact> {
+  const { hasHotKeys: hasNear, resize } = shape;
+  const source = new SourceDatabase();
+  return {
+    program: {
+      start: (host: Host<AgentState>, effects: Effects<Envelope, AgentState, ClusterFact>) =>
+        host.isClient
+          ? new SimulatedClient(
+              host as Host<never>,
+              setup,
+              { ...clients, hasNear, ...(resize && { resize }) },
+              source,
+            )
+          : new SimulatedNode(host, setup, shape, effects),
+    },
+    checkers: [
+      new SingleWriter(),
+      new OwnSlots(),
+      new OneChain(),
+      new NothingReturns(),
+      new CopiesCurrent(),
+      new NoStaleFill(),
+      new WaitersWoken(),
+      new StaleReadsEnd(),
+      new SetHasAll(),
+      new BoundedLoss(),
+      new LivingSuccessor(),
+      new PointsOfHistory(),
+      new LeaseInTime(),
+      new GrantsLast(),
+      new VotersByStep(),
+      new ElectedByQuorum(),
+      new KeptByQuorum(),
+      new AllWritable(clients.votersPermille > 0),
+      new AllInSync(),
+      new WellPlaced(),
+      new NodesMaintained(shape.forgets),
+    ],
+    // At least three nodes vote, unless an operator changes that.
+    maxLostDisks: clients.votersPermille > 0 ? 0 : 1,
+    clientsFail: hasNear,
+  };
+}

@@ -1,6 +1,14 @@
 /** What nodes and clients of the simulated cluster report to the checkers. */
 import type { History } from '#layers/cluster';
-import type { NodeId, NodeLife, Topology } from '#layers/topology';
+import type { NodeId, NodeLife, SlotSpan, Topology } from '#layers/topology';
+
+export interface ShardEpoch {
+  readonly shard: number;
+  readonly epoch: number;
+}
+
+/** Why a primary writes a key of another shard: it stores a copy before a move, or removes a key that it does not own. */
+export type MoveCause = 'import' | 'sweep';
 
 export type ClusterFact =
   /** A node knows that this topology is committed. */
@@ -63,8 +71,45 @@ export type ClusterFact =
       readonly offset: number;
       readonly key: string;
       readonly value: number | undefined;
+      readonly tag?: string;
+      /** This is missing if a client has asked for the write. */
+      readonly cause?: MoveCause;
       readonly monotonicMs: number;
     }
+  /** A flush, the delete of a tag, or a move that does not copy them removes these values. */
+  | { readonly kind: 'drops'; readonly keys: readonly string[] }
+  /** The source of a move proposes it. `kept` has the values that the move promises to keep. */
+  | {
+      readonly kind: 'proposes-move';
+      readonly shard: number;
+      readonly epoch: number;
+      readonly target: number;
+      readonly ranges: readonly SlotSpan[];
+      readonly kept: ReadonlyMap<string, number>;
+    }
+  /** A primary learns that it has new slots. `values` has what it serves from them. */
+  | {
+      readonly kind: 'gained';
+      readonly shard: number;
+      readonly before: readonly SlotSpan[];
+      readonly after: readonly SlotSpan[];
+      readonly values: ReadonlyMap<string, number>;
+    }
+  /** A primary answers a scan with these keys, while it knows this version of the topology. */
+  | {
+      readonly kind: 'listed';
+      readonly shard: number;
+      readonly version: number;
+      readonly keys: readonly string[];
+    }
+  /** A client starts to delete the values with this tag in all shards, or all values if there is no tag. */
+  | {
+      readonly kind: 'fan-out-began';
+      readonly id: number;
+      readonly what: string;
+      readonly tag: string | undefined;
+    }
+  | { readonly kind: 'fan-out-done'; readonly id: number }
   /** A delete of a key that the primary does not have. */
   | {
       readonly kind: 'deleted-nothing';
@@ -91,7 +136,7 @@ export type ClusterFact =
       readonly value: number | undefined;
       readonly isUnderLease: boolean;
       /** If a near cache answered, or a replica for a hot key: the epoch of the primary that gave it the value. */
-      readonly copyOfEpoch?: number;
+      readonly copyOf?: ShardEpoch;
     }
   /** A client may load the key and fill it with this token, until `endsMs` on the node's clock. */
   | { readonly kind: 'granted'; readonly key: string; readonly token: string; readonly endsMs: number }

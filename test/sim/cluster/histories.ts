@@ -70,3 +70,8 @@ export function writesAbove({ branch, upTo }: BranchPart, offset: number): Execu
   const { from, writes } = branch;
   return writes.slice(Math.max(0, offset - from.offset), Math.max(0, upTo - from.offset));
 }
+
+/** Identifies a write, or a delete that found nothing at this offset. */
+export function positionOf(fact: { shard: number; epoch: number; offset: number; key: string }): string {
+  return `${fact.shard} ${fact.epoch} ${fact.offset} ${fact.key}`;
+}

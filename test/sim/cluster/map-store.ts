@@ -1,4 +1,9 @@
-/** A replicated store that is a map. One in eight replicas is too small, and drops a quarter of the keys. */
+/**
+ * A replicated store that is a map. One in eight replicas is too small, and drops a quarter of the keys.
+ *
+ * Tags work as in src/store/entry-tags.ts. A tag is an entry in the same map, such as '#1', whose value is a random
+ * generation. A value with that tag can be read only while the entry exists with the generation that the value names.
+ */
 import { textSlot } from '#layers/base';
 import type { ReplicatedStore, StoreWalk } from '#layers/cluster';
 
@@ -6,6 +11,23 @@ export interface Write {
   readonly key: string;
   /** Undefined: deleted. */
   readonly value: number | undefined;
+  /** The tag of the value, and the generation that the tag had when the value was stored. */
+  readonly tag?: string;
+  readonly generation?: number;
+}
+
+/** A delete of this key removes all entries. */
+export const ALL_KEYS = '*';
+
+/** Returns false for the entries of tags and for ALL_KEYS, which belong to no slot. */
+export function hasSlot(key: string): boolean {
+  return key !== ALL_KEYS && !key.startsWith('#');
+}
+
+export function applyWrite(entries: Map<string, number>, { key, value }: Write): void {
+  if (key === ALL_KEYS) entries.clear();
+  else if (value === undefined) entries.delete(key);
+  else entries.set(key, value);
 }
 
 const SLICE_KEYS = 4;
@@ -13,6 +35,8 @@ const SLICE_KEYS = 4;
 export class MapStore implements ReplicatedStore<Write> {
   readonly entries = new Map<string, number>();
   isPart = false;
+  /** The last write of each key. It counts only while the key has an entry. */
+  readonly #writes = new Map<string, Write>();
   readonly #life: string;
   readonly #isSmall: boolean;
 
@@ -31,9 +55,27 @@ export class MapStore implements ReplicatedStore<Write> {
   }
 
   /** As the primary. */
-  do({ key, value }: Write): void {
-    if (value === undefined) this.entries.delete(key);
-    else this.entries.set(key, value);
+  do(write: Write): void {
+    applyWrite(this.entries, write);
+    this.#writes.set(write.key, write);
+  }
+
+  /** Returns the write that has created this entry, even if its tag has been deleted since. */
+  entryOf(key: string): Write | undefined {
+    return this.entries.has(key) ? this.#writes.get(key) : undefined;
+  }
+
+  /** Returns the value as a client sees it. */
+  read(key: string): number | undefined {
+    const entry = this.entryOf(key);
+    return entry?.tag === undefined || this.entries.get(entry.tag) === entry.generation
+      ? entry?.value
+      : undefined;
+  }
+
+  /** Returns the keys that can be read, including those of tags. */
+  keys(): string[] {
+    return [...this.entries.keys()].filter((key) => this.read(key) !== undefined);
   }
 
   clear(): void {
@@ -48,11 +90,7 @@ export class MapStore implements ReplicatedStore<Write> {
     return {
       next: () => {
         if (at >= keys.length) return undefined;
-        const slice: Write[] = [];
-        for (const key of keys.slice(at, at + SLICE_KEYS)) {
-          const value = this.entries.get(key);
-          if (value !== undefined) slice.push({ key, value });
-        }
+        const slice = keys.slice(at, at + SLICE_KEYS).flatMap((key) => this.entryOf(key) ?? []);
         at += SLICE_KEYS;
         return slice;
       },

@@ -15,6 +15,10 @@ const MARKS: readonly [start: string, mark: string][] = [
   ['Proposing to start a new epoch', 'renew-epoch'],
   ['Proposing to remove node', 'forget-node'],
   ['This node has had no write lease', 'lost-lease'],
+  ['Starting to move', 'move-begins'],
+  ['Pausing writes', 'move-pauses'],
+  ['Resuming writes', 'move-resumes'],
+  ['The move of slots will start again', 'move-fails'],
 ];
 
 /** Returns the mark for a note of the agent, or undefined if the moment is not worth a fault. */

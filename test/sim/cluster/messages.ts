@@ -1,8 +1,18 @@
 /** The messages of the simulated cluster. The envelope names the sender's life and cluster. */
-import type { AgentMessage, ReplicationMessage } from '#layers/cluster';
-import type { Incarnation, NodeId } from '#layers/topology';
+import type { AgentMessage, MoveMessage, ReplicationMessage } from '#layers/cluster';
+import type { Incarnation, NodeId, Topology } from '#layers/topology';
 import type { Write } from './map-store.js';
 import type { NearMessage } from './near/messages.js';
+import type { ResizeRequest } from './resize/operator.js';
+
+/** The commands of a fan-out, which concern the whole shard of the primary that receives them. */
+export type ShardQuestion =
+  | { readonly kind: 'client/delete-tag'; readonly id: number; readonly tag: string }
+  | { readonly kind: 'client/flush'; readonly id: number }
+  /** Like LEASE.VOID, it is acknowledged once replicas and near caches have confirmed all earlier writes. */
+  | { readonly kind: 'client/barrier'; readonly id: number }
+  /** Lists the next few keys in alphabetical order. */
+  | { readonly kind: 'client/scan'; readonly id: number; readonly after: string };
 
 export type ClientQuestion =
   /** `needsAll`: acknowledge it when the in-sync set has it, as for every delete. */
@@ -12,6 +22,7 @@ export type ClientQuestion =
       readonly key: string;
       readonly value: number;
       readonly needsAll: boolean;
+      readonly tag?: string;
     }
   | { readonly kind: 'client/delete'; readonly id: number; readonly key: string }
   /** `atReplica`: a replica may answer. */
@@ -28,7 +39,10 @@ export type ClientQuestion =
       readonly token: string;
       readonly value: number;
     }
+  | ShardQuestion
+  | { readonly kind: 'client/topology'; readonly id: number }
   /** From an operator. */
+  | ResizeRequest
   | { readonly kind: 'client/hand-over' }
   | { readonly kind: 'client/voters'; readonly voters: readonly NodeId[] };
 
@@ -39,6 +53,14 @@ export type ClientAnswer =
       readonly value: number | undefined;
       readonly isUnderLease: boolean;
     }
+  /** Answers a ShardQuestion, with the version of the topology that the node knew when it executed the command. */
+  | {
+      readonly kind: 'client/shard-done';
+      readonly id: number;
+      readonly version: number;
+      readonly keys: readonly string[];
+    }
+  | { readonly kind: 'client/known-topology'; readonly id: number; readonly topology: Topology }
   /** The key is missing: load it. */
   | { readonly kind: 'client/granted'; readonly id: number; readonly token: string }
   /** Another client loads it. After `woken` the client asks again. */
@@ -52,11 +74,26 @@ export type ClientAnswer =
   /** Executed, but it may be lost. */
   | { readonly kind: 'client/uncertain'; readonly id: number };
 
+/**
+ * What one step of a move sends to a node. The bus keeps messages in order, and a move starts again if they are not. They
+ * therefore travel together, and the network loses, repeats and reorders whole bundles.
+ */
+export interface MoveBundle {
+  readonly kind: 'move/bundle';
+  readonly messages: readonly MoveMessage<Write>[];
+}
+
 export interface Envelope {
   readonly life: Incarnation;
   /** Missing while the sender has none. */
   readonly cluster?: string;
-  readonly body: AgentMessage | ReplicationMessage<Write> | ClientQuestion | ClientAnswer | NearMessage;
+  readonly body:
+    | AgentMessage
+    | ReplicationMessage<Write>
+    | MoveBundle
+    | ClientQuestion
+    | ClientAnswer
+    | NearMessage;
 }
 
 export function isQuestion(body: Envelope['body']): body is ClientQuestion {
@@ -67,8 +104,20 @@ export function isQuestion(body: Envelope['body']): body is ClientQuestion {
     body.kind === 'client/read-copy' ||
     body.kind === 'client/load' ||
     body.kind === 'client/fill' ||
+    isShardQuestion(body) ||
+    body.kind === 'client/topology' ||
+    body.kind === 'client/resize' ||
     body.kind === 'client/hand-over' ||
     body.kind === 'client/voters'
+  );
+}
+
+export function isShardQuestion(body: Envelope['body']): body is ShardQuestion {
+  return (
+    body.kind === 'client/delete-tag' ||
+    body.kind === 'client/flush' ||
+    body.kind === 'client/barrier' ||
+    body.kind === 'client/scan'
   );
 }
 

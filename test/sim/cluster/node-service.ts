@@ -6,17 +6,22 @@
  * The node answers `moved` for a key of another shard. It answers `down` to a write if it lacks the write lease, or
  * while an in-sync replica is silent. A read that may be stale is marked as such. A write that has to wait is
  * acknowledged once replicas and near caches have confirmed it, or answered `uncertain` if the write lease ends first.
+ *
+ * Moves of slots are in resize/node-moves.ts. The commands of fan-outs see only the keys of the node's own slots.
  */
+import { Random } from '#layers/base';
 import {
   type AgentOutbox,
   type ClusterAgent,
   HandOver,
+  type MoveOptions,
   type ReplyWaits,
   replyWaitRule,
   type ShardCopy,
   type WriteKind,
 } from '#layers/cluster';
 import {
+  gainsSlots,
   isRefusal,
   type NodeId,
   type NodeLife,
@@ -25,32 +30,50 @@ import {
   type Topology,
 } from '#layers/topology';
 import type { HostClocks } from '../program.js';
-import type { ClusterFact } from './facts.js';
-import type { MapStore, Write } from './map-store.js';
-import type { ClientAnswer, ClientQuestion } from './messages.js';
+import { textHash } from '../random-streams.js';
+import type { ClusterFact, MoveCause } from './facts.js';
+import { ALL_KEYS, hasSlot, type MapStore, type Write } from './map-store.js';
+import {
+  type ClientAnswer,
+  type ClientQuestion,
+  isShardQuestion,
+  type MoveBundle,
+  type ShardQuestion,
+} from './messages.js';
 import type { NearAnswer, NearMessage, NearQuestion } from './near/messages.js';
 import { NodeHotKeys } from './near/node-hot-keys.js';
 import { NodeTracking, type TrackingStep } from './near/node-tracking.js';
 import { NodeLoadLeases } from './node-load-leases.js';
-import { ReplicaReads } from './replica-reads.js';
+import { ReplicaReads, reportRead } from './replica-reads.js';
+import { NodeMoves } from './resize/node-moves.js';
 import { slotOf } from './slot-of.js';
 
 /** The simulated `maxStaleMs`, which is shorter than the product's default so that runs reach it. */
 export const MAX_STALE_MS = 3_000;
+const SCANNED_KEYS = 6;
 
 export interface ServiceStep extends TrackingStep {
   readonly agentOutbox: AgentOutbox;
   report(fact: ClusterFact): void;
+  mark(name: string, peer?: NodeId): void;
+  sendBundle(node: NodeId, bundle: MoveBundle): void;
   say(client: NodeId, answer: ClientAnswer): void;
 }
 
 export interface ServiceParts {
   readonly self: NodeLife;
+  /** A name that is unique for each start of a node. */
+  readonly life: string;
   readonly agent: ClusterAgent;
   readonly copy: ShardCopy<Write>;
   readonly store: MapStore;
   /** Whether keys can become hot in this run. */
   readonly hasHotKeys: boolean;
+  /** A node of an older release takes no part in moves. */
+  readonly isOlder: boolean;
+  readonly moveOptions: MoveOptions;
+  /** The keys that a primary reads for the checkers as soon as it serves them, before clients can overwrite them. */
+  readonly auditedKeys: readonly string[];
 }
 
 /** A write whose reply waits for the in-sync replicas, for near caches, or for both. */
@@ -77,13 +100,17 @@ type KeyQuestion = Exclude<
 >;
 
 export class NodeService {
+  /** This is undefined on a node of an older release. */
+  readonly moves: NodeMoves | undefined;
   readonly #parts: ServiceParts;
   readonly #loadLeases: NodeLoadLeases;
   readonly #replicaReads: ReplicaReads;
   readonly #tracking: NodeTracking;
   readonly #hotKeys: NodeHotKeys | undefined;
-  /** The latest epoch in which this node was the primary. */
-  #epoch = 0;
+  readonly #random: Random;
+  /** The latest shard and epoch in which this node was the primary. */
+  #served: Shard | undefined;
+  #isAuditDue = false;
   #topology: Topology | undefined;
   #slots: SlotTable | undefined;
   #waiting: Waiting[] = [];
@@ -93,27 +120,45 @@ export class NodeService {
   #handedOver: number | undefined;
 
   constructor(parts: ServiceParts, clocks: HostClocks) {
-    const { self, store } = parts;
+    const { life, store } = parts;
     this.#parts = parts;
-    const life = `${self.node}-${self.incarnation}`;
+    this.#random = new Random(textHash(`tags of ${life}`));
     this.#loadLeases = new NodeLoadLeases(store, life, clocks);
     this.#tracking = new NodeTracking(life, clocks);
     this.#replicaReads = new ReplicaReads(parts.copy, store, (key) => this.#isHere(key));
     if (parts.hasHotKeys) this.#hotKeys = new NodeHotKeys(life);
+    if (parts.isOlder) return;
+    this.moves = new NodeMoves(parts, {
+      conditions: (step) => ({
+        isActive: !this.isHandingOver && this.holdsLease(step),
+        hasHeldReplies: this.#waiting.length > 0,
+      }),
+      execute: (write, cause, step) => this.#append(write, step, cause),
+    });
   }
 
   /** Adopts a new topology. The shard copy must have received it first. */
   learn(topology: Topology, step: ServiceStep): void {
+    const before = this.#topology;
     this.#topology = topology;
-    this.#slots = new SlotTable(topology.slots);
+    if (topology.slots !== before?.slots) this.#slots = new SlotTable(topology.slots);
     const { copy } = this.#parts;
     const { role, shard } = copy;
     this.#loadLeases.serve(role === 'primary' ? shard : undefined, step);
-    if (role === 'primary' && shard !== undefined && shard.epoch !== this.#epoch) {
-      this.#epoch = shard.epoch;
-      this.#tracking.begin(step);
-      if (topology.version > 1) this.#hotKeys?.shared.tookOver(step.clocks.monotonicMs);
+    this.moves?.learn(topology, step);
+    if (role === 'primary' && shard !== undefined) {
+      if (shard.id !== this.#served?.id || shard.epoch !== this.#served.epoch) {
+        this.#served = shard;
+        this.#isAuditDue = true;
+        this.#tracking.begin(step);
+        if (topology.version > 1) this.#hotKeys?.shared.tookOver(step.clocks.monotonicMs);
+      } else if (before !== undefined && gainsSlots(before, topology, shard.id)) {
+        this.#isAuditDue = true;
+        this.moves?.reportGain(before, shard, step);
+        this.awaitSourceLeases(step);
+      }
     }
+    this.#audit(step);
     this.acknowledge(step);
   }
 
@@ -122,8 +167,10 @@ export class NodeService {
     this.#tracking.tick(step);
     this.#shareHotKeys(step);
     if (this.#parts.copy.role === 'replica') this.#replicaReads.tick(step);
+    this.#audit(step);
     this.#continueHandOver(step);
     this.answerWaiting(step);
+    this.moves?.tick(step);
   }
 
   /** Sends held replies and executes postponed writes, as far as the replicas have caught up. */
@@ -154,7 +201,19 @@ export class NodeService {
       this.#replicaReads.readHotKey(question.id, question.key, step);
       return;
     }
-    const answer = this.#serve(client, question, step);
+    if (question.kind === 'client/resize') {
+      this.moves?.resize(question, step);
+      return;
+    }
+    if (question.kind === 'client/topology') {
+      const topology = this.#topology;
+      if (topology !== undefined)
+        step.say(client, { kind: 'client/known-topology', id: question.id, topology });
+      return;
+    }
+    const answer = isShardQuestion(question)
+      ? this.#serveShard(client, question, step)
+      : this.#serve(client, question, step);
     if (answer !== undefined) step.say(client, answer);
     else this.acknowledge(step);
   }
@@ -271,20 +330,67 @@ export class NodeService {
         step.mark(isAccepted ? 'fill' : 'fill-refused');
         const answer = { kind: 'client/filled', id, isAccepted } as const;
         if (!isAccepted) return answer;
-        const done = this.#execute({ key, value: question.value }, shard, step);
+        const done = this.#execute({ key, value: question.value }, step);
         return this.#answerOrHold({ client, id, answer, ...done }, 'fill', false, step);
       }
     }
     if (!isUnderLease || !this.#takesWrites(step)) return { kind: 'client/down', id };
     const value = question.kind === 'client/write' ? question.value : undefined;
     const findsNothing = value === undefined && !store.entries.has(key);
-    const done = findsNothing
-      ? this.#deleteNothing(key, shard, step)
-      : this.#execute({ key, value }, shard, step);
+    const tag = question.kind === 'client/write' ? question.tag : undefined;
+    const write =
+      tag === undefined ? { key, value } : { key, value, tag, generation: this.#useTag(tag, step) };
+    const done = findsNothing ? this.#deleteNothing(key, shard, step) : this.#execute(write, step);
     // A write with `needsAll` stands for `LEASE.FILL key *`, which the product treats like a delete.
     const kind = question.kind === 'client/delete' || question.needsAll ? 'invalidation' : 'plain';
     const answer = { kind: 'client/done', id, value: undefined, isUnderLease } as const;
     return this.#answerOrHold({ client, id, answer, ...done }, kind, findsNothing, step);
+  }
+
+  /** Serves a command of a fan-out. Returns the answer, or undefined if the answer is sent later. */
+  #serveShard(client: NodeId, question: ShardQuestion, step: ServiceStep): ClientAnswer | undefined {
+    const { copy, store } = this.#parts;
+    const { id } = question;
+    const { role, shard } = copy;
+    const version = this.#topology?.version;
+    if (role !== 'primary' || shard === undefined || version === undefined)
+      return { kind: 'client/down', id };
+    if (question.kind === 'client/scan') {
+      if (!this.holdsLease(step) && this.isTooStale(copy.staleMs(step.clocks)))
+        return { kind: 'client/down', id };
+      const listed = store.keys().filter((key) => key > question.after && this.isListed(key));
+      const keys = listed.sort().slice(0, SCANNED_KEYS);
+      step.report({ kind: 'listed', shard: shard.id, version, keys });
+      return { kind: 'client/shard-done', id, version, keys };
+    }
+    if (!this.mayWrite(shard, step)) return { kind: 'client/down', id };
+    const key = question.kind === 'client/delete-tag' ? question.tag : ALL_KEYS;
+    const done =
+      question.kind === 'client/barrier'
+        ? this.#deleteNothing(key, shard, step)
+        : this.#deleteMany(key, step);
+    const answer = { kind: 'client/shard-done', id, version, keys: [] } as const;
+    return this.#answerOrHold({ client, id, answer, ...done }, 'invalidation', false, step);
+  }
+
+  /** Deletes a tag with its values, or all entries. */
+  #deleteMany(key: string, step: ServiceStep): Done {
+    const { store } = this.#parts;
+    const keys = store.keys().filter((one) => key === ALL_KEYS || store.entryOf(one)?.tag === key);
+    step.report({ kind: 'drops', keys });
+    const done = this.#execute({ key, value: undefined }, step);
+    for (const one of keys) this.#tracking.changed(one, step);
+    if (key === ALL_KEYS) this.moves?.flushed(step);
+    return done;
+  }
+
+  /** Returns the generation of a tag, and creates its entry if there is none. */
+  #useTag(tag: string, step: ServiceStep): number {
+    const known = this.#parts.store.read(tag);
+    if (known !== undefined) return known;
+    const generation = this.#random.uint32();
+    this.#append({ key: tag, value: generation }, step);
+    return generation;
   }
 
   /** Returns the answer to an executed write if it need not wait. Otherwise holds it for `acknowledge`. */
@@ -334,6 +440,23 @@ export class NodeService {
     return isUnderLease;
   }
 
+  /** Near caches and the source's replicas may serve the keys of new slots until their read leases have ended. */
+  protected awaitSourceLeases(step: ServiceStep): void {
+    this.#tracking.awaitFormerLeases(step);
+  }
+
+  /** Returns whether a scan shows this entry. */
+  protected isListed(key: string): boolean {
+    return hasSlot(key) && this.#isHere(key);
+  }
+
+  #audit(step: ServiceStep): void {
+    const { auditedKeys, store } = this.#parts;
+    if (!this.#isAuditDue || auditedKeys.length === 0 || !this.holdsLease(step)) return;
+    this.#isAuditDue = false;
+    for (const key of auditedKeys) if (this.#isHere(key)) reportRead(store, key, step);
+  }
+
   #isHere(key: string): boolean {
     const { shard } = this.#parts.copy;
     return shard !== undefined && this.#slots?.ownerOf(slotOf(key)) === shard.id;
@@ -363,10 +486,11 @@ export class NodeService {
     const primary = this.#topology?.shards.find((one) => one.id === owner)?.primary?.node;
     const isPrimary = this.#isHere(key) && this.holdsLease(step);
     const isUnderLease = isPrimary || this.#replicaReads.isExact(key, step);
-    const value = isUnderLease ? this.#parts.store.entries.get(key) : undefined;
+    const value = isUnderLease ? this.#parts.store.read(key) : undefined;
     if (isPrimary) this.#tracking.remember(session, key, step);
     if (isUnderLease && !isPrimary) step.mark('replica-read');
-    return { ...question, epoch: copy.shard?.epoch ?? 0, value, isUnderLease, mayKeep: isPrimary, primary };
+    const copyOf = { shard: copy.shard?.id ?? 0, epoch: copy.shard?.epoch ?? 0 };
+    return { ...question, copyOf, value, isUnderLease, mayKeep: isPrimary, primary };
   }
 
   #readHere(question: KeyQuestion, isUnderLease: boolean, step: ServiceStep): ClientAnswer {
@@ -377,19 +501,32 @@ export class NodeService {
   #read({ id, key }: KeyQuestion, staleMs: number, isUnderLease: boolean, step: ServiceStep): ClientAnswer {
     if (!isUnderLease && this.isTooStale(staleMs)) return { kind: 'client/down', id };
     if (!isUnderLease) step.mark('stale-read');
-    const value = this.#parts.store.entries.get(key);
+    const value = this.#parts.store.read(key);
     return { kind: 'client/done', id, value, isUnderLease: this.saysLease(isUnderLease) };
   }
 
-  #execute(write: Write, shard: Shard, step: ServiceStep): Done {
-    const { store, copy } = this.#parts;
-    store.do(write);
-    const offset = copy.append(write);
-    const of = { shard: shard.id, epoch: shard.epoch, offset };
-    step.report({ kind: 'wrote', ...of, ...write, monotonicMs: step.clocks.monotonicMs });
+  /** Executes the write of a client. */
+  #execute(write: Write, step: ServiceStep): Done {
+    const done = this.#append(write, step);
     this.#loadLeases.changed(write.key, write.value === undefined, step);
     this.#tracking.changed(write.key, step);
     this.#hotKeys?.written(write.key, step.clocks);
+    return done;
+  }
+
+  #append(write: Write, step: ServiceStep, cause?: MoveCause): Done {
+    const { store, copy } = this.#parts;
+    const { id, epoch } = copy.shard as Shard;
+    store.do(write);
+    this.moves?.wrote(write);
+    const of = { shard: id, epoch, offset: copy.append(write) };
+    step.report({
+      kind: 'wrote',
+      ...of,
+      ...write,
+      ...(cause && { cause }),
+      monotonicMs: step.clocks.monotonicMs,
+    });
     return { ...of, write };
   }
 
@@ -415,7 +552,8 @@ export class NodeService {
   }
 
   #takesWrites({ clocks }: ServiceStep): boolean {
-    return this.#handOver === undefined && this.#parts.copy.mayWrite(clocks);
+    const isPaused = this.#handOver !== undefined || this.moves?.pausesWrites === true;
+    return !isPaused && this.#parts.copy.mayWrite(clocks);
   }
 
   #isUnderLease(shard: number, epoch: number, { clocks, agentOutbox }: ServiceStep): boolean {

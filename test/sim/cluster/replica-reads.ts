@@ -14,6 +14,12 @@ interface ReadStep {
   mark(name: string): void;
 }
 
+/** Reports what a client would read from this store now, for a node that may answer as under a write lease. */
+export function reportRead(store: MapStore, key: string, step: ReadStep): void {
+  step.report({ kind: 'read-began', id: OWN_READ, key });
+  step.report({ kind: 'read', id: OWN_READ, key, value: store.read(key), isUnderLease: true });
+}
+
 export class ReplicaReads {
   readonly #copy: ShardCopy<Write>;
   readonly #store: MapStore;
@@ -30,22 +36,22 @@ export class ReplicaReads {
   /** Whether a read from this replica is as good as one from its primary. A small one may lack a key. */
   isExact(key: string, { clocks }: ReadStep): boolean {
     const store = this.#store;
-    return this.#isHere(key) && this.#copy.hasReadLease(clocks) && (!store.isPart || store.entries.has(key));
+    return (
+      this.#isHere(key) && this.#copy.hasReadLease(clocks) && (!store.isPart || store.read(key) !== undefined)
+    );
   }
 
   /** Reports what a client would read from this replica now. */
   tick(step: ReadStep): void {
     const key = NEAR_KEYS[++this.#ticks % NEAR_KEYS.length] as string;
-    if (!this.isExact(key, step)) return;
-    step.report({ kind: 'read-began', id: OWN_READ, key });
-    step.report({ kind: 'read', id: OWN_READ, key, value: this.#store.entries.get(key), isUnderLease: true });
+    if (this.isExact(key, step)) reportRead(this.#store, key, step);
   }
 
   readHotKey(id: number, key: string, step: ReadStep): void {
     const { shard } = this.#copy;
     if (shard === undefined || !this.isExact(key, step)) return;
     step.mark('hot-read');
-    const value = this.#store.entries.get(key);
-    step.report({ kind: 'read', id, key, value, isUnderLease: true, copyOfEpoch: shard.epoch });
+    const copyOf = { shard: shard.id, epoch: shard.epoch };
+    step.report({ kind: 'read', id, key, value: this.#store.read(key), isUnderLease: true, copyOf });
   }
 }

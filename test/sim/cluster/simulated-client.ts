@@ -5,10 +5,14 @@
 import type { RandomSource } from '#layers/base';
 import type { NodeId } from '#layers/topology';
 import type { Effects, Host, HostClocks, Life, TrialSetup } from '../program.js';
+import { pick } from '../random-streams.js';
 import type { ClusterFact } from './facts.js';
 import { LoadClient, type LoadShape } from './load-client.js';
 import { type ClientQuestion, type Envelope, isAnswer, isNear } from './messages.js';
 import { NearReader } from './near/near-reader.js';
+import { FanOutClient, TAGS } from './resize/fan-out-client.js';
+import { Operator } from './resize/operator.js';
+import type { ResizeShape } from './resize/resize-experiment.js';
 import type { SourceDatabase } from './source-database.js';
 
 export interface ClientShape extends LoadShape {
@@ -22,6 +26,8 @@ export interface ClientShape extends LoadShape {
   readonly burstPercent: number;
   /** It also keeps values near. */
   readonly hasNear: boolean;
+  /** If this is set, the client also uses tags and fan-outs, and c1 adds and removes shards. */
+  readonly resize?: ResizeShape;
 }
 
 const PATIENCE_MS = 1_000;
@@ -49,6 +55,8 @@ export class SimulatedClient implements Life<Envelope, never, ClusterFact> {
   #giveUpAtMs = 0;
   readonly #loads: LoadClient;
   readonly #near: NearReader | undefined;
+  readonly #fanOuts: FanOutClient | undefined;
+  readonly #operator: Operator | undefined;
   #ids: number;
 
   constructor(host: Host<never>, { nodes }: TrialSetup, shape: ClientShape, source: SourceDatabase) {
@@ -61,12 +69,17 @@ export class SimulatedClient implements Life<Envelope, never, ClusterFact> {
     const nextId = (): number => ++this.#ids;
     this.#loads = new LoadClient(source, shape, this.#random, nodes, this.#life, nextId);
     if (shape.hasNear) this.#near = new NearReader(this.#life, nodes, nextId);
+    if (shape.resize === undefined) return;
+    this.#fanOuts = new FanOutClient(this.#life, this.#random, nodes, shape.resize, nextId);
+    if (host.id === 'c1') this.#operator = new Operator(this.#life, this.#random, nodes, shape.resize);
   }
 
   tick(clocks: HostClocks, effects: ClientEffects): void {
     const { monotonicMs } = clocks;
     this.#near?.tick(clocks, effects);
     this.#loads.tick(monotonicMs, effects);
+    this.#fanOuts?.tick(monotonicMs, effects);
+    this.#operator?.tick(monotonicMs, effects);
     if (this.#asked !== undefined && monotonicMs >= this.#giveUpAtMs) {
       // The outcome is unknown; a read is repeated elsewhere.
       this.#primaries.delete(this.#asked.key);
@@ -85,6 +98,7 @@ export class SimulatedClient implements Life<Envelope, never, ClusterFact> {
     if (!isAnswer(body)) return;
     if (body.id !== asked?.id) {
       this.#loads.receive(from, body, monotonicMs, effects);
+      this.#fanOuts?.receive(body, monotonicMs, effects);
       return;
     }
     switch (body.kind) {
@@ -155,7 +169,10 @@ export class SimulatedClient implements Life<Envelope, never, ClusterFact> {
   #change(id: number, key: string): Asked {
     const what = this.#random.below(100);
     if (what < 36) return { kind: 'client/delete', id, key };
-    return { kind: 'client/write', id, key, value: id, needsAll: what < 55 };
+    const write = { kind: 'client/write', id, key, value: id, needsAll: what < 55 } as const;
+    const { resize } = this.#shape;
+    const isTagged = resize !== undefined && this.#random.below(100) < resize.tagPercent;
+    return isTagged ? { ...write, tag: pick(this.#random, TAGS) } : write;
   }
 
   /** More writes to the same primary, without waiting for answers. */

@@ -11,6 +11,7 @@ import {
   ClusterAgent,
   GracefulStop,
   type History,
+  moveDefaults,
   PrimaryBalancer,
   type ReplicationMessage,
   ShardCopy,
@@ -19,6 +20,7 @@ import {
 import {
   firstTopology,
   isRefusal,
+  lifeNumber,
   type NodeId,
   type Topology,
   type TopologyNode,
@@ -30,9 +32,18 @@ import type { PreparedMessage } from '../supervisors.js';
 import type { ClusterFact } from './facts.js';
 import { MapStore, type Write } from './map-store.js';
 import { markOf } from './marks.js';
-import { type ClientAnswer, type Envelope, isAnswer, isNear, isQuestion, isReplication } from './messages.js';
+import {
+  type ClientAnswer,
+  type Envelope,
+  isAnswer,
+  isNear,
+  isQuestion,
+  isReplication,
+  type MoveBundle,
+} from './messages.js';
 import type { NearMessage } from './near/messages.js';
 import { NodeService, type ServiceStep } from './node-service.js';
+import type { ResizeShape } from './resize/resize-experiment.js';
 import { reportHeard, reportSaid, VoterFacts } from './voter-facts.js';
 
 export interface ClusterShape {
@@ -43,6 +54,8 @@ export interface ClusterShape {
   /** Whether a node that has lost its disk comes back at the same address. */
   readonly keepsAddress: boolean;
   readonly hasHotKeys: boolean;
+  /** This is set if an operator adds and removes shards. */
+  readonly resize?: ResizeShape;
 }
 
 /** These limits are small, so that replicas fall behind and a full sync takes several steps. */
@@ -98,7 +111,10 @@ export class SimulatedNode implements Life<Envelope, AgentState, ClusterFact> {
     shape: ClusterShape,
     effects: ClusterEffects,
   ) {
-    const { id, incarnation, disk, clocks, random } = host;
+    const { id, disk, clocks, random } = host;
+    const isOlder = lifeNumber(host.incarnation) === 1 && shape.resize?.olderNodes.includes(id) === true;
+    // The last two digits announce the features.
+    const incarnation = this.announcesFeatures(isOlder) ? host.incarnation : host.incarnation.slice(0, -2);
     this.#shape = shape;
     this.#nodes = nodes;
     this.#leaseMs = leaseMs;
@@ -127,8 +143,20 @@ export class SimulatedNode implements Life<Envelope, AgentState, ClusterFact> {
       backlogBytes: BACKLOG_BYTES,
       windowBytes: WINDOW_BYTES,
     });
-    const parts = { self: this.#self, agent: this.#agent, copy: this.#copy, store: this.#store };
-    this.#service = new NodeService({ ...parts, hasHotKeys: shape.hasHotKeys }, clocks);
+    this.#service = new NodeService(
+      {
+        self: this.#self,
+        life: `${id}-${incarnation}`,
+        agent: this.#agent,
+        copy: this.#copy,
+        store: this.#store,
+        hasHotKeys: shape.hasHotKeys,
+        isOlder,
+        moveOptions: shape.resize?.moveOptions ?? moveDefaults,
+        auditedKeys: shape.resize?.keys ?? [],
+      },
+      clocks,
+    );
   }
 
   tick(clocks: HostClocks, effects: ClusterEffects): void {
@@ -149,7 +177,7 @@ export class SimulatedNode implements Life<Envelope, AgentState, ClusterFact> {
     this.#unread = [];
     const read = (isOfClient: boolean): void => {
       for (const { from, envelope } of unread)
-        if (isReplication(envelope.body) !== isOfClient) this.receive(from, envelope, clocks, effects);
+        if (isOfStream(envelope.body) !== isOfClient) this.receive(from, envelope, clocks, effects);
     };
     this.#tickCopy(clocks, effects);
     read(true);
@@ -170,7 +198,7 @@ export class SimulatedNode implements Life<Envelope, AgentState, ClusterFact> {
 
   receive(from: NodeId, envelope: Envelope, clocks: HostClocks, effects: ClusterEffects): void {
     const { life, cluster, body } = envelope;
-    if (this.#hungAtMs !== undefined && (isQuestion(body) || isNear(body) || isReplication(body))) {
+    if (this.#hungAtMs !== undefined && (isQuestion(body) || isNear(body) || isOfStream(body))) {
       // Only the last request to attach counts.
       const isAttach = (one: Envelope): boolean => one.body.kind === 'replication/attach';
       if (isAttach(envelope))
@@ -187,7 +215,11 @@ export class SimulatedNode implements Life<Envelope, AgentState, ClusterFact> {
       const before = this.#copy.held;
       this.#copy.receive(sender, body, clocks, this.#copyOutbox(effects));
       this.#reportHas(before, effects);
-      this.#service.answerWaiting(this.#step(clocks, effects));
+      const step = this.#step(clocks, effects);
+      this.#service.answerWaiting(step);
+      this.#service.moves?.confirmed(step);
+    } else if (body.kind === 'move/bundle') {
+      this.#service.moves?.receive(sender, body, this.#step(clocks, effects));
     } else if (!isAnswer(body)) {
       reportHeard(from, body, this.#self, effects);
       this.#agent.receive(sender, cluster, body, clocks, this.#agentOutbox(effects));
@@ -204,6 +236,11 @@ export class SimulatedNode implements Life<Envelope, AgentState, ClusterFact> {
   persistFailed(number: number, clocks: HostClocks, effects: ClusterEffects): void {
     effects.report({ kind: 'not-kept' });
     this.#agent.persistFailed(number, clocks, this.#agentOutbox(effects));
+  }
+
+  /** A mutant lets an older release pass as this one, which disables every check of the features. */
+  protected announcesFeatures(isOlder: boolean): boolean {
+    return !isOlder;
   }
 
   #tickCopy(clocks: HostClocks, effects: ClusterEffects): void {
@@ -288,6 +325,7 @@ export class SimulatedNode implements Life<Envelope, AgentState, ClusterFact> {
       this.#news.push(topology);
       effects.report({ kind: 'committed', term: this.#agent.committedTerm, topology });
       if (topology.voters.join() !== topology.previousVoters.join()) effects.mark('joint');
+      for (const mark of this.#shape.resize?.log.marksFor(topology) ?? []) effects.mark(mark);
     }
     if (this.#hungAtMs !== undefined || this.#news.length === 0) return;
     const news = this.#news;
@@ -346,7 +384,9 @@ export class SimulatedNode implements Life<Envelope, AgentState, ClusterFact> {
       clocks,
       agentOutbox: this.#agentOutbox(effects),
       report: (fact) => effects.report(fact),
-      mark: (name) => effects.mark(name),
+      mark: (name, peer) => effects.mark(name, peer),
+      sendBundle: (node: NodeId, body: MoveBundle) =>
+        effects.send(node, { life: this.#self.incarnation, body }),
       say: (client: NodeId, answer: ClientAnswer) =>
         effects.send(client, { life: this.#self.incarnation, body: answer }),
       tell: (client: NodeId, body: NearMessage) =>
@@ -397,6 +437,11 @@ export class SimulatedNode implements Life<Envelope, AgentState, ClusterFact> {
       note: (what: string) => effects.note(what),
     };
   }
+}
+
+/** Returns whether the message travels on a replication connection, which the main thread reads. */
+function isOfStream(body: Envelope['body']): boolean {
+  return isReplication(body) || body.kind === 'move/bundle';
 }
 
 function zoneOf(id: NodeId, zones: number): string {

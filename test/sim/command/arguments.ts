@@ -1,11 +1,13 @@
 import { parseArgs } from 'node:util';
-import { FAULT_KINDS, type FaultKind } from '../index.js';
+import { FAULT_KINDS, type FaultKind, MOVE_MARK } from '../index.js';
 import { worldHelp, worldNamed, worldNames } from './experiments.js';
 
 export interface SimArguments {
   readonly world: string;
   readonly from: number;
   readonly seeds: number;
+  /** If set, the run ends once this many moves of slots have been committed during faults. */
+  readonly moves: number | undefined;
   readonly seconds: number;
   readonly processes: number;
   readonly mutants: readonly string[];
@@ -27,9 +29,11 @@ Exit code: 0 no violation, 1 a checker found a violation, 2 wrong options. See d
 
 Many seeds
   --seeds N         number of seeds (default 200; with --mutants 2000 for each at most)
+  --moves N         runs seeds of the world resize until N moves of slots have been committed
+                    during faults
   --from N          first seed (default 1)
-  --seconds N       simulated seconds for each seed (default 60). The last third, but at most
-                    15 s, has no faults
+  --seconds N       simulated seconds for each seed (default 60; 180 for resize). The last third,
+                    but at most 15 s (25 s for resize), has no faults
   --processes N     number of parallel processes (default 2)
   --world NAME      what to simulate (default ${worldNames[0]}):
 ${worldHelp.map((line) => `                      ${line}`).join('\n')}
@@ -59,6 +63,7 @@ Kinds of faults
 
 Examples
   npm run sim -- --seeds 2000
+  npm run sim -- --moves 10000
   npm run sim -- --world toy --seeds 2000 --mutant no-promise
   npm run sim -- --seed 17 --trace | grep -v -e ' tick' | less
 `;
@@ -69,10 +74,11 @@ export function readArguments(words: readonly string[]): SimArguments | 'help' {
     args: [...words],
     options: {
       help: { type: 'boolean', short: 'h', default: false },
-      world: { type: 'string', default: worldNames[0] },
+      world: { type: 'string' },
       from: { type: 'string', default: '1' },
       seeds: { type: 'string' },
-      seconds: { type: 'string', default: '60' },
+      moves: { type: 'string' },
+      seconds: { type: 'string' },
       processes: { type: 'string', default: '2' },
       mutant: { type: 'string', multiple: true, default: [] },
       mutants: { type: 'boolean', default: false },
@@ -87,7 +93,12 @@ export function readArguments(words: readonly string[]): SimArguments | 'help' {
     },
   });
   if (values.help) return 'help';
-  const world = worldNamed(values.world);
+  const countsMoves = values.moves !== undefined;
+  const world = worldNamed(values.world ?? (countsMoves ? 'resize' : worldNames[0]));
+  if (countsMoves && !world.marks.includes(MOVE_MARK))
+    throw new Error(`the world ${world.name} moves no slots: use --moves with --world resize`);
+  if (countsMoves && (values.seed !== undefined || values.mutants))
+    throw new Error('--moves chooses how many seeds to run: leave out --seed and --mutants');
   for (const name of values.mutant) {
     if (!Object.hasOwn(world.mutants, name)) {
       const names = Object.keys(world.mutants).join(', ');
@@ -106,8 +117,10 @@ export function readArguments(words: readonly string[]): SimArguments | 'help' {
   return {
     world: world.name,
     from: count('from', values.from, 0),
-    seeds: count('seeds', values.seeds ?? (values.mutants ? '2000' : '200'), 1),
-    seconds: count('seconds', values.seconds, 1),
+    // A seed has many moves on average, so the limit of one seed for each move only ends a run that makes no progress.
+    seeds: count('seeds', values.seeds ?? (values.mutants ? '2000' : (values.moves ?? '200')), 1),
+    moves: values.moves === undefined ? undefined : count('moves', values.moves, 1),
+    seconds: values.seconds === undefined ? world.lengthMs / 1000 : count('seconds', values.seconds, 1),
     processes: count('processes', values.processes, 1),
     mutants: values.mutant,
     nodes: values.nodes === undefined ? undefined : count('nodes', values.nodes, 1),

@@ -5,6 +5,7 @@ import {
   leaseToy,
   type Outcome,
   type RunOptions,
+  resizeExperiment,
   runSeed,
   type ShrunkRun,
   shrink,
@@ -14,6 +15,8 @@ import {
 export interface SimWorld {
   readonly name: string;
   readonly description: string;
+  /** The usual length of a run. */
+  readonly lengthMs: number;
   readonly mutants: Readonly<Record<string, { readonly rule: string }>>;
   readonly unnoticed: Readonly<Record<string, string>>;
   readonly marks: readonly string[];
@@ -22,10 +25,11 @@ export interface SimWorld {
 }
 
 function world<M, D, F>(experiment: Experiment<M, D, F>): SimWorld {
-  const { name, description, mutants, unnoticed = {}, marks } = experiment;
+  const { name, description, lengthMs = 60_000, mutants, unnoticed = {}, marks } = experiment;
   return {
     name,
     description,
+    lengthMs,
     mutants,
     unnoticed,
     marks,
@@ -34,7 +38,7 @@ function world<M, D, F>(experiment: Experiment<M, D, F>): SimWorld {
   };
 }
 
-const worlds: readonly SimWorld[] = [world(clusterExperiment), world(leaseToy)];
+const worlds: readonly SimWorld[] = [world(clusterExperiment), world(resizeExperiment), world(leaseToy)];
 
 export const worldNames: readonly string[] = worlds.map(({ name }) => name);
 

@@ -4,7 +4,7 @@ import { help, readArguments, type SimArguments } from './arguments.js';
 import { mutantsFoundBy, worldNamed } from './experiments.js';
 import { mutantSeeds, saveMutantSeeds } from './known-seeds.js';
 import { runMutants, runSeeds, type SeedsOptions } from './seeds.js';
-import { describeTally, type Tally } from './tally.js';
+import { describeTally, movesIn, type Tally } from './tally.js';
 
 const SHOWN_VIOLATIONS = 10;
 
@@ -71,7 +71,8 @@ async function runMany(args: SimArguments): Promise<number> {
   const world = worldNamed(args.world);
   const to = args.from + args.seeds;
   const without = args.mutants.length > 0 ? ` without ${args.mutants.join(', ')}` : '';
-  print(`${world.name}${without}: seeds ${args.from} to ${to - 1}, ${args.seconds} simulated seconds each`);
+  const end = args.moves === undefined ? `to ${to - 1}` : `and up until ${args.moves} moves`;
+  print(`${world.name}${without}: seeds ${args.from} ${end}, ${args.seconds} simulated seconds each`);
   const startMs = performance.now();
   const tally = await runSeeds(
     { from: args.from, to },
@@ -81,6 +82,14 @@ async function runMany(args: SimArguments): Promise<number> {
   );
   printLines(describeTally(tally, world.marks));
   print(`took ${((performance.now() - startMs) / 1000).toFixed(1)} s`);
+  if (args.moves !== undefined) {
+    const cpu = `${(tally.cpuMs / 1000).toFixed(1)} s of CPU time`;
+    print(`${movesIn(tally)} moves during faults, ${tally.violated} violations, ${cpu}`);
+    if (tally.violated === 0 && movesIn(tally) < args.moves) {
+      print(`FAILED: ${tally.seeds} seeds did not reach ${args.moves} moves`);
+      return 1;
+    }
+  }
   if (tally.violated === 0) {
     print('passed: no violation');
     return 0;
@@ -119,8 +128,8 @@ async function runMutantTable(args: SimArguments): Promise<number> {
 }
 
 function seedsOptions(args: SimArguments, endsWithViolation: boolean): SeedsOptions {
-  const { world, seconds, mutants, without, nodes, isTwice } = args;
-  return { world, lengthMs: seconds * 1000, mutants, without, nodes, isTwice, endsWithViolation };
+  const { world, seconds, mutants, without, nodes, isTwice, moves } = args;
+  return { world, lengthMs: seconds * 1000, mutants, without, nodes, isTwice, endsWithViolation, moves };
 }
 
 function describeOutcome({ seed, settings, simulatedMs, events, marks, faults }: Outcome): string[] {

@@ -4,7 +4,15 @@ import { fileURLToPath } from 'node:url';
 import type { FaultKind } from '../index.js';
 import { worldNamed } from './experiments.js';
 import { mutantSeeds } from './known-seeds.js';
-import { addOutcome, addTally, addViolation, emptyTally, type SeedViolation, type Tally } from './tally.js';
+import {
+  addOutcome,
+  addTally,
+  addViolation,
+  emptyTally,
+  movesIn,
+  type SeedViolation,
+  type Tally,
+} from './tally.js';
 
 const CHUNK_SEEDS = 10;
 const PROGRESS_EVERY_MS = 10_000;
@@ -19,6 +27,8 @@ export interface SeedsOptions {
   /** Runs each seed twice; the traces must be equal. */
   readonly isTwice: boolean;
   readonly endsWithViolation: boolean;
+  /** If set, no further seeds are started once this many moves of slots have been committed during faults. */
+  readonly moves?: number | undefined;
 }
 
 export interface SeedRange {
@@ -65,6 +75,7 @@ export async function runSeeds(
   let printedMs = performance.now();
   const take = (): WorkerQuestion | undefined => {
     if (next >= range.to || (options.endsWithViolation && sum.violated > 0)) return undefined;
+    if (options.moves !== undefined && movesIn(sum) >= options.moves) return undefined;
     const chunk = { from: next, to: Math.min(range.to, next + CHUNK_SEEDS) };
     next = chunk.to;
     return { chunk, options };
@@ -74,7 +85,11 @@ export async function runSeeds(
     if (performance.now() - printedMs < PROGRESS_EVERY_MS) return;
     printedMs = performance.now();
     const count = range.to - range.from;
-    print(`  ${sum.seeds} of ${options.isTwice ? 2 * count : count} seeds, ${sum.violated} violations`);
+    const progress =
+      options.moves === undefined
+        ? `${sum.seeds} of ${options.isTwice ? 2 * count : count} seeds`
+        : `${movesIn(sum)} of ${options.moves} moves`;
+    print(`  ${progress}, ${sum.violated} violations`);
   };
   await runAll(Math.min(processes, Math.ceil((range.to - range.from) / CHUNK_SEEDS)), take, done);
   sum.violations.sort((a, b) => a.seed - b.seed);

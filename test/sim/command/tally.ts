@@ -1,5 +1,5 @@
 /** The sums over many seeds, and each violation with its seed. */
-import type { Outcome, RunViolation } from '../index.js';
+import { MOVE_MARK, type Outcome, type RunViolation } from '../index.js';
 
 /** How many violations are kept. All are counted. */
 const MAX_VIOLATIONS = 100;
@@ -55,6 +55,11 @@ export function addTally(sum: Tally, part: Tally): void {
     sum.marks[name] = (sum.marks[name] ?? 0) + part.marks[name];
     sum.markSeeds[name] = (sum.markSeeds[name] ?? 0) + part.markSeeds[name];
   }
+}
+
+/** Returns how many moves of slots were committed during faults. */
+export function movesIn({ marks }: Tally): number {
+  return marks[MOVE_MARK] ?? 0;
 }
 
 /** `expected`: marks that are listed even if no seed reached them. */

@@ -1,6 +1,6 @@
 /**
  * When all faults, or all but one, have ended, every shard has a primary that accepts writes within BOUND_MS, and keeps
- * one.
+ * one. For a shard that is added later, this time starts when it is added.
  */
 import type { Topology } from '#layers/topology';
 import { type Checker, type Moment, Violation } from '../../checker.js';
@@ -16,6 +16,8 @@ export class AllWritable implements Checker<ClusterFact> {
   /** By shard, since #sinceMs. */
   readonly #firstMs = new Map<number, number>();
   readonly #lastMs = new Map<number, number>();
+  /** When each shard was added to the topology. */
+  readonly #addedMs = new Map<number, number>();
   readonly #nodes = new Set<string>();
   #newest: Topology | undefined;
   #sinceMs = Number.POSITIVE_INFINITY;
@@ -28,7 +30,7 @@ export class AllWritable implements Checker<ClusterFact> {
 
   onFact(fact: ClusterFact, { nowMs }: Moment): void {
     if (fact.kind === 'committed' && fact.topology.version > (this.#newest?.version ?? 0))
-      this.#newest = fact.topology;
+      this.#learn(fact.topology, nowMs);
     if (fact.kind !== 'holds' || !fact.mayWrite || nowMs < this.#sinceMs) return;
     if (!this.#firstMs.has(fact.shard)) this.#firstMs.set(fact.shard, nowMs);
     this.#lastMs.set(fact.shard, nowMs);
@@ -57,6 +59,15 @@ export class AllWritable implements Checker<ClusterFact> {
     this.#check(nowMs);
   }
 
+  #learn(topology: Topology, nowMs: number): void {
+    for (const { id } of topology.shards) {
+      if (this.#newest === undefined || this.#newest.shards.some((shard) => shard.id === id)) continue;
+      this.#addedMs.set(id, nowMs);
+      this.#firstMs.delete(id);
+    }
+    this.#newest = topology;
+  }
+
   #begin(nowMs: number, after: string): void {
     this.#sinceMs = nowMs;
     this.#after = after;
@@ -66,7 +77,9 @@ export class AllWritable implements Checker<ClusterFact> {
 
   #check(nowMs: number): void {
     for (const { id } of this.#newest?.shards ?? []) {
-      const afterMs = (this.#firstMs.get(id) ?? Number.POSITIVE_INFINITY) - this.#sinceMs;
+      const sinceMs = Math.max(this.#sinceMs, this.#addedMs.get(id) ?? 0);
+      if (!this.#firstMs.has(id) && sinceMs > this.#sinceMs && nowMs - sinceMs <= BOUND_MS) continue;
+      const afterMs = (this.#firstMs.get(id) ?? Number.POSITIVE_INFINITY) - sinceMs;
       if (afterMs > BOUND_MS)
         throw new Violation(`shard ${id} accepts writes only ${Math.round(afterMs)} ms after ${this.#after}`);
       const agoMs = nowMs - (this.#lastMs.get(id) ?? 0);

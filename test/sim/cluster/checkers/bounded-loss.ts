@@ -4,7 +4,7 @@
  * - nothing that the in-sync set acknowledged, unless the shard began empty because all copies were given up
  * - of writes that only the primary acknowledged, the last `maxUnreplicatedMs` on the clocks of their primaries,
  *   over all epochs together
- * - nothing after a planned hand-over
+ * - nothing after a planned hand-over, or after it has proposed to give slots away
  */
 import { type Checker, Violation } from '../../checker.js';
 import type { ClusterFact } from '../facts.js';
@@ -30,7 +30,8 @@ export class BoundedLoss implements Checker<ClusterFact> {
         this.#beganEpochs.set(id, Math.max(beganEpoch, this.#beganEpochs.get(id) ?? 0));
     } else if (fact.kind === 'acknowledged') {
       this.#acknowledged.set(placeOf(fact), fact.byAll);
-    } else if (fact.kind === 'hands-over') this.#handedOver.add(`${fact.shard} ${fact.epoch}`);
+    } else if (fact.kind === 'hands-over' || fact.kind === 'proposes-move')
+      this.#handedOver.add(`${fact.shard} ${fact.epoch}`);
     else if (fact.kind === 'took-over') this.#compare(fact);
     this.#histories.note(fact);
   }

@@ -14,9 +14,9 @@ function afterFailover(offset: number) {
     const of = { shard: 1, epoch, offset: at, key: 'k', value: at };
     see(nowMs, { kind: 'wrote', ...of, monotonicMs: 0 }, { kind: 'acknowledged', ...of, byAll: false });
   };
-  const read = (copyOfEpoch: number, value: number, nowMs = 2_000): void => {
+  const read = (epoch: number, value: number, nowMs = 2_000): void => {
     see(nowMs, { kind: 'read-began', id: 1, key: 'k' });
-    see(nowMs, { kind: 'read', id: 1, key: 'k', value, isUnderLease: true, copyOfEpoch });
+    see(nowMs, { kind: 'read', id: 1, key: 'k', value, isUnderLease: true, copyOf: { shard: 1, epoch } });
   };
   see(0, { kind: 'took-over', shard: 1, epoch: 1, from: { epoch: 0, offset: 0 }, part: undefined });
   for (const at of [1, 2, 3]) write(0, 1, at);

@@ -34,7 +34,7 @@ export class NoStaleFill implements Checker<ClusterFact> {
         break;
       }
       case 'wrote':
-        this.#changes.set(fact.key, (this.#changes.get(fact.key) ?? 0) + 1);
+        if (fact.cause === undefined) this.#changes.set(fact.key, (this.#changes.get(fact.key) ?? 0) + 1);
         break;
       case 'filled':
         this.#checkFill(fact);

@@ -3,10 +3,14 @@
  * value or a newer one.
  *
  * Values are unique and executed in one order. Keys may be missing after their shard began empty, or after a replica
- * that was too small for all of them was promoted.
+ * that was too small for all of them was promoted. A flush, the delete of a tag and a move may also drop values. The copies
+ * and sweeps of a move do not count as writes, so a value that moves keeps its place in the order.
  */
+import type { Topology } from '#layers/topology';
 import { type Checker, type Moment, Violation } from '../../checker.js';
 import type { ClusterFact } from '../facts.js';
+import { positionOf } from '../histories.js';
+import { ownerOf } from '../slot-of.js';
 
 interface KeyHistory {
   /** Of each value, and of the last delete. */
@@ -17,6 +21,8 @@ interface KeyHistory {
   floorIsDelete: boolean;
   /** When it was acknowledged. */
   floorMs: number;
+  /** When the shard that owned the key last lost data for one of the first two reasons. */
+  lostMs: number;
 }
 
 interface Read {
@@ -32,16 +38,15 @@ export class NothingReturns implements Checker<ClusterFact> {
   /** By shard, epoch, offset and key. A value has two places if its request was repeated. */
   readonly #places = new Map<string, number>();
   #place = 0;
-  /** By shard: when it last lost data for such a reason, and the epoch in which it began empty. */
-  readonly #lostSomeMs = new Map<number, number>();
+  /** By shard: the epoch in which it began empty. */
   readonly #began = new Map<number, number>();
-  readonly #shardOf = new Map<string, number>();
+  #newest: Topology | undefined;
 
   onFact(fact: ClusterFact, { nowMs }: Moment): void {
     switch (fact.kind) {
       case 'wrote': {
+        if (fact.cause !== undefined) break;
         const key = this.#key(fact.key);
-        this.#shardOf.set(fact.key, fact.shard);
         const place = ++this.#place;
         if (fact.value === undefined) key.lastDelete = place;
         else key.places.set(fact.value, place);
@@ -62,14 +67,18 @@ export class NothingReturns implements Checker<ClusterFact> {
         this.#places.set(positionOf(fact), place);
         break;
       }
+      case 'drops':
+        for (const key of fact.keys) this.#key(key).lastDelete = ++this.#place;
+        break;
       case 'took-over':
-        if (fact.part !== undefined) this.#lostSomeMs.set(fact.shard, nowMs);
+        if (fact.part !== undefined) this.#lose(fact.shard, nowMs);
         break;
       case 'committed':
+        if (fact.topology.version > (this.#newest?.version ?? 0)) this.#newest = fact.topology;
         for (const { id, beganEpoch } of fact.topology.shards) {
           if (beganEpoch <= (this.#began.get(id) ?? 1)) continue;
           this.#began.set(id, beganEpoch);
-          this.#lostSomeMs.set(id, nowMs);
+          this.#lose(id, nowMs);
         }
         break;
       case 'read-began': {
@@ -91,7 +100,7 @@ export class NothingReturns implements Checker<ClusterFact> {
     if (read === undefined || !isUnderLease) return;
     const key = this.#key(name);
     if (value === undefined) {
-      const mayBeLost = (this.#lostSomeMs.get(this.#shardOf.get(name) ?? 0) ?? -1) >= read.floorMs;
+      const mayBeLost = key.lostMs >= read.floorMs;
       if (read.floor === 0 || read.floorIsDelete || key.lastDelete > read.floor || mayBeLost) return;
       throw new Violation(`a read of ${name} found nothing, after a write of it was acknowledged by all`);
     }
@@ -102,16 +111,16 @@ export class NothingReturns implements Checker<ClusterFact> {
     throw new Violation(`a read of ${name} found ${value}, after ${what} of it was acknowledged by all`);
   }
 
+  #lose(shard: number, nowMs: number): void {
+    for (const [name, key] of this.#keys) if (ownerOf(this.#newest, name) === shard) key.lostMs = nowMs;
+  }
+
   #key(name: string): KeyHistory {
     let key = this.#keys.get(name);
     if (key === undefined) {
-      key = { places: new Map(), lastDelete: 0, floor: 0, floorIsDelete: false, floorMs: 0 };
+      key = { places: new Map(), lastDelete: 0, floor: 0, floorIsDelete: false, floorMs: 0, lostMs: -1 };
       this.#keys.set(name, key);
     }
     return key;
   }
-}
-
-function positionOf(fact: { shard: number; epoch: number; offset: number; key: string }): string {
-  return `${fact.shard} ${fact.epoch} ${fact.offset} ${fact.key}`;
 }

@@ -6,6 +6,7 @@ import type { History } from '#layers/cluster';
 import { type Checker, type Moment, Violation } from '../../checker.js';
 import type { ClusterFact } from '../facts.js';
 import { type BranchPart, type ExecutedWrite, Histories, writesAbove } from '../histories.js';
+import { applyWrite } from '../map-store.js';
 
 const NOTHING: History = { epoch: 0, offset: 0 };
 
@@ -68,10 +69,7 @@ function redoAll(entries: Map<string, number>, way: readonly BranchPart[]): void
 }
 
 function redo(entries: Map<string, number>, writes: readonly ExecutedWrite[]): void {
-  for (const { key, value } of writes) {
-    if (value === undefined) entries.delete(key);
-    else entries.set(key, value);
-  }
+  for (const write of writes) applyWrite(entries, write);
 }
 
 function wordsFor(

@@ -4,11 +4,14 @@
  */
 import { type Checker, type Moment, Violation } from '../../checker.js';
 import type { ClusterFact } from '../facts.js';
+import { positionOf } from '../histories.js';
 import { MAX_STALE_MS } from '../node-service.js';
 
 /** Clocks drift. */
 const SLOWEST = 1 / (1 - 0.05);
 const SLACK_MS = 50;
+/** MAX_STALE_MS in true time. */
+export const LONGEST_STALE_MS = MAX_STALE_MS * SLOWEST + SLACK_MS;
 
 interface KeyHistory {
   readonly places: Map<number, number>;
@@ -20,7 +23,7 @@ export class StaleReadsEnd implements Checker<ClusterFact> {
   readonly name = 'stale-reads-end';
   readonly #keys = new Map<string, KeyHistory>();
   readonly #began = new Map<number, number>();
-  /** By shard and offset. */
+  /** By shard, epoch, offset and key. */
   readonly #written = new Map<string, number>();
   #place = 0;
 
@@ -28,13 +31,18 @@ export class StaleReadsEnd implements Checker<ClusterFact> {
     switch (fact.kind) {
       case 'wrote': {
         const place = ++this.#place;
-        if (fact.value !== undefined) this.#key(fact.key).places.set(fact.value, place);
-        this.#written.set(`${fact.shard} ${fact.epoch} ${fact.offset}`, place);
+        // The copy that a move makes is as old as the original.
+        if (fact.value !== undefined && fact.cause === undefined)
+          this.#key(fact.key).places.set(fact.value, place);
+        this.#written.set(positionOf(fact), place);
         break;
       }
+      case 'deleted-nothing':
+        this.#written.set(positionOf(fact), ++this.#place);
+        break;
       case 'acknowledged': {
         const { floors } = this.#key(fact.key);
-        const place = this.#written.get(`${fact.shard} ${fact.epoch} ${fact.offset}`);
+        const place = this.#written.get(positionOf(fact));
         if (!fact.byAll || place === undefined || place <= (floors.at(-1)?.place ?? 0)) break;
         floors.push({ place, atMs: nowMs });
         break;
@@ -57,7 +65,7 @@ export class StaleReadsEnd implements Checker<ClusterFact> {
     const replaced = floors.find((floor) => floor.place > place);
     if (replaced === undefined) return;
     const oldMs = beganMs - replaced.atMs;
-    if (oldMs <= MAX_STALE_MS * SLOWEST + SLACK_MS) return;
+    if (oldMs <= LONGEST_STALE_MS) return;
     throw new Violation(`a read of ${key} finds ${value}, which was gone for ${Math.round(oldMs)} ms`);
   }
 

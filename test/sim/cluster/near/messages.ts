@@ -1,5 +1,6 @@
 /** What clients that keep values near exchange with nodes, over connections. */
 import type { NodeId } from '#layers/topology';
+import type { ShardEpoch } from '../facts.js';
 import type { Segment } from './reliable-stream.js';
 
 /** The keys that are kept near, and become hot. Other clients write them most. */
@@ -20,7 +21,7 @@ export type NearAnswer =
       readonly id: number;
       readonly key: string;
       readonly sentMs: number;
-      readonly epoch: number;
+      readonly copyOf: ShardEpoch;
       readonly value: number | undefined;
       /** It is as good as an answer of the primary under its write lease. */
       readonly isUnderLease: boolean;

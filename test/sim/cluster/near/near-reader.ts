@@ -13,7 +13,7 @@ import { MIN_NEAR_BYTES, NearCache } from '#src/client/near/near-cache.pure.js';
 import { KnownHotKeys } from '#src/client/routing/cluster/known-hot-keys.pure.js';
 import type { Effects, HostClocks } from '../../program.js';
 import { pick, textHash } from '../../random-streams.js';
-import type { ClusterFact } from '../facts.js';
+import type { ClusterFact, ShardEpoch } from '../facts.js';
 import type { Envelope } from '../messages.js';
 import { NEAR_KEYS, type NearAnswer, type NearMessage, type NearQuestion } from './messages.js';
 import { ReliableStream } from './reliable-stream.js';
@@ -47,7 +47,7 @@ export interface NearConnection {
 
 interface NearValue {
   readonly value: number;
-  readonly epoch: number;
+  readonly copyOf: ShardEpoch;
   readonly connection: NearConnection;
 }
 
@@ -160,7 +160,7 @@ export class NearReader {
     const id = this.#nextId();
     effects.mark('near-hit');
     effects.report({ kind: 'read-began', id, key });
-    effects.report({ kind: 'read', id, key, value: near.value, isUnderLease: true, copyOfEpoch: near.epoch });
+    effects.report({ kind: 'read', id, key, value: near.value, isUnderLease: true, copyOf: near.copyOf });
     return true;
   }
 
@@ -222,7 +222,7 @@ export class NearReader {
         connection.lease.pushed();
         return;
       case 'read': {
-        const { id, key, sentMs, epoch, value, isUnderLease, mayKeep, primary } = answer;
+        const { id, key, sentMs, copyOf, value, isUnderLease, mayKeep, primary } = answer;
         effects.report({ kind: 'read', id, key, value, isUnderLease });
         // A node that lost its disk has a longer id.
         const node = this.#nodes.indexOf(primary?.split('-')[0] ?? '');
@@ -230,7 +230,7 @@ export class NearReader {
         if (mayKeep) this.#hot.answered(connection.node, sentMs);
         if (value === undefined || !mayKeep) return;
         const untilMs = nowMs + this.#random.below(MAX_DECODE_MS);
-        this.#decoding.push({ key, value, epoch, connection, ticket: this.drawTicket(), untilMs });
+        this.#decoding.push({ key, value, copyOf, connection, ticket: this.drawTicket(), untilMs });
       }
     }
   }
@@ -238,9 +238,9 @@ export class NearReader {
   #endDecoding(nowMs: number): void {
     this.#decoding = this.#decoding.filter((one) => {
       if (nowMs < one.untilMs) return true;
-      const { key, value, epoch, connection, ticket } = one;
+      const { key, value, copyOf, connection, ticket } = one;
       const entry = {
-        handle: { value, epoch, connection },
+        handle: { value, copyOf, connection },
         valueBytes: 8,
         node: connection.node,
         freshUntilMs: Number.POSITIVE_INFINITY,

@@ -11,6 +11,7 @@ import { ReadLeases } from '#layers/cluster';
 import type { NodeId } from '#layers/topology';
 import type { HostClocks } from '../../program.js';
 import { textHash } from '../../random-streams.js';
+import { hasSlot } from '../map-store.js';
 import type { NearAnswer, NearMessage, NearQuestion } from './messages.js';
 import { ReliableStream } from './reliable-stream.js';
 
@@ -123,7 +124,7 @@ export class NodeTracking {
 
   /** For `isSettled`: what the reply to a change of the key waits for. `knownOnly`: not for leases of former epochs. */
   waitFor(key: string, knownOnly: boolean, { clocks }: TrackingStep): number {
-    return this.#leases.waitFor([key], this.now(clocks), knownOnly);
+    return this.#leases.waitFor(hasSlot(key) ? [key] : undefined, this.now(clocks), knownOnly);
   }
 
   isSettled(wait: number, { clocks }: TrackingStep): boolean {
@@ -160,8 +161,13 @@ export class NodeTracking {
 
   /** This node is primary at a new epoch. */
   begin(step: TrackingStep): void {
-    this.#leases.begin(this.now(step.clocks));
+    this.awaitFormerLeases(step);
     this.flush(step);
+  }
+
+  /** Clients and replicas may still hold read leases from another primary. */
+  awaitFormerLeases({ clocks }: TrackingStep): void {
+    this.#leases.begin(this.now(clocks));
   }
 
   protected flush(step: TrackingStep): void {

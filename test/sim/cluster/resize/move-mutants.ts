@@ -1,0 +1,188 @@
+/** The mutants of the rules for moving slots. The world `resize` runs them, and a seed detects each one. */
+import type { Topology, TopologyChange } from '#layers/topology';
+import { FanOut } from '#src/client/routing/cluster/fan-out.pure.js';
+import { IncomingMove } from '#src/cluster/move/incoming-move.js';
+import { isSameAttempt, type MoveAttempt } from '#src/cluster/move/messages.js';
+import { MoveSource } from '#src/cluster/move/move-source.js';
+import { MoveTarget } from '#src/cluster/move/move-target.js';
+import { OutgoingMove } from '#src/cluster/move/outgoing-move.js';
+import { SlotMover } from '#src/cluster/move/slot-mover.js';
+import { topologyKind } from '#src/cluster/topology-kind.js';
+import { always, type Mutants, mutant } from '../../mutants/mutants.js';
+import { hasSlot, type Write } from '../map-store.js';
+import { NodeService } from '../node-service.js';
+import { SimulatedNode } from '../simulated-node.js';
+import { FanOutClient } from './fan-out-client.js';
+import { MapMoveStore } from './map-move-store.js';
+import { NodeMoves } from './node-moves.js';
+
+type Apply = (change: TopologyChange) => Topology;
+
+/** The changes of the topology are functions, so their mutants wrap the method through which the register calls them. */
+function changing(wrong: (before: Topology, change: TopologyChange, apply: Apply) => Topology) {
+  const original = topologyKind.apply;
+  const apply: typeof original = (before, changes) => {
+    if (changes.length !== 1) return original(before, changes);
+    let refused: string | undefined;
+    const value = wrong(before, changes[0], (change) => {
+      const result = original(before, [change]);
+      refused = result.refused;
+      return result.value;
+    });
+    return refused === undefined ? { value, refused } : { value: before, refused };
+  };
+  return { prototype: Object.assign(Object.create(topologyKind) as object, { apply }) };
+}
+
+function withEpoch(topology: Topology, isChanged: (id: number) => boolean, epochs: object): Topology {
+  return {
+    ...topology,
+    shards: topology.shards.map((one) => (isChanged(one.id) ? { ...one, ...epochs } : one)),
+  };
+}
+
+/** The attempt that each target has accepted last. */
+const lastAttempts = new WeakMap<object, MoveAttempt>();
+/** True while a mover passes a flush on. */
+let isFlushing = false;
+
+/** These break src/cluster/move, src/topology and the client's `FanOut`. */
+export const productMoveMutants: Mutants = {
+  'move-without-pause': mutant(
+    'the source executes no writes while it hands slots over',
+    always(SlotMover, 'pausesWrites', false),
+  ),
+  'move-before-copied': mutant(
+    'the source proposes a move only when the target has everything',
+    always(OutgoingMove, 'hasTargetEverything', true),
+  ),
+  'move-before-replicated': mutant(
+    'the target confirms only what its in-sync set has',
+    always(IncomingMove, 'isReplicated', true),
+  ),
+  'move-over-gap': mutant('a missing batch ends the attempt', always(IncomingMove, 'isBehindGap', false)),
+  'old-attempt-returns': mutant(
+    'a target does not go back to an older attempt',
+    class extends MoveTarget<Write> {
+      protected override isNew(attempt: MoveAttempt) {
+        const last = lastAttempts.get(this);
+        lastAttempts.set(this, attempt);
+        return last === undefined || !isSameAttempt(last, attempt);
+      }
+    },
+  ),
+  'copy-before-clean': mutant(
+    'the source sends keys only when the target has swept',
+    always(OutgoingMove, 'isTargetClean', true),
+  ),
+  'no-sweep': mutant(
+    'a primary removes the keys of other slots',
+    always(MoveTarget, 'beginSweep', undefined),
+  ),
+  'copy-survives-source-flush': mutant(
+    'a flush of the source ends the attempt',
+    always(MoveSource, 'flushed', undefined),
+  ),
+  'copy-survives-target-flush': mutant(
+    'a flush of the target ends the attempt',
+    class extends SlotMover<Write> {
+      override flushed() {
+        isFlushing = true;
+        super.flushed();
+        isFlushing = false;
+      }
+    },
+    class extends MoveTarget<Write> {
+      override endIncoming() {
+        if (!isFlushing) super.endIncoming();
+      }
+    },
+  ),
+  'move-keeps-epoch': mutant(
+    'a move raises the epoch of its source',
+    changing((_, change, apply) =>
+      change.kind === 'move-slots'
+        ? withEpoch(apply(change), (id) => id === change.shard, { epoch: change.epoch })
+        : apply(change),
+    ),
+  ),
+  'any-target-epoch': mutant(
+    'a move is refused if its target has a new epoch',
+    changing(({ shards }, change, apply) => {
+      if (change.kind !== 'move-slots') return apply(change);
+      return apply({ ...change, targetEpoch: shards.find(({ id }) => id === change.target)?.epoch ?? 0 });
+    }),
+  ),
+  'new-shard-at-epoch-1': mutant(
+    'the epochs of a new shard start at the version of the topology',
+    changing((_, change, apply) =>
+      change.kind === 'add-shards'
+        ? withEpoch(apply(change), (id) => id >= change.firstId, { epoch: 1, beganEpoch: 1 })
+        : apply(change),
+    ),
+  ),
+  'fan-out-unchecked': mutant('a fan-out checks the topology afterwards', always(FanOut, 'counts', true)),
+  'fan-out-to-unaware-target': mutant(
+    'a reply to a fan-out counts only if the primary knew of its slots',
+    class extends FanOut {
+      override counts(...[reply, round, latest]: Parameters<FanOut['counts']>) {
+        return super.counts({ ...reply, versionBefore: round.slotsVersion }, round, latest);
+      }
+    },
+  ),
+};
+
+/** These break only the model of a node or client. */
+export const modelMoveMutants: Mutants = {
+  'move-keeps-lease': mutant(
+    'the source releases its write lease for a move',
+    always(NodeMoves, 'release', undefined),
+  ),
+  'gain-without-wait': mutant(
+    'a primary that gains slots waits for the read leases of the source',
+    always(NodeService, 'awaitSourceLeases', undefined),
+  ),
+  'foreign-keys-listed': mutant(
+    'a scan hides the keys of other slots',
+    class extends NodeService {
+      protected override isListed(key: string) {
+        return hasSlot(key);
+      }
+    },
+  ),
+  'tags-swept': mutant('the entries of tags are not swept', always(MapMoveStore, 'isSwept', true)),
+  'tags-copied': mutant('the entries of tags are not copied', always(MapMoveStore, 'isCopied', true)),
+  'tagged-values-copied': mutant(
+    'values with tags are not copied',
+    class extends MapMoveStore {
+      protected override exported(write: Write) {
+        return this.store.read(write.key) === undefined ? super.exported(write) : [write];
+      }
+
+      /** The value adopts the generation that its tag has in the target. */
+      protected override import(write: Write) {
+        const { tag, generation } = write;
+        if (tag !== undefined && !this.store.entries.has(tag)) super.import({ key: tag, value: generation });
+        super.import(tag === undefined ? write : { ...write, generation: this.store.read(tag) as number });
+      }
+    },
+  ),
+  'tagged-writes-skipped': mutant(
+    'the write of a value with a tag arrives as a delete',
+    class extends MapMoveStore {
+      protected override exported(write: Write) {
+        return write.tag === undefined ? [write] : [];
+      }
+    },
+  ),
+  'older-release-unnoticed': mutant(
+    'slots do not move while a member runs an older release',
+    always(SimulatedNode, 'announcesFeatures', true),
+  ),
+  'clear-without-barrier': mutant(
+    'a clear waits for the deletes of other clients whose keys its scan has missed',
+    always(FanOutClient, 'endsWithBarrier', false),
+  ),
+};
+
+export const moveMutants: Mutants = { ...productMoveMutants, ...modelMoveMutants };
