@@ -124,7 +124,8 @@ function shardWords(before: Shard | undefined, shard: Shard): string {
   else if (before.epoch !== shard.epoch) words.push(`epoch ${before.epoch} -> ${shard.epoch}`);
   words.push(...replicaWords(before, shard));
   if (before.weight !== shard.weight) words.push(`weight ${before.weight} -> ${shard.weight}`);
-  if (!isEqualData(before.vnodes, shard.vnodes)) words.push(`${shard.vnodes.length} vnodes`);
+  if (!isEqualData(before.vnodes, shard.vnodes))
+    words.push(shard.vnodes.length === 0 ? 'will be removed' : 'has a new plan for its slots');
   return words.join(', ');
 }
 

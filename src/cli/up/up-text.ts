@@ -154,7 +154,8 @@ function table({ summary, rates, pids }: UpFacts, width: number, paint: Paint): 
     paint.dim(cut(lineOf(head), width)),
     ...rows.map((row, i) => {
       const line = cut(lineOf(row), width);
-      return summary.shards[i]?.writes === 'yes' ? line : paint.bad(line);
+      const writes = summary.shards[i]?.writes;
+      return writes === 'yes' || writes === 'paused' ? line : paint.bad(line);
     }),
   ];
 }
