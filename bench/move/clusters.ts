@@ -96,11 +96,7 @@ export async function startValkey(
 
 /** Returns the slots of which this node is the primary, according to the node itself. */
 export async function slotsOf(port: number): Promise<SlotRange[]> {
-  return slotsIn(await call(port, 'CLUSTER', 'SLOTS'), port);
-}
-
-/** Returns the slots of a primary in a reply of CLUSTER SLOTS. */
-export function slotsIn(reply: AdminReply, port: number): SlotRange[] {
+  const reply = await call(port, 'CLUSTER', 'SLOTS');
   const ranges = reply as [first: number, last: number, primary: [host: string, port: number]][];
   return ranges.filter(([, , primary]) => primary[1] === port).map(([first, last]) => [first, last]);
 }

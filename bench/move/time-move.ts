@@ -8,7 +8,7 @@ import { eventually } from '../../test/harness/eventually.js';
 import { AdminClient, waitForInfo } from '../load/admin-client.js';
 import { fillKeys } from '../load/closed-loop.js';
 import { childrenCpuMs, cpuMs } from '../proc.js';
-import { type GrowingCluster, type SlotRange, slotsIn } from './clusters.js';
+import { type GrowingCluster, type SlotRange, slotsOf } from './clusters.js';
 
 export interface Data {
   readonly keys: number;
@@ -30,7 +30,7 @@ export interface TimedMove {
 const FIRST_BYTES = 512 * 1024;
 const DEADLINE_MS = 600_000;
 const POLL = { timeoutMs: DEADLINE_MS, intervalMs: 10 } as const;
-/** CLUSTER SLOTS costs the target more than INFO does. */
+/** The checks during a move take CPU time from it, so they are less frequent. */
 const SLOW_POLL = { timeoutMs: DEADLINE_MS, intervalMs: 25 } as const;
 
 export async function timeMove(
@@ -74,11 +74,10 @@ export async function timeMove(
     await eventually(hasStarted, 'the move starts', POLL);
 
     const pings = new Pings(source);
-    let ranges: SlotRange[] = [];
     const ownsSlots = async (): Promise<boolean> => {
       pings.send();
-      ranges = slotsIn(await target.call('CLUSTER', 'SLOTS'), targetPort);
-      return ranges.length > 0;
+      // The size is the number of shards that own slots.
+      return /^cluster_size:2\b/m.test(String(await target.call('CLUSTER', 'INFO')));
     };
     await eventually(ownsSlots, 'the new shard owns its slots', SLOW_POLL);
     const movedKeys = await keyCount(target);
@@ -87,12 +86,12 @@ export async function timeMove(
       'replicas have the keys',
       POLL,
     );
-    const seconds = (performance.now() - start.ms) / 1000;
+    const end = now();
     return {
-      ranges,
+      ranges: await slotsOf(targetPort),
       movedKeys,
-      seconds,
-      cpuSeconds: cpuSeconds() - start.cpuSeconds,
+      seconds: (end.ms - start.ms) / 1000,
+      cpuSeconds: end.cpuSeconds - start.cpuSeconds,
       longestPingMs: pings.longestMs,
     };
   } finally {

@@ -1,4 +1,6 @@
-/** Received chunks as one sequence of bytes. Each byte is copied at most once. */
+import { freeBuffers } from './free-buffers.js';
+
+/** Received chunks as one sequence of bytes. It takes the chunks over, and copies each byte at most once. */
 export class ChunkQueue {
   length = 0;
   readonly #chunks: Buffer[] = [];
@@ -31,13 +33,15 @@ export class ChunkQueue {
     return first.subarray(0, bytes);
   }
 
-  /** Fills `target` with the first bytes and removes them. */
+  /** Fills `target` with the first bytes and removes them. The chunks that held them may be freed. */
   takeInto<T extends Uint8Array>(target: T): T {
+    const parts = this.takeParts(target.length);
     let filled = 0;
-    for (const part of this.takeParts(target.length)) {
+    for (const part of parts) {
       target.set(part, filled);
       filled += part.length;
     }
+    freeBuffers(parts);
     return target;
   }
 
