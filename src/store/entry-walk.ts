@@ -2,7 +2,7 @@
  * Visits all entries of database 0 in the order of their last use, so that a copy evicts in the same order.
  *
  *   1  the list of uses, from the oldest entry to the one that was the newest when the walk began
- *   2  the index, for the entries that were used since then, which are marked
+ *   2  the index, for the entries that were used since then, which are marked; skipped if there are none
  *
  * An entry that exists during the whole walk is visited once or twice, one that is added meanwhile perhaps not. The walk
  * ends even if entries are used all the time. The store may change between two calls of `next`. A mark that another walk
@@ -55,7 +55,8 @@ export class EntryWalk {
   #visitNext(visit: (ref: Ref) => boolean): boolean {
     const ref = this.#byUse.next;
     if (ref === 0) {
-      this.#cursor = 0;
+      if (this.#byUse.hasMarks) this.#cursor = 0;
+      else this.end();
       return true;
     }
     this.#live.entries.recency.advance(this.#byUse);

@@ -24,6 +24,8 @@ import { MARKED, NEWER, OLDER, type Ref, STATE, USED_IN_WALK } from './layout.js
 export interface LruWalk {
   next: Ref;
   last: Ref;
+  /** Whether an entry has been marked since the walk began. */
+  hasMarks: boolean;
 }
 
 export class LruEvictionOrder {
@@ -70,7 +72,9 @@ export class LruEvictionOrder {
     const at = this.#arena.wordAt(ref);
     this.#unlink(ref, words, at);
     this.#addFirst(ref, words, at);
-    if (this.#walks.length > 0) words[at + STATE] |= USED_IN_WALK;
+    if (this.#walks.length === 0) return;
+    words[at + STATE] |= USED_IN_WALK;
+    for (const walk of this.#walks) walk.hasMarks = true;
   }
 
   /** Moves the newest entry to the old end, where it is the newest of the cold entries. */
@@ -122,7 +126,7 @@ export class LruEvictionOrder {
   }
 
   beginWalk(): LruWalk {
-    const walk = { next: this.oldest, last: this.newest };
+    const walk = { next: this.oldest, last: this.newest, hasMarks: false };
     this.#walks.push(walk);
     return walk;
   }

@@ -24,6 +24,7 @@ import {
 } from '../../cluster/index.js';
 import type { NodeId, NodeLife, SlotSpan, Topology, TopologyNode } from '../../topology/index.js';
 import { BusError } from '../bus/bus-error.js';
+import { freeBuffers } from '../bus/free-buffers.js';
 import type { Publication } from '../pubsub/publication-codec.js';
 import { Publications, type PublicationsNode } from '../pubsub/publications.js';
 import type { ClusterMember, Follower, MemberListener } from './cluster-member.js';
@@ -31,7 +32,6 @@ import { decodeMove, isMoveMessage } from './move/move-codec.js';
 import { MoveHost, type MoveHostNode } from './move/move-host.js';
 import { type EffectGroup, groupBytes, groupMemory, releaseGroup } from './replication/effects.js';
 import { FlushScheduler } from './replication/flush-scheduler.js';
-import { freeMessage } from './replication/free-message.js';
 import { RefusalLog } from './replication/refusal-log.js';
 import { encodeToSend, ReplicationDecoder } from './replication/replication-codec.js';
 import { backlogBudget, ShardStore, type ShardStoreNode } from './replication/shard-store.js';
@@ -115,7 +115,7 @@ export class ShardHost implements ClusterMember {
     agent.onReplication = (from, bytes) => {
       this.#receive(from, bytes);
       // Writes that stay in the backlog have been copied, and everything else has been applied.
-      freeMessage(bytes);
+      freeBuffers([bytes]);
     };
     agent.onReplicationProgress = (from) => this.copy.arriving(from, this.#clocks());
     this.#publications = new Publications(node, agent.log, (to, batch) => agent.sendPublications(to, batch));
