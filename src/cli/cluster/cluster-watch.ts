@@ -71,9 +71,9 @@ export class ClusterWatch {
     return true;
   }
 
-  /** Sends a command to the node that has answered last. Rejects like `ask`. */
-  async send(words: readonly string[]): Promise<void> {
-    const client = await connectToNode(this.#asked);
+  /** Sends a command to the node at `address`, or else to the one that has answered last. Rejects like `ask`. */
+  async send(words: readonly string[], address?: string): Promise<void> {
+    const client = await connectToNode(address === undefined ? this.#asked : this.#nodeAt(address));
     try {
       await ask(client, words, REPLY_MS);
     } finally {
@@ -96,10 +96,11 @@ export class ClusterWatch {
   /** The nodes that answered last time come first. */
   #candidates(): AskedNode[] {
     const reports = this.view.nodes.toSorted((a, b) => Number(!a.status) - Number(!b.status));
-    const places = reports.flatMap(({ address }) => splitAddress(address) ?? []);
-    return [
-      this.#asked,
-      ...places.map(({ host, port }) => ({ ...this.#asked, host: reachableHost(host), port })),
-    ];
+    return [this.#asked, ...reports.map(({ address }) => this.#nodeAt(address))];
+  }
+
+  #nodeAt(address: string): AskedNode {
+    const { host, port } = splitAddress(address) ?? this.#asked;
+    return { ...this.#asked, host: reachableHost(host), port };
   }
 }

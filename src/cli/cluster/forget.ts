@@ -38,6 +38,10 @@ export async function prepareForget(
 ): Promise<PreparedForget | Refusal> {
   const watch = await ClusterWatch.start(asked);
   if (isRefusal(watch)) return watch;
+  if (capableNode(watch.view) === undefined)
+    return {
+      refused: 'All nodes that answer run an older release of Nuthatch. Upgrade at least one of them first.',
+    };
   const chosen = new Map<NodeId, TopologyNode>();
   for (const name of names) {
     const nodes = await silentNodes(watch, name);
@@ -90,6 +94,12 @@ async function silentNodes(
   };
 }
 
+/** Returns the address of a node that knows CLUSTER REMOVENODE, and if possible the current topology. */
+function capableNode({ nodes, topology }: ClusterView): string | undefined {
+  const capable = nodes.filter(({ status }) => status?.features.includes('slot-moves'));
+  return (capable.find(({ status }) => status?.version === topology?.version) ?? capable.at(0))?.address;
+}
+
 function isAlive({ nodes }: ClusterView, id: NodeId): boolean {
   return nodes.some(({ status }) =>
     status?.members.some(({ node, state }) => node === id && (state === 'alive' || state === 'suspect')),
@@ -100,7 +110,7 @@ function isAlive({ nodes }: ClusterView, id: NodeId): boolean {
 export async function forget(watch: ClusterWatch, id: NodeId): Promise<void> {
   for (let sent = 1; watch.topology.nodes.some(({ node }) => node === id); sent++) {
     try {
-      await watch.send(['CLUSTER', 'REMOVENODE', id]);
+      await watch.send(['CLUSTER', 'REMOVENODE', id], capableNode(watch.view));
       return;
     } catch (error) {
       if (!isExpected(error) || sent === MAX_REQUESTS) throw error;

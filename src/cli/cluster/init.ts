@@ -149,7 +149,7 @@ interface Found {
   readonly candidate: Candidate;
 }
 
-/** Asks the listed nodes for their status. Each is followed by the unlisted nodes that were started together with it. */
+/** Fetches the status of the listed nodes, each followed by the unlisted nodes that were started together with it. */
 async function withWholeMachines(nodes: readonly NodeAddress[], access: Access): Promise<Found[]> {
   const candidates = await Promise.all(nodes.map((node) => candidateAt(node, access)));
   // These are the announced addresses, since the user may have several names for one machine.

@@ -25,7 +25,7 @@ import { listed, rangesText, shardsAre, shardsNamed, slotsCounted } from './word
 
 const MAX_MOVES_SHOWN = 12;
 const BAR_WIDTH = 16;
-/** Without a terminal, a line is printed whenever the step or the reason for waiting changes, and at least this often. */
+/** Without a terminal, a line is printed when the step or the reason for waiting changes, and at least this often. */
 const LINE_EVERY_MS = 5_000;
 /** A fault that lasts this long is explained with its remedy. Shorter ones are ordinary failovers. */
 const EXPLAIN_AFTER_MS = 5_000;

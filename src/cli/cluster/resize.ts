@@ -75,7 +75,7 @@ export async function carryOut(
   return undefined;
 }
 
-/** Returns whether the request has taken effect. If its outcome is lost, the topology shows whether to send it again. */
+/** Returns whether the request has taken effect. If its outcome is lost, the topology shows whether to resend it. */
 async function request(watch: ClusterWatch, plan: ResizePlan): Promise<boolean> {
   const { version } = watch.topology;
   const words = [

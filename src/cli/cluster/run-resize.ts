@@ -1,6 +1,6 @@
 /**
- * Runs `add-shard`, `remove-shard` and `forget`. They print their plan and their progress while they work. With `--json`,
- * that text goes to standard error, so that standard output has only the result.
+ * Runs `add-shard`, `remove-shard` and `forget`. They print their plan and their progress while they work. With
+ * `--json`, that text goes to standard error, so that standard output has only the result.
  */
 import { constants } from 'node:os';
 import { isRefusal, MAX_SHARD_ID, MAX_SHARDS } from '../../topology/index.js';
