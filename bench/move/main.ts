@@ -13,7 +13,7 @@ export { help, parseOptions } from './options.js';
 const MIB = 2 ** 20;
 /** The first version of Valkey that has CLUSTER MIGRATESLOTS. */
 const FIRST_VALKEY = 9;
-/** The memory limit allows this much for each key besides its bytes, and then half as much again, so nothing is evicted. */
+/** The memory limit allows this much for each key besides its bytes, plus half of the total, so nothing is evicted. */
 const ENTRY_BYTES = 64;
 const SPARE_BYTES = 512 * MIB;
 

@@ -314,7 +314,7 @@ export class PrimaryStream<W> {
     }
   }
 
-  /** Slices have a window of their own, so that new writes, and the clients behind them, need not wait for a full sync. */
+  /** Slices have a window of their own, so that new writes and their clients need not wait for a full sync. */
   #hasRoom({ sentOffset, underWayBytes, underWaySliceBytes }: ReplicaSession<W>): boolean {
     if (sentOffset === this.offset) return underWayBytes < this.#slicesWindowBytes;
     return underWayBytes - Math.min(underWaySliceBytes, this.#slicesWindowBytes) < this.#windowBytes;

@@ -3,7 +3,7 @@
  * that hears nothing closes, so no half-open connection remains.
  *
  * Released nodes do not know BULK frames, and refuse unknown fields in the handshake. But they ignore the body of an
- * ALIVE frame, so a side that reads BULK frames offers that in such a body. Until an offer arrives, BYTES frames are sent.
+ * ALIVE frame, so a side that reads BULK frames offers that in such a body. Without an offer, BYTES frames are sent.
  */
 import type { Socket } from 'node:net';
 import { BusError } from './bus-error.js';
