@@ -5,8 +5,8 @@
  * node has its own process group, so that Ctrl-C reaches only this process, which then stops all nodes.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
-import { reportExitOf } from '../exit-notices.js';
 import { type Assignment, type NodeMessage, SUPERVISED_FLAG, type SupervisorMessage } from './messages.js';
+import { reportExitOf } from './report-exit.js';
 
 const MAX_LINE = 16 * 1024;
 

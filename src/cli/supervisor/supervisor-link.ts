@@ -1,8 +1,8 @@
 /** A node's end of the channel to its supervisor. See messages.ts for what the two exchange. */
 import type { RunningNode } from '../../server/index.js';
-import { informSupervisor } from '../exit-notices.js';
 import { hasOtherNodes } from '../start/other-machines.js';
 import type { Assignment, NodeMessage, SupervisorMessage } from './messages.js';
+import { informSupervisor } from './report-exit.js';
 
 export class SupervisorLink {
   /** Resolves with the reason when the supervisor asks the node to stop, or has exited. */

@@ -9,7 +9,7 @@ import {
   type RunningNode,
   type SendableExitNotice,
   sendExitNotice,
-} from '../server/index.js';
+} from '../../server/index.js';
 
 interface PreparedMessage {
   readonly kind: 'exit-notice';
