@@ -8,6 +8,7 @@ import { awaitedCommand, type Command, command } from './command-base.js';
 import * as model from './key-model.js';
 import { KEYS, SHORT_TTL_MS } from './options.js';
 import { readCommands, readOften } from './read-commands.js';
+import { resize } from './resize-command.js';
 import type { World } from './world.js';
 import { writeCommands } from './write-commands.js';
 
@@ -65,6 +66,8 @@ const dropConnections = awaitedCommand('drop the connections', (world) => {
 });
 
 const fillServer = awaitedCommand('fill the server', async (world) => {
+  // A copy that is evicted at the target of a move would go missing only later.
+  await world.finishResize();
   const start = world.tick();
   if (world.engine.isRedis) world.isDisturbed = world.wasFull = true;
   await world.engine.fill();
@@ -110,4 +113,9 @@ export const anyCommand: fc.Arbitrary<Command> = fc.oneof(
   { arbitrary: dropConnections, weight: 1 },
   { arbitrary: fillServer, weight: 1 },
   { arbitrary: makeRoom, weight: 3 },
+);
+
+export const anyCommandOrResize: fc.Arbitrary<Command> = fc.oneof(
+  { arbitrary: anyCommand, weight: 9 },
+  { arbitrary: resize, weight: 1 },
 );

@@ -8,11 +8,13 @@ import { eventually, succeeds } from '../harness/eventually.js';
 import { RedisCluster } from '../harness/redis-cluster.js';
 import { startServerlessProxy } from '../harness/serverless-proxy.js';
 import { startNuthatch, startRedis, type TestServer } from '../harness/servers.js';
+import type { Resizer } from './resizing-engine.js';
 
 const MIB = 2 ** 20;
 /** No engine accepts a value of this size. */
 export const OVERSIZED_BYTES = 1.25 * MIB;
 const NODE_BYTES = 16 * MIB;
+export const CLUSTER_NODES = { maxMemoryBytes: NODE_BYTES, node: { maxBulkBytes: MIB } };
 export const KEY_PREFIX = 'client:';
 
 export interface ModelEngine {
@@ -21,6 +23,8 @@ export interface ModelEngine {
   readonly usesExistingClient: boolean;
   /** The options that connect one of the two caches. Only an existing client can have a `keyPrefix`. */
   storage(cache: number, hasKeyPrefix: boolean): { options: CacheOptions; keyPrefix: string };
+  /** Present only if the engine can add and remove shards. */
+  readonly resizer?: Resizer;
   /** Deletes all keys. */
   reset(): Promise<void>;
   flushScripts(): Promise<void>;
@@ -62,15 +66,14 @@ export async function nodeEngine(count = 1): Promise<ModelEngine> {
 }
 
 export async function clusterEngine(): Promise<ModelEngine> {
-  const node = { maxBulkBytes: MIB };
-  const cluster = await startTestCluster({ shards: 3, replicas: 0, maxMemoryBytes: NODE_BYTES, node });
+  const cluster = await startTestCluster({ ...CLUSTER_NODES, shards: 3, replicas: 0 });
   return nuthatchEngine(
     cluster.urls.map((url) => Number(new URL(url).port)),
     () => cluster.stop(),
   );
 }
 
-function nuthatchEngine(ports: readonly number[], stop: () => Promise<void>): ModelEngine {
+export function nuthatchEngine(ports: readonly number[], stop: () => Promise<void>): ModelEngine {
   const options = { nodes: ports.map(urlOf) };
   return {
     isRedis: false,
@@ -162,7 +165,7 @@ async function untilConnected(redis: ExistingClient): Promise<void> {
   await cache.close();
 }
 
-async function callAll(ports: readonly number[], ...command: string[]): Promise<void> {
+export async function callAll(ports: readonly number[], ...command: string[]): Promise<void> {
   const call = async (port: number): Promise<void> => {
     const connection = await RawConnection.open(port);
     const reply = await connection.call(...command);

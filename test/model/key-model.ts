@@ -55,6 +55,8 @@ export const clockAdvances: Step = (state) => {
 
 export const evicts: Step = (state) => [{ ...state, entry: undefined }];
 
+export const dropsTagged: Step = (state) => (state.entry?.tags.length ? evicts(state) : [state]);
+
 export function stores(entry: Entry | undefined): Step {
   return () => [{ entry, loads: [] }];
 }

@@ -7,6 +7,7 @@
  * 3. The calls of one cache on one key take effect in the order in which they were made.
  * 4. All engines give the same results, except for the documented differences.
  * 5. No failure is silent, and nothing fails while the servers are healthy.
+ * 6. All of this also holds while slots move (resize-command.ts).
  *
  * MODEL_RUNS sets the number of sequences, and MODEL_SEED the seed.
  */
@@ -27,20 +28,26 @@ const DEFAULT_SEED = 1;
 /** After a failure, a simpler sequence is searched for this long. */
 const SHRINK_MS = 20_000;
 
-/** A command shrinks to undefined, which is left out. */
-const sequences = fc.array(fc.option(anyCommand, { nil: undefined, freq: 2 ** 30 }), {
-  minLength: COMMANDS,
-  maxLength: COMMANDS,
-});
+export interface Sequences {
+  readonly commands: fc.Arbitrary<Command>;
+  /** This is added to the seed, so that similar engines get different sequences. */
+  readonly seedOffset: number;
+}
 
 export function testModel(
   name: string,
   start: () => Promise<ModelEngine>,
   runs: number,
   skip: string | false = false,
+  { commands, seedOffset }: Sequences = { commands: anyCommand, seedOffset: 0 },
 ): Promise<void> {
   const numRuns = Number(process.env['MODEL_RUNS'] ?? runs);
-  const seed = Number(process.env['MODEL_SEED'] ?? DEFAULT_SEED);
+  const seed = Number(process.env['MODEL_SEED'] ?? DEFAULT_SEED) + seedOffset;
+  // A command shrinks to undefined, which is left out.
+  const sequences = fc.array(fc.option(commands, { nil: undefined, freq: 2 ** 30 }), {
+    minLength: COMMANDS,
+    maxLength: COMMANDS,
+  });
   return test(`${name}: ${numRuns} sequences of ${COMMANDS} commands agree with the model`, {
     skip,
   }, async () => {
@@ -48,8 +55,8 @@ export function testModel(
     let failedMs = Number.POSITIVE_INFINITY;
     const property = fc.asyncProperty(setups, sequences, async (setup, drawn) => {
       if (performance.now() > failedMs + SHRINK_MS) return;
-      const commands = drawn.filter((command) => command !== undefined);
-      await runSequence(engine, urlOf(region.port), setup, commands).catch((error) => {
+      const sequence = drawn.filter((command) => command !== undefined);
+      await runSequence(engine, urlOf(region.port), setup, sequence).catch((error) => {
         failedMs = Math.min(failedMs, performance.now());
         throw error;
       });
@@ -75,6 +82,7 @@ export async function runSequence(
   try {
     await Promise.all([world.open(0), world.open(1)]);
     await fc.asyncModelRun(() => ({ model: {}, real: world }), commands);
+    await world.finishResize();
     await world.settle();
     const views = [world.view(0, 0), world.view(1, 0)];
     await Promise.all(

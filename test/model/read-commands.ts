@@ -179,7 +179,9 @@ class Loads {
       step: (state) => {
         // Redis cannot tell a change of a tag just before a load from one just after its start.
         const hasRecentTag = world.engine.isRedis && world.tagChanges > 0 && Boolean(entry?.tags.length);
-        const mayBeDropped = isUncertain() || hasRecentTag || this.#storing.kind === 'oversized';
+        const mayBeVoided = world.wasResizing({ start: call.start, end: operation.end });
+        const mayBeDropped =
+          isUncertain() || hasRecentTag || mayBeVoided || this.#storing.kind === 'oversized';
         const dropped = isFailing || mayBeDropped ? [...model.abandonsLoad(load)(state)] : [];
         if (world.wasFull && state.entry?.isStale) dropped.push(...dropped.flatMap(model.evicts));
         // A load without a value deletes the stale entry in two steps, between which another cache may write.

@@ -8,6 +8,11 @@ import type { Entry, Value } from './key-model.js';
 import { KEYS, nearModes, PARTS, type Setup, SMALL_LIMITS, type Storing, serializers } from './options.js';
 
 const HOUR = '1h';
+/**
+ * One attempt to invalidate gives up after about a second. On a busy machine, a write pause can last longer than that. The
+ * cache then reports a failure and retries, as it does when a connection is dropped.
+ */
+const LONG_PAUSE_MS = 900;
 const PADDING = 'x'.repeat(OVERSIZED_BYTES);
 
 /** One call of a method. */
@@ -15,6 +20,7 @@ export interface Call {
   readonly cache: number;
   readonly start: number;
   end: number;
+  readonly startMs: number;
   /** The cache has reported a failure during the call, or was retrying an invalidation. */
   isTroubled: boolean;
   /** The same, including the time after the call in which a load stores its value. */
@@ -43,7 +49,7 @@ export class World {
   readonly failedKeys = new Set<string>();
   /** What the other region must have been told to delete, and to expire. */
   readonly invalidated = { keys: new Set<string>(), tags: new Set<string>() };
-  /** Whether a connection was dropped or a server was full. Only then may operations fail. */
+  /** Whether a connection was dropped, a server was full, or a write pause was very long. Only then may operations fail. */
   isDisturbed = false;
   /** The keys that a `set` was called for with a value that is too large. */
   readonly oversizedKeys = new Set<string>();
@@ -56,6 +62,8 @@ export class World {
   readonly #running = new Set<Promise<void>>();
   /** Operations that take effect in the background, at the latest when the caches have settled. */
   readonly #unsettled: Operation[] = [];
+  readonly #resizes: { readonly start: number; end: number }[] = [];
+  #resizing: Promise<void> | undefined;
   readonly #problems: unknown[] = [];
   #ticks = 0;
   #ids = 0;
@@ -95,7 +103,10 @@ export class World {
       for (const call of this.#calls) {
         if (call.cache !== index || call.end < this.#settledAt) continue;
         call.isTroubledLater = true;
-        if (call.end === Number.POSITIVE_INFINITY) call.isTroubled = true;
+        if (call.end !== Number.POSITIVE_INFINITY) continue;
+        call.isTroubled = true;
+        if (this.wasResizing(call) && performance.now() - call.startMs > LONG_PAUSE_MS)
+          this.isDisturbed = true;
       }
     });
     this.caches[index] = cache;
@@ -134,7 +145,16 @@ export class World {
   ): Promise<{ call: Call; result?: T; error?: unknown }> {
     const isTroubled = cache.stats().pendingInvalidations > 0;
     const [start, end] = [this.tick(), Number.POSITIVE_INFINITY];
-    const call: Call = { cache: index, start, end, isTroubled, isTroubledLater: isTroubled, changes };
+    const startMs = performance.now();
+    const call: Call = {
+      cache: index,
+      start,
+      end,
+      startMs,
+      isTroubled,
+      isTroubledLater: isTroubled,
+      changes,
+    };
     this.#calls.push(call);
     const outcome = await run(call).then(
       (result) => ({ result }),
@@ -206,6 +226,31 @@ export class World {
     this.#running.add(running);
   }
 
+  /** Lets a resize continue while later commands run. Unlike a call, it is not awaited by `settle`. */
+  leaveResizing(resize: Promise<void>): void {
+    const span = { start: this.tick(), end: Number.POSITIVE_INFINITY };
+    this.#resizes.push(span);
+    this.#resizing = resize
+      .catch((error) => void this.#problems.push(error))
+      .finally(() => {
+        span.end = this.tick();
+        this.#resizing = undefined;
+      });
+  }
+
+  get isResizing(): boolean {
+    return this.#resizing !== undefined;
+  }
+
+  /** Whether slots may have moved between these two ticks. */
+  wasResizing({ start, end }: Pick<Call, 'start' | 'end'>): boolean {
+    return this.#resizes.some((resize) => resize.start < end && start < resize.end);
+  }
+
+  async finishResize(): Promise<void> {
+    await this.#resizing;
+  }
+
   /** Waits for all calls, and for the work that the caches do in the background. */
   async settle(): Promise<void> {
     await Promise.all(this.#running);
@@ -235,6 +280,7 @@ export class World {
   }
 
   async close(): Promise<void> {
+    await this.finishResize();
     await this.engine.makeRoom();
     await Promise.all(this.#running);
     await Promise.all(this.caches.map((cache) => cache.close()));

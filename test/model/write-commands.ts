@@ -113,7 +113,8 @@ export const writeCommands = {
       const deletes = model.invalidates('delete');
       const ends: model.Step = (state) => {
         const hasRecentTag = world.engine.isRedis && world.tagChanges > 0 && Boolean(load.entry?.tags.length);
-        const mayDelete = call.isTroubled || world.isContended(call, key) || hasRecentTag;
+        const mayDelete =
+          call.isTroubled || world.isContended(call, key) || hasRecentTag || world.wasResizing(call);
         return [...model.endsLoad(load, deletes)(state), ...(mayDelete ? deletes(state) : [])];
       };
       const text = `writeThrough ends with ${JSON.stringify(load.entry)}`;
@@ -210,12 +211,15 @@ async function invalidateTag(world: World, drawn: Caller & { tag: string }, kind
   world.tagChanges++;
   const { call, error } = await world.call(view, KEYS, () => view.cache[`${kind}ByTag`](tag));
   assertExcused(call, `${kind}ByTag`, error);
+  const repeats = repeatsOf(world, call);
+  world.tagChanges += repeats;
   const mayDelete = world.tagChanges > MANY_TAG_CHANGES || call.isTroubled;
   const step = model.either(
     model.invalidatesTag(kind, tag),
     ...(mayDelete ? [model.invalidatesTag('delete', tag)] : []),
   );
   for (const key of KEYS) recordInvalidation(world, call, key, `${kind}ByTag ${tag}`, step, tag);
+  recordRepeats(world, call, KEYS, repeats, step);
   world.invalidated.tags.add(tag);
 }
 
@@ -235,6 +239,23 @@ async function clear(world: World, { cache, depth, isAwaited }: Caller, prefix: 
     world.record(key, { ...call, text: 'may delete', step: model.either(model.unchanged, deletes) });
     world.invalidated.keys.add(key);
   }
+  recordRepeats(world, call, covered, repeatsOf(world, call), deletes);
+}
+
+/** How often a call to all shards may be repeated. Few values are stored during one call, so two repeats explain all. */
+function repeatsOf(world: World, call: Call): number {
+  return world.wasResizing(call) ? 2 : 0;
+}
+
+function recordRepeats(
+  world: World,
+  call: Call,
+  keys: readonly string[],
+  count: number,
+  step: model.Step,
+): void {
+  const repeat = { ...call, text: 'may be repeated after a move', step: model.either(model.unchanged, step) };
+  for (const key of keys) for (let i = 0; i < count; i++) world.record(key, { ...repeat });
 }
 
 /** An invalidation that was retried may take effect twice, and with `allowPending` after its call has resolved. */
@@ -268,7 +289,7 @@ async function countStored(
   keys: readonly string[],
 ): Promise<((count: number | undefined) => void) | undefined> {
   // Waiting would end all concurrency, so it is only done if there is none.
-  if (world.isDisturbed || world.isBusy) return undefined;
+  if (world.isDisturbed || world.isBusy || world.isResizing) return undefined;
   await world.settle();
   const peeked = await Promise.all([...new Set(keys)].map((key) => world.caches[cache].peek(key)));
   const stored = peeked.filter((one) => one !== undefined);

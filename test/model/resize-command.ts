@@ -1,0 +1,42 @@
+/**
+ * The command of the model test that adds or removes a shard. The resize continues while later commands run. It may drop
+ * values with tags, or any value if it does not copy, and it may void loads. Nothing else may change, and no call may fail.
+ */
+import fc from 'fast-check';
+import { eventually } from '../harness/eventually.js';
+import type { Command } from './command-base.js';
+import * as model from './key-model.js';
+import { KEYS } from './options.js';
+import type { Resize, Resizer } from './resizing-engine.js';
+import type { World } from './world.js';
+
+const resizes = fc.record({
+  copy: fc.constantFrom(true, true, true, false),
+  removes: fc.constantFrom('oldest' as const, 'newest' as const),
+  /** The moment at which the next command runs. A sequence would otherwise be over before the first slot moves. */
+  until: fc.constantFrom('paused' as const, 'paused' as const, 'resumed' as const, 'started' as const),
+});
+
+/** Starts a resize unless one is in progress, and then waits for a moment of its next step. */
+export const resize: fc.Arbitrary<Command> = resizes.map((drawn) => ({
+  check: () => true,
+  async run(_model, world) {
+    const resizer = world.engine.resizer as Resizer;
+    if (!world.isResizing) world.leaveResizing(resizeAndRecord(world, resizer, drawn));
+    if (drawn.until !== 'started') await Promise.race([resizer.next(drawn.until), world.finishResize()]);
+  },
+  toString: () => `\nresize ${JSON.stringify(drawn)}`,
+}));
+
+async function resizeAndRecord(world: World, resizer: Resizer, how: Resize): Promise<void> {
+  const start = world.tick();
+  const version = await resizer.resize(how);
+  await eventually(
+    () => world.caches.every((cache) => (cache.stats().cluster?.version ?? 0) >= version),
+    'the caches know that the resize is complete',
+  );
+  const text = how.copy ? 'may move, without tags' : 'may move, without its value';
+  const step = model.either(model.unchanged, how.copy ? model.dropsTagged : model.evicts);
+  const end = world.tick();
+  for (const key of KEYS) world.record(key, { cache: undefined, text, start, end, step });
+}
