@@ -61,6 +61,15 @@ test('--mutants prints a table, and the exit code is 1 if a mutant was not detec
   assert.match(output, /^FAILED: \d mutants were not detected$/m);
 });
 
+test('--moves runs until enough moves have been committed, and fails if the seeds run out first', () => {
+  const enough = sim('--moves', '2', '--seeds', '1', '--from', '7', '--seconds', '15');
+  assert.equal(enough.code, 0, enough.output + enough.error);
+  assert.match(enough.output, /^\d+ moves during faults, 0 violations, [\d.]+ s of CPU time$/m);
+  const tooFew = sim('--moves', '1000', '--seeds', '1', '--from', '7', '--seconds', '15');
+  assert.equal(tooFew.code, 1);
+  assert.match(tooFew.output, /^FAILED: the seeds ended before 1000 moves$/m);
+});
+
 test('wrong arguments are refused with a remedy, and --help lists the right ones', () => {
   const help = sim('--help');
   assert.equal(help.code, 0);
@@ -69,9 +78,11 @@ test('wrong arguments are refused with a remedy, and --help lists the right ones
   for (const [words, error] of [
     [['--sedes', '3'], /sedes/],
     [['--seeds', 'many'], /--seeds is many: give a whole number, at least 1/],
-    [['--world', 'moon'], /there is no world 'moon': give one of cluster, toy/],
+    [['--world', 'moon'], /there is no world 'moon': give one of cluster, resize, toy/],
     [['--mutant', 'cat', '--world', 'toy'], /has no mutant 'cat': it has no-promise/],
     [['--without', 'rain'], /there is no fault 'rain': give one of cut/],
+    [['--moves', '5', '--world', 'toy'], /the world toy moves no slots: use --moves with --world resize/],
+    [['--moves', '5', '--seed', '1'], /leave out --seed and --mutants/],
     [['--trace'], /--trace is for one seed: add --seed N/],
   ] as const) {
     const refused = sim(...words);

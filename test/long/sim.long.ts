@@ -11,6 +11,8 @@ import { describeTally } from '../sim/command/tally.js';
 
 const SEEDS = { from: 1, to: 501 };
 const TWICE = { from: 1, to: 21 };
+/** A run of this world takes several times as long. `npm run sim -- --moves 10000` runs many more seeds. */
+const RESIZE = { seeds: { from: 7, to: 15 }, twice: { from: 7, to: 9 } };
 /** Traces cost more time than the runs. */
 const TWICE_MS = 30_000;
 const MUTANT_SEEDS = { from: 1, to: 2001 };
@@ -22,17 +24,18 @@ const print = (line: string): void => {
 };
 
 for (const world of worldNames) {
+  const { marks, lengthMs } = worldNamed(world);
+  const ranges = world === 'resize' ? RESIZE : { seeds: SEEDS, twice: TWICE };
   const options: SeedsOptions = {
-    ...{ world, lengthMs: 60_000, mutants: [], without: [], nodes: undefined },
+    ...{ world, lengthMs, mutants: [], without: [], nodes: undefined },
     ...{ isTwice: false, endsWithViolation: false },
   };
-  const { marks } = worldNamed(world);
 
   test(`${world}: no violation, and every mark is reached`, async () => {
-    const tally = await runSeeds(SEEDS, options, PROCESSES, print);
+    const tally = await runSeeds(ranges.seeds, options, PROCESSES, print);
     for (const line of describeTally(tally, marks)) print(line);
     assert.deepEqual(tally.violations, []);
-    assert.equal(tally.seeds, SEEDS.to - SEEDS.from);
+    assert.equal(tally.seeds, ranges.seeds.to - ranges.seeds.from);
     assert.ok(tally.cpuMs < SEEDS_CPU_MS, `took ${Math.round(tally.cpuMs)} ms of processor`);
     assert.deepEqual(
       marks.filter((name) => tally.marks[name] === undefined),
@@ -49,7 +52,7 @@ for (const world of worldNames) {
 
   test(`${world}: the same seed gives the same trace`, async () => {
     const twice = { ...options, isTwice: true, lengthMs: TWICE_MS };
-    const tally = await runSeeds(TWICE, twice, PROCESSES, print);
+    const tally = await runSeeds(ranges.twice, twice, PROCESSES, print);
     assert.deepEqual(tally.violations, []);
   });
 

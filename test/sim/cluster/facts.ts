@@ -76,16 +76,19 @@ export type ClusterFact =
       readonly cause?: MoveCause;
       readonly monotonicMs: number;
     }
+  | { readonly kind: 'runs-older-release'; readonly life: NodeLife }
   /** A flush, the delete of a tag, or a move that does not copy them removes these values. */
   | { readonly kind: 'drops'; readonly keys: readonly string[] }
-  /** The source of a move proposes it. `kept` has the values that the move promises to keep. */
+  /** The source of a move proposes it. It promises to keep the values in `kept`, but not those in `dropped`. */
   | {
       readonly kind: 'proposes-move';
       readonly shard: number;
       readonly epoch: number;
       readonly target: number;
       readonly ranges: readonly SlotSpan[];
+      readonly targetEpoch: number;
       readonly kept: ReadonlyMap<string, number>;
+      readonly dropped: ReadonlyMap<string, number>;
     }
   /** A primary learns that it has new slots. `values` has what it serves from them. */
   | {

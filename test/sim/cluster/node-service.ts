@@ -14,7 +14,6 @@ import {
   type AgentOutbox,
   type ClusterAgent,
   HandOver,
-  type MoveOptions,
   type ReplyWaits,
   replyWaitRule,
   type ShardCopy,
@@ -46,6 +45,7 @@ import { NodeTracking, type TrackingStep } from './near/node-tracking.js';
 import { NodeLoadLeases } from './node-load-leases.js';
 import { ReplicaReads, reportRead } from './replica-reads.js';
 import { NodeMoves } from './resize/node-moves.js';
+import type { ResizeShape } from './resize/resize-experiment.js';
 import { slotOf } from './slot-of.js';
 
 /** The simulated `maxStaleMs`, which is shorter than the product's default so that runs reach it. */
@@ -71,9 +71,7 @@ export interface ServiceParts {
   readonly hasHotKeys: boolean;
   /** A node of an older release takes no part in moves. */
   readonly isOlder: boolean;
-  readonly moveOptions: MoveOptions;
-  /** The keys that a primary reads for the checkers as soon as it serves them, before clients can overwrite them. */
-  readonly auditedKeys: readonly string[];
+  readonly resize: ResizeShape | undefined;
 }
 
 /** A write whose reply waits for the in-sync replicas, for near caches, or for both. */
@@ -134,6 +132,7 @@ export class NodeService {
         hasHeldReplies: this.#waiting.length > 0,
       }),
       execute: (write, cause, step) => this.#append(write, step, cause),
+      answer: (question, step) => this.answer(parts.self.node, question, step),
     });
   }
 
@@ -154,8 +153,9 @@ export class NodeService {
         if (topology.version > 1) this.#hotKeys?.shared.tookOver(step.clocks.monotonicMs);
       } else if (before !== undefined && gainsSlots(before, topology, shard.id)) {
         this.#isAuditDue = true;
-        this.moves?.reportGain(before, shard, step);
+        this.#audit(step);
         this.awaitSourceLeases(step);
+        this.moves?.gained(before, shard, step);
       }
     }
     this.#audit(step);
@@ -388,7 +388,8 @@ export class NodeService {
   #useTag(tag: string, step: ServiceStep): number {
     const known = this.#parts.store.read(tag);
     if (known !== undefined) return known;
-    const generation = this.#random.uint32();
+    // It is negative, so that it differs from all values of clients.
+    const generation = -1 - this.#random.uint32();
     this.#append({ key: tag, value: generation }, step);
     return generation;
   }
@@ -450,11 +451,12 @@ export class NodeService {
     return hasSlot(key) && this.#isHere(key);
   }
 
+  /** Reads all keys for the checkers as soon as this primary serves them, before clients can overwrite them. */
   #audit(step: ServiceStep): void {
-    const { auditedKeys, store } = this.#parts;
-    if (!this.#isAuditDue || auditedKeys.length === 0 || !this.holdsLease(step)) return;
+    const { resize, store } = this.#parts;
+    if (!this.#isAuditDue || resize === undefined || !this.holdsLease(step)) return;
     this.#isAuditDue = false;
-    for (const key of auditedKeys) if (this.#isHere(key)) reportRead(store, key, step);
+    for (const key of resize.keys) if (this.#isHere(key)) reportRead(store, key, step);
   }
 
   #isHere(key: string): boolean {

@@ -11,7 +11,6 @@ import {
   ClusterAgent,
   GracefulStop,
   type History,
-  moveDefaults,
   PrimaryBalancer,
   type ReplicationMessage,
   ShardCopy,
@@ -126,6 +125,7 @@ export class SimulatedNode implements Life<Envelope, AgentState, ClusterFact> {
     const address = machineAddressOf(id, machines) ?? { host: place, busPort: BUS_PORT };
     this.#self = { node: id, incarnation, ...address, port: 1, zone, holdsData: true };
     this.#balancer = new PrimaryBalancer(this.#self, BALANCE);
+    if (isOlder) effects.report({ kind: 'runs-older-release', life: { node: id, incarnation } });
     const saved = disk.kind === 'kept' ? disk.state : undefined;
     this.#voter = new VoterFacts(saved, effects);
     const seeds = nodes
@@ -152,8 +152,7 @@ export class SimulatedNode implements Life<Envelope, AgentState, ClusterFact> {
         store: this.#store,
         hasHotKeys: shape.hasHotKeys,
         isOlder,
-        moveOptions: shape.resize?.moveOptions ?? moveDefaults,
-        auditedKeys: shape.resize?.keys ?? [],
+        resize: shape.resize,
       },
       clocks,
     );
@@ -328,6 +327,7 @@ export class SimulatedNode implements Life<Envelope, AgentState, ClusterFact> {
       for (const mark of this.#shape.resize?.log.marksFor(topology) ?? []) effects.mark(mark);
     }
     if (this.#hungAtMs !== undefined || this.#news.length === 0) return;
+    if (clocks.monotonicMs < (this.#service.moves?.learnsFromMs ?? Number.NEGATIVE_INFINITY)) return;
     const news = this.#news;
     this.#news = [];
     for (const one of news) this.#tell(one, clocks, effects);

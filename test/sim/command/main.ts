@@ -86,7 +86,7 @@ async function runMany(args: SimArguments): Promise<number> {
     const cpu = `${(tally.cpuMs / 1000).toFixed(1)} s of CPU time`;
     print(`${movesIn(tally)} moves during faults, ${tally.violated} violations, ${cpu}`);
     if (tally.violated === 0 && movesIn(tally) < args.moves) {
-      print(`FAILED: ${tally.seeds} seeds did not reach ${args.moves} moves`);
+      print(`FAILED: the seeds ended before ${args.moves} moves`);
       return 1;
     }
   }

@@ -89,7 +89,8 @@ export async function runSeeds(
       options.moves === undefined
         ? `${sum.seeds} of ${options.isTwice ? 2 * count : count} seeds`
         : `${movesIn(sum)} of ${options.moves} moves`;
-    print(`  ${progress}, ${sum.violated} violations`);
+    const latest = sum.violations.at(-1);
+    print(`  ${progress}, ${sum.violated} violations${latest ? `, such as in seed ${latest.seed}` : ''}`);
   };
   await runAll(Math.min(processes, Math.ceil((range.to - range.from) / CHUNK_SEEDS)), take, done);
   sum.violations.sort((a, b) => a.seed - b.seed);

@@ -1,6 +1,7 @@
 /**
- * When the primary of a target starts to serve new slots, it has exactly the values that the source promised to keep. For
- * a move that copies, these are all values without tags, including those that only the source's primary had acknowledged.
+ * When the primary of a target starts to serve new slots, it has the values that the source promised to keep, and none
+ * that the source did not have. A move that copies keeps all values without tags, including those that only the source's
+ * primary had acknowledged.
  *
  * Values may be missing only if the target was flushed after the source had paused its writes. That has the same effect as
  * a flush right after the move. If the target fails before it serves the slots, nothing-returns checks its successor.
@@ -40,6 +41,7 @@ export class MovesKeepValues implements Checker<ClusterFact> {
     const wasFlushed = (this.#flushedMs.get(shard) ?? -1) >= proposal.pausedMs;
     for (const key of new Set([...proposal.kept.keys(), ...values.keys()])) {
       const [expected, found] = [proposal.kept.get(key), values.get(key)];
+      if (found !== undefined && found === proposal.dropped.get(key)) continue;
       if (found === expected || (found === undefined && wasFlushed)) continue;
       throw new Violation(
         `${key} has moved from shard ${proposal.shard} to shard ${shard} with ${found ?? 'nothing'} instead of ${expected ?? 'nothing'}`,

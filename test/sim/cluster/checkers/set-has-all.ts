@@ -1,6 +1,6 @@
 /**
  * When a primary acknowledges a write as replicated, all members of the committed in-sync set have it. No member is
- * ever in a full sync.
+ * ever in a full sync. When a move is proposed, the target's whole set has the keys that were copied for it.
  */
 import type { History } from '#layers/cluster';
 import type { Topology } from '#layers/topology';
@@ -14,6 +14,8 @@ export class SetHasAll implements Checker<ClusterFact> {
   readonly #had = new Map<string, number>();
   /** By shard and epoch: the data of its primary at the takeover, if others may continue from it. */
   readonly #from = new Map<string, History>();
+  /** By key: its last copy for a move. */
+  readonly #imports = new Map<string, Extract<ClusterFact, { kind: 'wrote' }>>();
   /** By node: the number of its starts. */
   readonly #starts = new Map<string, number>();
 
@@ -28,6 +30,12 @@ export class SetHasAll implements Checker<ClusterFact> {
       if (fact.part === undefined) this.#from.set(`${fact.shard} ${fact.epoch}`, fact.from);
     } else if (fact.kind === 'wrote') {
       this.#had.set(`${node} ${fact.shard} ${fact.epoch}`, fact.offset);
+      if (fact.cause === 'import') this.#imports.set(fact.key, fact);
+    } else if (fact.kind === 'proposes-move') {
+      for (const { key, shard, epoch, offset } of this.#imports.values()) {
+        if (shard === fact.target && epoch === fact.targetEpoch && fact.kept.has(key))
+          this.#checkSet(shard, epoch, offset);
+      }
     } else if (fact.kind === 'has') {
       const { shard, held } = fact;
       if (held === undefined) this.#checkFilled(shard, node);

@@ -111,11 +111,6 @@ export class FanOutClient {
       this.#endCall(round, call, true, nowMs, effects);
   }
 
-  /** A key that the scan has not found may have been removed by a delete that has not been confirmed yet. */
-  protected get endsWithBarrier(): boolean {
-    return true;
-  }
-
   #beginRound(used: Topology, effects: FanOutEffects): void {
     const job = this.#job ?? this.#beginJob(effects);
     const ids =
@@ -160,7 +155,8 @@ export class FanOutClient {
       yield keys.map((key) => ({ kind: 'client/delete', id: this.#nextId(), key }));
       after = keys[keys.length - 1];
     }
-    if (this.endsWithBarrier) yield [{ kind: 'client/barrier', id: this.#nextId() }];
+    // A key that the scan has not found may have been removed by a delete that has not been confirmed yet.
+    yield [{ kind: 'client/barrier', id: this.#nextId() }];
   }
 
   /** Returns false if the call has no more commands. */

@@ -1,4 +1,4 @@
-/** The mutants of the rules for moving slots. The world `resize` runs them, and a seed detects each one. */
+/** The mutants of the rules for moving slots. The world `resize` runs them. */
 import type { Topology, TopologyChange } from '#layers/topology';
 import { FanOut } from '#src/client/routing/cluster/fan-out.pure.js';
 import { IncomingMove } from '#src/cluster/move/incoming-move.js';
@@ -12,7 +12,6 @@ import { always, type Mutants, mutant } from '../../mutants/mutants.js';
 import { hasSlot, type Write } from '../map-store.js';
 import { NodeService } from '../node-service.js';
 import { SimulatedNode } from '../simulated-node.js';
-import { FanOutClient } from './fan-out-client.js';
 import { MapMoveStore } from './map-move-store.js';
 import { NodeMoves } from './node-moves.js';
 
@@ -60,7 +59,16 @@ export const productMoveMutants: Mutants = {
     'the target confirms only what its in-sync set has',
     always(IncomingMove, 'isReplicated', true),
   ),
-  'move-over-gap': mutant('a missing batch ends the attempt', always(IncomingMove, 'isBehindGap', false)),
+  'move-over-gap': mutant(
+    'a missing batch ends the attempt',
+    class extends IncomingMove<Write> {
+      override apply(...[batch, clocks]: Parameters<IncomingMove<Write>['apply']>) {
+        for (let number = 0; number < batch.number; number++)
+          super.apply({ ...batch, number, writes: [] }, clocks);
+        return super.apply(batch, clocks);
+      }
+    },
+  ),
   'old-attempt-returns': mutant(
     'a target does not go back to an older attempt',
     class extends MoveTarget<Write> {
@@ -178,10 +186,6 @@ export const modelMoveMutants: Mutants = {
   'older-release-unnoticed': mutant(
     'slots do not move while a member runs an older release',
     always(SimulatedNode, 'announcesFeatures', true),
-  ),
-  'clear-without-barrier': mutant(
-    'a clear waits for the deletes of other clients whose keys its scan has missed',
-    always(FanOutClient, 'endsWithBarrier', false),
   ),
 };
 

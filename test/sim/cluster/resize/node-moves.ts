@@ -6,6 +6,7 @@ import {
   type EpochEndingChange,
   type MoveConditions,
   type MoveMessage,
+  moveDefaults,
   type Outbox,
   SlotMover,
 } from '#layers/cluster';
@@ -17,41 +18,56 @@ import {
   isResizing,
   type NodeId,
   type NodeLife,
+  nextMove,
   type Shard,
   slotsOf,
   type Topology,
 } from '#layers/topology';
 import type { MoveCause } from '../facts.js';
 import { hasSlot, type Write } from '../map-store.js';
-import type { MoveBundle } from '../messages.js';
+import type { ClientQuestion, MoveBundle } from '../messages.js';
 import type { ServiceParts, ServiceStep } from '../node-service.js';
 import { isInRanges } from '../slot-of.js';
 import { MapMoveStore } from './map-move-store.js';
+import { Meddler } from './meddler.js';
 import { type ResizeRequest, resizeChange } from './operator.js';
 
 /** What a move needs of the node's service. */
 export interface MovingService {
   conditions(step: ServiceStep): MoveConditions;
   execute(write: Write, cause: MoveCause, step: ServiceStep): void;
+  answer(question: ClientQuestion, step: ServiceStep): void;
+}
+
+interface Received {
+  readonly from: NodeLife;
+  readonly bundle: MoveBundle;
 }
 
 export class NodeMoves {
+  /** Until this monotonic time, the main thread receives no topology from the agent. */
+  learnsFromMs = Number.NEGATIVE_INFINITY;
   readonly #parts: ServiceParts;
   readonly #service: MovingService;
   readonly #mover: SlotMover<Write>;
+  readonly #meddler: Meddler<Received>;
+  /** The change that this node has decided on, until it has been proposed. */
+  #decided: { readonly change: EpochEndingChange; readonly atMs: number } | undefined;
   #topology!: Topology;
   /** The step in which the mover was last allowed to change the store. */
   #step!: ServiceStep;
 
   constructor(parts: ServiceParts, service: MovingService) {
-    const { self, copy, life, moveOptions: options } = parts;
+    const { self, copy, life, resize } = parts;
     this.#parts = parts;
     this.#service = service;
     const store = new MapMoveStore(parts.store, life, (write, cause) => {
       service.execute(write, cause, this.#step);
       this.#step.mark(cause);
     });
+    const options = resize?.moveOptions ?? moveDefaults;
     this.#mover = new SlotMover({ self, copy, store, sizeOf: () => 1, options });
+    this.#meddler = new Meddler(life, resize);
   }
 
   get pausesWrites(): boolean {
@@ -86,6 +102,8 @@ export class NodeMoves {
   tick(step: ServiceStep): void {
     if (this.#parts.copy.role !== 'primary') return;
     this.#step = step;
+    const echo = this.#mover.isMoving ? this.#meddler.echo() : undefined;
+    if (echo !== undefined) this.#receive(echo, step);
     if (this.#mover.isSweeping) this.#mover.sweep(this.#service.conditions(step), step.clocks);
     this.#advance(step);
   }
@@ -95,22 +113,29 @@ export class NodeMoves {
     if (this.#mover.isMoving) this.#advance(step);
   }
 
-  receive(from: NodeLife, { messages }: MoveBundle, step: ServiceStep): void {
+  receive(from: NodeLife, bundle: MoveBundle, step: ServiceStep): void {
+    if (!this.#meddler.loses({ from, bundle })) this.#receive({ from, bundle }, step);
+  }
+
+  #receive({ from, bundle: { messages } }: Received, step: ServiceStep): void {
     this.#step = step;
     this.#advance(step, (outbox) => {
       for (const message of messages)
         this.#mover.receive(from, message, this.#service.conditions(step), step.clocks, outbox);
     });
-    if (messages.some((one) => one.kind === 'move/batch' && one.writes.length === 0))
-      step.mark('move-arrives', from.node);
+    if (!messages.some((one) => one.kind === 'move/batch' && one.writes.length === 0)) return;
+    step.mark('move-arrives', from.node);
+    if (this.#meddler.handsOver()) this.#service.answer({ kind: 'client/hand-over' }, step);
+    else this.learnsFromMs = step.clocks.monotonicMs + this.#meddler.delayMs();
   }
 
   /** Must be called after `learn` if this primary has gained slots. */
-  reportGain(topologyBefore: Topology, { id }: Shard, step: ServiceStep): void {
+  gained(topologyBefore: Topology, { id }: Shard, step: ServiceStep): void {
     const [before, after] = [slotsOf(topologyBefore, id), slotsOf(this.#topology, id)];
     const values = this.#valuesOf((key) => isInRanges(after, key) && !isInRanges(before, key));
     step.report({ kind: 'gained', shard: id, before, after, values });
     step.mark('slots-gained');
+    for (const question of this.#meddler.deletes(values.keys())) this.#service.answer(question, step);
   }
 
   /** Only a mutant keeps its write lease. */
@@ -129,26 +154,34 @@ export class NodeMoves {
       sendAfterPersist() {},
     };
     first?.(outbox);
+    const ranges = this.#mover.isMoving ? nextMove(this.#topology)?.ranges : undefined;
+    for (const request of ranges ? this.#meddler.requests(ranges) : []) this.#service.answer(request, step);
     const change = this.#mover.tick(this.#service.conditions(step), step.clocks, outbox);
     for (const [to, messages] of bundles) step.sendBundle(to, { kind: 'move/bundle', messages });
     // A note may be a mark. A fault at that mark is more dangerous once the messages are on their way.
     for (const note of notes) step.agentOutbox.note(note);
-    if (change !== undefined) this.#endEpoch(change, step);
+    if (change?.kind === 'move-slots') this.#reportMove(change, step);
+    if (change !== undefined)
+      this.#decided = { change, atMs: step.clocks.monotonicMs + this.#meddler.delayMs() };
+    this.#endEpoch(step);
   }
 
   /** As in the product, the proposal goes first. */
-  #endEpoch(change: EpochEndingChange, step: ServiceStep): void {
-    if (change.kind === 'move-slots') this.#reportMove(change, step);
+  #endEpoch(step: ServiceStep): void {
+    if (this.#decided === undefined || step.clocks.monotonicMs < this.#decided.atMs) return;
+    const { change } = this.#decided;
+    this.#decided = undefined;
+    if (this.#parts.agent.writable?.epoch !== change.epoch) return;
     this.#parts.agent.propose([change], step.clocks, step.agentOutbox);
     this.release(step);
   }
 
-  #reportMove({ shard, epoch, target, ranges }: Change<'move-slots'>, step: ServiceStep): void {
+  #reportMove({ shard, epoch, target, targetEpoch, ranges }: Change<'move-slots'>, step: ServiceStep): void {
     const isKept = (key: string): boolean =>
       copiesKeys(this.#topology) && this.#parts.store.entryOf(key)?.tag === undefined;
     const kept = this.#valuesOf((key) => isInRanges(ranges, key) && isKept(key));
     const dropped = this.#valuesOf((key) => isInRanges(ranges, key) && !isKept(key));
-    step.report({ kind: 'proposes-move', shard, epoch, target, ranges, kept });
+    step.report({ kind: 'proposes-move', shard, epoch, target, targetEpoch, ranges, kept, dropped });
     step.report({ kind: 'drops', keys: [...dropped.keys()] });
     const peer = this.#topology.shards.find(({ id }) => id === target)?.primary?.node;
     step.mark(copiesKeys(this.#topology) ? 'proposes-move' : 'proposes-cold-move', peer);

@@ -3,8 +3,8 @@ import type { AgentState, MoveOptions } from '#layers/cluster';
 import type { NodeId } from '#layers/topology';
 import type { Experiment, TrialSetup } from '../../program.js';
 import { pick } from '../../random-streams.js';
+import { AllowedMoves } from '../checkers/allowed-moves.js';
 import { FanOutsHold } from '../checkers/fan-outs-hold.js';
-import { MinimalMoves } from '../checkers/minimal-moves.js';
 import { MovesKeepValues } from '../checkers/moves-keep-values.js';
 import { ResizeCompletes } from '../checkers/resize-completes.js';
 import { clusterTrial, drawClients } from '../cluster-experiment.js';
@@ -26,6 +26,8 @@ export interface ResizeShape {
   readonly tagPercent: number;
   /** The longest time between two fan-outs of a client. */
   readonly fanOutPauseMs: number;
+  /** How often meddler.ts causes trouble, as a probability. */
+  readonly meddling: number;
 }
 
 const HEALED_MS = 25_000;
@@ -59,6 +61,10 @@ export const resizeExperiment: Experiment<Envelope, AgentState, ClusterFact> = {
   healedMs: HEALED_MS,
   driftPermille: 50,
   mutants: moveMutants,
+  unnoticed: {
+    'move-keeps-epoch':
+      'it only costs time, since a source that has released its write lease needs a new epoch anyway',
+  },
   marks: [
     ...MOMENTS_OF_A_MOVE,
     'shard-added-again',
@@ -105,7 +111,8 @@ export const resizeExperiment: Experiment<Envelope, AgentState, ClusterFact> = {
       olderNodes: random.below(10) === 0 ? [pick(random, nodes)] : [],
       keys: Array.from({ length: clients.keys }, (_, index) => `k${index}`),
       tagPercent: pick(random, [10, 30, 60]),
-      fanOutPauseMs: pick(random, [2_000, 8_000, 30_000]),
+      fanOutPauseMs: pick(random, [4_000, 15_000, 60_000]),
+      meddling: pick(random, [0.02, 0.1, 0.2]),
     };
     const shape = {
       shards: 1 + random.below(mostShards),
@@ -119,7 +126,7 @@ export const resizeExperiment: Experiment<Envelope, AgentState, ClusterFact> = {
     const checkers = [
       new MovesKeepValues(),
       new FanOutsHold(),
-      new MinimalMoves(),
+      new AllowedMoves(),
       new ResizeCompletes(HEALED_MS),
     ];
     return {

@@ -8,6 +8,12 @@ export class ResizeLog {
   isHealed = false;
   #newest: Topology | undefined;
   readonly #usedIds = new Set<number>();
+  #lastId = 0;
+
+  /** Returns an id for a request that no client has sent. The ids of clients are higher. */
+  nextId(): number {
+    return ++this.#lastId;
+  }
 
   /** Returns the marks for a committed topology, unless another node has learned it first. */
   marksFor(topology: Topology): string[] {
