@@ -20,6 +20,8 @@ export interface RunOptions {
   readonly nodeArgs?: readonly string[];
   /** The path of another version's `main.js`, to run instead of this checkout. */
   readonly program?: string;
+  /** A command that runs Node.js in its place, such as `ip netns exec NAME`. */
+  readonly prefix?: readonly string[];
 }
 
 export async function nuthatch(args: readonly string[], options: RunOptions = {}): Promise<Ended> {
@@ -39,13 +41,14 @@ export class Command {
 
   constructor(
     args: readonly string[],
-    { variables = {}, nodeArgs = [], program = ownProgram }: RunOptions = {},
+    { variables = {}, nodeArgs = [], program = ownProgram, prefix = [] }: RunOptions = {},
   ) {
     // The developer's own environment variables must not change how the command behaves.
     const own = Object.entries(process.env).filter(
       ([name]) => !name.startsWith('NUTHATCH_') && name !== 'FORCE_COLOR',
     );
-    this.child = spawn(process.execPath, [...nodeArgs, program, ...args], {
+    const [command, ...words] = [...prefix, process.execPath, ...nodeArgs, program, ...args];
+    this.child = spawn(command, words, {
       stdio: 'pipe',
       env: { ...Object.fromEntries(own), ...variables },
     });

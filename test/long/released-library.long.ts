@@ -1,13 +1,23 @@
-/** The library of the last release and this one share a cache: on a node of either version, and on Redis. */
+/**
+ * The library of the last release and this one share a cache: on a node of either version, and on Redis. The libraries
+ * of all releases keep their guarantees while slots move.
+ */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { after, before, describe, test } from 'node:test';
 import { type Cache, createCache, type Serializer, structuredSerializer } from '#layers/client';
+import { Loops } from '../harness/loops.js';
+import { asOwnProcess } from '../harness/own-process.js';
+import { ProcessCluster } from '../harness/process-cluster.js';
 import { buildRelease, missingRelease, type Release } from '../harness/releases.js';
 import { missingRedis, start, startNuthatch, startRedis, type TestServer } from '../harness/servers.js';
 
 const COMMIT = 'b02eca97';
 const skip = missingRelease(COMMIT);
+/** Its library has no tags, counters or `deleteByPrefix`, and its near cache holds no read leases. */
+const FIRST_COMMIT = '2c77fa8';
+/** There are enough of these keys for some of them to be in every step of a move. */
+const KEYS = Array.from({ length: 24 }, (_, i) => `key:${i}`);
 
 /** It does not write numbers as decimal digits. */
 const wrapping: Serializer = {
@@ -83,4 +93,92 @@ async function checkSharing(first: Cache, second: Cache, tag: string): Promise<v
   assert.deepEqual(sums, [2, 4, 6, 8]);
   await second.clear();
   assert.equal(await first.get('set'), undefined);
+}
+
+test('the libraries of all releases keep working while a shard is added and removed', {
+  skip: skip || missingRelease(FIRST_COMMIT),
+}, async (t) => {
+  const first = await buildRelease(FIRST_COMMIT);
+  const cluster = new ProcessCluster();
+  const loops = new Loops();
+  const caches: Cache[] = [];
+  t.after(async () => {
+    loops.stop();
+    for (const cache of caches) await cache.close();
+    await cluster.stop();
+    first.remove();
+  });
+  await cluster.create(2);
+  const nodes = cluster.urls;
+  await cluster.addNodes(2);
+
+  for (const [version, library, checks] of [
+    [FIRST_COMMIT, first, basicChecks],
+    [COMMIT, release, allChecks],
+    ['this version', { createCache }, allChecks],
+  ] as const) {
+    for (const [name, check] of Object.entries(checks)) {
+      // The deadlines are long, so that a busy machine causes no misses.
+      const options = {
+        nodes,
+        prefix: `${version}:${name}:`,
+        deadline: '20s',
+        invalidationDeadline: '20s',
+      } as const;
+      const near = library !== first && { maxBytes: '1mb' as const };
+      const writer = library.createCache({ ...options, ...asOwnProcess(), near: false });
+      const reader = library.createCache({ ...options, ...asOwnProcess(), near });
+      caches.push(writer, reader);
+      await Promise.all([writer.ready(), reader.ready()]);
+      loops.repeat(`${name} of ${version}`, (round) => check(writer, reader, round));
+    }
+  }
+  await loops.check();
+  await cluster.resize('add-shard');
+  await loops.check();
+  await cluster.resize('remove-shard', '3');
+  await loops.check();
+});
+
+/** One round of a check. The writer and the reader have their own connections and their own idea of the topology. */
+type Check = (writer: Cache, reader: Cache, round: number) => Promise<void>;
+
+const basicChecks: Readonly<Record<string, Check>> = {
+  async 'keys that are written once'(writer, reader, round) {
+    if (round === 1) await forAllKeys((key) => writer.set(key, key, { ttl: '1h' }));
+    assert.deepEqual(await reader.getMany(KEYS), KEYS);
+  },
+  async set(writer, reader, round) {
+    await forAllKeys((key) => writer.set(key, round));
+    assertAll(await reader.getMany(KEYS), round);
+  },
+  delete: invalidation((writer) => forAllKeys((key) => writer.delete(key))),
+  clear: invalidation((writer) => writer.clear()),
+};
+
+const allChecks: Readonly<Record<string, Check>> = {
+  ...basicChecks,
+  deleteByPrefix: invalidation((writer) => writer.deleteByPrefix('key:')),
+  deleteByTag: invalidation((writer) => writer.deleteByTag('tag'), { tags: ['tag'] }),
+  async increment(writer, _reader, round) {
+    assertAll(await forAllKeys((key) => writer.increment(key)), round);
+  },
+};
+
+/** Loads all keys with the number of the round, which works only if the previous round has invalidated them. */
+function invalidation(invalidate: (writer: Cache) => Promise<unknown>, options = {}): Check {
+  return async (writer, reader, round) => {
+    assertAll(await forAllKeys((key) => reader.getOrLoad(key, () => round, options)), round);
+    // This puts the values into the near cache.
+    await reader.getMany(KEYS);
+    await invalidate(writer);
+  };
+}
+
+function forAllKeys<T>(use: (key: string) => Promise<T>): Promise<T[]> {
+  return Promise.all(KEYS.map(use));
+}
+
+function assertAll(values: readonly unknown[], expected: number): void {
+  assert.deepEqual(values, Array(KEYS.length).fill(expected));
 }
