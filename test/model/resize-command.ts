@@ -1,6 +1,7 @@
 /**
- * The command of the model test that adds or removes a shard. The resize continues while later commands run. It may drop
- * values with tags, or any value if it does not copy, and it may void loads. Nothing else may change, and no call may fail.
+ * The command of the model test that adds or removes a shard. The resize continues while later commands run. It may
+ * drop values with tags, or any value if it does not copy, and it may void loads. Nothing else may change, and no call
+ * may fail.
  */
 import fc from 'fast-check';
 import { eventually } from '../harness/eventually.js';

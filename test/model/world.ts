@@ -9,8 +9,8 @@ import { KEYS, nearModes, PARTS, type Setup, SMALL_LIMITS, type Storing, seriali
 
 const HOUR = '1h';
 /**
- * One attempt to invalidate gives up after about a second. On a busy machine, a write pause can last longer than that. The
- * cache then reports a failure and retries, as it does when a connection is dropped.
+ * One attempt to invalidate gives up after about a second. On a busy machine, a write pause can last longer than that.
+ * The cache then reports a failure and retries, as it does when a connection is dropped.
  */
 const LONG_PAUSE_MS = 900;
 const PADDING = 'x'.repeat(OVERSIZED_BYTES);
@@ -49,7 +49,9 @@ export class World {
   readonly failedKeys = new Set<string>();
   /** What the other region must have been told to delete, and to expire. */
   readonly invalidated = { keys: new Set<string>(), tags: new Set<string>() };
-  /** Whether a connection was dropped, a server was full, or a write pause was very long. Only then may operations fail. */
+  /**
+   * Whether a connection was dropped, a server was full, or a write pause was very long. Only then may operations fail.
+   */
   isDisturbed = false;
   /** The keys that a `set` was called for with a value that is too large. */
   readonly oversizedKeys = new Set<string>();

@@ -242,7 +242,9 @@ async function clear(world: World, { cache, depth, isAwaited }: Caller, prefix: 
   recordRepeats(world, call, covered, repeatsOf(world, call), deletes);
 }
 
-/** How often a call to all shards may be repeated. Few values are stored during one call, so two repeats explain all. */
+/**
+ * How often a call to all shards may be repeated. Few values are stored during one call, so two repeats explain all.
+ */
 function repeatsOf(world: World, call: Call): number {
   return world.wasResizing(call) ? 2 : 0;
 }

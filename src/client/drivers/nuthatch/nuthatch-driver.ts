@@ -223,8 +223,9 @@ export class NuthatchDriver implements Engine {
       return groups.map((group) => caller.call(['UNLINK', ...group], { deadlineMs: ms, take: Number }));
     };
     const deleted = await deleteByPrefix(caller, { prefix, deadlineMs, time: this.#time, remove });
-    // The scan does not list a key that another client has just deleted, but a replica or a near cache may still have it.
-    // This command is acknowledged only after all earlier deletes. Its prefix spares the loads that have begun since.
+    // The scan does not list a key that another client has just deleted, but a replica or a near cache may still have
+    // it. This command is acknowledged only after all earlier deletes. Its prefix spares the loads that have begun
+    // since.
     await caller.call(['LEASE.VOID', `${prefix}\0`], { deadlineMs: callDeadline(deadlineMs) });
     return deleted;
   }

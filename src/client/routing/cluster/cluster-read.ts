@@ -187,9 +187,9 @@ export class ClusterRead<R> implements ReadHandler<R> {
   }
 
   /**
-   * Waits until the slot has a primary with a write lease again. After a failover, that is another node. After a move, it
-   * may be the same one. No node grants useful load leases until then, so without this wait every reader would run its
-   * loader. `fallback` is used only if the wait takes too long.
+   * Waits until the slot has a primary with a write lease again. After a failover, that is another node. After a move,
+   * it may be the same one. No node grants useful load leases until then, so without this wait every reader would run
+   * its loader. `fallback` is used only if the wait takes too long.
    */
   #waitForWriteLease(fallback: Answer): Promise<R> {
     this.#fallback = fallback;

@@ -59,8 +59,8 @@ import { MAX_WRITE_PAUSE_MS, WritePauses } from './write-pauses.js';
 
 const RELEASE_DEADLINE_MS = 1_000;
 /**
- * How long reads wait after a primary has lost its write lease. During this time, they do not use hits from that primary
- * unless it has the lease again. This is long enough to learn the outcome of a planned failover or a move.
+ * How long reads wait after a primary has lost its write lease. During this time, they do not use hits from that
+ * primary unless it has the lease again. This is long enough to learn the outcome of a planned failover or a move.
  */
 const SUCCESSOR_WAIT_MS = 300;
 
@@ -428,8 +428,8 @@ export class ClusterRouter extends DelegatingEngine {
   }
 
   /**
-   * Stops reconnecting to an unreachable node whose shard has been removed. Operators stop such nodes, and that is not an
-   * outage. Returns true if the node was abandoned.
+   * Stops reconnecting to an unreachable node whose shard has been removed. Operators stop such nodes, and that is not
+   * an outage. Returns true if the node was abandoned.
    */
   #abandonIfStopped(node: number): boolean {
     if (!this.#routes.isLeftOver(node) || !this.#routes.isUnreachable(node)) return false;

@@ -1,13 +1,14 @@
 /**
- * Decides when a fan-out is complete. A fan-out is a call that must reach the keys of all slots, such as the deletion of a
- * tag or a prefix. Slots may move while it runs, so it proceeds in rounds. Each round goes to the primaries that own the
- * slots that are left. A reply counts for the slots of its shard only if the primary served them during the whole call:
+ * Decides when a fan-out is complete. A fan-out is a call that must reach the keys of all slots, such as the deletion
+ * of a tag or a prefix. Slots may move while it runs, so it proceeds in rounds. Each round goes to the primaries that
+ * own the slots that are left. A reply counts for the slots of its shard only if the primary served them during the
+ * whole call:
  *
  * - The primary must have known of its slots before it started. A primary that has not yet learned of a move hides the
  *   keys that it has received, so a scan would miss them.
  * - The shard must still be in the same epoch afterwards, according to a topology that is at least as new as the
- *   primary's. Every move raises the epoch of its source. Without this rule, a client that has missed a move would never
- *   call the new owner, and a scan would miss the keys that leave while it runs.
+ *   primary's. Every move raises the epoch of its source. Without this rule, a client that has missed a move would
+ *   never call the new owner, and a scan would miss the keys that leave while it runs.
  *
  * Shards without slots are never called. A slot that is done stays done when it moves later, because the source passes
  * its deletes on to the target, and neither values with tags nor load leases move.

@@ -39,7 +39,8 @@ export const nuthatchClusterKind: ClusterKind = {
       clear: (prefix, deadlineMs) => driver.clear(prefix, deadlineMs),
     };
   },
-  // Right after a move, the source and the target may redirect a command to each other, or to a node that is still unknown.
+  // Right after a move, the source and the target may redirect a command to each other, or to a node that is still
+  // unknown.
   isRefusedForNow: (error) => isRefusedForNow(error) || isMoved(error),
 };
 

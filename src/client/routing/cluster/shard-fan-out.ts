@@ -2,12 +2,12 @@
  * Deletes a tag or a prefix on all shards of a Nuthatch cluster, even while slots move or primaries change. The call is
  * sent in rounds until fan-out.pure.ts says that it has reached all slots. After a round that leaves some slots:
  *
- *   the topology has changed                             the next round starts immediately, up to a limit
- *   a primary has refused the call, or lags behind       the next round starts after a pause, for up to MAX_WRITE_PAUSE_MS
- *   any other failure of a shard that has not changed    the call rejects
+ * - If a shard has failed for a reason that a move does not explain, the call rejects.
+ * - If the topology has changed, the next round starts immediately. The number of such rounds is limited.
+ * - Otherwise, a primary has refused the call or lags behind. The call is retried for up to MAX_WRITE_PAUSE_MS.
  *
- * A node pushes each new version of its topology on the connection that also carries the call. The client therefore knows
- * the node's version before and after the call without sending another command.
+ * A node pushes each new version of its topology on the connection that also carries the call. The client therefore
+ * knows the node's version before and after the call without sending another command.
  */
 import { isRefusedForNow, isReplicaNow, pauseBeforeRetry } from '../../drivers/nuthatch/retry-refused.js';
 import { ClientError, isUncertain } from '../../errors.js';
@@ -20,7 +20,9 @@ import { FanOut, type FanOutReply, isSameEpoch } from './fan-out.pure.js';
 import { isMoved } from './parse-redirection.js';
 import { MAX_WRITE_PAUSE_MS } from './write-pauses.js';
 
-/** How many changes of the topology one call follows. The limit is low for tags, because the cache retries them anyway. */
+/**
+ * How many changes of the topology one call follows. The limit is low for tags, because the cache retries them anyway.
+ */
 const MAX_CHANGES_FOR_TAG = 3;
 /** A long scan may see every step of a resize. Adding or removing one shard takes fewer steps per source than this. */
 const MAX_CHANGES_FOR_PREFIX = 32;

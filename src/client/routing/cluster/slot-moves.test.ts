@@ -63,6 +63,15 @@ function withTwoShards(body: (stage: Stage, first: Topology) => Promise<void>): 
   return withCluster((stage) => body(stage, twoShards(stage.cluster)), { first: twoShards });
 }
 
+/** Like `withTwoShards`, but the client has not heard of shard 2 yet. */
+function withUnknownShard(body: (stage: Stage, first: Topology) => Promise<void>): Promise<void> {
+  const first = (cluster: FakeCluster): Topology => {
+    const both = twoShards(cluster);
+    return { ...both, shards: both.shards.slice(0, 1) };
+  };
+  return withCluster((stage) => body(stage, twoShards(stage.cluster)), { first });
+}
+
 function untilKnown({ engine, passes }: Stage, { version }: Topology): Promise<void> {
   return passes(() => engine.cluster.stats()?.version === version, 'the client knows the topology');
 }
@@ -98,7 +107,7 @@ async function withCache(
 }
 
 test('a tag is also deleted on a shard that has just received slots', async () => {
-  await withTwoShards(async ({ engine, p, r }, first) => {
+  await withUnknownShard(async ({ engine, p, r }, first) => {
     r.answer = () => ONE;
     p.answer = () => {
       if (p.asked.length === 1) learn(moved(first), p, r);
@@ -111,7 +120,7 @@ test('a tag is also deleted on a shard that has just received slots', async () =
 });
 
 test('a scan that straddles a move is repeated, and counts the keys of both rounds', async () => {
-  await withTwoShards(async ({ engine, p, r }, first) => {
+  await withUnknownShard(async ({ engine, p, r }, first) => {
     let pages = 0;
     r.answer = ([command]) => (command === 'SCAN' ? page('a:moved') : ONE);
     p.answer = ([command]) => {

@@ -1,8 +1,8 @@
 /**
- * Tells a short pause of a primary's writes from an outage. A Nuthatch primary refuses writes for a moment while it hands
- * over its shard or some of its slots. It refuses them with the same errors when it is cut off from the cluster, so only
- * the duration shows the difference. During a pause, `set` and `writeThrough` wait beyond their `deadline`, and a refused
- * fill is not reported as a failure.
+ * Tells a short pause of a primary's writes from an outage. A Nuthatch primary refuses writes for a moment while it
+ * hands over its shard or some of its slots. It refuses them with the same errors when it is cut off from the cluster,
+ * so only the duration shows the difference. During a pause, `set` and `writeThrough` wait beyond their `deadline`, and
+ * a refused fill is not reported as a failure.
  */
 import { isRefusedForNow } from '../../drivers/nuthatch/retry-refused.js';
 import { isCutOff } from '../../errors.js';
