@@ -59,28 +59,25 @@ export class Machines {
 }
 
 /**
- * How the copies of one shard are spread over the machines. The aim is that no machine has two copies more than another
- * one. Usually this means one copy at most on each machine, but it also covers shards with more copies than there are
- * machines. If there is only one machine, every node suits every shard, and no shard is crowded.
+ * How the copies of one shard are spread over the machines. The aim is that two copies share a machine only if the shard
+ * is on all machines already. If there is only one machine, every node suits every shard, and no shard is crowded.
  */
 export class Spread {
-  /** Whether moving a copy to another machine could improve the spread. */
+  /** Whether two copies share a machine although another machine has none. */
   readonly isCrowded: boolean;
   readonly #copies: readonly TopologyNode[];
-  /** The number of copies on the machine that has the fewest. */
-  readonly #fewest: number;
+  readonly #isOnAllMachines: boolean;
 
   constructor(copies: readonly TopologyNode[], machines: number) {
+    const used = new Set(copies.map(({ host }) => host)).size;
     this.#copies = copies;
-    const counts = copies.map((copy) => this.onMachineOf(copy));
-    const isOnAll = copies.length >= machines && new Set(copies.map(({ host }) => host)).size === machines;
-    this.#fewest = isOnAll ? Math.min(...counts) : 0;
-    this.isCrowded = counts.some((count) => count >= this.#fewest + 2);
+    this.#isOnAllMachines = used === machines;
+    this.isCrowded = used < Math.min(copies.length, machines);
   }
 
-  /** Returns whether no machine would be a better place for another copy than the machine of this node. */
+  /** Returns whether this node is a good place for another copy. */
   suits(node: TopologyNode): boolean {
-    return this.onMachineOf(node) === this.#fewest;
+    return this.#isOnAllMachines || this.onMachineOf(node) === 0;
   }
 
   onMachineOf({ host }: TopologyNode): number {

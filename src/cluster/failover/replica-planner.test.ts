@@ -93,6 +93,15 @@ test('a crowded shard moves its replica to a spare on another machine', () => {
   assert.deepEqual(cluster.log, ['add-replica 1 b1', 'remove-replica 1 a2']);
 });
 
+test('a crowded replica that is still copying also waits for its successor', () => {
+  const cluster = new MachineCluster('A', 'A', 1);
+  cluster.apply(...cluster.plan());
+  cluster.apply(...cluster.join('B').plan());
+  assert.deepEqual(cluster.log, ['add-replica 1 a2', 'add-replica 1 b1']);
+  assert.deepEqual(cluster.plan(), []);
+  assert.equal(cluster.settle().placement, 'AB');
+});
+
 test('a crowded shard is repaired with a spare on its own machine', () => {
   assert.equal(new MachineCluster('AA BC', 'A').settle().placement, 'AC BA');
 });
@@ -103,6 +112,12 @@ testRule('crowded-stays', 'without any spare, a crowded shard is repaired once t
   assert.deepEqual(cluster.plan(), []);
   cluster.calmMs = rehomeAfterMs;
   assert.equal(cluster.settle().placement, 'AC BA CB');
+});
+
+test('a shard that is crowded on two machines gives up the replica that another shard can use', () => {
+  const cluster = new MachineCluster('CABD ACDE BBCC');
+  cluster.calmMs = rehomeAfterMs;
+  assert.equal(cluster.settle().placement, 'CABD ABCD BCCE');
 });
 
 test('a crowded shard keeps its replica if no better placement exists', () => {

@@ -16,9 +16,9 @@
  *    shard removes its crowded replica, if that node can then serve as the spare of 1. or 2.
  *
  * A relocation has no state of its own. It is a shard with one replica too many, and the topology alone says which of
- * them has to go, so a new leader continues it. Every step adds a missing replica or makes some shard less crowded, and
- * makes none more crowded for good, so the steps come to an end. A single donor is always enough: a well-spread shard
- * without a copy on the spare's machine uses at least two machines that the wanting shard does not.
+ * them has to go, so a new leader continues it. Every repair adds a missing replica or puts a shard on one more machine,
+ * and none takes a machine away from a shard, so the repairs come to an end. A single donor is always enough: a shard
+ * that is well spread and has no copy on the spare's machine has a replica on a machine that the wanting shard lacks.
  */
 import {
   isLeaving,
@@ -97,8 +97,10 @@ export class ReplicaPlanner {
   /** Removes the replica that is one too many as soon as the others can do without it. Returns that replica. */
   #shrink(shard: Shard): Replica {
     const { id, replicas } = shard;
-    const surplus = this.#deadReplica(shard) ?? this.#surplusOf(shard, replicas);
-    if (!surplus.isInSync || this.canDoWithout(shard, surplus))
+    const dead = this.#deadReplica(shard);
+    const surplus = dead ?? this.#surplusOf(shard, replicas);
+    // A live replica waits even if it is not in sync, because it may get there before its removal is committed.
+    if (dead !== undefined || this.canDoWithout(shard, surplus))
       this.#remove(
         shard,
         surplus,
@@ -125,7 +127,7 @@ export class ReplicaPlanner {
     return lowest([...replicas].reverse(), (replica) => {
       const node = this.#machines.nodeOf(replica);
       return [
-        -spread.onMachineOf(node),
+        spread.onMachineOf(node) > 1 ? 0 : 1,
         this.#isWanted(node) ? 0 : 1,
         replica.isInSync ? 1 : 0,
         -spread.inZoneOf(node),
@@ -190,7 +192,7 @@ export class ReplicaPlanner {
       );
       return true;
     }
-    const relocation = this.#bestRelocation(spread, this.#spares.nodes);
+    const relocation = this.#bestRelocation(spread);
     if (relocation === undefined) return false;
     const { donor, freed } = relocation;
     const reason = `shard ${shard.id} needs a replica on another machine, so ${relocation.spare.node} will relieve ${freed.node}`;
@@ -199,9 +201,9 @@ export class ReplicaPlanner {
   }
 
   /** Prefers the relocation that puts the fewest copies into one zone, and then one that wastes no finished copy. */
-  #bestRelocation(spread: Spread, spares: Iterable<TopologyNode>): Relocation | undefined {
+  #bestRelocation(spread: Spread): Relocation | undefined {
     const machines = this.#machines;
-    const onePerHost = new Map([...spares].map((spare) => [spare.host, spare]));
+    const onePerHost = new Map([...this.#spares.nodes].map((spare) => [spare.host, spare]));
     const helpful = [...onePerHost.values()].flatMap((spare) =>
       this.#relocationsTo(spare)
         .filter(({ donor, freed }) => !this.#changes.has(donor) && spread.suits(machines.nodeOf(freed)))
@@ -268,14 +270,19 @@ export class ReplicaPlanner {
     const { shards, health, options } = this.#inputs;
     if (health.unchangedForMs() < options.rehomeAfterMs) return;
     if (!shards.every(({ replicas }) => replicas.every(({ isInSync }) => isInSync))) return;
+    const isMissed = (node: TopologyNode): boolean =>
+      waiting.some((shard) => this.#spreadOf(shard).onMachineOf(node) === 0);
+    const isUseful = (node: TopologyNode): boolean =>
+      isMissed(node) || this.#relocationsTo(node).some(({ freed }) => isMissed(this.#machines.nodeOf(freed)));
     for (const shard of waiting) {
       if (!this.#canRelocate(shard) || !health.hasPrimary(shard)) continue;
-      const crowded = this.#surplusOf(shard, shard.replicas);
-      const node = this.#machines.nodeOf(crowded);
-      const isMissedBy = (other: Shard): boolean => this.#spreadOf(other).onMachineOf(node) === 0;
-      if (!waiting.some(isMissedBy) && this.#bestRelocation(this.#spreadOf(shard), [node]) === undefined)
-        continue;
-      const reason = `copies of shard ${shard.id} share a machine, so ${node.node} will trade places with a replica of another shard`;
+      const spread = this.#spreadOf(shard);
+      const crowded = shard.replicas.find((replica) => {
+        const node = this.#machines.nodeOf(replica);
+        return spread.onMachineOf(node) > 1 && isUseful(node);
+      });
+      if (crowded === undefined) continue;
+      const reason = `copies of shard ${shard.id} share a machine, so ${crowded.node} will trade places with a replica of another shard`;
       this.#remove(shard, crowded, reason);
       return;
     }
