@@ -10,6 +10,7 @@ import { cacheDown } from './cache-down.js';
 import { clusterShow } from './cluster-show.js';
 import { factsTable } from './facts-table.js';
 import { failover } from './failover.js';
+import { grow } from './grow.js';
 import { hotKey } from './hot-key.js';
 import { libraryShow } from './library-show.js';
 import { partition } from './partition.js';
@@ -27,7 +28,12 @@ const shows: Readonly<Record<string, Show>> = {
   partition: clusterShow(partition),
   'redis-cluster': redisCluster,
   'hot-key': hotKey,
+  grow,
 };
+
+const ownOptions = Object.entries(shows).flatMap(([scene, { options = {} }]) =>
+  Object.entries(options).map(([name, option]) => ({ scene, name, ...option })),
+);
 
 const usage = `npm run show -- SCENE [--ways A,B] [--json]
 
@@ -40,6 +46,12 @@ ${Object.entries(shows)
 
   --ways A,B     Selects the products. By default, a scene uses those that are installed.
   --json         Also prints the results as JSON, on the last line.
+${ownOptions
+  .map(
+    ({ scene, name, help, default: value }) =>
+      `  ${`--${name} VALUE`.padEnd(14)} ${help}${value && ` (default: ${value})`}. Only for ${scene}.`,
+  )
+  .join('\n')}
 
 Most scenes take about a minute. To install bentocache, run: ${RIVALS_REMEDY}
 
@@ -49,7 +61,12 @@ newest Valkey from conda-forge. Without micromamba, they use the installed Redis
 
 function parse() {
   return parseArgs({
-    options: { ways: { type: 'string' }, json: { type: 'boolean' }, help: { type: 'boolean', short: 'h' } },
+    options: {
+      ...Object.fromEntries(ownOptions.map(({ name }) => [name, { type: 'string' } as const])),
+      ways: { type: 'string' },
+      json: { type: 'boolean' },
+      help: { type: 'boolean', short: 'h' },
+    },
     allowPositionals: true,
   });
 }
@@ -70,6 +87,13 @@ async function run(): Promise<number> {
   }
   const show = shows[name];
   if (show === undefined) return misused(`There is no scene '${name}'.`);
+  const given: Readonly<Record<string, unknown>> = values;
+  const foreign = ownOptions.find((option) => option.scene !== name && option.name in given);
+  if (foreign !== undefined)
+    return misused(`--${foreign.name} is only an option of the scene ${foreign.scene}.`);
+  const options = Object.fromEntries(
+    ownOptions.map((option) => [option.name, String(given[option.name] ?? option.default)]),
+  );
   const problem = show.problem();
   if (problem !== undefined) {
     console.error(`The scene ${name} cannot be played: ${problem}.`);
@@ -84,10 +108,11 @@ async function run(): Promise<number> {
   for (const way of ways) console.log(`${way.padEnd(13)}  ${show.summaryOf(way)}`);
   for (const line of missing) console.log(line);
   console.log('');
-  const facts = await show.play(ways, new Screen(ways));
-  console.log(`\n${factsTable(ways, facts)}`);
+  const facts = await show.play(ways, new Screen(ways), options);
+  const { columns = ways } = show;
+  console.log(`\n${factsTable(columns, facts)}`);
   if (values.json)
-    console.log(JSON.stringify(Object.fromEntries(ways.map((way, index) => [way, facts[index]]))));
+    console.log(JSON.stringify(Object.fromEntries(columns.map((title, index) => [title, facts[index]]))));
   return 0;
 }
 

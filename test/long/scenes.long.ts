@@ -1,7 +1,9 @@
 /** Each scene ends by itself, and its facts are what the client promises; the usual way shows that they can be otherwise. */
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
-import { existsSync } from 'node:fs';
+import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
 import { test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
@@ -18,10 +20,16 @@ const limitMs = 240_000;
 
 /** Rejects with what the scene said when it fails. */
 async function show(scene: string, ...ways: readonly string[]): Promise<Facts[]> {
-  const args = [program, scene, '--ways', ways.join(','), '--json'];
-  const { stdout } = await promisify(execFile)(process.execPath, args, { timeout: limitMs });
-  const facts = JSON.parse(stdout.trimEnd().split('\n').at(-1) as string) as Record<string, Facts>;
+  const facts = await play(scene, '--ways', ways.join(','));
   return ways.map((way) => facts[way] as Facts);
+}
+
+/** Returns the facts of each column of the scene's table. */
+async function play(...args: readonly string[]): Promise<Record<string, Facts>> {
+  const { stdout } = await promisify(execFile)(process.execPath, [program, ...args, '--json'], {
+    timeout: limitMs,
+  });
+  return JSON.parse(stdout.trimEnd().split('\n').at(-1) as string);
 }
 
 test('stampede: one query for each key, whatever the number of callers', async () => {
@@ -88,6 +96,28 @@ test('hot-key: no old value is read after a delete, unless the client knows that
   assert.ok((ours['reads'] as number) > 0 && (ours['acknowledged deletes'] as number) > 0);
   assert.equal(ours['old reads'], ours['of these known to the client']);
   assert.ok((usual['old reads'] as number) > 0);
+});
+
+test('grow: a shard is added and removed without a failed call, a stale read or a lost key', async (t) => {
+  const directory = mkdtempSync(join(tmpdir(), 'nuthatch-grow-'));
+  t.after(() => rmSync(directory, { recursive: true }));
+  const plot = join(directory, 'grow.svg');
+  const columns = await play('grow', '--keys', '10000', '--rate', '300', '--calm', '1', '--plot', plot);
+  for (const command of ['add-shard', 'remove-shard']) {
+    const facts = columns[command];
+    for (const name of [
+      'failed calls',
+      'stale reads',
+      'untagged keys lost',
+      'wrong counters',
+      'keys that moved between old shards',
+    ])
+      assert.equal(facts[name], 0, `${command}: ${name}`);
+    for (const name of ['keys that moved', 'near cache hits', 'extra loader calls for tagged values'])
+      assert.ok(facts[name] > 0, `${command}: ${name}`);
+    assert.ok(facts['slots that moved'] <= 1.05 * facts['slots in an equal share']);
+  }
+  assert.doesNotMatch(readFileSync(plot, 'utf8'), /NaN|Infinity|undefined/);
 });
 
 test('bench hotkey: near caches relieve the node of a hot key, which a Redis Cluster does not', {
