@@ -135,6 +135,7 @@ export class NodeRuntime implements CommandNode {
     this.admin = admin;
     this.acks = new Acknowledgements(this, member);
     this.gate = new Gate(this, member);
+    this.keyspace.isForeign = (ref) => this.gate?.isForeign(ref) === true;
     this.modes |= NodeMode.HOLDS_REPLIES;
     this.gate.changed();
   }

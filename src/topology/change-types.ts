@@ -44,7 +44,7 @@ interface Changes {
   'drain-shards': { version: number; shards: readonly number[]; copiesKeys: boolean };
   /** The primary has released its write lease, gives these slots to the target, and starts a new epoch. */
   'move-slots': OfShard<{ from: NodeLife; target: number; targetEpoch: number; ranges: readonly SlotSpan[] }>;
-  /** The primary of a drained shard has released its write lease. The nodes of the shard become free. */
+  /** The primary of a drained shard has released or lost its write lease. The nodes of the shard become free. */
   'remove-shard': OfShard<{ from: NodeLife }>;
   'set-voters': { voterVersion: number; voters: readonly NodeId[] };
   /** Ends a change of voters: the previous ones are no longer needed. */

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import type { Shard } from '../../topology/index.js';
+import { newIncarnation, type Shard } from '../../topology/index.js';
 import { clusterOf, nodeOf } from '../topology.testkit.js';
 import { successorOf } from './failover-planner.js';
 import {
@@ -17,10 +17,22 @@ const two = clusterOf(2, 1, 4);
 const spare = clusterOf(1, 1, 4);
 const three = clusterOf(2, 2, 6);
 const back = (id: string) => nodeOf(id, '2-b');
+/** The addition of shard 2 on n02 has been canceled before it got any slots. */
+const canceled = (() => {
+  const incarnation = newIncarnation(1, 0);
+  const first = JSON.stringify(clusterOf(1, 0, 3)).replaceAll('1-a', incarnation);
+  const mode = { copiesKeys: true, reason: 'an operator asked' };
+  return agreed(JSON.parse(first), [
+    { kind: 'add-shards', firstId: 2, primaries: [{ node: 'n02', incarnation }], ...mode },
+    { kind: 'drain-shards', version: 2, shards: [2], ...mode },
+  ]);
+})();
 
 /** n01 and n02 are primaries of the shards 1 and 2, n03 and n04 their replicas; in `spare` n03 and n04 are free. */
 const cases: readonly Case[] = [
   { what: 'all is well', topology: two, plan: [] },
+  { what: 'a drained shard is about to remove itself', topology: canceled, plan: [] },
+  { what: 'a drained shard has lost its primary', topology: canceled, lapsed: [2], plan: ['remove-shard 2'] },
 
   { what: 'the grants of a primary have expired', topology: two, lapsed: [1], plan: ['promote 1 n03'] },
   {

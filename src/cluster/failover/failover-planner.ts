@@ -16,6 +16,7 @@ import {
   type Topology,
   type TopologyChange,
   type TopologyNode,
+  whySlotsCannotMove,
 } from '../../topology/index.js';
 import { freeNodes, Machines } from './machines.js';
 import { type ClusterHealth, type PlanOptions, whyGivenUp, whyGone } from './planner-inputs.js';
@@ -165,7 +166,7 @@ export class Planner {
     });
   }
 
-  /** Gives a shard a primary that can write. */
+  /** Gives a shard a primary that can write, or removes the shard if that is all that its primary had left to do. */
   #planPrimary(shard: Shard): TopologyChange[] {
     const { id, epoch, primary } = shard;
     const { health } = this;
@@ -173,6 +174,11 @@ export class Planner {
       primary === undefined
         ? `shard ${id} has no primary`
         : `a majority of the voters has lost contact with ${primary.node}, the primary of shard ${id}`;
+    const topology = this.#topology;
+    if (primary !== undefined && isDrained(shard, topology) && whySlotsCannotMove(topology) === undefined)
+      return [
+        { kind: 'remove-shard', shard: id, epoch, from: primary, reason: `${why}, which has no slots` },
+      ];
     const successor = successorOf(this.#nodes, shard, health);
     // A primary that is alive goes on under a new epoch rather than give way to a replica that may be dead.
     const isDoubtful = successor !== undefined && health.stateOf(successor) !== 'alive';

@@ -47,6 +47,8 @@ export class Keyspace {
   readonly #tracking: Tracking;
   readonly #leases: LoadLeases;
   onEvicted: (() => void) | undefined;
+  /** Whether an entry is in a slot of another shard. That shard reports its expiry or eviction. */
+  isForeign: (ref: Ref) => boolean = () => false;
   onFlushing: ((db: number) => void) | undefined;
   #capture: Capture | undefined;
   readonly #scratch = new Block(new Uint8Array(MAX_KEY_BYTES));
@@ -136,7 +138,8 @@ export class Keyspace {
     const store = this.#store;
     const length = store.keyLength(ref);
     store.copyKey(ref, this.#scratch, 0);
-    if (this.events.isOn) this.events.notify(reason, store.database(ref), this.#scratch, 0, length);
+    if (this.events.isOn && !this.isForeign(ref))
+      this.events.notify(reason, store.database(ref), this.#scratch, 0, length);
     if (this.#listeners === 0) return;
     this.#capture?.removed(this.#scratch, 0, length);
     this.#tell(undefined, store.database(ref), this.#scratch, 0, length);

@@ -14,6 +14,7 @@
  */
 import { type Block, keySlot } from '../../../base/index.js';
 import { CommandKeys, type Request } from '../../../resp/index.js';
+import type { Ref, Store } from '../../../store/index.js';
 import type { TopologyNode } from '../../../topology/index.js';
 import { storesWithoutLease, tokenArgument } from '../../commands/data/lease-tokens.js';
 import type { Config } from '../../config/config.js';
@@ -58,6 +59,7 @@ export interface GateNode extends TopologySubscribersNode, CopyReadsNode {
   readonly leases: Pick<Leases, 'moved' | 'table'>;
   readonly pauses: Pick<Pauses, 'release'>;
   readonly pubsub: Pick<PubSub, 'leaveShardChannels'>;
+  readonly store: Store;
   readonly tracking: Pick<Tracking, 'flushed'>;
   readonly waits: Waits;
   readonly watches: Pick<Watches, 'breakAll'>;
@@ -120,6 +122,11 @@ export class Gate implements MemberListener {
   /** On a replica: whether it has recently had everything that its primary wrote. */
   get isCaughtUp(): boolean {
     return this.member.staleMs() <= (this.view?.topology.maxUnreplicatedMs ?? 0);
+  }
+
+  /** Whether an entry is in a slot that this node does not serve. Such entries exist only while slots move. */
+  isForeign(ref: Ref): boolean {
+    return this.view?.hasSlot(this.#node.store.slotOf(ref)) !== true;
   }
 
   /** The replicas of this primary, with addresses. */

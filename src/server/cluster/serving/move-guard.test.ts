@@ -56,6 +56,17 @@ test('commands that list keys show neither tags nor the keys of other slots', ()
   assert.equal(client.send(`CLUSTER GETKEYSINSLOT ${FOO_SLOT} 5`), '*0\r\n');
 });
 
+test('the eviction or expiry of a hidden key causes no keyspace notification', async () => {
+  const { node, client } = primary();
+  assert.equal(client.send('CONFIG SET notify-keyspace-events Ee'), OK);
+  client.send('SUBSCRIBE __keyevent@0__:evicted');
+  node.beginEvent(undefined);
+  node.store.evictOldest();
+  node.store.evictOldest();
+  node.endEvent();
+  assert.deepEqual((await client.replies()).match(/foo|bar/g), ['bar']);
+});
+
 test('a request for an arriving slot waits, and is served once the move is known', async () => {
   const { member, client, subscriber } = primary();
   member.arriving = [{ first: FOO_SLOT, last: FOO_SLOT }];

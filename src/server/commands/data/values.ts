@@ -245,7 +245,7 @@ export function replyPart(out: ReplyWriter, store: Store, ref: Ref, from: number
  * would redirect it: each shard has its own entry for a tag, and keys of other slots are here only while they move.
  */
 export function isListed({ store, gate }: CommandNode, ref: Ref): boolean {
-  return store.type(ref) !== TAG && (gate === undefined || gate.view?.hasSlot(store.slotOf(ref)) === true);
+  return store.type(ref) !== TAG && gate?.isForeign(ref) !== true;
 }
 
 /** Replies with an array of the keys of these entries. */
