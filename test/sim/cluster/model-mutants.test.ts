@@ -5,12 +5,13 @@ import { LoadLeases } from '#layers/store';
 import { KnownHotKeys } from '#src/client/routing/cluster/known-hot-keys.pure.js';
 import { clusterMutants as mutantsOfClusterLayer } from '../mutants/mutants.js';
 import { clusterMutants, UNNOTICED } from './model-mutants.js';
+import { moveMutants } from './resize/move-mutants.js';
 
 test('the list of mutants that no seed detects names only existing mutants', () => {
   for (const name of Object.keys(UNNOTICED)) assert.ok(Object.hasOwn(clusterMutants, name), name);
 });
 
-test('docs/testing.md counts the mutants correctly, and names those that are exempt', () => {
+test('docs/testing.md counts the mutants correctly, and names those of moves and those that are exempt', () => {
   // This test runs in dist/test/sim/cluster.
   const page = readFileSync(new URL('../../../../docs/testing.md', import.meta.url), 'utf8');
   const productClasses: object[] = [LoadLeases.prototype, KnownHotKeys.prototype];
@@ -28,7 +29,7 @@ test('docs/testing.md counts the mutants correctly, and names those that are exe
     `${all.length - ofProduct.length} mutants break only the model`,
     `detects ${all.length - exempt.length} of the mutants`,
     `${exempt.length} mutants are exempt`,
-    ...exempt.map((name) => `\`${name}\``),
+    ...[...exempt, ...Object.keys(moveMutants)].map((name) => `\`${name}\``),
   ];
   assert.deepEqual(
     expected.filter((words) => !page.includes(words)),

@@ -1,7 +1,7 @@
 /**
  * The part of a simulated client that deletes tags, flushes and clears all shards. The product's `FanOut` decides when
- * such a call is complete. The client fetches the topology only when a round shows that it has to, so its topology is
- * usually out of date.
+ * such a call is complete. In most runs, the client fetches the topology only when a round shows that it has to, so its
+ * topology is usually out of date.
  *
  *   round: call the primaries ──> fetch the topology, if one has failed or knows a newer one ──> done, or another round
  *
@@ -112,7 +112,14 @@ export class FanOutClient {
   }
 
   #beginRound(used: Topology, effects: FanOutEffects): void {
+    const isFirst = this.#job === undefined;
     const job = this.#job ?? this.#beginJob(effects);
+    if (isFirst && job.what === 'clear' && this.#shape.fetchesFirst) {
+      // This round calls no shard. Afterwards, the client may know of a move before its target does.
+      this.#round = { used, calls: new Set(), replies: [], informant: undefined };
+      this.#fetch(this.#someNode(), effects);
+      return;
+    }
     const ids =
       job.what === 'flush-one' ? [pick(this.#random, used.shards).id] : job.fanOut.shardsToCall(used);
     const calls = new Set<Call>();

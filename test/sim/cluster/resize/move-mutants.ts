@@ -46,7 +46,7 @@ const lastAttempts = new WeakMap<object, MoveAttempt>();
 let isFlushing = false;
 
 /** These break src/cluster/move, src/topology and the client's `FanOut`. */
-export const productMoveMutants: Mutants = {
+const productMoveMutants: Mutants = {
   'move-without-pause': mutant(
     'the source executes no writes while it hands slots over',
     always(SlotMover, 'pausesWrites', false),
@@ -141,7 +141,7 @@ export const productMoveMutants: Mutants = {
 };
 
 /** These break only the model of a node or client. */
-export const modelMoveMutants: Mutants = {
+const modelMoveMutants: Mutants = {
   'move-keeps-lease': mutant(
     'the source releases its write lease for a move',
     always(NodeMoves, 'release', undefined),

@@ -26,6 +26,8 @@ export interface ResizeShape {
   readonly tagPercent: number;
   /** The longest time between two fan-outs of a client. */
   readonly fanOutPauseMs: number;
+  /** Whether clients fetch the topology before they clear the cache. */
+  readonly fetchesFirst: boolean;
   /** How often meddler.ts causes trouble, as a probability. */
   readonly meddling: number;
 }
@@ -94,7 +96,7 @@ export const resizeExperiment: Experiment<Envelope, AgentState, ClusterFact> = {
       burstPercent: pick(random, [0, 0, 10]),
       loadPauseMs: 500 + random.below(2_000),
     };
-    const resize: ResizeShape = {
+    const resizing: Omit<ResizeShape, 'fetchesFirst'> = {
       log: new ResizeLog(),
       // The windows count writes. The waits are shorter than in the product, so that a run has many moves.
       moveOptions: {
@@ -120,7 +122,7 @@ export const resizeExperiment: Experiment<Envelope, AgentState, ClusterFact> = {
       forgets: random.below(4) > 0,
       keepsAddress: random.below(2) > 0,
       hasHotKeys: random.below(4) === 0,
-      resize,
+      resize: { ...resizing, fetchesFirst: random.below(3) === 2 },
     };
     const trial = clusterTrial(setup, shape, clients);
     const checkers = [
@@ -133,7 +135,7 @@ export const resizeExperiment: Experiment<Envelope, AgentState, ClusterFact> = {
       ...trial,
       checkers: [...trial.checkers, ...checkers],
       onHeal: () => {
-        resize.log.isHealed = true;
+        resizing.log.isHealed = true;
       },
     };
   },
