@@ -61,9 +61,10 @@ export function size(range: Range, words: Words = {}): Kind<number> {
 
 export type MemoryAmount = { readonly bytes: number } | { readonly percent: number };
 
-export function memory(range: Range): Kind<MemoryAmount> {
-  const form = `${size(range).form}, or a percentage from 1% to 100%`;
-  const sizes = bytes(form, range, {});
+/** `range` applies to one node. If up to `maxNodes` nodes may share the amount, the caller checks the share of each. */
+export function memory(range: Range, maxNodes = 1): Kind<MemoryAmount> {
+  const form = `${size(range).form}${maxNodes > 1 ? ' per node' : ''}, or a percentage from 1% to 100%`;
+  const sizes = bytes(form, { ...range, max: range.max * maxNodes }, {});
   return {
     ...sizes,
     parse(text) {

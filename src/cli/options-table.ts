@@ -155,7 +155,7 @@ export const optionsTable = {
   }),
 
   'max-memory': option({
-    kind: memory(optionRanges.maxMemoryBytes),
+    kind: memory(optionRanges.maxMemoryBytes, MAX_PROCESSES),
     default: { percent: DEFAULT_MEMORY_SHARE * 100 },
     defaultNote: 'of the memory of the machine or container',
     group: 'Memory',

@@ -71,6 +71,13 @@ test('a test cluster adds and removes a shard, and keeps its keys', async () => 
   await assert.rejects(cluster.removeShard(3), /could not be removed: there is no shard 3/);
 });
 
+test('two commands that add a shard at the same time both follow one move', async () => {
+  const commands = [0, 1].map((i) => nuthatch(['cluster', 'add-shard', ...at(cluster.nodes[i])]));
+  for (const { code, stderr } of await Promise.all(commands)) assert.equal(code, 0, stderr);
+  assert.deepEqual(await shardIds(), [1, 2, 3]);
+  await cluster.removeShard(3);
+});
+
 /** Runs `add-shard`, and then kills the node that the new shard needs as its replica, so that no slot moves. */
 async function heldUpAddShard(asked: TestNode): Promise<{ command: Command; killed: TestNode }> {
   const command = new Command(['cluster', 'add-shard', ...at(asked)]);

@@ -79,7 +79,7 @@ async function silentNodes(
     const hint =
       missing.length === 0 ? 'All members answer.' : `These members do not answer: ${listed(missing)}.`;
     return {
-      refused: `${shownValue(name)} is not the address or the id of a member of the cluster. ${hint}`,
+      refused: `${shownValue(name) || 'An empty argument'} is not the address or the id of a member of the cluster. ${hint}`,
     };
   }
   if (isAmbiguous)

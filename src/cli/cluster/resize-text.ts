@@ -49,7 +49,7 @@ export function planText(plan: ResizePlan, columns: number, paint: Paint): strin
       ...(evictions.length === 0
         ? []
         : [
-            `${shardsAre(evictions, 'lacks', 'lack')} the memory for all of them, so some keys will be evicted.`,
+            `${shardsAre(evictions, 'lacks', 'lack')} the memory for all of them. The copied keys are the first to be evicted, so a full shard keeps hardly any.`,
           ]),
     ),
   ].join('');

@@ -90,6 +90,8 @@ async function request(watch: ClusterWatch, plan: ResizePlan): Promise<boolean> 
     try {
       await watch.send(words);
     } catch (error) {
+      // Another command may have requested the same resize a moment earlier.
+      if (isAlreadyResizing(error) && (await watch.until(hasEffect, SETTLE_MS))) return true;
       if (!isOutcomeUnknown(error)) throw error;
       if (await watch.until(hasEffect, SETTLE_MS)) return true;
       if (sent === MAX_REQUESTS) throw error;
@@ -97,6 +99,10 @@ async function request(watch: ClusterWatch, plan: ResizePlan): Promise<boolean> 
     }
     return watch.until(hasEffect, SETTLE_MS);
   }
+}
+
+function isAlreadyResizing(error: unknown): boolean {
+  return error instanceof RefusedError && /slots are still moving/.test(error.message);
 }
 
 function isOutcomeUnknown(error: unknown): boolean {

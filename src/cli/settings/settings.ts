@@ -6,13 +6,13 @@
  * Values that are overridden are validated too, and all problems are reported together.
  */
 import { isDeepStrictEqual } from 'node:util';
-import { nearestName } from '../../base/index.js';
-import { isLoopback, type TlsOptions } from '../../server/index.js';
+import { formatBytes, nearestName } from '../../base/index.js';
+import { isLoopback, optionRanges, type TlsOptions } from '../../server/index.js';
 import { file as fileKind } from '../option-kinds.js';
 import { flagOf, type OptionName, optionNames, optionSpec, type Settings } from '../options-table.js';
 import { escaped, shownValue } from '../terminal/safe-text.js';
 import { flagName } from '../usage-error.js';
-import { checkCluster } from './cluster-settings.js';
+import { checkCluster, hasProcesses } from './cluster-settings.js';
 import type { ConfigFile } from './config-file.js';
 import { reasonOf } from './file-problem.js';
 import { redisOptionAdvice, redisServerFlagAdvice } from './redis-options.js';
@@ -95,6 +95,12 @@ export async function loadSettings(
     problems.push(
       `${placeOf('host')} can be reached from other machines, so a password is required. ` +
         'Set one with NUTHATCH_PASSWORD or --password-file, or listen on 127.0.0.1.',
+    );
+  const memory = settings['max-memory'];
+  const { max } = optionRanges.maxMemoryBytes;
+  if (!hasProcesses(settings) && 'bytes' in memory && memory.bytes > max)
+    problems.push(
+      `${placeOf('max-memory')} is too large for one node. Use at most ${formatBytes(max)}, or run several nodes with --processes.`,
     );
   const cluster = checkCluster(settings, placeOf);
   const { tls, problems: tlsProblems } = readTlsFiles(settings, (name) => placeOf(name) ?? flagOf(name));

@@ -48,6 +48,18 @@ describe('the nodes of --processes', () => {
     assert.deepEqual((await planOf({ processes: 'auto' })).nodes[3]['max-memory'], { bytes: 1024 * MB });
   });
 
+  it('may each use as much memory as a single node', async () => {
+    const GB = 1024 * MB;
+    const shareOf = async (flags: Flags) => (await planOf(flags, 4, 512 * GB)).nodes[0]['max-memory'];
+    assert.deepEqual(await shareOf({ processes: '4', 'max-memory': '64gb' }), { bytes: 16 * GB });
+    assert.deepEqual(await shareOf({ processes: '16' }), { bytes: 16 * GB });
+    assert.deepEqual(await shareOf({ processes: 'auto' }), { bytes: 32 * GB });
+    await assert.rejects(
+      loadSettings({ 'max-memory': '64gb' }, {}),
+      /--max-memory 64gb is too large for one node\. Use at most 32gb, or run several nodes with --processes/,
+    );
+  });
+
   it('are cluster nodes that start no processes themselves, even if there is only one', async () => {
     const [node, ...others] = (await planOf({ processes: '1' })).nodes;
     assert.deepEqual([isOfCluster(node), hasProcesses(node), others], [true, false, []]);
@@ -122,6 +134,10 @@ describe('the nodes of --processes', () => {
       [
         { processes: '3', 'max-memory': '5mb' },
         /is 5\.0 MB for all 3 nodes together, but each node needs at least 2\.0 MB/,
+      ],
+      [
+        { processes: '2', 'max-memory': '65gb' },
+        /is 65\.0 GB for all 2 nodes together, but a node can use at most 32\.0 GB/,
       ],
     ];
     for (const [flags, message] of refusals) await assert.rejects(planOf(flags), message);

@@ -34,7 +34,7 @@ export function planMachine(settings: Settings, resources: Resources): MachinePl
   const { port } = settings;
   const count = nodeCount(settings, resources);
   const busPort = settings['bus-port'] < 0 ? port + BUS_PORT_OFFSET : settings['bus-port'];
-  const budget = memoryBudget(settings['max-memory'], optionRanges.maxMemoryBytes, resources.memory);
+  const budget = memoryBudget(settings['max-memory'], optionRanges.maxMemoryBytes, resources.memory, count);
   const problems = [...portProblems(port, busPort, count), ...memoryProblems(budget.bytes, count)];
   if (problems.length > 0) throw new SettingsError(problems, []);
   const host = announcedHost(settings);
@@ -85,7 +85,10 @@ function* portProblems(port: number, busPort: number, count: number): Generator<
 }
 
 function* memoryProblems(bytes: number, count: number): Generator<string> {
-  const { min } = optionRanges.maxMemoryBytes;
+  const { min, max } = optionRanges.maxMemoryBytes;
+  const total = `--max-memory is ${readableBytes(bytes)} for all ${count} nodes together`;
   if (bytes < count * min)
-    yield `--max-memory is ${readableBytes(bytes)} for all ${count} nodes together, but each node needs at least ${readableBytes(min)}. Raise --max-memory, or lower --processes.`;
+    yield `${total}, but each node needs at least ${readableBytes(min)}. Raise --max-memory, or lower --processes.`;
+  if (bytes > count * max)
+    yield `${total}, but a node can use at most ${readableBytes(max)}. Lower --max-memory, or raise --processes.`;
 }

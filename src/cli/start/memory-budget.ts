@@ -9,20 +9,25 @@ export interface MemoryBudget {
   readonly warning: string | undefined;
 }
 
-/** Converts the `max-memory` option to bytes. A percentage is clamped to `range`, the sizes that a node supports. */
+/**
+ * Converts the `max-memory` option to bytes for `nodeCount` nodes together. A percentage is clamped so that the share
+ * of each node is within `range`, the sizes that a node supports.
+ */
 export function memoryBudget(
   amount: MemoryAmount,
   range: Range,
   limit: MemoryLimit = memoryLimit(),
+  nodeCount = 1,
 ): MemoryBudget {
   const whole = `the ${readableBytes(limit.bytes)} ${limit.file === undefined ? 'of this machine' : `that ${limit.file} allows`}`;
   if ('percent' in amount) {
     const asked = Math.floor((limit.bytes * amount.percent) / 100);
-    const bytes = Math.min(range.max, Math.max(range.min, asked));
+    const bytes = Math.min(range.max * nodeCount, Math.max(range.min * nodeCount, asked));
     const share = `${amount.percent === 50 ? 'half' : `${amount.percent}%`} of ${whole}`;
     const bound = bytes < asked ? 'maximum' : 'minimum';
+    const nodes = nodeCount === 1 ? 'a node' : `${nodeCount} nodes`;
     const reason =
-      bytes === asked ? share : `the ${bound} for a node; ${share} would be ${readableBytes(asked)}`;
+      bytes === asked ? share : `the ${bound} for ${nodes}; ${share} would be ${readableBytes(asked)}`;
     return { bytes, reason, warning: undefined };
   }
   const warning =
