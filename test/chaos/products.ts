@@ -167,7 +167,7 @@ async function statusOf(place: NodePlace, password: string): Promise<ClusterStat
   return typeof text === 'string' && text.startsWith('{') ? (JSON.parse(text) as ClusterStatus) : undefined;
 }
 
-async function topologyOf(place: NodePlace, password: string): Promise<Topology | undefined> {
+export async function topologyOf(place: NodeAddress, password: string): Promise<Topology | undefined> {
   const reply = await ask(place, password, ['CLUSTER', 'TOPOLOGY']);
   // A map is a list of names and values.
   const text = Array.isArray(reply) ? reply[reply.indexOf('topology') + 1] : undefined;

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { newIncarnation, type Shard } from '../../topology/index.js';
+import { newIncarnation, type Shard, type Topology } from '../../topology/index.js';
 import { clusterOf, nodeOf } from '../topology.testkit.js';
 import { successorOf } from './failover-planner.js';
 import {
@@ -17,22 +17,31 @@ const two = clusterOf(2, 1, 4);
 const spare = clusterOf(1, 1, 4);
 const three = clusterOf(2, 2, 6);
 const back = (id: string) => nodeOf(id, '2-b');
-/** The addition of shard 2 on n02 has been canceled before it got any slots. */
-const canceled = (() => {
+const mode = { copiesKeys: true, reason: 'an operator asked' };
+/** Adds shard 2 to a cluster of one shard. The last node is its primary, and it has no slots yet. */
+function growing(replicas: number, nodes: number): Topology {
   const incarnation = newIncarnation(1, 0);
-  const first = JSON.stringify(clusterOf(1, 0, 3)).replaceAll('1-a', incarnation);
-  const mode = { copiesKeys: true, reason: 'an operator asked' };
+  const first = JSON.stringify(clusterOf(1, replicas, nodes)).replaceAll('1-a', incarnation);
   return agreed(JSON.parse(first), [
-    { kind: 'add-shards', firstId: 2, primaries: [{ node: 'n02', incarnation }], ...mode },
-    { kind: 'drain-shards', version: 2, shards: [2], ...mode },
+    { kind: 'add-shards', firstId: 2, primaries: [{ node: `n0${nodes}`, incarnation }], ...mode },
   ]);
-})();
+}
+const canceled = agreed(growing(0, 3), [{ kind: 'drain-shards', version: 2, shards: [2], ...mode }]);
 
 /** n01 and n02 are primaries of the shards 1 and 2, n03 and n04 their replicas; in `spare` n03 and n04 are free. */
 const cases: readonly Case[] = [
   { what: 'all is well', topology: two, plan: [] },
   { what: 'a drained shard is about to remove itself', topology: canceled, plan: [] },
   { what: 'a drained shard has lost its primary', topology: canceled, lapsed: [2], plan: ['remove-shard 2'] },
+  {
+    what: 'a new shard without any copy does not take the replica of a shard with keys',
+    topology: growing(1, 3),
+    lapsed: [2],
+    lostForMs: 60_000,
+    states: { n03: 'dead' },
+    plan: [],
+  },
+  { what: 'a new shard does not take one of two replicas either', topology: growing(2, 4), plan: [] },
 
   { what: 'the grants of a primary have expired', topology: two, lapsed: [1], plan: ['promote 1 n03'] },
   {

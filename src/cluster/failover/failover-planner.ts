@@ -7,6 +7,7 @@
 import { addressText } from '../../base/index.js';
 import {
   isLaterLife,
+  isLeaving,
   isSameLife,
   lifeOf,
   type NodeId,
@@ -33,6 +34,8 @@ const UNHEARD_MS = 5_000;
 interface ShardReplicas {
   readonly shard: Shard;
   readonly reachable: number;
+  /** Whether the shard has been added, but has no slots yet. */
+  readonly isNew: boolean;
 }
 
 export class Planner {
@@ -58,17 +61,21 @@ export class Planner {
   }
 
   plan(): TopologyChange[] {
-    const { nodes, shards } = this.#topology;
+    const { nodes, shards, slots } = this.#topology;
     const { health } = this;
     const isOrphan = (shard: Shard) => shard.primary === undefined || health.hasExpired(shard);
     const orphans = shards.filter(isOrphan);
-    // Free nodes go first to shards without a primary, then to those with the fewest replicas.
+    const owners = new Set(slots.map(({ shard }) => shard));
+    const isNew = (shard: Shard) => !owners.has(shard.id) && !isLeaving(shard);
+    // Free nodes go first to shards without a primary, then to those with the fewest replicas, and last to new ones.
     const others = shards
       .filter((shard) => !isOrphan(shard) && !isDrained(shard, this.#topology))
-      .map((shard) => ({ shard, reachable: this.#reachable(shard) }))
-      .sort((a, b) => a.reachable - b.reachable || a.shard.id - b.shard.id);
+      .map((shard) => ({ shard, reachable: this.#reachable(shard), isNew: isNew(shard) }))
+      .sort(
+        (a, b) => Number(a.isNew) - Number(b.isNew) || a.reachable - b.reachable || a.shard.id - b.shard.id,
+      );
     const takeovers = orphans.map((shard) => this.#planPrimary(shard));
-    const stranded = orphans.find((_, i) => takeovers[i]?.length === 0);
+    const stranded = orphans.find((shard, i) => takeovers[i]?.length === 0 && !isNew(shard));
     const release = this.planRelease(stranded, others);
     // Voters that learn of a change of voters depose no primary for a while, so such changes wait for failovers.
     const isFailingOver =
@@ -205,12 +212,14 @@ export class Planner {
   /**
    * Frees a node for the shard that has the fewest replicas, or for `stranded`, which has no copy at all: removes a
    * replica from the shard with the most, if that one has at least two more. Its primary must be alive, since otherwise
-   * the replica may have to take its place. `others` are ordered by their number of replicas.
+   * the replica may have to take its place. A new shard gets no node in this way, because it has no keys to protect.
+   * `others` are ordered by their need for a node.
    */
   protected planRelease(stranded: Shard | undefined, others: readonly ShardReplicas[]): TopologyChange[] {
     const { health } = this;
     const { rehomeAfterMs } = this.#options;
-    const least = stranded === undefined ? others[0] : { shard: stranded, reachable: -1 };
+    const least =
+      stranded === undefined ? others.find(({ isNew }) => !isNew) : { shard: stranded, reachable: -1 };
     if (least === undefined || this.#wasAnyFree) return [];
     // A shard with one replica too many is relocating it, which frees a node anyway.
     const { replicasPerShard } = this.#topology;
