@@ -165,12 +165,17 @@ export class Callers {
     const [before, reply, after] = replies;
     const text = String(reply);
     if (!text.startsWith('-')) {
-      const epoch = epochOf(before);
-      tell(DONE, epoch === epochOf(after) ? epoch : 0);
+      const epoch = this.#epochOf(before);
+      tell(DONE, epoch === this.#epochOf(after) ? epoch : 0);
       return node;
     }
     tell(isRefusal(text) ? REFUSED : UNKNOWN, 0);
     return this.#elsewhere(links, node, text);
+  }
+
+  #epochOf(info: Plain): number {
+    const field = this.#load.isRedis ? /cluster_my_epoch:(\d+)/ : /cluster_topology_version:(\d+)/;
+    return Number(field.exec(String(info))?.[1] ?? 0);
   }
 
   /** At the primary, then at other copies, until one answers. */
@@ -228,10 +233,6 @@ export class Callers {
 interface Seen {
   readonly value: number;
   readonly isSure: boolean;
-}
-
-function epochOf(reply: Plain): number {
-  return Number(/cluster_my_epoch:(\d+)/.exec(String(reply))?.[1] ?? 0);
 }
 
 function isRefusal(text: string): boolean {

@@ -1,4 +1,5 @@
 /** The faults, and what each may cost: the length of the gap, and acknowledged writes. */
+import type { ChaosNode } from './nodes.js';
 import { DONE, type Operation, READ } from './operations.js';
 
 export const faultNames = [
@@ -12,6 +13,10 @@ export const faultNames = [
   'term',
   'full-disk',
   'restart-all',
+  'resize',
+  'resize-kill',
+  'resize-cut',
+  'resize-stop',
 ] as const;
 export type FaultName = (typeof faultNames)[number];
 
@@ -26,7 +31,15 @@ export const faultWords: Readonly<Record<FaultName, string>> = {
   term: 'stops a primary with SIGTERM, so that it hands over',
   'full-disk': 'fills the disk of one node, and kills the primary of another shard',
   'restart-all': 'kills and restarts all nodes, which loses all data',
+  resize: 'removes the third shard, or adds it again if it is missing',
+  'resize-kill': 'resizes, and kills the source or the target of a move',
+  'resize-cut': 'resizes, and cuts off the source or the target of a move',
+  'resize-stop': 'resizes, and stops the source or the target of a move',
 };
+
+export function resizes(name: FaultName): boolean {
+  return name.startsWith('resize');
+}
 
 /** `maxUnreplicated`: plain acknowledged writes of this time may be lost. */
 const MAX_BEHIND_MS = 1000;
@@ -34,7 +47,10 @@ const MAX_BEHIND_MS = 1000;
 /** With the clock of the operations. */
 export interface Fault {
   readonly name: FaultName;
+  /** The group of keys whose clients are watched (see keys.ts). */
   readonly shard: number;
+  /** All groups of keys that the node had, or was about to get, as a primary. */
+  readonly affected: readonly number[];
   readonly node: number;
   /** It happened between these two. */
   readonly fromNs: number;
@@ -47,13 +63,18 @@ export interface Fault {
   readonly beganAnew: boolean;
 }
 
+/** The primary that a fault strikes. */
+export interface Victim extends Pick<Fault, 'shard' | 'affected'> {
+  readonly primary: ChaosNode;
+}
+
 type FaultBegun = Pick<Fault, 'name' | 'shard' | 'node' | 'fromNs'>;
 
 /** Whether the fault of its shard may have lost this acknowledged write. */
 export function mayLose(fault: Fault, one: Operation, acksAll: boolean): boolean {
   if (fault.name === 'restart-all' || fault.beganAnew) return one.startNs < fault.healedNs;
-  // A hand-over loses nothing.
-  if (acksAll || fault.name === 'term') return false;
+  // A hand-over loses nothing, and neither does a move.
+  if (acksAll || fault.name === 'term' || fault.name === 'resize') return false;
   return one.endNs >= fault.fromNs - MAX_BEHIND_MS * 1e6 && one.startNs <= fault.toNs + MAX_BEHIND_MS * 1e6;
 }
 
@@ -88,11 +109,12 @@ export class Cost {
   }
 
   /**
-   * Until the first write on another node; after a hand-over or without a failover, the longest time without a write.
+   * Until the first write on another node; after a hand-over, in a resize or without a failover, the longest time
+   * without a write.
    */
   gapMs(untilNs: number): number {
     const { name, fromNs } = this.#fault;
-    if (this.isTakenOver && name !== 'term') return (this.#firstElsewhereNs - fromNs) / 1e6;
+    if (this.isTakenOver && name !== 'term' && !resizes(name)) return (this.#firstElsewhereNs - fromNs) / 1e6;
     return this.#longestGapMs(untilNs);
   }
 

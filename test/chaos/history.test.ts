@@ -179,6 +179,7 @@ describe('the loss that a fault explains', () => {
   const fault: Fault = {
     name: 'cut',
     shard: 0,
+    affected: [0],
     node: 1,
     fromNs: 5000 * ms,
     toNs: 5010 * ms,
@@ -198,6 +199,8 @@ describe('the loss that a fault explains', () => {
   it('is nothing if all copies acknowledge writes or after a hand-over, and everything if all nodes restart', () => {
     assert.equal(mayLose(fault, write(4990, 4995), true), false);
     assert.equal(mayLose({ ...fault, name: 'term' }, write(4990, 4995), false), false);
+    assert.equal(mayLose({ ...fault, name: 'resize' }, write(4990, 4995), false), false);
+    assert.equal(mayLose({ ...fault, name: 'resize-kill' }, write(4990, 4995), false), true);
     assert.equal(mayLose({ ...fault, name: 'restart-all' }, write(1, 2), true), true);
     assert.equal(mayLose({ ...fault, name: 'restart-all' }, write(25_001, 25_002), true), false);
     assert.equal(mayLose({ ...fault, beganAnew: true }, write(1, 2), true), true);

@@ -1,5 +1,6 @@
 /**
- * The keys of the chaos test. Those of a shard are in one slot.
+ * The keys of the chaos test. There is a group of keys for each of the first shards, and each group is in one slot. The
+ * checks call a group a shard, even after a resize has moved it to another one.
  *
  *   | number in its shard | written by               | to find                              |
  *   | ------------------- | ------------------------ | ------------------------------------ |

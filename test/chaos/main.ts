@@ -2,7 +2,7 @@
 import { parseArgs } from 'node:util';
 import { numberOf, optionsOf } from '../harness/command-line.js';
 import { missingRedis } from '../harness/servers.js';
-import { type FaultName, faultNames, faultWords } from './faults.js';
+import { type FaultName, faultNames, faultWords, resizes } from './faults.js';
 import { networkProblem } from './network.js';
 import { runChaos } from './run.js';
 import type { ChaosVerdict } from './verdict.js';
@@ -10,7 +10,7 @@ import type { ChaosVerdict } from './verdict.js';
 // An exit handler ends processes and namespaces, and signals do not run it.
 for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) process.once(signal, () => process.exit(130));
 
-const DEFAULT_FAULTS = 'kill,bounce,stop,cut,mute,deaf,slow,term,full-disk';
+const DEFAULT_FAULTS = faultNames.filter((name) => name !== 'restart-all');
 
 const help = `npm run chaos -- [options]
 
@@ -21,7 +21,7 @@ Needs Linux, root and iproute2.
 Exit code: 0 passed, 1 a guarantee was broken, 2 cannot run.
 
   --faults A,B           faults to cause, repeated in this order
-                         (default ${DEFAULT_FAULTS}):
+                         (default: all but restart-all, and no resizes with --against redis):
 ${faultNames.map((name) => `                ${name.padEnd(13)}${faultWords[name]}`).join('\n')}
   --rounds N             number of faults (default 24)
   --kills N              the same as --faults kill --rounds N
@@ -65,9 +65,10 @@ const options = optionsOf(help, () => {
   });
   if (values.help) return 'help';
   const { kills } = values;
+  const against = oneOf('against', values.against, ['nuthatch', 'redis']);
   return {
-    against: oneOf('against', values.against, ['nuthatch', 'redis']),
-    faults: faultsOf(kills === undefined ? (values.faults ?? DEFAULT_FAULTS) : 'kill'),
+    against,
+    faults: faultsOf(kills === undefined ? values.faults : 'kill', against),
     rounds: numberOf('rounds', kills ?? values.rounds ?? '24', 1),
     cutMs: 1000 * numberOf('cut-seconds', values['cut-seconds'], 1),
     ackWrites: oneOf('ack-writes', values['ack-writes'], ['primary', 'replica']),
@@ -83,8 +84,11 @@ function oneOf<const T extends string>(name: string, text: string, choices: read
   return chosen;
 }
 
-function faultsOf(text: string): FaultName[] {
-  return text.split(',').map((name) => oneOf('faults', name, faultNames));
+/** Only Nuthatch clusters are resized. */
+function faultsOf(text: string | undefined, against: 'nuthatch' | 'redis'): FaultName[] {
+  const isPossible = (name: FaultName): boolean => against === 'nuthatch' || !resizes(name);
+  if (text === undefined) return DEFAULT_FAULTS.filter(isPossible);
+  return text.split(',').map((name) => oneOf('faults', name, faultNames.filter(isPossible)));
 }
 
 const print = (line: string): void => {

@@ -26,7 +26,10 @@ export interface Operation {
   readonly outcome: number;
   /** The node that answered, or was asked. */
   readonly node: number;
-  /** The same before and after the operation; 0: it changed or is unknown. */
+  /**
+   * The epoch of the node, or 0 if it is unknown or changed during the operation. For Nuthatch, this is the version of
+   * the node's topology, which orders the writers of a slot even if they belong to different shards.
+   */
   readonly epoch: number;
 }
 

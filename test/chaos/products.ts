@@ -74,17 +74,20 @@ export function nuthatch(ackWrites: string, checksLease: boolean, flags: readonl
     },
     trouble: async (all, shards) => {
       const states = await Promise.all(all.map((place) => statusOf(place, password)));
-      const copies = states.map((state) => state?.copy);
-      if (copies.some((copy) => copy === undefined)) return 'a node does not answer, or has no copy';
-      const primaries = copies.filter((copy) => copy?.role === 'primary' && copy.leaseLeftMs > 0);
-      if (primaries.length !== shards) return `${primaries.length} primaries have their lease`;
-      const inSync = primaries.map((copy) => copy?.followers.filter((one) => one.isInSync).length ?? 0);
+      if (states.some((state) => !state?.version)) return 'a node does not answer, or has no topology';
+      if (states.some((state) => state?.isResizing)) return 'slots are still moving';
+      const copies = states.flatMap((state) => state?.copy ?? []);
       const replicas = all.length / shards - 1;
+      // After a resize, the number of shards differs from the one that the cluster was created with.
+      const present = states[0]?.shards.length ?? shards;
+      if (copies.length !== present * (1 + replicas)) return `${present} shards have ${copies.length} copies`;
+      const primaries = copies.filter((copy) => copy.role === 'primary' && copy.leaseLeftMs > 0);
+      if (primaries.length !== present) return `${primaries.length} primaries have their lease`;
+      const inSync = primaries.map((copy) => copy.followers.filter((one) => one.isInSync).length);
       return inSync.some((count) => count < replicas) ? 'a replica is not in sync' : undefined;
     },
     hasReplicaInSync: async (primary, all) => {
-      const topologies = await Promise.all(all.map((place) => topologyOf(place, password)));
-      const newest = topologies.reduce((a, b) => ((b?.version ?? 0) > (a?.version ?? 0) ? b : a), undefined);
+      const newest = await newestTopology(all, password);
       const node = newest?.nodes.find(({ host, port }) => host === primary.host && port === primary.port);
       const shard = newest?.shards.find((one) => one.primary?.node === node?.node);
       // Another node is primary already.
@@ -162,7 +165,7 @@ export async function ownersOf(
   return [];
 }
 
-async function statusOf(place: NodePlace, password: string): Promise<ClusterStatus | undefined> {
+export async function statusOf(place: NodeAddress, password: string): Promise<ClusterStatus | undefined> {
   const text = await ask(place, password, ['CLUSTER', 'STATUS']);
   return typeof text === 'string' && text.startsWith('{') ? (JSON.parse(text) as ClusterStatus) : undefined;
 }
@@ -173,6 +176,14 @@ export async function topologyOf(place: NodeAddress, password: string): Promise<
   const text = Array.isArray(reply) ? reply[reply.indexOf('topology') + 1] : undefined;
   const topology = typeof text === 'string' ? decodeTopology(text) : undefined;
   return topology === undefined || isRefusal(topology) ? undefined : topology;
+}
+
+export async function newestTopology(
+  all: readonly NodeAddress[],
+  password: string,
+): Promise<Topology | undefined> {
+  const topologies = await Promise.all(all.map((place) => topologyOf(place, password)));
+  return topologies.reduce((a, b) => ((b?.version ?? 0) > (a?.version ?? 0) ? b : a), undefined);
 }
 
 /** Undefined without an answer in time. An error is the text `-ERR ...`. */

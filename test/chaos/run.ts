@@ -3,6 +3,8 @@
  *
  *   cluster healthy ──> fault ──> fault undone ──> cluster healthy ──> read all keys of the shard ──> next fault
  *
+ * Some faults remove or add a shard, and strike while its slots move (see resize.ts).
+ *
  * Client a is never cut off; client b is cut off with the primary. The seed determines the faults, but not the timing.
  */
 import { writeFileSync } from 'node:fs';
@@ -11,7 +13,7 @@ import { nowNs } from '../harness/rows.js';
 import { Seeded } from '../harness/seeded.js';
 import type { Load } from './callers.js';
 import { Client } from './clients.js';
-import { Cost, type Fault, type FaultName } from './faults.js';
+import { Cost, type Fault, type FaultName, resizes, type Victim } from './faults.js';
 import { History } from './history.js';
 import { keysOfShard, shardOf, slotOf, tagsFor } from './keys.js';
 import { loopback } from './loopback.js';
@@ -20,6 +22,7 @@ import type { ChaosNode } from './nodes.js';
 import { type Operation, operationsOf } from './operations.js';
 import { nuthatch, ownersOf, type Product, type RedisOptions, redis } from './products.js';
 import { pause, RealCluster, until } from './real-cluster.js';
+import { beginResize } from './resize.js';
 import { ownerOf } from './slots.js';
 import { type ChaosVerdict, type Counted, verdictOf } from './verdict.js';
 
@@ -56,6 +59,7 @@ export interface ChaosWitness {
 }
 
 const SHARDS = 3;
+const ALL_SHARDS = Array.from({ length: SHARDS }, (_, shard) => shard);
 const NODES = 6;
 const CLIENTS = 2;
 /** Redis Cluster needs about 20 s. */
@@ -165,13 +169,13 @@ class Chaos {
     await pause(SETTLE_MS + this.#random.below(SETTLE_MS));
     // A replica that is late now would change the experiment.
     await this.#isWell();
-    const shard = this.#random.below(SHARDS);
-    const primary = await this.#cluster.primaryOf(slotOf(this.#tags[shard]));
-    if (primary === undefined) {
-      this.#problems.push(`no node knows the primary of shard ${shard}`);
+    const fromWallMs = Date.now();
+    const victim = await this.#chooseVictim(name);
+    if (typeof victim === 'string') {
+      this.#problems.push(victim);
       return;
     }
-    const fromWallMs = Date.now();
+    const { shard, affected, primary } = victim;
     const fromNs = nowNs();
     const cost = new Cost({ name, shard, node: primary.number, fromNs });
     this.#history.cost = { shard, cost };
@@ -185,12 +189,22 @@ class Chaos {
     const isWell = await this.#isWell();
     if (isWell) this.#options.witness?.well();
     const healedNs = nowNs();
-    await this.#audit(name === 'restart-all' ? [0, 1, 2] : [shard]);
+    await this.#audit(resizes(name) ? ALL_SHARDS : affected);
     this.#history.cost = undefined;
     this.#history.check(Math.min(...this.#clients.map(({ toldNs }) => toldNs)));
     const told = await this.#product.timeline(this.#cluster.nodes.all, fromWallMs);
     const beganAnew = told.some((line) => line.includes('Proposing to restart shard'));
-    const fault: Fault = { name, shard, node: primary.number, fromNs, toNs, healedNs, hadHeir, beganAnew };
+    const fault: Fault = {
+      name,
+      shard,
+      affected,
+      node: primary.number,
+      fromNs,
+      toNs,
+      healedNs,
+      hadHeir,
+      beganAnew,
+    };
     const gapMs = cost.gapMs(healedNs);
     this.#counted.push({ fault, gapMs, readMs: cost.readMs });
     const seconds = ((healedNs - fromNs) / 1e9).toFixed(1);
@@ -199,6 +213,20 @@ class Chaos {
     );
     if (this.#options.keepsLogs) this.#keepTimeline(told);
     if (!isWell) this.#options.print(`not healthy: ${this.#problems.at(-1)}`);
+  }
+
+  /** Returns the primary to strike, or the reason why there is none. For a resize, it returns while slots are moving. */
+  async #chooseVictim(name: FaultName): Promise<Victim | string> {
+    const { all } = this.#cluster.nodes;
+    const { password } = this.#product;
+    if (resizes(name)) return beginResize({ all, password, tags: this.#tags }, this.#random.chance(0.5));
+    const owners = await ownersOf(this.#product, all);
+    const primaries = this.#tags.map((tag) => ownerOf(owners, slotOf(tag))?.primary);
+    const shard = this.#random.below(SHARDS);
+    const primary = all[primaries[shard] ?? -1];
+    if (primary === undefined) return `no node knows the primary of shard ${shard}`;
+    const affected = ALL_SHARDS.filter((one) => name === 'restart-all' || primaries[one] === primary.number);
+    return { shard, affected, primary };
   }
 
   /** Called when earlier changes are agreed and no failover can have begun. */
@@ -217,12 +245,18 @@ class Chaos {
   async #inflict(name: FaultName, primary: ChaosNode, cost: Cost): Promise<number> {
     const { nodes } = this.#cluster;
     switch (name) {
+      case 'resize':
+        return nowNs();
       case 'kill':
+      case 'resize-kill':
+        return this.#kill(primary, cost);
       case 'bounce':
-        return this.#kill(primary, name === 'kill' ? cost : undefined);
+        return this.#kill(primary, undefined);
       case 'stop':
+      case 'resize-stop':
         return this.#cluster.stop(primary, STOP_MS);
       case 'cut':
+      case 'resize-cut':
         return this.#cluster.cut([primary.place, this.#clients[1].place], this.#options.cutMs);
       case 'mute':
         return this.#cutOneWay([primary.place], this.#outside(primary));

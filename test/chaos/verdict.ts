@@ -49,7 +49,7 @@ export function verdictOf({ name, acksAll, counted, history, problems, errors }:
   const unexplained: string[] = [];
   let unexplainedCount = 0;
   for (const { shard, one } of history.lost) {
-    const by = counted.find(({ fault }) => concerns(fault, shard) && mayLose(fault, one, acksAll));
+    const by = counted.find(({ fault }) => fault.affected.includes(shard) && mayLose(fault, one, acksAll));
     if (by !== undefined) lostBy.set(by.fault, (lostBy.get(by.fault) ?? 0) + 1);
     else if (unexplainedCount++ < SHOWN)
       unexplained.push(`an acknowledged write was lost, which no fault explains: ${history.storyOf(one)}`);
@@ -93,11 +93,6 @@ export function verdictOf({ name, acksAll, counted, history, problems, errors }:
       readMs: counted.flatMap((one) => one.readMs),
     },
   };
-}
-
-/** These faults concern every shard with a copy on the node. */
-function concerns(fault: Fault, shard: number): boolean {
-  return fault.shard === shard || fault.name === 'restart-all';
 }
 
 const HEAD = [

@@ -10,8 +10,20 @@ import type { ChaosVerdict } from '../chaos/verdict.js';
 
 const OPTIONS: ChaosOptions = {
   against: 'nuthatch',
-  faults: ['kill', 'cut', 'stop', 'deaf', 'slow', 'full-disk', 'term', 'restart-all'],
-  rounds: 8,
+  faults: [
+    'kill',
+    'cut',
+    'stop',
+    'resize',
+    'deaf',
+    'resize-kill',
+    'slow',
+    'full-disk',
+    'term',
+    'resize-cut',
+    'restart-all',
+  ],
+  rounds: 11,
   seed: 1,
   ackWrites: 'primary',
   checksLease: true,
@@ -29,7 +41,7 @@ async function chaos(options: Partial<ChaosOptions>): Promise<ChaosVerdict> {
   return verdict;
 }
 
-test('all guarantees hold while nodes are killed, stopped, cut off, slowed down and started again', {
+test('all guarantees hold while nodes are killed, stopped, cut off, slowed down and started again, and while slots move', {
   skip,
 }, async () => {
   const { problems, violations } = await chaos({});
