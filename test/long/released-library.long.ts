@@ -6,6 +6,7 @@ import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { after, before, describe, test } from 'node:test';
 import { type Cache, createCache, type Serializer, structuredSerializer } from '#layers/client';
+import { eventually, succeeds } from '../harness/eventually.js';
 import { Loops } from '../harness/loops.js';
 import { asOwnProcess } from '../harness/own-process.js';
 import { ProcessCluster } from '../harness/process-cluster.js';
@@ -129,7 +130,7 @@ test('the libraries of all releases keep working while a shard is added and remo
       const writer = library.createCache({ ...options, ...asOwnProcess(), near: false });
       const reader = library.createCache({ ...options, ...asOwnProcess(), near });
       caches.push(writer, reader);
-      await Promise.all([writer.ready(), reader.ready()]);
+      await eventually(() => succeeds(Promise.all([writer.ready(), reader.ready()])));
       loops.repeat(`${name} of ${version}`, (round) => check(writer, reader, round));
     }
   }
