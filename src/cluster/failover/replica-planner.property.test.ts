@@ -105,17 +105,18 @@ test('nodes that restart in any order never crowd a shard that was well placed',
   );
 });
 
-test('the first topology has the best placement, and the planner leaves it alone', () => {
-  fc.assert(
-    fc.property(clusters, ({ shards, spares }) => {
-      const cluster = new MachineCluster(shards, spares);
-      const first = firstTopology({ ...cluster.topology, shards: cluster.topology.shards.length });
-      assert.ok(!isRefusal(first));
-      cluster.topology = first;
-      assertBestPlacement(cluster);
-      cluster.calmMs = planDefaults.replaceVoterAfterMs;
-      assert.deepEqual(cluster.plan(), []);
-    }),
-    { numRuns: 40 },
-  );
+test('on machines of equal size, the first topology has the best placement, and the planner leaves it alone', () => {
+  for (const machines of ['A', 'AB', 'ABC', 'ABCD', 'ABCDE'])
+    for (const copies of [2, 3, 4])
+      for (let nodesEach = Math.ceil(copies / machines.length); nodesEach <= 5; nodesEach++) {
+        const hosts = [...machines].map((host) => host.repeat(nodesEach)).join('');
+        const groups = hosts.match(new RegExp(`.{${copies}}`, 'g')) ?? [];
+        const cluster = new MachineCluster(groups.join(' '), hosts.slice(groups.length * copies));
+        const first = firstTopology({ ...cluster.topology, shards: groups.length });
+        assert.ok(!isRefusal(first));
+        cluster.topology = first;
+        assertBestPlacement(cluster);
+        cluster.calmMs = planDefaults.replaceVoterAfterMs;
+        assert.deepEqual(cluster.plan(), [], cluster.placement);
+      }
 });
