@@ -107,6 +107,16 @@ test('the target gets the keys of the moving slots as they are, whatever happens
   fc.assert(property, { numRuns: 40 });
 });
 
+test('a key whose TTL is extended survives, although the target has already removed its copy', () => {
+  const [source, target] = [new Shard(), new Shard()];
+  source.run(['SET', 'session', 'v', 'PX', '1'], fill('tagged', 'v', 'PX', '1', 'TAGS', '1', 'tag'));
+  new Copy(source, target, ALL_SLOTS).walk();
+  target.run(['DEL', 'session']);
+  source.run(['PEXPIRE', 'session', '900'], ['PEXPIRE', 'tagged', '900']);
+  assert.equal(target.run(['GET', 'session'], ['PTTL', 'session']), '$1\r\nv\r\n:900\r\n');
+  assert.deepEqual(target.keys(), ['session']);
+});
+
 test('values with tags are not copied, and a write with tags deletes the copy of the previous value', () => {
   const [source, target] = [new Shard(), new Shard()];
   source.run(fill('tagged', 'v', 'TAGS', '1', 'tag'), fill('plain', 'v'), fill('later', 'old'));

@@ -8,6 +8,8 @@ import type { ShardStore } from '../replication/shard-store.js';
 
 /** One step of a sweep visits this many buckets of the index, which takes a millisecond or two. */
 const SWEPT_BUCKETS = 2_048;
+/** A longer value is not sent again when its TTL changes, because frequent changes would keep the move from ending. */
+const MAX_RESENT_BYTES = 64 * 1024;
 
 export class MoveStore implements MovableStore<EffectGroup> {
   readonly #store: Store;
@@ -62,6 +64,7 @@ export class MoveStore implements MovableStore<EffectGroup> {
 }
 
 class Export implements SlotExport<EffectGroup> {
+  readonly #store: Store;
   readonly #slots: SlotSet;
   readonly #walk: StoreWalk<EffectGroup>;
   readonly #reader = new EffectReader();
@@ -71,11 +74,12 @@ class Export implements SlotExport<EffectGroup> {
   #visited = 0;
 
   constructor(store: Store, shardStore: ShardStore, slots: SlotSet) {
+    this.#store = store;
     this.#slots = slots;
     this.#entries = store.count(0);
     this.#walk = shardStore.walk((ref) => {
       this.#visited++;
-      return slots.has(store.slotOf(ref)) && store.type(ref) !== TAG && !store.isTagged(ref);
+      return slots.has(store.slotOf(ref)) && this.#isCopied(ref);
     });
   }
 
@@ -100,12 +104,24 @@ class Export implements SlotExport<EffectGroup> {
       const changesKey = kind !== EffectKind.CLEARED && kind !== EffectKind.TOUCHED;
       if (changesKey && this.#slots.has(keySlot(block, keyAt, keyLength))) {
         const staysHere = kind === EffectKind.ENTRY && (reader.isTagged || reader.type === TAG);
+        const resent = kind === EffectKind.LIFETIMES ? this.#entryToResend(block, keyAt, keyLength) : 0;
         if (staysHere) this.#writer.removed(block, keyAt, keyLength);
+        else if (resent !== 0) this.#writer.entry(this.#store, resent);
         else this.#writer.copy({ block, at: place, length: next - place });
       }
       place = next;
     }
     this.#writer.close();
     return this.#selected.splice(0);
+  }
+
+  /** The target expires its copies by itself, so it may have removed a key by the time that a new TTL arrives. */
+  #entryToResend(key: Block, at: number, length: number): Ref {
+    const ref = this.#store.peek(0, key, at, length);
+    return ref !== 0 && this.#isCopied(ref) && this.#store.valueLength(ref) <= MAX_RESENT_BYTES ? ref : 0;
+  }
+
+  #isCopied(ref: Ref): boolean {
+    return this.#store.type(ref) !== TAG && !this.#store.isTagged(ref);
   }
 }
