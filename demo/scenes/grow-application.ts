@@ -48,6 +48,7 @@ class Traffic {
     failed: 0,
     lateIncrements: 0,
     deadlineMisses: 0,
+    around: 0,
     nearHits: 0,
     stale: 0,
     /** If the library cannot store a value in time, it deletes the key instead, and the call succeeds. */
@@ -157,7 +158,7 @@ export class Application {
     clearInterval(this.#timer);
     await Promise.all(this.#inFlight);
     for (const [i, cache] of this.#caches.entries())
-      for (const name of ['deadlineMisses', 'nearHits'] as const)
+      for (const name of ['deadlineMisses', 'around', 'nearHits'] as const)
         this.#traffic.counts[name] += cache.stats()[name] - this.#statsAtStart[i][name];
     return this.#traffic;
   }
@@ -209,7 +210,9 @@ export class Application {
     calls.push(call);
     const finished = run(call)
       .catch(({ code, message }: ClientError) => {
-        if (kind === 'increment' && code === 'DEADLINE') counts.lateIncrements++;
+        // The library retries an increment that a paused primary refuses. At the deadline, it reports the last refusal.
+        const isLate = code === 'DEADLINE' || (code === 'REPLY' && message.includes('CLUSTERDOWN'));
+        if (kind === 'increment' && isLate) counts.lateIncrements++;
         else {
           counts.failed++;
           const text = `${kind}: ${code}: ${message}`;

@@ -118,6 +118,7 @@ async function resize(parts: Parts, ...words: string[]): Promise<{ facts: Facts;
     'failed calls': counts.failed,
     'increments that missed their deadline': counts.lateIncrements,
     'deadline misses': counts.deadlineMisses,
+    'reads that bypassed the cache': counts.around,
     'near cache hits': counts.nearHits,
     'stale reads': counts.stale,
     'untagged keys lost': audit.lostKeys,
