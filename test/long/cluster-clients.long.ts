@@ -284,7 +284,13 @@ describe('unmodified cluster clients while slots move', { skip: pythonRedisMissi
     await useShardChannels(
       'node-redis',
       (channel, message) => writer.sPublish(channel, message),
-      (channel, listener) => subscriber.sSubscribe(channel, listener),
+      (channel, listener) => {
+        // node-redis tries only once to follow a channel, possibly with an outdated slot map. It then emits this event.
+        subscriber.setMaxListeners(0).on('sharded-channel-moved-error', (_error, lost) => {
+          if (lost === channel) void subscriber.sSubscribe(channel, listener);
+        });
+        return subscriber.sSubscribe(channel, listener);
+      },
     );
   }
 
