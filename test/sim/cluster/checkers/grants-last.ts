@@ -13,6 +13,8 @@ interface Voter {
   isSure: boolean;
   /** The next topology is the one from its disk. */
   hasStarted: boolean;
+  /** True if `accepted` did not reach its disk. */
+  wasLost: boolean;
   /** By shard and epoch: the last grant. */
   readonly promisedMs: Map<string, number>;
 }
@@ -55,7 +57,13 @@ export class GrantsLast implements Checker<ClusterFact> {
   #voterOf(node: string): Voter {
     let voter = this.#voters.get(node);
     if (voter === undefined) {
-      voter = { accepted: undefined, isSure: false, hasStarted: false, promisedMs: new Map() };
+      voter = {
+        accepted: undefined,
+        isSure: false,
+        hasStarted: false,
+        wasLost: false,
+        promisedMs: new Map(),
+      };
       this.#voters.set(node, voter);
     }
     return voter;
@@ -68,7 +76,9 @@ export class GrantsLast implements Checker<ClusterFact> {
     const wasOnDisk = voter.hasStarted;
     voter.hasStarted = false;
     // The newer topology did not reach its disk.
-    if (wasOnDisk && version < (before?.version ?? 0)) return;
+    const { wasLost } = voter;
+    voter.wasLost = wasOnDisk && version < (before?.version ?? 0);
+    if (voter.wasLost) return;
     const isCommitted = isQuorum(this.#kept.get(version) ?? new Set(), [voters, previousVoters]);
     voter.accepted = topology;
     voter.isSure = !isCommitted;
@@ -76,6 +86,8 @@ export class GrantsLast implements Checker<ClusterFact> {
     const { leaseMs, driftPermille } = before.lease;
     const lastsMs = leaseMs / (1 - driftPermille / 1000);
     for (const { shard, epoch, life } of deposals(before, topology)) {
+      // A lost topology may have given this shard slots. If the move was never committed, the shard loses nothing.
+      if (wasLost && topology.shards.some((one) => one.id === shard && one.epoch === epoch)) continue;
       const name = `${shard} ${epoch}`;
       const agoMs = nowMs - (voter.promisedMs.get(name) ?? Number.NEGATIVE_INFINITY);
       if (agoMs >= lastsMs || this.#released.has(name)) continue;
