@@ -11,6 +11,7 @@ import {
   isSameLife,
   type NodeLife,
   nextMove,
+  pendingMoves,
   type Shard,
   SlotSet,
   slotsOf,
@@ -61,8 +62,7 @@ export class MoveTarget<W> {
     // A sweep in progress must not remove the keys of new slots.
     if (this.isSweeping && gainsSlots(before, topology, this.#shard.id)) this.beginSweep();
     const incoming = this.#incoming;
-    if (incoming !== undefined && this.#sourceOf({ ...incoming.id, ...incoming.move }) === undefined)
-      this.endIncoming();
+    if (incoming !== undefined && !this.#mayStillArrive(incoming.id)) this.endIncoming();
   }
 
   /** Removes some more keys of other slots. */
@@ -125,6 +125,17 @@ export class MoveTarget<W> {
       this.endIncoming();
     }
     outbox.send(from.node, { kind: 'move/answer', ...id, confirmed: ABORTED });
+  }
+
+  /**
+   * A copy is kept even if it is no longer the next step. The source may have proposed it already, and a second change of
+   * the plan could make it the next step again before that proposal is applied.
+   */
+  #mayStillArrive({ shard, epoch }: MoveAttempt): boolean {
+    const isPlanned = pendingMoves(this.#topology).some(
+      ({ source, target }) => source === shard && target === this.#shard.id,
+    );
+    return isPlanned && this.#topology.shards.some((one) => one.id === shard && one.epoch === epoch);
   }
 
   /** Returns the primary of the source, if moving these slots from that epoch to this shard is the next step. */
