@@ -192,7 +192,7 @@ export class WriteLease {
     const role = this.role;
     if (role.kind !== 'primary') return;
     outbox.note(
-      `Releasing the write lease of shard ${role.shard} at epoch ${role.epoch} to hand the shard over.`,
+      `Releasing the write lease of shard ${role.shard} at epoch ${role.epoch} to hand over the shard or some of its slots.`,
     );
     this.#release(role, false, clocks, outbox);
   }
