@@ -8,7 +8,10 @@ async function read(line: string): Promise<[string, object]> {
   const program = await createProgram();
   const words = readFlagSpellings(program, line.split(' '));
   const commands = program.commands.flatMap((command) => [command, ...command.commands]);
-  return [words.join(' '), Object.assign({}, ...commands.map((command) => command.opts()))];
+  const set = commands.flatMap((command) =>
+    Object.entries(command.opts()).filter(([name]) => command.getOptionValueSource(name) !== 'default'),
+  );
+  return [words.join(' '), Object.fromEntries(set)];
 }
 
 test('boolean flags accept a value in every command, and the last value wins', async () => {
@@ -23,6 +26,7 @@ test('boolean flags accept a value in every command, and the last value wins', a
   assert.deepEqual(await read('start --cluster yes -p 1'), ['start -p 1', { cluster: true }]);
   assert.deepEqual(await read('up --free-ports=on'), ['up', { freePorts: true }]);
   assert.deepEqual(await read('cluster failover --json 1'), ['cluster failover 1', { json: true }]);
+  assert.deepEqual(await read('cluster add-shard --no-copy=yes'), ['cluster add-shard', { copy: false }]);
   assert.deepEqual(await read('call --raw=false PING'), ['call PING', { raw: false }]);
 });
 
