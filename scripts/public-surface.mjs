@@ -70,7 +70,7 @@ function commandLines(help) {
   const lines = [];
   let usage = '';
   for (const line of help.split('\n')) {
-    usage = /^Usage: (nuthatch(?: [a-z]+)*)/.exec(line)?.[1] ?? usage;
+    usage = /^Usage: (nuthatch(?: [a-z][a-z-]*)*)/.exec(line)?.[1] ?? usage;
     if (line.startsWith('Usage: ')) lines.push(usage);
     const flag = /^ +(?:-\w, )?(--[\w-]+)/.exec(line)?.[1];
     if (flag !== undefined && usage !== 'nuthatch start') lines.push(`${usage} ${flag}`);
