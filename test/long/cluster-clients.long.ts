@@ -269,12 +269,13 @@ describe('unmodified cluster clients while slots move', { skip: pythonRedisMissi
   }
 
   async function useNodeRedis(): Promise<void> {
-    const open = () => createCluster({ rootNodes: [{ url: processes.urls[0] }] });
-    const [writer, reader, subscriber] = [open(), open(), open()];
-    for (const client of [writer, reader, subscriber]) {
+    const connect = async () => {
+      const client = createCluster({ rootNodes: [{ url: processes.urls[0] }] });
       await client.connect();
       closers.push(() => client.destroy());
-    }
+      return client;
+    };
+    const [writer, reader, subscriber] = await Promise.all([connect(), connect(), connect()]);
     // node-redis pipelines the commands of one turn of the event loop by itself.
     useKeys('node-redis', writer, reader);
     repeatForKeys('node-redis multi', async (key, round) => {
@@ -285,9 +286,10 @@ describe('unmodified cluster clients while slots move', { skip: pythonRedisMissi
       'node-redis',
       (channel, message) => writer.sPublish(channel, message),
       (channel, listener) => {
-        // node-redis tries only once to follow a channel, possibly with an outdated slot map. It then emits this event.
-        subscriber.setMaxListeners(0).on('sharded-channel-moved-error', (_error, lost) => {
-          if (lost === channel) void subscriber.sSubscribe(channel, listener);
+        // node-redis tries only once to follow a channel, and may use the slot map of the previous step. It then emits
+        // this event, and cannot subscribe to that channel again.
+        subscriber.setMaxListeners(0).on('sharded-channel-moved-error', async (_error, lost) => {
+          if (lost === channel) await (await connect()).sSubscribe(channel, listener);
         });
         return subscriber.sSubscribe(channel, listener);
       },
@@ -346,11 +348,12 @@ describe('unmodified cluster clients while slots move', { skip: pythonRedisMissi
     loops.repeat(name, async (round) => {
       // When a shard has lost its last slot, node-redis closes its connection, and rejects the commands in flight there.
       // The shard cannot have executed them, which the counters confirm.
-      const retry = (key: string) => (error: unknown) => {
-        if (!(isRemoving && error instanceof DisconnectsClientError)) throw error;
-        return use(key, round);
-      };
-      await Promise.all(keysOf(name).map((key) => use(key, round).catch(retry(key))));
+      const attempt = (key: string): Promise<void> =>
+        use(key, round).catch((error: unknown) => {
+          if (!(isRemoving && error instanceof DisconnectsClientError)) throw error;
+          return attempt(key);
+        });
+      await Promise.all(keysOf(name).map(attempt));
     });
   }
 

@@ -66,6 +66,8 @@ export const resizeExperiment: Experiment<Envelope, AgentState, ClusterFact> = {
   unnoticed: {
     'move-keeps-epoch':
       'it only costs time, since a source that has released its write lease needs a new epoch anyway',
+    'fan-out-to-unaware-target':
+      'few seeds let a client learn of a move before its target, so a unit test of the client detects it',
   },
   marks: [
     ...MOMENTS_OF_A_MOVE,
