@@ -16,16 +16,21 @@ export class UpCluster {
     this.#access = { password, tls };
   }
 
-  /** Fetches a view through the first node that answers. It resolves with undefined if none does. */
+  /**
+   * Fetches a view through the first node that knows the topology, which a node does not right after its restart. It
+   * resolves with undefined if no node answers.
+   */
   async view(options: ViewOptions = {}): Promise<ClusterView | undefined> {
+    let view: ClusterView | undefined;
     for (const port of this.#ports()) {
       try {
-        return await viewCluster({ host: UP_HOST, port, ...this.#access }, options);
+        view = await viewCluster({ host: UP_HOST, port, ...this.#access }, options);
+        if (view.topology !== undefined) break;
       } catch (error) {
         if (!isExpected(error)) throw error;
       }
     }
-    return undefined;
+    return view;
   }
 
   /** Sends a command that changes the topology to the first node, which is never removed. */
