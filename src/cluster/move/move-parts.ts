@@ -15,6 +15,11 @@ export interface MoveOptions {
   readonly drainedShardMs: number;
   /** The most bytes that the source sends before the target has confirmed them. */
   readonly windowBytes: number;
+  /**
+   * The source reads no more keys while a batch has been unconfirmed for this long. The target's own writes reach its
+   * replicas behind the copied keys, and a window of small keys can keep a busy replica working for seconds.
+   */
+  readonly maxUnconfirmedMs: number;
 }
 
 export const moveDefaults: MoveOptions = Object.freeze({
@@ -22,6 +27,7 @@ export const moveDefaults: MoveOptions = Object.freeze({
   coldStepMs: 5_000,
   drainedShardMs: 1_000,
   windowBytes: 4 * 1024 * 1024,
+  maxUnconfirmedMs: 20,
 });
 
 export interface MoveParts<W> {

@@ -64,9 +64,11 @@ export class OutgoingMove<W> {
   #queue: W[] = [];
   #queuedBytes = 0;
   #batches = 0;
-  /** The size of each batch that has not been confirmed. */
-  readonly #inFlight: number[] = [];
+  /** The batches that have not been confirmed. */
+  readonly #inFlight: { readonly bytes: number; readonly sentAtMs: number }[] = [];
   #inFlightBytes = 0;
+  /** The monotonic time of the last tick. */
+  #nowMs = 0;
   #offerAtMs = Number.NEGATIVE_INFINITY;
   /** The target has to confirm this many batches before the next phase begins. */
   #awaitedBatches = 0;
@@ -90,7 +92,7 @@ export class OutgoingMove<W> {
 
   /** True if `tick` has more keys to read, and should be called again soon. */
   get isBusy(): boolean {
-    return this.#isWalking && this.#hasRoom;
+    return this.#mayRead && this.#hasRoom;
   }
 
   /** The primary has executed a write. */
@@ -116,7 +118,7 @@ export class OutgoingMove<W> {
       this.#isWalking = copiesKeys;
     }
     while (this.#inFlight.length > 0 && this.#confirmedBatches < answer.confirmed) {
-      const bytes = this.#inFlight.shift() as number;
+      const [{ bytes }] = this.#inFlight.splice(0, 1);
       this.#inFlightBytes -= bytes;
       this.copiedBytes += bytes;
     }
@@ -130,6 +132,7 @@ export class OutgoingMove<W> {
   ): Change<'move-slots'> | undefined {
     if (this.phase === 'proposed') return undefined;
     const { monotonicMs } = clocks;
+    this.#nowMs = monotonicMs;
     // In a pause, keys only expire or are evicted. If such a batch were lost, the target would give up a complete copy.
     if (this.phase === 'copying') this.#sendPending(outbox);
     if (monotonicMs >= this.#offerAtMs) this.#offer(monotonicMs, outbox);
@@ -162,6 +165,12 @@ export class OutgoingMove<W> {
     return this.#inFlightBytes < this.#parts.options.windowBytes;
   }
 
+  /** True if there are more keys to read, and the target has kept up with the earlier ones. */
+  get #mayRead(): boolean {
+    const unconfirmedMs = this.#nowMs - (this.#inFlight.at(0)?.sentAtMs ?? this.#nowMs);
+    return this.#isWalking && unconfirmedMs < this.#parts.options.maxUnconfirmedMs;
+  }
+
   get #batchBytes(): number {
     return this.#parts.options.windowBytes / BATCHES_PER_WINDOW;
   }
@@ -179,10 +188,10 @@ export class OutgoingMove<W> {
 
   #sendPending(outbox: Outbox<MoveMessage<W>>): void {
     let slices = 0;
-    while (this.#hasRoom && (this.#queue.length > 0 || (this.#isWalking && slices < MAX_SLICES))) {
+    while (this.#hasRoom && (this.#queue.length > 0 || (this.#mayRead && slices < MAX_SLICES))) {
       const writes = this.#takeQueued();
       let bytes = this.#sizeOf(writes);
-      for (; this.#queue.length === 0 && this.#isWalking && slices < MAX_SLICES; slices++) {
+      for (; this.#queue.length === 0 && this.#mayRead && slices < MAX_SLICES; slices++) {
         if (bytes >= this.#batchBytes) break;
         const slice = this.#export?.next();
         if (slice === undefined) {
@@ -214,7 +223,7 @@ export class OutgoingMove<W> {
   #send(writes: readonly W[], outbox: Outbox<MoveMessage<W>>): void {
     const { id, targetPrimary } = this.options;
     const bytes = this.#sizeOf(writes);
-    this.#inFlight.push(bytes);
+    this.#inFlight.push({ bytes, sentAtMs: this.#nowMs });
     this.#inFlightBytes += bytes;
     outbox.send(targetPrimary.node, { kind: 'move/batch', ...id, number: this.#batches++, writes });
   }

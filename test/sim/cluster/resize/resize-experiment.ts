@@ -106,6 +106,8 @@ export const resizeExperiment: Experiment<Envelope, AgentState, ClusterFact> = {
         coldStepMs: pick(random, [0, 200]),
         drainedShardMs: pick(random, [0, 0, 1_000]),
         windowBytes: pick(random, [16, 64]),
+        // These windows are so small that they stop the copy all the time, which is all that a time limit would do.
+        maxUnconfirmedMs: Number.POSITIVE_INFINITY,
       },
       habits: {
         mostShards,
