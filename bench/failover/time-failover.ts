@@ -4,9 +4,11 @@
  * The client retries at the replica, which answers MOVED until it has been promoted. The times therefore do not depend on
  * how a client library finds the new primary.
  */
+
 import type { ChaosNode } from '../../test/chaos/nodes.js';
 import { ask, ownersOf } from '../../test/chaos/products.js';
 import { RawConnection } from '../../test/harness/connection.js';
+import { eventually } from '../../test/harness/eventually.js';
 import { sleep } from '../processes.js';
 import { type BenchCluster, statusOf, untilHealthy } from './clusters.js';
 import type { Fault } from './options.js';
@@ -66,7 +68,13 @@ async function chooseShard(
   round: number,
 ): Promise<Copies> {
   const { all } = cluster.real.nodes;
-  const owners = await ownersOf(cluster.product, all);
+  let owners: Awaited<ReturnType<typeof ownersOf>> = [];
+  // Valkey lists a replica only after the replica has received data, and has told the other nodes.
+  const listsReplicas = async (): Promise<boolean> => {
+    owners = await ownersOf(cluster.product, all);
+    return owners.length > 0 && owners.every(({ replicas }) => replicas.length > 0);
+  };
+  await eventually(listsReplicas, 'every shard lists a replica', { intervalMs: 200, timeoutMs: 60_000 });
   const replicaOf = new Map(owners.map(({ primary, replicas }) => [all[primary], all[replicas[0]]]));
   const shards = [...replicaOf].map(([primary, replica]): Copies => ({ primary, replica }));
   if (isLeader === undefined) return shards[round % shards.length];

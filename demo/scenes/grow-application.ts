@@ -215,7 +215,9 @@ export class Application {
         if (kind === 'increment' && isLate) counts.lateIncrements++;
         else {
           counts.failed++;
-          const text = `${kind}: ${code}: ${message}`;
+          // Messages contain keys and times, so the first one stands for all calls that fail with this code.
+          const cause = `${kind}: ${code}: `;
+          const text = [...errors.keys()].find((known) => known.startsWith(cause)) ?? cause + message;
           errors.set(text, (errors.get(text) ?? 0) + 1);
         }
       })
