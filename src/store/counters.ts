@@ -46,8 +46,16 @@ export function incrementCounter(
   const text = String(sum);
   writeByteString(digits, 0, text);
   if (isNew) {
-    const value = { value: digits, at: 0, length: text.length };
-    const counter = { ...value, expiry, freshUntil: 0, loadMs: 0, isAbsent: false, tags };
+    const counter = {
+      value: digits,
+      at: 0,
+      length: text.length,
+      expiry,
+      freshUntil: 0,
+      loadMs: 0,
+      isAbsent: false,
+      tags,
+    };
     return leases.put(db, key, at, length, counter) === 'accepted' ? sum : 'too large';
   }
   const resized = store.valueLength(ref) === text.length ? ref : store.resizeValue(ref, text.length);

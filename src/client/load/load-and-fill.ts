@@ -118,7 +118,7 @@ export class LoadAndFill {
     );
     if (loaded.problem !== undefined) reporter.cacheError('fill', key, loaded.problem);
     if (reporter.events.isListened('load')) reporter.events.emit('load', { key, loadMs: loaded.loadMs });
-    return { ...loaded, since };
+    return since === undefined ? loaded : { ...loaded, since };
   }
 
   /**

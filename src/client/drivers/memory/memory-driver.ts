@@ -236,9 +236,17 @@ export class MemoryDriver implements Engine {
     const until = (ms: number): number =>
       ms === Number.POSITIVE_INFINITY ? 0 : now + Math.max(1, Math.round(ms));
     const freshUntil = freshMs < ttlMs ? until(freshMs) : 0;
-    const loaded = { value, at: 0, length: value.bytes.length, expiry: until(ttlMs), freshUntil };
     const names = tags === undefined || tags.length === 0 ? undefined : tags.map(keyBlock);
-    return { ...loaded, loadMs: Math.round(loadMs), isAbsent, tags: names };
+    return {
+      value,
+      at: 0,
+      length: value.bytes.length,
+      expiry: until(ttlMs),
+      freshUntil,
+      loadMs: Math.round(loadMs),
+      isAbsent,
+      tags: names,
+    };
   }
 
   #answer({ status, ref, token, ms, leaseMs, error }: LeaseAnswer): Answer {
