@@ -25,7 +25,7 @@ export { copiesKeys, isLeaving, isResizing, nextMove, pendingMoves, type SlotMov
 export { murmur3, murmur3Text } from './murmur3.js';
 export { withAddresses } from './node-names.js';
 export { isRefusal, type Refusal, shown } from './refusal.js';
-export { nextShardId, whySlotsCannotMove } from './resize-changes.js';
+export { nextShardId, STILL_RESIZING, whySlotsCannotMove } from './resize-changes.js';
 export { type Placement, placeAgain, placeFirst } from './slot-placement.js';
 export { gainsSlots, MAX_SHARD_ID, SlotSet, type SlotSpan, SlotTable, slotCount, slotsOf } from './slots.js';
 export {

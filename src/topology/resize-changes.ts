@@ -19,6 +19,8 @@ import { MAX_SHARDS } from './topology-validation.js';
 /** A refusal names at most this many nodes. */
 const MAX_NAMED_NODES = 5;
 
+export const STILL_RESIZING = 'slots are still moving: wait until that move is complete';
+
 /** Returns the changed topology, or why the change is refused, as all functions here do. */
 export function withResizeChange(topology: Topology, change: ResizeChange): Topology | string {
   const problem = whySlotsCannotMove(topology);
@@ -54,7 +56,7 @@ export function nextShardId({ shards }: Topology): number {
 
 function withNewShards(topology: Topology, change: Change<'add-shards'>): Topology | string {
   const { firstId, primaries } = change;
-  if (isResizing(topology)) return 'slots are still moving: wait until that move is complete';
+  if (isResizing(topology)) return STILL_RESIZING;
   if (firstId !== nextShardId(topology)) return 'shards have been added or removed in the meantime';
   if (primaries.length === 0) return 'the change names no new shard';
   const count = topology.shards.length + primaries.length;

@@ -73,6 +73,12 @@ export async function viewCluster(asked: AskedNode, options: ViewOptions = {}): 
   return { topology, nodes: [...nodes.values()].sort((a, b) => compareAddresses(a.address, b.address)) };
 }
 
+/** Returns the number that follows `prefix` at the start of a line of the node's INFO. */
+export function infoNumber(report: NodeReport | undefined, prefix: string): number | undefined {
+  const digits = new RegExp(`^${prefix}(\\d+)`, 'm').exec(report?.info ?? '')?.[1];
+  return digits === undefined ? undefined : Number(digits);
+}
+
 /** The cluster ids are compared too, because a known address may by now belong to a node of another cluster. */
 function isNewer(found: Topology | undefined, known: Topology | undefined): boolean {
   if (found === undefined || known === undefined) return found !== undefined;

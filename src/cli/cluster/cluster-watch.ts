@@ -7,7 +7,7 @@ import { reachableHost } from '../connection/node-address.js';
 import { ask, connectToNode } from '../connection/node-client.js';
 import { type ClusterView, isExpected, type ViewOptions, viewCluster } from './cluster-view.js';
 
-const POLL_MS = 200;
+export const POLL_MS = 200;
 /** The command gives up when no node has answered for this long. */
 const SILENCE_MS = 30_000;
 /** This is longer than any node works on a request. */
@@ -26,9 +26,8 @@ export class ClusterWatch {
   #asked: AskedNode;
   #lookMs = 0;
 
-  /** Rejects like `viewCluster`. */
-  static async start(asked: AskedNode, options?: ViewOptions): Promise<ClusterWatch | Refusal> {
-    const view = await viewCluster(asked, options);
+  /** @param view The first view, from the node `asked`. */
+  static of(asked: AskedNode, view: ClusterView): ClusterWatch | Refusal {
     if (view.topology !== undefined) return new ClusterWatch(asked, view, view.topology);
     if (view.nodes.some(({ status }) => status?.clusterId !== undefined)) return NO_TOPOLOGY;
     return {

@@ -8,7 +8,7 @@ import { isRefusal, type NodeId, type Refusal, type TopologyNode } from '../../t
 import type { AskedNode } from '../connection/flag-reader.js';
 import { shownValue } from '../terminal/safe-text.js';
 import { summarize } from './cluster-summary.js';
-import { type ClusterView, isExpected } from './cluster-view.js';
+import { type ClusterView, isExpected, viewCluster } from './cluster-view.js';
 import { ClusterWatch } from './cluster-watch.js';
 import { namedNodes } from './named-nodes.js';
 import { addressOf, compareAddresses, listed } from './wording.js';
@@ -36,7 +36,7 @@ export async function prepareForget(
   names: readonly string[],
   onWait: (addresses: readonly string[]) => void,
 ): Promise<PreparedForget | Refusal> {
-  const watch = await ClusterWatch.start(asked);
+  const watch = ClusterWatch.of(asked, await viewCluster(asked));
   if (isRefusal(watch)) return watch;
   if (capableNode(watch.view) === undefined)
     return {

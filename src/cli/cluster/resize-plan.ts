@@ -21,7 +21,7 @@ import {
   type TopologyChange,
 } from '../../topology/index.js';
 import { summarize } from './cluster-summary.js';
-import type { ClusterView, NodeReport } from './cluster-view.js';
+import { type ClusterView, infoNumber, type NodeReport } from './cluster-view.js';
 import { olderRelease, shardsBeingAdded } from './resize-summary.js';
 import { shardsAre, shardsNamed } from './wording.js';
 
@@ -211,8 +211,7 @@ function plannedMoves(view: ClusterView, topology: Topology): PlannedMove[] {
 
 /** `used_memory` alone would be too much, since it includes the gaps that removed keys have left. */
 function usageOf(report: NodeReport | undefined): { keys: number; bytes: number; maxBytes: number } {
-  const field = (name: string) =>
-    Number(new RegExp(`^${name}(\\d+)`, 'm').exec(report?.info ?? '')?.[1] ?? 0);
+  const field = (prefix: string) => infoNumber(report, prefix) ?? 0;
   const keys = field('db0:keys=');
   const bytes = Math.min(field('used_memory:'), field('used_memory_dataset:') + keys * BYTES_PER_KEY);
   return { keys, bytes, maxBytes: field('maxmemory:') || Number.POSITIVE_INFINITY };

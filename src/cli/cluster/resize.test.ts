@@ -303,6 +303,23 @@ describe('carrying out a resize', () => {
     return { cluster, resize: isRefusal(resize) ? assert.fail(resize.refused) : resize };
   }
 
+  it('waits for the other nodes of a machine that has just started, but not for those of an older one', async (t) => {
+    const cluster = await FakeCluster.start(4);
+    t.after(() => cluster.close());
+    const asked = { host: '127.0.0.1', port: cluster.nodes[2].port, password: '' };
+    const withNodes = (count: number) =>
+      topologyOf({ shards: 1, replicas: 1, nodes: cluster.nodes.slice(0, count) });
+    for (const uptime of [60, 1]) {
+      cluster.topology = withNodes(3);
+      let looks = 0;
+      cluster.onCommand = (node) => {
+        if (node === 3 && ++looks === 2) cluster.topology = withNodes(4);
+        return `+uptime_in_seconds:${uptime}`;
+      };
+      assert.equal(isRefusal(await prepareResize(asked, add())), uptime === 60);
+    }
+  });
+
   it('switches to another node, and does not send a request again that has taken effect', async (t) => {
     const { cluster, resize } = await prepared(t, (cluster) => {
       cluster.stop(4);

@@ -4,19 +4,30 @@
  * The request changes the plan in the topology, and the primaries carry that plan out by themselves. This command only
  * watches them, so the resize does not depend on it, nor on the node that it talks to.
  */
+import { setTimeout as sleep } from 'node:timers/promises';
 import { readableSeconds } from '../../base/index.js';
-import { isLeaving, isRefusal, isSameLife, type Refusal, type Topology } from '../../topology/index.js';
+import {
+  isLeaving,
+  isRefusal,
+  isSameLife,
+  type Refusal,
+  STILL_RESIZING,
+  type Topology,
+} from '../../topology/index.js';
 import type { AskedNode } from '../connection/flag-reader.js';
 import { RefusedError } from '../connection/node-client.js';
 import { ConnectionError } from '../connection/node-connection.js';
 import { summarize } from './cluster-summary.js';
-import { ClusterWatch } from './cluster-watch.js';
+import { type ClusterView, infoNumber, type NodeReport, viewCluster } from './cluster-view.js';
+import { ClusterWatch, POLL_MS } from './cluster-watch.js';
 import { planResize, type ResizePlan, type ResizeRequest } from './resize-plan.js';
 import type { ResizeSummary } from './resize-summary.js';
 import { shardsAre } from './wording.js';
 
 /** How long to wait for nodes that are joining, for the effect of a request, and for the end of the last step. */
 const SETTLE_MS = 5_000;
+/** The nodes of a machine join their cluster within this time after the first of them has started. */
+const STARTING_MS = 10_000;
 const MAX_REQUESTS = 3;
 /** The command gives up when a fault has held the resize up for this long. The cluster repairs most faults sooner. */
 const BLOCKED_MS = 120_000;
@@ -26,17 +37,42 @@ export interface PreparedResize {
   readonly plan: ResizePlan;
 }
 
-/** Plans the resize, without changing anything. Rejects with the same errors as `viewCluster`. */
+/**
+ * Plans the resize, without changing anything. Rejects with the same errors as `viewCluster`.
+ *
+ * A script runs `add-shard` right after it has started a machine, when some of its nodes may not have joined yet. A
+ * refusal therefore counts only when the free nodes have been running for a while.
+ */
 export async function prepareResize(
   asked: AskedNode,
   request: ResizeRequest,
 ): Promise<PreparedResize | Refusal> {
-  const watch = await ClusterWatch.start(asked, { info: true });
+  const endMs = performance.now() + STARTING_MS;
+  for (;;) {
+    const view = await viewCluster(asked, { info: true });
+    const prepared = await prepareOnce(asked, view, request);
+    const mayChange = request.action === 'add' && view.nodes.some(isStarting) && performance.now() < endMs;
+    if (!isRefusal(prepared) || !mayChange) return prepared;
+    await sleep(POLL_MS);
+  }
+}
+
+async function prepareOnce(
+  asked: AskedNode,
+  view: ClusterView,
+  request: ResizeRequest,
+): Promise<PreparedResize | Refusal> {
+  const watch = ClusterWatch.of(asked, view);
   if (isRefusal(watch)) return watch;
   const isQuiet = () => summarize(watch.view).leader !== undefined && !isAnyNodeJoining(watch);
   await watch.until(isQuiet, SETTLE_MS, { info: true });
   const plan = planResize(watch.view, watch.topology, request);
   return isRefusal(plan) ? plan : { watch, plan };
+}
+
+function isStarting(report: NodeReport): boolean {
+  const seconds = infoNumber(report, 'uptime_in_seconds:') ?? Number.POSITIVE_INFINITY;
+  return report.status?.copy === undefined && 1000 * seconds < STARTING_MS;
 }
 
 function isAnyNodeJoining({ view, topology }: ClusterWatch): boolean {
@@ -102,7 +138,7 @@ async function request(watch: ClusterWatch, plan: ResizePlan): Promise<boolean> 
 }
 
 function isAlreadyResizing(error: unknown): boolean {
-  return error instanceof RefusedError && /slots are still moving/.test(error.message);
+  return error instanceof RefusedError && error.message.includes(STILL_RESIZING);
 }
 
 function isOutcomeUnknown(error: unknown): boolean {

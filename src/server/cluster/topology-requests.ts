@@ -13,6 +13,7 @@ import {
   type NodeId,
   nextShardId,
   type Refusal,
+  STILL_RESIZING,
   shown,
   type Topology,
   type TopologyChange,
@@ -47,7 +48,7 @@ export async function addShards(
     const { members } = await member.agent.status();
     const { topology } = member;
     if (topology === undefined) return NO_TOPOLOGY;
-    if (isResizing(topology)) return 'slots are still moving: wait until that move is complete';
+    if (isResizing(topology)) return STILL_RESIZING;
     const alive = members.filter(({ state }) => state === 'alive');
     const present = new Set(
       topology.nodes.filter((node) => alive.some((one) => isSameLife(one, node))).map(({ node }) => node),
