@@ -46,6 +46,11 @@ export class Machines {
     return this.places.map(({ host, port }) => (port === DEFAULT_PORT ? host : `${host}:${port}`));
   }
 
+  /** The two nodes of every machine. */
+  get nodes(): { readonly host: string; readonly port: number }[] {
+    return this.places.flatMap(({ host, port }) => [port, port + 1].map((port) => ({ host, port })));
+  }
+
   /** The URL of the first node. */
   get url(): string {
     const [{ host, port }] = this.places;

@@ -1,18 +1,17 @@
 /**
- * Finds the steps of a resize by watching the topology, and measures how long each step pauses plain writes. For every
- * pending move, an ioredis client keeps setting a key in one of the moving slots. The slowest SET of a step therefore
- * includes the pause of the source, the redirection, and the connection to the target.
+ * Finds the steps of a resize by watching the topology, and measures how long each step pauses plain writes. It keeps
+ * setting a key in one of the slots that move next, so the slowest SET of a step includes both the pause of the source
+ * and the redirection to the target. The connections to all nodes are opened in advance.
  */
-import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { Cluster } from 'ioredis';
 import { SLOT_COUNT, textSlot } from '#layers/base';
-import { pendingMoves, SlotSet, SlotTable, type Topology } from '#layers/topology';
-import { topologyOf } from '../../test/chaos/products.js';
+import { nextMove, SlotSet, SlotTable, type Topology } from '#layers/topology';
+import { topologyIn } from '../../test/chaos/products.js';
+import { RawConnection } from '../../test/harness/connection.js';
 import type { Machines } from './grow-machines.js';
 
-const CHECK_EVERY_MS = 50;
-const SET_EVERY_MS = 10;
+const CHECK_EVERY_MS = 100;
+const SET_EVERY_MS = 20;
 /** A SET belongs to the nearest step, unless it has ended more than this time before or after that step. */
 const NEAR_STEP_MS = 1000;
 
@@ -27,30 +26,24 @@ export interface Step {
 
 export class StepWatch {
   readonly #machines: Machines;
-  readonly #client: Cluster;
-  /** These keys are kept for the next resize, whose first step may be over before its plan has been seen. */
-  readonly #keys: string[] = [];
+  readonly #connections: RawConnection[] = [];
+  /** This key is kept for the next resize, whose first step may be over before its plan has been seen. */
+  #key = 'probe:0';
   #sets: { readonly endMs: number; readonly ms: number }[] = [];
   #steps: Step[] = [];
   #loops: Promise<void>[] = [];
   #isRunning = false;
 
   constructor(machines: Machines) {
-    const { places, password } = machines;
     this.#machines = machines;
-    this.#client = new Cluster([{ host: places[0].host, port: places[0].port }], {
-      redisOptions: { password },
-    });
   }
 
   async start(): Promise<void> {
-    if (this.#client.status !== 'ready') await once(this.#client, 'ready');
+    const [check, set] = [await this.#topologyCheck(), await this.#timedSet()];
     this.#sets = [];
     this.#steps = [];
-    this.#loops = [];
     this.#isRunning = true;
-    this.#repeat(this.#topologyCheck(), CHECK_EVERY_MS);
-    for (const key of this.#keys) this.#keepSetting(key);
+    this.#loops = [this.#repeat(check, CHECK_EVERY_MS), this.#repeat(set, SET_EVERY_MS)];
   }
 
   /** Rejects if a SET has failed. */
@@ -69,47 +62,63 @@ export class StepWatch {
 
   close(): void {
     this.#isRunning = false;
-    this.#client.disconnect();
+    for (const connection of this.#connections) connection.close();
   }
 
-  #topologyCheck(): () => Promise<void> {
-    const { places, password } = this.#machines;
+  async #topologyCheck(): Promise<() => Promise<void>> {
+    const connection = await this.#connect(this.#machines.nodes[0]);
     let before: Topology | undefined;
     return async () => {
-      const topology = await topologyOf(places[0], password);
+      const topology = topologyIn(await connection.call('CLUSTER', 'TOPOLOGY'));
       if (topology === undefined || topology.version === before?.version) return;
       if (before !== undefined) this.#steps.push(...stepsBetween(before, topology));
       before = topology;
-      for (const { ranges } of pendingMoves(topology)) this.#cover(new SlotSet(ranges));
+      const move = nextMove(topology);
+      if (move !== undefined) this.#key = keyIn(new SlotSet(move.ranges));
     };
   }
 
-  /** Makes sure that a key in these slots is being set. */
-  #cover(slots: SlotSet): void {
-    if (this.#keys.some((key) => slots.has(textSlot(key)))) return;
-    let number = 0;
-    while (!slots.has(textSlot(`probe:${number}`))) number++;
-    this.#keys.push(`probe:${number}`);
-    this.#keepSetting(`probe:${number}`);
-  }
-
-  #keepSetting(key: string): void {
-    this.#repeat(async () => {
+  async #timedSet(): Promise<() => Promise<void>> {
+    const nodes = new Map<string, RawConnection>();
+    for (const node of this.#machines.nodes)
+      nodes.set(`${node.host}:${node.port}`, await this.#connect(node));
+    let [connection] = nodes.values();
+    return async () => {
+      const key = this.#key;
       const startMs = performance.now();
-      await this.#client.set(key, 'probe');
+      for (;;) {
+        const reply = String(await connection.call('SET', key, 'probe'));
+        if (reply === 'OK') break;
+        const owner = nodes.get(/^-MOVED \d+ (.*)$/.exec(reply)?.[1] ?? '');
+        if (owner === undefined) throw new Error(`A plain SET has failed: ${reply}`);
+        connection = owner;
+      }
       const endMs = performance.now();
       this.#sets.push({ endMs, ms: endMs - startMs });
-    }, SET_EVERY_MS);
+    };
   }
 
-  #repeat(task: () => Promise<void>, pauseMs: number): void {
+  async #connect({ host, port }: Machines['nodes'][number]): Promise<RawConnection> {
+    const connection = await RawConnection.open(port, host);
+    this.#connections.push(connection);
+    await connection.call('AUTH', this.#machines.password);
+    return connection;
+  }
+
+  #repeat(task: () => Promise<void>, pauseMs: number): Promise<void> {
     const loop = (async () => {
       for (; this.#isRunning; await sleep(pauseMs)) await task();
     })();
     // `stop` reports the failure.
     loop.catch(() => {});
-    this.#loops.push(loop);
+    return loop;
   }
+}
+
+function keyIn(slots: SlotSet): string {
+  let number = 0;
+  while (!slots.has(textSlot(`probe:${number}`))) number++;
+  return `probe:${number}`;
 }
 
 function stepsBetween(before: Topology, after: Topology): Step[] {

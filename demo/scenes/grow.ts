@@ -29,6 +29,7 @@ const options = {
   keys: { default: '1000000', help: 'The number of keys' },
   rate: { default: '2000', help: 'Operations per second' },
   calm: { default: '5', help: 'Seconds of traffic before and after each command' },
+  'warm-up': { default: '20', help: 'Seconds of traffic before anything is measured' },
   plot: { default: '', help: 'The SVG file to write, instead of a temporary file' },
 };
 
@@ -53,6 +54,7 @@ async function play(values: ShowOptions): Promise<Facts[]> {
   const keys = Math.floor(numberOf('keys', values['keys'], MIN_KEYS));
   const rate = numberOf('rate', values['rate'], 1);
   const calmMs = 1000 * numberOf('calm', values['calm'], 1);
+  const warmUpMs = 1000 * numberOf('warm-up', values['warm-up'], 0);
   const plotFile = resolve(values['plot'] || join(mkdtempSync(join(tmpdir(), 'nuthatch-')), 'grow.svg'));
 
   const machines = await Machines.create(NEW_SHARD);
@@ -65,6 +67,10 @@ async function play(values: ShowOptions): Promise<Facts[]> {
     console.log(`Storing ${keys.toLocaleString('en')} keys, of which every tenth has a tag.\n`);
     await application.fill();
     await machines.start(SHARDS, NEW_SHARD);
+    // Until Node.js has compiled their code, the application and the nodes need much more CPU time.
+    application.start(rate);
+    await sleep(warmUpMs);
+    await application.stop();
     watch = new StepWatch(machines);
 
     const parts = { machines, application, watch, rate, calmMs };

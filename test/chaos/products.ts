@@ -171,7 +171,11 @@ export async function statusOf(place: NodeAddress, password: string): Promise<Cl
 }
 
 export async function topologyOf(place: NodeAddress, password: string): Promise<Topology | undefined> {
-  const reply = await ask(place, password, ['CLUSTER', 'TOPOLOGY']);
+  return topologyIn(await ask(place, password, ['CLUSTER', 'TOPOLOGY']));
+}
+
+/** Reads the reply to CLUSTER TOPOLOGY. */
+export function topologyIn(reply: Plain | undefined): Topology | undefined {
   // A map is a list of names and values.
   const text = Array.isArray(reply) ? reply[reply.indexOf('topology') + 1] : undefined;
   const topology = typeof text === 'string' ? decodeTopology(text) : undefined;

@@ -102,7 +102,8 @@ test('grow: a shard is added and removed without a failed call, a stale read or 
   const directory = mkdtempSync(join(tmpdir(), 'nuthatch-grow-'));
   t.after(() => rmSync(directory, { recursive: true }));
   const plot = join(directory, 'grow.svg');
-  const columns = await play('grow', '--keys', '10000', '--rate', '300', '--calm', '1', '--plot', plot);
+  const small = ['--keys', '10000', '--rate', '300', '--calm', '1', '--warm-up', '1'];
+  const columns = await play('grow', ...small, '--plot', plot);
   for (const command of ['add-shard', 'remove-shard']) {
     const facts = columns[command];
     for (const name of [
