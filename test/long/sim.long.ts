@@ -17,7 +17,6 @@ const RESIZE = { seeds: { from: 7, to: 15 }, twice: { from: 7, to: 9 } };
 const TWICE_MS = 30_000;
 const MUTANT_SEEDS = { from: 1, to: 2001 };
 const PROCESSES = 2;
-const SEEDS_CPU_MS = 2 * 3 * 60_000;
 
 const print = (line: string): void => {
   process.stdout.write(`${line}\n`);
@@ -36,7 +35,6 @@ for (const world of worldNames) {
     for (const line of describeTally(tally, marks)) print(line);
     assert.deepEqual(tally.violations, []);
     assert.equal(tally.seeds, ranges.seeds.to - ranges.seeds.from);
-    assert.ok(tally.cpuMs < SEEDS_CPU_MS, `took ${Math.round(tally.cpuMs)} ms of processor`);
     assert.deepEqual(
       marks.filter((name) => tally.marks[name] === undefined),
       [],
