@@ -8,6 +8,12 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { type Assignment, type NodeMessage, SUPERVISED_FLAG, type SupervisorMessage } from './messages.js';
 import { reportExitOf } from './report-exit.js';
 
+/**
+ * Each node has about one core. By default, V8 would compile and collect garbage on four more threads in each of them.
+ * After a change of the topology, all nodes compile at the same time, and those threads would keep clients waiting.
+ */
+const ONE_HELPER_THREAD = '--v8-pool-size=1';
+
 const MAX_LINE = 16 * 1024;
 
 export interface NodeCommand {
@@ -41,7 +47,8 @@ export class NodeProcess {
   #isReady = false;
 
   constructor({ program, args, variables, assignment }: NodeCommand, events: NodeProcessEvents) {
-    const child = spawn(process.execPath, [...process.execArgv, program, ...args, SUPERVISED_FLAG], {
+    const nodeArgs = [ONE_HELPER_THREAD, ...process.execArgv];
+    const child = spawn(process.execPath, [...nodeArgs, program, ...args, SUPERVISED_FLAG], {
       env: variables,
       stdio: ['ignore', 'pipe', 'pipe', 'ipc'],
       detached: process.platform !== 'win32',
