@@ -58,10 +58,16 @@ function runAll() {
   return runEach([...sharedJobs(), ...unitJobs(units)], PROCESSES);
 }
 
-function runLong() {
+async function runLong() {
   const memory = memoryTests();
-  const jobs = find('test/long', '.long.ts').map((file) => jobOf([file], longLimitMs));
-  return runEach(memory.length > 0 ? [...jobs, jobOf(memory, longLimitMs)] : jobs, LONG_PROCESSES);
+  const alone = find('test/long', '.alone.long.ts');
+  const others = find('test/long', '.long.ts').filter((file) => !alone.includes(file));
+  const jobsOf = (files) => files.map((file) => jobOf([file], longLimitMs));
+  await runEach(jobsOf(alone), 1);
+  await runEach(
+    [...jobsOf(others), ...(memory.length > 0 ? [jobOf(memory, longLimitMs)] : [])],
+    LONG_PROCESSES,
+  );
 }
 
 /** These tests measure the heap. They force many garbage collections, so they run with the long tests. */

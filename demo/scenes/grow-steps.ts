@@ -90,8 +90,9 @@ export class StepWatch {
         const reply = String(await connection.call('SET', key, 'probe'));
         if (reply === 'OK') break;
         const owner = nodes.get(/^-MOVED \d+ (.*)$/.exec(reply)?.[1] ?? '');
-        if (owner === undefined) throw new Error(`A plain SET has failed: ${reply}`);
-        connection = owner;
+        if (owner !== undefined) connection = owner;
+        else if (reply.startsWith('-CLUSTERDOWN') && this.#isRunning) await sleep(SET_EVERY_MS);
+        else throw new Error(`A plain SET has failed: ${reply}`);
       }
       const endMs = performance.now();
       this.#sets.push({ endMs, ms: endMs - startMs });

@@ -1,35 +1,18 @@
 /** Each scene ends by itself, and its facts are what the client promises; the usual way shows that they can be otherwise. */
 import assert from 'node:assert/strict';
-import { execFile } from 'node:child_process';
-import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { existsSync } from 'node:fs';
 import { test } from 'node:test';
 import { fileURLToPath } from 'node:url';
-import { promisify } from 'node:util';
 import { networkProblem } from '../chaos/network.js';
+import { type Facts, play } from '../harness/play-scene.js';
 import { missingRedis } from '../harness/servers.js';
 
-type Facts = Readonly<Record<string, number>>;
-
-const program = fileURLToPath(new URL('../../demo/scenes/main.js', import.meta.url));
-const benches = fileURLToPath(new URL('../../bench/main.js', import.meta.url));
 const shopPackages = fileURLToPath(new URL('../../../demo/shop/node_modules', import.meta.url));
-/** Far above what a scene takes. */
-const limitMs = 240_000;
 
 /** Rejects with what the scene said when it fails. */
 async function show(scene: string, ...ways: readonly string[]): Promise<Facts[]> {
   const facts = await play(scene, '--ways', ways.join(','));
   return ways.map((way) => facts[way] as Facts);
-}
-
-/** Returns the facts of each column of the scene's table. */
-async function play(...args: readonly string[]): Promise<Record<string, Facts>> {
-  const { stdout } = await promisify(execFile)(process.execPath, [program, ...args, '--json'], {
-    timeout: limitMs,
-  });
-  return JSON.parse(stdout.trimEnd().split('\n').at(-1) as string);
 }
 
 test('stampede: one query for each key, whatever the number of callers', async () => {
@@ -96,40 +79,4 @@ test('hot-key: no old value is read after a delete, unless the client knows that
   assert.ok((ours['reads'] as number) > 0 && (ours['acknowledged deletes'] as number) > 0);
   assert.equal(ours['old reads'], ours['of these known to the client']);
   assert.ok((usual['old reads'] as number) > 0);
-});
-
-test('grow: a shard is added and removed without a failed call, a stale read or a lost key', async (t) => {
-  const directory = mkdtempSync(join(tmpdir(), 'nuthatch-grow-'));
-  t.after(() => rmSync(directory, { recursive: true }));
-  const plot = join(directory, 'grow.svg');
-  const small = ['--keys', '10000', '--rate', '300', '--calm', '1', '--warm-up', '1'];
-  const columns = await play('grow', ...small, '--plot', plot);
-  for (const command of ['add-shard', 'remove-shard']) {
-    const facts = columns[command];
-    for (const name of [
-      'failed calls',
-      'stale reads',
-      'untagged keys lost',
-      'wrong counters',
-      'keys that moved between old shards',
-    ])
-      assert.equal(facts[name], 0, `${command}: ${name}`);
-    for (const name of ['keys that moved', 'near cache hits', 'extra loader calls for tagged values'])
-      assert.ok(facts[name] > 0, `${command}: ${name}`);
-    assert.ok(facts['slots that moved'] <= 1.05 * facts['slots in an equal share']);
-  }
-  assert.doesNotMatch(readFileSync(plot, 'utf8'), /NaN|Infinity|undefined/);
-});
-
-test('bench hotkey: near caches relieve the node of a hot key, which a Redis Cluster does not', {
-  skip: noRedis,
-}, async () => {
-  const args = [benches, 'hotkey', '--quick', '--rate', '2000', '--only', 'nuthatch,ioredis'];
-  const { stdout } = await promisify(execFile)(process.execPath, args, { timeout: limitMs });
-  const lastCells = (title: string): string[] =>
-    (stdout.split('\n').find((line) => line.startsWith(`| ${title} |`)) ?? '').split(' | ').slice(-3);
-  const [found, relieved, fall = ''] = lastCells("Nuthatch, near: 'hot'");
-  assert.ok(found !== 'never' && relieved !== 'never');
-  assert.ok(Number(/1 in ([\d,]+)/.exec(fall)?.[1]?.replace(',', '')) > 10, fall);
-  assert.deepEqual(lastCells('ioredis, Redis Cluster'), ['never', 'never', 'all of them |']);
 });
