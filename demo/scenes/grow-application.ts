@@ -210,8 +210,8 @@ export class Application {
     calls.push(call);
     const finished = run(call)
       .catch(({ code, message }: ClientError) => {
-        // The library retries an increment that is refused or redirected. At the deadline, it reports the last reply.
-        const isLate = code === 'DEADLINE' || (code === 'REPLY' && /CLUSTERDOWN|MOVED/.test(message));
+        // The library retries an increment that a paused primary refuses. At the deadline, it reports the last refusal.
+        const isLate = code === 'DEADLINE' || (code === 'REPLY' && message.includes('CLUSTERDOWN'));
         if (kind === 'increment' && isLate) counts.lateIncrements++;
         else {
           counts.failed++;

@@ -159,7 +159,8 @@ test('a call fails at its deadline if two nodes keep redirecting it to each othe
       'it pauses between attempts',
     );
     const { error } = await lateOutcome(stage, stage.engine.remove(KEY, 200));
-    assert.equal((error as ReplyFailure).replyCode, 'MOVED');
+    assert.deepEqual([error?.code, error?.retryable, error?.mayHaveRun], ['DEADLINE', true, false]);
+    assert.equal((error?.cause as ReplyFailure | undefined)?.replyCode, 'MOVED');
   });
 });
 

@@ -294,7 +294,8 @@ export class ClusterRouter extends DelegatingEngine {
         const mayRetry = isRedirected
           ? time.now() < endMs
           : this.#kind.isRefusedForNow(error) && (await pauseBeforeRetry(time, endMs));
-        if (!mayRetry || this.#isClosed) throw error;
+        if (this.#isClosed) throw error;
+        if (!mayRetry) throw next === undefined ? error : redirectedTooLong(error, deadlineMs);
         node = isRedirected ? next : this.#routes.primaryOf(slot);
         // The topology may still be out of date after the pause, so the next attempt may follow one redirection.
         if (!isRedirected) redirections = Math.min(redirections, MAX_REDIRECTIONS - 1);
@@ -547,4 +548,10 @@ export class ClusterRouter extends DelegatingEngine {
       readers: this.#routes.readersOf(slot, 0).map(addressAt),
     };
   }
+}
+
+/** A MOVED reply is not retryable, because the same node would repeat it. The call as a whole is. */
+function redirectedTooLong(cause: unknown, deadlineMs: number): ClientError {
+  const message = `The cluster kept redirecting the call, so it was not executed within ${Math.round(deadlineMs)} ms.`;
+  return new ClientError('DEADLINE', message, { cause });
 }
