@@ -16,3 +16,9 @@ export async function play(...args: readonly string[]): Promise<Record<string, F
   });
   return JSON.parse(stdout.trimEnd().split('\n').at(-1) as string);
 }
+
+/** Returns the facts of each of these ways. If the scene fails, this rejects with its output. */
+export async function show(scene: string, ...ways: readonly string[]): Promise<Facts[]> {
+  const facts = await play(scene, '--ways', ways.join(','));
+  return ways.map((way) => facts[way] as Facts);
+}

@@ -1,4 +1,7 @@
-/** The scene `grow` counts every failed call, and the benchmark `hotkey` gives its processes priority over all others. */
+/**
+ * The scenes `cache-down` and `grow` send calls at a fixed rate, which a busy machine cannot keep up with. The benchmark
+ * `hotkey` gives its processes priority over all others.
+ */
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
@@ -7,11 +10,22 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
-import { limitMs, play } from '../harness/play-scene.js';
+import { limitMs, play, show } from '../harness/play-scene.js';
 import { missingRedis } from '../harness/servers.js';
 
 const benches = fileURLToPath(new URL('../../bench/main.js', import.meta.url));
 const noRedis = missingRedis();
+
+test('cache-down: the database gets no more queries at once than its limit, and nearly all callers get an answer', async () => {
+  const [ours, usual] = await show('cache-down', 'nuthatch', 'get-then-set');
+  const connections = 20;
+  assert.ok((ours['queries at once, at most'] as number) <= connections);
+  assert.ok((usual['queries at once, at most'] as number) > connections);
+  assert.equal(ours['waiting at the end'], 0);
+  // Half is what the database bears; the others have what somebody else has loaded at that moment.
+  assert.ok((ours['answers'] as number) > (ours['callers'] as number) / 2);
+  assert.ok((ours['slowest answer, ms'] as number) < (usual['slowest answer, ms'] as number));
+});
 
 test('grow: a shard is added and removed without a failed call, a stale read or a lost key', async (t) => {
   const directory = mkdtempSync(join(tmpdir(), 'nuthatch-grow-'));

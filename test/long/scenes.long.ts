@@ -4,16 +4,10 @@ import { existsSync } from 'node:fs';
 import { test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { networkProblem } from '../chaos/network.js';
-import { type Facts, play } from '../harness/play-scene.js';
+import { show } from '../harness/play-scene.js';
 import { missingRedis } from '../harness/servers.js';
 
 const shopPackages = fileURLToPath(new URL('../../../demo/shop/node_modules', import.meta.url));
-
-/** Rejects with what the scene said when it fails. */
-async function show(scene: string, ...ways: readonly string[]): Promise<Facts[]> {
-  const facts = await play(scene, '--ways', ways.join(','));
-  return ways.map((way) => facts[way] as Facts);
-}
 
 test('stampede: one query for each key, whatever the number of callers', async () => {
   const [ours, usual] = await show('stampede', 'nuthatch', 'get-then-set');
@@ -29,17 +23,6 @@ test('stale-fill: no read after the delete has the old value', async () => {
   assert.equal(ours['of these the old value'], 0);
   assert.equal(ours['errors'], 0);
   assert.ok((usual['of these the old value'] as number) > 0);
-});
-
-test('cache-down: the database gets no more queries at once than its limit, and nearly all callers get an answer', async () => {
-  const [ours, usual] = await show('cache-down', 'nuthatch', 'get-then-set');
-  const connections = 20;
-  assert.ok((ours['queries at once, at most'] as number) <= connections);
-  assert.ok((usual['queries at once, at most'] as number) > connections);
-  assert.equal(ours['waiting at the end'], 0);
-  // Half is what the database bears; the others have what somebody else has loaded at that moment.
-  assert.ok((ours['answers'] as number) > (ours['callers'] as number) / 2);
-  assert.ok((ours['slowest answer, ms'] as number) < (usual['slowest answer, ms'] as number));
 });
 
 // What is true of a failover whatever the machine is busy with; the times of both are compared, not measured.

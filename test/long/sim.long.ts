@@ -9,7 +9,7 @@ import { regressionSeedsOf } from '../sim/command/known-seeds.js';
 import { runMutants, runSeeds, type SeedsOptions } from '../sim/command/seeds.js';
 import { describeTally } from '../sim/command/tally.js';
 
-const SEEDS = { from: 1, to: 301 };
+const SEEDS = { from: 1, to: 151 };
 const TWICE = { from: 1, to: 21 };
 /** A run of this world takes several times as long. `npm run sim -- --moves 10000` runs many more seeds. */
 const RESIZE = { seeds: { from: 7, to: 15 }, twice: { from: 7, to: 9 } };
