@@ -121,6 +121,7 @@ describe('nuthatch start --processes', { skip, timeout: 240_000 }, () => {
     ]);
     for (const { pid, maxMemoryBytes } of readyEntries(machines[0])) {
       assert.equal(maxMemoryBytes, 16 * 2 ** 20);
+      assert.match(readFileSync(`/proc/${pid}/cmdline`, 'utf8'), /--v8-pool-size=1\0/);
       for (const file of ['cmdline', 'environ'])
         assert.doesNotMatch(readFileSync(`/proc/${pid}/${file}`, 'utf8'), /hunter2|secret of the cluster/);
     }

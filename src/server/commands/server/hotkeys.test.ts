@@ -90,7 +90,10 @@ describe('HOTKEYS without a session, as in Valkey', () => {
 
 describe('HOTKEYS START, as in Redis', () => {
   test('measures time and bytes; the bytes are those that Redis 8.8 counts', async () => {
-    await withNode({}, async (node) => {
+    // With a real clock, one interrupted command could leave the other keys too small a share to be listed.
+    let nowMs = 0;
+    const clock = { wallMs: Date.now, monotonicMs: () => ++nowMs };
+    await withNode({ clock }, async (node) => {
       const client = await node.connect();
       await client.exchange(`${START} 2 CPU NET COUNT 4`, OK);
       await client.exchange('SET key1 value1', OK);
@@ -126,9 +129,7 @@ describe('HOTKEYS START, as in Redis', () => {
       const bytes = fieldsOf(result['by-net-bytes']);
       assert.equal(Object.keys(bytes).length, 4);
       assert.deepEqual([bytes['key1'], bytes['nokey']], [92, 29]);
-      // If the process is interrupted during one command, the shares of later keys are too small for them to be listed.
-      const timed = Object.keys(fieldsOf(result['by-cpu-time-us']));
-      assert.match(timed.join(), /^(key1|nokey|a|b|c)(,(key1|nokey|a|b|c)){0,3}$/);
+      assert.equal(Object.keys(fieldsOf(result['by-cpu-time-us'])).length, 4);
       await client.exchange('HOTKEYS RESET', OK);
       assert.ok('qps' in (await rows(client, 'GET'))[0], 'the list of Valkey again');
     });
