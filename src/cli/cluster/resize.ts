@@ -40,8 +40,8 @@ export interface PreparedResize {
 /**
  * Plans the resize, without changing anything. Rejects with the same errors as `viewCluster`.
  *
- * A script runs `add-shard` right after it has started a machine, when some of its nodes may not have joined yet. A
- * refusal therefore counts only when the free nodes have been running for a while.
+ * A script may run `add-shard` right after it has started a machine, before all of that machine's nodes have joined. If a
+ * free node has only just started, this function therefore plans again instead of returning a refusal.
  */
 export async function prepareResize(
   asked: AskedNode,

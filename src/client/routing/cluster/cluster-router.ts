@@ -550,7 +550,7 @@ export class ClusterRouter extends DelegatingEngine {
   }
 }
 
-/** A MOVED reply is not retryable, because the same node would repeat it. The call as a whole is. */
+/** Returns a retryable error in place of the last redirection, whose own error is not marked as retryable. */
 function redirectedTooLong(cause: unknown, deadlineMs: number): ClientError {
   const message = `The cluster kept redirecting the call, so it was not executed within ${Math.round(deadlineMs)} ms.`;
   return new ClientError('DEADLINE', message, { cause });
