@@ -14,16 +14,11 @@ import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'nod
 import { dirname, join, posix, relative } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { build, transform } from 'esbuild';
+import { entryPoints } from './entry-points.mjs';
 
 const dist = join(dirname(dirname(fileURLToPath(import.meta.url))), 'dist');
 const target = join(dist, 'commonjs');
-const library = {
-  client: 'client/index',
-  lru: 'lru/index',
-  metrics: 'metrics/index',
-  server: 'server/server',
-  testing: 'testing/index',
-};
+const library = Object.fromEntries(entryPoints.map(({ bundle, path }) => [bundle, path]));
 const programs = {
   command: 'cli/main',
   worker: 'server/cluster/worker/agent-worker',

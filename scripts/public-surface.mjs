@@ -9,6 +9,7 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { promisify } from 'node:util';
+import { entryPoints } from './entry-points.mjs';
 
 const golden = 'test/golden/public-surface.txt';
 
@@ -33,14 +34,8 @@ export async function publicSurface(root) {
     const info = await ask('INFO', 'everything');
     return sections({
       ...Object.fromEntries(
-        Object.entries({
-          nuthatch: 'client',
-          'nuthatch/lru': 'lru',
-          'nuthatch/metrics': 'metrics',
-          'nuthatch/testing': 'testing',
-        }).map(([name, layer]) => [name, exportsOf(join(root, 'dist', layer, 'index.d.ts'))]),
+        entryPoints.map(({ name, path }) => [name, exportsOf(join(root, 'dist', `${path}.d.ts`))]),
       ),
-      'nuthatch/server': exportsOf(join(root, 'dist/server/server.d.ts')),
       'codes of errors': Object.keys(clientErrors),
       'options of nuthatch start': optionNames.flatMap((name) => [`--${name}`, `NUTHATCH_${envName(name)}`]),
       'commands of nuthatch': commandLines(readFileSync(join(root, 'test/golden/help.txt'), 'utf8')),

@@ -1,5 +1,6 @@
 // Reads the entry points of the package with TypeDoc, and returns one Markdown page for each, plus an index.
 
+import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { Application, Converter, ReflectionKind, UnknownType } from 'typedoc';
 import ts from 'typescript';
@@ -42,7 +43,28 @@ const entryPoints = [
     summary: 'Nodes and clusters that your tests can start and stop.',
     first: [],
   },
-];
+  {
+    name: 'nuthatch/next',
+    source: 'src/adapters/next/index.ts',
+    page: 'next.md',
+    summary: 'The cache handlers for Next.js.',
+    first: [],
+  },
+  {
+    name: 'nuthatch/nestjs',
+    source: 'src/adapters/nestjs/index.ts',
+    page: 'nestjs.md',
+    summary: 'A module and a method decorator for NestJS.',
+    first: ['NuthatchModule', 'Cached'],
+  },
+  {
+    name: 'nuthatch/keyv',
+    source: 'src/adapters/keyv/index.ts',
+    page: 'keyv.md',
+    summary: 'A store for Keyv, and for the libraries that are built on it.',
+    first: ['createKeyvStore'],
+  },
+].filter(({ source }) => existsSync(new URL(`../../${source}`, import.meta.url)));
 
 /** Applications get instances of these classes from a function, so their constructors are not documented. */
 const createdByFunctions = ['Cache', 'TestCluster', 'TestNode'];

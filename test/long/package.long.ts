@@ -59,7 +59,7 @@ function runProgram(name: string, code: string, args: string[] = [], place = fol
 }
 
 test('the package contains code, types and documentation, but no tests and no sources', () => {
-  const layers = 'base|resp|store|topology|cluster|client|lru|metrics|server|testing';
+  const layers = 'base|resp|store|topology|cluster|client|lru|metrics|adapters|server|testing';
   const expected = new RegExp(
     `^(docs/.+\\.(md|svg)|bin/nuthatch\\.mjs|dist/(${layers})/.+\\.js|dist/commonjs/(.+\\.d\\.ts|[\\w-]+\\.js(\\.map)?|package\\.json)|[A-Z]+(\\.md)?|package\\.json)$`,
   );

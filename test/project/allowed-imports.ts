@@ -9,6 +9,7 @@ export const allowedImports: Readonly<Record<string, readonly string[]>> = {
   server: ['base', 'resp', 'store', 'topology', 'cluster'],
   client: ['base', 'resp', 'store', 'topology'],
   metrics: ['base', 'resp', 'store', 'topology', 'client'],
+  adapters: ['base', 'resp', 'store', 'topology', 'client'],
   testing: ['base', 'resp', 'store', 'topology', 'cluster', 'server', 'client'],
   cli: ['base', 'resp', 'store', 'topology', 'cluster', 'lru', 'server', 'client'],
 };
