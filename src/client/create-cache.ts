@@ -18,6 +18,8 @@ import { CacheMemory } from './drivers/memory/cache-memory.js';
 import type { ExistingClient } from './drivers/redis/existing-clients/supported-clients.js';
 import { ClientOptionsError } from './errors.js';
 import { resolveRegions } from './invalidate/region-options.js';
+import { type CacheLogger, checkLogger } from './logging/cache-logger.js';
+import { LoggingCacheCore } from './logging/logging-cache-core.js';
 import type { CacheBehavior } from './options.js';
 import { checkNames, checkObject, resolveBehavior, throwProblems } from './options.js';
 import { createRandom } from './random.js';
@@ -66,9 +68,14 @@ export interface CacheOptions extends CacheBehavior {
    * is `'primary'`.
    */
   readonly reads?: ReadsFrom;
+  /**
+   * A logger for outages, failed operations and other problems, such as `console` or a pino logger. The messages are
+   * rate-limited. See docs/logging.md. By default, nothing is logged.
+   */
+  readonly logger?: CacheLogger | false | undefined;
 }
 
-const storageNames = ['url', 'nodes', 'sentinel', 'redis', 'memory', 'connection', 'reads'] as const;
+const ownNames = ['url', 'nodes', 'sentinel', 'redis', 'memory', 'connection', 'reads', 'logger'] as const;
 
 /**
  * Creates a cache. It connects in the background, so you can use it immediately. Whenever the servers cannot be
@@ -90,10 +97,11 @@ export function createCache(where: string | CacheOptions): Cache {
       `createCache expects a URL or an options object, but received ${String(options)}.`,
     ]);
   }
-  checkNames(options, storageNames, problems);
+  checkNames(options, ownNames, problems);
   if (options.connection !== undefined)
     checkObject('connection', options.connection, connectionNames, problems);
-  const { reads = 'primary' } = options;
+  const { reads = 'primary', logger } = options;
+  checkLogger(logger, problems);
   if (!READS_FROM.includes(reads))
     problems.push(`reads must be 'primary', 'any' or 'nearest', but is ${shown(reads)}.`);
   const behavior = resolveBehavior(options, problems);
@@ -103,9 +111,8 @@ export function createCache(where: string | CacheOptions): Cache {
   const { startEngine, feeds, keyPrefix } = storage as Storage;
   // Fake timers affect only a purely in-memory cache. Other caches use real time, because their servers do.
   const time = options.memory !== undefined && regions.length === 0 ? localTime : hostTime;
-  return new Cache(
-    new CacheCore(behavior, startEngine, time, createRandom().uint32(), feeds, regions, keyPrefix),
-  );
+  const parts = [behavior, startEngine, time, createRandom().uint32(), feeds, regions, keyPrefix] as const;
+  return new Cache(logger ? new LoggingCacheCore(logger, ...parts) : new CacheCore(...parts));
 }
 
 function storageOf(options: CacheOptions, problems: string[]): Storage | undefined {

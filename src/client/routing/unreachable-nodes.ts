@@ -54,6 +54,6 @@ export function warnUnreachable(problem: Error): void {
   });
 }
 
-function isTemporary(problem: Error): boolean {
+export function isTemporary(problem: Error): boolean {
   return !(problem instanceof ClientError) || problem.retryable;
 }
