@@ -3,6 +3,7 @@
  * returns a view of the cache, which is called a part. A cache and its parts share one CacheCore.
  *
  *   Cache ─┬─> GetOrLoad ─> LoadAndFill ─┬─> Dispatcher ─> engine
+ *          ├─> Tickets ───> LoadAndFill ─┤
  *          ├─> Get, Inspector ───────────┤
  *          └─> Writer ────> Invalidator ─┘
  *
@@ -32,6 +33,7 @@ import { LoadAndFill } from './load/load-and-fill.js';
 import { LoadCycles } from './load/load-cycles.js';
 import { LoadWaiters } from './load/load-waiters.js';
 import { Inspector } from './load/peek-and-explain.js';
+import { Tickets } from './load/tickets.js';
 import { LocalState } from './local-state.js';
 import { HotKeyTracker } from './near/hot-key-events.js';
 import { NearValues } from './near/near-values.js';
@@ -65,6 +67,7 @@ export class CacheCore {
   readonly reporter: Reporter;
   readonly getOrLoad: GetOrLoad;
   readonly get: Get;
+  readonly tickets: Tickets;
   readonly inspector: Inspector;
   readonly writer: Writer;
   readonly #time: TimeSource;
@@ -198,6 +201,17 @@ export class CacheCore {
       reporter,
       time,
       random,
+    });
+    this.tickets = new Tickets({
+      dispatcher,
+      local,
+      loads,
+      leases,
+      waiters: this.#waiters,
+      writer: this.writer,
+      codec,
+      reporter,
+      time,
     });
     this.get = new Get({ dispatcher, batches, local, codec, reporter });
     this.inspector = new Inspector({ dispatcher, near, invalidator, codec, reporter });

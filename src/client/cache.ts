@@ -4,6 +4,7 @@
  *
  *   getOrLoad, getOrLoadMany                         load/get-or-load.ts
  *   get, getMany                                     load/get.ts
+ *   getOrTicket                                      load/tickets.ts
  *   peek, explain                                    load/peek-and-explain.ts
  *   set, increment, delete, expire, writeThrough     write/writer.ts
  */
@@ -30,6 +31,7 @@ import { LoadBatch, type LoaderOfMany } from './load/load-batch.js';
 import { NestedWait, watchIfNested } from './load/load-cycles.js';
 import type { LoadContext, Loader, LoadRequest } from './load/load-request.js';
 import type { Explanation, Peeked } from './load/peek-and-explain.js';
+import { type TicketOptions, ticketRequest, type ValueOrTicket } from './load/tickets.js';
 import type { NearValues } from './near/near-values.js';
 import type { CacheStats } from './stats.js';
 import type { Writer } from './write/writer.js';
@@ -235,6 +237,39 @@ export class Cache {
   async getMany<T = unknown>(keys: readonly string[]): Promise<(T | undefined)[]> {
     checkKeys(keys);
     return this.#core.get.readMany(this.#prefix, keys, (key) => this.get<T>(key));
+  }
+
+  /**
+   * Returns the cached value of a key, or a ticket with which you can store its value later. Use it instead of
+   * `getOrLoad` where the query cannot be passed as a function, as in the hooks of a framework. A ticket never stores a
+   * value that was loaded before an invalidation.
+   *
+   * If another caller is already loading the key, this call waits briefly for its value. If the server is unreachable,
+   * the call returns a ticket that stores nothing.
+   *
+   * @param key The key to read.
+   * @param options How long to wait for other callers, and the default options of `ticket.set()`.
+   * @returns An object with the `value` after a hit, or with a `ticket` after a miss.
+   * @example
+   * const { value, ticket } = await cache.getOrTicket<User>('user:7');
+   * const user = ticket ? await db.findUser(7) : value;
+   * await ticket?.set(user, { ttl: '10m' });
+   */
+  getOrTicket<T = unknown>(key: string, options?: TicketOptions): Promise<ValueOrTicket<T>>;
+  getOrTicket(key: string, options?: TicketOptions): Promise<ValueOrTicket> {
+    try {
+      const name = unescapedNameOf(this.#prefix, key);
+      const core = this.#core;
+      const request = ticketRequest(options, this.#defaults, (given, defaults) =>
+        resolveLoadOptions(given, defaults, core.groups),
+      );
+      const hit = this.#near?.get(name, 'get');
+      if (hit === undefined) return core.tickets.read(escapeName(name), request);
+      if (this.#near?.isRefreshDue) void core.get.read(escapeName(name), request.options);
+      return hit.then((value) => ({ value, ticket: undefined }));
+    } catch (error) {
+      return Promise.reject(error);
+    }
   }
 
   /**

@@ -25,6 +25,7 @@ export {
   type EngineMakers,
   plainReading,
   type Reading,
+  type ReadMode,
 } from './deprecated/engine-types.js';
 export {
   type AnswerStatus,
@@ -42,7 +43,6 @@ export {
   hostTime,
   type Payload,
   parseRedisUrl,
-  type ReadMode,
   SentinelGroup,
   type ServerAddress,
   type ServerGreeting,
@@ -85,6 +85,7 @@ export type { LoaderGroupOptions } from './limit/loader-group.js';
 export type { LoaderOfMany, LoadManyContext } from './load/load-batch.js';
 export type { LoadContext, Loader } from './load/load-request.js';
 export type { Explanation, Peeked } from './load/peek-and-explain.js';
+export type { Ticket, TicketOptions, ValueOrTicket } from './load/tickets.js';
 export type { CacheBehavior, NearCacheOptions } from './options.js';
 export type { CacheStats, HotKeyStats } from './stats.js';
 export type { CacheServer } from './storage/server-storage.js';

@@ -22,7 +22,8 @@ export class Grant extends Timed {
   /** Grows with each grant. */
   readonly sequence: number;
   readonly record: LeaseRecord;
-  readonly client: LeaseClient;
+  /** The client whose connection the grant ends with. It is the last one that received the token. */
+  client: LeaseClient;
 
   constructor(token: string, sequence: number, record: LeaseRecord, client: LeaseClient) {
     super();
@@ -34,7 +35,8 @@ export class Grant extends Timed {
 }
 
 export type LeaseState =
-  | { readonly kind: 'loading'; readonly grant: Grant }
+  /** From `sharedFromMs` on, a client that asks receives the same token instead of waiting. */
+  | { readonly kind: 'loading'; readonly grant: Grant; sharedFromMs: number }
   /** The grants of all current writers, also void ones: a new writer overlaps with all of them. */
   | { readonly kind: 'writing'; readonly grants: Set<Grant>; isContended: boolean }
   /** Ends at `endsMs` of the record. */

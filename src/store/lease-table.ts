@@ -3,7 +3,7 @@
  *
  *   records   id -> record -> its grants <-> the clients that hold them
  *                          -> its waiters <-> the clients that wait
- *   wheel     what ends by itself: grants, and records of failed loads
+ *   wheel     what ends by itself: grants, records of failed loads, and the wait for a grant that will be shared
  *
  * However a record ends, its grants are removed from the wheel and their clients, its bytes are freed, and its waiters
  * are woken. O(1) per grant and waiter.
@@ -96,8 +96,25 @@ export class LeaseTable {
     this.#records.set(id, record);
     const grant = this.#newGrant(record, client, leaseMs, nowMs);
     record.state =
-      kind === 'loading' ? { kind, grant } : { kind, grants: new Set([grant]), isContended: false };
+      kind === 'loading'
+        ? { kind, grant, sharedFromMs: Number.POSITIVE_INFINITY }
+        : { kind, grants: new Set([grant]), isContended: false };
     return grant;
+  }
+
+  /** Sets the time from which a load's grant is shared, and wakes its waiters then. Infinity means never. */
+  shareFrom({ record }: Grant, fromMs: number): void {
+    assert(record.state?.kind === 'loading', 'only the grant of a load is shared');
+    record.state.sharedFromMs = fromMs;
+    this.#wheel.remove(record);
+    if (fromMs !== Number.POSITIVE_INFINITY) this.#wheel.add(record, fromMs);
+  }
+
+  /** Moves a grant to another client, so that it no longer ends with the connection of the previous one. */
+  handOver(grant: Grant, client: LeaseClient): void {
+    grant.client.grants.delete(grant);
+    grant.client = client;
+    client.grants.add(grant);
   }
 
   /** Adds a writer to others: none of them may fill. Undefined if there is no room. */
@@ -138,6 +155,7 @@ export class LeaseTable {
     this.#forget(grant);
     record.state = { kind: 'failed', error };
     record.endsMs = endsMs;
+    this.#wheel.remove(record);
     this.#wheel.add(record, endsMs);
     this.#wake(record, 'failed');
   }
@@ -158,11 +176,9 @@ export class LeaseTable {
     const { state } = record;
     // A record may have ended already: waking a client can close it, which ends all its records.
     if (state === undefined) return;
+    this.#wheel.remove(record);
     if (state.kind === 'loading') this.#forget(state.grant);
-    if (state.kind === 'failed') {
-      this.#wheel.remove(record);
-      this.usedBytes -= state.error.length * CHAR_BYTES;
-    }
+    if (state.kind === 'failed') this.usedBytes -= state.error.length * CHAR_BYTES;
     if (state.kind === 'writing') {
       for (const grant of state.grants) this.#forget(grant);
       this.usedBytes -= (state.grants.size - 1) * MEMBER_BYTES;
@@ -189,7 +205,9 @@ export class LeaseTable {
     if (this.#records.size === 0) return;
     this.#wheel.advance(nowMs, (item) => {
       if (item instanceof Grant) this.drop(item);
-      else if (item instanceof LeaseRecord) this.end(item, 'freed');
+      else if (!(item instanceof LeaseRecord)) return;
+      else if (item.state?.kind === 'loading') this.#wake(item, 'freed');
+      else this.end(item, 'freed');
     });
   }
 

@@ -21,6 +21,9 @@
  * - Writers that overlap void each other: the order of their writes to the database is not known. Void ones stay in the
  *   record until they end, since a third writer may overlap them.
  * - A waiter is woken when the record ends, and has to ask again.
+ * - A client that might never fill asks with `shareMs`. Others wait only that long for it, and then receive the same
+ *   token. That is safe, because a token that is still valid proves that nothing has changed since their own read either.
+ *   The first fill wins. Once a client has received the token without `shareMs`, others wait for that client as usual.
  *
  * Memory for records is bounded: without room one may load, but not fill. Lifetimes use the store's `now` (wall clock),
  * leases `nowMs` (monotonic).
@@ -59,6 +62,8 @@ export interface AskOptions {
   readonly lookOnly: boolean;
   /** Wake the client when it should ask again. */
   readonly waits: boolean;
+  /** How long other clients wait for a lease that is granted now, before they share it. By default, they never do. */
+  readonly shareMs?: number | undefined;
 }
 
 /** Fields that do not belong to the status are 0, '' or undefined. */
@@ -150,13 +155,17 @@ export class LoadLeases {
     const record = this.records.current(id, nowMs);
     const state = record?.state;
     if (record === undefined || state === undefined) {
-      this.#open(client, id, options.leaseMs, nowMs);
+      this.#open(client, id, options, nowMs);
       return;
     }
     if (isFresh) return;
     if (state.kind === 'failed') {
       answer.status = 'failed';
       answer.error = state.error;
+      return;
+    }
+    if (state.kind === 'loading' && state.sharedFromMs <= nowMs) {
+      this.#share(state.grant, client, options, nowMs);
       return;
     }
     answer.status = answer.ref === 0 ? 'wait' : 'stale';
@@ -302,7 +311,7 @@ export class LoadLeases {
     return Math.max(1, ends - store.now);
   }
 
-  #open(client: LeaseClient, id: string, leaseMs: number, nowMs: number): void {
+  #open(client: LeaseClient, id: string, { leaseMs, shareMs }: AskOptions, nowMs: number): void {
     const answer = this.#answer;
     const isFresh = answer.status === 'hit';
     const grant = this.records.open(id, 'loading', client, leaseMs, nowMs);
@@ -311,6 +320,17 @@ export class LoadLeases {
     answer.status = answer.ref === 0 ? 'load' : 'refresh';
     if (isFresh) answer.ms = 0;
     if (grant === undefined) return;
+    if (shareMs !== undefined) this.records.shareFrom(grant, nowMs + shareMs);
+    answer.token = grant.token;
+    answer.leaseMs = leaseMs;
+  }
+
+  #share(grant: Grant, client: LeaseClient, { leaseMs, shareMs }: AskOptions, nowMs: number): void {
+    const answer = this.#answer;
+    this.records.handOver(grant, client);
+    this.records.renew(grant, nowMs + leaseMs);
+    if (shareMs === undefined) this.records.shareFrom(grant, Number.POSITIVE_INFINITY);
+    answer.status = answer.ref === 0 ? 'load' : 'refresh';
     answer.token = grant.token;
     answer.leaseMs = leaseMs;
   }
@@ -345,9 +365,9 @@ function isGood(grant: Grant, nowMs: number): boolean {
   return grant.endsMs > nowMs && !(state?.kind === 'writing' && state.isContended);
 }
 
-/** When the last grant ends, in monotonic ms. */
+/** When the last grant ends or is shared, in monotonic ms. */
 function endOf(state: Exclude<LeaseState, { kind: 'failed' }>): number {
-  if (state.kind === 'loading') return state.grant.endsMs;
+  if (state.kind === 'loading') return Math.min(state.grant.endsMs, state.sharedFromMs);
   let endsMs = 0;
   for (const grant of state.grants) endsMs = Math.max(endsMs, grant.endsMs);
   return endsMs;

@@ -40,6 +40,44 @@ export const leases: Cases = {
     assert.deepEqual(await loader.hit(key), { name: 'Ada' });
   },
 
+  async 'a shared load lease is granted to other readers after a wait, and the first fill is accepted'(
+    stage,
+  ) {
+    const [a, b, c] = await stage.clients(3);
+    const key = stage.key();
+    const shared = { leaseMs: 30_000, shareMs: SHORT_MS };
+    const first = await a.read(key, shared);
+    const waiting = await b.read(key);
+    assert.deepEqual([first.status, waiting.status], ['load', 'wait']);
+    assert.ok(waiting.leaseMs <= SHORT_MS, `${waiting.leaseMs} ms`);
+    await stage.world.pass(SHORT_MS + 50);
+    const second = await b.read(key, shared);
+    assert.ok(first.token !== undefined && second.token !== undefined);
+    const loader = await c.lease(key);
+    assert.equal(
+      (await b.read(key, shared)).status,
+      'wait',
+      'readers wait for a loader that shares the lease',
+    );
+    assert.equal(await c.renew(key, loader), true);
+    assert.equal(await a.fill(key, first.token, 'first'), true);
+    assert.deepEqual([await b.fill(key, second.token, 2), await c.fill(key, loader, 3)], [false, false]);
+    assert.equal(await c.hit(key), 'first');
+  },
+
+  async 'a delete voids a shared load lease for all its holders, and not for later ones'(stage) {
+    const [a, b] = await stage.clients(2);
+    const key = stage.key();
+    const tokenOf = async (client: EngineClient): Promise<string> =>
+      (await client.read(key, { leaseMs: 30_000, shareMs: 0 })).token ?? assert.fail('no token');
+    const before = [await tokenOf(a), await tokenOf(b)];
+    await a.remove(key);
+    const after = [await tokenOf(a), await tokenOf(b)];
+    assert.deepEqual([await a.fill(key, before[0], 1), await b.fill(key, before[1], 2)], [false, false]);
+    assert.equal(await b.fill(key, after[1], 'new'), true);
+    assert.equal(await a.hit(key), 'new');
+  },
+
   async 'one reader refreshes a stale value, and the others get it meanwhile'(stage) {
     const [a, b] = await stage.clients(2);
     const key = stage.key();

@@ -9,6 +9,7 @@ import * as model from './key-model.js';
 import { KEYS, SHORT_TTL_MS } from './options.js';
 import { readCommands, readOften } from './read-commands.js';
 import { resize } from './resize-command.js';
+import { getOrTicket } from './ticket-commands.js';
 import type { World } from './world.js';
 import { writeCommands } from './write-commands.js';
 
@@ -34,6 +35,7 @@ const inspect = command('stats, prefix and isClosed', {}, async (world, { cache,
 export const methodCommands: Readonly<Record<string, fc.Arbitrary<Command>>> = {
   ...readCommands,
   ...writeCommands,
+  getOrTicket,
   on: listen,
   off: listen,
   stats: inspect,
@@ -88,6 +90,7 @@ const weights: Readonly<Record<string, number>> = {
   get: 40,
   getOrLoad: 40,
   set: 40,
+  getOrTicket: 24,
   delete: 24,
   increment: 24,
   expire: 12,

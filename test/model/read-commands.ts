@@ -119,17 +119,25 @@ function recordPeek(world: World, call: Call, key: string, peeked: Peeked | unde
   world.record(key, { ...call, text, isRead: true, step });
 }
 
-function readOperation(world: World, view: View, call: Call, text: string, step: model.Step): Operation {
+export function readOperation(
+  world: World,
+  view: View,
+  call: Call,
+  text: string,
+  step: model.Step,
+): Operation {
   const { isRedis, usesExistingClient } = world.engine;
   const mayLag = isRedis && !usesExistingClient && view.setup.near !== 'default' && view.setup.near !== 'off';
   return { ...call, text, isRead: true, mayLag, step };
 }
 
-function served(entry: model.Entry | undefined, mayBeStale: boolean): model.Entry | undefined {
+export function served(entry: model.Entry | undefined, mayBeStale: boolean): model.Entry | undefined {
   return entry?.isStale && !mayBeStale ? undefined : entry;
 }
 
-function visible(holder: { readonly value: model.Value | undefined } | undefined): model.Value | undefined {
+export function visible(
+  holder: { readonly value: model.Value | undefined } | undefined,
+): model.Value | undefined {
   return holder?.value === 'not found' ? undefined : holder?.value;
 }
 
@@ -180,8 +188,13 @@ class Loads {
         // Redis cannot tell a change of a tag just before a load from one just after its start.
         const hasRecentTag = world.engine.isRedis && world.tagChanges > 0 && Boolean(entry?.tags.length);
         const mayBeVoided = world.wasResizing({ start: call.start, end: operation.end });
+        // A ticket may share the load lease, and end it by a release or a refused fill.
         const mayBeDropped =
-          isUncertain() || hasRecentTag || mayBeVoided || this.#storing.kind === 'oversized';
+          isUncertain() ||
+          world.ticketKeys.has(key) ||
+          hasRecentTag ||
+          mayBeVoided ||
+          this.#storing.kind === 'oversized';
         const dropped = isFailing || mayBeDropped ? [...model.abandonsLoad(load)(state)] : [];
         if (world.wasFull && state.entry?.isStale) dropped.push(...dropped.flatMap(model.evicts));
         // A load without a value deletes the stale entry in two steps, between which another cache may write.

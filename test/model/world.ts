@@ -47,6 +47,8 @@ export class World {
   readonly errors: CacheEvents['cacheError'][] = [];
   /** The keys whose loader has thrown an error that other callers may get. */
   readonly failedKeys = new Set<string>();
+  /** The keys for which `getOrTicket` has been called. */
+  readonly ticketKeys = new Set<string>();
   /** What the other region must have been told to delete, and to expire. */
   readonly invalidated = { keys: new Set<string>(), tags: new Set<string>() };
   /**

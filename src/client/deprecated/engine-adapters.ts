@@ -6,12 +6,11 @@ import type {
   EngineListener,
   Engine as InternalEngine,
   Payload,
-  ReadMode,
 } from '../drivers/engine.js';
 import { ClientError } from '../errors.js';
 import type { InvalidationKind } from '../invalidate/retry-queue.pure.js';
 import type { DelegatingEngine } from '../routing/delegating-engine.js';
-import type { Engine, EngineHost, Reading } from './engine-types.js';
+import type { Engine, EngineHost, Reading, ReadMode } from './engine-types.js';
 
 /** The methods of `MemoryEngine` can be called without a deadline, because that engine responds immediately. */
 const NO_DEADLINE: number = Number.POSITIVE_INFINITY;
@@ -216,8 +215,9 @@ export function toInternalEngine(engine: Engine): InternalEngine {
     nodeOf: (key) => engine.nodeOf(key),
     homeOf: (key) => engine.homeOf(key),
     ready: () => engine.ready(),
+    // Only `getOrTicket` uses a mode that these engines do not know, and a cache never runs on one of them.
     read: (key, mode, deadlineMs, handler) =>
-      engine.read(key, mode, deadlineMs, {
+      engine.read(key, mode as ReadMode, deadlineMs, {
         answered: (answer) => handler.onAnswer(answer as InternalAnswer),
         failed: (error) => handler.onError(error),
       }),

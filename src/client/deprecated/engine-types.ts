@@ -5,7 +5,7 @@
 
 import type { AnswerStatus } from '../drivers/answer.js';
 import type { DriverServer } from '../drivers/driver-connection.js';
-import type { CounterOptions, EngineCluster, EngineOptions, Payload, ReadMode } from '../drivers/engine.js';
+import type { CounterOptions, EngineCluster, EngineOptions, Payload } from '../drivers/engine.js';
 import type { ClientError } from '../errors.js';
 import type { InvalidationKind } from '../invalidate/retry-queue.pure.js';
 import type { FoundServer } from '../routing/server-kind.js';
@@ -131,3 +131,6 @@ export interface EngineMakers {
   /** Called with a node's number before the engine for that node is created. */
   readonly found?: (node: number, found: FoundServer) => void;
 }
+
+/** @deprecated Engines are internal. Use `createCache`. */
+export type ReadMode = 'lease' | 'early' | 'look' | 'copy';

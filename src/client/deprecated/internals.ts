@@ -53,8 +53,6 @@ export type {
   EngineOptions,
   /** @deprecated Engines are internal. Use `createCache`. */
   Payload,
-  /** @deprecated Engines are internal. Use `createCache`. */
-  ReadMode,
 } from '../drivers/engine.js';
 export type {
   /** @deprecated Engines are internal. Use `createCache`. */

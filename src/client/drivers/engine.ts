@@ -8,7 +8,7 @@
  * Every engine gives the following guarantees, which test/conformance checks:
  * - When several clients read a missing or stale key, exactly one is granted the load lease. That client's fill is
  *   accepted only if the key has not been deleted or written since the load lease was granted. Expiry and eviction do
- *   not count as changes. See docs/protocol.md.
+ *   not count as changes. See docs/protocol.md. A `SharedLease` is the only one that several clients can hold.
  * - A reader that received `wait` or `stale` is notified when the other load finishes or its load lease expires.
  * - Only durations are sent to the server. Points in time always come from the server's own clock.
  * - Every call settles within its deadline, and rejects with a ClientError if it fails. If the server may already have
@@ -103,7 +103,26 @@ export type ReadMode =
    * Reads a hot key from a replica in a Nuthatch cluster, without requesting the load lease. The answer is guaranteed
    * to be up to date only if it is a hit and `staleMs` is not set.
    */
-  | 'copy';
+  | 'copy'
+  /** Like 'lease', but for a reader that does not renew the load lease and may never use it. */
+  | SharedLease;
+
+/**
+ * The terms of a load lease that other readers wait for only briefly. After that, they are granted the same load lease,
+ * and the first fill is accepted. Older Nuthatch nodes grant an ordinary load lease instead.
+ */
+export interface SharedLease {
+  /** How long the load lease lasts. */
+  readonly leaseMs: number;
+  /** How long other readers wait before they share it. */
+  readonly shareMs: number;
+}
+
+/** Returns the duration of the load lease that a read requests. `usualMs` is the `lease` option of the cache. */
+export function leaseMsOf(mode: ReadMode, usualMs: number): number {
+  if (typeof mode === 'object') return mode.leaseMs;
+  return mode === 'early' ? Math.min(usualMs, EARLY_LEASE_MS) : usualMs;
+}
 
 /**
  * Receives the notifications of an engine. All methods are called synchronously, in the order in which the replies and

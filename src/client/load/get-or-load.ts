@@ -47,18 +47,13 @@ import type { Fill, LoadAndFill } from './load-and-fill.js';
 import { batchOf } from './load-batch.js';
 import type { LoadCycles } from './load-cycles.js';
 import type { Caller, LoadRequest } from './load-request.js';
-import type { LoadWaiters } from './load-waiters.js';
+import { type LoadWaiters, SLACK_MS } from './load-waiters.js';
 import { reloadUnreadable } from './reload-unreadable.js';
 import type { Loaded } from './run-loader.js';
 import type { Load, LoadEnding, SingleFlight } from './single-flight.pure.js';
 
 /** A callback on this promise runs at the end of the current tick, in the async context in which it was added. */
 const endOfTick = Promise.resolve();
-/**
- * The extra time that a read waits for another process's load lease to expire. This margin is needed because the server
- * rounds lease durations to milliseconds.
- */
-const SLACK_MS = 5;
 /**
  * Limits how many times a read waits again after another process has finished a load without storing a value. Some
  * values are never stored, for example because their `ttl` is 0. Without this limit, the readers of such a key would

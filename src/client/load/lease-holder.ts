@@ -3,7 +3,8 @@
  * grants it to one process at a time, and revokes it when the key is deleted or written.
  *
  * While a loader runs, its load lease is renewed at intervals of one third of the lease duration. The lease is always
- * ended explicitly, with either `fill` or `release`, so that other processes do not have to wait for it to expire.
+ * ended explicitly, with either `fill` or `release`, so that other processes do not have to wait for it to expire. The
+ * load lease of a ticket is the exception to both rules (see tickets.ts).
  */
 
 import type { BatchWindows } from '../batch/batch-windows.js';
@@ -42,15 +43,14 @@ export class LoadLeases {
    * @returns Undefined if the answer grants no load lease. The loaded value cannot be stored in that case.
    */
   accept(name: string, answer: Answer, leaseMs = this.#options.leaseMs): LoadLease | undefined {
-    if (answer.token === undefined) {
-      // While its primary is down, a replica may reply without a load lease. That case is not reported here, because
-      // the `reachable` event already reports it.
-      if (answer.staleMs === undefined) this.#reportMissing(name);
-      return undefined;
-    }
-    const lease = new LoadLease(this.#options, name, answer.token, leaseMs, this.#onEnd);
-    this.#held.add(lease);
+    const lease = this.#leaseIn(name, answer, leaseMs);
+    if (lease !== undefined) this.#held.add(lease);
     return lease;
+  }
+
+  /** Accepts a load lease for a ticket. It is neither renewed nor remembered, because the ticket may never be used. */
+  acceptForTicket(name: string, answer: Answer): LoadLease | undefined {
+    return this.#leaseIn(name, answer, undefined);
   }
 
   /**
@@ -66,6 +66,14 @@ export class LoadLeases {
   /** Releases the load leases of all running loads. */
   releaseAll(): void {
     for (const lease of this.#held) void lease.release();
+  }
+
+  #leaseIn(name: string, { token, staleMs }: Answer, leaseMs: number | undefined): LoadLease | undefined {
+    if (token !== undefined) return new LoadLease(this.#options, name, token, leaseMs, this.#onEnd);
+    // While its primary is down, a replica may reply without a load lease. That case is not reported here, because the
+    // `reachable` event already reports it.
+    if (staleMs === undefined) this.#reportMissing(name);
+    return undefined;
   }
 
   #reportMissing(name: string): void {
@@ -91,18 +99,19 @@ export class LoadLease {
   #timer: Timer | undefined;
   #hasEnded = false;
 
+  /** @param leaseMs How long the load lease lasts until its first renewal, or undefined if it is never renewed. */
   constructor(
     options: LoadLeaseOptions,
     name: string,
     token: string,
-    leaseMs: number,
+    leaseMs: number | undefined,
     onEnd: (lease: LoadLease) => void,
   ) {
     this.#options = options;
     this.#name = name;
     this.#token = token;
     this.#onEnd = onEnd;
-    this.#renewLater(leaseMs);
+    if (leaseMs !== undefined) this.#renewLater(leaseMs);
   }
 
   /** Stores a value, which ends the load lease. Resolves to false if the server refused the value or did not reply. */

@@ -47,6 +47,8 @@ export interface LoadAndFillOptions {
 }
 
 type LoadTarget = Pick<Load<Caller>, 'key' | 'request'>;
+/** The key and the options with which a value is stored. */
+type FillTarget = { readonly key: string; readonly request: Pick<LoadTarget['request'], 'options'> };
 
 interface RunOptions {
   readonly mode: LoadMode;
@@ -127,7 +129,7 @@ export class LoadAndFill {
    * @param answer The answer that granted the load lease.
    * @throws {ClientError} VALUE if the result cannot be encoded. The load lease is released first.
    */
-  fill(load: LoadTarget, lease: LoadLease, loaded: Loaded, answer: Answer): Fill {
+  fill(load: FillTarget, lease: LoadLease, loaded: Loaded, answer: Answer): Fill {
     const { key: name, request } = load;
     try {
       if (!isToBeStored(loaded)) {
@@ -147,7 +149,7 @@ export class LoadAndFill {
   }
 
   async #store(
-    { key: name, request }: LoadTarget,
+    { key: name, request }: FillTarget,
     lease: LoadLease,
     node: number,
     shared: SharedValue | undefined,
@@ -248,7 +250,7 @@ export class LoadAndFill {
    * Encodes and decodes a result even though it will not be stored. This gives callers the same value that a cache hit
    * would return. If the node is partitioned from its cluster, this process also keeps the result in memory briefly.
    */
-  encodeUnstored({ key: name, request }: LoadTarget, loaded: Loaded): Stored | undefined {
+  encodeUnstored({ key: name, request }: FillTarget, loaded: Loaded): Stored | undefined {
     if (loaded.value === undefined && !loaded.isAbsent) return undefined;
     const key = this.#reporter.keyOf(name);
     const { stored, payload } = encodeLoaded(this.#codec, key, loaded, loaded.ttlMs, request.options);

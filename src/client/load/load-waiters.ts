@@ -12,6 +12,11 @@
  */
 import type { Timer, TimeSource } from '../time.js';
 
+/**
+ * The extra time that a read waits for another process's load lease to expire. This margin is needed because the server
+ * rounds lease durations to milliseconds.
+ */
+export const SLACK_MS = 5;
 /** Each remembered wake-up takes about 100 bytes. */
 const MAX_REMEMBERED = 1_024;
 

@@ -93,9 +93,14 @@ export class Writer {
   }
 
   invalidate(name: string, kind: InvalidationKind, options: ResolvedLoadOptions): Promise<boolean> {
+    this.sendDelayed(name);
+    return this.#invalidate(name, kind, options);
+  }
+
+  /** Sends the earlier calls for a key that have not reached the Dispatcher yet. */
+  sendDelayed(name: string): void {
     this.#batches.sendAhead(name);
     this.#counters.sendPending(name);
-    return this.#invalidate(name, kind, options);
   }
 
   increment(name: string, by: number, options: ResolvedIncrement): Promise<number> {
@@ -105,8 +110,7 @@ export class Writer {
 
   /** See `Cache.writeThrough`. */
   async writeThrough<T>(name: string, write: () => Promise<T> | T, options: ResolvedLoadOptions): Promise<T> {
-    this.#batches.sendAhead(name);
-    this.#counters.sendPending(name);
+    this.sendDelayed(name);
     const lease = await this.#beginWrite(name);
     let value: T;
     try {

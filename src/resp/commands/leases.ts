@@ -12,7 +12,8 @@ export const leaseCommands = [
     categories: ['keyspace', 'string'],
     since: '0.1.0',
     summary: 'Returns a value, or a lease to load it.',
-    syntax: 'key [NOLEASE | COPY | EARLY | WRITE] [WAIT milliseconds] [LEASE milliseconds]',
+    syntax:
+      'key [NOLEASE | COPY | EARLY | WRITE] [WAIT milliseconds] [LEASE milliseconds] [SHARE milliseconds]',
   },
   {
     name: 'lease.fill',

@@ -28,7 +28,7 @@ import type {
   ReadHandler,
   ReadMode,
 } from '../engine.js';
-import { EARLY_LEASE_MS, handleRead, NOT_AN_INTEGER } from '../engine.js';
+import { handleRead, leaseMsOf, NOT_AN_INTEGER } from '../engine.js';
 import { decodeValue } from '../lease-reply.js';
 import { type CacheMemory, keyBlock, MemoryClient } from './cache-memory.js';
 
@@ -70,10 +70,10 @@ export class MemoryDriver implements Engine {
   }
 
   read<R>(key: string, mode: ReadMode, _deadlineMs: number, handler: ReadHandler<R>): Promise<R> {
-    const isEarly = mode === 'early';
     const options = {
-      leaseMs: isEarly ? Math.min(this.#leaseMs, EARLY_LEASE_MS) : this.#leaseMs,
-      early: isEarly,
+      leaseMs: leaseMsOf(mode, this.#leaseMs),
+      shareMs: typeof mode === 'object' ? mode.shareMs : undefined,
+      early: mode === 'early',
       lookOnly: mode === 'look',
       waits: true,
     };

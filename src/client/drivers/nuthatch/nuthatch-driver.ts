@@ -19,7 +19,7 @@ import { utf8Text } from '../../connection/string-decoders.js';
 import { ClientError, isOutOfMemory, isUnknownCommand, ReplyFailure } from '../../errors.js';
 import type { InvalidationKind } from '../../invalidate/retry-queue.pure.js';
 import { tagOffset } from '../../tag-names.js';
-import { hostTime, type TimeSource } from '../../time.js';
+import { hostTime, leftMs, type TimeSource } from '../../time.js';
 import { warnOnce } from '../../warnings.js';
 import type { CommandSender } from '../command-sender.js';
 import { callDeadline, deleteByPrefix } from '../delete-by-prefix.js';
@@ -32,6 +32,7 @@ import type {
   Payload,
   ReadHandler,
   ReadMode,
+  SharedLease,
 } from '../engine.js';
 import { EARLY_LEASE_MS, handleRead, tagIsPending } from '../engine.js';
 import { grantedToken, LeaseReplyPool, lateToken } from '../lease-reply.js';
@@ -55,7 +56,8 @@ const ANY_TOKEN = '*';
  */
 const UNLINK_BYTES = 16 * 1024;
 /**
- * How long the driver uses INCRBY as a fallback. It then tries LEASE.INCR again, in case the node has been upgraded.
+ * How long the driver uses the fallback for a command or an option that the node does not know. It then tries again, in
+ * case the node has been upgraded.
  */
 const OLD_NODE_MS = 10_000;
 
@@ -92,9 +94,10 @@ export class NuthatchDriver implements Engine {
   readonly #isKeptNear: EngineOptions['isKeptNear'];
   readonly #pendingTags: EngineOptions['pendingTags'];
   readonly #valueLimit: ValueLimit;
-  #isOldNodeUntilMs = Number.NEGATIVE_INFINITY;
+  #cannotIncrementUntilMs = Number.NEGATIVE_INFINITY;
+  #cannotShareUntilMs = Number.NEGATIVE_INFINITY;
   /** The command for each read mode, with the key at index 1. The arrays can be reused because `call` copies them. */
-  readonly #reads: Readonly<Record<ReadMode, Argument[]>>;
+  readonly #reads: Readonly<Record<Exclude<ReadMode, SharedLease>, Argument[]>>;
 
   constructor(
     server: DriverServer,
@@ -170,8 +173,29 @@ export class NuthatchDriver implements Engine {
   read<R>(key: string, mode: ReadMode, deadlineMs: number, handler: ReadHandler<R>): Promise<R> {
     if (this.#pendingTags?.areConfirmedBy(this) === false)
       return handleRead(Promise.reject(tagIsPending()), handler);
+    if (typeof mode === 'object') return this.#readShared(key, mode, deadlineMs, handler);
     const args = this.#reads[mode];
     args[1] = key;
+    return this.#read(key, args, deadlineMs, handler);
+  }
+
+  /** Falls back to an ordinary load lease if the node does not know the SHARE option. */
+  #readShared<R>(key: string, lease: SharedLease, deadlineMs: number, handler: ReadHandler<R>): Promise<R> {
+    const nowMs = this.#time.now();
+    if (nowMs < this.#cannotShareUntilMs) return this.read(key, 'lease', deadlineMs, handler);
+    const args = ['LEASE.GET', key, 'LEASE', lease.leaseMs, 'SHARE', lease.shareMs];
+    return this.#read(key, args, deadlineMs, {
+      onAnswer: (answer) => handler.onAnswer(answer),
+      onError: (error) => {
+        if (!(error instanceof ReplyFailure) || error.reply !== 'ERR syntax error')
+          return handler.onError(error);
+        this.#cannotShareUntilMs = this.#time.now() + OLD_NODE_MS;
+        return this.read(key, 'lease', leftMs(nowMs + deadlineMs, this.#time), handler);
+      },
+    });
+  }
+
+  #read<R>(key: string, args: readonly Argument[], deadlineMs: number, handler: ReadHandler<R>): Promise<R> {
     const isTracked = this.#isKeptNear === undefined || (this.#isKeptNear(key) && this.#trackNext());
     return this.#connection.call(args, this.#replies.next(key, deadlineMs, handler, isTracked));
   }
@@ -246,12 +270,12 @@ export class NuthatchDriver implements Engine {
     options: CounterOptions = {},
   ): Promise<number> {
     const lifetimeMs = wholeMs(ttlMs, MAX_TTL_MS);
-    if (this.#time.now() >= this.#isOldNodeUntilMs) {
+    if (this.#time.now() >= this.#cannotIncrementUntilMs) {
       try {
         return await this.#ask(incrementCommand(key, by, lifetimeMs, options), deadlineMs, Number);
       } catch (error) {
         if (!isUnknownCommand(error)) throw error;
-        this.#isOldNodeUntilMs = this.#time.now() + OLD_NODE_MS;
+        this.#cannotIncrementUntilMs = this.#time.now() + OLD_NODE_MS;
       }
     }
     if (options.tags?.length) {

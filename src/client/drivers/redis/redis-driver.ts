@@ -26,7 +26,7 @@ import type {
   ReadHandler,
   ReadMode,
 } from '../engine.js';
-import { EARLY_LEASE_MS, UNTRACKED } from '../engine.js';
+import { leaseMsOf, UNTRACKED } from '../engine.js';
 import { LeaseReplyPool } from '../lease-reply.js';
 import { ValueLimit } from '../value-limit.js';
 import { DirectReads } from './direct-reads.js';
@@ -188,9 +188,9 @@ export class RedisDriver implements Engine {
     const { decode, take } = this.#replies.next(key, deadlineMs, { onAnswer: answered, onError: failed });
     const newToken = mode === 'look' ? undefined : this.#tokens.next();
     const args = [
-      mode,
+      typeof mode === 'object' ? mode.shareMs : mode,
       newToken ?? '',
-      mode === 'early' ? Math.min(this.#leaseMs, EARLY_LEASE_MS) : this.#leaseMs,
+      leaseMsOf(mode, this.#leaseMs),
     ];
     if (tags !== undefined) args.push(...tagArguments(tags));
     try {

@@ -37,7 +37,7 @@ const MAX_ERROR_BYTES = 1_024;
 type Mutable<T> = { -readonly [K in keyof T]: T[K] };
 
 export const leaseHandlers = {
-  /** LEASE.GET key [NOLEASE | COPY | EARLY | WRITE] [WAIT ms] [LEASE ms] */
+  /** LEASE.GET key [NOLEASE | COPY | EARLY | WRITE] [WAIT ms] [LEASE ms] [SHARE ms] */
   'lease.get'(session, request) {
     if (!parseGetOptions(session, request)) return;
     if (request.lengths[1] > MAX_KEY_BYTES) return session.out.error(errors.keyTooLong);
@@ -146,6 +146,7 @@ const options = {
   writes: false,
   waitMs: 0,
   leaseMs: DEFAULT_LEASE_MS,
+  shareMs: undefined as number | undefined,
 };
 
 function parseGetOptions(session: CommandSession, request: Request): boolean {
@@ -156,6 +157,7 @@ function parseGetOptions(session: CommandSession, request: Request): boolean {
   options.writes = false;
   options.waitMs = 0;
   options.leaseMs = DEFAULT_LEASE_MS;
+  options.shareMs = undefined;
   let modes = 0;
   for (let i = 2; i < request.count; i++) {
     const hasValue = i + 1 < request.count;
@@ -173,6 +175,10 @@ function parseGetOptions(session: CommandSession, request: Request): boolean {
       if (ms === undefined) return false;
       options.leaseMs = ms;
       continue;
+    } else if (request.is(i, 'SHARE') && hasValue) {
+      options.shareMs = msArgument(session, request, ++i, 0, MAX_LEASE_MS);
+      if (options.shareMs === undefined) return false;
+      continue;
     } else modes = 2;
     modes++;
   }
@@ -189,12 +195,12 @@ function ask(
 ): LeaseAnswer {
   const { node } = session;
   const { block, starts, lengths } = request;
-  const { early, leaseMs } = how;
+  const { early, leaseMs, shareMs } = how;
   // The client then asks the primary.
   const lookOnly = how.lookOnly || node.gate?.isReplica === true;
   const { table } = node.leases;
   const answer = table.read(session.db, block, starts[1], lengths[1], hashOf(session, request, 1));
-  const asked = { early, lookOnly, leaseMs, waits };
+  const asked = { early, lookOnly, leaseMs, waits, shareMs };
   if (needsLease(answer, asked)) {
     const client = node.leases.clientOf(session);
     const now = node.clock.monotonicMs();

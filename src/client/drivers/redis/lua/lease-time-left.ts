@@ -1,11 +1,11 @@
 import { luaScript } from './lua-script.js';
 import { openKey } from './open-key.js';
 
-/** Returns the milliseconds until the load leases on a key expire, or 0 if no client is loading or writing the key. */
+/** Returns how many milliseconds readers still have to wait for the load leases on a key, or 0 if it has none. */
 export const watchScript = luaScript(
   openKey,
   `
 if record == '-' or record == 'f' then return 0 end
-return last - now
+return math.max(0, last - now)
 `,
 );

@@ -8,6 +8,7 @@
  *   \0nh1 a 1764041158000 42\n                                     a record that the loader found nothing
  *   \0nh1 v 1764041158000 42 0 l TOKEN 1764041162000\n{"name":...  a value that is being refreshed under a load lease
  *   \0nh1 - 0 0 0 l TOKEN 1764041162000\n                          no entry, but a load is in flight
+ *   \0nh1 - 0 0 0 l TOKEN+1764041132100 1764041162000\n            the same, but from that time on the lease is shared
  *   \0nh1 - 0 0 0 f 16 1764041162000\ndatabase is down             a failed load, whose error has 16 bytes
  *   \0nh1 - 0 0 0 w TOKEN 1764041162000\n                          a write-through is in progress
  *   \0nh1 - 0 0 0 c TOKEN 1764041162000 TOKEN 1764041163000\n      writes overlap or the key changed, so none may fill
@@ -30,7 +31,8 @@
  *   value               the value after `readValue` has run, or false if there is none
  *   tags                the tag header, or an empty string
  *   record              the letter of the lease record, or '-' if there is none
- *   names, stops, last  the tokens, their expiry times, and the latest of those times
+ *   names, stops        the tokens and their expiry times
+ *   last                the time until which other readers wait for the holders of those tokens
  *   failure             the error of a failed load
  *   alien               the server's error if the key holds another type than a string
  *
@@ -98,6 +100,7 @@ if record ~= '-' then
     end
   end
   if #names == 0 then record = '-' end
+  if record == 'l' then last = math.min(last, tonumber(string.match(names[1], '%+(%d+)$')) or last) end
 end
 
 local value = false

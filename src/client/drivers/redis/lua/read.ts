@@ -5,7 +5,9 @@ import { saveKey } from './save-key.js';
 
 /**
  * The equivalent of LEASE.GET. The arguments are the mode (lease, early or look), the token, the duration of the load
- * lease, and the arguments of apply-tag-changes.ts.
+ * lease, and the arguments of apply-tag-changes.ts. For a `SharedLease`, the mode is the number of milliseconds after
+ * which the load lease is shared. A reader that shares a load lease receives the token `FIRST/OWN`: the first part
+ * identifies the load lease, and the second records when this reader's load began.
  *
  * On a hit, the script returns before it defines the functions for writing, which saves time. A server that is out of
  * memory grants no load lease. A replica that has no value replies with an error. If the entry records that the loader
@@ -38,14 +40,20 @@ if record == 'f' then
   if kind == '-' then return {'failed', failure} end
   return {'failed', failure, value, now - fresh, load}
 end
-if record ~= '-' then
+if record ~= '-' and last > now then
   if kind == '-' then return {'wait', last - now} end
   return {'stale', value, now - fresh, load, last - now}
 end
 `,
   saveKey,
   `
-record, names, stops = 'l', {token}, {now + leaseMs}
+local name, shareMs = token, tonumber(mode)
+if record == 'l' then
+  name, token = shareMs and names[1] or idOf(names[1]), idOf(names[1]) .. '/' .. token
+elseif shareMs then
+  name = token .. '+' .. (now + shareMs)
+end
+record, names, stops = 'l', {name}, {now + leaseMs}
 local isGranted, refusal = save(true)
 -- The READONLY error is passed on, because the client may still be connected to a former primary.
 if kind == '-' and not isGranted and string.find(refusal.err, 'READONLY', 1, true) then return refusal end

@@ -18,9 +18,12 @@ import { readValue } from './open-key.js';
 export const saveKey = String.raw`
 if record == '-' then names, stops = {}, {} end
 
+-- Removes the additions of a shared load lease from a token or a name (see read.ts).
+local function idOf(token) return string.match(token, '^[^+/]*') end
+
 local function holderOf(token)
   if record == 'f' then return 0 end
-  for i = 1, #names do if names[i] == token then return i end end
+  for i = 1, #names do if idOf(names[i]) == idOf(token) then return i end end
   return 0
 end
 

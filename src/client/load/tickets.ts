@@ -1,0 +1,262 @@
+/**
+ * Implements `getOrTicket`, for code that reads a key first and stores its value later. A ticket is a load lease that is
+ * never renewed, because nobody reports when its holder has given up.
+ *
+ *   hit                   Return the value.
+ *   load, refresh         Return a ticket for the load lease.
+ *   wait, stale           Return a stale value within `staleWhileRevalidate`. Otherwise, wait and ask again. After
+ *                         `wait`, return a void ticket.
+ *   failed, no answer     Return a void ticket, which stores nothing.
+ *
+ * The load lease is a `SharedLease`: once `wait` has passed, the server grants it to every other reader as well. An unused
+ * ticket therefore neither delays these readers nor keeps them from storing a value, and a slow query can still store its
+ * result.
+ */
+import type { Duration } from '../../base/index.js';
+import { checkDuration, checkTagCount, type LoadOptions, type ResolvedLoadOptions } from '../call-options.js';
+import type { Answer } from '../drivers/answer.js';
+import type { SharedLease } from '../drivers/engine.js';
+import { ClientError, ClientOptionsError } from '../errors.js';
+import type { Dispatcher } from '../key-order-dispatcher.js';
+import type { LocalState } from '../local-state.js';
+import { throwProblems } from '../options.js';
+import type { Reporter } from '../reporter.js';
+import type { TimeSource } from '../time.js';
+import { noteUnreadable, readAnswer, type ValueCodec } from '../values/stored-value.js';
+import type { Writer } from '../write/writer.js';
+import type { LoadLease, LoadLeases } from './lease-holder.js';
+import type { LoadAndFill } from './load-and-fill.js';
+import { type LoadWaiters, SLACK_MS } from './load-waiters.js';
+import { reloadUnreadable } from './reload-unreadable.js';
+
+/**
+ * The right to store the value of a key that a read has missed. `cache.getOrTicket()` returns it.
+ *
+ * @example
+ * const { value, ticket } = await cache.getOrTicket('user:7');
+ * if (ticket) await ticket.set(await db.findUser(7), { ttl: '10m' });
+ */
+export interface Ticket<T = unknown> {
+  /** The previous value of the key, or `undefined` if the cache does not have one. */
+  readonly stale: T | undefined;
+  /**
+   * Stores a value, unless the key or one of the value's tags has been written or invalidated since the miss. A ticket
+   * can be used once, and expires after `hardTimeout`, or after a minute at the latest. You do not have to await the
+   * result.
+   *
+   * @param value The value to store. If it is `undefined`, nothing is stored.
+   * @param options Options that override those of `getOrTicket`.
+   * @returns True if the value was stored. It is false if the ticket is no longer valid or the server is unreachable.
+   * @throws {ClientError} `VALUE` if the serializer cannot encode the value, or `OPTIONS` if an option is invalid.
+   */
+  set(value: T | undefined, options?: LoadOptions): Promise<boolean>;
+  /** Gives up the ticket, so that other callers stop waiting for it at once. Calling this method is optional. */
+  release(): void;
+}
+
+/** The result of `cache.getOrTicket()`: a value after a hit, or a ticket after a miss. */
+export interface ValueOrTicket<T = unknown> {
+  /** The cached value. It is `undefined` after a miss, and if the entry was stored by `ctx.notFound()`. */
+  readonly value: T | undefined;
+  /** The ticket after a miss, or `undefined` after a hit. */
+  readonly ticket: Ticket<T> | undefined;
+}
+
+/** The options of `cache.getOrTicket()`. The options for storing a value become the defaults of `ticket.set()`. */
+export interface TicketOptions extends LoadOptions {
+  /**
+   * How long this call waits for another caller that is loading the key, and how long other callers wait for this call's
+   * ticket. The maximum is `'1m'`. Default: `'100ms'`.
+   */
+  readonly wait?: Duration;
+}
+
+/** One call of `getOrTicket`. */
+export interface TicketRequest {
+  readonly options: ResolvedLoadOptions;
+  readonly lease: SharedLease;
+  /** Merges the options of a call with defaults. */
+  readonly resolve: (options: LoadOptions | undefined, defaults: ResolvedLoadOptions) => ResolvedLoadOptions;
+}
+
+export interface TicketsOptions {
+  readonly dispatcher: Dispatcher;
+  readonly local: LocalState;
+  readonly loads: LoadAndFill;
+  readonly leases: LoadLeases;
+  readonly waiters: LoadWaiters;
+  readonly writer: Writer;
+  readonly codec: ValueCodec;
+  readonly reporter: Reporter;
+  readonly time: TimeSource;
+}
+
+const DEFAULT_WAIT_MS = 100;
+/** The longest load lease that a Nuthatch node grants. */
+const MAX_TICKET_MS = 60_000;
+
+export class Tickets {
+  readonly #cache: TicketsOptions;
+
+  constructor(cache: TicketsOptions) {
+    this.#cache = cache;
+  }
+
+  /** See `Cache.getOrTicket`. It never rejects. */
+  async read(name: string, request: TicketRequest): Promise<ValueOrTicket> {
+    const { codec, dispatcher, local, reporter, time, waiters } = this.#cache;
+    const { options, lease } = request;
+    let giveUpMs: number | undefined;
+    while (!dispatcher.isBypassed(name)) {
+      const { sequence } = waiters;
+      const sentMs = local.near?.askedAt(name) ?? 0;
+      let answer: Answer;
+      let stored: ReturnType<typeof readAnswer>;
+      try {
+        answer = await dispatcher.ask(name, lease);
+        stored = answer.isThere ? readAnswer(codec, answer) : undefined;
+        if (answer.status === 'hit' && stored === undefined) {
+          answer = await this.#reloadUnreadable(name, answer, lease);
+          stored = answer.isThere ? readAnswer(codec, answer) : undefined;
+        }
+      } catch (error) {
+        reporter.readError(name, error);
+        break;
+      }
+      if (answer.status === 'hit' && stored !== undefined) {
+        reporter.counts.hits++;
+        local.offerHit(name, stored, answer, sentMs, options);
+        return { value: stored.forReader('exclusive'), ticket: undefined };
+      }
+      const stale = stored?.forReader('exclusive');
+      const isGranted = answer.status === 'load' || answer.status === 'refresh';
+      if (!isGranted && stored !== undefined && answer.ms < options.staleWhileRevalidateMs) {
+        reporter.counts.staleHits++;
+        return { value: stale, ticket: undefined };
+      }
+      giveUpMs ??= time.now() + lease.shareMs;
+      const leftMs = giveUpMs - time.now();
+      if ((answer.status !== 'wait' && answer.status !== 'stale') || leftMs <= 0) {
+        reporter.counts.misses++;
+        return this.#miss(name, request, isGranted ? answer : undefined, stale);
+      }
+      reporter.counts.waits++;
+      await waiters.sleep(name, sequence, Math.min(leftMs, answer.leaseMs) + SLACK_MS, time);
+    }
+    reporter.counts.around++;
+    return this.#miss(name, request, undefined, undefined);
+  }
+
+  #miss(name: string, request: TicketRequest, granted: Answer | undefined, stale: unknown): ValueOrTicket {
+    return { value: undefined, ticket: new LeaseTicket(this.#cache, name, request, granted, stale) };
+  }
+
+  #reloadUnreadable(name: string, unreadable: Answer, lease: SharedLease): Promise<Answer> {
+    const { codec, dispatcher, reporter, time, waiters } = this.#cache;
+    noteUnreadable(codec, reporter.keyOf(name), unreadable);
+    const ask = (mode: 'early' | 'lease'): Promise<Answer> =>
+      dispatcher.ask(name, mode === 'lease' ? lease : mode);
+    return reloadUnreadable(name, { ask, dispatcher, waiters, codec, time });
+  }
+}
+
+/**
+ * Validates the options of `getOrTicket`.
+ *
+ * @throws {ClientOptionsError} If any option is invalid.
+ */
+export function ticketRequest(
+  given: TicketOptions | undefined,
+  defaults: ResolvedLoadOptions,
+  resolve: TicketRequest['resolve'],
+): TicketRequest {
+  let shareMs = DEFAULT_WAIT_MS;
+  let others: LoadOptions | undefined = given;
+  if (typeof given === 'object' && given !== null && 'wait' in given) {
+    const { wait = DEFAULT_WAIT_MS, ...rest } = given;
+    const problems: string[] = [];
+    shareMs = Math.ceil(checkDuration('wait', wait, 0, MAX_TICKET_MS, problems));
+    throwProblems(problems);
+    others = rest;
+  }
+  const options = resolve(others, defaults);
+  const leaseMs = Math.ceil(Math.min(options.hardTimeoutMs, MAX_TICKET_MS));
+  return { options, lease: { leaseMs, shareMs }, resolve };
+}
+
+class LeaseTicket implements Ticket {
+  readonly stale: unknown;
+  readonly #cache: TicketsOptions;
+  readonly #name: string;
+  readonly #request: TicketRequest;
+  readonly #missedMs: number;
+  /** The load lease, and the answer that granted it. It is undefined if the ticket is void or has been used. */
+  #granted: { readonly lease: LoadLease; readonly answer: Answer } | undefined;
+
+  constructor(
+    cache: TicketsOptions,
+    name: string,
+    request: TicketRequest,
+    answer: Answer | undefined,
+    stale: unknown,
+  ) {
+    this.stale = stale;
+    this.#cache = cache;
+    this.#name = name;
+    this.#request = request;
+    this.#missedMs = cache.time.now();
+    const lease = answer === undefined ? undefined : cache.leases.acceptForTicket(name, answer);
+    this.#granted = answer === undefined || lease === undefined ? undefined : { lease, answer };
+  }
+
+  set(value: unknown, options?: LoadOptions): Promise<boolean> {
+    const { reporter } = this.#cache;
+    try {
+      return this.#fill(value, this.#request.resolve(options, this.#request.options));
+    } catch (error) {
+      this.release();
+      reporter.rejection('fill', reporter.keyOf(this.#name), error);
+      return reporter.mayGoUnawaited(Promise.reject(error));
+    }
+  }
+
+  release(): void {
+    // After `shareMs`, nobody is waiting any more, and other callers may be using the same load lease.
+    if (this.#ageMs < this.#request.lease.shareMs && !this.#cache.dispatcher.isBypassed(this.#name))
+      void this.#granted?.lease.release();
+    this.#granted = undefined;
+  }
+
+  get #ageMs(): number {
+    return this.#cache.time.now() - this.#missedMs;
+  }
+
+  #fill(value: unknown, options: ResolvedLoadOptions): Promise<boolean> {
+    const { dispatcher, loads, reporter, writer } = this.#cache;
+    const granted = this.#granted;
+    const problem = granted === undefined ? undefined : this.#problemWith(options);
+    if (problem !== undefined) reporter.cacheError('fill', reporter.keyOf(this.#name), problem);
+    const isEmpty = value === undefined || options.ttlMs === 0;
+    if (granted === undefined || problem !== undefined || isEmpty || dispatcher.isBypassed(this.#name)) {
+      this.release();
+      return Promise.resolve(false);
+    }
+    this.#granted = undefined;
+    writer.sendDelayed(this.#name);
+    const loaded = { value, isAbsent: false, ttlMs: options.ttlMs, loadMs: this.#ageMs, tags: options.tags };
+    return loads.fill({ key: this.#name, request: { options } }, granted.lease, loaded, granted.answer)
+      .accepted;
+  }
+
+  #problemWith({ tags }: ResolvedLoadOptions): ClientError | undefined {
+    const { leaseMs } = this.#request.lease;
+    if (this.#ageMs > leaseMs) {
+      const key = this.#cache.reporter.keyOf(this.#name);
+      const message = `The value of '${key}' is not stored, because its ticket expired after ${leaseMs} ms. A ticket lasts for hardTimeout, up to a minute.`;
+      return new ClientError('LOAD_TIMEOUT', message);
+    }
+    const problems: string[] = [];
+    checkTagCount(tags, problems);
+    return problems.length === 0 ? undefined : new ClientOptionsError(problems);
+  }
+}
