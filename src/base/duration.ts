@@ -1,10 +1,8 @@
 /**
- * Durations as text: `250ms`, `5m`, `1.5h`. Settings may also use microseconds, whole words (`5 minutes`) and several
+ * Durations as text: `250ms`, `1.5h`, `10 minutes`. The settings of a server may also use microseconds and several
  * units (`1m30s`).
  */
 import { inWholeUnits, quantity, settingQuantity } from './quantity.js';
-
-const unitMs = { ms: 1, s: 1_000, m: 60_000, h: 3_600_000, d: 86_400_000 } as const;
 
 /** From large to small: name, microseconds, other names, which may be plural. */
 const settingUnits = [
@@ -26,17 +24,30 @@ const namesUs: Readonly<Record<string, number>> = Object.fromEntries(
   ]),
 );
 
-/** The units of a `Duration`: milliseconds, seconds, minutes, hours and days. */
-export type DurationUnit = keyof typeof unitMs;
+const namesMs: Readonly<Record<string, number>> = Object.fromEntries(
+  Object.entries(namesUs).flatMap(([name, us]) => (us < 1_000 ? [] : [[name, us / 1_000]])),
+);
 
-/** A length of time: a number of milliseconds, or a string with one of the units ms, s, m, h and d, such as `'5m'`. */
-export type Duration = number | `${number}${DurationUnit}`;
+/** The short units of a `Duration`: milliseconds, seconds, minutes, hours and days. */
+export type DurationUnit = 'ms' | 's' | 'm' | 'h' | 'd';
+
+/**
+ * A length of time: a number of milliseconds, or a string with a unit, such as `'5m'` or `'10 minutes'`. The units are
+ * ms, s, m, h and d, and their names in the singular or plural.
+ */
+export type Duration =
+  | number
+  | `${number}${'' | ' '}${DurationUnit}`
+  | `${number}${'' | ' '}${'msec' | 'millisecond' | 'sec' | 'second' | 'min' | 'minute' | 'hr' | 'hour' | 'day'}${'' | 's'}`;
 
 export const DURATION_FORMS = "milliseconds, or a number with ms, s, m, h or d such as '5m'";
 
 /** In ms; NaN if it is invalid. May be fractional or negative. */
 export function durationMs(duration: Duration): number {
-  return typeof duration === 'number' ? duration : quantity(duration, unitMs);
+  if (typeof duration === 'number') return duration;
+  return typeof duration === 'string'
+    ? quantity(duration.replace(/(?<=\d) (?=[a-z])/i, ''), namesMs)
+    : Number.NaN;
 }
 
 /**

@@ -273,6 +273,19 @@ export class Cache {
   }
 
   /**
+   * Checks whether `get` would return a value for a key. It reads the value, and counts as a read in the statistics.
+   *
+   * @param key The key to check.
+   * @returns True if the key has a value, even if that value is `null`. The result is false if the server is
+   *   unreachable, or if the entry was stored by `ctx.notFound()`.
+   * @example
+   * if (await cache.has(`session:${id}`)) console.log('The session is still valid.');
+   */
+  async has(key: string): Promise<boolean> {
+    return (await this.get(key)) !== undefined;
+  }
+
+  /**
    * Returns the entry that the server has for a key, whether it is fresh or stale, together with its remaining
    * lifetime. It does not use the near cache.
    *

@@ -1,6 +1,7 @@
 /**
  * The public exports of the client library. Every export must stay compatible, so export only what the docs describe.
  */
+export type { Duration } from '../base/index.js';
 export type { ByKey } from './batch/by-key.js';
 export { KeysFailed } from './batch/keys-failed.js';
 export { Cache } from './cache.js';

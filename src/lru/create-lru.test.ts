@@ -147,8 +147,8 @@ test('remainingTtl uses the time of its call, although onEvict reads the clock l
 test('an invalid lifetime is refused with the valid forms', () => {
   for (const { lru } of caches()) {
     assert.throws(
-      () => lru.set('a', 'x', { ttl: '5 min' as '5m' }),
-      /ttl must be a duration, but is '5 min'\. Pass milliseconds, or a number with ms/,
+      () => lru.set('a', 'x', { ttl: '5 moons' as '5m' }),
+      /ttl must be a duration, but is '5 moons'\. Pass milliseconds, or a number with ms/,
     );
     assert.throws(() => lru.set('a', 'x', { ttl: Number.NaN }), RangeError);
     assert.equal(lru.size, 0);

@@ -46,7 +46,7 @@ test('contradictory options and wrong value types do not compile', () => {
     // @ts-expect-error: a value of the type
     users.set('a', 'x');
     // @ts-expect-error: the same units as everywhere
-    users.set('a', { name: 'x' }, { ttl: '5 minutes' });
+    users.set('a', { name: 'x' }, { ttl: '5 moons' });
   };
   assert.equal(typeof wrong, 'function');
   const duration: Duration = '1.5h';

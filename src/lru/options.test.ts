@@ -34,9 +34,9 @@ test('defaults are filled in, and cannot be changed', () => {
 });
 
 test('all problems are reported together, each with its value and a remedy', () => {
-  assert.deepEqual(problemsOf({ maxEntries: 0, ttl: '5 minutes', now: 7, onEvict: 'log', max: 10 }), [
+  assert.deepEqual(problemsOf({ maxEntries: 0, ttl: '5 moons', now: 7, onEvict: 'log', max: 10 }), [
     'maxEntries must be an integer from 1 to 8388608, but is 0.',
-    "ttl must be a duration above 0, but is '5 minutes'. Pass milliseconds, or a number with ms, s, m, h or d such as '5m'.",
+    "ttl must be a duration above 0, but is '5 moons'. Pass milliseconds, or a number with ms, s, m, h or d such as '5m'.",
     'now must be a function that returns milliseconds, but is 7.',
     "onEvict must be a function, but is 'log'.",
     'max is not an option of this kind of cache. The options are maxEntries, now, onEvict, ttl.',
