@@ -4,7 +4,7 @@ import { Console } from 'node:console';
 import { Writable } from 'node:stream';
 import { after, before, type TestContext, test } from 'node:test';
 import { pino } from 'pino';
-import { type CacheOptions, createCache, jsonSerializer } from '#layers/client';
+import { CacheMemory, type CacheOptions, createCache, jsonSerializer } from '#layers/client';
 import { eventually } from '../harness/eventually.js';
 import { freePort, startNuthatch, type TestServer } from '../harness/servers.js';
 import { TcpProxy } from '../harness/tcp-proxy.js';
@@ -102,9 +102,12 @@ test('a rejected password is an error', async (t) => {
 
 test('a value that cannot be decoded is not quoted, and its key cannot forge a line', async (t) => {
   const key = 'a"\n[nuthatch] forged';
+  const shared = new CacheMemory(memory);
   const decode = (text: unknown) => assert.fail(`Cannot read ${text}.`);
-  const { cache, lines } = loggedCache(t, { memory, serializer: { ...jsonSerializer, decode } });
-  await cache.set(key, 'hunter2');
+  const { cache, lines } = loggedCache(t, { memory: shared, serializer: { ...jsonSerializer, decode } });
+  const writer = createCache({ memory: shared });
+  await writer.set(key, 'hunter2');
+  await writer.close();
   await cache.get(key);
   assert.deepEqual(lines, [
     String.raw`warn The cache operation 'read' failed for "a\"\n[nuthatch] forged". The serializer could not encode a value, or could not decode a stored one.`,
