@@ -160,15 +160,21 @@ const urlOptionNames: ReadonlySet<string> = new Set([
   'database',
 ]);
 const URL_HINT = "Put it in the URL, as in 'redis://USER:PASSWORD@HOST:PORT/DATABASE'.";
+/** These are the names of the address map in ioredis and in node-redis. */
+const natMapNames: ReadonlySet<string> = new Set(['natMap', 'nodeAddressMap']);
+const NAT_MAP_HINT = 'Pass it as connection: { natMap }.';
 
 /** Adds a message to `problems` for each option that is neither a behavior option nor listed in `others`. */
 export function checkNames(options: object, others: readonly string[], problems: string[]): void {
   const known: readonly string[] = [...others, ...behaviorNames, ...loadOptionNames];
   for (const name of Object.keys(options)) {
     if (known.includes(name)) continue;
-    problems.push(
-      `${name} is not a cache option. ${urlOptionNames.has(name) ? URL_HINT : nearestOrAll(name, known)}`,
-    );
+    const hint = urlOptionNames.has(name)
+      ? URL_HINT
+      : natMapNames.has(name)
+        ? NAT_MAP_HINT
+        : nearestOrAll(name, known);
+    problems.push(`${name} is not a cache option. ${hint}`);
   }
 }
 

@@ -1,5 +1,6 @@
 /** The `connection` option of `createCache`. */
 import type { ConnectionOptions } from './connection-options.js';
+import type { NatMap } from './nat-map.js';
 
 const serverOptionNames = [
   'username',
@@ -12,7 +13,7 @@ const serverOptionNames = [
   'maxPendingBytes',
 ] as const;
 export const sentinelOptionNames = ['username', 'password', 'tls'] as const;
-export const connectionNames = [...serverOptionNames, 'sentinel'] as const;
+export const connectionNames = [...serverOptionNames, 'sentinel', 'natMap'] as const;
 
 type ServerConnection = Pick<ConnectionOptions, (typeof serverOptionNames)[number]>;
 
@@ -29,4 +30,9 @@ export interface CacheConnection extends ServerConnection {
    * connects to the Sentinels without a password, and uses the same `tls` setting as for the data servers.
    */
   sentinel?: Pick<ConnectionOptions, (typeof sentinelOptionNames)[number]>;
+  /**
+   * Translates the addresses that a cluster or a Sentinel announces, if this process cannot reach the servers at those
+   * addresses. It works like the `natMap` option of ioredis. See docs/nat.md. Default: none.
+   */
+  natMap?: NatMap;
 }

@@ -11,6 +11,7 @@ import type { Argument } from './command-encoder.js';
 import type { Connection } from './connection.js';
 import type { ConnectionEvent } from './connection-event.js';
 import type { Endpoint, ServerPlace } from './endpoint.js';
+import type { TranslateAddress } from './nat-map.js';
 
 /**
  * The TLS options of a connection. They are a subset of the options of `tls.connect` in Node.js.
@@ -69,6 +70,11 @@ export interface ConnectionOptions extends Omit<ServerAddress, 'password'> {
    * new primary after a failover. All connections to the same primary should share one endpoint. Default: none.
    */
   endpoint?: Endpoint;
+  /**
+   * A cache sets this option if the server's address comes from a cluster or a Sentinel. `translate` applies the cache's
+   * `natMap`, and `seedHost` is the host through which the cache found the cluster. Default: none.
+   */
+  announcement?: { readonly translate: TranslateAddress | undefined; readonly seedHost?: string | undefined };
   /** The name of the connection in `CLIENT LIST`. It must be printable ASCII without spaces. Default: none. */
   clientName?: string;
   /**
@@ -149,11 +155,19 @@ export interface ConnectionOptions extends Omit<ServerAddress, 'password'> {
   random?: RandomSource;
 }
 
-type Optional = 'password' | 'clientName' | 'random' | 'endpoint' | 'question' | 'predecessor';
+type Optional =
+  | 'password'
+  | 'clientName'
+  | 'random'
+  | 'endpoint'
+  | 'announcement'
+  | 'question'
+  | 'predecessor';
 
 type CheckedOptions = Required<Omit<ConnectionOptions, Optional>> & {
   password: string | PasswordSource | undefined;
   endpoint: Endpoint | undefined;
+  announcement: ConnectionOptions['announcement'];
   question: readonly Argument[] | undefined;
   predecessor: Connection | undefined;
   clientName: string | undefined;
@@ -181,6 +195,7 @@ export const connectionDefaults: Readonly<CheckedOptions> = Object.freeze({
   username: 'default',
   password: undefined,
   endpoint: undefined,
+  announcement: undefined,
   database: 0,
   tls: false,
   clientName: undefined,

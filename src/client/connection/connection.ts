@@ -24,7 +24,8 @@ import type { BulkDecoder, Reply } from '../../resp/index.js';
 import { ClientError, type ReplyFailure } from '../errors.js';
 import { responsiveTimer } from '../responsive-time.js';
 import { SharedWait } from '../shared-wait.js';
-import type { Timer } from '../time.js';
+import { realQueueMicrotask, type Timer } from '../time.js';
+import { optionsForAttempt } from './announced-address.js';
 import type { Argument } from './command-encoder.js';
 import type { ServerGreeting } from './connection-event.js';
 import type { ConnectionOptions, ResolvedConnectionOptions } from './connection-options.js';
@@ -294,17 +295,29 @@ export class Connection {
     );
     const { endpoint } = this.#options;
     if (endpoint?.locate === undefined) {
-      this.#begin(new Link(this.#options, this.#owner));
+      this.#open(this.#options);
       return;
     }
     endpoint.locate().then(
       (place) => {
         if (this.#state !== 'connecting') return;
         this.#options.onReached();
-        this.#begin(new Link(optionsAt(this.#options, place), this.#owner));
+        this.#open(optionsAt(this.#options, place));
       },
       (error: ClientError) => this.#onFailure(undefined, error),
     );
+  }
+
+  #open(options: ResolvedConnectionOptions): void {
+    let translated: ResolvedConnectionOptions;
+    try {
+      translated = optionsForAttempt(options);
+    } catch (error) {
+      // Like any other failure, this one is reported only after `connect()` has returned.
+      realQueueMicrotask(() => this.#onFailure(undefined, error as ClientError));
+      return;
+    }
+    this.#begin(new Link(translated, this.#owner));
   }
 
   #endAttempt(): void {

@@ -53,6 +53,7 @@ export class SentinelGroup implements Endpoint {
   /** The name of the group, such as `'mymaster'`. */
   readonly name: string;
   readonly #time: TimeSource;
+  readonly #announcement: Pick<ConnectionOptions, 'announcement'>;
   #servers: readonly SentinelServer[];
   /** The Sentinel that replied first. The group stays connected to it. */
   #sentinel: SentinelConnection | undefined;
@@ -69,9 +70,15 @@ export class SentinelGroup implements Endpoint {
   /**
    * @param name The name under which the Sentinels monitor the primary.
    * @param servers The connection options for each Sentinel. The default port is 26379.
+   * @param announcement The connection option of that name for the Sentinels that other Sentinels report.
    */
-  constructor(name: string, servers: readonly ConnectionOptions[]) {
+  constructor(
+    name: string,
+    servers: readonly ConnectionOptions[],
+    announcement?: ConnectionOptions['announcement'],
+  ) {
     this.name = name;
+    this.#announcement = announcement === undefined ? {} : { announcement };
     this.#servers = servers.map((server) => ({ host: connectionDefaults.host, port: PORT, ...server }));
     this.#time = servers[0]?.time ?? hostTime;
   }
@@ -212,10 +219,8 @@ export class SentinelGroup implements Endpoint {
     const known = new Set(this.#servers.map(({ host, port }) => formatAddress(host, port)));
     const added = others.filter(({ host, port }) => !known.has(formatAddress(host, port)));
     const [first] = this.#servers;
-    this.#servers = [...this.#servers, ...added.map((place) => ({ ...first, ...place }))].slice(
-      0,
-      MAX_SENTINELS,
-    );
+    const servers = added.map((place) => ({ ...first, ...place, ...this.#announcement }));
+    this.#servers = [...this.#servers, ...servers].slice(0, MAX_SENTINELS);
   }
 
   #noPrimaryError(errors: readonly ClientError[]): ClientError {

@@ -6,19 +6,22 @@ import { type CacheConnection, sentinelOptionNames } from './cache-connection.js
 import type { ConnectionOptions, TlsOptions } from './connection-options.js';
 import { resolveConnectionOptions } from './connection-options.js';
 import { PrimaryEndpoint } from './dns-failover.js';
+import type { TranslateAddress } from './nat-map.js';
 import { readServerUrl } from './redis-url.js';
 import { SentinelGroup } from './sentinel-failover.js';
 import { readSentinelUrl, type SentinelUrl } from './sentinel-url.js';
 
 /**
  * Returns the connection options for a server or a Sentinel group. Adds a description of each mistake to `problems`.
+ * `translate` applies to the addresses that the Sentinels report, and not to those in the URL.
  */
 export function serverAt(
   url: string,
   problems: string[],
   connection: CacheConnection = {},
+  translate?: TranslateAddress,
 ): ConnectionOptions {
-  const { sentinel, ...ofServer } = connection;
+  const { sentinel, natMap: _, ...ofServer } = connection;
   if (sentinel !== undefined && !checkObject('connection.sentinel', sentinel, sentinelOptionNames, problems))
     return {};
   try {
@@ -30,10 +33,13 @@ export function serverAt(
       problems.push(
         'connection.sentinel is set, but the URL is not a Sentinel URL. Use the form redis+sentinel://HOST,HOST/GROUP.',
       );
-    const endpoint =
-      group === undefined ? new PrimaryEndpoint(createRandom()) : sentinelsOf(group, server.tls, sentinel);
-    resolveConnectionOptions({ ...server, endpoint });
-    return { ...server, endpoint };
+    const announcement = { translate };
+    const options =
+      group === undefined
+        ? { ...server, endpoint: new PrimaryEndpoint(createRandom()) }
+        : { ...server, announcement, endpoint: sentinelsOf(group, announcement, server.tls, sentinel) };
+    resolveConnectionOptions(options);
+    return options;
   } catch (error) {
     problems.push(problemsOf(error));
     return {};
@@ -42,12 +48,13 @@ export function serverAt(
 
 function sentinelsOf(
   { group, sentinels }: SentinelUrl,
+  announcement: ConnectionOptions['announcement'],
   tls: ConnectionOptions['tls'] = false,
   access: CacheConnection['sentinel'] = {},
 ): SentinelGroup {
   const servers = sentinels.map((address) => ({ tls, ...access, ...address }));
   for (const server of servers) resolveConnectionOptions(server);
-  return new SentinelGroup(group, servers);
+  return new SentinelGroup(group, servers, announcement);
 }
 
 /** If the URL enables TLS, the `tls` option can configure it but cannot turn it off. */

@@ -15,6 +15,7 @@
  * (startup-wait.ts).
  */
 import type { RandomSource } from '../../base/index.js';
+import type { TranslateAddress } from '../connection/nat-map.js';
 import { addressOf, type DriverServer } from '../drivers/driver-connection.js';
 import type { Engine, EngineListener, EngineOptions } from '../drivers/engine.js';
 import { forwardingListener, mayUseNearCache } from '../drivers/engine.js';
@@ -40,6 +41,8 @@ export interface DiscoveryOptions extends EngineOptions {
   /** The ids and weights of the servers, if the application passed a list. */
   readonly ring?: readonly RingNode[] | undefined;
   readonly reads: ReadsFrom;
+  /** Translates the addresses of the nodes if the servers turn out to be a cluster. */
+  readonly translate?: TranslateAddress | undefined;
   readonly time: TimeSource;
   readonly random: RandomSource;
   /** Receives the list of primaries if the servers turn out to be a cluster. */

@@ -6,6 +6,17 @@
 import { ClientError } from '../errors.js';
 import { warnOnce } from '../warnings.js';
 
+/** The error for a cluster whose seed has replied, but whose nodes have never been reached at their own addresses. */
+export class AnnouncedNodesUnreachable extends ClientError {
+  constructor(cause: Error, { hasNatMap }: { readonly hasNatMap: boolean }) {
+    const remedy = hasNatMap
+      ? 'Check that connection.natMap maps each of them to an address that this process can reach.'
+      : 'If the cluster is behind NAT, in Docker or behind a tunnel, set connection.natMap to translate them.';
+    const message = `The cluster has answered, but none of the addresses that it announces can be reached. ${remedy} ${cause.message}`;
+    super('CONNECT_FAILED', message, { cause });
+  }
+}
+
 export class UnreachableNodes {
   readonly #problems = new Map<string | undefined, Error>();
   #wasReached = false;
@@ -27,7 +38,9 @@ export class UnreachableNodes {
     warn: (problem: Error) => void,
   ): void {
     if (!this.#hasChanged(node, problem) || emit()) return;
-    if (problem !== undefined && !this.#wasReached) warn(problem);
+    if (problem === undefined) return;
+    // The reply of a seed sets `#wasReached`, although the cluster may be unusable.
+    if (!this.#wasReached || problem instanceof AnnouncedNodesUnreachable) warn(problem);
   }
 
   #hasChanged(node: string | undefined, problem: Error | undefined): boolean {

@@ -5,6 +5,7 @@
 import { shown } from '../call-options.js';
 import type { CacheConnection } from '../connection/cache-connection.js';
 import type { ConnectionOptions } from '../connection/connection-options.js';
+import { resolveNatMap, type TranslateAddress } from '../connection/nat-map.js';
 import { serverAt } from '../connection/server-address.js';
 import { addressOf } from '../drivers/driver-connection.js';
 import { changesOfServers } from '../invalidate/change-feed.js';
@@ -40,7 +41,13 @@ export interface ServerStorageOptions {
 const serverNames: readonly (keyof CacheServer)[] = ['url', 'weight', 'id'];
 
 export function singleServerStorage(url: string, options: ServerStorageOptions, problems: string[]): Storage {
-  return discoveredStorage([serverAt(url, problems, options.connection)], undefined, options);
+  const translate = resolveNatMap(options.connection?.natMap, problems);
+  return discoveredStorage(
+    [serverAt(url, problems, options.connection, translate)],
+    undefined,
+    options,
+    translate,
+  );
 }
 
 export function serverListStorage(
@@ -59,12 +66,13 @@ export function serverListStorage(
     problems.push(`nodes must be an array of URLs, but is ${actual}.`);
     return undefined;
   }
+  const translate = resolveNatMap(options.connection?.natMap, problems);
   const servers = new Map<string, ConnectionOptions>();
   const ring: RingNode[] = [];
   for (const [index, given] of nodes.entries()) {
     const node: CacheServer = typeof given === 'string' ? { url: given } : given;
     if (!checkObject(`nodes[${index}]`, node, serverNames, problems)) continue;
-    const server = serverAt(node.url, problems, options.connection);
+    const server = serverAt(node.url, problems, options.connection, translate);
     const id = node.id ?? addressOf(server);
     servers.set(id, server);
     ring.push({ id, ...(node.weight !== undefined && { weight: node.weight }) });
@@ -76,18 +84,19 @@ export function serverListStorage(
   }
   const ids = [...servers.keys()].sort();
   const inOrder = ids.map((id) => servers.get(id) ?? {});
-  return discoveredStorage(inOrder, ring, options);
+  return discoveredStorage(inOrder, ring, options, translate);
 }
 
 function discoveredStorage(
   servers: readonly ConnectionOptions[],
   ring: readonly RingNode[] | undefined,
   { reads }: ServerStorageOptions,
+  translate: TranslateAddress | undefined,
 ): Storage {
   const feedServers = new FeedServers(servers);
   const startEngine: Storage['startEngine'] = (listener, options) =>
     new Discovery(
-      { ...options, servers, ring, reads, time: hostTime, random: createRandom(), feedServers },
+      { ...options, servers, ring, reads, translate, time: hostTime, random: createRandom(), feedServers },
       listener,
     );
   return {

@@ -1,6 +1,5 @@
 /** The nodes of a cluster, each with its own circuit breaker. The client connects to a node on first use. */
-import { isIP } from 'node:net';
-import { checkServerIdentity } from 'node:tls';
+import type { TranslateAddress } from '../../connection/nat-map.js';
 import type { DriverServer } from '../../drivers/driver-connection.js';
 import type { EngineListener, EngineOptions } from '../../drivers/engine.js';
 import { ServerNode, type ServerNodeOptions } from '../server-node.js';
@@ -13,6 +12,8 @@ export interface ClusterNodesOptions extends EngineOptions, ServerNodeOptions {
   readonly kind: ClusterKind;
   /** The addresses that the application configured. Every connection to a node uses the first seed's options. */
   readonly seeds: readonly DriverServer[];
+  /** Applies the `natMap` option to the address of a node. */
+  readonly translate?: TranslateAddress | undefined;
 }
 
 export type ClusterNode = ServerNode<ClusterMember>;
@@ -71,8 +72,8 @@ export class ClusterNodes {
     const [seed] = this.#options.seeds;
     const node = this.#routes.node(number);
     if (node === undefined) return { ...seed };
-    const tls = tlsOptionsFor(node.host, seed);
-    return { ...seed, host: node.host, port: node.port, ...(tls !== undefined && { tls }) };
+    const announcement = { translate: this.#options.translate, seedHost: seed.host };
+    return { ...seed, host: node.host, port: node.port, announcement };
   }
 
   /** Disconnects from nodes that have left the cluster. */
@@ -105,20 +106,4 @@ export class ClusterNodes {
     this.#nodes.set(number, node);
     return node;
   }
-}
-
-/**
- * Returns the TLS options for a node. Some clusters announce their nodes by IP address, but have a certificate for the
- * seed's host name. In that case, the client accepts a certificate for either the IP address or the host name.
- */
-function tlsOptionsFor(host: string, { tls, host: seedName = host }: DriverServer): DriverServer['tls'] {
-  if (!tls || isIP(host) === 0 || isIP(seedName) !== 0) return tls;
-  const configured = tls === true ? {} : tls;
-  if (configured.servername !== undefined || configured.checkServerIdentity !== undefined) return tls;
-  return {
-    ...configured,
-    servername: seedName,
-    checkServerIdentity: (_, certificate) =>
-      checkServerIdentity(host, certificate) && checkServerIdentity(seedName, certificate),
-  };
 }

@@ -40,6 +40,7 @@ import { SharedWait } from '../../shared-wait.js';
 import { leftMs } from '../../time.js';
 import { DelegatingEngine, type EngineCall } from '../delegating-engine.js';
 import type { FeedServers } from '../feed-servers.js';
+import { AnnouncedNodesUnreachable, isTemporary } from '../unreachable-nodes.js';
 import { AllPrimaries } from './all-primaries.js';
 import type { AskedNode, ClusterKind, MemberContext, NamedNode } from './cluster-kind.js';
 import { type ClusterNode, ClusterNodes, type ClusterNodesOptions } from './cluster-nodes.js';
@@ -105,6 +106,8 @@ export class ClusterRouter extends DelegatingEngine {
   #noTopology: ClientError;
   #primaries: ReadonlySet<number> = new Set();
   #hasTopology = false;
+  /** True once any node has been reached at the address that the cluster announces for it. */
+  #hasReachedNode = false;
   #isClosed = false;
 
   constructor(options: ClusterRouterOptions, listener: EngineListener) {
@@ -202,7 +205,7 @@ export class ClusterRouter extends DelegatingEngine {
     );
     if (outcomes.some(({ status }) => status === 'fulfilled')) return;
     const [first] = outcomes;
-    if (first?.status === 'rejected') throw first.reason;
+    if (first?.status === 'rejected') throw this.#suggestNatMap(first.reason) ?? first.reason;
     throw new ClientError('NODE_DOWN', `There is currently no primary in ${this.description}.`);
   }
 
@@ -426,6 +429,26 @@ export class ClusterRouter extends DelegatingEngine {
       this.#suspect(node);
     }
     this.#listener.onReachability(problem, this.#home, server);
+    if (!this.#hasReachedNode) this.#reportWholeCluster(problem);
+  }
+
+  /** Reports the cluster as unreachable if every node fails its first attempt, and as reachable when one succeeds. */
+  #reportWholeCluster(problem: Error | undefined): void {
+    if (problem === undefined) {
+      this.#hasReachedNode = true;
+      this.#listener.onReachability(undefined, this.#home);
+      return;
+    }
+    const nodes = [...this.#routes.shards].flatMap(({ copies }) => copies);
+    if (!nodes.every((node) => this.#routes.isUnreachable(node))) return;
+    const suggestion = this.#suggestNatMap(problem);
+    if (suggestion !== undefined) this.#listener.onReachability(suggestion, this.#home);
+  }
+
+  /** Returns an error that points to `natMap`, if the problem suggests that the announced addresses are unusable. */
+  #suggestNatMap(problem: Error): ClientError | undefined {
+    if (this.#hasReachedNode || !isTemporary(problem)) return undefined;
+    return new AnnouncedNodesUnreachable(problem, { hasNatMap: this.#options.translate !== undefined });
   }
 
   /**
