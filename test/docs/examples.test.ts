@@ -1,8 +1,8 @@
-/** Checks examples/README.md against the examples that it describes. */
+/** Checks examples/README.md and docs/recipes.md against the examples that they describe. */
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
-import { readdirSync, readFileSync, statSync } from 'node:fs';
-import { join } from 'node:path';
+import { readdirSync, readFileSync } from 'node:fs';
+import { basename, join } from 'node:path';
 import { test } from 'node:test';
 import { promisify } from 'node:util';
 import { blocksOf } from './blocks.js';
@@ -19,9 +19,23 @@ test('examples/basic.mjs prints the output that its README shows, and exits', as
   assert.deepEqual({ ...output }, { stdout: expected?.text, stderr: '' });
 });
 
+/** Returns the paths of the examples below a directory. It leaves out the files that belong to npm. */
+function examplesIn(prefix: string): string[] {
+  return readdirSync(join(directory, prefix), { withFileTypes: true })
+    .filter(({ name }) => !/^(README\.md|node_modules|package(-lock)?\.json|\.npmrc)$/.test(name))
+    .flatMap((entry) => (entry.isDirectory() ? examplesIn(`${prefix}${entry.name}/`) : prefix + entry.name));
+}
+
 test('examples/README.md links to every example', () => {
-  const unlisted = readdirSync(directory, { recursive: true, encoding: 'utf8' })
-    .filter((path) => path !== 'README.md' && statSync(join(directory, path)).isFile())
-    .filter((path) => !readme.includes(`](${path})`));
+  const unlisted = examplesIn('').filter((path) => !readme.includes(`](${path})`));
   assert.deepEqual(unlisted, []);
+});
+
+test('docs/recipes.md shows every recipe exactly as it is in its file', () => {
+  const blocks = blocksOf('docs/recipes.md', readFileSync(join(checkout, 'docs', 'recipes.md'), 'utf8'));
+  for (const path of examplesIn('recipes/')) {
+    const title = `// ${basename(path)}\n`;
+    const shown = blocks.find(({ text }) => text.startsWith(title));
+    assert.equal(shown?.text, title + readFileSync(join(directory, path), 'utf8'));
+  }
 });
