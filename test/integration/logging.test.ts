@@ -1,6 +1,7 @@
 /** The `logger` option. The rate limit has its own tests in src/client/logging. */
 import assert from 'node:assert/strict';
 import { Console } from 'node:console';
+import type { Socket } from 'node:net';
 import { Writable } from 'node:stream';
 import { after, before, type TestContext, test } from 'node:test';
 import { pino } from 'pino';
@@ -137,6 +138,21 @@ test('a shed load is a warning', async (t) => {
   assert.deepEqual(lines, [
     'warn The load of "b" was rejected, because the loader group "default" is overloaded.',
   ]);
+});
+
+test('a busy key is a warning', async (t) => {
+  // A node is busy only under a long load, so the proxy adds its push.
+  const sockets: Socket[] = [];
+  const relay = (client: Socket) => {
+    sockets.push(client);
+    return {};
+  };
+  const proxy = await TcpProxy.start(server.port, { relay });
+  const { cache, logged } = loggedCache(t, { url: `127.0.0.1:${proxy.port}` });
+  t.after(() => proxy.stop());
+  await cache.ready();
+  for (const socket of sockets) socket.write('>3\r\n$4\r\nbusy\r\n$6\r\nwrites\r\n$5\r\nviews\r\n');
+  await logged(/^warn The writes of "views" put a high load on the cache server 127\.0\.0\.1:\d+\.$/);
 });
 
 test('a logger that throws or rejects does not affect the call or the process', async (t) => {

@@ -71,3 +71,16 @@ test('a message becomes one line of limited length', () => {
   log.add('a', 'warn', () => 'x'.repeat(5_000));
   assert.deepEqual(taken(), ['a\\nb\\u000d\\u001b[2K\\u2028', `${'x'.repeat(1_000)}...`]);
 });
+
+test('calls the methods on the logger, and calls `log` if there is no `info`, as in NestJS', () => {
+  const logger = {
+    calls: [] as string[],
+    log(line: string) {
+      this.calls.push(line);
+    },
+    warn: assert.fail,
+    error: assert.fail,
+  };
+  new LimitedLog(logger, new CacheWorld().time).add('a', 'info', () => 'text');
+  assert.deepEqual(logger.calls, ['[nuthatch] text']);
+});
