@@ -1,0 +1,263 @@
+import assert from 'node:assert/strict';
+import { text } from 'node:stream/consumers';
+import { describe, type TestContext, test } from 'node:test';
+import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises';
+import { CacheMemory, createCache } from '../../client/index.js';
+import { createCacheHandler, type NextCacheHandler, openHandler } from './create-cache-handler.js';
+import { cachedCall, entryOf, type Render, requestPage, revalidate } from './next-world.testkit.js';
+import { timestamp } from './render-stamps.js';
+
+/** Two instances that share one cache, and the keys of that cache. */
+function instances(t: TestContext) {
+  const memory = new CacheMemory({ maxBytes: '16mb' });
+  const [a, b] = [0, 1].map(() => openHandler({ memory, deadline: '10s' }));
+  t.after(() => Promise.all([a.cache.close(), b.cache.close()]));
+  return { a, b, keys: a.cache.part('next1:') };
+}
+
+/** A render that has begun, and that returns `content` once `finish` is called. */
+async function slow(start: (render: Render) => Promise<unknown>, content: string) {
+  let finish = (): void => {};
+  let served: Promise<unknown> = Promise.resolve();
+  await new Promise<void>((began) => {
+    served = start(() => {
+      began();
+      return new Promise((resolve) => (finish = () => resolve(content)));
+    });
+  });
+  return {
+    finish() {
+      finish();
+      return served;
+    },
+  };
+}
+
+for (const [name, serve] of Object.entries({ "'use cache'": cachedCall, pages: requestPage })) {
+  describe(name, () => {
+    const source = async (handler: NextCacheHandler, key = 'k', tags = ['red']) =>
+      (await serve(handler, key, tags, () => 'new')).source;
+
+    test('shares an entry between instances, until one of its tags is invalidated', async (t) => {
+      const { a, b } = instances(t);
+      await serve(a, 'k', ['red'], () => 'old');
+      await revalidate(a, 'blue');
+      assert.deepEqual(await serve(b, 'k', ['red'], () => 'new'), { text: 'old', source: 'fresh' });
+      await revalidate(a, 'red');
+      assert.deepEqual([await source(b), await source(a)], ['rendered', 'fresh']);
+    });
+
+    test('serves a stale entry after invalidations with a duration, until that has passed', async (t) => {
+      const { a, b } = instances(t);
+      await source(a);
+      await revalidate(a, 'red', 3_600);
+      assert.equal(await source(b), 'stale');
+      await revalidate(b, 'red', Number.POSITIVE_INFINITY);
+      assert.equal(await source(a), 'stale');
+      await revalidate(b, 'red', 0.01);
+      await sleep(30);
+      assert.equal(await source(a), 'rendered');
+    });
+
+    test('never serves an expired entry as stale, in either order of the invalidations', async (t) => {
+      const { a, b } = instances(t);
+      for (const durations of [
+        [undefined, 3_600],
+        [3_600, 0],
+      ]) {
+        await source(a);
+        for (const expire of durations) await revalidate(a, 'red', expire);
+        assert.equal(await source(b), 'rendered');
+      }
+    });
+
+    test('does not store a render that began before an invalidation', async (t) => {
+      const { a, b, keys } = instances(t);
+      const { finish } = await slow((render) => serve(a, 'k', ['never seen'], render), 'old');
+      await revalidate(b, 'never seen');
+      // The instance reads the advanced clock before the render ends.
+      await source(a, 'other');
+      await finish();
+      assert.deepEqual([await keys.peek('use:k'), await keys.peek('page::k')], [undefined, undefined]);
+    });
+
+    test('does not store a render that may have joined a call from before an invalidation', async (t) => {
+      const { a, b } = instances(t);
+      const inner = await slow((render) => cachedCall(a, 'inner', [], render), 'old');
+      await revalidate(b, '_N_T_/shop');
+      const outer = await slow((render) => serve(a, 'k', ['_N_T_/shop'], render), 'contains old');
+      await inner.finish();
+      await outer.finish();
+      assert.deepEqual([await source(a, 'k', ['_N_T_/shop']), await source(b)], ['rendered', 'fresh']);
+    });
+
+    for (const lost of ['tag:red', 'clock', 'tag:red and clock', 'stale:red']) {
+      test(`keeps an invalidation after the eviction of ${lost}`, async (t) => {
+        const { a, b, keys } = instances(t);
+        await source(a);
+        await revalidate(a, 'red', 3_600);
+        assert.equal(await source(a), 'stale');
+        if (lost !== 'stale:red') await revalidate(a, 'red');
+        await source(a, 'other');
+        await keys.deleteMany(lost.split(' and '));
+        assert.deepEqual([await source(b), await source(a)], ['rendered', 'fresh']);
+      });
+    }
+
+    test('supports 128 tags, and long tags and keys', async (t) => {
+      const { a, b } = instances(t);
+      const tags = Array.from({ length: 128 }, (_, i) => String(i).padStart(1_024, 'ä'));
+      const key = `${'k'.repeat(100_000)}\ud800`;
+      assert.deepEqual([await source(a, key, tags), await source(b, key, tags)], ['rendered', 'fresh']);
+      await revalidate(a, tags[127]);
+      assert.equal(await source(b, key, tags), 'rendered');
+    });
+  });
+}
+
+describe("'use cache'", () => {
+  test('checks an entry against the path of each page that reads it', async (t) => {
+    const { a, b } = instances(t);
+    const source = async (path: string) =>
+      (await cachedCall(b, 'menu', [], () => 'menu', { softTags: [path] })).source;
+    await cachedCall(a, 'menu', [], () => 'menu', { softTags: ['/a'] });
+    assert.deepEqual([await source('/b'), await source('/c')], ['fresh', 'fresh']);
+    await revalidate(a, '/b');
+    assert.deepEqual(
+      [await source('/a'), await source('/c'), await source('/b')],
+      ['fresh', 'fresh', 'rendered'],
+    );
+  });
+
+  test('does not store a call that may have reused an earlier result of its request', async (t) => {
+    const { a, b } = instances(t);
+    const request = { softTags: ['/page'] };
+    await cachedCall(a, 'inner', ['red'], () => 'old', request);
+    await revalidate(b, 'red');
+    await cachedCall(a, 'outer', ['red'], () => 'contains old', request);
+    assert.equal((await cachedCall(b, 'outer', ['red'], () => 'new')).text, 'new');
+  });
+
+  test('stores results again although calls keep overlapping after an invalidation', async (t) => {
+    const { a, b } = instances(t);
+    let previous = await slow((render) => cachedCall(a, '0', ['red'], render), 'old');
+    await revalidate(b, 'red');
+    for (let i = 1; i <= 5; i++) {
+      const next = await slow((render) => cachedCall(a, String(i), ['red'], render), 'new');
+      await previous.finish();
+      previous = next;
+    }
+    await previous.finish();
+    assert.notEqual(await b.get('4', []), undefined);
+  });
+
+  test('returns all fields and a new stream, and waits for a pending set', async (t) => {
+    const { a } = instances(t);
+    await a.get('k', []);
+    const entry = entryOf('content', ['red']);
+    const stored = a.set(
+      'k',
+      nextTurn().then(() => entry),
+    );
+    for (const found of await Promise.all([a.get('k', []), a.get('k', [])])) {
+      assert.deepEqual(
+        { ...found, value: await text(found?.value as never) },
+        { ...entry, value: 'content' },
+      );
+    }
+    await stored;
+  });
+
+  test('stores neither a dynamic entry nor a failed one', async (t) => {
+    const { a, keys } = instances(t);
+    await a.get('k', []);
+    const value = new ReadableStream({ pull: (controller) => controller.error(new Error('broken')) });
+    await a.set('k', Promise.resolve({ ...entryOf('', []), value }));
+    await a.set('k', Promise.reject(new Error('failed')));
+    await a.set('k', Promise.resolve({ ...entryOf('dynamic', []), expire: 0 }));
+    assert.equal(await keys.peek('use:k'), undefined);
+  });
+});
+
+describe('cacheHandler', () => {
+  const bytes = Buffer.from([0, 255, 10]);
+  const values = {
+    APP_PAGE: {
+      html: 'é'.repeat(500),
+      rscData: bytes,
+      segmentData: new Map([['/_tree', bytes]]),
+      status: 200,
+    },
+    APP_ROUTE: { body: bytes, status: 201, headers: { 'set-cookie': ['a', 'b'] } },
+    PAGES: { html: '<p>', pageData: { props: { n: 1 } } },
+    FETCH: { data: { body: 'AAE=', headers: {}, url: '' }, revalidate: 60 },
+    IMAGE: { buffer: bytes, etag: 'e', extension: 'webp', revalidate: 60 },
+  };
+  for (const [kind, fields] of Object.entries({ ...values, 'a page that was not found': null })) {
+    test(`returns ${kind} unchanged, with its lifetime`, async (t) => {
+      const { a, b } = instances(t);
+      const [handler, value, cacheControl] = [
+        new a(),
+        fields && { kind, ...fields },
+        { revalidate: 5, expire: 60 },
+      ];
+      await handler.get('k', { kind });
+      await handler.set('k', value, { cacheControl });
+      const { lastModified, ...found } = (await new b().get('k', { kind })) ?? assert.fail('a miss');
+      assert.deepEqual(found, { value, cacheControl });
+      assert.ok(lastModified <= timestamp());
+    });
+  }
+
+  test('checks a fetch against the tags of the page that reads it', async (t) => {
+    const { a, b } = instances(t);
+    const handler = new a();
+    const read = (path: string) => new b().get('k', { kind: 'FETCH', softTags: [path] });
+    await handler.get('k', { kind: 'FETCH', softTags: ['/a'] });
+    await handler.set('k', { kind: 'FETCH' }, { tags: ['red'] });
+    await revalidate(a, '/b');
+    assert.deepEqual([(await read('/a'))?.value, await read('/b')], [{ kind: 'FETCH' }, null]);
+    await revalidate(a, 'red', 60);
+    assert.ok(((await read('/a'))?.lastModified as number) < 0, 'it is older than any revalidate time');
+  });
+
+  test('does not share pages between deployments', async (t) => {
+    const { a } = instances(t);
+    t.after(() => delete process.env.NEXT_DEPLOYMENT_ID);
+    await requestPage(a, 'k', [], () => 'first');
+    process.env.NEXT_DEPLOYMENT_ID = 'second';
+    assert.equal((await requestPage(a, 'k', [], () => 'second')).text, 'second');
+  });
+});
+
+describe('createCacheHandler', () => {
+  test('returns the same handler after a hot reload, and another one for another prefix', async () => {
+    const create = (prefix: string) => createCacheHandler({ memory: { maxBytes: '1mb' }, prefix });
+    const [first, again, other] = [create('a:'), create('a:'), create('b:')];
+    assert.ok(first === again && first !== other);
+    await Promise.all([first.cache.close(), other.cache.close()]);
+    assert.notEqual(create('a:'), first);
+    await create('a:').cache.close();
+  });
+
+  test('uses memory during a build, without looking at the options', async (t) => {
+    process.env.NEXT_PHASE = 'phase-production-build';
+    t.after(() => delete process.env.NEXT_PHASE);
+    const { cache } = createCacheHandler(() => assert.fail('the options were evaluated'));
+    assert.match((await cache.explain('k')).engine, /memory in this process/);
+    await cache.close();
+  });
+
+  test('names the mistake in its options', async (t) => {
+    const cache = createCache({ memory: { maxBytes: '1mb' } });
+    t.after(() => cache.close());
+    assert.throws(() => createCacheHandler(undefined as never), /check that the variable is set/);
+    assert.throws(() => createCacheHandler(cache as never), /received a cache/);
+    assert.throws(() => createCacheHandler({ prefx: '' } as never), /Did you mean prefix\?/);
+    assert.throws(
+      () => createCacheHandler({ ttl: '1m' } as never),
+      /ttl is not an option of createCacheHandler/,
+    );
+    assert.throws(() => createCacheHandler({ url: 'redis://127.0.0.1:1', deadline: -1 }), /deadline must be/);
+  });
+});

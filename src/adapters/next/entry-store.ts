@@ -1,0 +1,121 @@
+/**
+ * Reads, writes and invalidates the entries of both Next.js handlers.
+ *
+ * No method waits for the cache longer than the deadline. Once the clock has failed to answer, no method waits at all
+ * until a check in the background succeeds. A request with many cached calls therefore waits only once.
+ */
+import type { Cache } from '../../client/index.js';
+import { KEY_PREFIX, MAX_LIFETIME_MS } from './entry-format.js';
+import { RenderStamps } from './render-stamps.js';
+import { TagInvalidations } from './tag-invalidations.js';
+import { type Stamp, TagRecords } from './tag-records.js';
+import { pauseBeforeRetry, within } from './waiting.js';
+
+/** The fields that every stored entry has, in addition to those of Next.js. */
+export interface Stamped {
+  readonly stamp: Stamp;
+  readonly allTags: readonly string[];
+}
+
+export interface Found<T> {
+  readonly entry: T & Stamped;
+  readonly isStale: boolean;
+  /** The reading of the clock at which the entry was checked. */
+  readonly clock: Stamp;
+}
+
+/** The second argument of `revalidateTag` and `updateTags`. `expire` is in seconds. */
+export interface Durations {
+  readonly expire?: number | undefined;
+}
+
+export interface Render {
+  readonly tags: readonly string[];
+  /** A time, as returned by `timestamp`, before which the render has read no data. */
+  readonly startMs: number;
+  /** How long Next.js can use the entry. By default, there is no limit. */
+  readonly lifetimeMs?: number | undefined;
+}
+
+export class EntryStore {
+  readonly cache: Cache;
+  readonly stamps = new RenderStamps();
+  readonly #keys: Cache;
+  readonly #deadlineMs: number;
+  readonly #readOptions: { readonly wait: number };
+  readonly #records: TagRecords;
+  readonly #invalidations: TagInvalidations;
+  #isDown = false;
+
+  constructor(cache: Cache, deadlineMs: number) {
+    this.cache = cache;
+    this.#keys = cache.part(KEY_PREFIX);
+    this.#deadlineMs = deadlineMs;
+    this.#readOptions = { wait: Math.min(deadlineMs / 2, 1_000) };
+    this.#records = new TagRecords(this.#keys);
+    this.#invalidations = new TagInvalidations(this.#keys, this.#records);
+  }
+
+  /** Returns an entry that may be served. `readerTags` are the tags of the page or the call that is reading it. */
+  read<T>(key: string, readerTags: readonly string[]): Promise<Found<T> | undefined> {
+    return this.#inTime(() => this.#read<T>(key, readerTags));
+  }
+
+  /** Stores the result of a render, unless one of its tags has been invalidated since the render began. */
+  write(key: string, fields: object, render: Render): Promise<void> {
+    return this.#inTime(() => this.#write(key, fields, render));
+  }
+
+  /** If the cache does not acknowledge the invalidation in time, it continues in the background. */
+  async invalidate(tags: readonly string[], durations: Durations | undefined): Promise<void> {
+    const seconds = durations === undefined ? 0 : (durations.expire ?? Number.POSITIVE_INFINITY);
+    const staleMs = seconds > 0 ? Math.ceil(seconds * 1_000) : 0;
+    const done = Promise.all(tags.map((tag) => this.#invalidations.add(tag, staleMs)));
+    await this.#inTime(() => done);
+  }
+
+  async #read<T>(key: string, readerTags: readonly string[]): Promise<Found<T> | undefined> {
+    // The ticket only makes other instances wait briefly for this render. It is the stamp that guards the write.
+    const reading = this.#keys.getOrTicket<T & Stamped>(key, this.#readOptions);
+    const clock = await this.#now();
+    const entry = (await reading).value;
+    if (clock === undefined) return undefined;
+    if (entry === undefined) {
+      // This creates the records of the reader's tags, which must not be newer than the entry that is about to be stored.
+      void this.#records.check(clock, readerTags, clock);
+      return undefined;
+    }
+    const tags = readerTags.length === 0 ? entry.allTags : entry.allTags.concat(readerTags);
+    const validity = this.#invalidations.limit(await this.#records.check(entry.stamp, tags, clock), tags);
+    return validity === 'expired' ? undefined : { entry, isStale: validity === 'stale', clock };
+  }
+
+  async #write(key: string, fields: object, { tags, startMs, lifetimeMs }: Render): Promise<void> {
+    const stamp = this.stamps.forRender(startMs);
+    const clock = await this.#now();
+    if (clock === undefined) return;
+    if (this.#invalidations.limit(await this.#records.check(stamp, tags, clock), tags) !== 'fresh') return;
+    const ttl = `${Math.ceil(Math.min(lifetimeMs ?? MAX_LIFETIME_MS, MAX_LIFETIME_MS))}ms` as const;
+    // The cache reports a failure as an event, and Next.js has no use for it.
+    await this.#keys.set(key, { ...fields, stamp, allTags: tags }, { ttl }).catch(() => {});
+  }
+
+  async #now(): Promise<Stamp | undefined> {
+    const clock = await this.#records.now();
+    if (clock === undefined) void this.#waitForClock();
+    else this.stamps.saw(clock);
+    return clock;
+  }
+
+  #inTime<T>(work: () => Promise<T>): Promise<T | undefined> {
+    if (this.#isDown) return Promise.resolve(undefined);
+    return within<T | undefined>(work(), this.#deadlineMs, () => void this.#waitForClock());
+  }
+
+  async #waitForClock(): Promise<void> {
+    if (this.#isDown) return;
+    this.#isDown = true;
+    while (!this.cache.isClosed && (await this.#records.now()) === undefined) await pauseBeforeRetry();
+    this.#isDown = this.cache.isClosed;
+  }
+}

@@ -1,0 +1,13 @@
+/** The model test of the Next.js handlers (model/next-model.ts) on each kind of server. */
+import { installed, missingRedis } from '../harness/servers.js';
+import { clusterEngine, nodeEngine, redisEngine } from '../model/engines.js';
+import { testNextModel } from '../model/next-model.js';
+
+const RUNS = 3;
+
+testNextModel('a node', nodeEngine, RUNS);
+testNextModel('a cluster of three shards', clusterEngine, RUNS);
+testNextModel('Redis', redisEngine, RUNS, missingRedis());
+testNextModel('a Redis Cluster', () => redisEngine({ isCluster: true }), RUNS, missingRedis());
+if (installed('valkey-server'))
+  testNextModel('Valkey', () => redisEngine({ program: 'valkey-server' }), RUNS);
