@@ -180,3 +180,15 @@ test('a load lease that is granted during close is released before the connectio
   await world.pass(1_000);
   assert.equal(loaded.value, 1);
 });
+
+test('await using closes a cache, but not the parent of a part', async () => {
+  const cache = new CacheWorld().cache();
+  {
+    await using _part = cache.part('p:');
+  }
+  assert.equal(cache.isClosed, false);
+  {
+    await using _cache = cache;
+  }
+  assert.equal(cache.isClosed, true);
+});

@@ -2,10 +2,11 @@
  * Creates the components of a cache, connects them to each other and to the engine, and shuts them down. `cache.part()`
  * returns a view of the cache, which is called a part. A cache and its parts share one CacheCore.
  *
- *   Cache ─┬─> GetOrLoad ─> LoadAndFill ─┬─> Dispatcher ─> engine
- *          ├─> Tickets ───> LoadAndFill ─┤
- *          ├─> Get, Inspector ───────────┤
- *          └─> Writer ────> Invalidator ─┘
+ *   Cache ─┬─> Reader ─┬─> GetOrLoad ─> LoadAndFill ─┬─> Dispatcher ─> engine
+ *          │           ├─> Tickets ───> LoadAndFill ─┤
+ *          │           └─> Get ──────────────────────┤
+ *          ├─> Inspector ────────────────────────────┤
+ *          └─> Writer ─> Invalidator ────────────────┘
  *
  * Most components also use LocalState and Reporter. LocalState holds the near cache and the loads in flight. Reporter
  * holds the events and counters.
@@ -33,17 +34,20 @@ import { LoadAndFill } from './load/load-and-fill.js';
 import { LoadCycles } from './load/load-cycles.js';
 import { LoadWaiters } from './load/load-waiters.js';
 import { Inspector } from './load/peek-and-explain.js';
+import { UnreadableValues } from './load/reload-unreadable.js';
 import { Tickets } from './load/tickets.js';
 import { LocalState } from './local-state.js';
 import { HotKeyTracker } from './near/hot-key-events.js';
 import { NearValues } from './near/near-values.js';
 import type { ResolvedBehavior } from './options.js';
+import { PartCounts } from './outcomes.js';
 import { Reporter } from './reporter.js';
 import type { EngineSource } from './routing/engine-source.js';
 import type { FeedSources } from './routing/feed-sources.js';
 import { UnreachableNodes, warnUnreachable } from './routing/unreachable-nodes.js';
 import type { CacheStats, HotKeyStats } from './stats.js';
 import { pause, type TimeSource } from './time.js';
+import { Tracing } from './tracing.js';
 import { asStored, CacheSerializer, jsonSerializer } from './values/serializer.js';
 import type { ValueCodec } from './values/stored-value.js';
 import { ValueLosses } from './values/value-losses.js';
@@ -65,6 +69,8 @@ export class CacheCore {
   readonly source: EngineSource;
   readonly near: NearValues | undefined;
   readonly reporter: Reporter;
+  readonly tracing = new Tracing();
+  readonly parts = new PartCounts();
   readonly getOrLoad: GetOrLoad;
   readonly get: Get;
   readonly tickets: Tickets;
@@ -188,6 +194,7 @@ export class CacheCore {
     );
     const cycles = new LoadCycles(local.flights, reporter, time);
     const loads = new LoadAndFill({ source, groups, leases, cycles, local, codec, reporter, time, random });
+    const unreadable = new UnreadableValues({ dispatcher, near, waiters: this.#waiters, codec, time });
     this.groups = groups;
     this.#limitSharing = new LimitSharing(prefix, groups, feeds, reporter, time);
     this.getOrLoad = new GetOrLoad({
@@ -197,6 +204,8 @@ export class CacheCore {
       leases,
       cycles,
       waiters: this.#waiters,
+      unreadable,
+      writer: this.writer,
       codec,
       reporter,
       time,
@@ -208,6 +217,7 @@ export class CacheCore {
       loads,
       leases,
       waiters: this.#waiters,
+      unreadable,
       writer: this.writer,
       codec,
       reporter,
@@ -233,6 +243,7 @@ export class CacheCore {
       near: this.near?.isUsed ? near : undefined,
       hot: this.#hotKeys(),
       groups: Object.fromEntries([...groups].map(([name, group]) => [name, group.stats()])),
+      parts: this.parts.stats(),
       cluster,
       unreachable: cluster?.away ?? this.#unreachable.nodes.map((node) => node ?? engine.description),
       loading: this.#local.flights.size,

@@ -147,3 +147,46 @@ test('closing a part waits for its work, and leaves both the part and its parent
   assert.equal(await cache.get('user:7'), 1);
   assert.equal(await part.get('7'), 1);
 });
+
+test('a number is the same key as its digits, in every method', async () => {
+  const cache = new CacheWorld().cache();
+  const part = cache.part<number>('n:');
+  await part.set(1, 1);
+  await part.setMany(new Map([[2, 2]]));
+  await part.getOrLoad(3, (ctx) => Number(ctx.key));
+  await part.writeThrough(4, () => 4);
+  await part.increment(5, 5);
+  await (await part.getOrTicket(-6)).ticket?.set(6);
+  await part.set(-0, 7);
+  const keys = ['n:1', 'n:2', 'n:3', 'n:4', 'n:5', 'n:-6', 'n:0'];
+  assert.deepEqual(await cache.getMany(keys), [1, 2, 3, 4, 5, 6, 7]);
+  assert.deepEqual(
+    [await part.delete(1), await part.expire(2), await part.deleteMany([3, '3', 4])],
+    [true, true, 2],
+  );
+  assert.deepEqual(await part.getMany([1, 2, 3, 4, 5]), [undefined, undefined, undefined, undefined, 5]);
+  await assert.rejects(part.get(Number('seven')), {
+    message:
+      'The key must be a string or a safe integer, but is NaN. Check how the key is computed, or pass it as a string.',
+  });
+});
+
+test('a batch loader receives numbers as numbers, and may return its keys in either form', async () => {
+  const part = new CacheWorld().cache().part<string>('n:');
+  const values = await part.getOrLoadMany([1, 2, '3'], (ids) => {
+    assert.deepEqual(ids, [1, 2, '3']);
+    return new Map<string | number, string>([
+      [1, 'a'],
+      ['2', 'b'],
+      [3, 'c'],
+    ]);
+  });
+  assert.deepEqual(values, ['a', 'b', 'c']);
+  await assert.rejects(
+    part.getOrLoadMany([1, Number.NaN, 4], (ids) => ({ 4: ids.join() })),
+    {
+      code: 'KEYS_FAILED',
+      values: ['a', undefined, '4'],
+    },
+  );
+});

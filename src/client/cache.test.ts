@@ -229,3 +229,12 @@ test('peek returns the remaining TTL and the refresh lead, and rejects if the no
   assert.equal(atNode, world.failure);
   assert.equal(await read(world, cache.get('k'), 0), undefined);
 });
+
+test('has is true for any value that get would return', async () => {
+  const cache = new CacheWorld().cache();
+  await cache.setMany({ null: null, false: false, stale: 1 });
+  await cache.expire('stale');
+  await cache.getOrLoad('not found', (ctx) => ctx.notFound());
+  const found = await Promise.all(['null', 'false', 'stale', 'not found', 'missing'].map(cache.has, cache));
+  assert.deepEqual(found, [true, true, false, false, false]);
+});

@@ -1,39 +1,39 @@
 /**
- * The class that applications use. It validates arguments, serves near-cache hits, and delegates everything else to the
- * components of its CacheCore:
+ * The class that applications use. It declares the types of the methods, and delegates their work:
  *
- *   getOrLoad, getOrLoadMany                         load/get-or-load.ts
- *   get, getMany                                     load/get.ts
- *   getOrTicket                                      load/tickets.ts
- *   peek, explain                                    load/peek-and-explain.ts
- *   set, increment, delete, expire, writeThrough     write/writer.ts
+ *   get, has, getOrLoad, getOrTicket and their batches     load/reader.ts
+ *   peek, explain                                          load/peek-and-explain.ts
+ *   set, increment, delete, expire, writeThrough           write/writer.ts
  */
-import { AsyncResource } from 'node:async_hooks';
 import type { ByKey } from './batch/by-key.js';
 import type { CacheCore } from './cache-core.js';
-import type { IncrementOptions, LoadOptions, ReadOptions, ResolvedLoadOptions } from './call-options.js';
-import { resolveIncrement, resolveLoadOptions } from './call-options.js';
+import type {
+  IncrementOptions,
+  LoadOptions,
+  OutcomeOptions,
+  PartOptions,
+  ReadOptions,
+  ResolvedLoadOptions,
+} from './call-options.js';
+import { resolveIncrement, resolveLoadOptions, resolvePartOptions } from './call-options.js';
 import {
   checkEntries,
   checkIncrement,
   checkKeys,
-  checkLoader,
   checkPrefix,
   checkWrapped,
   warnIfTtlPassed,
 } from './check-arguments.js';
 import type { CacheEventName, CacheListener } from './events.js';
 import type { InvalidationKind } from './invalidate/retry-queue.pure.js';
-import { escapeName, nameOf, unescapedNameOf } from './key-names.js';
-import { currentPermit } from './limit/load-permit.js';
-import { getOrLoadMany } from './load/get-or-load-many.js';
-import { LoadBatch, type LoaderOfMany } from './load/load-batch.js';
-import { NestedWait, watchIfNested } from './load/load-cycles.js';
-import type { LoadContext, Loader, LoadRequest } from './load/load-request.js';
+import { batchKeyOf, escapeName, type Key, nameOf } from './key-names.js';
+import type { LoaderOfMany } from './load/load-batch.js';
+import type { LoadContext, Loader } from './load/load-request.js';
 import type { Explanation, Peeked } from './load/peek-and-explain.js';
-import { type TicketOptions, ticketRequest, type ValueOrTicket } from './load/tickets.js';
-import type { NearValues } from './near/near-values.js';
+import { Reader } from './load/reader.js';
+import type { TicketOptions, ValueOrTicket } from './load/tickets.js';
 import type { CacheStats } from './stats.js';
+import { TRACING } from './tracing.js';
 import type { Writer } from './write/writer.js';
 
 /**
@@ -41,6 +41,28 @@ import type { Writer } from './write/writer.js';
  * argument. The number is ignored.
  */
 type InvalidationOptions = Pick<LoadOptions, 'allowPending'> | number;
+/** Allows a number for the same reason. */
+type GetOptions = OutcomeOptions | number;
+
+/**
+ * The type of a value that a read returns. In an untyped cache, it is the type `T` that the call names or that its loader
+ * returns. In a typed part, it is the type `V` of the part, because other calls may have stored any such value.
+ *
+ * The condition holds for every type but `unknown`. With `unknown extends V`, a typed part would not be a `Cache`.
+ */
+type Cached<V, T> = [V] extends [object | string | number | bigint | boolean | symbol | null | undefined]
+  ? V | Extract<T, undefined>
+  : T;
+
+/** Widens the type of a list's keys, so that the loader of `['a', 'b']` receives strings. */
+type KeyOfBatch<K> = [K] extends [string] ? string : K extends number ? number : string;
+
+declare global {
+  /** Lets these types compile in projects whose `lib` option does not include this symbol. */
+  interface SymbolConstructor {
+    readonly asyncDispose: unique symbol;
+  }
+}
 
 /**
  * A cache that is shared by all processes that use the same server. Create one with `createCache()`.
@@ -52,25 +74,36 @@ type InvalidationOptions = Pick<LoadOptions, 'allowPending'> | number;
  * All methods that return a promise report errors by rejecting it, and never throw synchronously. An invalid argument
  * causes a `ClientError` with the code `ARGUMENT`, and an invalid option causes one with the code `OPTIONS`.
  *
+ * A key is a string or a safe integer. The number 7 and the string `'7'` are the same key.
+ *
+ * @typeParam V The type of the values. Set it with `cache.part<V>()`.
  * @example
  * const cache = createCache('redis://localhost:6379');
  * const user = await cache.getOrLoad('user:7', () => db.findUser(7), { ttl: '10m' });
  * await db.renameUser(7, 'Ada');
  * await cache.delete('user:7');
  */
-export class Cache {
+export class Cache<V = unknown> {
   readonly #core: CacheCore;
-  readonly #near: NearValues | undefined;
+  readonly #reader: Reader;
   /** The full prefix of the keys on the server: the `prefix` option, followed by `#part`. */
   readonly #prefix: string;
   /** The prefix that `part()` has added. It is empty for the cache that `createCache` returns. */
   readonly #part: string;
   readonly #defaults: ResolvedLoadOptions;
 
+  static {
+    Object.defineProperty(Cache.prototype, TRACING, {
+      get(this: Cache) {
+        return this.#core.tracing;
+      },
+    });
+  }
+
   /** This constructor is internal. Use `createCache()` or `cache.part()` instead. */
   constructor(core: CacheCore, defaults = core.defaults, part = '') {
     this.#core = core;
-    this.#near = core.near;
+    this.#reader = new Reader(core, defaults, part);
     this.#prefix = core.prefix + part;
     this.#part = part;
     this.#defaults = defaults;
@@ -93,15 +126,15 @@ export class Cache {
    * @throws {ClientError} `LOAD_TIMEOUT` if the loader does not finish within `hardTimeout`.
    * @throws {LoadShed} `LOAD_SHED` if the loader group is full.
    * @throws {ClientError} `LOAD_CYCLE` if loaders are waiting for each other's keys.
-   * @throws {ClientError} `VALUE` if the serializer cannot encode the result.
+   * @throws {ClientError} `VALUE` if the serializer cannot encode the result, or the part's schema rejects it.
    * @example
    * const user = await cache.getOrLoad(`user:${id}`, () => db.findUser(id), { ttl: '10m' });
    */
-  getOrLoad<T, S = T>(
-    key: string,
+  getOrLoad<T extends V, S extends V = T>(
+    key: string | number,
     loader: (context: LoadContext<S>) => T | Promise<T>,
     options?: ReadOptions,
-  ): Promise<T>;
+  ): Promise<Cached<V, T>>;
   /**
    * Returns the cached value of a key, or loads and stores it. This overload accepts a loader that may find no value.
    * In every other respect, it behaves like the first overload.
@@ -114,40 +147,13 @@ export class Cache {
    * @example
    * const user = await cache.getOrLoad<User>(`user:${id}`, async (ctx) => (await db.findUser(id)) ?? ctx.notFound());
    */
-  getOrLoad<T, S = T>(key: string, loader: Loader<T, S>, options?: ReadOptions): Promise<T | undefined>;
-  getOrLoad(key: string, loader: Loader<unknown>, options?: ReadOptions): Promise<unknown> {
-    try {
-      const name = unescapedNameOf(this.#prefix, key);
-      const near = this.#near;
-      const hit = options?.signal?.aborted === true ? undefined : near?.get(name, 'getOrLoad');
-      if (near !== undefined && hit !== undefined && !near.isRefreshDue) return hit;
-      return this.#readOrRefresh(escapeName(name), hit, loader, options);
-    } catch (error) {
-      return Promise.reject(error);
-    }
-  }
-
-  /**
-   * This is split out of `getOrLoad` so that near-cache hits allocate no closure.
-   *
-   * @param hit The value from the near cache, or undefined after a miss. After a hit, this method is called only if the
-   *   value is due for a refresh.
-   */
-  #readOrRefresh(
-    name: string,
-    hit: Promise<unknown> | undefined,
-    loader: Loader<unknown>,
-    options: ReadOptions | undefined,
-  ): Promise<unknown> {
-    checkLoader(loader);
-    const request = this.#request(loader, options);
-    const { getOrLoad } = this.#core;
-    if (hit !== undefined) {
-      getOrLoad.refreshNear(name, request);
-      return hit;
-    }
-    if (request.signal?.aborted === true) throw request.signal.reason;
-    return watchIfNested(request, () => getOrLoad.read(name, request));
+  getOrLoad<T extends V, S extends V = T>(
+    key: string | number,
+    loader: Loader<T, S>,
+    options?: ReadOptions,
+  ): Promise<Cached<V, T> | undefined>;
+  getOrLoad(key: Key, loader: Loader<unknown>, options?: ReadOptions): Promise<unknown> {
+    return this.#reader.getOrLoad(key, loader, options);
   }
 
   /**
@@ -156,7 +162,8 @@ export class Cache {
    * loader.
    *
    * @param keys The keys to read.
-   * @param loader The function that loads the missing keys. It returns a `Map` or an object that maps keys to values.
+   * @param loader The function that loads the missing keys. It receives numeric keys as numbers, and returns a `Map` or an
+   *   object that maps keys to values.
    * @param options Options that override the defaults of the cache for this call.
    * @returns The values in the order of `keys`, with `undefined` for each key that the loader did not return.
    * @throws {KeysFailed} If some keys fail. A key fails if the loader returns an `Error` as its value, or for any of
@@ -164,44 +171,22 @@ export class Cache {
    *   `error.values`.
    * @throws The abort reason if `options.signal` aborts.
    * @example
-   * const users = await cache.part('user:').getOrLoadMany(['1', '2', '3'], async (ids) => {
+   * const users = await cache.part<User>('user:').getOrLoadMany([1, 2, 3], async (ids) => {
    *   const rows = await db.findUsers(ids);
-   *   return new Map(rows.map((row) => [String(row.id), row]));
+   *   return new Map(rows.map((row) => [row.id, row]));
    * });
    */
-  getOrLoadMany<T, S = T>(
-    keys: readonly string[],
-    loader: LoaderOfMany<T, S>,
+  getOrLoadMany<T extends V, S extends V = T, K extends string | number = string>(
+    keys: readonly K[],
+    loader: LoaderOfMany<T, S, KeyOfBatch<K>>,
     options?: ReadOptions,
-  ): Promise<(T | undefined)[]>;
+  ): Promise<(Cached<V, T> | undefined)[]>;
   getOrLoadMany(
-    keys: readonly string[],
-    loader: LoaderOfMany<unknown>,
+    keys: readonly Key[],
+    loader: LoaderOfMany<unknown, never, never>,
     options?: ReadOptions,
   ): Promise<unknown[]> {
-    try {
-      checkKeys(keys);
-      checkLoader(loader);
-      const request = this.#request(new LoadBatch(loader), options);
-      return watchIfNested(request, () =>
-        getOrLoadMany(this.#near, this.#core.getOrLoad, this.#prefix, keys, request),
-      );
-    } catch (error) {
-      return Promise.reject(error);
-    }
-  }
-
-  #request(loader: LoadRequest['loader'], options: ReadOptions | undefined): LoadRequest {
-    const within = currentPermit();
-    return {
-      part: this.#part,
-      loader,
-      options: resolveLoadOptions(options, this.#defaults, this.#core.groups, 'read'),
-      signal: options?.signal,
-      scope: new AsyncResource('nuthatch.load'),
-      within,
-      wait: within === undefined ? undefined : new NestedWait(),
-    };
+    return this.#reader.getOrLoadMany(keys, loader as LoaderOfMany<unknown, unknown, Key>, options);
   }
 
   /**
@@ -209,34 +194,31 @@ export class Cache {
    * `staleWhileRevalidate` period.
    *
    * @param key The key to read.
+   * @param options `onOutcome` receives the outcome of the read.
    * @returns The value, or `undefined` if there is none or the server is unreachable.
    * @example
    * const session = await cache.get<Session>(`session:${id}`);
    */
-  get<T = unknown>(key: string): Promise<T | undefined> {
-    try {
-      const name = unescapedNameOf(this.#prefix, key);
-      const near = this.#near;
-      const hit = near?.get(name, 'get') as Promise<T | undefined> | undefined;
-      if (near !== undefined && hit !== undefined && !near.isRefreshDue) return hit;
-      const read = this.#core.get.read(escapeName(name), this.#defaults);
-      return hit ?? (read as Promise<T | undefined>);
-    } catch (error) {
-      return Promise.reject(error);
-    }
+  get<T extends V = V>(key: string | number, options?: GetOptions): Promise<Cached<V, T> | undefined>;
+  get(key: Key, options?: GetOptions): Promise<unknown> {
+    return this.#reader.get(key, options as OutcomeOptions | undefined);
   }
 
   /**
    * Returns the cached values of any number of keys, as `get` does for one key.
    *
    * @param keys The keys to read.
+   * @param options `onOutcome` receives the outcome of each key.
    * @returns The values in the order of `keys`, with `undefined` for each key that has no value.
    * @example
    * const [ada, grace] = await cache.getMany<User>(['user:1', 'user:2']);
    */
-  async getMany<T = unknown>(keys: readonly string[]): Promise<(T | undefined)[]> {
-    checkKeys(keys);
-    return this.#core.get.readMany(this.#prefix, keys, (key) => this.get<T>(key));
+  getMany<T extends V = V>(
+    keys: readonly (string | number)[],
+    options?: GetOptions,
+  ): Promise<(Cached<V, T> | undefined)[]>;
+  getMany(keys: readonly Key[], options?: GetOptions): Promise<unknown[]> {
+    return this.#reader.getMany(keys, options as OutcomeOptions | undefined);
   }
 
   /**
@@ -255,34 +237,26 @@ export class Cache {
    * const user = ticket ? await db.findUser(7) : value;
    * await ticket?.set(user, { ttl: '10m' });
    */
-  getOrTicket<T = unknown>(key: string, options?: TicketOptions): Promise<ValueOrTicket<T>>;
-  getOrTicket(key: string, options?: TicketOptions): Promise<ValueOrTicket> {
-    try {
-      const name = unescapedNameOf(this.#prefix, key);
-      const core = this.#core;
-      const request = ticketRequest(options, this.#defaults, (given, defaults) =>
-        resolveLoadOptions(given, defaults, core.groups),
-      );
-      const hit = this.#near?.get(name, 'get');
-      if (hit === undefined) return core.tickets.read(escapeName(name), request);
-      if (this.#near?.isRefreshDue) void core.get.read(escapeName(name), request.options);
-      return hit.then((value) => ({ value, ticket: undefined }));
-    } catch (error) {
-      return Promise.reject(error);
-    }
+  getOrTicket<T extends V = V>(
+    key: string | number,
+    options?: TicketOptions,
+  ): Promise<ValueOrTicket<Cached<V, T>>>;
+  getOrTicket(key: Key, options?: TicketOptions): Promise<ValueOrTicket> {
+    return this.#reader.getOrTicket(key, options);
   }
 
   /**
    * Checks whether `get` would return a value for a key. It reads the value, and counts as a read in the statistics.
    *
    * @param key The key to check.
+   * @param options `onOutcome` receives the outcome of the read.
    * @returns True if the key has a value, even if that value is `null`. The result is false if the server is
    *   unreachable, or if the entry was stored by `ctx.notFound()`.
    * @example
    * if (await cache.has(`session:${id}`)) console.log('The session is still valid.');
    */
-  async has(key: string): Promise<boolean> {
-    return (await this.get(key)) !== undefined;
+  has(key: string | number, options?: GetOptions): Promise<boolean> {
+    return this.#reader.has(key, options as OutcomeOptions | undefined);
   }
 
   /**
@@ -296,8 +270,9 @@ export class Cache {
    * const entry = await cache.peek<User>('user:7');
    * console.log(entry?.state, entry?.ms); // fresh 287140
    */
-  async peek<T = unknown>(key: string): Promise<Peeked<T> | undefined> {
-    return this.#core.inspector.peek(nameOf(this.#prefix, key)) as Promise<Peeked<T> | undefined>;
+  peek<T extends V = V>(key: string | number): Promise<Peeked<Cached<V, T>> | undefined>;
+  async peek(key: Key): Promise<Peeked | undefined> {
+    return this.#core.inspector.peek(nameOf(this.#prefix, key), this.#defaults.schema);
   }
 
   /**
@@ -314,12 +289,12 @@ export class Cache {
    * @param value The value to store. It is serialized before this method returns.
    * @param options Options that override the defaults of the cache for this call.
    * @returns A promise that resolves when the server has stored the value or deleted the key.
-   * @throws {ClientError} `VALUE` if the serializer cannot encode the value.
+   * @throws {ClientError} `VALUE` if the serializer cannot encode the value, or the part's schema rejects it.
    * @throws {InvalidationPending} If the value could not be stored, and the delete was not acknowledged either.
    * @example
    * await cache.set(`session:${id}`, { userId: 7 }, { ttl: '30m' });
    */
-  set(key: string, value: unknown, options?: LoadOptions): Promise<void> {
+  set(key: string | number, value: V, options?: LoadOptions): Promise<void> {
     return this.#change('put', key, (writer) =>
       writer.set(nameOf(this.#prefix, key), value, this.#resolve(options)),
     );
@@ -346,7 +321,7 @@ export class Cache {
    * await db.renameUser(7, 'Ada');
    * await cache.delete('user:7');
    */
-  delete(key: string, options?: InvalidationOptions): Promise<boolean> {
+  delete(key: string | number, options?: InvalidationOptions): Promise<boolean> {
     return this.#invalidate('delete', key, options);
   }
 
@@ -360,7 +335,7 @@ export class Cache {
    * @example
    * await cache.setMany({ 'user:1': ada, 'user:2': grace }, { ttl: '10m' });
    */
-  setMany(entries: ByKey<unknown>, options?: LoadOptions): Promise<void> {
+  setMany(entries: ByKey<V, string | number>, options?: LoadOptions): Promise<void> {
     return this.#change('put', undefined, (writer) =>
       writer.setMany(this.#prefix, checkEntries(entries), this.#resolve(options)),
     );
@@ -376,11 +351,13 @@ export class Cache {
    * @example
    * await cache.deleteMany(['user:1', 'user:2']);
    */
-  deleteMany(keys: readonly string[], options?: Pick<LoadOptions, 'allowPending'>): Promise<number> {
-    return this.#change('delete', undefined, (writer) => {
-      checkKeys(keys);
-      return writer.deleteMany(this.#prefix, keys, this.#resolve(options));
-    });
+  deleteMany(
+    keys: readonly (string | number)[],
+    options?: Pick<LoadOptions, 'allowPending'>,
+  ): Promise<number> {
+    return this.#change('delete', undefined, (writer) =>
+      writer.deleteMany(this.#prefix, checkKeys(keys), this.#resolve(options)),
+    );
   }
 
   /**
@@ -398,7 +375,7 @@ export class Cache {
    * const attempts = await cache.increment(`logins:${ip}`, 1, { ttl: '1m' });
    * if (attempts > 10) throw new Error('Too many attempts.');
    */
-  increment(key: string, by = 1, options?: IncrementOptions): Promise<number> {
+  increment(key: string | number, by = 1, options?: IncrementOptions): Promise<number> {
     return this.#change('increment', key, (writer) => {
       const name = nameOf(this.#prefix, key);
       checkIncrement(by);
@@ -418,8 +395,8 @@ export class Cache {
    * @example
    * await cache.expire('front-page');
    */
-  expire(key: string, options?: InvalidationOptions): Promise<boolean>;
-  expire(key: string, ...rest: [(InvalidationOptions | undefined)?]): Promise<boolean> {
+  expire(key: string | number, options?: InvalidationOptions): Promise<boolean>;
+  expire(key: string | number, ...rest: [(InvalidationOptions | undefined)?]): Promise<boolean> {
     warnIfTtlPassed('expire', rest);
     return this.#invalidate('expire', key, rest[0]);
   }
@@ -491,23 +468,25 @@ export class Cache {
   }
 
   /**
-   * Returns a view of this cache that prepends a prefix to every key, and can have its own default options.
+   * Returns a view of this cache that prepends a prefix to every key, and can have its own value type, schema, name and
+   * default options.
    *
    * The part shares everything else with this cache: connections, the near cache, loader groups, statistics and events.
    * Keys in events and statistics include the prefix of the part. A part is cheap to create and need not be closed.
    *
+   * @typeParam T The type of the part's values. If you pass a `schema`, it is inferred from that schema.
    * @param prefix A non-empty prefix for the keys of the part.
-   * @param options The default options of the part. Options that you omit are inherited from this cache, and `tags` are
+   * @param options The options of the part. Options that you omit are inherited from this cache, and `tags` are
    *   added to the tags of this cache.
    * @returns The new part.
    * @throws {ClientError} `ARGUMENT` if the prefix is empty or invalid, or `OPTIONS` if an option is invalid.
    * @example
-   * const users = cache.part('user:', { ttl: '1h' });
-   * await users.get('7'); // Reads the key 'user:7'.
+   * const users = cache.part<User>('user:', { name: 'users', ttl: '1h' });
+   * await users.get(7); // Reads the key 'user:7'.
    */
-  part(prefix: string, options?: LoadOptions): Cache {
+  part<T = V>(prefix: string, options?: PartOptions<T>): Cache<T> {
     const part = this.#part + checkPrefix(prefix, 'use the cache itself');
-    return new Cache(this.#core, this.#resolve(options), part);
+    return new Cache(this.#core, resolvePartOptions(options, this.#defaults, this.#core.groups), part);
   }
 
   /**
@@ -527,7 +506,12 @@ export class Cache {
    * @example
    * const user = await cache.writeThrough('user:7', () => db.updateUser(7, { name: 'Ada' }));
    */
-  async writeThrough<T>(key: string, write: () => Promise<T> | T, options?: LoadOptions): Promise<T> {
+  // biome-ignore lint/suspicious/noConfusingVoidType: a function that returns nothing only deletes the key
+  async writeThrough<T extends V | undefined | void>(
+    key: string | number,
+    write: () => Promise<T> | T,
+    options?: LoadOptions,
+  ): Promise<T> {
     return this.#core.writer.writeThrough(nameOf(this.#prefix, key), write, this.#resolve(options));
   }
 
@@ -543,14 +527,15 @@ export class Cache {
    * const findUser = cache.wrap((id: number) => db.findUser(id), { key: (id) => `user:${id}`, ttl: '10m' });
    * const user = await findUser(7);
    */
-  wrap<A extends readonly unknown[], T>(
+  wrap<A extends readonly unknown[], T extends V | undefined>(
     load: (...args: A) => T | Promise<T>,
-    options: LoadOptions & { readonly key: (...args: A) => string },
-  ): (...args: A) => Promise<T> {
+    options: LoadOptions & { readonly key: (...args: A) => string | number },
+  ): (...args: A) => Promise<Cached<V, T>> {
     checkWrapped(load, options);
     const { key, ...request } = options;
     resolveLoadOptions(request, this.#defaults, this.#core.groups, 'read');
-    return async (...args) => this.getOrLoad<T>(key(...args), () => load(...args), request);
+    return async (...args) =>
+      this.#reader.getOrLoad(key(...args), () => load(...args), request) as Promise<Cached<V, T>>;
   }
 
   /**
@@ -621,8 +606,8 @@ export class Cache {
    * @example
    * console.log(await cache.explain('user:7'));
    */
-  async explain(key: string): Promise<Explanation> {
-    return this.#core.inspector.explain(nameOf(this.#prefix, key));
+  async explain(key: string | number): Promise<Explanation> {
+    return this.#core.inspector.explain(nameOf(this.#prefix, key), this.#defaults.schema);
   }
 
   /**
@@ -654,11 +639,22 @@ export class Cache {
     return this.#part === '' ? this.#core.close() : this.settled();
   }
 
+  /**
+   * Calls `close`, so that `await using` closes the cache at the end of its scope.
+   *
+   * @returns The result of `close`.
+   * @example
+   * await using cache = createCache('redis://localhost:6379');
+   */
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close();
+  }
+
   #resolve(options: LoadOptions | undefined): ResolvedLoadOptions {
     return resolveLoadOptions(options, this.#defaults, this.#core.groups);
   }
 
-  #invalidate(kind: InvalidationKind, key: string, options?: InvalidationOptions): Promise<boolean> {
+  #invalidate(kind: InvalidationKind, key: Key, options?: InvalidationOptions): Promise<boolean> {
     return this.#change(kind, key, (writer) =>
       writer.invalidate(nameOf(this.#prefix, key), kind, this.#resolve(onlyPending(options))),
     );
@@ -674,12 +670,13 @@ export class Cache {
    * Runs a write or an invalidation. The application does not have to await the result. If `change` throws, the error
    * becomes a rejection.
    */
-  #change<T>(operation: string, key: string | undefined, change: (writer: Writer) => Promise<T>): Promise<T> {
+  #change<T>(operation: string, key: Key | undefined, change: (writer: Writer) => Promise<T>): Promise<T> {
     const { reporter, writer } = this.#core;
     try {
       return reporter.mayGoUnawaited(change(writer));
     } catch (error) {
-      reporter.rejection(operation, typeof key === 'string' ? this.#part + key : undefined, error);
+      const text = batchKeyOf(key);
+      reporter.rejection(operation, typeof text === 'string' ? this.#part + text : undefined, error);
       return reporter.mayGoUnawaited(Promise.reject(error));
     }
   }

@@ -1,8 +1,11 @@
 /** Tests the types that TypeScript infers for the methods of a cache. The test is that this file compiles. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { type } from 'arktype';
+import * as v from 'valibot';
+import { z } from 'zod';
 import { CacheWorld, read } from './cache-world.testkit.js';
-import type { Explanation, Peeked } from './index.js';
+import type { Cache, Explanation, Peeked, ValueOrTicket } from './index.js';
 
 interface Article {
   readonly title: string;
@@ -78,4 +81,82 @@ test('delete and expire can be passed to Array.prototype.map', async () => {
   const cache = world.cache();
   await read(world, Promise.all(['a', 'b'].map(cache.delete, cache)));
   await read(world, Promise.all(['a', 'b'].map(cache.expire, cache)));
+});
+
+test('a typed part types its values, its loaders and their stale values', async () => {
+  const world = new CacheWorld();
+  const articles = world.cache().part<Article>('article:');
+  const detailed = { title: 'Nuthatches', views: 7 };
+  const results = [
+    articles.get(1),
+    articles.getMany([1, 'two']),
+    articles.getOrLoad(2, (ctx) => {
+      isType<Same<typeof ctx.stale, Article | undefined>>();
+      return detailed;
+    }),
+    articles.getOrLoad(3, async (ctx) => (await find(ctx.key)) ?? ctx.notFound()),
+    articles.getOrLoadMany([4, 5], (ids, ctx) => {
+      isType<Same<typeof ids, readonly number[]>>();
+      return new Map(ids.map((id) => [id, ctx.for(id).stale ?? article]));
+    }),
+    articles.getOrTicket(6),
+    articles.peek(7),
+    articles.wrap((_: number) => detailed, { key: (id) => id })(8),
+    articles.wrap(find, { key: (title) => title })('k'),
+    articles.part('draft:', { ttl: '10 minutes' }).get(9),
+  ] as const;
+  type Maybe = Article | undefined;
+  type Expected = [
+    Maybe,
+    Maybe[],
+    Article,
+    Maybe,
+    Maybe[],
+    ValueOrTicket<Article>,
+    Peeked<Article> | undefined,
+    Article,
+    Maybe,
+    Maybe,
+  ];
+  const all = Promise.all(results);
+  isType<Same<typeof all, Promise<Expected>>>();
+  await read(world, all);
+  await articles.writeThrough(1, async () => {});
+  // @ts-expect-error: the value is not an article
+  await articles.set(1, { name: 'Ada' });
+  // @ts-expect-error: the value is not an article
+  await articles.setMany(new Map([[1, 'Ada']]));
+  // @ts-expect-error: the loader does not return an article
+  await articles.getOrLoad(1, () => 'Ada');
+  // @ts-expect-error: the loader does not return articles
+  await articles.getOrLoadMany([1], () => ({ 1: 'Ada' }));
+  // @ts-expect-error: the function does not return an article
+  await articles.writeThrough(1, () => 'Ada');
+});
+
+test('a typed part is a Cache, and can be used in generic code', async () => {
+  const cache = new CacheWorld().cache();
+  const untyped: Cache = cache.part<Article>('article:');
+  const named = untyped.part('draft:').get<Article>('k');
+  isType<Same<typeof named, Promise<Article | undefined>>>();
+  const load = <T>(part: Cache<T>, value: T): Promise<T> => part.getOrLoad(1, () => value);
+  assert.deepEqual(await load(cache.part<Article>('article:'), article), article);
+  await cache.getOrLoadMany(['a', 'b'], (keys) => {
+    isType<Same<typeof keys, readonly string[]>>();
+    return {};
+  });
+  await Promise.all(['a', 'b'].map(cache.get, cache));
+});
+
+test('the type of a part is what its schema accepts, before any transformation', () => {
+  const cache = new CacheWorld().cache();
+  const zod = cache.part('a:', { schema: z.object({ title: z.string().transform(Number) }) });
+  const valibot = cache.part('a:', { schema: v.object({ title: v.string() }) });
+  const arkType = cache.part('a:', { schema: type({ title: 'string' }) });
+  type Expected = Cache<{ title: string }>;
+  isType<Same<typeof zod, Expected>>();
+  isType<Same<typeof valibot, Expected>>();
+  isType<Same<typeof arkType, Expected>>();
+  // @ts-expect-error: the schema does not describe an article
+  cache.part<Article>('a:', { schema: z.number() });
 });

@@ -1,6 +1,8 @@
 /** The options of individual calls such as `getOrLoad`, `set` and `increment`, and their validation. */
 import { DURATION_FORMS, type Duration, durationMs, nearestName } from '../base/index.js';
 import { ClientOptionsError } from './errors.js';
+import type { Outcome } from './outcomes.js';
+import { isSchema, type Schema } from './values/schema.js';
 import { warnOnce } from './warnings.js';
 
 /**
@@ -79,8 +81,46 @@ export interface LoadOptions {
   readonly allowPending?: boolean;
 }
 
-/** The options of a call that reads values, such as `getOrLoad`. */
-export interface ReadOptions extends LoadOptions {
+/**
+ * The option that every read accepts.
+ *
+ * @example
+ * const page = await cache.getOrLoad(url, render, { onOutcome: (outcome) => response.setHeader('X-Cache', outcome) });
+ */
+export interface OutcomeOptions {
+  /**
+   * A function that is told what the call did. It is called once for each key, before the call settles, and receives the
+   * key as a string. It is not called for a key that is never read, for example because an argument is invalid.
+   */
+  readonly onOutcome?: ((outcome: Outcome, key: string) => void) | undefined;
+}
+
+/**
+ * The options of `cache.part()`. The options for loading and storing become the defaults of the part.
+ *
+ * @typeParam T The type of the part's values.
+ */
+export interface PartOptions<T = unknown> extends LoadOptions {
+  /**
+   * A name for statistics, metrics and traces, such as `'users'`. A cache counts up to 100 different names. Default: the
+   * name of the parent, if it has one.
+   */
+  readonly name?: string | undefined;
+  /**
+   * A synchronous schema that the values of the part must satisfy. A cached value that does not is treated as missing,
+   * and storing such a value fails with `VALUE`. Values are only checked, and never transformed. Default: the schema of
+   * the parent, if it has one.
+   */
+  readonly schema?: Schema<T> | undefined;
+}
+
+/** The options of a call that reads and loads values, such as `getOrLoad`. */
+export interface ReadOptions extends LoadOptions, OutcomeOptions {
+  /**
+   * If true, the call marks the cached value as stale, and returns the result of a loader that starts after the call. It
+   * never returns a stale value, even if the loader fails. Default: `false`.
+   */
+  readonly forceFresh?: boolean | undefined;
   /**
    * Aborting this signal rejects the call with the signal's reason. A running loader continues, because other callers
    * may need its result. If the signal is already aborted, `getOrLoad` rejects even if the value is in the near cache.
@@ -130,6 +170,8 @@ const defaultOptions = {
   group: DEFAULT_GROUP as string,
   allowPending: false,
   tags: Object.freeze([]) as readonly string[],
+  partName: undefined as string | undefined,
+  schema: undefined as Schema | undefined,
 };
 
 export type ResolvedLoadOptions = Readonly<typeof defaultOptions>;
@@ -145,10 +187,7 @@ const MAX_TAGS = 32;
 const MAX_TAG_BYTES = 256;
 
 interface DurationRule {
-  readonly field: Exclude<
-    keyof ResolvedLoadOptions,
-    'jitter' | 'earlyRefresh' | 'group' | 'allowPending' | 'tags' | 'unsharedErrors'
-  >;
+  readonly field: Extract<keyof ResolvedLoadOptions, `${string}Ms`>;
   /** The allowed range in milliseconds. If no range is given, any duration is accepted and then clamped. */
   readonly range?: readonly [min: number, max: number];
 }
@@ -173,6 +212,56 @@ const otherOptionNames: ReadonlySet<string> = new Set([
 
 export const loadOptionNames: readonly string[] = [...durations.keys(), ...otherOptionNames];
 
+const MAX_PART_NAME_CHARS = 100;
+
+/** The names of the loader groups of a cache. */
+export type GroupNames = Pick<ReadonlySet<string>, 'has'>;
+
+interface OptionRule {
+  readonly isValid: (given: unknown) => boolean;
+  /** Completes the sentence "The option must be ...". */
+  readonly expected: string;
+}
+
+const onOutcomeRule: OptionRule = {
+  isValid: (given) => typeof given === 'function',
+  expected: 'a function that receives the outcome',
+};
+
+/** The options that each kind of call accepts in addition to LoadOptions. One without a rule is checked by the caller. */
+const extraOptions = {
+  read: new Map<string, OptionRule>([
+    [
+      'signal',
+      {
+        // `instanceof` would fail in test environments that bring their own AbortSignal class.
+        isValid: (given) => typeof (given as AbortSignal | null)?.addEventListener === 'function',
+        expected: 'an AbortSignal',
+      },
+    ],
+    ['forceFresh', { isValid: (given) => typeof given === 'boolean', expected: 'a boolean' }],
+    ['onOutcome', onOutcomeRule],
+  ]),
+  ticket: new Map([
+    ['wait', undefined],
+    ['onOutcome', onOutcomeRule],
+  ]),
+  part: new Map<string, OptionRule>([
+    [
+      'name',
+      {
+        isValid: (given) => typeof given === 'string' && given !== '' && given.length <= MAX_PART_NAME_CHARS,
+        expected: `a string of 1 to ${MAX_PART_NAME_CHARS} characters`,
+      },
+    ],
+    [
+      'schema',
+      { isValid: isSchema, expected: 'a Standard Schema, such as one from Zod, Valibot or ArkType' },
+    ],
+  ]),
+  other: new Map<string, OptionRule>(),
+};
+
 /**
  * Returns a hint for an unknown option. The hint suggests a similar option name, or lists all options if no name is
  * similar.
@@ -187,16 +276,15 @@ export function unknownGroup(group: string): string {
 }
 
 /**
- * Validates the options of a call and merges them with `defaults`. The `signal` option is allowed only if `call` is
- * 'read'.
+ * Validates the options of a call and merges them with `defaults`. `call` selects the further options that are allowed.
  *
  * @throws {ClientOptionsError} If any option is invalid.
  */
 export function resolveLoadOptions(
   options: LoadOptions | undefined,
   defaults: ResolvedLoadOptions,
-  groups: Pick<ReadonlySet<string>, 'has'>,
-  call: 'read' | 'other' = 'other',
+  groups: GroupNames,
+  call: keyof typeof extraOptions = 'other',
 ): ResolvedLoadOptions {
   if (options === undefined) return defaults;
   checkIsObject(options, "{ ttl: '5m' }");
@@ -204,12 +292,45 @@ export function resolveLoadOptions(
   const resolved = checkLoadOptions(options, defaults, problems);
   for (const name in options) {
     if (durations.has(name) || otherOptionNames.has(name)) continue;
-    if (name === 'signal' && call === 'read') checkSignal(options as ReadOptions, problems);
-    else problems.push(`${name} is not an option of this call. ${nearestOrAll(name, loadOptionNames)}`);
+    const extra = extraOptions[call];
+    if (extra.has(name)) checkOption(name, options[name as keyof LoadOptions], extra.get(name), problems);
+    else {
+      const hint = nearestOrAll(name, [...loadOptionNames, ...extra.keys()]);
+      problems.push(`${name} is not an option of this call. ${hint}`);
+    }
   }
   if (!groups.has(resolved.group)) problems.push(unknownGroup(resolved.group));
   if (problems.length > 0) throw new ClientOptionsError(problems);
   return resolved;
+}
+
+/**
+ * Validates the options of a part and merges them with those of its parent.
+ *
+ * @throws {ClientOptionsError} If any option is invalid.
+ */
+export function resolvePartOptions(
+  options: PartOptions | undefined,
+  parent: ResolvedLoadOptions,
+  groups: GroupNames,
+): ResolvedLoadOptions {
+  const resolved = resolveLoadOptions(options, parent, groups, 'part');
+  return {
+    ...resolved,
+    partName: options?.name ?? parent.partName,
+    schema: options?.schema ?? parent.schema,
+  };
+}
+
+/**
+ * Validates `onOutcome` alone. Unlike the other options, it is also used by near-cache hits.
+ *
+ * @throws {ClientOptionsError} If it is invalid.
+ */
+export function checkOnOutcome(onOutcome: unknown): void {
+  const problems: string[] = [];
+  checkOption('onOutcome', onOutcome, onOutcomeRule, problems);
+  if (problems.length > 0) throw new ClientOptionsError(problems);
 }
 
 const incrementNames: readonly (keyof IncrementOptions)[] = ['ttl', 'combineWithin', 'tags'];
@@ -249,10 +370,9 @@ function checkIsObject(options: unknown, example: string): void {
   ]);
 }
 
-function checkSignal({ signal }: ReadOptions, problems: string[]): void {
-  // `instanceof` would fail in test environments that bring their own AbortSignal class.
-  if (signal !== undefined && typeof signal?.addEventListener !== 'function')
-    problems.push(`signal must be an AbortSignal, but is ${shown(signal)}.`);
+function checkOption(name: string, given: unknown, rule: OptionRule | undefined, problems: string[]): void {
+  if (given !== undefined && rule !== undefined && !rule.isValid(given))
+    problems.push(`${name} must be ${rule.expected}, but is ${shown(given)}.`);
 }
 
 /**

@@ -2,6 +2,7 @@
 import { asMap, type ByKey } from './batch/by-key.js';
 import { shown } from './call-options.js';
 import { ClientError } from './errors.js';
+import { batchKeyOf, type Key } from './key-names.js';
 import { warnOnce } from './warnings.js';
 import { isThenable } from './watched-promise.js';
 
@@ -9,8 +10,10 @@ function throwInvalid(message: string): never {
   throw new ClientError('ARGUMENT', message);
 }
 
-export function checkKeys(keys: readonly string[]): void {
+/** Returns the keys as strings. The batch checks each of them when it uses it. */
+export function checkKeys(keys: readonly Key[]): readonly string[] {
   if (!Array.isArray(keys)) throwInvalid(`The keys must be an array. Received ${shown(keys)}.`);
+  return keys.map(batchKeyOf);
 }
 
 /**
@@ -25,15 +28,15 @@ export function checkLoader(loader: unknown): void {
 }
 
 /** Returns the entries as a new Map, which the caller may modify. */
-export function checkEntries(entries: ByKey<unknown>): Map<string, unknown> {
+export function checkEntries(entries: ByKey<unknown, Key>): Map<string, unknown> {
   if (isThenable(entries))
     throwInvalid('setMany received a promise instead of entries. Await the promise first.');
-  const values = asMap(entries) as Map<string, unknown> | undefined;
+  const values = asMap(entries);
   if (values === undefined)
     throwInvalid(
       `The entries must be a Map or an object that maps keys to values. Received ${shown(entries)}.`,
     );
-  return values === entries ? new Map(values) : values;
+  return values;
 }
 
 export function checkWrapped(load: unknown, options: { readonly key?: unknown } | undefined): void {

@@ -162,15 +162,7 @@ export class Events {
     channel.publish(event);
     const listeners = this.#listeners.get(name);
     if (listeners === undefined) return hasSubscribers;
-    for (const listener of [...listeners]) {
-      try {
-        (listener as CacheListener<N>)(event);
-      } catch (error) {
-        realQueueMicrotask(() => {
-          throw error;
-        });
-      }
-    }
+    for (const listener of [...listeners]) callListener(() => (listener as CacheListener<N>)(event));
     return true;
   }
 
@@ -178,6 +170,17 @@ export class Events {
     let channel = this.#channels.get(name);
     if (channel === undefined) this.#channels.set(name, (channel = diagnostics.channel(`nuthatch:${name}`)));
     return channel;
+  }
+}
+
+/** Calls the application's code. Its error becomes an uncaught exception, and does not disturb the cache. */
+export function callListener(call: () => void): void {
+  try {
+    call();
+  } catch (error) {
+    realQueueMicrotask(() => {
+      throw error;
+    });
   }
 }
 

@@ -5,7 +5,14 @@ export type { Duration } from '../base/index.js';
 export type { ByKey } from './batch/by-key.js';
 export { KeysFailed } from './batch/keys-failed.js';
 export { Cache } from './cache.js';
-export { DEFAULT_GROUP, type IncrementOptions, type LoadOptions, type ReadOptions } from './call-options.js';
+export {
+  DEFAULT_GROUP,
+  type IncrementOptions,
+  type LoadOptions,
+  type OutcomeOptions,
+  type PartOptions,
+  type ReadOptions,
+} from './call-options.js';
 export type { CacheConnection } from './connection/cache-connection.js';
 export type { CacheSentinel } from './connection/cache-sentinel.js';
 export type { PasswordSource, TlsOptions } from './connection/connection-options.js';
@@ -88,7 +95,10 @@ export type { LoadContext, Loader } from './load/load-request.js';
 export type { Explanation, Peeked } from './load/peek-and-explain.js';
 export type { Ticket, TicketOptions, ValueOrTicket } from './load/tickets.js';
 export type { CacheBehavior, NearCacheOptions } from './options.js';
+export type { Outcome } from './outcomes.js';
 export type { CacheStats, HotKeyStats } from './stats.js';
 export type { CacheServer } from './storage/server-storage.js';
+export type { TracedRead } from './tracing.js';
+export type { Schema } from './values/schema.js';
 export { jsonSerializer, type Serializer } from './values/serializer.js';
 export { structuredSerializer } from './values/structured-serializer.js';

@@ -13,22 +13,41 @@ export const RESERVED = '\0tag';
 const ESCAPED = `${RESERVED}~`;
 const TO_ESCAPE = /\0tag(?=[:~])/g;
 
+/** A key as the application passes it. A number stands for its decimal digits. */
+export type Key = string | number;
+
 /**
  * Returns the name of a key on the server.
  *
- * @throws {ClientError} With the code ARGUMENT, if the key is not a well-formed string.
+ * @throws {ClientError} With the code ARGUMENT, if the key is neither a well-formed string nor a safe integer.
  */
-export function nameOf(prefix: string, key: string): string {
-  return escapeName(unescapedNameOf(prefix, key));
+export function nameOf(prefix: string, given: Key): string {
+  const key = keyAsString(given);
+  return checkedNameOf(prefix + key, key);
 }
 
 /**
- * Like `nameOf`, but skips the escaping. Near-cache lookups can use this function, because the near cache never stores
- * escaped names.
+ * The second half of `nameOf`, where `name` is the prefix followed by the key. A near-cache lookup can come before it,
+ * because the near cache stores neither escaped names nor names with lone surrogates.
  */
-export function unescapedNameOf(prefix: string, key: string): string {
+export function checkedNameOf(name: string, key: string): string {
   checkKey(key);
-  return prefix === '' ? key : prefix + key;
+  return escapeName(name);
+}
+
+/**
+ * Converts a number to its digits. Only safe integers are accepted: NaN usually comes from a failed conversion, and
+ * would give all such calls the same key. So would a large ID that has been rounded.
+ */
+export function keyAsString(key: Key): string {
+  if (typeof key === 'string') return key;
+  if (Number.isSafeInteger(key)) return String(key);
+  throw invalidKey(key, 'key');
+}
+
+/** Like `keyAsString`, but returns an invalid key unchanged, so that a batch fails only for that key. */
+export function batchKeyOf(key: unknown): string {
+  return Number.isSafeInteger(key) ? String(key) : (key as string);
 }
 
 export function escapeName(name: string): string {
@@ -54,14 +73,20 @@ export function keyOf({ prefix }: { readonly prefix: string }, name: string): st
  */
 export function checkKey(key: string, noun = 'key'): void {
   if (typeof key === 'string' && key.isWellFormed()) return;
-  throw new ClientError('ARGUMENT', invalidKeyMessage(key, noun));
+  throw invalidKey(key, noun);
+}
+
+function invalidKey(key: unknown, noun: string): ClientError {
+  return new ClientError('ARGUMENT', invalidKeyMessage(key, noun));
 }
 
 function invalidKeyMessage(key: unknown, noun: string): string {
   if (typeof key === 'string')
     return `The ${noun} ${shown(key)} contains a lone surrogate, which UTF-8 cannot encode. Use toWellFormed().`;
+  const expected = `The ${noun} must be a string${noun === 'key' ? ' or a safe integer' : ''}`;
+  if (typeof key === 'number' && noun === 'key')
+    return `${expected}, but is ${key}. Check how the key is computed, or pass it as a string.`;
   if (typeof key === 'number' || typeof key === 'bigint')
-    return `The ${noun} must be a string, but is the number ${key}. Use String(id).`;
-  const actual = key === undefined || key === null ? String(key) : `of type ${typeof key}`;
-  return `The ${noun} must be a string, but is ${actual}.`;
+    return `${expected}, but is the ${typeof key} ${key}. Use String(id).`;
+  return `${expected}, but is ${key === undefined || key === null ? key : `of type ${typeof key}`}.`;
 }

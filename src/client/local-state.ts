@@ -75,7 +75,8 @@ export class LocalState {
     if (near === undefined || hit.staleMs !== undefined || !near.wants(name, hit.valueBytes)) return;
     const { ms: freshMs, loadMs, node, ticket } = hit;
     if (ticket === UNTRACKED || !this.#mayEnterNear(name)) return;
-    near.enterRead(name, value, { node, sentMs, freshMs, loadMs, refreshes: options.earlyRefresh }, ticket);
+    const { earlyRefresh: refreshes, schema } = options;
+    near.enterRead(name, value, { node, sentMs, freshMs, loadMs, refreshes, schema }, ticket);
   }
 
   /** Returns whether a loaded value may be added to the near cache after the server has stored it. */

@@ -4,6 +4,7 @@ import type { RegionStats } from './invalidate/region-invalidator.js';
 import type { LoaderGroupStats } from './limit/concurrency-limit.pure.js';
 import type { NearStats } from './near/near-entry.pure.js';
 import type { StalenessStats } from './near/near-staleness.pure.js';
+import type { Outcome } from './outcomes.js';
 
 /**
  * The counters of a cache since it was created. If concurrent `getOrLoad` calls share one read, they are counted as
@@ -84,6 +85,11 @@ export interface CacheStats extends Readonly<CacheCounts> {
   readonly hot: readonly HotKeyStats[];
   /** The statistics of each loader group, by the name of the group. */
   readonly groups: Readonly<Record<string, LoaderGroupStats>>;
+  /**
+   * The reads of each named part, by the `name` of the part and by their outcome. Unlike the other counters, these count
+   * every key of every call, even if several calls share one read.
+   */
+  readonly parts: Readonly<Record<string, Readonly<Record<Outcome, number>>>>;
   /** The statistics of the cluster. This is `undefined` unless the cache uses a cluster and has read its topology. */
   readonly cluster: ClusterStats | undefined;
   /** The servers that are currently unreachable. */

@@ -16,6 +16,24 @@ export function watchPromise<T>(promise: Promise<T>, onAwaited: () => void): Pro
   return watched;
 }
 
+/**
+ * Returns the result of `wrap`, which must call the function that it receives synchronously. If `start` returns a
+ * watched promise, the handlers that `wrap` attaches do not count as awaiting it. Only those of the result do.
+ */
+export function wrapUnwatched<T>(
+  start: () => Promise<T>,
+  wrap: (start: () => Promise<T>) => Promise<T>,
+): Promise<T> {
+  let onAwaited: (() => void) | undefined;
+  const wrapped = wrap(() => {
+    const promise = start();
+    if (!(promise instanceof WatchedPromise)) return promise;
+    onAwaited = promise.onAwaited;
+    return Promise.prototype.then.call(promise) as Promise<T>;
+  });
+  return onAwaited === undefined ? wrapped : watchPromise(wrapped, onAwaited);
+}
+
 export function isThenable(value: unknown): value is PromiseLike<unknown> {
   return typeof (value as { then?: unknown } | null | undefined)?.then === 'function';
 }

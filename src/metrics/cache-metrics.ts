@@ -20,11 +20,13 @@ export interface MetricName {
 
 export interface CacheMetric extends MetricName {
   readonly kind: 'counter' | 'upDownCounter' | 'gauge';
-  /** What the names in a record of values are. */
-  readonly label?: 'layer' | 'group' | 'region';
+  /** What the names in a record of values are, from the outermost record to the innermost. */
+  readonly labels?: readonly ('layer' | 'group' | 'region' | 'part' | 'outcome')[];
   /** Undefined: this cache has no such value. */
-  readonly read: (stats: CacheStats) => number | Readonly<Record<string, number>> | undefined;
+  readonly read: (stats: CacheStats) => MetricValues | undefined;
 }
+
+export type MetricValues = number | { readonly [label: string]: MetricValues };
 
 export const cacheMetrics: readonly CacheMetric[] = [
   {
@@ -32,7 +34,7 @@ export const cacheMetrics: readonly CacheMetric[] = [
     kind: 'counter',
     unit: '{hit}',
     help: 'Reads that found a value, by layer: near (in this process), remote (on the server), stale (past its ttl), kept (loaded here a moment ago, while the server could not store it)',
-    label: 'layer',
+    labels: ['layer'],
     read: ({ nearHits: near, hits: remote, staleHits: stale, keptHits: kept }) => ({
       near,
       remote,
@@ -60,6 +62,14 @@ export const cacheMetrics: readonly CacheMetric[] = [
     unit: '{wait}',
     help: 'Times that a read waited for a load in another process',
     read: (stats) => stats.waits,
+  },
+  {
+    name: 'nuthatch.cache.part.reads',
+    kind: 'counter',
+    unit: '{read}',
+    help: 'Keys that were read through a named part, by part and outcome',
+    labels: ['part', 'outcome'],
+    read: (stats) => stats.parts,
   },
   {
     name: 'nuthatch.cache.loads',
@@ -94,7 +104,7 @@ export const cacheMetrics: readonly CacheMetric[] = [
     kind: 'upDownCounter',
     unit: '{load}',
     help: 'Loaders that are running now, by group',
-    label: 'group',
+    labels: ['group'],
     read: ({ groups }) => valuesOf(groups, ({ running }) => running),
   },
   {
@@ -102,7 +112,7 @@ export const cacheMetrics: readonly CacheMetric[] = [
     kind: 'upDownCounter',
     unit: '{load}',
     help: 'Loads that are queued at the concurrency limit, by group',
-    label: 'group',
+    labels: ['group'],
     read: ({ groups }) => valuesOf(groups, ({ queued }) => queued),
   },
   {
@@ -110,7 +120,7 @@ export const cacheMetrics: readonly CacheMetric[] = [
     kind: 'upDownCounter',
     unit: '{load}',
     help: 'How many loaders this process may run at once, by group',
-    label: 'group',
+    labels: ['group'],
     read: ({ groups }) => valuesOf(groups, ({ share }) => share),
   },
   {
@@ -118,7 +128,7 @@ export const cacheMetrics: readonly CacheMetric[] = [
     kind: 'counter',
     unit: '{load}',
     help: 'Loads that the concurrency limit rejected, by group',
-    label: 'group',
+    labels: ['group'],
     read: ({ groups }) => valuesOf(groups, ({ shed, expired }) => shed + expired),
   },
   {
@@ -154,7 +164,7 @@ export const cacheMetrics: readonly CacheMetric[] = [
     kind: 'upDownCounter',
     unit: '{invalidation}',
     help: 'Invalidations that another region has not acknowledged yet, by region',
-    label: 'region',
+    labels: ['region'],
     read: ({ regions }) => valuesOf(regions, (region) => region.pendingInvalidations),
   },
   {
@@ -162,7 +172,7 @@ export const cacheMetrics: readonly CacheMetric[] = [
     kind: 'gauge',
     unit: 's',
     help: 'Age of the oldest invalidation that another region has not acknowledged, by region',
-    label: 'region',
+    labels: ['region'],
     read: ({ regions }) => valuesOf(regions, (region) => region.oldestPendingMs / 1000),
   },
   {

@@ -52,6 +52,20 @@ test('a scrape has the counts of the cache', async () => {
   await cache.close();
 });
 
+test('the reads of named parts are a metric of their own, so that no other metric counts them twice', async () => {
+  const cache = memoryCache();
+  const register = registerOf(cache);
+  const users = cache.part('user:', { name: 'users' });
+  for (const part of [users, users, cache.part('team:')]) await part.getOrLoad(7, () => 1);
+  const used = (await lines(register, 'part_reads_total')).filter((line) => !line.endsWith(' 0'));
+  assert.deepEqual(used, [
+    'part_reads_total{cache="",part="users",outcome="hit"} 1',
+    'part_reads_total{cache="",part="users",outcome="load"} 1',
+  ]);
+  assert.deepEqual(await lines(register, 'loads_total'), ['loads_total{cache=""} 2']);
+  await cache.close();
+});
+
 test('load durations are a histogram', async () => {
   const durations = new LoadDurations();
   for (const seconds of [0.004, 0.005, 1, 99]) durations.add(seconds);

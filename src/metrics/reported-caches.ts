@@ -5,9 +5,9 @@
  * Its gauges are 0 in that last reading, because the OpenTelemetry SDK and a Pushgateway repeat the last value forever.
  */
 import { type Cache, type CacheStats, ClientOptionsError } from '../client/index.js';
-import type { CacheMetric } from './cache-metrics.js';
+import type { CacheMetric, MetricValues } from './cache-metrics.js';
 
-/** The options that `prometheusMetrics` and `openTelemetryMetrics` have in common. */
+/** The options that `prometheusMetrics`, `openTelemetryMetrics` and `openTelemetryTracing` have in common. */
 export interface MetricsOptions {
   /** The cache to report, as returned by `createCache`. */
   readonly cache: Cache;
@@ -67,17 +67,19 @@ export class ReportedCaches {
 
 /** The values of a metric for one cache. */
 export function samplesOf(
-  { kind, label, read }: CacheMetric,
+  { kind, labels: names = [], read }: CacheMetric,
   { name, stats, isClosed }: ReportedCache,
 ): Sample[] {
   const values = read(stats);
   if (values === undefined) return [];
   const isZero = isClosed && kind !== 'counter';
-  if (typeof values === 'number') return [{ labels: { cache: name }, value: isZero ? 0 : values }];
-  return Object.entries(values).map(([part, value]) => ({
-    labels: { cache: name, [label as string]: part },
-    value: isZero ? 0 : value,
-  }));
+  const flatten = (value: MetricValues, labels: Sample['labels'], depth: number): Sample[] =>
+    typeof value === 'number'
+      ? [{ labels, value: isZero ? 0 : value }]
+      : Object.entries(value).flatMap(([key, inner]) =>
+          flatten(inner, { ...labels, [names[depth]]: key }, depth + 1),
+        );
+  return flatten(values, { cache: name }, 0);
 }
 
 /** Throws a ClientOptionsError that lists all invalid options. `source` describes what `options[target]` must be. */

@@ -46,8 +46,10 @@ export function awaitedCommand(
   }));
 }
 
-export function keyIn({ part }: View, key: string): string {
-  return key.slice(part.length);
+/** The key as it is passed to a view. A key that consists of digits is passed as a number. */
+export function keyIn({ part }: View, key: string): string | number {
+  const rest = key.slice(part.length);
+  return /^\d+$/.test(rest) ? Number(rest) : rest;
 }
 
 export function optionsOf({ tags, isShortLived }: Storing): LoadOptions {
@@ -55,8 +57,8 @@ export function optionsOf({ tags, isShortLived }: Storing): LoadOptions {
 }
 
 /** The error of one key of a batch. */
-export function errorOf(error: unknown, key: string): unknown {
-  return error instanceof KeysFailed ? error.errors.get(key) : error;
+export function errorOf(error: unknown, key: string | number): unknown {
+  return error instanceof KeysFailed ? error.errors.get(String(key)) : error;
 }
 
 /** A call may only reject if the cache has reported trouble. */

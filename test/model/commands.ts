@@ -9,6 +9,7 @@ import * as model from './key-model.js';
 import { KEYS, SHORT_TTL_MS } from './options.js';
 import { readCommands, readOften } from './read-commands.js';
 import { resize } from './resize-command.js';
+import { readWithSchema } from './schema-command.js';
 import { getOrTicket } from './ticket-commands.js';
 import type { World } from './world.js';
 import { writeCommands } from './write-commands.js';
@@ -48,7 +49,7 @@ export const methodCommands: Readonly<Record<string, fc.Arbitrary<Command>>> = {
   close: awaitedCommand('close and reopen', async (world, cache) => {
     await world.settle();
     const closed = world.caches[cache];
-    await closed.close();
+    await (cache === 0 ? closed.close() : closed[Symbol.asyncDispose]());
     assert.equal(closed.isClosed, true);
     await world.open(cache);
   }),
@@ -106,11 +107,13 @@ const weights: Readonly<Record<string, number>> = {
   clear: 4,
   deleteByPrefix: 4,
   wrap: 4,
+  has: 6,
 };
 
 export const anyCommand: fc.Arbitrary<Command> = fc.oneof(
   ...Object.entries(methodCommands).map(([name, arbitrary]) => ({ arbitrary, weight: weights[name] ?? 2 })),
   { arbitrary: advanceClock, weight: 6 },
+  { arbitrary: readWithSchema, weight: 16 },
   { arbitrary: readOften, weight: 5 },
   { arbitrary: flushScripts, weight: 10 },
   { arbitrary: dropConnections, weight: 1 },

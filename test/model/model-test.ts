@@ -7,14 +7,16 @@
  * 3. The calls of one cache on one key take effect in the order in which they were made.
  * 4. All engines give the same results, except for the documented differences.
  * 5. No failure is silent, and nothing fails while the servers are healthy.
- * 6. All of this also holds while slots move (resize-command.ts).
+ * 6. Every read reports one outcome for each key, and that outcome agrees with its result.
+ * 7. All of this also holds while slots move (resize-command.ts).
  *
  * MODEL_RUNS sets the number of sequences, and MODEL_SEED the seed.
  */
 import assert from 'node:assert/strict';
+import { channel } from 'node:diagnostics_channel';
 import { test } from 'node:test';
 import fc from 'fast-check';
-import { type Cache, createCache } from '#layers/client';
+import { type Cache, createCache, type TracedRead } from '#layers/client';
 import { startNuthatch } from '../harness/servers.js';
 import type { Command } from './command-base.js';
 import { anyCommand } from './commands.js';
@@ -79,6 +81,9 @@ export async function runSequence(
   const world = new World(engine, setup, regionUrl);
   const prefix = engine.storage(0, setup.hasKeyPrefix).keyPrefix + setup.prefix;
   const region = setup.hasRegion ? await fillRegion(regionUrl, prefix) : undefined;
+  const traced = channel('tracing:nuthatch:read:asyncEnd');
+  const onTraced = (message: unknown): void => world.checkTrace(message as TracedRead);
+  if (setup.isTraced) traced.subscribe(onTraced);
   try {
     await Promise.all([world.open(0), world.open(1)]);
     await fc.asyncModelRun(() => ({ model: {}, real: world }), commands);
@@ -91,6 +96,7 @@ export async function runSequence(
     world.check();
     if (region !== undefined) await checkRegion(region, world);
   } finally {
+    traced.unsubscribe(onTraced);
     await world.close();
     await region?.close();
   }

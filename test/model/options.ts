@@ -7,11 +7,11 @@ import { type CacheOptions, jsonSerializer, type Serializer, structuredSerialize
 export const KEYS = [
   'a',
   'p:a',
-  'p:q:a',
+  'p:q:1',
   'b',
   'p:b',
   'p:c',
-  'p:d',
+  'p:7',
   'p:q:b',
   'p:q:c',
   'p:*',
@@ -46,7 +46,7 @@ export const nearModes = {
 export const SMALL_LIMITS = { maxPendingCalls: 10, maxPendingBytes: 32 * 1024 };
 
 export const tags = fc.oneof(fc.constant<string[]>([]), fc.subarray(TAGS, { minLength: 1, maxLength: 2 }));
-const rarely = fc.nat(3).map((n) => n === 3);
+export const rarely = fc.nat(3).map((n) => n === 3);
 const defaultTags = fc.tuple(rarely, tags).map(([isSet, some]) => (isSet ? some : []));
 const nameOf = <T extends object>(table: T) => fc.constantFrom(...(Object.keys(table) as (keyof T)[]));
 
@@ -59,6 +59,8 @@ const cacheSetup = fc.record({
   sharesErrors: fc.boolean(),
   allowPending: rarely,
   hasSmallLimits: rarely,
+  /** Whether the parts have a name, and a schema that accepts all values of the test. */
+  hasTypedParts: fc.boolean(),
 });
 
 export const setups = fc.record({
@@ -66,6 +68,7 @@ export const setups = fc.record({
   serializer: nameOf(serializers),
   hasKeyPrefix: fc.boolean(),
   hasRegion: rarely,
+  isTraced: rarely,
   caches: fc.tuple(cacheSetup, cacheSetup),
 });
 

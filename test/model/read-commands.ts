@@ -1,11 +1,11 @@
 /** The commands of the model test that read and load. */
 import assert from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { ClientError, KeysFailed, type LoadContext, type Peeked } from '#layers/client';
+import { ClientError, KeysFailed, type LoadContext, type Outcome, type Peeked } from '#layers/client';
 import { command, errorOf, keyIn, optionsOf } from './command-base.js';
 import type { Operation } from './history.js';
 import * as model from './key-model.js';
-import { key, keys, type Loading, loading, type Storing, storing } from './options.js';
+import { key, keys, type Loading, loading, rarely, type Storing, storing } from './options.js';
 import type { Call, View, World } from './world.js';
 
 /** Enough reads to make a key hot. */
@@ -19,11 +19,18 @@ export const readCommands = {
   getMany: command('getMany', { keys }, async (world, { cache, depth, keys }) => {
     const view = world.view(cache, depth, keys);
     const names = keys.map((key) => keyIn(view, key));
-    const { call, result, error } = await world.call(view, [], () => view.cache.getMany(names));
+    const { call, result, error } = await world.call(view, [], ({ onOutcome }) =>
+      view.cache.getMany(names, { onOutcome }),
+    );
     assert.ifError(error);
     assert.equal(result?.length, keys.length);
+    assertOutcomeForEach(call, keys);
     for (const [i, key] of keys.entries()) recordGet(world, view, call, key, result?.[i]);
   }),
+
+  has: command('has', { key }, (world, { cache, depth, key }) =>
+    has(world, world.view(cache, depth, [key]), key),
+  ),
 
   peek: command('peek', { key }, (world, { cache, depth, key }) =>
     peek(world, world.view(cache, depth, [key]), key),
@@ -36,25 +43,19 @@ export const readCommands = {
     const { atNode, key: named } = result as NonNullable<typeof result>;
     assert.equal(named, key);
     if (atNode instanceof Error) assert.ok(world.isDisturbed, atNode);
-    else recordPeek(world, call, key, atNode === 'nothing' ? undefined : atNode);
+    else recordPeek(world, view, call, key, atNode === 'nothing' ? undefined : atNode);
   }),
 
-  getOrLoad: command('getOrLoad', { key, storing, loading }, async (world, drawn) => {
-    const loads = new Loads(world, world.view(drawn.cache, drawn.depth, [drawn.key]), drawn);
-    const { view } = loads;
-    const { call, result, error } = await world.call(view, [drawn.key], (call) => {
-      const loader = (context: LoadContext) => loads.run(call, context);
-      return view.cache.getOrLoad(keyIn(view, drawn.key), loader, optionsOf(drawn.storing));
-    });
-    loads.recordResult(call, drawn.key, result, error);
-  }),
+  getOrLoad: command('getOrLoad', { key, storing, loading, forceFresh: rarely }, (world, drawn) =>
+    getOrLoad(world, world.view(drawn.cache, drawn.depth, [drawn.key]), drawn),
+  ),
 
   wrap: command('wrap', { key, storing, loading }, async (world, drawn) => {
     const plain = { ...drawn, loading: { ...drawn.loading, tags: [], outcome: 'value' as const } };
     const loads = new Loads(world, world.view(drawn.cache, drawn.depth, [drawn.key]), plain);
     const { view } = loads;
     const { call, result, error } = await world.call(view, [drawn.key], (call) => {
-      const load = (key: string) => loads.run(call, { key } as LoadContext);
+      const load = (key: string | number) => loads.run(call, { key: String(key) } as LoadContext);
       return view.cache.wrap(load, { ...optionsOf(drawn.storing), key: (key) => key })(
         keyIn(view, drawn.key),
       );
@@ -62,24 +63,31 @@ export const readCommands = {
     loads.recordResult(call, drawn.key, result, error);
   }),
 
-  getOrLoadMany: command('getOrLoadMany', { keys, storing, loading }, async (world, drawn) => {
-    const loads = new Loads(world, world.view(drawn.cache, drawn.depth, drawn.keys), drawn);
-    const { view } = loads;
-    const names = drawn.keys.map((key) => keyIn(view, key));
-    const { call, result, error } = await world.call(view, drawn.keys, (call) =>
-      view.cache.getOrLoadMany(
-        names,
-        async (missing, context) => {
-          const values = missing.map((key) => loads.run(call, context.for(key)).catch((error) => error));
-          return new Map((await Promise.all(values)).map((value, i) => [missing[i], value]));
-        },
-        optionsOf(drawn.storing),
-      ),
-    );
-    const values = error instanceof KeysFailed ? error.values : result;
-    for (const [i, key] of drawn.keys.entries())
-      loads.recordResult(call, key, values?.[i], errorOf(error, names[i]));
-  }),
+  getOrLoadMany: command(
+    'getOrLoadMany',
+    { keys, storing, loading, forceFresh: rarely },
+    async (world, drawn) => {
+      const loads = new Loads(world, world.view(drawn.cache, drawn.depth, drawn.keys), drawn);
+      const { view } = loads;
+      const names = drawn.keys.map((key) => keyIn(view, key));
+      const { call, result, error } = await world.call(view, drawn.keys, (call) =>
+        view.cache.getOrLoadMany(
+          names,
+          async (missing, context) => {
+            const values = missing.map((key) => loads.run(call, context.for(key)).catch((error) => error));
+            return new Map<string | number, unknown>(
+              (await Promise.all(values)).map((value, i) => [missing[i], value]),
+            );
+          },
+          { ...optionsOf(drawn.storing), forceFresh: drawn.forceFresh, onOutcome: call.onOutcome },
+        ),
+      );
+      assertOutcomeForEach(call, drawn.keys);
+      const values = error instanceof KeysFailed ? error.values : result;
+      for (const [i, key] of drawn.keys.entries())
+        loads.recordResult(call, key, values?.[i], errorOf(error, names[i]));
+    },
+  ),
 };
 
 /** Makes a key hot, so that the default near cache keeps it. */
@@ -90,31 +98,87 @@ export const readOften = command('read often', { key }, async (world, { cache, k
 });
 
 export async function get(world: World, view: View, key: string): Promise<void> {
-  const { call, result, error } = await world.call(view, [], () => view.cache.get(keyIn(view, key)));
+  const { call, result, error } = await world.call(view, [], ({ onOutcome }) =>
+    view.cache.get(keyIn(view, key), { onOutcome }),
+  );
   assert.ifError(error);
+  assertOutcomeForEach(call, [key]);
   recordGet(world, view, call, key, result);
+}
+
+export async function has(world: World, view: View, key: string): Promise<void> {
+  const { call, result, error } = await world.call(view, [], () => view.cache.has(keyIn(view, key)));
+  assert.ifError(error);
+  if (!result && call.isTroubled) return;
+  const step = model.reads(({ entry }) => result === (visible(gotten(view, entry)) !== undefined));
+  world.record(key, readOperation(world, view, call, `has returned ${result}`, step));
 }
 
 export async function peek(world: World, view: View, key: string): Promise<void> {
   const { call, result, error } = await world.call(view, [], () => view.cache.peek(keyIn(view, key)));
-  if (error === undefined) recordPeek(world, call, key, result);
+  if (error === undefined) recordPeek(world, view, call, key, result);
   else assert.ok(world.isDisturbed, error as Error);
+}
+
+export async function getOrLoad(world: World, view: View, drawn: Drawn & { key: string }): Promise<void> {
+  const { key, storing, forceFresh } = drawn;
+  const loads = new Loads(world, view, drawn);
+  const { call, result, error } = await world.call(view, [key], (call) => {
+    const loader = (context: LoadContext) => loads.run(call, context);
+    const options = { ...optionsOf(storing), forceFresh, onOutcome: call.onOutcome };
+    return view.cache.getOrLoad(keyIn(view, key), loader, options);
+  });
+  assertOutcomeForEach(call, [key]);
+  loads.recordResult(call, key, result, error);
+}
+
+export function assertOutcomeForEach({ outcomes }: Call, keys: readonly string[]): void {
+  const reported = [...outcomes].flatMap(([key, all]) => all.map(() => key));
+  assert.deepEqual(reported.sort(), keys.toSorted(), 'each key has one outcome');
+}
+
+/** The outcome of a key. It is undefined if the call did not ask for it, or read the key twice with different outcomes. */
+export function outcomeOf({ outcomes }: Call, key: string): Outcome | undefined {
+  const [first, ...others] = outcomes.get(key) ?? [];
+  return others.every((other) => other === first) ? first : undefined;
+}
+
+/** Returns whether an outcome describes the entry that a read has used. */
+export function describes(outcome: Outcome | undefined, entry: model.Entry | undefined): boolean {
+  if (outcome === undefined) return true;
+  if (entry === undefined) return outcome === 'miss';
+  return entry.isStale ? outcome === 'stale' : ['near', 'hit', 'wait'].includes(outcome);
+}
+
+/** Returns the entry unless the schema of the view rejects it. */
+function accepted({ rejectsIntegers }: View, entry: model.Entry | undefined): model.Entry | undefined {
+  return rejectsIntegers && typeof entry?.value === 'number' ? undefined : entry;
+}
+
+/** The entry that a read without a loader uses. */
+export function gotten(view: View, entry: model.Entry | undefined): model.Entry | undefined {
+  return served(accepted(view, entry), view.setup.staleWhileRevalidate);
 }
 
 function recordGet(world: World, view: View, call: Call, key: string, result: unknown): void {
   const value = world.received(result);
   if (value === undefined && call.isTroubled) return;
-  const step = model.reads(({ entry }) => value === visible(served(entry, view.setup.staleWhileRevalidate)));
-  world.record(key, readOperation(world, view, call, `get returned ${value}`, step));
+  const outcome = outcomeOf(call, key);
+  const step = model.reads(({ entry }) => {
+    const used = gotten(view, entry);
+    return value === visible(used) && describes(outcome, used);
+  });
+  world.record(key, readOperation(world, view, call, `get returned ${value} (${outcome})`, step));
 }
 
-function recordPeek(world: World, call: Call, key: string, peeked: Peeked | undefined): void {
+function recordPeek(world: World, view: View, call: Call, key: string, peeked: Peeked | undefined): void {
   const value = world.received(peeked?.value);
-  const step = model.reads(({ entry }) =>
-    entry === undefined || peeked === undefined
+  const step = model.reads((state) => {
+    const entry = accepted(view, state.entry);
+    return entry === undefined || peeked === undefined
       ? entry === peeked
-      : value === visible(entry) && entry.isStale === (peeked.state === 'stale'),
-  );
+      : value === visible(entry) && entry.isStale === (peeked.state === 'stale');
+  });
   const text = `peek returned ${peeked === undefined ? 'nothing' : `${value}, ${peeked.state}`}`;
   world.record(key, { ...call, text, isRead: true, step });
 }
@@ -131,7 +195,7 @@ export function readOperation(
   return { ...call, text, isRead: true, mayLag, step };
 }
 
-export function served(entry: model.Entry | undefined, mayBeStale: boolean): model.Entry | undefined {
+function served(entry: model.Entry | undefined, mayBeStale: boolean): model.Entry | undefined {
   return entry?.isStale && !mayBeStale ? undefined : entry;
 }
 
@@ -139,6 +203,12 @@ export function visible(
   holder: { readonly value: model.Value | undefined } | undefined,
 ): model.Value | undefined {
   return holder?.value === 'not found' ? undefined : holder?.value;
+}
+
+interface Drawn {
+  readonly storing: Storing;
+  readonly loading: Loading;
+  readonly forceFresh?: boolean;
 }
 
 class LoaderError extends Error {}
@@ -149,14 +219,16 @@ class Loads {
   readonly #world: World;
   readonly #storing: Storing;
   readonly #loading: Loading;
+  readonly #isForced: boolean;
   /** The operations that store a loaded value, by key, until the call has resolved. */
   readonly #fills: { key: string; load: model.Load; operation: { orderedAt?: number } }[] = [];
 
-  constructor(world: World, view: View, { storing, loading }: { storing: Storing; loading: Loading }) {
+  constructor(world: World, view: View, { storing, loading, forceFresh = false }: Drawn) {
     this.#world = world;
     this.view = view;
     this.#storing = storing;
     this.#loading = loading;
+    this.#isForced = forceFresh;
   }
 
   async run(call: Call, context: LoadContext): Promise<unknown> {
@@ -213,6 +285,10 @@ class Loads {
 
   recordResult(call: Call, key: string, result: unknown, error: unknown): void {
     const [world, { setup }] = [this.#world, this.view];
+    const outcome = outcomeOf(call, key);
+    if (outcome !== undefined)
+      assert.equal(outcome === 'error', error !== undefined, `the outcome is ${outcome}`);
+    this.#recordMark(call, key);
     if (error instanceof ClientError && error.code === 'LOAD_FAILED') {
       assert.ok(world.failedKeys.has(key), `no loader has failed with an error to share: ${error.message}`);
       return;
@@ -227,13 +303,39 @@ class Loads {
       own.operation.orderedAt = call.end;
       return;
     }
-    const mayBeStale = setup.staleWhileRevalidate || setup.staleIfError;
+    assert.ok(
+      outcome !== 'load' || value === undefined,
+      `another call loaded ${value}, but the outcome is a load`,
+    );
+    assert.ok(!this.#isForced || (outcome !== 'near' && outcome !== 'stale'), `a forced call was ${outcome}`);
+    assert.ok(!this.view.rejectsIntegers || typeof value !== 'number', `the schema does not accept ${value}`);
+    const mayBeStale = !this.#isForced && (setup.staleWhileRevalidate || setup.staleIfError);
     const step = model.reads(({ entry, loads }) => {
       const stored = served(entry, mayBeStale);
       return (
         (stored !== undefined && visible(stored) === value) || loads.some((load) => visible(load) === value)
       );
     });
-    world.record(key, readOperation(world, this.view, call, `getOrLoad returned ${value}`, step));
+    const read = readOperation(world, this.view, call, `getOrLoad returned ${value} (${outcome})`, step);
+    // The later start orders the read of a forced call after its own mark.
+    world.record(key, this.#isForced ? { ...read, mayLag: false, start: call.start + 0.5 } : read);
+  }
+
+  /** A forced call marks the key as stale. So does a call that finds a value which its schema rejects. */
+  #recordMark(call: Call, key: string): void {
+    const world = this.#world;
+    const marks = model.either(
+      model.invalidates('expire'),
+      ...(world.wasFull ? [model.invalidates('delete')] : []),
+    );
+    const mayMark = model.either(marks, model.unchanged);
+    if (this.#isForced && !call.isTroubled)
+      world.record(key, { ...call, orderedAt: call.start, text: 'forceFresh marks the key', step: marks });
+    else if (this.#isForced)
+      world.record(key, { ...call, text: 'forceFresh may mark the key', step: mayMark });
+    if (!this.view.rejectsIntegers) return;
+    const step: model.Step = (state) =>
+      typeof state.entry?.value === 'number' || world.isContended(call, key) ? mayMark(state) : [state];
+    world.record(key, { ...call, isFollowUp: true, text: 'may mark a rejected value', step });
   }
 }

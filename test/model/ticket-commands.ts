@@ -5,7 +5,14 @@ import fc from 'fast-check';
 import { command, keyIn, optionsOf } from './command-base.js';
 import * as model from './key-model.js';
 import { key, storing } from './options.js';
-import { readOperation, served, visible } from './read-commands.js';
+import {
+  assertOutcomeForEach,
+  describes,
+  gotten,
+  outcomeOf,
+  readOperation,
+  visible,
+} from './read-commands.js';
 
 const shape = {
   key,
@@ -19,17 +26,20 @@ export const getOrTicket = command('getOrTicket', shape, async (world, drawn) =>
   const { key, storing, waitMs, delayMs, use } = drawn;
   const view = world.view(drawn.cache, drawn.depth, [key]);
   world.ticketKeys.add(key);
-  const asked = await world.call(view, [key], () =>
-    view.cache.getOrTicket(keyIn(view, key), { wait: waitMs }),
+  const asked = await world.call(view, [key], ({ onOutcome }) =>
+    view.cache.getOrTicket(keyIn(view, key), { wait: waitMs, onOutcome }),
   );
   assert.ifError(asked.error);
   const { call, result } = asked;
   const ticket = result?.ticket;
+  assertOutcomeForEach(call, [key]);
+  const outcome = outcomeOf(call, key);
+  assert.equal(outcome === 'miss' || outcome === 'bypass', ticket !== undefined, `the outcome is ${outcome}`);
   if (ticket === undefined) {
     const value = world.received(result?.value);
     const step = model.reads(({ entry }) => {
-      const stored = served(entry, view.setup.staleWhileRevalidate);
-      return stored !== undefined && visible(stored) === value;
+      const stored = gotten(view, entry);
+      return stored !== undefined && visible(stored) === value && describes(outcome, stored);
     });
     world.record(key, readOperation(world, view, call, `getOrTicket returned ${value}`, step));
     return;

@@ -1,6 +1,15 @@
 /** The two caches of one sequence of commands, and the record of what they did. */
 import assert from 'node:assert/strict';
-import { type Cache, type CacheEvents, type CacheOptions, ClientError, createCache } from '#layers/client';
+import { z } from 'zod';
+import {
+  type Cache,
+  type CacheEvents,
+  type CacheOptions,
+  ClientError,
+  createCache,
+  type Outcome,
+  type TracedRead,
+} from '#layers/client';
 import { eventually, succeeds } from '../harness/eventually.js';
 import { type ModelEngine, OVERSIZED_BYTES } from './engines.js';
 import { checkHistory, type Operation } from './history.js';
@@ -15,6 +24,8 @@ const HOUR = '1h';
 const LONG_PAUSE_MS = 900;
 const PADDING = 'x'.repeat(OVERSIZED_BYTES);
 
+const anyValue = z.union([z.number(), z.object({ id: z.number() })]);
+
 /** One call of a method. */
 export interface Call {
   readonly cache: number;
@@ -27,6 +38,9 @@ export interface Call {
   isTroubledLater: boolean;
   /** The keys that it may change. */
   readonly changes: readonly string[];
+  /** The outcomes that `onOutcome` has received, by the key as the whole cache names it. */
+  readonly outcomes: Map<string, Outcome[]>;
+  readonly onOutcome: (outcome: Outcome, key: string) => void;
 }
 
 /** A cache or one of its parts. */
@@ -37,6 +51,8 @@ export interface View {
   /** The tags that the cache and its parts add to each value. */
   readonly tags: readonly string[];
   readonly setup: Setup['caches'][number];
+  /** Whether the view has a schema that rejects integers. */
+  readonly rejectsIntegers?: boolean;
 }
 
 export class World {
@@ -123,10 +139,10 @@ export class World {
     let view: View = { index, cache: this.caches[index], part: '', tags: setup.tags[0], setup };
     for (let at = 1; at <= depth && keys.every((key) => key.startsWith(PARTS[at])); at++) {
       const tags = setup.tags[at];
-      const cache = view.cache.part(
-        PARTS[at].slice(view.part.length),
-        tags.length > 0 ? { tags } : undefined,
-      );
+      const cache = view.cache.part<unknown>(PARTS[at].slice(view.part.length), {
+        ...(tags.length > 0 && { tags }),
+        ...(setup.hasTypedParts && at === 1 && { name: 'typed', schema: anyValue }),
+      });
       view = { ...view, cache, part: PARTS[at], tags: [...view.tags, ...tags] };
     }
     return view;
@@ -143,7 +159,7 @@ export class World {
 
   /** Makes a call, and notes when it began and ended. Its error is returned, not thrown. */
   async call<T>(
-    { index, cache }: View,
+    { index, cache, part }: View,
     changes: readonly string[],
     run: (call: Call) => Promise<T>,
   ): Promise<{ call: Call; result?: T; error?: unknown }> {
@@ -158,6 +174,9 @@ export class World {
       isTroubled,
       isTroubledLater: isTroubled,
       changes,
+      outcomes: new Map(),
+      onOutcome: (outcome, key) =>
+        call.outcomes.set(part + key, [...(call.outcomes.get(part + key) ?? []), outcome]),
     };
     this.#calls.push(call);
     const outcome = await run(call).then(
@@ -220,6 +239,14 @@ export class World {
     assert.deepEqual(seenBy, [], `a read returned ${JSON.stringify(real).slice(0, 100)}`);
     if (!Object.isFrozen(seenBy)) (seenBy as string[]).push('an earlier reader');
     return `#${id as number}`;
+  }
+
+  /** Notes a problem unless a traced read has counted one outcome for each of its keys. */
+  checkTrace({ operation, keys, outcomes }: TracedRead): void {
+    if (Object.values(outcomes).reduce((sum, count) => sum + count) !== keys.length)
+      this.#problems.push(
+        new Error(`${operation} of ${keys.length} keys was traced as ${JSON.stringify(outcomes)}`),
+      );
   }
 
   /** Lets a command continue while later ones run. */
@@ -294,6 +321,7 @@ export class World {
 /** These failures are caused by the call itself, and the commands check them. */
 function isExpected({ operation, error }: CacheEvents['cacheError']): boolean {
   if (!(error instanceof ClientError)) return false;
+  if (error.code === 'VALUE') return operation === 'read' && error.message.includes('the schema rejects it');
   return error.code === 'TOO_LARGE' || (operation === 'increment' && isNotAnInteger(error));
 }
 

@@ -94,13 +94,16 @@ test('a loader that reads one of its own keys fails with LOAD_CYCLE, but it may 
   assert.deepEqual(await read(world, nested), ['X,Y', 'X,Y']);
 });
 
-test('a loader result that is not a Map or object with string keys is rejected with a helpful error', async () => {
+test('a loader result that is not a Map or object with valid keys is rejected with a helpful error', async () => {
   const world = new CacheWorld();
   const cache = world.cache({ errorTtl: 0 });
   const wrong: readonly [unknown, RegExp][] = [
     [['A', 'B'], /returned an array\. Return a Map or an object that maps keys such as "7" to their values/],
     [undefined, /returned undefined\. Return a Map/],
-    [new Map([[7, 'A']]), /returned a Map whose keys are not strings, such as 7\. /],
+    [
+      new Map([[{ id: 7 }, 'A']]),
+      /returned a Map whose keys are neither strings nor integers, such as \{"id":7\}\. /,
+    ],
   ];
   for (const [result, message] of wrong) {
     const error = await failure(

@@ -21,7 +21,7 @@ const MAX_NAMED = 3;
  */
 export class KeysFailed extends ClientError {
   override readonly name = 'KeysFailed';
-  /** Maps each failed key to its error. */
+  /** Maps each failed key to its error. A key that you passed as a number appears as a string. */
   readonly errors: ReadonlyMap<string, unknown>;
   /**
    * For `getOrLoadMany`, this array holds the values in the order of the keys, with `undefined` for each key that

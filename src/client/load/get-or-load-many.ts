@@ -5,8 +5,9 @@
  */
 
 import { KeysFailed } from '../batch/keys-failed.js';
-import { escapeName, unescapedNameOf } from '../key-names.js';
+import { checkedNameOf, keyAsString } from '../key-names.js';
 import type { NearValues } from '../near/near-values.js';
+import type { Outcome } from '../outcomes.js';
 import type { GetOrLoad } from './get-or-load.js';
 import type { Caller, LoadRequest } from './load-request.js';
 import type { Load } from './single-flight.pure.js';
@@ -28,35 +29,37 @@ export async function getOrLoadMany(
   keys: readonly string[],
   request: LoadRequest,
 ): Promise<unknown[]> {
-  const outcome = new Outcome(keys);
+  const results = new Results(keys);
   const callers: KeyCaller[] = [];
   for (let at = 0; at < keys.length; at++) {
     try {
-      const name = unescapedNameOf(prefix, keys[at]);
-      const hit = near?.get(name, 'getOrLoad');
-      if (hit === undefined) callers.push(new KeyCaller(escapeName(name), request, outcome, at));
+      const key = keyAsString(keys[at]);
+      const name = prefix + key;
+      const hit = request.isForced ? undefined : near?.get(name, 'getOrLoad', request.options.schema);
+      if (hit === undefined) callers.push(new KeyCaller(checkedNameOf(name, key), request, results, at));
       else {
-        outcome.values[at] = hit;
+        results.values[at] = hit;
         if (near?.isRefreshDue) reader.refreshNear(name, request);
+        request.report?.('near', key);
       }
     } catch (error) {
-      outcome.errors.set(keys[at], error);
+      results.errors.set(keys[at], error);
     }
   }
   const { signal } = request;
   for (let at = 0; at < callers.length; at += KEYS_AT_ONCE) {
     if (signal?.aborted) throw signal.reason;
     const chunk = callers.slice(at, at + KEYS_AT_ONCE);
-    await outcome.wait(chunk.length, () => reader.readMany(chunk));
+    await results.wait(chunk.length, () => reader.readMany(chunk));
   }
   // The near cache returns its values as promises.
-  const values = near === undefined ? outcome.values : await Promise.all(outcome.values);
-  if (outcome.errors.size === 0) return values;
+  const values = near === undefined ? results.values : await Promise.all(results.values);
+  if (results.errors.size === 0) return values;
   if (signal?.aborted) throw signal.reason;
-  throw new KeysFailed(outcome.errors, values);
+  throw new KeysFailed(results.errors, values);
 }
 
-class Outcome {
+class Results {
   readonly values: unknown[];
   readonly errors = new Map<string, unknown>();
   readonly #keys: readonly string[];
@@ -91,23 +94,24 @@ class Outcome {
 class KeyCaller implements Caller {
   load: Load<Caller> | undefined = undefined;
   isFirst = false;
+  outcome: Outcome = 'error';
   readonly name: string;
   readonly request: LoadRequest;
-  readonly #outcome: Outcome;
+  readonly #results: Results;
   readonly #at: number;
 
-  constructor(name: string, request: LoadRequest, outcome: Outcome, at: number) {
+  constructor(name: string, request: LoadRequest, results: Results, at: number) {
     this.name = name;
     this.request = request;
-    this.#outcome = outcome;
+    this.#results = results;
     this.#at = at;
   }
 
   resolve(value: unknown): void {
-    this.#outcome.resolved(this.#at, value);
+    this.#results.resolved(this.#at, value);
   }
 
   reject(error: unknown): void {
-    this.#outcome.failed(this.#at, error);
+    this.#results.failed(this.#at, error);
   }
 }

@@ -16,6 +16,8 @@
  *   failed           Return a stale value within `staleIfError` or `staleWhileRevalidate`, or reject with LOAD_FAILED.
  *   no answer        Bypass the cache: run the loader once for all callers, and do not store its result.
  *
+ * A call with `forceFresh` starts differently (force-fresh.ts), and has no grace periods.
+ *
  * A node that is partitioned from its cluster cannot store anything. If such a node has no fresh value, the read falls
  * back to a value that this process loaded within the last second (unstored-values.pure.ts).
  *
@@ -31,8 +33,10 @@ import { type Dispatcher, KeyRead } from '../key-order-dispatcher.js';
 import type { LoadPermit } from '../limit/load-permit.js';
 import type { LocalState } from '../local-state.js';
 import { OngoingWork } from '../ongoing-work.js';
+import type { Outcome } from '../outcomes.js';
 import type { Reporter } from '../reporter.js';
 import type { TimeSource } from '../time.js';
+import { fits } from '../values/schema.js';
 import {
   noteUnreadable,
   readAnswer,
@@ -40,15 +44,17 @@ import {
   type ValueCodec,
   type ValueUse,
 } from '../values/stored-value.js';
+import type { Writer } from '../write/writer.js';
 import { leaveOnAbort } from './abort-callers.js';
 import { refreshesEarly } from './early-refresh.pure.js';
+import { markStaleAndAsk } from './force-fresh.js';
 import type { LoadLease, LoadLeases } from './lease-holder.js';
 import type { Fill, LoadAndFill } from './load-and-fill.js';
 import { batchOf } from './load-batch.js';
 import type { LoadCycles } from './load-cycles.js';
-import type { Caller, LoadRequest } from './load-request.js';
+import { type Caller, type LoadRequest, whenSettled } from './load-request.js';
 import { type LoadWaiters, SLACK_MS } from './load-waiters.js';
-import { reloadUnreadable } from './reload-unreadable.js';
+import type { UnreadableValues } from './reload-unreadable.js';
 import type { Loaded } from './run-loader.js';
 import type { Load, LoadEnding, SingleFlight } from './single-flight.pure.js';
 
@@ -60,6 +66,7 @@ const endOfTick = Promise.resolve();
  * load one after another, and each reader would wait for all earlier ones.
  */
 const MAX_AWAITED_LOADS = 2;
+const NO_GRACE = { staleWhileRevalidateMs: 0, staleIfErrorMs: 0 };
 
 export interface GetOrLoadOptions {
   readonly dispatcher: Dispatcher;
@@ -68,6 +75,8 @@ export interface GetOrLoadOptions {
   readonly leases: LoadLeases;
   readonly cycles: LoadCycles;
   readonly waiters: LoadWaiters;
+  readonly unreadable: UnreadableValues;
+  readonly writer: Writer;
   readonly codec: ValueCodec;
   readonly reporter: Reporter;
   readonly time: TimeSource;
@@ -92,6 +101,8 @@ export class GetOrLoad {
   readonly #leases: LoadLeases;
   readonly #cycles: LoadCycles;
   readonly #waiters: LoadWaiters;
+  readonly #unreadable: UnreadableValues;
+  readonly #writer: Writer;
   readonly #codec: ValueCodec;
   readonly #reporter: Reporter;
   readonly #time: TimeSource;
@@ -110,6 +121,8 @@ export class GetOrLoad {
     this.#leases = options.leases;
     this.#cycles = options.cycles;
     this.#waiters = options.waiters;
+    this.#unreadable = options.unreadable;
+    this.#writer = options.writer;
     this.#codec = options.codec;
     this.#reporter = options.reporter;
     this.#time = options.time;
@@ -119,7 +132,7 @@ export class GetOrLoad {
   /** Resolves to the value of a key. If the signal of the request aborts, only this caller stops waiting. */
   read(name: string, request: LoadRequest): Promise<unknown> {
     return new Promise((resolve, reject) => {
-      const caller: Caller = { load: undefined, isFirst: false, request, resolve, reject };
+      const caller: Caller = { load: undefined, isFirst: false, outcome: 'error', request, resolve, reject };
       const load = this.#enter(name, caller);
       if (load !== undefined) this.#start(load);
     });
@@ -157,15 +170,37 @@ export class GetOrLoad {
 
   /**
    * Adds the caller to the in-flight load of the key. If the key has no such load, this method returns a new load,
-   * which still has to be started.
+   * which still has to be started. A call with `forceFresh` gets a load of its own, which is started at once.
    */
   #enter(name: string, caller: Caller): Load<Caller> | undefined {
     const flights = this.#flights;
+    const { within, signal, isForced, report } = caller.request;
+    if (isForced) this.#local.forget(name);
     const load = flights.join(name, caller) ? undefined : flights.begin(name, caller);
-    const { within, signal } = caller.request;
     if (within !== undefined) this.#cycles.addNestedRead(name, caller, within);
     if (signal !== undefined) leaveOnAbort(flights, caller, signal);
-    return load;
+    if (report !== undefined) this.#reportOutcome(name, caller);
+    if (!isForced || load === undefined) return load;
+    this.#beginForced(load);
+    return undefined;
+  }
+
+  #reportOutcome(name: string, caller: Caller): void {
+    const { part, report } = caller.request;
+    whenSettled(caller, () => report?.(caller.outcome, this.#reporter.keyOf(name).slice(part.length)));
+  }
+
+  /** This does not wait for the end of the tick, because the mark must reach the server before any later write. */
+  #beginForced(load: Load<Caller>): void {
+    const dispatcher = this.#dispatcher;
+    this.#flights.asked(load);
+    if (dispatcher.isBypassed(load.key)) {
+      void this.#bypassCache(load, 'unfenced');
+      return;
+    }
+    this.#writer.sendDelayed(load.key);
+    const ask = (): Promise<Answer> => this.#askForLease(load.key, 'early');
+    this.#askAndFollow(load, false, () => markStaleAndAsk(load.key, { ask, dispatcher, local: this.#local }));
   }
 
   /** Begins the load at the end of the tick, so that all calls in this tick can join it before the server is asked. */
@@ -193,9 +228,9 @@ export class GetOrLoad {
     this.#leaseRequests--;
     if (answer.status === 'hit') {
       try {
-        const stored = readAnswer(this.#codec, answer);
-        if (stored === undefined) this.#track(load, this.#reloadUnreadable(load, answer));
-        else this.#serveHit(load, answer, stored, sentMs);
+        const stored = readAnswer(this.#codec, answer, load.request.options.schema);
+        if (stored === undefined) this.#reloadUnreadable(load, answer);
+        else this.#serveHit(load, answer, stored, sentMs, 'hit');
       } catch (error) {
         this.#failUnexpectedly(load, error);
       }
@@ -219,26 +254,30 @@ export class GetOrLoad {
    * method waits and then reads the key again.
    */
   async #followAnswer(load: Load<Caller>, first: Answer, start: ReadStart): Promise<void> {
-    const { staleWhileRevalidateMs, staleIfErrorMs, softTimeoutMs, waitTimeoutMs } = load.request.options;
+    const { softTimeoutMs, waitTimeoutMs, schema } = load.request.options;
+    const { staleWhileRevalidateMs, staleIfErrorMs } = gracePeriodsOf(load);
     let { sequence, wasUnreadable } = start;
     let sentMs = start.startMs;
     let awaitedLoads = 0;
+    let outcome: 'hit' | 'wait' = 'hit';
     for (let answer = first; ; ) {
       if (answer.status === 'hit') {
-        const stored = readAnswer(this.#codec, answer);
-        if (stored !== undefined) this.#serveHit(load, answer, stored, sentMs);
+        // A replica may still have the value that `forceFresh` has marked as stale.
+        if (load.request.isForced && answer.staleMs !== undefined) return this.#bypassCache(load, 'unfilled');
+        const stored = readAnswer(this.#codec, answer, schema);
+        if (stored !== undefined) this.#serveHit(load, answer, stored, sentMs, outcome);
         // If decoding fails a second time, bypass the cache. Other processes are probably still storing values in a
         // format that this process cannot decode.
         else if (wasUnreadable) void this.#bypassCache(load, 'unfilled');
-        else this.#track(load, this.#reloadUnreadable(load, answer));
+        else this.#reloadUnreadable(load, answer);
         return;
       }
-      const unstored = this.#loads.findUnstored(load.key, answer);
+      const unstored = this.#loads.findUnstored(load.key, answer, schema);
       if (unstored !== undefined) return this.#serveUnstored(load, unstored);
-      const stale = answer.isThere ? readAnswer(this.#codec, answer) : undefined;
+      const stale = answer.isThere ? readAnswer(this.#codec, answer, schema) : undefined;
       if (answer.isThere && stale === undefined && !wasUnreadable) {
         wasUnreadable = true;
-        noteUnreadable(this.#codec, this.#reporter.keyOf(load.key), answer);
+        noteUnreadable(this.#codec, load.key, answer, schema);
       }
       if (answer.status === 'failed') return this.#serveSharedError(load, answer, stale);
       const mayServeNow = stale !== undefined && answer.ms < staleWhileRevalidateMs;
@@ -257,6 +296,7 @@ export class GetOrLoad {
         return mayFallBack ? this.#serveStale(load, stale) : this.#bypassCache(load, 'unfilled');
       }
       this.#reporter.counts.waits++;
+      outcome = 'wait';
       load.isLoading = true;
       for (const caller of [...load.callers]) this.#cycles.rejectIfInCycle(caller);
       const sleepMs = Math.min(leftMs, answer.leaseMs + SLACK_MS);
@@ -279,10 +319,10 @@ export class GetOrLoad {
     answer: LoadAnswer | RefreshAnswer,
     stale: Stored | undefined,
   ): Promise<void> {
-    const { softTimeoutMs, staleIfErrorMs } = load.request.options;
+    const { options, isForced } = load.request;
     this.#reporter.counts.misses++;
-    const lease = this.#leases.accept(load.key, answer);
-    const mayServeStale = stale !== undefined && answer.ms < staleIfErrorMs;
+    const lease = this.#leases.accept(load.key, answer, isForced ? EARLY_LEASE_MS : undefined);
+    const mayServeStale = stale !== undefined && answer.ms < gracePeriodsOf(load).staleIfErrorMs;
     // Callers that join before the loader starts may share the loader's result. However, they must not receive the
     // stale value. The key may have been deleted between the server's reply and their arrival.
     const isForAllSoFar = lease === undefined && !mayServeStale;
@@ -291,7 +331,7 @@ export class GetOrLoad {
       if (isForAllSoFar) this.#flights.loading(load);
     };
     const work = this.#loads.run(load, { mode: 'foreground', answer, stale, onStart });
-    if (mayServeStale && (await takesLongerThan(work, softTimeoutMs, this.#time))) {
+    if (mayServeStale && (await takesLongerThan(work, options.softTimeoutMs, this.#time))) {
       this.#serveStale(load, stale);
       return this.#loads.finishInBackground(load, lease, work, answer);
     }
@@ -304,7 +344,7 @@ export class GetOrLoad {
       else this.#fail(load, ending, error);
       return;
     }
-    if (lease === undefined) this.#settleWithoutFill(load, loaded, 'unfilled');
+    if (lease === undefined) this.#settleWithoutFill(load, loaded, 'unfilled', 'load');
     else await this.#fill(load, lease, loaded, answer);
   }
 
@@ -327,19 +367,22 @@ export class GetOrLoad {
       return;
     }
     const { stored, accepted } = fill;
-    const resolveFirstCallers = (): void => resolveEach(this.#flights.takeFirst(load), stored, 'shared');
+    const resolveFirstCallers = (): void => {
+      holdBackMisfits(load, 'refused', stored);
+      resolveEach(load, this.#flights.takeFirst(load), stored, 'load', 'shared');
+    };
     // The fill must be written to the socket before the callers get their value, because the process may exit or be
     // frozen right after that.
     if (this.#time.endOfEvent === undefined) resolveFirstCallers();
     else this.#time.endOfEvent(resolveFirstCallers);
-    this.#settle(load, (await accepted) ? 'accepted' : 'refused', stored);
+    this.#settle(load, (await accepted) ? 'accepted' : 'refused', stored, 'load');
   }
 
-  #serveHit(load: Load<Caller>, hit: HitAnswer, stored: Stored, sentMs: number): void {
+  #serveHit(load: Load<Caller>, hit: HitAnswer, stored: Stored, sentMs: number, outcome: Outcome): void {
     const { options } = load.request;
     this.#reporter.counts.hits++;
     this.#local.offerHit(load.key, stored, hit, sentMs, options);
-    this.#settle(load, 'hit', stored, 'exclusive');
+    this.#settle(load, 'hit', stored, outcome, 'exclusive');
     // Skip the early refresh if the hit came from a partitioned primary, which could not store the new value. A value
     // from a replica can still be refreshed, because the refresh is sent to the primary.
     const isCutOff = hit.staleMs !== undefined && hit.node === this.#dispatcher.engine.nodeOf(load.key);
@@ -349,16 +392,16 @@ export class GetOrLoad {
 
   #serveStale(load: Load<Caller>, stale: Stored): void {
     this.#reporter.counts.staleHits++;
-    this.#settle(load, 'hit', stale);
+    this.#settle(load, 'hit', stale, 'stale');
   }
 
   #serveUnstored(load: Load<Caller>, unstored: Stored): void {
     this.#reporter.counts.keptHits++;
-    this.#settle(load, 'hit', unstored);
+    this.#settle(load, 'hit', unstored, 'hit');
   }
 
   #serveSharedError(load: Load<Caller>, answer: FailedAnswer, stale: Stored | undefined): void {
-    const { staleIfErrorMs, staleWhileRevalidateMs } = load.request.options;
+    const { staleIfErrorMs, staleWhileRevalidateMs } = gracePeriodsOf(load);
     if (stale !== undefined && answer.ms < Math.max(staleIfErrorMs, staleWhileRevalidateMs)) {
       this.#serveStale(load, stale);
       return;
@@ -395,22 +438,36 @@ export class GetOrLoad {
     await refreshed;
   }
 
-  async #reloadUnreadable(load: Load<Caller>, unreadable: HitAnswer): Promise<void> {
-    noteUnreadable(this.#codec, this.#reporter.keyOf(load.key), unreadable);
-    const start = { sequence: this.#waiters.sequence, startMs: this.#time.now(), wasUnreadable: true };
-    let answer: Answer;
-    try {
-      answer = await reloadUnreadable(load.key, {
-        ask: (mode) => this.#askForLease(load.key, mode),
-        dispatcher: this.#dispatcher,
-        waiters: this.#waiters,
-        codec: this.#codec,
-        time: this.#time,
-      });
-    } catch (error) {
-      return this.#bypassAfterError(load, error);
-    }
-    return this.#followAnswer(load, answer, start);
+  #reloadUnreadable(load: Load<Caller>, unreadable: HitAnswer): void {
+    const { schema, waitTimeoutMs: maxPauseMs } = load.request.options;
+    const ask = (mode: ReadMode): Promise<Answer> => this.#askForLease(load.key, mode);
+    this.#askAndFollow(load, true, (onWait) =>
+      this.#unreadable.reload(load.key, unreadable, { ask, schema, maxPauseMs, onWait }),
+    );
+  }
+
+  /**
+   * Follows an answer that takes several requests to obtain. The loader of a batch waits for that answer, so that it
+   * receives all keys together. `ask` must call `onWait` before it waits for another process, or two batches could block
+   * each other.
+   */
+  #askAndFollow(
+    load: Load<Caller>,
+    wasUnreadable: boolean,
+    ask: (onWait: (() => void) | undefined) => Promise<Answer>,
+  ): void {
+    const start = { sequence: this.#waiters.sequence, startMs: this.#time.now(), wasUnreadable };
+    const readFinished = batchOf(load.request)?.longReadSent();
+    const follow = async (): Promise<void> => {
+      try {
+        return this.#followAnswer(load, await ask(readFinished), start);
+      } catch (error) {
+        return this.#bypassAfterError(load, error);
+      } finally {
+        readFinished?.();
+      }
+    };
+    this.#track(load, follow());
   }
 
   /** Sends a read that requests a load lease. `close` waits for the reply in order to release that lease. */
@@ -447,7 +504,7 @@ export class GetOrLoad {
     }
     if (load.size === 0) {
       // No caller is waiting, so a value that cannot be stored would be of no use.
-      this.#settle(load, ending, undefined);
+      this.#settle(load, ending, undefined, 'bypass');
       return;
     }
     const onStart = (permit: LoadPermit): void => {
@@ -466,10 +523,10 @@ export class GetOrLoad {
       this.#fail(load, this.#loads.handleFailure(load, undefined, error, 'foreground'), error);
       return;
     }
-    this.#settleWithoutFill(load, loaded, ending);
+    this.#settleWithoutFill(load, loaded, ending, 'bypass');
   }
 
-  #settleWithoutFill(load: Load<Caller>, loaded: Loaded, ending: LoadEnding): void {
+  #settleWithoutFill(load: Load<Caller>, loaded: Loaded, ending: LoadEnding, outcome: Outcome): void {
     let stored: Stored | undefined;
     try {
       stored = this.#loads.encodeUnstored(load, loaded);
@@ -477,7 +534,7 @@ export class GetOrLoad {
       this.#fail(load, 'failed', error);
       return;
     }
-    this.#settle(load, ending, stored);
+    this.#settle(load, ending, stored, outcome);
   }
 
   /** Finishes a load with a value. `stored` is undefined if the loader found nothing. */
@@ -485,10 +542,11 @@ export class GetOrLoad {
     load: Load<Caller>,
     ending: LoadEnding,
     stored: Stored | undefined,
+    outcome: Outcome,
     use: ValueUse = 'shared',
   ): void {
-    const { callers, next } = this.#flights.settle(load, ending);
-    resolveEach(callers, stored, use);
+    const { callers, next } = this.#flights.settle(load, holdBackMisfits(load, ending, stored));
+    resolveEach(load, callers, stored, outcome, use);
     if (next !== undefined) this.#startAgain(next);
   }
 
@@ -545,15 +603,45 @@ class FirstRead extends KeyRead<void> {
   }
 }
 
+function gracePeriodsOf({ request }: Load<Caller>): typeof NO_GRACE {
+  return request.isForced ? NO_GRACE : request.options;
+}
+
+/**
+ * Callers from parts with different schemas can share a load, but only the schema of the first one has checked the value.
+ * A caller whose own schema rejects the value is turned into a later caller, so that it reads again.
+ *
+ * @returns The ending to settle the load with. An accepted fill would give the value to all callers.
+ */
+function holdBackMisfits(load: Load<Caller>, ending: LoadEnding, stored: Stored | undefined): LoadEnding {
+  const checked = load.request.options.schema;
+  let hasMisfits = false;
+  for (const caller of load.callers) {
+    const { schema } = caller.request.options;
+    const isMisfit = schema !== checked && !fits(schema, stored?.value);
+    if (isMisfit || ending === 'accepted') caller.isFirst = !isMisfit;
+    hasMisfits ||= isMisfit;
+  }
+  return hasMisfits && ending === 'accepted' ? 'refused' : ending;
+}
+
 /**
  * Resolves each caller with the value. If `use` is 'exclusive', the last caller receives the original value instead of
  * a clone.
  */
-function resolveEach(callers: readonly Caller[], stored: Stored | undefined, use: ValueUse): void {
+function resolveEach(
+  load: Load<Caller>,
+  callers: readonly Caller[],
+  stored: Stored | undefined,
+  outcome: Outcome,
+  use: ValueUse,
+): void {
   let left = callers.length;
   for (const caller of callers) {
     try {
-      caller.resolve(stored?.forReader(--left === 0 ? use : 'shared'));
+      const value = stored?.forReader(--left === 0 ? use : 'shared');
+      caller.outcome = outcome === 'load' && caller.request !== load.request ? 'wait' : outcome;
+      caller.resolve(value);
     } catch (error) {
       caller.reject(error);
     }

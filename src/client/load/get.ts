@@ -8,6 +8,7 @@ import type { Answer } from '../drivers/answer.js';
 import { checkKey } from '../key-names.js';
 import { type Dispatcher, KeyRead } from '../key-order-dispatcher.js';
 import type { LocalState } from '../local-state.js';
+import type { OutcomeListener } from '../outcomes.js';
 import type { Reporter } from '../reporter.js';
 import { noteUnreadable, readAnswer, type ValueCodec } from '../values/stored-value.js';
 
@@ -26,11 +27,22 @@ export class Get {
     this.#options = options;
   }
 
-  /** Resolves to the value of a key, or to undefined if the key has no value or the server does not reply. */
-  read(name: string, options: ResolvedLoadOptions): Promise<unknown> {
+  /**
+   * Resolves to the value of a key, or to undefined if the key has no value or the server does not reply.
+   *
+   * @param key The key that is passed to `report`.
+   */
+  read(
+    name: string,
+    options: ResolvedLoadOptions,
+    report: OutcomeListener | undefined,
+    key: string,
+  ): Promise<unknown> {
     const { dispatcher } = this.#options;
-    if (dispatcher.isBypassed(name)) return Promise.resolve(undefined);
-    return dispatcher.read(new StoredRead(this.#options, name, options));
+    if (!dispatcher.isBypassed(name))
+      return dispatcher.read(new StoredRead(this.#options, name, options, report, key));
+    report?.('bypass', key);
+    return Promise.resolve(undefined);
   }
 
   /**
@@ -70,37 +82,48 @@ class StoredRead extends KeyRead<unknown> {
   readonly #cache: GetOptions;
   readonly #options: ResolvedLoadOptions;
   readonly #sentMs: number;
+  readonly #report: OutcomeListener | undefined;
+  readonly #key: string;
 
-  constructor(cache: GetOptions, name: string, options: ResolvedLoadOptions) {
+  constructor(
+    cache: GetOptions,
+    name: string,
+    options: ResolvedLoadOptions,
+    report: OutcomeListener | undefined,
+    key: string,
+  ) {
     super(cache.dispatcher, name, 'look');
     this.#cache = cache;
     this.#options = options;
     this.#sentMs = cache.local.near?.askedAt(name) ?? 0;
+    this.#report = report;
+    this.#key = key;
   }
 
   onAnswer(answer: Answer): unknown {
     const { codec, local, reporter } = this.#cache;
     const { counts } = reporter;
+    const { schema, staleWhileRevalidateMs } = this.#options;
     const isHit = answer.status === 'hit';
-    if (!isHit && !(answer.isThere && answer.ms < this.#options.staleWhileRevalidateMs)) {
-      counts.misses++;
-      return undefined;
-    }
-    const stored = readAnswer(codec, answer);
+    const mayServe = isHit || (answer.isThere && answer.ms < staleWhileRevalidateMs);
+    const stored = mayServe ? readAnswer(codec, answer, schema) : undefined;
     if (stored === undefined) {
       counts.misses++;
-      noteUnreadable(codec, reporter.keyOf(this.name), answer);
+      if (mayServe) noteUnreadable(codec, this.name, answer, schema);
+      this.#report?.('miss', this.#key);
       return undefined;
     }
     if (isHit) {
       counts.hits++;
       local.offerHit(this.name, stored, answer, this.#sentMs, this.#options);
     } else counts.staleHits++;
+    this.#report?.(isHit ? 'hit' : 'stale', this.#key);
     return stored.forReader('exclusive');
   }
 
   onNoAnswer(error: unknown): undefined {
     this.#cache.reporter.readError(this.name, error);
+    this.#report?.('bypass', this.#key);
     return undefined;
   }
 }

@@ -39,11 +39,11 @@ export class LoadLeases {
   /**
    * Accepts the load lease in the server's answer, and starts renewing it.
    *
-   * @param leaseMs How long the load lease lasts until its first renewal.
+   * @param leaseMs How long the load lease lasts until its first renewal, if that is less than the `lease` option.
    * @returns Undefined if the answer grants no load lease. The loaded value cannot be stored in that case.
    */
   accept(name: string, answer: Answer, leaseMs = this.#options.leaseMs): LoadLease | undefined {
-    const lease = this.#leaseIn(name, answer, leaseMs);
+    const lease = this.#leaseIn(name, answer, Math.min(leaseMs, this.#options.leaseMs));
     if (lease !== undefined) this.#held.add(lease);
     return lease;
   }

@@ -6,6 +6,7 @@
  *   a value, or ctx.notFound()    The result is sent as a fill. If accepted, it may also enter the near cache.
  *   undefined, or a ttl of 0      The stale entry, if there is one, is deleted, and the lease is released.
  *   an error                      The lease is released, and the error may be shared (shared-errors.ts).
+ *   a value that fails the schema This counts as an error, so `errorTtl` keeps each read from loading it again.
  *   LoadShed from the group       The lease is released, because another process may have room to load.
  *   a value that fails to encode  The lease is released.
  */
@@ -21,7 +22,15 @@ import type { SharedValue } from '../near/near-values.js';
 import type { Reporter } from '../reporter.js';
 import type { EngineSource } from '../routing/engine-source.js';
 import type { TimeSource } from '../time.js';
-import { encodeLoaded, readAnswer, type Stored, storedAs, type ValueCodec } from '../values/stored-value.js';
+import { fits, type Schema } from '../values/schema.js';
+import {
+  checkSchema,
+  encodeLoaded,
+  readAnswer,
+  type Stored,
+  storedAs,
+  type ValueCodec,
+} from '../values/stored-value.js';
 import { jitteredTtl } from './jitter.pure.js';
 import type { LoadLease, LoadLeases } from './lease-holder.js';
 import { LoadBatch } from './load-batch.js';
@@ -118,6 +127,7 @@ export class LoadAndFill {
     const loaded = await runLoader(key, request, loader, permit, staleValue, time, mode).finally(() =>
       this.#cycles.loaderFinished(name, permit),
     );
+    checkSchema(this.#codec, key, loaded.value, request.options.schema);
     if (loaded.problem !== undefined) reporter.cacheError('fill', key, loaded.problem);
     if (reporter.events.isListened('load')) reporter.events.emit('load', { key, loadMs: loaded.loadMs });
     return since === undefined ? loaded : { ...loaded, since };
@@ -164,10 +174,10 @@ export class LoadAndFill {
       return false;
     }
     const { freshMs, loadMs } = payload;
-    const refreshes = request.options.earlyRefresh;
+    const { earlyRefresh: refreshes, schema } = request.options;
     // If the key has moved since `node` granted the load lease, it is unclear which node will report its changes.
     if (node === this.#source.engine.nodeOf(name) && this.#local.mayFillEnterNear(name, payload))
-      near?.enter(name, shared, { node, sentMs, freshMs, loadMs, refreshes }, ticket);
+      near?.enter(name, shared, { node, sentMs, freshMs, loadMs, refreshes, schema }, ticket);
     return true;
   }
 
@@ -224,7 +234,7 @@ export class LoadAndFill {
    * @param leaseMs The initial duration of the load lease, if it differs from the `lease` option.
    */
   async loadInBackground(load: LoadTarget, answer: Answer, leaseMs?: number): Promise<void> {
-    const stale = answer.isThere ? readAnswer(this.#codec, answer) : undefined;
+    const stale = answer.isThere ? readAnswer(this.#codec, answer, load.request.options.schema) : undefined;
     const lease = this.#leases.accept(load.key, answer, leaseMs);
     if (lease === undefined) return;
     await this.finishInBackground(load, lease, this.run(load, { mode: 'background', answer, stale }), answer);
@@ -262,13 +272,14 @@ export class LoadAndFill {
    * If the answer comes from a node that cannot store values, this method looks for a value that this process has just
    * loaded. If it finds one, it releases the load lease in the answer.
    */
-  findUnstored(name: string, answer: Answer): Stored | undefined {
+  findUnstored(name: string, answer: Answer, schema: Schema | undefined): Stored | undefined {
     const { staleMs } = answer;
     const payload =
       staleMs === undefined ? undefined : this.#local.unstored.get(name, staleMs, this.#time.now());
-    if (payload === undefined) return undefined;
+    const stored = payload && storedAs(this.#codec, payload);
+    if (stored === undefined || !fits(schema, stored.value)) return undefined;
     void this.#leases.accept(name, answer)?.release();
-    return storedAs(this.#codec, payload);
+    return stored;
   }
 
   #rememberUnstored(name: string, { since, ttlMs }: Loaded, payload: Payload): void {

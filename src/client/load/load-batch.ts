@@ -19,6 +19,7 @@ import type { Duration } from '../../base/index.js';
 import { asMap, type ByKey } from '../batch/by-key.js';
 import { shown } from '../call-options.js';
 import { ClientError } from '../errors.js';
+import { batchKeyOf, type Key } from '../key-names.js';
 import type { LoadPermit } from '../limit/load-permit.js';
 import type { LoaderGroup, LoadOrigin } from '../limit/loader-group.js';
 import { warnOnce } from '../warnings.js';
@@ -50,7 +51,7 @@ export interface LoadManyContext<T = unknown> extends Omit<LoadContext<T>, 'key'
    * @returns The context of that key.
    * @throws {ClientError} `ARGUMENT` if the loader was not asked for this key.
    */
-  for(key: string): LoadContext<T>;
+  for(key: string | number): LoadContext<T>;
 }
 
 /**
@@ -58,7 +59,8 @@ export interface LoadManyContext<T = unknown> extends Omit<LoadContext<T>, 'key'
  *
  * @typeParam T The type of the values.
  * @typeParam S The type of the stale values. It is a separate parameter so that `T` is inferred from the result alone.
- * @param keys The keys to load, without the prefix of the cache. There are at most 1,000 per call.
+ * @typeParam K The type of the keys.
+ * @param keys The keys to load, as strings or numbers just as you passed them. There are at most 1,000 per call.
  * @param context Lets the loader set the lifetime and the tags of the values.
  * @returns A `Map` or an object that maps keys to values, in any order. A key that is missing from the result counts as
  *   not found. If the value of a key is an `Error`, only that key fails.
@@ -68,15 +70,21 @@ export interface LoadManyContext<T = unknown> extends Omit<LoadContext<T>, 'key'
  *   return new Map(rows.map((row) => [String(row.id), row]));
  * };
  */
-export type LoaderOfMany<T, S = T> = (
-  keys: readonly string[],
+export type LoaderOfMany<T, S = T, K extends string | number = string> = (
+  keys: readonly K[],
   context: LoadManyContext<S>,
-) => ByKey<T | Error | undefined> | undefined | Promise<ByKey<T | Error | undefined> | undefined>;
+) =>
+  | ByKey<T | Error | undefined, K | string>
+  | undefined
+  | Promise<ByKey<T | Error | undefined, K | string> | undefined>;
+
+/** The loader of a batch, which takes all keys as strings. Its result has not been validated. */
+type BatchLoader = (keys: readonly string[], context: LoadManyContext) => unknown;
 
 const endOfTick = Promise.resolve();
 
 export class LoadBatch {
-  readonly #loader: LoaderOfMany<unknown>;
+  readonly #loader: BatchLoader;
   /** The number of reads that are still waiting for the server's reply. */
   #reads = 0;
   /** The number of early-refresh requests that are still waiting for the server's reply. */
@@ -84,8 +92,11 @@ export class LoadBatch {
   #foreground: LoaderCall[] = [];
   #background: LoaderCall[] = [];
 
-  constructor(loader: LoaderOfMany<unknown>) {
-    this.#loader = loader;
+  /** @param keys The keys of the call. Those that are numbers reach the loader as numbers. */
+  constructor(loader: LoaderOfMany<unknown, unknown, Key>, keys: readonly Key[]) {
+    const numbers = new Set(keys.filter((key) => typeof key === 'number').map(String));
+    const asPassed = (key: string): Key => (numbers.has(key) ? Number(key) : key);
+    this.#loader = numbers.size === 0 ? loader : (missing, context) => loader(missing.map(asPassed), context);
   }
 
   readSent(): void {
@@ -96,6 +107,16 @@ export class LoadBatch {
   readFinished(): void {
     this.#reads--;
     this.#begin();
+  }
+
+  /** Counts a read that takes several requests. The returned function finishes it, and may be called repeatedly. */
+  longReadSent(): () => void {
+    let isFinished = false;
+    this.readSent();
+    return () => {
+      if (!isFinished) this.readFinished();
+      isFinished = true;
+    };
   }
 
   refreshSent(): void {
@@ -142,12 +163,12 @@ export function batchOf({ loader }: LoadRequest): LoadBatch | undefined {
 export class LoaderCall {
   size = 0;
   readonly admitted: Promise<LoadPermit>;
-  readonly #loader: LoaderOfMany<unknown>;
+  readonly #loader: BatchLoader;
   readonly #contexts = new Map<string, LoadContext>();
   #result: Promise<ReadonlyMap<unknown, unknown>> | undefined;
   begin: () => void = () => {};
 
-  constructor(loader: LoaderOfMany<unknown>, key: string, group: LoaderGroup, origin: LoadOrigin) {
+  constructor(loader: BatchLoader, key: string, group: LoaderGroup, origin: LoadOrigin) {
     this.#loader = loader;
     this.admitted = new Promise((resolve) => {
       this.begin = () => {
@@ -212,8 +233,8 @@ class ManyContext implements LoadManyContext {
     for (const context of this.#contexts.values()) context.notFound(options);
   }
 
-  for(key: string): LoadContext {
-    const context = this.#contexts.get(key);
+  for(key: Key): LoadContext {
+    const context = this.#contexts.get(batchKeyOf(key));
     if (context !== undefined) return context;
     const message = `The key ${shown(key)} is not among the keys that this call loads. Pass one of the keys that the loader received.`;
     throw new ClientError('ARGUMENT', message);
@@ -221,8 +242,8 @@ class ManyContext implements LoadManyContext {
 }
 
 /**
- * Validates the result of a loader. It rejects an array of rows or a Map with numeric keys, because with such a result
- * every key would silently count as not found.
+ * Validates the result of a loader. It rejects an array of rows or a Map with objects as keys, because with such a
+ * result every key would silently count as not found.
  */
 function checked(result: unknown, keys: readonly string[]): ReadonlyMap<unknown, unknown> {
   const values = asMap(result);
@@ -232,7 +253,10 @@ function checked(result: unknown, keys: readonly string[]): ReadonlyMap<unknown,
     return values;
   }
   const returned = Array.isArray(result) ? 'an array' : shown(result);
-  const what = values === undefined ? returned : `a Map whose keys are not strings, such as ${shown(first)}`;
+  const what =
+    values === undefined
+      ? returned
+      : `a Map whose keys are neither strings nor integers, such as ${shown(first)}`;
   const remedy = `Return a Map or an object that maps keys such as ${shown(keys[0])} to their values.`;
   throw new ClientError('ARGUMENT', `The loader of getOrLoadMany returned ${what}. ${remedy}`);
 }

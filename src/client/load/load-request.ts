@@ -3,6 +3,7 @@ import type { AsyncResource } from 'node:async_hooks';
 import type { Duration } from '../../base/index.js';
 import type { ResolvedLoadOptions } from '../call-options.js';
 import type { LoadPermit } from '../limit/load-permit.js';
+import type { Outcome, OutcomeListener } from '../outcomes.js';
 import type { LoadBatch } from './load-batch.js';
 import type { NestedWait } from './load-cycles.js';
 import type { LoadCaller } from './single-flight.pure.js';
@@ -22,7 +23,7 @@ import type { LoadCaller } from './single-flight.pure.js';
  * });
  */
 export interface LoadContext<T = unknown> {
-  /** The key that is being loaded, without the prefix of the cache. */
+  /** The key that is being loaded, without the prefix of the cache. A number appears as a string. */
   readonly key: string;
   /** A signal that aborts when the loader has run for `hardTimeout`. Pass it to your database client or to `fetch`. */
   readonly signal: AbortSignal;
@@ -73,6 +74,9 @@ export interface LoadRequest {
   readonly wait: NestedWait | undefined;
   /** The caller's signal. If the signal aborts and the loader then fails, other callers do not receive the error. */
   readonly signal: AbortSignal | undefined;
+  /** The `forceFresh` option of the call. */
+  readonly isForced: boolean;
+  readonly report: OutcomeListener | undefined;
   /** The async context of the call, in which the loader runs. */
   readonly scope: AsyncResource;
 }
@@ -80,6 +84,8 @@ export interface LoadRequest {
 /** A caller that is waiting for the value of one key, possibly together with other callers. */
 export interface Caller extends LoadCaller<Caller> {
   readonly request: LoadRequest;
+  /** It is 'error' until the caller receives a value. */
+  outcome: Outcome;
   resolve: (value: unknown) => void;
   reject: (error: unknown) => void;
 }

@@ -6,6 +6,7 @@ import type { Invalidator } from '../invalidate/invalidator.js';
 import type { Dispatcher } from '../key-order-dispatcher.js';
 import type { NearValues } from '../near/near-values.js';
 import type { Reporter } from '../reporter.js';
+import type { Schema } from '../values/schema.js';
 import { noteUnreadable, readAnswer, unreadableError, type ValueCodec } from '../values/stored-value.js';
 
 /**
@@ -63,7 +64,7 @@ export interface Explanation {
   readonly isInvalidationPending: boolean;
   /**
    * The entry on the server, or `'nothing'` if the key has no entry. It is an `Error` if the server did not reply, or
-   * if the serializer of this cache cannot decode the entry.
+   * if the serializer or the schema rejects the entry.
    */
   readonly atNode: Peeked | 'nothing' | Error;
 }
@@ -84,22 +85,24 @@ export class Inspector {
   }
 
   /** See `Cache.peek`. */
-  async peek(name: string): Promise<Peeked | undefined> {
-    const { codec, dispatcher, reporter } = this.#options;
+  async peek(name: string, schema: Schema | undefined): Promise<Peeked | undefined> {
+    const { codec, dispatcher } = this.#options;
     const answer = await dispatcher.ask(name, 'look');
     if (!answer.isThere) return undefined;
-    const peeked = peekedOf(codec, answer);
-    if (peeked === undefined) noteUnreadable(codec, reporter.keyOf(name), answer);
+    const peeked = peekedOf(codec, answer, schema);
+    if (peeked === undefined) noteUnreadable(codec, name, answer, schema);
     return peeked;
   }
 
   /** See `Cache.explain`. */
-  async explain(name: string): Promise<Explanation> {
+  async explain(name: string, schema: Schema | undefined): Promise<Explanation> {
     const { codec, dispatcher, invalidator, near, reporter } = this.#options;
     const key = reporter.keyOf(name);
     const isInvalidationPending = invalidator.isPending(name);
     const describe = (answer: Answer): Explanation['atNode'] =>
-      answer.isThere ? (peekedOf(codec, answer) ?? unreadableError(codec, key, answer)) : 'nothing';
+      answer.isThere
+        ? (peekedOf(codec, answer, schema) ?? unreadableError(codec, key, answer, schema))
+        : 'nothing';
     const atNode = await dispatcher.ask(name, 'look').then(describe, (error: Error) => error);
     const { engine } = dispatcher;
     return {
@@ -115,9 +118,9 @@ export class Inspector {
   }
 }
 
-/** Returns undefined if this cache cannot decode the entry. */
-function peekedOf(codec: ValueCodec, answer: Answer): Peeked | undefined {
-  const stored = readAnswer(codec, answer);
+/** Returns undefined if the serializer or the schema rejects the entry. */
+function peekedOf(codec: ValueCodec, answer: Answer, schema: Schema | undefined): Peeked | undefined {
+  const stored = readAnswer(codec, answer, schema);
   if (stored === undefined) return undefined;
   const { loadMs: leadMs, ms, status } = answer;
   return { value: stored.forReader('exclusive'), state: status === 'hit' ? 'fresh' : 'stale', ms, leadMs };

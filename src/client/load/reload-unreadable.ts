@@ -1,6 +1,6 @@
 /**
- * Replaces a fresh value that this process cannot decode, for example because another serializer wrote it. The key is
- * marked as stale, and then reloaded like any other stale key.
+ * Replaces a fresh value that this process cannot use, because another serializer wrote it or because the schema of the
+ * part rejects it. The key is marked as stale, and then reloaded like any other stale key.
  *
  * Marking a key as stale revokes its load lease. If several processes did this at the same time, they would keep
  * revoking each other's load leases, and the server would refuse their results. To avoid this, a process first asks for
@@ -13,50 +13,96 @@
  * After the last pause in PAUSES_MS, the key is marked as stale even without the load lease. There are two reasons for
  * this. A server that is out of memory never grants a load lease. Also, the process that holds the lease may be the one
  * that writes the unreadable values.
+ *
+ * Two versions of an application may each reject the values of the other, and would then replace them as fast as they
+ * can load. A process therefore replaces the value of a key only once per INTERVAL_MS. If it has to do so again, it keeps
+ * the load lease until the interval ends. Meanwhile, the other version is served, and the callers of this version gather
+ * to share the next load.
  */
 
 import type { Answer } from '../drivers/answer.js';
 import type { Dispatcher } from '../key-order-dispatcher.js';
-import type { TimeSource } from '../time.js';
-import { readAnswer, type ValueCodec } from '../values/stored-value.js';
+import type { NearValues } from '../near/near-values.js';
+import { pause, type TimeSource } from '../time.js';
+import type { Schema } from '../values/schema.js';
+import { noteUnreadable, readAnswer, type ValueCodec } from '../values/stored-value.js';
 import type { LoadWaiters } from './load-waiters.js';
 
 const PAUSES_MS: readonly number[] = [25, 50, 100, 200, 400];
+const INTERVAL_MS = 100;
+/** The number of keys that are remembered per interval. Further keys are replaced without a pause. */
+const MAX_REPLACED = 10_000;
 
-interface ReloadOptions {
-  /** Reads the key, and asks for its load lease. */
-  readonly ask: (mode: 'early' | 'lease') => Promise<Answer>;
+interface UnreadableValuesOptions {
   readonly dispatcher: Dispatcher;
+  readonly near: NearValues | undefined;
   readonly waiters: LoadWaiters;
   readonly codec: ValueCodec;
   readonly time: TimeSource;
 }
 
-/** Resolves to a new answer from the server. Use it instead of the answer whose value could not be decoded. */
-export async function reloadUnreadable(name: string, options: ReloadOptions): Promise<Answer> {
-  const { ask, codec, time, waiters } = options;
-  const { deadlineMs } = options.dispatcher;
-  for (const pauseMs of PAUSES_MS) {
-    const since = waiters.sequence;
-    const answer = await ask('early');
-    const isReadable = readAnswer(codec, answer) !== undefined;
-    if (answer.status === 'hit') {
-      if (isReadable) return answer;
-      await waiters.sleep(name, since, pauseMs, time);
-      continue;
-    }
-    const { ms, staleMs, status, token } = answer;
-    // Marking the key as stale requires a load lease token, and a node that is not partitioned from its cluster.
-    if (status !== 'refresh' || token === undefined || staleMs !== undefined) return answer;
-    const isStale = ms > 0;
-    if (isStale) return answer;
-    if (isReadable) {
-      // Another process has stored a readable value in the meantime, so the load lease is released.
-      await options.dispatcher.engine.fail(name, token, '', 0, deadlineMs);
+interface ReloadOptions {
+  /** Reads the key, and asks for its load lease. */
+  readonly ask: (mode: 'early' | 'lease') => Promise<Answer>;
+  readonly schema: Schema | undefined;
+  /** The longest time that the caller may be delayed until the end of the interval. */
+  readonly maxPauseMs: number;
+  /** Called before each pause in which another process has the load lease. */
+  readonly onWait?: (() => void) | undefined;
+}
+
+export class UnreadableValues {
+  readonly #options: UnreadableValuesOptions;
+  /** The names of the keys that this process has replaced in the current interval. */
+  readonly #replaced = new Set<string>();
+  #intervalEndMs = 0;
+
+  constructor(options: UnreadableValuesOptions) {
+    this.#options = options;
+  }
+
+  /** Reports an unreadable value, and resolves to a new answer from the server. Use it instead of `unreadable`. */
+  async reload(name: string, unreadable: Answer, options: ReloadOptions): Promise<Answer> {
+    const { codec, dispatcher, near, time, waiters } = this.#options;
+    const { ask, schema } = options;
+    const { deadlineMs } = dispatcher;
+    noteUnreadable(codec, name, unreadable, schema);
+    for (const pauseMs of PAUSES_MS) {
+      const since = waiters.sequence;
+      const answer = await ask('early');
+      const isReadable = readAnswer(codec, answer, schema) !== undefined;
+      if (answer.status === 'hit') {
+        if (isReadable) return answer;
+        options.onWait?.();
+        await waiters.sleep(name, since, pauseMs, time);
+        continue;
+      }
+      const { ms, staleMs, token } = answer;
+      // Marking the key as stale requires a load lease token, and a node that is not partitioned from its cluster.
+      if (token === undefined || staleMs !== undefined) return answer;
+      if (!isReadable && ms === 0) break;
+      // The value has been replaced or invalidated in the meantime. The short load lease is exchanged for a normal one.
+      await dispatcher.engine.fail(name, token, '', 0, deadlineMs);
       return ask('lease');
     }
-    break;
+    const leftMs = this.#replaced.has(name)
+      ? Math.min(this.#intervalEndMs - time.now(), options.maxPauseMs)
+      : 0;
+    if (leftMs > 0) await pause(time, leftMs);
+    this.#remember(name);
+    await dispatcher.engine.markStale(name, deadlineMs);
+    // A part without this schema may have put the value into the near cache.
+    near?.invalidate(name);
+    return ask('lease');
   }
-  await options.dispatcher.engine.markStale(name, deadlineMs);
-  return ask('lease');
+
+  #remember(name: string): void {
+    const nowMs = this.#options.time.now();
+    // A timer may fire up to a millisecond early.
+    if (nowMs >= this.#intervalEndMs - 1) {
+      this.#replaced.clear();
+      this.#intervalEndMs = nowMs + INTERVAL_MS;
+    }
+    if (this.#replaced.size < MAX_REPLACED) this.#replaced.add(name);
+  }
 }

@@ -13,21 +13,30 @@
  * result.
  */
 import type { Duration } from '../../base/index.js';
-import { checkDuration, checkTagCount, type LoadOptions, type ResolvedLoadOptions } from '../call-options.js';
+import {
+  checkDuration,
+  checkTagCount,
+  type GroupNames,
+  type LoadOptions,
+  type OutcomeOptions,
+  type ResolvedLoadOptions,
+  resolveLoadOptions,
+} from '../call-options.js';
 import type { Answer } from '../drivers/answer.js';
 import type { SharedLease } from '../drivers/engine.js';
 import { ClientError, ClientOptionsError } from '../errors.js';
 import type { Dispatcher } from '../key-order-dispatcher.js';
 import type { LocalState } from '../local-state.js';
 import { throwProblems } from '../options.js';
+import type { OutcomeListener } from '../outcomes.js';
 import type { Reporter } from '../reporter.js';
 import type { TimeSource } from '../time.js';
-import { noteUnreadable, readAnswer, type ValueCodec } from '../values/stored-value.js';
+import { checkSchema, readAnswer, type ValueCodec } from '../values/stored-value.js';
 import type { Writer } from '../write/writer.js';
 import type { LoadLease, LoadLeases } from './lease-holder.js';
 import type { LoadAndFill } from './load-and-fill.js';
 import { type LoadWaiters, SLACK_MS } from './load-waiters.js';
-import { reloadUnreadable } from './reload-unreadable.js';
+import type { UnreadableValues } from './reload-unreadable.js';
 
 /**
  * The right to store the value of a key that a read has missed. `cache.getOrTicket()` returns it.
@@ -47,7 +56,7 @@ export interface Ticket<T = unknown> {
    * @param value The value to store. If it is `undefined`, nothing is stored.
    * @param options Options that override those of `getOrTicket`.
    * @returns True if the value was stored. It is false if the ticket is no longer valid or the server is unreachable.
-   * @throws {ClientError} `VALUE` if the serializer cannot encode the value, or `OPTIONS` if an option is invalid.
+   * @throws {ClientError} `VALUE` if the serializer or the schema rejects the value, or `OPTIONS` if an option is invalid.
    */
   set(value: T | undefined, options?: LoadOptions): Promise<boolean>;
   /** Gives up the ticket, so that other callers stop waiting for it at once. Calling this method is optional. */
@@ -63,7 +72,7 @@ export interface ValueOrTicket<T = unknown> {
 }
 
 /** The options of `cache.getOrTicket()`. The options for storing a value become the defaults of `ticket.set()`. */
-export interface TicketOptions extends LoadOptions {
+export interface TicketOptions extends LoadOptions, OutcomeOptions {
   /**
    * How long this call waits for another caller that is loading the key, and how long other callers wait for this call's
    * ticket. The maximum is `'1m'`. Default: `'100ms'`.
@@ -75,8 +84,7 @@ export interface TicketOptions extends LoadOptions {
 export interface TicketRequest {
   readonly options: ResolvedLoadOptions;
   readonly lease: SharedLease;
-  /** Merges the options of a call with defaults. */
-  readonly resolve: (options: LoadOptions | undefined, defaults: ResolvedLoadOptions) => ResolvedLoadOptions;
+  readonly groups: GroupNames;
 }
 
 export interface TicketsOptions {
@@ -85,6 +93,7 @@ export interface TicketsOptions {
   readonly loads: LoadAndFill;
   readonly leases: LoadLeases;
   readonly waiters: LoadWaiters;
+  readonly unreadable: UnreadableValues;
   readonly writer: Writer;
   readonly codec: ValueCodec;
   readonly reporter: Reporter;
@@ -102,8 +111,17 @@ export class Tickets {
     this.#cache = cache;
   }
 
-  /** See `Cache.getOrTicket`. It never rejects. */
-  async read(name: string, request: TicketRequest): Promise<ValueOrTicket> {
+  /**
+   * See `Cache.getOrTicket`. It never rejects.
+   *
+   * @param key The key that is passed to `report`.
+   */
+  async read(
+    name: string,
+    request: TicketRequest,
+    report: OutcomeListener | undefined,
+    key: string,
+  ): Promise<ValueOrTicket> {
     const { codec, dispatcher, local, reporter, time, waiters } = this.#cache;
     const { options, lease } = request;
     let giveUpMs: number | undefined;
@@ -114,10 +132,10 @@ export class Tickets {
       let stored: ReturnType<typeof readAnswer>;
       try {
         answer = await dispatcher.ask(name, lease);
-        stored = answer.isThere ? readAnswer(codec, answer) : undefined;
+        stored = answer.isThere ? readAnswer(codec, answer, options.schema) : undefined;
         if (answer.status === 'hit' && stored === undefined) {
-          answer = await this.#reloadUnreadable(name, answer, lease);
-          stored = answer.isThere ? readAnswer(codec, answer) : undefined;
+          answer = await this.#reloadUnreadable(name, answer, request);
+          stored = answer.isThere ? readAnswer(codec, answer, options.schema) : undefined;
         }
       } catch (error) {
         reporter.readError(name, error);
@@ -126,24 +144,28 @@ export class Tickets {
       if (answer.status === 'hit' && stored !== undefined) {
         reporter.counts.hits++;
         local.offerHit(name, stored, answer, sentMs, options);
+        report?.(giveUpMs === undefined ? 'hit' : 'wait', key);
         return { value: stored.forReader('exclusive'), ticket: undefined };
       }
       const stale = stored?.forReader('exclusive');
       const isGranted = answer.status === 'load' || answer.status === 'refresh';
       if (!isGranted && stored !== undefined && answer.ms < options.staleWhileRevalidateMs) {
         reporter.counts.staleHits++;
+        report?.('stale', key);
         return { value: stale, ticket: undefined };
       }
       giveUpMs ??= time.now() + lease.shareMs;
       const leftMs = giveUpMs - time.now();
       if ((answer.status !== 'wait' && answer.status !== 'stale') || leftMs <= 0) {
         reporter.counts.misses++;
+        report?.('miss', key);
         return this.#miss(name, request, isGranted ? answer : undefined, stale);
       }
       reporter.counts.waits++;
       await waiters.sleep(name, sequence, Math.min(leftMs, answer.leaseMs) + SLACK_MS, time);
     }
     reporter.counts.around++;
+    report?.('bypass', key);
     return this.#miss(name, request, undefined, undefined);
   }
 
@@ -151,12 +173,11 @@ export class Tickets {
     return { value: undefined, ticket: new LeaseTicket(this.#cache, name, request, granted, stale) };
   }
 
-  #reloadUnreadable(name: string, unreadable: Answer, lease: SharedLease): Promise<Answer> {
-    const { codec, dispatcher, reporter, time, waiters } = this.#cache;
-    noteUnreadable(codec, reporter.keyOf(name), unreadable);
+  #reloadUnreadable(name: string, answer: Answer, { lease, options }: TicketRequest): Promise<Answer> {
+    const { dispatcher, unreadable } = this.#cache;
     const ask = (mode: 'early' | 'lease'): Promise<Answer> =>
       dispatcher.ask(name, mode === 'lease' ? lease : mode);
-    return reloadUnreadable(name, { ask, dispatcher, waiters, codec, time });
+    return unreadable.reload(name, answer, { ask, schema: options.schema, maxPauseMs: lease.shareMs });
   }
 }
 
@@ -168,20 +189,15 @@ export class Tickets {
 export function ticketRequest(
   given: TicketOptions | undefined,
   defaults: ResolvedLoadOptions,
-  resolve: TicketRequest['resolve'],
+  groups: GroupNames,
 ): TicketRequest {
-  let shareMs = DEFAULT_WAIT_MS;
-  let others: LoadOptions | undefined = given;
-  if (typeof given === 'object' && given !== null && 'wait' in given) {
-    const { wait = DEFAULT_WAIT_MS, ...rest } = given;
-    const problems: string[] = [];
-    shareMs = Math.ceil(checkDuration('wait', wait, 0, MAX_TICKET_MS, problems));
-    throwProblems(problems);
-    others = rest;
-  }
-  const options = resolve(others, defaults);
+  const options = resolveLoadOptions(given, defaults, groups, 'ticket');
+  const { wait = DEFAULT_WAIT_MS } = given ?? {};
+  const problems: string[] = [];
+  const shareMs = Math.ceil(checkDuration('wait', wait, 0, MAX_TICKET_MS, problems));
+  throwProblems(problems);
   const leaseMs = Math.ceil(Math.min(options.hardTimeoutMs, MAX_TICKET_MS));
-  return { options, lease: { leaseMs, shareMs }, resolve };
+  return { options, lease: { leaseMs, shareMs }, groups };
 }
 
 class LeaseTicket implements Ticket {
@@ -212,7 +228,7 @@ class LeaseTicket implements Ticket {
   set(value: unknown, options?: LoadOptions): Promise<boolean> {
     const { reporter } = this.#cache;
     try {
-      return this.#fill(value, this.#request.resolve(options, this.#request.options));
+      return this.#fill(value, resolveLoadOptions(options, this.#request.options, this.#request.groups));
     } catch (error) {
       this.release();
       reporter.rejection('fill', reporter.keyOf(this.#name), error);
@@ -232,7 +248,8 @@ class LeaseTicket implements Ticket {
   }
 
   #fill(value: unknown, options: ResolvedLoadOptions): Promise<boolean> {
-    const { dispatcher, loads, reporter, writer } = this.#cache;
+    const { codec, dispatcher, loads, reporter, writer } = this.#cache;
+    checkSchema(codec, reporter.keyOf(this.#name), value, options.schema);
     const granted = this.#granted;
     const problem = granted === undefined ? undefined : this.#problemWith(options);
     if (problem !== undefined) reporter.cacheError('fill', reporter.keyOf(this.#name), problem);

@@ -71,18 +71,18 @@ test('`explain` does not affect the near cache', async () => {
   assert.equal(cache.stats().hits, hits + 1, 'the next read still renews the entry');
 });
 
-test('rejects a key that is not a well-formed string', async () => {
+test('rejects a key that is neither a well-formed string nor a safe integer', async () => {
   const cache = new CacheWorld().cache({ near: { maxBytes: '1mb' } });
-  for (const key of [undefined, 5, ['a', 'b'], 'half \ud83d'] as string[]) {
+  for (const key of [undefined, Number.NaN, 1.5, 2 ** 53, 5n, ['a', 'b'], 'half \ud83d'] as string[]) {
     const error = {
       code: 'ARGUMENT',
-      message: /^The key (must be a string, but is|.* contains a lone surrogate)/,
+      message: /^The key (must be a string or a safe integer, but is|.* contains a lone surrogate)/,
     };
     await assert.rejects(
       cache.getOrLoad(key, () => 1),
       error,
     );
-    for (const ask of ['get', 'peek', 'delete', 'expire'] as const)
+    for (const ask of ['get', 'has', 'getOrTicket', 'peek', 'delete', 'expire'] as const)
       await assert.rejects(cache[ask](key), error);
     await assert.rejects(cache.set(key, 1), error);
   }

@@ -132,6 +132,12 @@ export class NearCache<H extends {}> {
     return slot !== undefined && nowMs < this.#freshEnds[slot] && this.#isLeased(slot, nowMs);
   }
 
+  /** Returns the handle of a key's entry, even if it has expired. This does not count as a hit either. */
+  peek(key: string): H | undefined {
+    const slot = this.#index.get(key);
+    return slot === undefined ? undefined : this.#handles[slot];
+  }
+
   /**
    * Sets the end of a node's read lease. From `untilMs` on, the entries of the node are hidden until the read lease is
    * renewed. If `untilMs` is omitted, the entries can be served without a read lease.

@@ -11,6 +11,9 @@
  * are measured from when the read was sent, because the reply may have waited in a buffer while this process was
  * paused. These limits hold even if an invalidation never arrives.
  *
+ * A hit never runs a schema. An entry remembers the schema that accepted its value, and is dropped when a part with
+ * another schema reads it. That part then reads the value from the server, and checks it.
+ *
  * With 'hot', which is the default, every hit reads the clock. In the other modes, reading the clock would take as long
  * as the rest of the hit. Those modes therefore read the clock once per 64 hits, and at least once per event-loop
  * callback.
@@ -18,6 +21,7 @@
 import type { CoarseClock, RandomSource } from '../../base/index.js';
 import { drawRefreshAt, refreshLeadMs } from '../load/early-refresh.pure.js';
 import { eventClock, leaseClock, type TimeSource } from '../time.js';
+import type { Schema } from '../values/schema.js';
 import { decodeOrString, jsonSerializer, ownData, type Serializer } from '../values/serializer.js';
 import type { Frozen } from './freezer.pure.js';
 import { Freezer } from './freezer.pure.js';
@@ -73,6 +77,8 @@ const HOT_BUCKETS = 1_024;
 const MAX_CLONER_BYTES = 512 * 1024;
 /** The memory overhead of the object or promise that wraps a value. */
 const HANDLE_BYTES = 64;
+/** The memory that a WeakMap needs to remember the schema of an entry. */
+const SCHEMA_BYTES = 48;
 
 export interface NearValue {
   readonly value: unknown;
@@ -90,6 +96,8 @@ export interface NearTimes {
   readonly loadMs: number;
   /** The `earlyRefresh` option of the call. */
   readonly refreshes: boolean;
+  /** The schema that has accepted the value, if there is one. */
+  readonly schema?: Schema | undefined;
 }
 
 export class NearValues {
@@ -103,6 +111,7 @@ export class NearValues {
    * exact'. The other modes cache values from all nodes.
    */
   readonly #leasing: Map<number, boolean> | undefined;
+  readonly #schemas = new WeakMap<Handle, Schema>();
   readonly #serializer: Serializer;
   readonly #time: TimeSource;
   readonly #random: RandomSource;
@@ -146,7 +155,8 @@ export class NearValues {
   }
 
   /** Returns the cached value, or undefined on a miss. After a hit, check `isRefreshDue`. */
-  get(key: string, reader: NearReader): Promise<unknown> | undefined {
+  get(key: string, reader: NearReader, schema?: Schema): Promise<unknown> | undefined {
+    if (schema !== undefined) this.#dropUnlessAccepted(key, schema);
     const canLoad = reader === 'getOrLoad';
     if (this.#hot !== undefined) return this.#getHot(this.#hot, key, canLoad);
     const handle = this.#near.get(key, this.#clock.now(), canLoad);
@@ -221,8 +231,10 @@ export class NearValues {
     }
     if (!this.#staleness.isTrusted(near.node) || !this.#isExact(near.node)) return;
     const { ttlMs } = this.#options;
-    const { node, sentMs, freshMs, loadMs, refreshes } = near;
-    const { handle, valueBytes } = shared;
+    const { node, sentMs, freshMs, loadMs, refreshes, schema } = near;
+    const { handle } = shared;
+    const valueBytes = shared.valueBytes + (schema === undefined ? 0 : SCHEMA_BYTES);
+    if (schema !== undefined) this.#schemas.set(handle, schema);
     const freshUntilMs = now - (this.#time.now() - sentMs) + Math.min(freshMs, ttlMs);
     const needsLoad = freshMs <= ttlMs;
     const leadMs = needsLoad ? loadMs : this.#rereadLeadMs;
@@ -285,6 +297,11 @@ export class NearValues {
   stats(): NearStats & StalenessStats {
     const stats = this.#near.stats();
     return { ...stats, ...this.#staleness.stats(this.#time.now(), stats.hits) };
+  }
+
+  #dropUnlessAccepted(key: string, schema: Schema): void {
+    const handle = this.#near.peek(key);
+    if (handle !== undefined && this.#schemas.get(handle) !== schema) this.#near.invalidate(key);
   }
 
   #isExact(node: number): boolean {

@@ -225,8 +225,8 @@ test('every read returns a value when two incompatible serializers take turns', 
   const [old, cache] = [world.cache(fixed), world.cache({ ...fixed, serializer: marked('text') })];
   const database = new Database(world, 5);
   for (let turn = 1; turn <= 3; turn++) {
-    assert.equal(await read(world, old.getOrLoad('k', database.load), 20), 1);
-    assert.equal(await read(world, cache.getOrLoad('k', database.load), 20), 1);
+    assert.equal(await read(world, old.getOrLoad('k', database.load), 120), 1);
+    assert.equal(await read(world, cache.getOrLoad('k', database.load), 120), 1);
   }
   assert.equal(database.queries, 6, 'neither can use what the other has stored');
 });

@@ -9,6 +9,8 @@
  * - If a cache stored the data, presumably with another serializer, the key is treated as missing.
  * - If another program stored it with SET, the data is returned as a string.
  * - Counters have no load time either. They are stored as decimal digits, regardless of the serializer.
+ *
+ * A value that the schema of a part rejects is treated as missing too, whoever stored it.
  */
 import type { ResolvedLoadOptions } from '../call-options.js';
 import type { Answer } from '../drivers/answer.js';
@@ -21,6 +23,7 @@ import type { NearValue } from '../near/near-values.js';
 import type { Reporter } from '../reporter.js';
 import { tagNames } from '../tag-names.js';
 import { isThenable } from '../watched-promise.js';
+import { fits, mismatchOf, type Schema } from './schema.js';
 import { asRead, dataToString, jsonSerializer, ownData, type Serializer, Unreadable } from './serializer.js';
 import { structuredSerializer } from './structured-serializer.js';
 import type { ValueLosses } from './value-losses.js';
@@ -110,9 +113,18 @@ export function isBuiltIn(serializer: Serializer): boolean {
 
 /**
  * Decodes the value in an answer. Returns `undefined` if the value cannot be decoded and was stored by a cache rather
- * than by a plain SET.
+ * than by a plain SET, or if the schema rejects it.
  */
-export function readAnswer(codec: ValueCodec, answer: Answer): Stored | undefined {
+export function readAnswer(
+  codec: ValueCodec,
+  answer: Answer,
+  schema: Schema | undefined,
+): Stored | undefined {
+  const stored = decodeAnswer(codec, answer);
+  return fits(schema, stored?.value) ? stored : undefined;
+}
+
+function decodeAnswer(codec: ValueCodec, answer: Answer): Stored | undefined {
   const { value, loadMs } = answer;
   if (codec.decodes && value !== undefined) {
     const data = value as string | Uint8Array;
@@ -130,7 +142,7 @@ export function readAnswer(codec: ValueCodec, answer: Answer): Stored | undefine
 
 /** Returns the integer in an answer together with its encoded data, or `undefined` if the value is not an integer. */
 export function decodeInteger(codec: ValueCodec, answer: Answer): CounterOptions['decoded'] {
-  const value = readAnswer(codec, answer)?.value;
+  const value = decodeAnswer(codec, answer)?.value;
   const data = answer.value as string | Uint8Array;
   const digits = value === undefined ? undefined : integerIn(data);
   const integer = digits !== undefined && isPassedThrough(value, digits) ? digits : value;
@@ -152,7 +164,20 @@ function integerIn(data: string | Uint8Array): number | undefined {
   return INTEGER.test(text) && Number.isSafeInteger(Number(text)) ? Number(text) : undefined;
 }
 
-export function unreadableError({ serializer }: ValueCodec, key: string, { value }: Answer): ClientError {
+/** Explains why `readAnswer` has returned `undefined`. */
+export function unreadableError(
+  codec: ValueCodec,
+  key: string,
+  answer: Answer,
+  schema: Schema | undefined,
+): ClientError {
+  const mismatch = schema && mismatchOf(schema, decodeAnswer(codec, answer)?.value);
+  if (mismatch !== undefined) {
+    const message = `The stored value of '${key}' is treated as missing, because the schema rejects it. ${sentenceOf(mismatch)}`;
+    return new ClientError('VALUE', message, { cause: mismatch });
+  }
+  const { serializer } = codec;
+  const { value } = answer;
   let cause: unknown;
   if (value instanceof Unreadable) cause = value.cause;
   else {
@@ -172,8 +197,14 @@ function sentenceOf(error: unknown): string {
   return /[.?!]$/.test(message) ? message : `${message}.`;
 }
 
-export function noteUnreadable(codec: ValueCodec, key: string, answer: Answer): void {
-  codec.reporter.cacheError('read', key, unreadableError(codec, key, answer));
+export function noteUnreadable(
+  codec: ValueCodec,
+  name: string,
+  answer: Answer,
+  schema: Schema | undefined,
+): void {
+  const key = codec.reporter.keyOf(name);
+  codec.reporter.cacheError('read', key, unreadableError(codec, key, answer, schema));
 }
 
 export function storedAs({ serializer }: ValueCodec, { data, isAbsent }: Payload): Stored {
@@ -201,17 +232,57 @@ export function encodeLoaded(
   const { value, isAbsent, loadMs, tags } = loaded;
   const keptMs = Math.max(options.staleWhileRevalidateMs, options.staleIfErrorMs);
   codec.longestMs = Math.max(codec.longestMs, loaded.ttlMs + keptMs);
-  let stored: Stored;
-  let data: string | Uint8Array;
+  const { stored, data } = roundTrip(serializer, key, value, isAbsent);
+  // The load time must be at least 1 ms, because 0 marks values that were not stored by a cache.
+  const leadMs = Math.max(1, Math.ceil(refreshLeadMs(loadMs, freshMs)));
+  if (isBuiltIn(serializer) && !isAbsent) codec.losses.stored(key, value);
+  const names = tagNames(codec.prefix, tags);
+  return {
+    stored,
+    payload: { data, ttlMs: freshMs + keptMs, freshMs, loadMs: leadMs, isAbsent, tags: names },
+  };
+}
+
+/**
+ * Checks a value that is about to be stored. The schema sees the value as a later read would, after it has been encoded
+ * and decoded. Otherwise, a value such as a `Date` in JSON would be stored, and then be reloaded by every read.
+ *
+ * @throws {ClientError} With the code VALUE, if the value cannot be encoded or the schema rejects it.
+ */
+export function checkSchema(
+  { serializer }: ValueCodec,
+  key: string,
+  value: unknown,
+  schema: Schema | undefined,
+): void {
+  if (schema === undefined || value === undefined) return;
+  const cause = mismatchOf(schema, roundTrip(serializer, key, value, false).stored.value);
+  if (cause === undefined) return;
+  const hint = fits(schema, value)
+    ? ` The ${serializer.name} serializer has changed the value. Use a serializer that preserves it, such as \`structuredSerializer\` for dates, or describe the changed value in the schema.`
+    : '';
+  const message = `The new value of '${key}' is not stored, because the schema rejects it. ${sentenceOf(cause)}${hint}`;
+  throw new ClientError('VALUE', message, { cause });
+}
+
+function roundTrip(
+  serializer: Serializer,
+  key: string,
+  value: unknown,
+  isAbsent: boolean,
+): { readonly data: string | Uint8Array; readonly stored: Stored } {
   try {
     if (isThenable(value)) throw new TypeError('The value is a promise. Is an await missing?');
     // "Not found" is stored as null, which is what other programs see when they read the key.
-    data = serializer.encode(isAbsent ? null : value);
+    let data = serializer.encode(isAbsent ? null : value);
     if (typeof data !== 'string' && !(data instanceof Uint8Array))
       throw new TypeError('Its encode method must return a string or a Uint8Array.');
     // Clone the bytes, because the serializer or the application may reuse them before they have been sent.
     data = ownData(data);
-    stored = isAbsent ? new Parsed(undefined) : new Decoded(asRead(serializer, data), serializer);
+    return {
+      data,
+      stored: isAbsent ? new Parsed(undefined) : new Decoded(asRead(serializer, data), serializer),
+    };
   } catch (cause) {
     const why = sentenceOf(cause);
     const remedy =
@@ -221,12 +292,4 @@ export function encodeLoaded(
     const message = `The ${serializer.name} serializer cannot encode the value of '${key}': ${why}${remedy}`;
     throw new ClientError('VALUE', message, { cause });
   }
-  // The load time must be at least 1 ms, because 0 marks values that were not stored by a cache.
-  const leadMs = Math.max(1, Math.ceil(refreshLeadMs(loadMs, freshMs)));
-  if (isBuiltIn(serializer) && !isAbsent) codec.losses.stored(key, value);
-  const names = tagNames(codec.prefix, tags);
-  return {
-    stored,
-    payload: { data, ttlMs: freshMs + keptMs, freshMs, loadMs: leadMs, isAbsent, tags: names },
-  };
 }

@@ -29,7 +29,7 @@ import { throwProblems } from '../options.js';
 import type { Reporter } from '../reporter.js';
 import { tagName } from '../tag-names.js';
 import type { TimeSource } from '../time.js';
-import { encodeLoaded, type ValueCodec } from '../values/stored-value.js';
+import { checkSchema, encodeLoaded, type ValueCodec } from '../values/stored-value.js';
 import { Counters } from './counters.js';
 
 export interface WriterOptions {
@@ -285,12 +285,13 @@ export class Writer {
     }
   }
 
-  /** @throws {ClientError} VALUE if the value cannot be encoded, or OPTIONS if it has too many tags. */
+  /** @throws {ClientError} VALUE if the serializer or the schema rejects the value, or OPTIONS if it has too many tags. */
   #encode(key: string, value: unknown, options: ResolvedLoadOptions): Payload {
     const { ttlMs, jitter, tags } = options;
     const problems: string[] = [];
     checkTagCount(tags, problems);
     throwProblems(problems);
+    checkSchema(this.#codec, key, value, options.schema);
     const loaded = { value, isAbsent: false, ttlMs, loadMs: 0, tags };
     return encodeLoaded(this.#codec, key, loaded, jitteredTtl(ttlMs, jitter, this.#random), options).payload;
   }

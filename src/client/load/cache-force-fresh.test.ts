@@ -1,0 +1,145 @@
+/** Tests the `forceFresh` option. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { CacheWorld, Database, read } from '../cache-world.testkit.js';
+import { ClientError } from '../errors.js';
+
+const forceFresh = { forceFresh: true };
+const graceful = { near: { maxBytes: '1mb' }, staleWhileRevalidate: '1h', staleIfError: '1h' } as const;
+
+test('a forced load replaces a fresh value everywhere, and keeps the grace periods of the new value', async () => {
+  const world = new CacheWorld();
+  const [cache, other] = [world.cache(graceful), world.cache(graceful)];
+  await cache.getOrLoad('k', () => 1);
+  await other.get('k');
+  assert.equal(await cache.getOrLoad<number>('k', (ctx) => (ctx.stale ?? 0) + 1, forceFresh), 2);
+  assert.deepEqual([await cache.get('k'), await other.get('k')], [2, 2]);
+  await world.pass(600_000);
+  assert.equal((await cache.peek('k'))?.state, 'stale');
+});
+
+test('a forced call never uses a load that began before it, in this process or another one', async () => {
+  for (const isSameProcess of [true, false]) {
+    const world = new CacheWorld();
+    const [cache, other] = [world.cache(), world.cache()];
+    const slow = new Database(world, 100);
+    const earlier = (isSameProcess ? cache : other).getOrLoad('k', slow.load);
+    await world.pass(10);
+    const forced = cache.getOrLoad('k', () => world.after(10, () => 2), forceFresh);
+    assert.deepEqual(await read(world, Promise.all([earlier, forced])), [1, 2]);
+    assert.equal(await other.get('k'), 2);
+  }
+});
+
+test('the result of a forced load is not stored if the key is invalidated or written meanwhile', async () => {
+  const world = new CacheWorld();
+  const [cache, other] = [world.cache(), world.cache()];
+  const { load } = new Database(world);
+  const deleted = cache.getOrLoad('a', load, forceFresh);
+  const written = cache.getOrLoad('b', load, forceFresh);
+  void cache.set('b', 2);
+  await world.pass(10);
+  await other.delete('a');
+  assert.deepEqual(await read(world, Promise.all([deleted, written])), [1, 1]);
+  assert.deepEqual(await other.getMany(['a', 'b']), [undefined, 2]);
+});
+
+test('concurrent forced calls share their loads, while other callers get the stale value', async () => {
+  const world = new CacheWorld();
+  const [cache, other] = [world.cache(graceful), world.cache(graceful)];
+  const database = new Database(world);
+  await cache.set('k', 0);
+  world.answerMs = 1;
+  const calls = Promise.all(
+    Array.from({ length: 20 }, () => cache.getOrLoad('k', database.load, forceFresh)),
+  );
+  await world.pass(10);
+  assert.equal(await read(world, other.getOrLoad('k', database.load), 5), 0);
+  assert.deepEqual(await read(world, calls), new Array(20).fill(1));
+  assert.equal(database.queries, 2, 'the first call has asked the server before the others');
+});
+
+test('a forced call returns neither a stale value nor a cached error', async () => {
+  const world = new CacheWorld();
+  const cache = world.cache({ ...graceful, softTimeout: 1 });
+  const database = new Database(world);
+  await cache.set('k', 0);
+  database.failure = new Error('no database');
+  await assert.rejects(read(world, cache.getOrLoad('k', database.load, forceFresh), 60), database.failure);
+  database.failure = undefined;
+  assert.equal(await read(world, cache.getOrLoad('k', database.load, forceFresh)), 1);
+});
+
+test('a slow forced load keeps its load lease', async () => {
+  for (const lease of [300, 9_000]) {
+    const world = new CacheWorld();
+    const cache = world.cache({ lease });
+    await read(world, cache.getOrLoad('k', new Database(world, 5_000).load, forceFresh), 6_000);
+    assert.equal(await cache.get('k'), 1);
+  }
+});
+
+test('a forced batch passes all keys to one call of the loader', async () => {
+  const world = new CacheWorld();
+  const cache = world.cache(graceful);
+  await cache.getOrLoad('a', () => 'old');
+  world.answerMs = 1;
+  const values = cache.getOrLoadMany(['a', 'b'], (keys) => ({ a: keys.length, b: keys.length }), forceFresh);
+  assert.deepEqual(await read(world, values), [2, 2]);
+});
+
+test('while the server is down, a forced call runs its loader at once, and leaves nothing to retry', async () => {
+  const world = new CacheWorld();
+  const cache = world.cache(graceful);
+  await cache.getOrLoad('k', () => 1);
+  world.failure = new ClientError('NOT_CONNECTED', 'down');
+  assert.equal(
+    await read(
+      world,
+      cache.getOrLoad('k', () => 2, forceFresh),
+      0,
+    ),
+    2,
+  );
+  assert.equal(cache.stats().pendingInvalidations, 0);
+});
+
+test('if the server refuses to mark the key, a forced call does not wait for an earlier load', async () => {
+  const world = new CacheWorld();
+  const [cache, other] = [world.cache(), world.cache()];
+  cache.on('cacheError', () => {});
+  void other.getOrLoad('k', new Database(world).load);
+  await world.pass(10);
+  world.failure = new ClientError('REPLY', 'NOPERM');
+  world.isDown = () => world.calls.at(-1) === 'markStale';
+  assert.equal(
+    await read(
+      world,
+      cache.getOrLoad('k', () => 2, forceFresh),
+    ),
+    2,
+  );
+});
+
+test('a forced call that has waited does not trust the value of a replica', async () => {
+  const world = new CacheWorld();
+  const cache = world.cache();
+  const { load } = new Database(world);
+  const calls = [cache.getOrLoad('k', load, forceFresh), cache.getOrLoad('k', load, forceFresh)];
+  calls.push(cache.getOrLoad('k', () => 2, forceFresh));
+  await world.pass(10);
+  world.staleMs = 100;
+  assert.equal(await read(world, calls[2]), 2);
+});
+
+test('forceFresh must be a boolean, and cannot be a default', async () => {
+  const cache = new CacheWorld().cache(graceful);
+  await cache.getOrLoad('k', () => 1);
+  await assert.rejects(
+    cache.getOrLoad('k', () => 2, { forceFresh: 'true' as never }),
+    {
+      message: /forceFresh must be a boolean, but is "true"/,
+    },
+  );
+  assert.throws(() => cache.part('p:', forceFresh as never), { message: /forceFresh is not an option/ });
+});

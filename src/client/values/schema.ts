@@ -1,0 +1,59 @@
+/**
+ * Checks values against the `schema` of a part. A schema only accepts or rejects a value. Its output is ignored, because
+ * a transformation would otherwise be applied again whenever the application stores a value that it has read.
+ */
+import { isThenable } from '../watched-promise.js';
+
+/**
+ * A schema from any library that implements [Standard Schema](https://standardschema.dev), such as Zod, Valibot or
+ * ArkType. This interface lists only the members that Nuthatch uses.
+ *
+ * @typeParam T The type of the values that the schema accepts.
+ */
+export interface Schema<T = unknown> {
+  /** The properties that Standard Schema defines. */
+  readonly '~standard': {
+    readonly validate: (value: unknown) => object;
+    readonly types?: { readonly input: T } | undefined;
+  };
+}
+
+interface Issue {
+  readonly message: string;
+  readonly path?: readonly (PropertyKey | { readonly key: PropertyKey })[] | undefined;
+}
+
+/** The messages of some libraries quote the whole value. */
+const MAX_MESSAGE_CHARS = 200;
+
+export function isSchema(given: unknown): given is Schema {
+  return typeof (given as Partial<Schema> | null | undefined)?.['~standard']?.validate === 'function';
+}
+
+/** Returns true if there is no schema, or if it accepts the value. "Not found" satisfies every schema. */
+export function fits(schema: Schema | undefined, value: unknown): boolean {
+  return schema === undefined || mismatchOf(schema, value) === undefined;
+}
+
+/** Returns the reason why a schema rejects a value, or undefined if it accepts the value. */
+export function mismatchOf(schema: Schema, value: unknown): Error | undefined {
+  if (value === undefined) return undefined;
+  try {
+    const result: { readonly issues?: readonly Issue[] } = schema['~standard'].validate(value);
+    if (isThenable(result)) {
+      result.then(undefined, () => {});
+      // Zod also returns a promise if a synchronous refinement or transformation throws.
+      return new Error('It returned a promise. A schema must be synchronous, and must not throw.');
+    }
+    const { issues } = result;
+    return issues ? Object.assign(new Error(describe(issues[0])), { issues }) : undefined;
+  } catch (error) {
+    return error instanceof Error ? error : new Error(String(error));
+  }
+}
+
+function describe({ message, path = [] }: Issue = { message: 'The value is invalid.' }): string {
+  const keys = Array.from(path, (step) => String(typeof step === 'object' ? step.key : step));
+  const text = keys.length === 0 ? message : `At ${keys.join('.')}: ${message}`;
+  return text.length > MAX_MESSAGE_CHARS ? `${text.slice(0, MAX_MESSAGE_CHARS)}...` : text;
+}
