@@ -17,6 +17,7 @@ const benches: Record<string, string> = {
   tags: 'what tags cost, on a Nuthatch node and on Redis',
   client: 'the client library, compared with ioredis, node-redis, bentocache and cacheable',
   hotkey: 'the traffic on each node when a key becomes hot, compared with ioredis on a Redis Cluster',
+  next: 'the Next.js handlers, compared with @trieb.work/nextjs-turbo-redis-cache',
   deletes: 'how long a delete takes when other processes have the key in their near caches',
 };
 

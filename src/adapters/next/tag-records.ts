@@ -17,7 +17,7 @@
  * A hit usually reads only the clock, because the records stay the same for as long as the clock does.
  */
 import { randomBytes } from 'node:crypto';
-import type { Cache, Ticket } from '../../client/index.js';
+import type { Cache } from '../../client/index.js';
 import { keyFor, MAX_LIFETIME_MS } from './entry-format.js';
 
 /** A reading of the clock. Ticks can be compared only within one era. */
@@ -118,23 +118,27 @@ export class TagRecords {
       : 'expired';
   }
 
-  /** Returns the tick of a tag's record, and creates the record if it is missing. It is undefined after a failure. */
+  /**
+   * Returns the tick of a tag's record, and creates the record if it is missing. It is undefined after a failure. This
+   * method uses `peek`, because a near cache on Redis may lag, and a wrong result would be stored for good.
+   */
   async #readRecord(tag: string, era: string): Promise<number | undefined> {
+    const cache = this.#cache;
     const key = keyFor('tag', tag);
-    let { value, ticket } = await this.#cache.getOrTicket<Stamp>(key, RECORD_OPTIONS);
-    if (ticket === undefined && value?.era !== era) {
-      await this.#cache.delete(key).catch(() => {});
-      ({ value, ticket } = await this.#cache.getOrTicket<Stamp>(key, RECORD_OPTIONS));
+    try {
+      const record = (await cache.peek<Stamp>(key))?.value;
+      if (record?.era === era) return record.tick;
+      if (record !== undefined) await cache.delete(key);
+      const { ticket } = await cache.getOrTicket<Stamp>(key, RECORD_OPTIONS);
+      // The clock is read after the miss, because the tag may have been invalidated since the caller read it.
+      const clock = await cache.peek<Stamp>(CLOCK);
+      if (clock?.value?.era !== era) return undefined;
+      const tick = clock.state === 'fresh' ? clock.value.tick : clock.value.tick + 1;
+      await ticket?.set({ era, tick });
+      return tick;
+    } catch {
+      return undefined;
     }
-    const record = ticket === undefined ? value : await this.#createRecord(ticket);
-    return record?.era === era ? record.tick : undefined;
-  }
-
-  /** The clock is read after the miss, because the record may have been invalidated since the caller read the clock. */
-  async #createRecord(ticket: Ticket<Stamp>): Promise<Stamp | undefined> {
-    const record = await this.now();
-    await ticket.set(record);
-    return record;
   }
 
   /** If this fails, entries count as expired instead of stale, which is safe. */

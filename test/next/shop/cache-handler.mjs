@@ -1,0 +1,7 @@
+import { createCacheHandler } from 'nuthatch/next';
+
+export default createCacheHandler({
+  url: process.env.CACHE_URL,
+  prefix: 'shop:',
+  deadline: process.env.CACHE_DEADLINE,
+});
