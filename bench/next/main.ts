@@ -54,7 +54,9 @@ export async function run(options: NextBenchOptions): Promise<number> {
     name,
     ...turns.map((us) => `${median(us).toFixed(0)} (${ratioSpread(us, turns[1]).median.toFixed(2)})`),
   ]);
-  console.log(`Client CPU time per hit on ${redis.name}, in µs and as a multiple of the peer with default options.`);
+  console.log(
+    `Client CPU time per hit on ${redis.name}, in µs and as a multiple of the peer with default options.`,
+  );
   console.log(markdownTable(['', ...names], rows));
   const times = invalidations.map((ms, i) => `${names[i]}: ${median(ms).toFixed(1)} ms`);
   console.log(`Invalidating a tag of ${options.entries} pages: ${times.join(', ')}`);

@@ -3,7 +3,11 @@ import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { createRequire } from 'node:module';
-import { type CacheHandlerOptions, type NextCacheHandler, openHandler } from '#src/adapters/next/create-cache-handler.js';
+import {
+  type CacheHandlerOptions,
+  type NextCacheHandler,
+  openHandler,
+} from '#src/adapters/next/create-cache-handler.js';
 import { answerAsChild, sleep } from '../processes.js';
 
 export interface Question {

@@ -16,6 +16,7 @@ export {
 export type { CacheConnection } from './connection/cache-connection.js';
 export type { CacheSentinel } from './connection/cache-sentinel.js';
 export type { PasswordSource, TlsOptions } from './connection/connection-options.js';
+export type { NatMap } from './connection/nat-map.js';
 export type { CacheOptions } from './create-cache.js';
 export { createCache } from './create-cache.js';
 // Earlier releases exported these internals. They keep working, but are marked as deprecated.
@@ -94,6 +95,7 @@ export type { LoaderOfMany, LoadManyContext } from './load/load-batch.js';
 export type { LoadContext, Loader } from './load/load-request.js';
 export type { Explanation, Peeked } from './load/peek-and-explain.js';
 export type { Ticket, TicketOptions, ValueOrTicket } from './load/tickets.js';
+export type { CacheLogger } from './logging/cache-logger.js';
 export type { CacheBehavior, NearCacheOptions } from './options.js';
 export type { Outcome } from './outcomes.js';
 export type { CacheStats, HotKeyStats } from './stats.js';

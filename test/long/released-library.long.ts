@@ -6,6 +6,8 @@ import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { after, before, describe, test } from 'node:test';
 import { type Cache, createCache, type Serializer, structuredSerializer } from '#layers/client';
+import { openHandler } from '#src/adapters/next/create-cache-handler.js';
+import { requestPage, revalidate } from '#src/adapters/next/next-world.testkit.js';
 import { eventually, succeeds } from '../harness/eventually.js';
 import { Loops } from '../harness/loops.js';
 import { asOwnProcess } from '../harness/own-process.js';
@@ -57,6 +59,36 @@ for (const [server, startServer, missing] of [
       running = (await startServer()) as TestServer;
     });
     after(() => running.stop());
+
+    test("the released library's invalidations void a ticket, and it reads what a ticket has stored", async (t) => {
+      const options = {
+        url: `redis://127.0.0.1:${running.port}`,
+        prefix: 'tickets:',
+        deadline: '10s',
+      } as const;
+      const [released, current] = [release.createCache(options), createCache({ ...options, lease: '1m' })];
+      t.after(() => Promise.all([released.close(), current.close()]));
+      for (const invalidate of [() => released.delete('k'), () => released.deleteByTag('red')]) {
+        const { ticket } = await current.getOrTicket('k');
+        await invalidate();
+        assert.equal(await ticket?.set('old', { tags: ['red'] }), false);
+      }
+      assert.equal(await (await current.getOrTicket('k', { wait: '10s' })).ticket?.set('new'), true);
+      assert.equal(await released.get('k'), 'new');
+      assert.equal(current.stats().cacheErrors, 0);
+    });
+
+    test('the Next.js handler supports 128 tags of 1,024 characters', async (t) => {
+      const handler = openHandler({ url: `redis://127.0.0.1:${running.port}`, deadline: '10s' });
+      t.after(() => handler.cache.close());
+      const tags = Array.from({ length: 128 }, (_, i) => String(i).padStart(1_024, '/'));
+      const source = async () => (await requestPage(handler, 'page', tags, () => 'html')).source;
+      assert.deepEqual([await source(), await source()], ['rendered', 'fresh']);
+      await revalidate(handler, tags[127], 3_600);
+      assert.equal(await source(), 'stale');
+      await revalidate(handler, tags[0]);
+      assert.deepEqual([await source(), await source()], ['rendered', 'fresh']);
+    });
 
     for (const [name, serializer] of Object.entries(serializers)) {
       test(`both libraries share values, tags and counters with ${name}`, async (t) => {

@@ -1,8 +1,8 @@
 /**
  * Reads, writes and invalidates the entries of both Next.js handlers.
  *
- * No method waits for the cache longer than the deadline. Once the clock has failed to answer, no method waits at all
- * until a check in the background succeeds. A request with many cached calls therefore waits only once.
+ * No method waits for the cache longer than the deadline. Once the clock has failed to answer, reads and writes do not
+ * wait at all until a check in the background succeeds. A request with many cached calls therefore waits only once.
  */
 import type { Cache } from '../../client/index.js';
 import { KEY_PREFIX, MAX_LIFETIME_MS } from './entry-format.js';
@@ -71,7 +71,7 @@ export class EntryStore {
     const seconds = durations === undefined ? 0 : (durations.expire ?? Number.POSITIVE_INFINITY);
     const staleMs = seconds > 0 ? Math.ceil(seconds * 1_000) : 0;
     const done = Promise.all(tags.map((tag) => this.#invalidations.add(tag, staleMs)));
-    await this.#inTime(() => done);
+    await within<unknown>(done, this.#deadlineMs, () => {});
   }
 
   async #read<T>(key: string, readerTags: readonly string[]): Promise<Found<T> | undefined> {

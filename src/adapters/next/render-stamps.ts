@@ -36,20 +36,20 @@ export class RenderStamps {
   readonly #lateCalls: Moment[] = [];
   #forgottenMs = Number.NEGATIVE_INFINITY;
 
-  /** Records a reading of the clock. */
+  /** Records a reading of the clock. Readings can arrive out of order. */
   saw(stamp: Stamp): void {
-    this.#addIfNotCurrent(this.#readings, stamp, 0);
+    if (!isSameStamp(stamp, this.#readings.at(-1)?.stamp)) this.#add(this.#readings, stamp, 0);
   }
 
   /** Records that a `'use cache'` call has been served an entry that was valid at `clock`. */
-  callServed(clock: Stamp): void {
-    this.#addIfNotCurrent(this.#lateCalls, clock, 0);
+  callServed(startMs: number, clock: Stamp): void {
+    this.#addIfLate(startMs, clock, 0);
   }
 
   /** Records that a `'use cache'` call has computed its result. */
   callComputed(startMs: number): void {
     const { stamp, hops } = this.#oldest(startMs, MAX_HOPS - 1);
-    this.#addIfNotCurrent(this.#lateCalls, stamp, hops + 1);
+    this.#addIfLate(startMs, stamp, hops + 1);
   }
 
   /** Returns the stamp for a render that began at `startMs` and has just ended. */
@@ -70,8 +70,13 @@ export class RenderStamps {
     return oldest;
   }
 
-  #addIfNotCurrent(list: Moment[], stamp: Stamp, hops: number): void {
-    if (isSameStamp(stamp, this.#readings.at(-1)?.stamp)) return;
+  /** A call is not late if every render that began during the call has the same stamp anyway. */
+  #addIfLate(startMs: number, stamp: Stamp, hops: number): void {
+    const last = this.#readings.at(-1) ?? UNKNOWN;
+    if (last.atMs > startMs || !isSameStamp(stamp, last.stamp)) this.#add(this.#lateCalls, stamp, hops);
+  }
+
+  #add(list: Moment[], stamp: Stamp, hops: number): void {
     list.push({ atMs: timestamp(), stamp, hops });
     if (list.length <= MAX_REMEMBERED) return;
     const forgotten = list.splice(0, MAX_REMEMBERED / 2).at(-1) as Moment;

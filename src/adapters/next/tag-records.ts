@@ -31,7 +31,7 @@ export type Validity = 'fresh' | 'stale' | 'expired';
 
 export const CLOCK = 'clock';
 /** A new reading can be lost to another process, or to another invalidation. */
-const CLOCK_ATTEMPTS = 4;
+const CLOCK_ATTEMPTS = 10;
 const CLOCK_OPTIONS = { wait: 20, ttl: Number.POSITIVE_INFINITY } as const;
 /** Any process can create a record, so none waits for another. */
 const RECORD_OPTIONS = { wait: 0, ttl: MAX_LIFETIME_MS } as const;
@@ -89,6 +89,8 @@ export class TagRecords {
       // The time of day keeps a tick from being used twice if a failover has lost the last reading.
       const next = { era, tick: Math.max(tick + 1, Date.now()) };
       if (await ticket.set(next)) return next;
+      // Unlike a ticket, `peek` tells a lost race from a server that is unreachable.
+      if ((await this.#cache.peek(CLOCK).catch(() => null)) === null) break;
     }
     return undefined;
   }

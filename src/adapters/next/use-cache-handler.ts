@@ -68,6 +68,7 @@ export function createUseCacheMethods(store: EntryStore): UseCacheMethods {
 
   return {
     async get(cacheKey, softTags = []) {
+      const calledMs = timestamp();
       if (writes.size > 0) await writes.get(cacheKey);
       const found = await store.read<StoredEntry>(keyFor('use', cacheKey), softTags);
       const nowMs = timestamp();
@@ -80,7 +81,7 @@ export function createUseCacheMethods(store: EntryStore): UseCacheMethods {
       }
       if (found === undefined) return undefined;
       const { entry, isStale, clock } = found;
-      store.stamps.callServed(clock);
+      store.stamps.callServed(calledMs, clock);
       return {
         value: streamOf(entry.body),
         tags: entry.allTags as string[],
