@@ -19,6 +19,7 @@ const benches: Record<string, string> = {
   hotkey: 'the traffic on each node when a key becomes hot, compared with ioredis on a Redis Cluster',
   next: 'the Next.js handlers, compared with @trieb.work/nextjs-turbo-redis-cache',
   deletes: 'how long a delete takes when other processes have the key in their near caches',
+  adapters: 'the CPU time that the Keyv store and the NestJS module add to a call',
 };
 
 interface Bench {

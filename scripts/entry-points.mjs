@@ -1,6 +1,6 @@
 // Lists the entry points of the library, as `exports` in package.json declares them.
 
-import { existsSync, readFileSync } from 'node:fs';
+import { readFileSync } from 'node:fs';
 import { posix } from 'node:path';
 
 const { name, exports } = JSON.parse(readFileSync(new URL('../package.json', import.meta.url), 'utf8'));
@@ -12,5 +12,4 @@ export const entryPoints = Object.entries(exports)
     name: posix.join(name, subpath),
     bundle: posix.basename(conditions.default, '.js'),
     path: posix.relative('dist', conditions.module).replace(/\.js$/, ''),
-  }))
-  .filter(({ path }) => existsSync(new URL(`../src/${path}.ts`, import.meta.url)));
+  }));

@@ -81,7 +81,8 @@ function* checkFileNames(paths) {
     if (/(^|\/)(utils?|helpers?|misc|common)\.(ts|mjs)$/.test(path)) {
       yield [path, 1, 'The name does not say what the file contains. Name the file after its job.'];
     }
-    if (/^src\/[^/]+\/.+\/index\.ts$/.test(path)) {
+    // Each adapter is an entry point of its own.
+    if (/^src\/(?!adapters\/[^/]+\/index\.ts)[^/]+\/.+\/index\.ts$/.test(path)) {
       yield [path, 1, 'A layer has only one index.ts, at its top. Name this file after its job.'];
     }
   }

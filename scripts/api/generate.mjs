@@ -1,6 +1,5 @@
 // Reads the entry points of the package with TypeDoc, and returns one Markdown page for each, plus an index.
 
-import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { Application, Converter, ReflectionKind, UnknownType } from 'typedoc';
 import ts from 'typescript';
@@ -64,10 +63,10 @@ const entryPoints = [
     summary: 'A store for Keyv, and for the libraries that are built on it.',
     first: ['createKeyvStore'],
   },
-].filter(({ source }) => existsSync(new URL(`../../${source}`, import.meta.url)));
+];
 
 /** Applications get instances of these classes from a function, so their constructors are not documented. */
-const createdByFunctions = ['Cache', 'TestCluster', 'TestNode'];
+const createdByFunctions = ['Cache', 'NuthatchModule', 'TestCluster', 'TestNode'];
 
 /** Returns a map from file names to the text of the pages. */
 export async function generatePages(root) {

@@ -1,19 +1,16 @@
 /** Runs test/frameworks/fake-timers.spec.cjs in the real Jest and Vitest, in a project that has installed the package. */
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
-import { cpSync, existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { existsSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, before, describe, test } from 'node:test';
-import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { startTestCluster } from '#layers/testing';
+import { createFrameworkProject, frameworks, missingFramework } from '../harness/framework-project.js';
 import { missingRedis, startNuthatch, startRedis, type TestServer } from '../harness/servers.js';
 import { TcpProxy } from '../harness/tcp-proxy.js';
 
 const SPEC = 'fake-timers.spec.cjs';
-const checkout = fileURLToPath(new URL('../../../', import.meta.url));
-const frameworks = join(checkout, 'test', 'frameworks');
 const commands = {
   Jest: [
     'jest/bin/jest.js',
@@ -24,10 +21,7 @@ const commands = {
   ],
   Vitest: ['vitest/vitest.mjs', 'run', '--globals', '--no-cache', '--reporter=json'],
 };
-const skip =
-  missingRedis() ||
-  (!existsSync(join(frameworks, 'node_modules')) &&
-    'Jest and Vitest are missing: npm ci --prefix test/frameworks');
+const skip = missingRedis() || missingFramework('jest');
 
 /** The part of the JSON report that both frameworks have in common. */
 interface Report {
@@ -41,13 +35,8 @@ describe('the library under fake timers', { skip }, () => {
   let env: NodeJS.ProcessEnv;
 
   before(async () => {
-    project = mkdtempSync(join(tmpdir(), 'nuthatch-frameworks-'));
+    project = createFrameworkProject({ [SPEC]: SPEC });
     stops.push(() => rmSync(project, { recursive: true, force: true }));
-    for (const path of ['package.json', 'dist/commonjs']) {
-      cpSync(join(checkout, path), join(project, 'node_modules', 'nuthatch', path), { recursive: true });
-    }
-    cpSync(join(frameworks, SPEC), join(project, SPEC));
-    writeFileSync(join(project, 'package.json'), '{}');
     const node = await startNuthatch();
     const redis = (await startRedis()) as TestServer;
     const cluster = await startTestCluster({ shards: 1, replicas: 0 });

@@ -14,6 +14,7 @@ const { check } = (await import(script.href)) as {
 const validTree: Record<string, string> = {
   'package-lock.json': '{}\n',
   'src/base/index.ts': '',
+  'src/adapters/keyv/index.ts': '',
   'src/base/lease.ts':
     '// A URL such as https://a.b/tmp/x is not a local path, and todo is an ordinary word.\n',
   'src/base/lease.test.ts': '',

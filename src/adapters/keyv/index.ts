@@ -1,0 +1,2 @@
+/** The public exports of `nuthatch/keyv`. */
+export { createKeyvStore, type KeyvStore, type KeyvStoreOptions } from './keyv-store.js';

@@ -1,0 +1,129 @@
+/** Tests the store by itself. test/long/adapters.long.ts runs it under Keyv, on every engine. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { type Cache, type CacheBehavior, createCache } from '../../client/index.js';
+import { createKeyvStore } from './index.js';
+
+const DAY_MS = 86_400_000;
+const newCache = (options: CacheBehavior = {}) => createCache({ memory: { maxBytes: '8mb' }, ...options });
+const lifetimeOf = async (cache: Cache, key: string) => (await cache.peek(`keyv::${key}`))?.ms ?? Number.NaN;
+
+test('rejects a URL instead of a cache without repeating it, and an unknown option', () => {
+  assert.throws(() => createKeyvStore('redis://:secret@host' as never), {
+    code: 'ARGUMENT',
+    message:
+      'createKeyvStore expects a cache, but received a string. Call it as createKeyvStore(createCache(url)).',
+  });
+  assert.throws(
+    () => createKeyvStore(newCache(), { readthrough: true } as never),
+    /Did you mean readThrough\?/,
+  );
+});
+
+for (const readThrough of [false, true]) {
+  test(`with readThrough ${readThrough}, the ttl, jitter and stale periods of the cache do not apply`, async () => {
+    const cache = newCache({ ttl: '1m', jitter: 0.9, staleWhileRevalidate: '1h' });
+    const store = createKeyvStore(cache, { readThrough });
+    await store.getMany(['none', 'a']);
+    await store.set('none', 'x');
+    await store.set('zero', 'x', 0);
+    const entries = [...'abcdefgh'].map((key) => ({ key, value: key, ttl: 10 * DAY_MS }));
+    assert.deepEqual(await store.setMany(entries), Array(8).fill(true));
+    for (const key of ['none', 'zero']) assert.ok((await lifetimeOf(cache, key)) > 365 * DAY_MS);
+    for (const { key } of entries) assert.equal(Math.round((await lifetimeOf(cache, key)) / DAY_MS), 10);
+    await cache.expire('keyv::a');
+    assert.deepEqual([await store.has('a'), await store.get('a')], [false, undefined]);
+  });
+
+  test(`with readThrough ${readThrough}, batches keep their order, and the last entry of a key counts`, async () => {
+    const store = createKeyvStore(newCache(), { readThrough });
+    const keys = Array.from({ length: 600 }, (_, i) => `k${i}`);
+    const entries = keys.map((key, i) => ({ key, value: key, ttl: DAY_MS + (i % 3) }));
+    await store.setMany([
+      { key: 'k1', value: 'first', ttl: DAY_MS + 1 },
+      { key: 'k1', value: 'second' },
+      ...entries,
+    ]);
+    assert.deepEqual(await store.getMany([...keys, 'other']), [...keys, undefined]);
+    assert.deepEqual(
+      [await store.deleteMany(['k0', 'other']), await store.deleteMany(['k0'])],
+      [true, false],
+    );
+    assert.deepEqual(await store.hasMany(['k0', 'k1']), [false, true]);
+  });
+}
+
+test('clear deletes only the keys of its own namespace', async () => {
+  const cache = newCache();
+  await cache.set('a:key', 'of the application');
+  const stores = [undefined, 'a', 'a:b', 'a%3Ab', 'ab', '*'].map((namespace) =>
+    Object.assign(createKeyvStore(cache), { namespace }),
+  );
+  for (const cleared of stores) {
+    for (const store of stores) await store.set('b:key', String(store.namespace));
+    await cleared.clear();
+    for (const store of stores)
+      assert.equal(await store.get('b:key'), store === cleared ? undefined : String(store.namespace));
+  }
+  assert.equal(await cache.get('a:key'), 'of the application');
+});
+
+test('disconnect leaves the cache open', async () => {
+  const cache = newCache();
+  await createKeyvStore(cache).disconnect();
+  assert.equal(cache.isClosed, false);
+});
+
+test('only readThrough refuses a set after a miss and a delete', async () => {
+  for (const readThrough of [false, true]) {
+    const store = createKeyvStore(newCache(), { readThrough });
+    await store.get('key');
+    await store.delete('key');
+    assert.equal(await store.set('key', 'stale'), !readThrough);
+    assert.equal(await store.has('key'), !readThrough);
+    assert.equal(await store.set('key', 'deliberate'), true);
+  }
+});
+
+test('with readThrough, a slow load is not stored under the ticket of a later miss', async () => {
+  const store = createKeyvStore(newCache(), { readThrough: true });
+  await store.get('key');
+  await store.delete('key');
+  await store.get('key');
+  assert.deepEqual([await store.set('key', 'stale'), await store.set('key', 'fresh')], [false, false]);
+  assert.equal(await store.get('key'), undefined);
+  assert.equal(await store.set('key', 'fresh'), true);
+});
+
+test('with readThrough, an expired envelope is a miss with a ticket', async () => {
+  const store = createKeyvStore(newCache(), { readThrough: true });
+  for (const offsetMs of [-1, -0.25, DAY_MS]) {
+    const envelope = { value: { expires: 1 }, expires: Date.now() + offsetMs };
+    for (const value of [envelope, JSON.stringify(envelope)]) {
+      await store.set('key', value);
+      assert.deepEqual(await store.get('key'), offsetMs < 0 ? undefined : value);
+      await store.delete('key');
+      assert.equal(await store.set('key', 'stale'), offsetMs > 0);
+    }
+  }
+});
+
+test('with readThrough, the expires property of a value is not mistaken for that of its envelope', async () => {
+  const store = createKeyvStore(newCache(), { readThrough: true });
+  const envelope = JSON.stringify({ value: { expires: 1 } });
+  await store.set('key', envelope);
+  assert.equal(await store.get('key'), envelope);
+});
+
+test('with readThrough, too many misses without a set cause a warning, and sets then delete their keys', async () => {
+  const store = createKeyvStore(newCache(), { readThrough: true });
+  const warnings: unknown[] = [];
+  const listener = (warning: Error & { code?: string }) => warnings.push(warning.code);
+  process.on('warning', listener);
+  await store.set('key', 'old');
+  await store.getMany(Array.from({ length: 50_001 }, (_, i) => String(i)));
+  await new Promise(setImmediate);
+  process.off('warning', listener);
+  assert.ok(warnings.includes('NUTHATCH_TOO_MANY_MISSES'));
+  assert.deepEqual([await store.set('key', 'new'), await store.has('key')], [false, false]);
+});

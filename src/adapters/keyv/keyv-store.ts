@@ -1,0 +1,157 @@
+/**
+ * A store for Keyv. It follows the contract of Keyv 5, which Keyv 4 and Keyv 6 also accept, so there is no version to
+ * check. Each namespace is a part of the cache with the prefix `keyv:NAMESPACE:`.
+ */
+import { Cache, ClientError } from '../../client/index.js';
+import { aBoolean, checkOptions, shown } from '../check-options.js';
+import { inChunks } from '../in-chunks.js';
+import { type Entry, lifetime, setEntries } from '../lifetimes.js';
+import { ReadThrough } from './read-through.js';
+
+/** The options of `createKeyvStore`. */
+export interface KeyvStoreOptions {
+  /**
+   * If true, a `set` that follows a miss stores nothing if the key has been deleted or written since the miss. Set it if
+   * your code only stores what it has just loaded, as `wrap` in cache-manager does. Default: `false`.
+   */
+  readonly readThrough?: boolean;
+}
+
+/** A storage adapter for Keyv. Pass it to `new Keyv()`, and call the methods of Keyv instead of these. */
+export interface KeyvStore {
+  /** The options of the store. */
+  readonly opts: KeyvStoreOptions;
+  /** The namespace, which Keyv assigns. */
+  namespace?: string | undefined;
+  /** Returns the value of a key, or `undefined` if there is none or the server is unreachable. */
+  get<T>(key: string): Promise<T | undefined>;
+  /** Returns the values in the order of `keys`. */
+  getMany<T>(keys: string[]): Promise<(T | undefined)[]>;
+  /** Returns true if the key has a value. */
+  has(key: string): Promise<boolean>;
+  /** Returns for each key whether it has a value. */
+  hasMany(keys: string[]): Promise<boolean[]>;
+  /** Stores a value for `ttl` milliseconds. The result is false if `readThrough` has refused the value. */
+  set(key: string, value: unknown, ttl?: number): Promise<boolean>;
+  /** Stores several values, and resolves to an array with the result of `set` for each. */
+  // biome-ignore lint/suspicious/noExplicitAny: Keyv 5 declares this result as void, but returns it as boolean[].
+  setMany(entries: { key: string; value: unknown; ttl?: number }[]): Promise<any>;
+  /** Deletes a key, and returns true if it had a value. */
+  delete(key: string): Promise<boolean>;
+  /** Deletes several keys, and returns true if any of them had a value. */
+  deleteMany(keys: string[]): Promise<boolean>;
+  /** Deletes all keys of the namespace, and no others. */
+  clear(): Promise<void>;
+  /** Waits for the background work of the cache. The cache stays open, because other code may be using it. */
+  disconnect(): Promise<void>;
+  /** Does nothing. A write that fails rejects, and the cache reports all other failures through its own events. */
+  on(event: string, listener: (error: unknown) => void): KeyvStore;
+}
+
+/**
+ * Creates a store for Keyv, and for libraries that are built on it, such as cache-manager, cacheable and Apollo Server.
+ * Create one store for each Keyv instance. Any number of stores can share a cache.
+ *
+ * @param cache The cache, or a part of it, that holds the values.
+ * @param options The options of the store.
+ * @throws {ClientError} `ARGUMENT` if `cache` is not a cache, or `OPTIONS` if an option is invalid.
+ * @example
+ * const keyv = new Keyv(createKeyvStore(createCache('redis://localhost:6379')));
+ * await keyv.set('greeting', 'Hello', 60_000);
+ */
+export function createKeyvStore(cache: Cache, options: KeyvStoreOptions = {}): KeyvStore {
+  if (!(cache instanceof Cache)) {
+    // A string is probably a URL, which may contain a password.
+    const given = typeof cache === 'string' ? 'a string' : shown(cache);
+    throw new ClientError(
+      'ARGUMENT',
+      `createKeyvStore expects a cache, but received ${given}. Call it as createKeyvStore(createCache(url)).`,
+    );
+  }
+  checkOptions('createKeyvStore', options, { readThrough: aBoolean });
+  return new Store(cache, options);
+}
+
+/** Keyv decides when a value expires, whatever the defaults of the cache are. A ticket lasts for `hardTimeout`. */
+const partOptions = {
+  ttl: Number.POSITIVE_INFINITY,
+  jitter: 0,
+  staleWhileRevalidate: 0,
+  staleIfError: 0,
+  hardTimeout: '1m',
+} as const;
+
+class Store implements KeyvStore {
+  readonly opts: KeyvStoreOptions;
+  readonly #cache: Cache;
+  #namespace: string | undefined;
+  #part!: Cache;
+  #readThrough: ReadThrough | undefined;
+
+  constructor(cache: Cache, options: KeyvStoreOptions) {
+    this.opts = { ...options };
+    this.#cache = cache;
+    this.namespace = undefined;
+  }
+
+  get namespace(): string | undefined {
+    return this.#namespace;
+  }
+
+  set namespace(namespace: string | undefined) {
+    // Colons are escaped, or clearing the namespace 'a' would also clear the namespace 'a:b'.
+    const escaped = String(namespace ?? '').replace(/[%:]/g, encodeURIComponent);
+    this.#namespace = namespace;
+    this.#part = this.#cache.part(`keyv:${escaped}:`, partOptions);
+    this.#readThrough = this.opts.readThrough ? new ReadThrough(this.#part) : undefined;
+  }
+
+  get<T>(key: string): Promise<T | undefined> {
+    return (this.#readThrough?.get(key) ?? this.#part.get(key)) as Promise<T | undefined>;
+  }
+
+  getMany<T>(keys: string[]): Promise<(T | undefined)[]> {
+    return this.#readThrough ? inChunks(keys, (key) => this.get<T>(key)) : this.#part.getMany<T>(keys);
+  }
+
+  async has(key: string): Promise<boolean> {
+    return this.#part.has(key);
+  }
+
+  hasMany(keys: string[]): Promise<boolean[]> {
+    return inChunks(keys, (key) => this.#part.has(key));
+  }
+
+  set(key: string, value: unknown, ttl?: number): Promise<boolean> {
+    return (
+      this.#readThrough?.set(key, value, ttl) ?? this.#part.set(key, value, lifetime(ttl)).then(() => true)
+    );
+  }
+
+  async setMany(entries: Entry[]): Promise<boolean[]> {
+    if (this.#readThrough) return inChunks(entries, ({ key, value, ttl }) => this.set(key, value, ttl));
+    await setEntries(this.#part, entries);
+    return entries.map(() => true);
+  }
+
+  delete(key: string): Promise<boolean> {
+    return this.#part.delete(key);
+  }
+
+  async deleteMany(keys: string[]): Promise<boolean> {
+    return (await this.#part.deleteMany(keys)) > 0;
+  }
+
+  async clear(): Promise<void> {
+    await this.#part.clear();
+  }
+
+  disconnect(): Promise<void> {
+    return this.#part.settled();
+  }
+
+  // Forwarding `cacheError` would do harm: Keyv 5 drops an error that has no listener, and Keyv 6 throws it.
+  on(): this {
+    return this;
+  }
+}

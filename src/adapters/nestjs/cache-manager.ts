@@ -1,0 +1,188 @@
+/** Implements the interface of cache-manager 7 on a part of the cache, for the CACHE_MANAGER provider. */
+import { randomUUID } from 'node:crypto';
+import { EventEmitter } from 'node:events';
+import type { Cache, Loader } from '../../client/index.js';
+import { type Entry, lifetime, setEntries } from '../lifetimes.js';
+import { Refresher } from './refresher.js';
+
+/** The injection token of the {@link CacheManager}. It equals the token that `@nestjs/cache-manager` exports. */
+export const CACHE_MANAGER = 'CACHE_MANAGER';
+
+const PREFIX = 'cache-manager:';
+
+/** A number of milliseconds, or a function that computes it from the value. */
+type Milliseconds<T> = number | ((value: T) => number);
+
+// biome-ignore lint/suspicious/noExplicitAny: The data depends on the event, as in any EventEmitter.
+type Listener = (data: any) => void;
+
+interface WrapOptions<T> {
+  readonly ttl?: Milliseconds<T> | undefined;
+  readonly refreshThreshold?: Milliseconds<T> | undefined;
+  readonly raw?: boolean;
+}
+
+/**
+ * The provider that is injected as `CACHE_MANAGER`. It has the interface of cache-manager 7. Its keys start with
+ * `cache-manager:`. A `ttl` is in milliseconds, and 0 means no expiry. Without a `ttl`, that of the cache applies.
+ *
+ * @example
+ * const user = await this.cacheManager.wrap(`user:${id}`, () => db.findUser(id), 60_000);
+ */
+export class CacheManager {
+  /** This list is empty, because the values do not pass through Keyv. */
+  readonly stores: never[] = [];
+  readonly #cache: Cache;
+  readonly #sets: Cache;
+  readonly #events = new EventEmitter();
+  readonly #id = randomUUID();
+  readonly #refresher: Refresher;
+
+  /** @internal */
+  constructor(cache: Cache) {
+    // In cache-manager, a `ttl` is exact, and a `set` does not fail while the server is unreachable.
+    this.#cache = cache.part(PREFIX, { jitter: 0 });
+    this.#sets = cache.part(PREFIX, { jitter: 0, allowPending: true });
+    const withStale = cache.part(PREFIX, { staleWhileRevalidate: Number.POSITIVE_INFINITY });
+    this.#refresher = new Refresher(this.#cache, withStale, (data) => this.#events.emit('refresh', data));
+  }
+
+  /** Returns the value of a key, or `undefined` if there is none or the server is unreachable. */
+  get<T>(key: string): Promise<T | undefined> {
+    return this.#report(this.#cache.get<T>(key), 'get', (value) => ({ key, value }));
+  }
+
+  /** Returns the values in the order of `keys`. */
+  mget<T>(keys: string[]): Promise<(T | undefined)[]> {
+    return this.#report(this.#cache.getMany<T>(keys), 'mget', (values) => ({ keys, values }));
+  }
+
+  /** Returns the time at which a key expires, in milliseconds since 1970, or `undefined` if it has no value. */
+  async ttl(key: string): Promise<number | undefined> {
+    const entry = await this.#cache.peek(key).catch(() => undefined);
+    return entry?.state === 'fresh' && Number.isFinite(entry.ms) ? Date.now() + entry.ms : undefined;
+  }
+
+  /** Stores a value and returns it. If the value is `undefined`, the key is deleted. */
+  set<T>(key: string, value: T, ttl?: number): Promise<T> {
+    const write = value === undefined ? this.#sets.delete(key) : this.#sets.set(key, value, lifetime(ttl));
+    return this.#write(write, value, 'set', () => ({ key, value }));
+  }
+
+  /** Stores several values, and returns the list. */
+  mset<T>(list: { key: string; value: T; ttl?: number }[]): Promise<typeof list> {
+    const absent = list.filter(({ value }) => value === undefined).map(({ key }) => key);
+    const present: Entry[] = list.filter(({ value }) => value !== undefined);
+    const writes = Promise.all([setEntries(this.#sets, present), this.#sets.deleteMany(absent)]);
+    return this.#write(writes, list, 'mset', () => ({ list }));
+  }
+
+  /** Deletes a key, and returns true. Like `cache.delete`, it rejects if the server does not acknowledge the delete. */
+  del(key: string): Promise<boolean> {
+    return this.#write(this.#cache.delete(key), true, 'del', () => ({ key }));
+  }
+
+  /** Deletes several keys, as `del` does for one key. */
+  mdel(keys: string[]): Promise<boolean> {
+    return this.#write(this.#cache.deleteMany(keys), true, 'mdel', () => ({ keys }));
+  }
+
+  /** Deletes all keys of the cache manager, and no other keys of the cache. */
+  clear(): Promise<boolean> {
+    return this.#write(this.#cache.clear(), true, 'clear', () => undefined);
+  }
+
+  /**
+   * Returns the value of a key, or loads and stores it with `cache.getOrLoad`. All processes together run one load.
+   *
+   * @param key The key to read.
+   * @param load The function that loads the value.
+   * @param ttl The lifetime of a loaded value.
+   * @param refreshThreshold If a hit has less than this lifetime left, the value is reloaded in the background.
+   */
+  wrap<T>(
+    key: string,
+    load: () => T | Promise<T>,
+    ttl?: Milliseconds<T>,
+    refreshThreshold?: Milliseconds<T>,
+  ): Promise<T>;
+  /** With `raw: true`, the result also contains the time at which the value expires. */
+  wrap<T>(
+    key: string,
+    load: () => T | Promise<T>,
+    options: WrapOptions<T> & { readonly raw: true },
+  ): Promise<{ value: T; expires: number | undefined }>;
+  /** This overload takes `ttl` and `refreshThreshold` as options. */
+  wrap<T>(key: string, load: () => T | Promise<T>, options: WrapOptions<T>): Promise<T>;
+  wrap<T>(
+    key: string,
+    load: () => T | Promise<T>,
+    ttl?: Milliseconds<T> | WrapOptions<T>,
+    refreshThreshold?: Milliseconds<T>,
+  ): Promise<unknown> {
+    if (typeof ttl === 'object' && ttl !== null) {
+      const result = this.wrap(key, load, ttl.ttl, ttl.refreshThreshold);
+      return ttl.raw ? result.then(async (value) => ({ value, expires: await this.ttl(key) })) : result;
+    }
+    // `getOrLoad` rejects anything but a function, with a message that explains the mistake.
+    if (typeof load !== 'function') return this.#cache.getOrLoad(key, load);
+    const loader: Loader<T> = async (context) => {
+      const value = await load();
+      context.ttl = lifetime(millisecondsFor(value, ttl))?.ttl ?? context.ttl;
+      return value;
+    };
+    if (refreshThreshold === undefined) return this.#cache.getOrLoad(key, loader);
+    return this.#refresher.read(key, loader, (value) => millisecondsFor(value, refreshThreshold) ?? 0);
+  }
+
+  /** Adds a listener for `get`, `mget`, `set`, `mset`, `del`, `mdel`, `clear` or `refresh`. */
+  on(event: string, listener: Listener): EventEmitter {
+    return this.#events.on(event, listener);
+  }
+
+  /** Removes a listener. */
+  off(event: string, listener: Listener): EventEmitter {
+    return this.#events.off(event, listener);
+  }
+
+  /** Waits for the background work of the cache. The cache stays open until the application shuts down. */
+  async disconnect(): Promise<undefined> {
+    await this.#cache.settled();
+  }
+
+  /** Returns a random identifier of this cache manager. */
+  cacheId(): string {
+    return this.#id;
+  }
+
+  /** Resolves to `result` after a write. As in cache-manager, a write that is not awaited cannot crash the process. */
+  #write<T>(write: Promise<unknown>, result: T, event: string, dataOf: () => object | undefined): Promise<T> {
+    const done = this.#report(
+      write.then(() => result),
+      event,
+      dataOf,
+    );
+    done.catch(() => {});
+    return done;
+  }
+
+  /** Emits an event when `call` has finished. After a failure, the data of the event also has an `error`. */
+  #report<T>(call: Promise<T>, event: string, dataOf: (result?: T) => object | undefined): Promise<T> {
+    if (this.#events.listenerCount(event) === 0) return call;
+    return call.then(
+      (result) => {
+        this.#events.emit(event, dataOf(result));
+        return result;
+      },
+      (error: unknown) => {
+        const data = dataOf();
+        this.#events.emit(event, data === undefined ? error : { ...data, error });
+        throw error;
+      },
+    );
+  }
+}
+
+function millisecondsFor<T>(value: T, given: Milliseconds<T> | undefined): number | undefined {
+  return typeof given === 'function' ? given(value) : given;
+}

@@ -1,0 +1,88 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { runInNewContext } from 'node:vm';
+import { createCache } from '../../client/index.js';
+import { defaultKey } from './default-key.js';
+
+class Users {}
+const newCache = () => createCache({ memory: { maxBytes: '1mb' } });
+const keyOf = defaultKey(newCache(), new Users(), Users.prototype, 'Users.find');
+
+test('a key looks like the call', () => {
+  class Query {
+    page = 2;
+    name: string | undefined;
+    active = true;
+  }
+  assert.equal(keyOf(), 'Users.find()');
+  assert.equal(keyOf(7, 'Ada', [null, 1n]), 'Users.find(7,"Ada",[null,1n])');
+  assert.equal(keyOf(new Date(0)), 'Users.find("1970-01-01T00:00:00.000Z")');
+  for (const query of [
+    new Query(),
+    { active: true, page: 2 },
+    runInNewContext('({ page: 2, active: true })'),
+  ])
+    assert.equal(keyOf(query), 'Users.find({"active":true,"page":2})');
+});
+
+test('different arguments have different keys', () => {
+  const calls = [
+    [7],
+    ['7'],
+    [7n],
+    [[7]],
+    ['a', 'b'],
+    ['a","b'],
+    ['a,b'],
+    [null],
+    [undefined],
+    [Number.NaN],
+    [{}],
+    [[]],
+    [],
+  ];
+  assert.equal(new Set(calls.map((args) => keyOf(...args))).size, calls.length);
+});
+
+test('an argument whose contents cannot be written out is an error', () => {
+  class Tenant {
+    readonly #id = 7;
+    get id(): number {
+      return this.#id;
+    }
+  }
+  const cycle: unknown[] = [];
+  cycle.push(cycle);
+  for (const argument of [
+    new Map(),
+    { ids: new Set() },
+    /a/,
+    () => {},
+    Symbol(),
+    new (class extends Tenant {})(),
+    cycle,
+  ])
+    assert.throws(
+      () => keyOf(argument),
+      /The arguments of Users\.find contain .+ Set the key option of @Cached\(\)\.$/,
+    );
+});
+
+test('subclasses have their own keys', () => {
+  class Admins extends Users {}
+  assert.equal(
+    defaultKey(newCache(), new Admins(), Users.prototype, 'Users.find')(7),
+    'Admins.Users.find(7)',
+  );
+});
+
+test('two classes with the same name cannot share a cache', () => {
+  const cache = newCache();
+  const Other = class Users {};
+  for (const instance of [new Users(), new Users()])
+    defaultKey(cache, instance, Users.prototype, 'Users.find');
+  assert.throws(
+    () => defaultKey(cache, new Other(), Other.prototype, 'Users.find'),
+    /Two classes with the same name/,
+  );
+});

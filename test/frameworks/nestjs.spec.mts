@@ -1,0 +1,218 @@
+// Tests the NestJS adapter in real applications. test/long/adapters.long.ts compiles this file as an ES module and as
+// CommonJS, and runs both with NestJS 11 and 12.
+import assert from 'node:assert/strict';
+import { type TestContext, test } from 'node:test';
+import { CACHE_MANAGER, CacheInterceptor, CacheTTL } from '@nestjs/cache-manager';
+import {
+  Controller,
+  Get,
+  Header,
+  Inject,
+  Injectable,
+  Module,
+  type ModuleMetadata,
+  Param,
+  Scope,
+  UseInterceptors,
+} from '@nestjs/common';
+import { NestFactory } from '@nestjs/core';
+import { ExpressAdapter } from '@nestjs/platform-express';
+import type { Cache as Manager } from 'cache-manager';
+import { Cache } from 'nuthatch';
+import { Cached, type CacheManager, NuthatchModule, CACHE_MANAGER as OUR_TOKEN } from 'nuthatch/nestjs';
+
+const memory = { maxBytes: '1mb' } as const;
+const quiet = { logger: false, abortOnError: false } as const;
+
+function moduleOf(metadata: ModuleMetadata) {
+  @Module(metadata)
+  class AppModule {}
+  return AppModule;
+}
+
+async function start(t: TestContext, metadata: ModuleMetadata) {
+  const root = moduleOf({ imports: [NuthatchModule.forRoot({ memory })], ...metadata });
+  const app = await NestFactory.create(root, new ExpressAdapter(), { ...quiet, forceCloseConnections: true });
+  t.after(() => app.close());
+  return app.init();
+}
+
+@Injectable()
+class Users {
+  loads = 0;
+  @Inject(Cache) readonly cache!: Cache;
+
+  @Cached()
+  async find(id: number) {
+    return { id, load: ++this.loads };
+  }
+
+  @Cached({ key: (team) => `team:${team}`, tags: (team) => [`of:${team}`], ttl: '10d', jitter: 0 })
+  async ofTeam(team: string) {
+    return `${team} ${++this.loads}`;
+  }
+
+  @Cached({ key: 'count', tags: ['users'] })
+  async count() {
+    return ++this.loads;
+  }
+}
+
+test('@Cached loads once for each key, in a module that does not import NuthatchModule', async (t) => {
+  const app = await start(t, {
+    imports: [moduleOf({ providers: [Users] }), NuthatchModule.forRoot({ memory })],
+  });
+  const users = app.get(Users);
+  assert.deepEqual(await Promise.all([users.find(7), users.find(7)]), [
+    { id: 7, load: 1 },
+    { id: 7, load: 1 },
+  ]);
+  assert.equal((await users.find(8)).load, 2);
+  await users.cache.delete('Users.find(7)');
+  assert.equal((await users.find(7)).load, 3);
+  await assert.rejects(users.find(new Map() as never), { code: 'ARGUMENT' });
+});
+
+test('@Cached uses its key, tags and ttl', async (t) => {
+  const users = (await start(t, { providers: [Users] })).get(Users);
+  const read = async () => [await users.ofTeam('red'), await users.count()];
+  assert.deepEqual(
+    [await read(), await read()],
+    [
+      ['red 1', 2],
+      ['red 1', 2],
+    ],
+  );
+  assert.equal(Math.round(((await users.cache.peek('team:red'))?.ms ?? 0) / 86_400_000), 10);
+  for (const tag of ['of:red', 'users']) await users.cache.deleteByTag(tag);
+  assert.deepEqual(await read(), ['red 3', 4]);
+});
+
+test('two applications in one process have separate caches', async (t) => {
+  const [first, second] = [await start(t, { providers: [Users] }), await start(t, { providers: [Users] })];
+  first.get(Users).loads = 100;
+  assert.deepEqual([await first.get(Users).count(), await second.get(Users).count()], [101, 1]);
+  await first.close();
+  assert.equal(await second.get(Users).count(), 1);
+});
+
+test('@Cached works in subclasses and request-scoped providers', async (t) => {
+  @Injectable({ scope: Scope.REQUEST })
+  class Admins extends Users {
+    override loads = 100;
+  }
+  const app = await start(t, { providers: [Users, Admins] });
+  assert.equal((await app.get(Users).find(7)).load, 1);
+  assert.equal((await (await app.resolve(Admins)).find(7)).load, 101);
+  const admins = await app.resolve(Admins);
+  assert.deepEqual([(await admins.find(7)).load, admins.loads], [101, 100]);
+});
+
+test('routes work with @Cached in any order of decorators, and with CacheInterceptor', async (t) => {
+  let loads = 0;
+  @Controller()
+  class Pages {
+    @Cached()
+    @Get('above/:id')
+    @Header('X-Page', 'yes')
+    async above(@Param('id') id: string) {
+      return `${id} ${++loads}`;
+    }
+
+    @Get('below/:id')
+    @Header('X-Page', 'yes')
+    @Cached()
+    async below(@Param('id') id: string) {
+      return `${id} ${++loads}`;
+    }
+
+    @Get('intercepted/:id')
+    @Header('X-Page', 'yes')
+    @UseInterceptors(CacheInterceptor)
+    @CacheTTL(1_000_000)
+    intercepted(@Param('id') id: string) {
+      return `${id} ${++loads}`;
+    }
+  }
+  const app = await start(t, { controllers: [Pages] });
+  await app.listen(0, '127.0.0.1');
+  for (const [i, route] of ['above', 'below', 'intercepted'].entries()) {
+    for (const _ of ['miss', 'hit']) {
+      const response = await fetch(`${await app.getUrl()}/${route}/a`);
+      assert.deepEqual([await response.text(), response.headers.get('X-Page')], [`a ${i + 1}`, 'yes']);
+    }
+  }
+  const manager: Manager = app.get<CacheManager>(CACHE_MANAGER);
+  assert.equal(await manager.get('/intercepted/a'), 'a 3');
+  assert.equal(OUR_TOKEN, CACHE_MANAGER);
+});
+
+test('forRootAsync gets its options from other providers', async (t) => {
+  const settings = moduleOf({ providers: [{ provide: 'PREFIX', useValue: 'shop:' }], exports: ['PREFIX'] });
+  const cacheModule = NuthatchModule.forRootAsync({
+    imports: [settings],
+    inject: ['PREFIX'],
+    useFactory: async (prefix) => ({ memory, prefix }),
+  });
+  assert.equal((await start(t, { imports: [cacheModule] })).get(Cache).prefix, 'shop:');
+});
+
+test('the cache stays open for all other shutdown hooks, and is then closed', async (t) => {
+  const wasClosed: boolean[] = [];
+  @Injectable()
+  class Worker {
+    constructor(readonly cache: Cache) {}
+    onApplicationShutdown() {
+      wasClosed.push(this.cache.isClosed);
+    }
+  }
+  const worker = () => moduleOf({ providers: [Worker] });
+  const app = await start(t, {
+    imports: [worker(), NuthatchModule.forRoot({ memory }), worker()],
+    providers: [Worker],
+  });
+  await app.close();
+  assert.deepEqual([...wasClosed, app.get(Cache).isClosed], [false, false, false, true]);
+});
+
+test('mistakes stop the application when it starts', async (t) => {
+  @Injectable()
+  class Misspelled {
+    @Cached({ tll: '1m' } as never)
+    async find() {}
+  }
+  const missing = /the cache of @Cached\(\) on Users\.\w+, from NuthatchModule\.forRoot\(\)/;
+  @Injectable()
+  class Users {
+    @Cached()
+    async find() {}
+  }
+  const local = NuthatchModule.forRoot({ memory, isGlobal: false });
+  await assert.rejects(start(t, { imports: [], providers: [Users] }), missing);
+  await assert.rejects(start(t, { imports: [local, moduleOf({ providers: [Users] })] }), missing);
+  await assert.rejects(start(t, { providers: [Misspelled] }), /tll is not an option.+Did you mean ttl\?/);
+  await assert.rejects(
+    start(t, { imports: [NuthatchModule.forRoot({ memory, jitter: 2 })] }),
+    /jitter must be/,
+  );
+  await assert.rejects(start(t, { imports: [NuthatchModule.forRoot(undefined as never)] }), /expects a URL/);
+  assert.throws(() => NuthatchModule.forRootAsync({ useClass: Users } as never), /useClass is not an option/);
+  assert.throws(() => NuthatchModule.forRootAsync({} as never), /useFactory is missing/);
+  assert.throws(() => Cached('1m' as never), /@Cached expects options such as/);
+  assert.throws(() => Cached({ key: 7 as never }), /key must be a string or a function, but is 7\./);
+});
+
+test('@Cached explains where it cannot be used', async () => {
+  await assert.rejects(new Users().find(7), /Users\.find uses @Cached\(\), but has no cache/);
+  assert.throws(() => {
+    class Wrong {
+      // @ts-expect-error The method must return a promise.
+      @Cached()
+      sync() {}
+
+      @Cached()
+      static async find() {}
+    }
+    return Wrong;
+  }, /must decorate a method that is not static/);
+});
