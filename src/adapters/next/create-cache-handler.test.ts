@@ -138,6 +138,15 @@ describe("'use cache'", () => {
     assert.equal((await cachedCall(b, 'outer', ['red'], () => 'new')).text, 'new');
   });
 
+  test('does not store a page that began just as a call from before an invalidation was ending', async (t) => {
+    const { a, b } = instances(t);
+    const inner = await slow((render) => cachedCall(a, 'inner', ['red'], render), 'old');
+    await revalidate(b, 'red');
+    await inner.finish();
+    await requestPage(a, 'k', ['red'], () => 'contains old');
+    assert.equal((await requestPage(b, 'k', ['red'], () => 'new')).text, 'new');
+  });
+
   test('stores results again although calls keep overlapping after an invalidation', async (t) => {
     const { a, b } = instances(t);
     let previous = await slow((render) => cachedCall(a, '0', ['red'], render), 'old');

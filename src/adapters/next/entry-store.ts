@@ -6,8 +6,8 @@
  */
 import type { Cache } from '../../client/index.js';
 import { KEY_PREFIX, MAX_LIFETIME_MS } from './entry-format.js';
+import { PendingInvalidations } from './pending-invalidations.js';
 import { RenderStamps } from './render-stamps.js';
-import { TagInvalidations } from './tag-invalidations.js';
 import { type Stamp, TagRecords } from './tag-records.js';
 import { pauseBeforeRetry, within } from './waiting.js';
 
@@ -44,7 +44,7 @@ export class EntryStore {
   readonly #deadlineMs: number;
   readonly #readOptions: { readonly wait: number };
   readonly #records: TagRecords;
-  readonly #invalidations: TagInvalidations;
+  readonly #invalidations: PendingInvalidations;
   #isDown = false;
 
   constructor(cache: Cache, deadlineMs: number) {
@@ -53,7 +53,7 @@ export class EntryStore {
     this.#deadlineMs = deadlineMs;
     this.#readOptions = { wait: Math.min(deadlineMs / 2, 1_000) };
     this.#records = new TagRecords(this.#keys);
-    this.#invalidations = new TagInvalidations(this.#keys, this.#records);
+    this.#invalidations = new PendingInvalidations(this.#keys, this.#records);
   }
 
   /** Returns an entry that may be served. `readerTags` are the tags of the page or the call that is reading it. */
@@ -91,7 +91,7 @@ export class EntryStore {
   }
 
   async #write(key: string, fields: object, { tags, startMs, lifetimeMs }: Render): Promise<void> {
-    const stamp = this.stamps.forRender(startMs);
+    const stamp = await this.stamps.forRender(startMs);
     const clock = await this.#now();
     if (clock === undefined) return;
     if (this.#invalidations.limit(await this.#records.check(stamp, tags, clock), tags) !== 'fresh') return;

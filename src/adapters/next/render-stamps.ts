@@ -9,7 +9,8 @@
  *   elsewhere                                  the price is invalidated
  *   request 2                                            renders a page, and joins getPrice() ── ends with the old price
  *
- * If a call ends after the clock has advanced, all renders that were in progress at that time inherit its stamp.
+ * If a call ends after the clock has advanced, all renders that were in progress at that time inherit its stamp. Next.js lets
+ * renders join for a few more microtasks after the handler has finished, so a call ends only with the current tick.
  */
 import { isSameStamp, type Stamp } from './tag-records.js';
 
@@ -43,18 +44,20 @@ export class RenderStamps {
 
   /** Records that a `'use cache'` call has been served an entry that was valid at `clock`. */
   callServed(startMs: number, clock: Stamp): void {
-    this.#addIfLate(startMs, clock, 0);
+    process.nextTick(() => this.#addIfLate(startMs, clock, 0));
   }
 
   /** Records that a `'use cache'` call has computed its result. */
   callComputed(startMs: number): void {
-    const { stamp, hops } = this.#oldest(startMs, MAX_HOPS - 1);
-    this.#addIfLate(startMs, stamp, hops + 1);
+    process.nextTick(() => {
+      const { stamp, hops } = this.#oldest(startMs, MAX_HOPS - 1);
+      this.#addIfLate(startMs, stamp, hops + 1);
+    });
   }
 
   /** Returns the stamp for a render that began at `startMs` and has just ended. */
-  forRender(startMs: number): Stamp {
-    return this.#oldest(startMs, MAX_HOPS).stamp;
+  forRender(startMs: number): Promise<Stamp> {
+    return new Promise((resolve) => process.nextTick(() => resolve(this.#oldest(startMs, MAX_HOPS).stamp)));
   }
 
   #oldest(startMs: number, maxHops: number): Moment {

@@ -19,7 +19,7 @@ interface Pending {
   done: Promise<void>;
 }
 
-export class TagInvalidations {
+export class PendingInvalidations {
   readonly #cache: Cache;
   readonly #records: TagRecords;
   readonly #pending = new Map<string, Pending>();
