@@ -17,6 +17,7 @@ function instances(t: TestContext) {
 
 /** A render that has begun, and that returns `content` once `finish` is called. */
 async function slow(start: (render: Render) => Promise<unknown>, content: string) {
+  await nextTurn();
   let finish = (): void => {};
   let served: Promise<unknown> = Promise.resolve();
   await new Promise<void>((began) => {
@@ -35,8 +36,11 @@ async function slow(start: (render: Render) => Promise<unknown>, content: string
 
 for (const [name, serve] of Object.entries({ "'use cache'": cachedCall, pages: requestPage })) {
   describe(name, () => {
-    const source = async (handler: NextCacheHandler, key = 'k', tags = ['red']) =>
-      (await serve(handler, key, tags, () => 'new')).source;
+    const source = async (handler: NextCacheHandler, key = 'k', tags = ['red']) => {
+      // As in a server, each request begins in a new turn of the event loop.
+      await nextTurn();
+      return (await serve(handler, key, tags, () => 'new')).source;
+    };
 
     test('shares an entry between instances, until one of its tags is invalidated', async (t) => {
       const { a, b } = instances(t);
