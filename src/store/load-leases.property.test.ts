@@ -13,7 +13,15 @@ const CLIENTS = 4;
 const RUNS = Number(process.env['RUNS'] ?? 200);
 
 type Operation =
-  | { kind: 'ask'; client: number; key: number; early: boolean; waits: boolean; leaseMs: number }
+  | {
+      kind: 'ask';
+      client: number;
+      key: number;
+      early: boolean;
+      waits: boolean;
+      leaseMs: number;
+      shareMs?: number;
+    }
   | { kind: 'write'; client: number; key: number; leaseMs: number }
   | { kind: 'fill' | 'fail' | 'renew'; grant: number; ms: number }
   | { kind: 'set' | 'delete' | 'evict' | 'markStale'; key: number }
@@ -26,9 +34,10 @@ type Operation =
 interface Given {
   readonly token: string;
   readonly key: number;
-  readonly client: number;
+  client: number;
   readonly writes: boolean;
   endsMs: number;
+  sharedFromMs: number;
   /** Used, given back, or its client died. */
   ended: boolean;
   /** The key changed since. */
@@ -48,6 +57,7 @@ class World {
   epoch = 0;
   accepted = 0;
   refused = 0;
+  shared = 0;
 
   constructor() {
     this.store.now = 1000;
@@ -147,7 +157,7 @@ class World {
 
   ask(op: Extract<Operation, { kind: 'ask' }>): void {
     const client = this.clients[op.client] as LeaseClient;
-    const { early, waits, leaseMs } = op;
+    const { early, waits, leaseMs, shareMs } = op;
     const alive = this.alive(op.key);
     const failed = (this.failedUntilMs.get(op.key) ?? 0) > this.nowMs;
     const key = this.key(op.key);
@@ -157,7 +167,7 @@ class World {
       key,
       0,
       2,
-      { early, waits, leaseMs, lookOnly: false },
+      { early, waits, leaseMs, shareMs, lookOnly: false },
       this.nowMs,
     );
     const value = this.values.get(op.key);
@@ -167,7 +177,13 @@ class World {
       this.store.copyValue(answer.ref, 0, read.bytes.length, read, 0);
       assert.equal(byteString(read, 0, read.bytes.length), value);
     }
-    if (answer.token !== undefined) {
+    const shared = alive.find((one) => one.sharedFromMs <= this.nowMs);
+    if (shared !== undefined && answer.status !== 'hit') {
+      assert.equal(answer.token, shared.token, 'nobody waits for a lease that is shared');
+      Object.assign(shared, { client: op.client, endsMs: this.nowMs + leaseMs });
+      if (shareMs === undefined) shared.sharedFromMs = Number.POSITIVE_INFINITY;
+      this.shared++;
+    } else if (answer.token !== undefined) {
       assert.equal(alive.length, 0, 'only one client loads at a time');
       assert.ok(!failed, 'an error is shared for a while, and nobody is told to load meanwhile');
       assert.ok(!this.given.some((one) => one.token === answer.token), 'no token is granted twice');
@@ -190,11 +206,16 @@ class World {
     if (!isAlone) (this.given.at(-1) as Given).void = true;
   }
 
-  give(token: string, op: { key: number; client: number; leaseMs: number }, writes: boolean): void {
+  give(
+    token: string,
+    op: { key: number; client: number; leaseMs: number; shareMs?: number },
+    writes: boolean,
+  ): void {
     const of = this.epoch === 0 ? 'aa.0.0.' : `aa.1.${this.epoch}.`;
     assert.ok(token.startsWith(of), `the token contains the incarnation, the shard and the epoch: ${token}`);
-    const { key, client, leaseMs } = op;
-    this.given.push({ token, key, client, writes, endsMs: this.nowMs + leaseMs, ended: false, void: false });
+    const { key, client, leaseMs, shareMs = Number.POSITIVE_INFINITY } = op;
+    const [endsMs, sharedFromMs] = [this.nowMs + leaseMs, this.nowMs + shareMs];
+    this.given.push({ token, key, client, writes, endsMs, sharedFromMs, ended: false, void: false });
   }
 
   use(op: Extract<Operation, { kind: 'fill' | 'fail' | 'renew' }>): void {
@@ -250,11 +271,20 @@ class World {
 const key = fc.nat(KEYS - 1);
 const client = fc.nat(CLIENTS - 1);
 const leaseMs = fc.integer({ min: 1, max: 200 });
+const shareMs = fc.constantFrom(undefined, undefined, 0, 30);
 const of = <K extends Operation['kind']>(...kinds: K[]) => fc.constantFrom(...kinds);
 const operation = fc.oneof(
   {
     weight: 10,
-    arbitrary: fc.record({ kind: of('ask'), client, key, early: fc.boolean(), waits: fc.boolean(), leaseMs }),
+    arbitrary: fc.record({
+      kind: of('ask'),
+      client,
+      key,
+      early: fc.boolean(),
+      waits: fc.boolean(),
+      leaseMs,
+      shareMs,
+    }),
   },
   { weight: 4, arbitrary: fc.record({ kind: of('write'), client, key, leaseMs }) },
   {
@@ -275,6 +305,7 @@ const operation = fc.oneof(
 test('a fill is accepted if, and only if, the key has not changed since the token was granted', () => {
   let accepted = 0;
   let refused = 0;
+  let shared = 0;
   fc.assert(
     fc.property(fc.array(operation, { minLength: 1, maxLength: 120, size: 'max' }), (ops) => {
       const world = new World();
@@ -285,8 +316,10 @@ test('a fill is accepted if, and only if, the key has not changed since the toke
       world.end();
       accepted += world.accepted;
       refused += world.refused;
+      shared += world.shared;
     }),
     { numRuns: RUNS, seed: 11, includeErrorInReport: true },
   );
   assert.ok(accepted > RUNS && refused > RUNS, `only ${accepted} fills were accepted and ${refused} refused`);
+  assert.ok(shared > RUNS / 2, `only ${shared} leases were shared`);
 });

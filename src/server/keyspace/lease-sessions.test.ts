@@ -314,6 +314,24 @@ test('LEASE.GET ... WAIT is answered when the load has ended, on any connection'
   });
 });
 
+test('LEASE.GET ... SHARE passes its token to one waiting client, for which the others then wait', async () => {
+  await withNode({}, async (node) => {
+    const [a, b, c] = [await node.connect(), await node.connect(), await node.connect()];
+    const [, first] = await get(a, 'k', 'LEASE', '60000', 'SHARE', '200');
+    b.send('LEASE.GET', 'k', 'WAIT', '600000', 'LEASE', '60000');
+    await eventually(
+      () => node.inside.waits.count === 1 || node.inside.stats.leaseGrants === 2,
+      'the client has asked',
+    );
+    c.send('LEASE.GET', 'k', 'WAIT', '600000', 'LEASE', '60000');
+    assert.deepEqual(((await b.reply()) as Answer).slice(0, 2), ['load', first]);
+    a.close();
+    await eventually(() => node.inside.waits.count === 1, 'the other client is still waiting');
+    assert.equal(await b.ask('LEASE.FILL', 'k', String(first), 'v'), 1);
+    assert.deepEqual(((await c.reply()) as Answer).slice(0, 2), ['hit', 'v']);
+  });
+});
+
 test('a client blocked for one key gets a push for another one', async () => {
   await withNode({}, async (node) => {
     const [a, b] = [await node.connect(), await node.connect()];
