@@ -20,11 +20,11 @@ export function checkKeys(keys: readonly Key[]): readonly string[] {
  * Rejects a value or a promise that was passed in place of a loader. Without this check, cache hits would hide the
  * mistake, and the application would still query its database on every call.
  */
-export function checkLoader(loader: unknown): void {
-  if (typeof loader !== 'function')
-    throwInvalid(
-      `The loader must be a function, such as () => db.user(7), but is ${isThenable(loader) ? 'a promise' : shown(loader)}.`,
-    );
+export function checkLoader<L>(loader: L): L {
+  if (typeof loader === 'function') return loader;
+  return throwInvalid(
+    `The loader must be a function, such as () => db.user(7), but is ${isThenable(loader) ? 'a promise' : shown(loader)}.`,
+  );
 }
 
 /** Returns the entries as a new Map, which the caller may modify. */

@@ -17,7 +17,7 @@ const final = (meaning: string): ErrorKind => ({ retryable: false, meaning });
  */
 export const clientErrors = Object.freeze({
   OPTIONS: final('Some options are invalid. `problems` describes each mistake.'),
-  ARGUMENT: final('An argument is invalid, such as a key that is not a string.'),
+  ARGUMENT: final('An argument is invalid, such as a key that is undefined.'),
   DEADLINE: retry('The server did not answer within the deadline.'),
   OVERLOADED: retry('The connection has too many commands, or too many bytes, in flight.'),
   NOT_CONNECTED: retry('The client is not connected at the moment. `cause` says why.'),
@@ -35,7 +35,7 @@ export const clientErrors = Object.freeze({
   TLS_REFUSED: final("The server's or the client's TLS certificate was rejected."),
   SETUP_REFUSED: final('The server rejected a command that the client sends on every new connection.'),
   REPLY: final('The server answered with an error, which is in `reply`.'),
-  VALUE: final('The serializer could not encode a value, or could not decode a stored one.'),
+  VALUE: final('The serializer could not encode or decode a value, or a schema rejected it.'),
   NO_LEASE: retry(
     'The server did not grant a load lease, usually because it is full, so the loaded value is not stored.',
   ),

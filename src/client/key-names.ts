@@ -23,13 +23,18 @@ export type Key = string | number;
  */
 export function nameOf(prefix: string, given: Key): string {
   const key = keyAsString(given);
-  return checkedNameOf(prefix + key, key);
+  return checkedNameOf(uncheckedNameOf(prefix, key), key);
 }
 
 /**
- * The second half of `nameOf`, where `name` is the prefix followed by the key. A near-cache lookup can come before it,
- * because the near cache stores neither escaped names nor names with lone surrogates.
+ * The first half of `nameOf`. It is enough for a near-cache lookup, because the near cache stores neither escaped names
+ * nor names with lone surrogates.
  */
+export function uncheckedNameOf(prefix: string, key: string): string {
+  return prefix === '' ? key : prefix + key;
+}
+
+/** The second half of `nameOf`. */
 export function checkedNameOf(name: string, key: string): string {
   checkKey(key);
   return escapeName(name);

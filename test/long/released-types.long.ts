@@ -38,6 +38,10 @@ const ACCEPTED: readonly (readonly [RegExp, string])[] = [
   [/\b(store|leases|news|feedServers)(\??): (?:Store|LoadLeases|NewsServers|FeedServers);/g, '$1$2: any;'],
   [/\b(join|leave|changed)\((client|by): MemoryClient/g, '$1($2: any'],
   [/(function redisEngineOver\(.*\)): RedisEngine;/g, "$1: import('./engine.js').Engine;"],
+  // Only the library creates caches, so an option that takes one always receives a cache of the same version.
+  [/\breadonly cache: Cache;/g, 'readonly cache: any;'],
+  // There may be new forms of durations, which a loader can also read back from `ctx.ttl`.
+  [/^( +ttl): Duration;/gm, '$1: any;'],
   // There may be new error codes. A lost code is still found, as a lost property of `clientErrors`.
   [/(type ClientErrorCode =).*;/g, '$1 string;'],
   [/\bretryable: (?:true|false);/g, 'retryable: boolean;'],

@@ -288,7 +288,7 @@ class Loads {
     const outcome = outcomeOf(call, key);
     if (outcome !== undefined)
       assert.equal(outcome === 'error', error !== undefined, `the outcome is ${outcome}`);
-    this.#recordMark(call, key);
+    recordMark(world, this.view, call, key, this.#isForced);
     if (error instanceof ClientError && error.code === 'LOAD_FAILED') {
       assert.ok(world.failedKeys.has(key), `no loader has failed with an error to share: ${error.message}`);
       return;
@@ -320,22 +320,20 @@ class Loads {
     // The later start orders the read of a forced call after its own mark.
     world.record(key, this.#isForced ? { ...read, mayLag: false, start: call.start + 0.5 } : read);
   }
+}
 
-  /** A forced call marks the key as stale. So does a call that finds a value which its schema rejects. */
-  #recordMark(call: Call, key: string): void {
-    const world = this.#world;
-    const marks = model.either(
-      model.invalidates('expire'),
-      ...(world.wasFull ? [model.invalidates('delete')] : []),
-    );
-    const mayMark = model.either(marks, model.unchanged);
-    if (this.#isForced && !call.isTroubled)
-      world.record(key, { ...call, orderedAt: call.start, text: 'forceFresh marks the key', step: marks });
-    else if (this.#isForced)
-      world.record(key, { ...call, text: 'forceFresh may mark the key', step: mayMark });
-    if (!this.view.rejectsIntegers) return;
-    const step: model.Step = (state) =>
-      typeof state.entry?.value === 'number' || world.isContended(call, key) ? mayMark(state) : [state];
-    world.record(key, { ...call, isFollowUp: true, text: 'may mark a rejected value', step });
-  }
+/** A forced call marks the key as stale. So does a call that finds a value which its schema rejects. */
+export function recordMark(world: World, view: View, call: Call, key: string, isForced = false): void {
+  const marks = model.either(
+    model.invalidates('expire'),
+    ...(world.wasFull ? [model.invalidates('delete')] : []),
+  );
+  const mayMark = model.either(marks, model.unchanged);
+  if (isForced && !call.isTroubled)
+    world.record(key, { ...call, orderedAt: call.start, text: 'forceFresh marks the key', step: marks });
+  else if (isForced) world.record(key, { ...call, text: 'forceFresh may mark the key', step: mayMark });
+  if (!view.rejectsIntegers) return;
+  const step: model.Step = (state) =>
+    typeof state.entry?.value === 'number' || world.isContended(call, key) ? mayMark(state) : [state];
+  world.record(key, { ...call, isFollowUp: true, text: 'may mark a rejected value', step });
 }

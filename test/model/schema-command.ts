@@ -2,20 +2,23 @@
 import fc from 'fast-check';
 import { z } from 'zod';
 import { command } from './command-base.js';
-import { key, loading, rarely, storing } from './options.js';
+import { loading, rarely } from './options.js';
 import { get, getOrLoad, has, peek } from './read-commands.js';
+import { readWithTicket, ticketShape } from './ticket-commands.js';
 
 const schema = z.object({ id: z.number() });
-const method = fc.constantFrom('get', 'has', 'peek', 'getOrLoad', 'getOrLoad', 'getOrLoad');
+const method = fc.constantFrom('get', 'has', 'peek', 'getOrTicket', 'getOrLoad', 'getOrLoad');
 
 export const readWithSchema = command(
   'read with a schema',
-  { key, method, storing, loading, forceFresh: rarely },
+  { ...ticketShape, method, loading, forceFresh: rarely },
   (world, drawn) => {
     const parent = world.view(drawn.cache, 0);
     const [part] = drawn.key;
     const view = { ...parent, cache: parent.cache.part(part, { schema }), part, rejectsIntegers: true };
-    if (drawn.method !== 'getOrLoad') return { get, has, peek }[drawn.method](world, view, drawn.key);
-    return getOrLoad(world, view, { ...drawn, storing: { ...drawn.storing, kind: 'object' } });
+    const objects = { ...drawn, storing: { ...drawn.storing, kind: 'object' as const } };
+    if (drawn.method === 'getOrLoad') return getOrLoad(world, view, objects);
+    if (drawn.method === 'getOrTicket') return readWithTicket(world, view, objects);
+    return { get, has, peek }[drawn.method](world, view, drawn.key);
   },
 );

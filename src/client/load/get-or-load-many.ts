@@ -5,7 +5,7 @@
  */
 
 import { KeysFailed } from '../batch/keys-failed.js';
-import { checkedNameOf, keyAsString } from '../key-names.js';
+import { checkedNameOf, keyAsString, uncheckedNameOf } from '../key-names.js';
 import type { NearValues } from '../near/near-values.js';
 import type { Outcome } from '../outcomes.js';
 import type { GetOrLoad } from './get-or-load.js';
@@ -34,8 +34,8 @@ export async function getOrLoadMany(
   for (let at = 0; at < keys.length; at++) {
     try {
       const key = keyAsString(keys[at]);
-      const name = prefix + key;
-      const hit = request.isForced ? undefined : near?.get(name, 'getOrLoad', request.options.schema);
+      const name = uncheckedNameOf(prefix, key);
+      const hit = request.isForced ? undefined : near?.getAccepted(name, 'getOrLoad', request.options.schema);
       if (hit === undefined) callers.push(new KeyCaller(checkedNameOf(name, key), request, results, at));
       else {
         results.values[at] = hit;

@@ -614,9 +614,11 @@ function gracePeriodsOf({ request }: Load<Caller>): typeof NO_GRACE {
  * @returns The ending to settle the load with. An accepted fill would give the value to all callers.
  */
 function holdBackMisfits(load: Load<Caller>, ending: LoadEnding, stored: Stored | undefined): LoadEnding {
-  const checked = load.request.options.schema;
+  const { callers, request } = load;
+  if (callers.length === 1 && callers[0].request === request) return ending;
+  const checked = request.options.schema;
   let hasMisfits = false;
-  for (const caller of load.callers) {
+  for (const caller of callers) {
     const { schema } = caller.request.options;
     const isMisfit = schema !== checked && !fits(schema, stored?.value);
     if (isMisfit || ending === 'accepted') caller.isFirst = !isMisfit;

@@ -78,12 +78,13 @@ export class Get {
   }
 }
 
+/** Like its base class, this class avoids `#private` members. */
 class StoredRead extends KeyRead<unknown> {
-  readonly #cache: GetOptions;
-  readonly #options: ResolvedLoadOptions;
-  readonly #sentMs: number;
-  readonly #report: OutcomeListener | undefined;
-  readonly #key: string;
+  declare private readonly cache: GetOptions;
+  declare private readonly options: ResolvedLoadOptions;
+  declare private readonly sentMs: number;
+  declare private readonly report: OutcomeListener | undefined;
+  declare private readonly key: string;
 
   constructor(
     cache: GetOptions,
@@ -93,37 +94,37 @@ class StoredRead extends KeyRead<unknown> {
     key: string,
   ) {
     super(cache.dispatcher, name, 'look');
-    this.#cache = cache;
-    this.#options = options;
-    this.#sentMs = cache.local.near?.askedAt(name) ?? 0;
-    this.#report = report;
-    this.#key = key;
+    this.cache = cache;
+    this.options = options;
+    this.sentMs = cache.local.near?.askedAt(name) ?? 0;
+    this.report = report;
+    this.key = key;
   }
 
   onAnswer(answer: Answer): unknown {
-    const { codec, local, reporter } = this.#cache;
+    const { codec, local, reporter } = this.cache;
     const { counts } = reporter;
-    const { schema, staleWhileRevalidateMs } = this.#options;
+    const { schema, staleWhileRevalidateMs } = this.options;
     const isHit = answer.status === 'hit';
     const mayServe = isHit || (answer.isThere && answer.ms < staleWhileRevalidateMs);
     const stored = mayServe ? readAnswer(codec, answer, schema) : undefined;
     if (stored === undefined) {
       counts.misses++;
       if (mayServe) noteUnreadable(codec, this.name, answer, schema);
-      this.#report?.('miss', this.#key);
+      this.report?.('miss', this.key);
       return undefined;
     }
     if (isHit) {
       counts.hits++;
-      local.offerHit(this.name, stored, answer, this.#sentMs, this.#options);
+      local.offerHit(this.name, stored, answer, this.sentMs, this.options);
     } else counts.staleHits++;
-    this.#report?.(isHit ? 'hit' : 'stale', this.#key);
+    this.report?.(isHit ? 'hit' : 'stale', this.key);
     return stored.forReader('exclusive');
   }
 
   onNoAnswer(error: unknown): undefined {
-    this.#cache.reporter.readError(this.name, error);
-    this.#report?.('bypass', this.#key);
+    this.cache.reporter.readError(this.name, error);
+    this.report?.('bypass', this.key);
     return undefined;
   }
 }

@@ -7,8 +7,11 @@
  *   getOrTicket                  tickets.ts
  *
  * Each public method has a private twin that does the work, either directly or inside a trace. The twins return
- * rejections and never throw. The functions that a near-cache hit passes through contain no closures, because V8 would
- * allocate their context on every call.
+ * rejections and never throw.
+ *
+ * `getOrLoad` and `get` first handle the plain near-cache hit, which nobody observes. That path has no closures, because
+ * V8 would allocate their context on every call. It must also stay short, or V8 no longer inlines the lookup.
+ * bench/client/instructions.ts measures it.
  */
 import { AsyncResource } from 'node:async_hooks';
 import type { CacheCore } from '../cache-core.js';
@@ -20,7 +23,7 @@ import {
   resolveLoadOptions,
 } from '../call-options.js';
 import { checkKeys, checkLoader } from '../check-arguments.js';
-import { checkedNameOf, type Key, keyAsString } from '../key-names.js';
+import { checkedNameOf, type Key, keyAsString, uncheckedNameOf } from '../key-names.js';
 import { currentPermit } from '../limit/load-permit.js';
 import type { NearValues } from '../near/near-values.js';
 import { bothListeners, inCallerContext, type OutcomeListener } from '../outcomes.js';
@@ -38,6 +41,8 @@ type Report = OutcomeListener | undefined;
 export class Reader {
   readonly #core: CacheCore;
   readonly #near: NearValues | undefined;
+  /** The near cache, unless this is a part with a name or a schema. */
+  readonly #plainNear: NearValues | undefined;
   readonly #tracing: Tracing;
   readonly #prefix: string;
   readonly #part: string;
@@ -50,6 +55,7 @@ export class Reader {
     const { partName, schema } = defaults;
     this.#core = core;
     this.#near = core.near;
+    this.#plainNear = partName === undefined && schema === undefined ? core.near : undefined;
     this.#tracing = core.tracing;
     this.#prefix = core.prefix + part;
     this.#part = part;
@@ -60,7 +66,13 @@ export class Reader {
 
   getOrLoad(key: Key, loader: Loader<unknown>, options: ReadOptions | undefined): Promise<unknown> {
     if (this.#tracing.isOn) return this.#trace('getOrLoad', [key], this.#getOrLoad, key, loader, options);
-    return this.#getOrLoad(this.#count, key, loader, options);
+    const near = this.#plainNear;
+    if (near === undefined || typeof key !== 'string' || (options && !isPlain(options)))
+      return this.#getOrLoad(this.#count, key, loader, options);
+    const name = uncheckedNameOf(this.#prefix, key);
+    const hit = near.get(name, 'getOrLoad');
+    if (hit !== undefined && !near.isRefreshDue) return hit;
+    return this.#loadOrRefresh(hit, name, key, loader, options, undefined);
   }
 
   getOrLoadMany(
@@ -75,7 +87,12 @@ export class Reader {
 
   get(key: Key, options: OutcomeOptions | undefined): Promise<unknown> {
     if (this.#tracing.isOn) return this.#trace('get', [key], this.#get, key, options);
-    return this.#get(this.#count, key, options);
+    const near = this.#plainNear;
+    if (near === undefined || typeof key !== 'string' || options !== undefined)
+      return this.#get(this.#count, key, options);
+    const name = uncheckedNameOf(this.#prefix, key);
+    const hit = near.get(name, 'get');
+    return hit !== undefined && !near.isRefreshDue ? hit : this.#readOrReread(hit, name, key, undefined);
   }
 
   getMany(keys: readonly Key[], options: OutcomeOptions | undefined): Promise<unknown[]> {
@@ -114,15 +131,30 @@ export class Reader {
   ): Promise<unknown> {
     try {
       const key = keyAsString(given);
-      const name = this.#prefix + key;
+      const name = uncheckedNameOf(this.#prefix, key);
       const report = withOnOutcome(observer, options);
-      const near = this.#near;
-      const skipsNear = near === undefined || options?.forceFresh || options?.signal?.aborted === true;
-      const hit = skipsNear ? undefined : near.get(name, 'getOrLoad', this.#schema);
-      if (near === undefined || hit === undefined)
-        return this.#readOrLoad(checkedNameOf(name, key), this.#request(loader, options, report));
-      if (near.isRefreshDue)
-        this.#core.getOrLoad.refreshNear(name, this.#request(loader, options, undefined));
+      const skipsNear = options?.forceFresh || options?.signal?.aborted;
+      const hit = skipsNear ? undefined : this.#near?.getAccepted(name, 'getOrLoad', this.#schema);
+      return this.#loadOrRefresh(hit, name, key, loader, options, report);
+    } catch (error) {
+      return Promise.reject(error);
+    }
+  }
+
+  /** Continues `getOrLoad` immediately after the near-cache lookup, whose result is `hit`. */
+  #loadOrRefresh(
+    hit: Promise<unknown> | undefined,
+    name: string,
+    key: string,
+    loader: Loader<unknown>,
+    options: ReadOptions | undefined,
+    report: Report,
+  ): Promise<unknown> {
+    try {
+      if (hit === undefined)
+        return this.#load(checkedNameOf(name, key), this.#request(checkLoader(loader), options, report));
+      if (this.#near?.isRefreshDue)
+        this.#core.getOrLoad.refreshNear(name, this.#request(checkLoader(loader), options, undefined));
       report?.('near', key);
       return hit;
     } catch (error) {
@@ -130,7 +162,7 @@ export class Reader {
     }
   }
 
-  #readOrLoad(name: string, request: LoadRequest): Promise<unknown> {
+  #load(name: string, request: LoadRequest): Promise<unknown> {
     if (request.signal?.aborted === true) throw request.signal.reason;
     return watchIfNested(request, () => this.#core.getOrLoad.read(name, request));
   }
@@ -143,8 +175,7 @@ export class Reader {
   ): Promise<unknown[]> {
     try {
       const keys = checkKeys(given);
-      checkLoader(loader);
-      const batch = new LoadBatch(loader, given);
+      const batch = new LoadBatch(checkLoader(loader), given);
       const request = this.#request(batch, options, withOnOutcome(observer, options));
       return watchIfNested(request, () =>
         getOrLoadMany(this.#near, this.#core.getOrLoad, this.#prefix, keys, request),
@@ -155,7 +186,6 @@ export class Reader {
   }
 
   #request(loader: LoadRequest['loader'], options: ReadOptions | undefined, report: Report): LoadRequest {
-    if (!(loader instanceof LoadBatch)) checkLoader(loader);
     const within = currentPermit();
     return {
       part: this.#part,
@@ -173,25 +203,30 @@ export class Reader {
   #get(observer: Report, given: Key, options: OutcomeOptions | undefined): Promise<unknown> {
     try {
       const key = keyAsString(given);
-      const name = this.#prefix + key;
+      const name = uncheckedNameOf(this.#prefix, key);
       const report = withOnOutcome(observer, options);
-      return (
-        this.#getNear(name, key, report) ??
-        this.#core.get.read(checkedNameOf(name, key), this.#defaults, report, key)
-      );
+      return this.#readOrReread(this.#near?.getAccepted(name, 'get', this.#schema), name, key, report);
     } catch (error) {
       return Promise.reject(error);
     }
   }
 
-  /** Looks up a key in the near cache, for a call that has no loader. */
-  #getNear(name: string, key: string, report: Report): Promise<unknown> | undefined {
-    const near = this.#near;
-    const hit = near?.get(name, 'get', this.#schema);
-    if (near === undefined || hit === undefined) return undefined;
-    if (near.isRefreshDue) void this.#core.get.read(name, this.#defaults, undefined, key);
-    report?.('near', key);
-    return hit;
+  /** Continues a read without a loader immediately after the near-cache lookup, whose result is `hit`. */
+  #readOrReread(
+    hit: Promise<unknown> | undefined,
+    name: string,
+    key: string,
+    report: Report,
+  ): Promise<unknown> {
+    try {
+      const { get } = this.#core;
+      if (hit === undefined) return get.read(checkedNameOf(name, key), this.#defaults, report, key);
+      if (this.#near?.isRefreshDue) void get.read(name, this.#defaults, undefined, key);
+      report?.('near', key);
+      return hit;
+    } catch (error) {
+      return Promise.reject(error);
+    }
   }
 
   async #getMany(
@@ -210,13 +245,12 @@ export class Reader {
   #getOrTicket(observer: Report, given: Key, options: TicketOptions | undefined): Promise<ValueOrTicket> {
     try {
       const key = keyAsString(given);
-      const name = this.#prefix + key;
+      const name = uncheckedNameOf(this.#prefix, key);
       const request = ticketRequest(options, this.#defaults, this.#core.groups);
       const report = withOnOutcome(observer, options);
-      return (
-        this.#getNear(name, key, report)?.then(withoutTicket) ??
-        this.#core.tickets.read(checkedNameOf(name, key), request, report, key)
-      );
+      const hit = this.#near?.getAccepted(name, 'get', this.#schema);
+      if (hit !== undefined) return this.#readOrReread(hit, name, key, report).then(withoutTicket);
+      return this.#core.tickets.read(checkedNameOf(name, key), request, report, key);
     } catch (error) {
       return Promise.reject(error);
     }
@@ -229,6 +263,11 @@ function withOnOutcome(observer: Report, options: OutcomeOptions | undefined): R
   if (onOutcome === undefined) return observer;
   checkOnOutcome(onOutcome);
   return bothListeners(observer, inCallerContext(onOutcome));
+}
+
+/** Returns true if a near-cache hit can ignore the options. */
+function isPlain({ forceFresh, onOutcome, signal }: ReadOptions): boolean {
+  return !forceFresh && onOutcome === undefined && !signal?.aborted;
 }
 
 function withoutTicket(value: unknown): ValueOrTicket {

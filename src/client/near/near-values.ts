@@ -155,12 +155,18 @@ export class NearValues {
   }
 
   /** Returns the cached value, or undefined on a miss. After a hit, check `isRefreshDue`. */
-  get(key: string, reader: NearReader, schema?: Schema): Promise<unknown> | undefined {
-    if (schema !== undefined) this.#dropUnlessAccepted(key, schema);
+  get(key: string, reader: NearReader): Promise<unknown> | undefined {
     const canLoad = reader === 'getOrLoad';
     if (this.#hot !== undefined) return this.#getHot(this.#hot, key, canLoad);
     const handle = this.#near.get(key, this.#clock.now(), canLoad);
     return this.#copies ? this.#copied(handle) : (handle as Promise<unknown> | undefined);
+  }
+
+  /** Like `get`, but misses unless the schema, if there is one, has accepted the value. */
+  getAccepted(key: string, reader: NearReader, schema: Schema | undefined): Promise<unknown> | undefined {
+    const handle = schema && this.#near.peek(key);
+    if (handle !== undefined && this.#schemas.get(handle) !== schema) this.#near.invalidate(key);
+    return this.get(key, reader);
   }
 
   /** False if the near cache requires read leases, and no node offers them. */
@@ -297,11 +303,6 @@ export class NearValues {
   stats(): NearStats & StalenessStats {
     const stats = this.#near.stats();
     return { ...stats, ...this.#staleness.stats(this.#time.now(), stats.hits) };
-  }
-
-  #dropUnlessAccepted(key: string, schema: Schema): void {
-    const handle = this.#near.peek(key);
-    if (handle !== undefined && this.#schemas.get(handle) !== schema) this.#near.invalidate(key);
   }
 
   #isExact(node: number): boolean {
