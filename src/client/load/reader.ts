@@ -41,8 +41,8 @@ type Report = OutcomeListener | undefined;
 export class Reader {
   readonly #core: CacheCore;
   readonly #near: NearValues | undefined;
-  /** The near cache, unless this is a part with a name or a schema. */
-  readonly #plainNear: NearValues | undefined;
+  /** False for a part with a name or a schema. */
+  readonly #isPlain: boolean;
   readonly #tracing: Tracing;
   readonly #prefix: string;
   readonly #part: string;
@@ -55,7 +55,7 @@ export class Reader {
     const { partName, schema } = defaults;
     this.#core = core;
     this.#near = core.near;
-    this.#plainNear = partName === undefined && schema === undefined ? core.near : undefined;
+    this.#isPlain = partName === undefined && schema === undefined;
     this.#tracing = core.tracing;
     this.#prefix = core.prefix + part;
     this.#part = part;
@@ -66,12 +66,12 @@ export class Reader {
 
   getOrLoad(key: Key, loader: Loader<unknown>, options: ReadOptions | undefined): Promise<unknown> {
     if (this.#tracing.isOn) return this.#trace('getOrLoad', [key], this.#getOrLoad, key, loader, options);
-    const near = this.#plainNear;
-    if (near === undefined || typeof key !== 'string' || (options && !isPlain(options)))
+    const near = this.#near;
+    if (!this.#isPlain || typeof key !== 'string' || (options && !arePlain(options)))
       return this.#getOrLoad(this.#count, key, loader, options);
     const name = uncheckedNameOf(this.#prefix, key);
-    const hit = near.get(name, 'getOrLoad');
-    if (hit !== undefined && !near.isRefreshDue) return hit;
+    const hit = near?.get(name, 'getOrLoad');
+    if (hit !== undefined && !near?.isRefreshDue) return hit;
     return this.#loadOrRefresh(hit, name, key, loader, options, undefined);
   }
 
@@ -87,12 +87,12 @@ export class Reader {
 
   get(key: Key, options: OutcomeOptions | undefined): Promise<unknown> {
     if (this.#tracing.isOn) return this.#trace('get', [key], this.#get, key, options);
-    const near = this.#plainNear;
-    if (near === undefined || typeof key !== 'string' || options !== undefined)
+    const near = this.#near;
+    if (!this.#isPlain || typeof key !== 'string' || options !== undefined)
       return this.#get(this.#count, key, options);
     const name = uncheckedNameOf(this.#prefix, key);
-    const hit = near.get(name, 'get');
-    return hit !== undefined && !near.isRefreshDue ? hit : this.#readOrReread(hit, name, key, undefined);
+    const hit = near?.get(name, 'get');
+    return hit !== undefined && !near?.isRefreshDue ? hit : this.#readOrReread(hit, name, key, undefined);
   }
 
   getMany(keys: readonly Key[], options: OutcomeOptions | undefined): Promise<unknown[]> {
@@ -266,7 +266,7 @@ function withOnOutcome(observer: Report, options: OutcomeOptions | undefined): R
 }
 
 /** Returns true if a near-cache hit can ignore the options. */
-function isPlain({ forceFresh, onOutcome, signal }: ReadOptions): boolean {
+function arePlain({ forceFresh, onOutcome, signal }: ReadOptions): boolean {
   return !forceFresh && onOutcome === undefined && !signal?.aborted;
 }
 
