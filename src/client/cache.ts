@@ -45,8 +45,8 @@ type InvalidationOptions = Pick<LoadOptions, 'allowPending'> | number;
 type GetOptions = OutcomeOptions | number;
 
 /**
- * The type of a value that a read returns. In an untyped cache, it is the type `T` that the call names or that its loader
- * returns. In a typed part, it is the type `V` of the part, because other calls may have stored any such value.
+ * The type of a value that a read returns. In an untyped cache, it is the type `T` that the call names or that its
+ * loader returns. In a typed part, it is the type `V` of the part, because other calls may have stored any such value.
  *
  * The condition holds for every type but `unknown`. With `unknown extends V`, a typed part would not be a `Cache`.
  */
@@ -162,8 +162,8 @@ export class Cache<V = unknown> {
    * loader.
    *
    * @param keys The keys to read.
-   * @param loader The function that loads the missing keys. It receives numeric keys as numbers, and returns a `Map` or an
-   *   object that maps keys to values.
+   * @param loader The function that loads the missing keys. It receives numeric keys as numbers, and returns a `Map` or
+   *   an object that maps keys to values.
    * @param options Options that override the defaults of the cache for this call.
    * @returns The values in the order of `keys`, with `undefined` for each key that the loader did not return.
    * @throws {KeysFailed} If some keys fail. A key fails if the loader returns an `Error` as its value, or for any of

@@ -89,8 +89,8 @@ export interface LoadOptions {
  */
 export interface OutcomeOptions {
   /**
-   * A function that is told what the call did. It is called once for each key, before the call settles, and receives the
-   * key as a string. It is not called for a key that is never read, for example because an argument is invalid.
+   * A function that is told what the call did. It is called once for each key, before the call settles, and receives
+   * the key as a string. It is not called for a key that is never read, for example because an argument is invalid.
    */
   readonly onOutcome?: ((outcome: Outcome, key: string) => void) | undefined;
 }
@@ -102,8 +102,8 @@ export interface OutcomeOptions {
  */
 export interface PartOptions<T = unknown> extends LoadOptions {
   /**
-   * A name for statistics, metrics and traces, such as `'users'`. A cache counts up to 100 different names. Default: the
-   * name of the parent, if it has one.
+   * A name for statistics, metrics and traces, such as `'users'`. A cache counts up to 100 different names. Default:
+   * the name of the parent, if it has one.
    */
   readonly name?: string | undefined;
   /**
@@ -117,8 +117,8 @@ export interface PartOptions<T = unknown> extends LoadOptions {
 /** The options of a call that reads and loads values, such as `getOrLoad`. */
 export interface ReadOptions extends LoadOptions, OutcomeOptions {
   /**
-   * If true, the call marks the cached value as stale, and returns the result of a loader that starts after the call. It
-   * never returns a stale value, even if the loader fails. Default: `false`.
+   * If true, the call marks the cached value as stale, and returns the result of a loader that starts after the call.
+   * It never returns a stale value, even if the loader fails. Default: `false`.
    */
   readonly forceFresh?: boolean | undefined;
   /**
@@ -228,7 +228,9 @@ const onOutcomeRule: OptionRule = {
   expected: 'a function that receives the outcome',
 };
 
-/** The options that each kind of call accepts in addition to LoadOptions. One without a rule is checked by the caller. */
+/**
+ * The options that each kind of call accepts in addition to LoadOptions. One without a rule is checked by the caller.
+ */
 const extraOptions = {
   read: new Map<string, OptionRule>([
     [

@@ -1,4 +1,6 @@
-/** Creates an OpenTelemetry span for each read of a cache. The application passes the tracer, so nothing is imported. */
+/**
+ * Creates an OpenTelemetry span for each read of a cache. The application passes the tracer, so nothing is imported.
+ */
 import { ClientOptionsError, type TracedRead } from '../client/index.js';
 import { checkOptions, type MetricsOptions } from './reported-caches.js';
 
@@ -25,8 +27,8 @@ export interface OpenTelemetryTracingOptions extends MetricsOptions {
   /** The tracer that creates the spans, such as `trace.getTracer('nuthatch')`. */
   readonly tracer: OpenTelemetryTracer;
   /**
-   * If true, spans include the keys of a call and the messages of its errors. Both may contain personal data, such as an
-   * email address or a session ID. Default: `false`.
+   * If true, spans include the keys of a call and the messages of its errors. Both may contain personal data, such as
+   * an email address or a session ID. Default: `false`.
    */
   readonly includeKeys?: boolean;
 }
@@ -40,8 +42,9 @@ const MAX_KEYS = 20;
 const MAX_KEY_CHARS = 256;
 
 /**
- * Creates a span for each read of a cache and its parts. The span shows the outcome of the read, and is the parent of the
- * spans that the loader creates. If you call this function again for a cache, the new options replace the previous ones.
+ * Creates a span for each read of a cache and its parts. The span shows the outcome of the read, and is the parent of
+ * the spans that the loader creates. If you call this function again for a cache, the new options replace the previous
+ * ones.
  *
  * @param options The cache, the tracer, and optionally a name for the cache.
  * @returns A function that stops the tracing.

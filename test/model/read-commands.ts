@@ -137,7 +137,9 @@ export function assertOutcomeForEach({ outcomes }: Call, keys: readonly string[]
   assert.deepEqual(reported.sort(), keys.toSorted(), 'each key has one outcome');
 }
 
-/** The outcome of a key. It is undefined if the call did not ask for it, or read the key twice with different outcomes. */
+/**
+ * The outcome of a key. It is undefined if the call did not ask for it, or read the key twice with different outcomes.
+ */
 export function outcomeOf({ outcomes }: Call, key: string): Outcome | undefined {
   const [first, ...others] = outcomes.get(key) ?? [];
   return others.every((other) => other === first) ? first : undefined;

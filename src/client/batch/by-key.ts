@@ -12,8 +12,8 @@ import { batchKeyOf } from '../key-names.js';
 export type ByKey<T, K = string> = ReadonlyMap<K, T> | Readonly<Record<string, T>>;
 
 /**
- * Copies a {@link ByKey} to a new Map, and converts numeric keys to strings. Returns undefined for anything else, such as
- * an array.
+ * Copies a {@link ByKey} to a new Map, and converts numeric keys to strings. Returns undefined for anything else, such
+ * as an array.
  */
 export function asMap(given: unknown): Map<string, unknown> | undefined {
   if (types.isMap(given)) {

@@ -448,8 +448,8 @@ export class GetOrLoad {
 
   /**
    * Follows an answer that takes several requests to obtain. The loader of a batch waits for that answer, so that it
-   * receives all keys together. `ask` must call `onWait` before it waits for another process, or two batches could block
-   * each other.
+   * receives all keys together. `ask` must call `onWait` before it waits for another process, or two batches could
+   * block each other.
    */
   #askAndFollow(
     load: Load<Caller>,
@@ -608,8 +608,8 @@ function gracePeriodsOf({ request }: Load<Caller>): typeof NO_GRACE {
 }
 
 /**
- * Callers from parts with different schemas can share a load, but only the schema of the first one has checked the value.
- * A caller whose own schema rejects the value is turned into a later caller, so that it reads again.
+ * Callers from parts with different schemas can share a load, but only the schema of the first one has checked the
+ * value. A caller whose own schema rejects the value is turned into a later caller, so that it reads again.
  *
  * @returns The ending to settle the load with. An accepted fill would give the value to all callers.
  */

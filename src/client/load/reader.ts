@@ -1,6 +1,6 @@
 /**
- * The entry point for the reads of one cache or part. It validates the arguments, serves near-cache hits, and passes all
- * other reads on:
+ * The entry point for the reads of one cache or part. It validates the arguments, serves near-cache hits, and passes
+ * all other reads on:
  *
  *   getOrLoad, getOrLoadMany     get-or-load.ts
  *   get, getMany, has            get.ts
@@ -9,9 +9,9 @@
  * Each public method has a private twin that does the work, either directly or inside a trace. The twins return
  * rejections and never throw.
  *
- * `getOrLoad` and `get` first handle the plain near-cache hit, which nobody observes. That path has no closures, because
- * V8 would allocate their context on every call. It must also stay short, or V8 no longer inlines the lookup.
- * bench/client/instructions.ts measures it.
+ * `getOrLoad` and `get` first handle the plain near-cache hit, which nobody observes. That path has no closures,
+ * because V8 would allocate their context on every call. It must also stay short, or V8 no longer inlines the lookup.
+ * bench/instructions/main.ts measures it.
  */
 import { AsyncResource } from 'node:async_hooks';
 import type { CacheCore } from '../cache-core.js';

@@ -15,9 +15,9 @@
  * that writes the unreadable values.
  *
  * Two versions of an application may each reject the values of the other, and would then replace them as fast as they
- * can load. A process therefore replaces the value of a key only once per INTERVAL_MS. If it has to do so again, it keeps
- * the load lease until the interval ends. Meanwhile, the other version is served, and the callers of this version gather
- * to share the next load.
+ * can load. A process therefore replaces the value of a key only once per INTERVAL_MS. If it has to do so again, it
+ * keeps the load lease until the interval ends. Meanwhile, the other version is served, and the callers of this version
+ * gather to share the next load.
  */
 
 import type { Answer } from '../drivers/answer.js';

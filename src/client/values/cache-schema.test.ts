@@ -37,7 +37,7 @@ for (const [library, schema] of Object.entries(libraries)) {
     assert.equal(await users.get(7), undefined);
     assert.match(
       errors[0],
-      /^The stored value of 'user:7' is treated as missing, because the schema rejects it\. At first: /,
+      /^The stored value of 'user:7' is treated as missing, because the schema rejects it\. Its first issue concerns the property first, /,
     );
     assert.deepEqual(await users.getOrLoad(7, loadNew), newUser);
     assert.deepEqual(await users.get(7), newUser);
@@ -69,6 +69,13 @@ test('no read returns an outdated value, whether it is fresh, stale or in the ne
       }
     }
   }
+});
+
+test('the message of an error does not quote the rejected value, but its cause does', async () => {
+  const users = cacheIn(new CacheWorld()).cache.part('user:', { schema: v.object({ age: v.number() }) });
+  const error = await users.set(7, { age: 'secret' as never }).catch((error) => error);
+  assert.doesNotMatch(error.message, /secret/);
+  assert.match(error.cause.issues[0].message, /secret/);
 });
 
 test('a near-cache hit does not run the schema again', async () => {
@@ -161,7 +168,8 @@ test('a loader whose result fails the schema counts as failed, and runs once per
   const { cache } = cacheIn(world, { staleIfError: '1h' });
   const users = cache.part('user:', { schema: NewUser });
   const loadOld = () => oldUser as never;
-  const message = /The new value of 'user:7' is not stored, because the schema rejects it\. At first: /;
+  const message =
+    /The new value of 'user:7' is not stored, because the schema rejects it\. Its first issue concerns the property first, /;
   await assert.rejects(users.getOrLoad(7, loadOld), { code: 'VALUE', message });
   for (let i = 0; i < 5; i++)
     await assert.rejects(users.getOrLoad(7, loadOld), { code: 'LOAD_FAILED', message });

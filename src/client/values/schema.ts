@@ -1,6 +1,6 @@
 /**
- * Checks values against the `schema` of a part. A schema only accepts or rejects a value. Its output is ignored, because
- * a transformation would otherwise be applied again whenever the application stores a value that it has read.
+ * Checks values against the `schema` of a part. A schema only accepts or rejects a value. Its output is ignored,
+ * because a transformation would otherwise be applied again whenever the application stores a value that it has read.
  */
 import { isThenable } from '../watched-promise.js';
 
@@ -19,12 +19,8 @@ export interface Schema<T = unknown> {
 }
 
 interface Issue {
-  readonly message: string;
   readonly path?: readonly (PropertyKey | { readonly key: PropertyKey })[] | undefined;
 }
-
-/** The messages of some libraries quote the whole value. */
-const MAX_MESSAGE_CHARS = 200;
 
 export function isSchema(given: unknown): given is Schema {
   return typeof (given as Partial<Schema> | null | undefined)?.['~standard']?.validate === 'function';
@@ -35,7 +31,10 @@ export function fits(schema: Schema | undefined, value: unknown): boolean {
   return schema === undefined || mismatchOf(schema, value) === undefined;
 }
 
-/** Returns the reason why a schema rejects a value, or undefined if it accepts the value. */
+/**
+ * Returns the reason why a schema rejects a value, or undefined if it accepts the value. Some libraries quote the value
+ * in their messages, which would then reach logs and traces. Those messages are therefore only attached to the error.
+ */
 export function mismatchOf(schema: Schema, value: unknown): Error | undefined {
   if (value === undefined) return undefined;
   try {
@@ -48,12 +47,12 @@ export function mismatchOf(schema: Schema, value: unknown): Error | undefined {
     const { issues } = result;
     return issues ? Object.assign(new Error(describe(issues[0])), { issues }) : undefined;
   } catch (error) {
-    return error instanceof Error ? error : new Error(String(error));
+    return new Error('It threw an error.', { cause: error });
   }
 }
 
-function describe({ message, path = [] }: Issue = { message: 'The value is invalid.' }): string {
-  const keys = Array.from(path, (step) => String(typeof step === 'object' ? step.key : step));
-  const text = keys.length === 0 ? message : `At ${keys.join('.')}: ${message}`;
-  return text.length > MAX_MESSAGE_CHARS ? `${text.slice(0, MAX_MESSAGE_CHARS)}...` : text;
+function describe(issue: Issue | undefined): string {
+  const keys = Array.from(issue?.path ?? [], (step) => String(typeof step === 'object' ? step.key : step));
+  const place = keys.length === 0 ? 'the value itself' : `the property ${keys.join('.')}`;
+  return `Its first issue concerns ${place}, and error.cause.issues has the details.`;
 }

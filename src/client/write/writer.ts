@@ -285,7 +285,9 @@ export class Writer {
     }
   }
 
-  /** @throws {ClientError} VALUE if the serializer or the schema rejects the value, or OPTIONS if it has too many tags. */
+  /**
+   * @throws {ClientError} VALUE if the serializer or the schema rejects the value, or OPTIONS if it has too many tags.
+   */
   #encode(key: string, value: unknown, options: ResolvedLoadOptions): Payload {
     const { ttlMs, jitter, tags } = options;
     const problems: string[] = [];

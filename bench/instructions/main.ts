@@ -1,11 +1,11 @@
 /**
- * Counts the machine instructions of a read, which shows differences that are too small for a timing. It needs Valgrind.
+ * Counts the machine instructions of a read with Valgrind, which shows differences that are too small for a timing.
  *
- *   node dist/bench/client/instructions.js BASELINE [OTHER...]
+ *   node dist/bench/instructions/main.js BASELINE [OTHER...]
  *
- * Each argument is a checkout that has been built. Every workload is warmed up without counting, and V8 runs on one thread with fixed
- * seeds, so that the counts repeat. The program calls `getPriority` before and after each measurement, which makes
- * Callgrind write its counts to a new file.
+ * Each argument is a checkout that has been built. Every workload is warmed up without counting, and V8 runs on one
+ * thread with fixed seeds, so that the counts repeat. The program calls `getPriority` before and after each
+ * measurement, which makes Callgrind write its counts to a new file.
  */
 import { execFileSync, spawn } from 'node:child_process';
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
