@@ -69,7 +69,7 @@ export class NextShop {
   constructor(database: ShopDatabase) {
     this.#env = { NEXT_TELEMETRY_DISABLED: '1', DATABASE_URL: database.url };
     cpSync(join(nextPackages, 'shop'), this.directory, { recursive: true });
-    for (const path of ['package.json', 'dist/commonjs'])
+    for (const path of ['package.json', 'dist/commonjs', 'dist/adapters/next/edge.js'])
       cpSync(join(checkout, path), join(this.directory, 'node_modules/nuthatch', path), { recursive: true });
     mkdirSync(join(this.directory, 'public'));
     writeFileSync(join(this.directory, 'public/pixel.png'), Buffer.from(PIXEL, 'base64'));

@@ -31,6 +31,11 @@ async function price(instance: TestServer, path: string): Promise<string | undef
   return /<h1>(.*?)<\/h1>/.exec(html)?.[1];
 }
 
+/** A crawler gets no fallback page, and waits for the render. */
+async function crawl(path: string): Promise<void> {
+  await (await fetch(urlOf(a, path), { headers: { 'user-agent': 'Googlebot' } })).text();
+}
+
 const prices = async (path: string) => [await price(b, path), await price(a, path)];
 
 /** Next.js sends the response of a route handler before it has finished the invalidation. */
@@ -150,8 +155,7 @@ describe('Next.js', { skip: missingNext }, () => {
 
     test('the Pages Router and the image optimizer share their entries', async () => {
       assert.equal(await price(a, '/legacy/old'), 'loading');
-      // A crawler gets no fallback page, and waits for the render.
-      await (await fetch(urlOf(a, '/legacy/old'), { headers: { 'user-agent': 'Googlebot' } })).text();
+      await crawl('/legacy/old');
       assert.deepEqual([await price(b, '/legacy/old'), database.queriesOf('old')], ['price 1', 1]);
       const image = async (instance: TestServer) => {
         const response = await fetch(urlOf(instance, '/_next/image?url=/pixel.png&w=64&q=75'));
@@ -179,6 +183,22 @@ describe('Next.js', { skip: missingNext }, () => {
       await first.getByRole('heading', { name: 'price 2' }).waitFor();
       await second.reload();
       assert.equal(await second.textContent('h1'), 'price 2');
+    });
+
+    test('res.revalidate() replaces a page, and an older render cannot overwrite it', async () => {
+      const [row, path] = ['regenerated', '/legacy/regenerated'];
+      const regenerate = async (instance: TestServer) =>
+        assert.equal((await fetch(urlOf(instance, `/api/regenerate?path=${path}`))).status, 200);
+      await crawl(path);
+      const held = database.holdNextQuery(row);
+      const slow = regenerate(a);
+      const answer = await held;
+      const raised = database.raise(row);
+      await regenerate(b);
+      answer();
+      await slow;
+      await fetch(urlOf(a, path), { headers: { 'x-prerender-revalidate': 'a guess' } });
+      assert.deepEqual([...(await prices(path)), database.queriesOf(row)], [raised, raised, 3]);
     });
 
     test('pages are served while the node hangs, and an invalidation arrives afterwards', async (t) => {

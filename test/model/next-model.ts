@@ -14,7 +14,8 @@ import { eventually, succeeds } from '../harness/eventually.js';
 import { Seeded } from '../harness/seeded.js';
 import type { ModelEngine } from './engines.js';
 
-const TAGS = ['a', 'b', 'c'];
+const TAGS = ['a', '_N_T_/b', '_N_T_/c'];
+const EVICTED = ['clock', ...TAGS.map((tag) => `tag:${tag}`), 'tag:_any_path_', 'stale:a', 'use:a'];
 const WORKERS = 6;
 const STEPS = 150;
 
@@ -56,7 +57,7 @@ async function checkHandlers(engine: ModelEngine, seed: number): Promise<void> {
     };
     const running =
       calls.get(tag) ??
-      cachedCall(handler, tag, [tag], query, { isStatic: true }).finally(() => calls.delete(tag));
+      cachedCall(handler, tag, [tag], query, { replacesStale: true }).finally(() => calls.delete(tag));
     calls.set(tag, running);
     return running;
   };
@@ -64,11 +65,17 @@ async function checkHandlers(engine: ModelEngine, seed: number): Promise<void> {
   const request = async (): Promise<void> => {
     const [instance, tags] = [pick(instances), [pick(TAGS), pick(TAGS)]];
     const before = { fresh: new Map(outdated), stale: new Map(expired) };
-    const { text, source } = await requestPage(instance.handler, tags.join(), tags, async () => {
-      const first = await call(instance, tags[0]);
-      await pause();
-      return `${first.text} ${(await call(instance, tags[1])).text}`;
-    });
+    const { text, source } = await requestPage(
+      instance.handler,
+      tags.join(),
+      tags,
+      async () => {
+        const first = await call(instance, tags[0]);
+        await pause();
+        return `${first.text} ${(await call(instance, tags[1])).text}`;
+      },
+      { replacesStale: pick([false, true]) },
+    );
     seen[source]++;
     // Next.js itself gives the result of a call in flight to a later request, so only cached pages are checked.
     if (source === 'rendered') return;
@@ -90,10 +97,7 @@ async function checkHandlers(engine: ModelEngine, seed: number): Promise<void> {
       acknowledged.set(tag, Math.max(version, acknowledged.get(tag) as number));
   };
 
-  const evict = (): Promise<unknown> =>
-    pick(instances).handler.cache.delete(
-      `next1:${pick(['clock', 'tag:a', 'tag:b', 'tag:c', 'stale:a', 'use:b'])}`,
-    );
+  const evict = (): Promise<unknown> => pick(instances).handler.cache.delete(`next1:${pick(EVICTED)}`);
 
   try {
     for (const { handler } of instances)

@@ -63,6 +63,16 @@ for (const [name, serve] of Object.entries({ "'use cache'": cachedCall, pages: r
       assert.equal(await source(a), 'rendered');
     });
 
+    test('keeps a stale entry moving although its tag changes during every render', async (t) => {
+      const { a, b } = instances(t);
+      await serve(a, 'k', ['red'], () => 'first');
+      await revalidate(b, 'red', 3_600);
+      const render = async (): Promise<string> => revalidate(b, 'red', 3_600).then(() => 'second');
+      await nextTurn();
+      await serve(a, 'k', ['red'], render, { replacesStale: true });
+      assert.deepEqual(await serve(b, 'k', ['red'], () => 'third'), { text: 'second', source: 'stale' });
+    });
+
     test('never serves an expired entry as stale, in either order of the invalidations', async (t) => {
       const { a, b } = instances(t);
       for (const durations of [
@@ -131,6 +141,21 @@ describe("'use cache'", () => {
       [await source('/a'), await source('/c'), await source('/b')],
       ['fresh', 'fresh', 'rendered'],
     );
+  });
+
+  test('keeps a shared entry for a new path after other tags were invalidated, but not after a path', async (t) => {
+    const { a, b, keys } = instances(t);
+    const source = async (path: string) => {
+      await nextTurn();
+      return (await cachedCall(b, 'menu', [], () => 'menu', { softTags: [`_N_T_${path}`] })).source;
+    };
+    await source('/a');
+    await nextTurn();
+    await revalidate(a, 'unrelated');
+    assert.equal(await source('/b'), 'fresh');
+    await revalidate(a, '_N_T_/c');
+    await keys.delete('tag:_any_path_');
+    assert.deepEqual([await source('/b'), await source('/c')], ['fresh', 'rendered']);
   });
 
   test('does not store a call that may have reused an earlier result of its request', async (t) => {
@@ -234,6 +259,31 @@ describe('cacheHandler', () => {
     assert.ok(((await read('/a'))?.lastModified as number) < 0, 'it is older than any revalidate time');
   });
 
+  test('does not make a stale page fresh when Next.js stores it again after a failed render', async (t) => {
+    const { a, b } = instances(t);
+    await requestPage(a, 'k', ['red'], () => 'old');
+    await revalidate(b, 'red', 3_600);
+    const handler = new a();
+    await handler.set('k', (await handler.get('k', { kind: 'APP_PAGE' }))?.value ?? assert.fail('a miss'));
+    assert.equal((await requestPage(b, 'k', ['red'], () => 'new')).source, 'stale');
+  });
+
+  test('stores a page that has read a stale fetch only if that fetch was replaced', async (t) => {
+    const { a, b } = instances(t);
+    const [fetched, context] = [{ kind: 'FETCH' }, { kind: 'FETCH', tags: ['red'] }];
+    const first = new a();
+    await first.get('fetch', context);
+    await first.set('fetch', fetched, context);
+    await revalidate(b, 'red', 3_600);
+    for (const isReplaced of [false, true]) {
+      const handler = new a();
+      await handler.get('fetch', context);
+      if (isReplaced) await handler.set('fetch', fetched, context);
+      await handler.set('k', { kind: 'APP_PAGE', headers: { 'x-next-cache-tags': 'red' } });
+      assert.equal((await new b().get('k', { kind: 'APP_PAGE' })) !== null, isReplaced);
+    }
+  });
+
   test('does not share pages between deployments', async (t) => {
     const { a } = instances(t);
     t.after(() => delete process.env.NEXT_DEPLOYMENT_ID);
@@ -266,6 +316,7 @@ describe('createCacheHandler', () => {
     t.after(() => cache.close());
     assert.throws(() => createCacheHandler(undefined as never), /check that the variable is set/);
     assert.throws(() => createCacheHandler(cache as never), /received a cache/);
+    assert.throws(() => createCacheHandler((async () => 'url') as never), /received a promise/);
     assert.throws(() => createCacheHandler({ prefx: '' } as never), /Did you mean prefix\?/);
     assert.throws(
       () => createCacheHandler({ ttl: '1m' } as never),

@@ -88,6 +88,10 @@ function optionsOf(where: string | CacheHandlerOptions): CacheHandlerOptions {
     throw new ClientOptionsError([
       'createCacheHandler expects a URL or options, but received a cache. It creates its own, so that next build does not connect.',
     ]);
+  if (options instanceof Promise)
+    throw new ClientOptionsError([
+      'createCacheHandler received a promise. Await it first, or use a function that is not async.',
+    ]);
   checkOptions('createCacheHandler', options, rules);
   return options;
 }

@@ -7,7 +7,7 @@
 import type { Cache } from '../../client/index.js';
 import { KEY_PREFIX, MAX_LIFETIME_MS } from './entry-format.js';
 import { PendingInvalidations } from './pending-invalidations.js';
-import { RenderStamps } from './render-stamps.js';
+import { olderOf, RenderStamps } from './render-stamps.js';
 import { type Stamp, TagRecords } from './tag-records.js';
 import { pauseBeforeRetry, within } from './waiting.js';
 
@@ -33,6 +33,8 @@ export interface Render {
   readonly tags: readonly string[];
   /** A time, as returned by `timestamp`, before which the render has read no data. */
   readonly startMs: number;
+  /** The stamps of older entries whose data the result contains. */
+  readonly reused?: readonly Stamp[];
   /** How long Next.js can use the entry. By default, there is no limit. */
   readonly lifetimeMs?: number | undefined;
 }
@@ -90,14 +92,25 @@ export class EntryStore {
     return validity === 'expired' ? undefined : { entry, isStale: validity === 'stale', clock };
   }
 
-  async #write(key: string, fields: object, { tags, startMs, lifetimeMs }: Render): Promise<void> {
-    const stamp = await this.stamps.forRender(startMs);
+  async #write(
+    key: string,
+    fields: object,
+    { tags, startMs, reused = [], lifetimeMs }: Render,
+  ): Promise<void> {
+    const stamp = reused.reduce(olderOf, await this.stamps.forRender(startMs));
     const clock = await this.#now();
     if (clock === undefined) return;
-    if (this.#invalidations.limit(await this.#records.check(stamp, tags, clock), tags) !== 'fresh') return;
+    const validity = this.#invalidations.limit(await this.#records.check(stamp, tags, clock), tags);
+    if (validity === 'expired' || (validity === 'stale' && !(await this.#hasOlderEntry(key, stamp)))) return;
     const ttl = `${Math.ceil(Math.min(lifetimeMs ?? MAX_LIFETIME_MS, MAX_LIFETIME_MS))}ms` as const;
     // The cache reports a failure as an event, and Next.js has no use for it.
     await this.#keys.set(key, { ...fields, stamp, allTags: tags }, { ttl }).catch(() => {});
+  }
+
+  /** A stale result may replace an older one. Otherwise, a page whose tag changes during every render would never change. */
+  async #hasOlderEntry(key: string, { era, tick }: Stamp): Promise<boolean> {
+    const stamp = (await this.#keys.get<Stamped>(key))?.stamp;
+    return stamp?.era === era && stamp.tick < tick;
   }
 
   async #now(): Promise<Stamp | undefined> {

@@ -16,16 +16,16 @@ export function entryOf(content: string, tags: string[], startMs = timestamp()):
   return { value, tags, timestamp: startMs, stale: 300, revalidate: 900, expire: Number.POSITIVE_INFINITY };
 }
 
-/** Calls a `'use cache'` function. A static render replaces a stale entry, and any other caller uses it. */
+/** Calls a `'use cache'` function. A static render passes `replacesStale`. */
 export async function cachedCall(
   handler: NextCacheHandler,
   key: string,
   tags: string[],
   render: Render,
-  { softTags = [] as string[], isStatic = false } = {},
+  { softTags = [] as string[], replacesStale = false } = {},
 ): Promise<Served> {
   const entry = await handler.get(key, softTags);
-  if (entry !== undefined && !(isStatic && entry.revalidate < 0))
+  if (entry !== undefined && !(replacesStale && entry.revalidate < 0))
     return { text: await text(entry.value), source: entry.revalidate < 0 ? 'stale' : 'fresh' };
   const startMs = timestamp();
   const content = await render();
@@ -33,19 +33,21 @@ export async function cachedCall(
   return { text: content, source: 'rendered' };
 }
 
-/** Requests a page. It does not replace a stale entry. */
+/** Requests a page. */
 export async function requestPage(
   Handler: NextCacheHandler,
   key: string,
   tags: string[],
   render: Render,
+  { replacesStale = false } = {},
 ): Promise<Served> {
   const handler = new Handler();
   const found = await handler.get(key, { kind: 'APP_PAGE' });
   if (found !== null) {
     const revalidate = found.cacheControl?.revalidate || Number.POSITIVE_INFINITY;
     const isStale = found.lastModified + revalidate * 1_000 < timestamp();
-    return { text: (found.value as unknown as { html: string }).html, source: isStale ? 'stale' : 'fresh' };
+    if (!(isStale && replacesStale))
+      return { text: (found.value as unknown as { html: string }).html, source: isStale ? 'stale' : 'fresh' };
   }
   const page = { kind: 'APP_PAGE', html: await render(), headers: { 'x-next-cache-tags': tags.join() } };
   await handler.set(key, page, { cacheControl: { revalidate: false } });

@@ -67,8 +67,8 @@ export class RenderStamps {
     for (let i = calls.length - 1; i >= 0 && calls[i].atMs >= startMs; i--) {
       const { stamp, hops } = calls[i];
       if (hops > maxHops) continue;
-      if (stamp.era !== oldest.stamp.era) return { ...UNKNOWN, hops };
-      if (stamp.tick < oldest.stamp.tick) oldest = calls[i];
+      const older = olderOf(oldest.stamp, stamp);
+      if (older !== oldest.stamp) oldest = { atMs: 0, stamp: older, hops };
     }
     return oldest;
   }
@@ -85,6 +85,12 @@ export class RenderStamps {
     const forgotten = list.splice(0, MAX_REMEMBERED / 2).at(-1) as Moment;
     this.#forgottenMs = Math.max(this.#forgottenMs, forgotten.atMs);
   }
+}
+
+/** Stamps of different eras cannot be compared, so they result in a stamp that is never valid. */
+export function olderOf(a: Stamp, b: Stamp): Stamp {
+  if (a.era !== b.era) return UNKNOWN.stamp;
+  return b.tick < a.tick ? b : a;
 }
 
 /** The current time in milliseconds since the epoch, on the monotonic clock that Next.js uses for its timestamps. */

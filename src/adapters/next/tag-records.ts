@@ -14,6 +14,10 @@
  * for the first time invalidates nothing unless the clock has advanced. A clock that was lost starts a new era, in which
  * no older entry is valid.
  *
+ * Every new URL brings a new path tag, which is checked against the entries that all pages share. To keep unrelated
+ * invalidations from expiring those entries, a missing record of a path gets the stamp of the tag ANY_PATH instead of the
+ * current one. That tag is invalidated along with every path.
+ *
  * A hit usually reads only the clock, because the records stay the same for as long as the clock does.
  */
 import { randomBytes } from 'node:crypto';
@@ -30,6 +34,9 @@ export interface Stamp {
 export type Validity = 'fresh' | 'stale' | 'expired';
 
 export const CLOCK = 'clock';
+/** Next.js starts the tags of paths with this prefix. */
+const PATH_PREFIX = '_N_T_';
+const ANY_PATH = '_any_path_';
 /** A new reading can be lost to another process, or to another invalidation. */
 const CLOCK_ATTEMPTS = 10;
 const CLOCK_OPTIONS = { wait: 20, ttl: Number.POSITIVE_INFINITY } as const;
@@ -76,7 +83,10 @@ export class TagRecords {
     if (staleMs > 0) await this.#allowStale(tag, staleMs);
     // `writeThrough` deletes the record, and keeps anybody from creating it until the clock has advanced. A render with
     // the new stamp can therefore not use an old entry, and the next record is newer than all old entries.
-    await cache.writeThrough(keyFor('tag', tag), async () => void (await cache.expire(CLOCK)));
+    const whileLocked = (locked: string, work: () => Promise<unknown>): Promise<void> =>
+      cache.writeThrough(keyFor('tag', locked), async () => void (await work()));
+    const advance = (): Promise<unknown> => cache.expire(CLOCK);
+    await whileLocked(tag, tag.startsWith(PATH_PREFIX) ? () => whileLocked(ANY_PATH, advance) : advance);
     // This comes last, because `#allowStale` in another process could otherwise restore the key from the old record.
     if (staleMs === 0) await cache.delete(keyFor('stale', tag));
   }
@@ -132,15 +142,22 @@ export class TagRecords {
       if (record?.era === era) return record.tick;
       if (record !== undefined) await cache.delete(key);
       const { ticket } = await cache.getOrTicket<Stamp>(key, RECORD_OPTIONS);
-      // The clock is read after the miss, because the tag may have been invalidated since the caller read it.
-      const clock = await cache.peek<Stamp>(CLOCK);
-      if (clock?.value?.era !== era) return undefined;
-      const tick = clock.state === 'fresh' ? clock.value.tick : clock.value.tick + 1;
-      await ticket?.set({ era, tick });
+      // The tick is read after the miss, because the tag may have been invalidated since the caller read the clock.
+      const tick = await (tag.startsWith(PATH_PREFIX)
+        ? this.#readRecord(ANY_PATH, era)
+        : this.#peekTick(era));
+      if (tick !== undefined) await ticket?.set({ era, tick });
       return tick;
     } catch {
       return undefined;
     }
+  }
+
+  /** Returns the current tick. If the clock is about to advance, it returns the lowest tick that can come next. */
+  async #peekTick(era: string): Promise<number | undefined> {
+    const clock = await this.#cache.peek<Stamp>(CLOCK);
+    if (clock?.value?.era !== era) return undefined;
+    return clock.state === 'fresh' ? clock.value.tick : clock.value.tick + 1;
   }
 
   /** If this fails, entries count as expired instead of stale, which is safe. */
