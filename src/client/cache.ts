@@ -77,13 +77,14 @@ declare global {
  * A key is a string or a safe integer. The number 7 and the string `'7'` are the same key.
  *
  * @typeParam V The type of the values. Set it with `cache.part<V>()`.
+ * @typeParam K The type of keys other than strings. It is `number` for a part, and wherever `V` is given.
  * @example
  * const cache = createCache('redis://localhost:6379');
  * const user = await cache.getOrLoad('user:7', () => db.findUser(7), { ttl: '10m' });
  * await db.renameUser(7, 'Ada');
  * await cache.delete('user:7');
  */
-export class Cache<V = unknown> {
+export class Cache<V = unknown, K extends number = unknown extends V ? never : number> {
   readonly #core: CacheCore;
   readonly #reader: Reader;
   /** The full prefix of the keys on the server: the `prefix` option, followed by `#part`. */
@@ -131,7 +132,7 @@ export class Cache<V = unknown> {
    * const user = await cache.getOrLoad(`user:${id}`, () => db.findUser(id), { ttl: '10m' });
    */
   getOrLoad<T extends V, S extends V = T>(
-    key: string | number,
+    key: string | K,
     loader: (context: LoadContext<S>) => T | Promise<T>,
     options?: ReadOptions,
   ): Promise<Cached<V, T>>;
@@ -148,7 +149,7 @@ export class Cache<V = unknown> {
    * const user = await cache.getOrLoad<User>(`user:${id}`, async (ctx) => (await db.findUser(id)) ?? ctx.notFound());
    */
   getOrLoad<T extends V, S extends V = T>(
-    key: string | number,
+    key: string | K,
     loader: Loader<T, S>,
     options?: ReadOptions,
   ): Promise<Cached<V, T> | undefined>;
@@ -176,9 +177,9 @@ export class Cache<V = unknown> {
    *   return new Map(rows.map((row) => [row.id, row]));
    * });
    */
-  getOrLoadMany<T extends V, S extends V = T, K extends string | number = string>(
-    keys: readonly K[],
-    loader: LoaderOfMany<T, S, KeyOfBatch<K>>,
+  getOrLoadMany<T extends V, S extends V = T, B extends string | K = string>(
+    keys: readonly B[],
+    loader: LoaderOfMany<T, S, KeyOfBatch<B>>,
     options?: ReadOptions,
   ): Promise<(Cached<V, T> | undefined)[]>;
   getOrLoadMany(
@@ -199,7 +200,7 @@ export class Cache<V = unknown> {
    * @example
    * const session = await cache.get<Session>(`session:${id}`);
    */
-  get<T extends V = V>(key: string | number, options?: GetOptions): Promise<Cached<V, T> | undefined>;
+  get<T extends V = V>(key: string | K, options?: GetOptions): Promise<Cached<V, T> | undefined>;
   get(key: Key, options?: GetOptions): Promise<unknown> {
     return this.#reader.get(key, options as OutcomeOptions | undefined);
   }
@@ -214,7 +215,7 @@ export class Cache<V = unknown> {
    * const [ada, grace] = await cache.getMany<User>(['user:1', 'user:2']);
    */
   getMany<T extends V = V>(
-    keys: readonly (string | number)[],
+    keys: readonly (string | K)[],
     options?: GetOptions,
   ): Promise<(Cached<V, T> | undefined)[]>;
   getMany(keys: readonly Key[], options?: GetOptions): Promise<unknown[]> {
@@ -238,7 +239,7 @@ export class Cache<V = unknown> {
    * await ticket?.set(user, { ttl: '10m' });
    */
   getOrTicket<T extends V = V>(
-    key: string | number,
+    key: string | K,
     options?: TicketOptions,
   ): Promise<ValueOrTicket<Cached<V, T>>>;
   getOrTicket(key: Key, options?: TicketOptions): Promise<ValueOrTicket> {
@@ -255,7 +256,7 @@ export class Cache<V = unknown> {
    * @example
    * if (await cache.has(`session:${id}`)) console.log('The session is still valid.');
    */
-  has(key: string | number, options?: GetOptions): Promise<boolean> {
+  has(key: string | K, options?: GetOptions): Promise<boolean> {
     return this.#reader.has(key, options as OutcomeOptions | undefined);
   }
 
@@ -270,7 +271,7 @@ export class Cache<V = unknown> {
    * const entry = await cache.peek<User>('user:7');
    * console.log(entry?.state, entry?.ms); // fresh 287140
    */
-  peek<T extends V = V>(key: string | number): Promise<Peeked<Cached<V, T>> | undefined>;
+  peek<T extends V = V>(key: string | K): Promise<Peeked<Cached<V, T>> | undefined>;
   async peek(key: Key): Promise<Peeked | undefined> {
     return this.#core.inspector.peek(nameOf(this.#prefix, key), this.#defaults.schema);
   }
@@ -294,7 +295,7 @@ export class Cache<V = unknown> {
    * @example
    * await cache.set(`session:${id}`, { userId: 7 }, { ttl: '30m' });
    */
-  set(key: string | number, value: V, options?: LoadOptions): Promise<void> {
+  set(key: string | K, value: V, options?: LoadOptions): Promise<void> {
     return this.#change('put', key, (writer) =>
       writer.set(nameOf(this.#prefix, key), value, this.#resolve(options)),
     );
@@ -321,7 +322,7 @@ export class Cache<V = unknown> {
    * await db.renameUser(7, 'Ada');
    * await cache.delete('user:7');
    */
-  delete(key: string | number, options?: InvalidationOptions): Promise<boolean> {
+  delete(key: string | K, options?: InvalidationOptions): Promise<boolean> {
     return this.#invalidate('delete', key, options);
   }
 
@@ -335,7 +336,7 @@ export class Cache<V = unknown> {
    * @example
    * await cache.setMany({ 'user:1': ada, 'user:2': grace }, { ttl: '10m' });
    */
-  setMany(entries: ByKey<V, string | number>, options?: LoadOptions): Promise<void> {
+  setMany(entries: ByKey<V, string | K>, options?: LoadOptions): Promise<void> {
     return this.#change('put', undefined, (writer) =>
       writer.setMany(this.#prefix, checkEntries(entries), this.#resolve(options)),
     );
@@ -351,10 +352,7 @@ export class Cache<V = unknown> {
    * @example
    * await cache.deleteMany(['user:1', 'user:2']);
    */
-  deleteMany(
-    keys: readonly (string | number)[],
-    options?: Pick<LoadOptions, 'allowPending'>,
-  ): Promise<number> {
+  deleteMany(keys: readonly (string | K)[], options?: Pick<LoadOptions, 'allowPending'>): Promise<number> {
     return this.#change('delete', undefined, (writer) =>
       writer.deleteMany(this.#prefix, checkKeys(keys), this.#resolve(options)),
     );
@@ -375,7 +373,7 @@ export class Cache<V = unknown> {
    * const attempts = await cache.increment(`logins:${ip}`, 1, { ttl: '1m' });
    * if (attempts > 10) throw new Error('Too many attempts.');
    */
-  increment(key: string | number, by = 1, options?: IncrementOptions): Promise<number> {
+  increment(key: string | K, by = 1, options?: IncrementOptions): Promise<number> {
     return this.#change('increment', key, (writer) => {
       const name = nameOf(this.#prefix, key);
       checkIncrement(by);
@@ -395,8 +393,8 @@ export class Cache<V = unknown> {
    * @example
    * await cache.expire('front-page');
    */
-  expire(key: string | number, options?: InvalidationOptions): Promise<boolean>;
-  expire(key: string | number, ...rest: [(InvalidationOptions | undefined)?]): Promise<boolean> {
+  expire(key: string | K, options?: InvalidationOptions): Promise<boolean>;
+  expire(key: string | K, ...rest: [(InvalidationOptions | undefined)?]): Promise<boolean> {
     warnIfTtlPassed('expire', rest);
     return this.#invalidate('expire', key, rest[0]);
   }
@@ -484,7 +482,7 @@ export class Cache<V = unknown> {
    * const users = cache.part<User>('user:', { name: 'users', ttl: '1h' });
    * await users.get(7); // Reads the key 'user:7'.
    */
-  part<T = V>(prefix: string, options?: PartOptions<T>): Cache<T> {
+  part<T = V>(prefix: string, options?: PartOptions<T>): Cache<T, number> {
     const part = this.#part + checkPrefix(prefix, 'use the cache itself');
     return new Cache(this.#core, resolvePartOptions(options, this.#defaults, this.#core.groups), part);
   }
@@ -508,7 +506,7 @@ export class Cache<V = unknown> {
    */
   // biome-ignore lint/suspicious/noConfusingVoidType: a function that returns nothing only deletes the key
   async writeThrough<T extends V | undefined | void>(
-    key: string | number,
+    key: string | K,
     write: () => Promise<T> | T,
     options?: LoadOptions,
   ): Promise<T> {
@@ -529,7 +527,7 @@ export class Cache<V = unknown> {
    */
   wrap<A extends readonly unknown[], T extends V | undefined>(
     load: (...args: A) => T | Promise<T>,
-    options: LoadOptions & { readonly key: (...args: A) => string | number },
+    options: LoadOptions & { readonly key: (...args: A) => string | K },
   ): (...args: A) => Promise<Cached<V, T>> {
     checkWrapped(load, options);
     const { key, ...request } = options;
@@ -606,7 +604,7 @@ export class Cache<V = unknown> {
    * @example
    * console.log(await cache.explain('user:7'));
    */
-  async explain(key: string | number): Promise<Explanation> {
+  async explain(key: string | K): Promise<Explanation> {
     return this.#core.inspector.explain(nameOf(this.#prefix, key), this.#defaults.schema);
   }
 

@@ -139,7 +139,7 @@ test('a typed part is a Cache, and can be used in generic code', async () => {
   const untyped: Cache = cache.part<Article>('article:');
   const named = untyped.part('draft:').get<Article>('k');
   isType<Same<typeof named, Promise<Article | undefined>>>();
-  const load = <T>(part: Cache<T>, value: T): Promise<T> => part.getOrLoad(1, () => value);
+  const load = <T>(part: Cache<T>, value: T): Promise<T> => part.getOrLoad('1', () => value);
   assert.deepEqual(await load(cache.part<Article>('article:'), article), article);
   await cache.getOrLoadMany(['a', 'b'], (keys) => {
     isType<Same<typeof keys, readonly string[]>>();
@@ -159,4 +159,12 @@ test('the type of a part is what its schema accepts, before any transformation',
   isType<Same<typeof arkType, Expected>>();
   // @ts-expect-error: the schema does not describe an article
   cache.part<Article>('a:', { schema: z.number() });
+});
+
+test('a test double of a cache receives its keys as strings, and a part can stand in for a cache', async () => {
+  const double: Pick<Cache, 'delete'> = { delete: async (key) => key.startsWith('a') };
+  assert.equal(await double.delete('a'), true);
+  const cache = new CacheWorld().cache();
+  const part: Cache = cache.part('user:');
+  assert.equal(await part.delete('7'), false);
 });

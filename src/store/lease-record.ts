@@ -24,6 +24,8 @@ export class Grant extends Timed {
   readonly record: LeaseRecord;
   /** The client whose connection the grant ends with. It is the last one that received the token. */
   client: LeaseClient;
+  /** True once a second client has received the token. */
+  isShared = false;
 
   constructor(token: string, sequence: number, record: LeaseRecord, client: LeaseClient) {
     super();

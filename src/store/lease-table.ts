@@ -114,6 +114,7 @@ export class LeaseTable {
   handOver(grant: Grant, client: LeaseClient): void {
     grant.client.grants.delete(grant);
     grant.client = client;
+    grant.isShared = true;
     client.grants.add(grant);
   }
 

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
 import { Block, byteString, KeyHash, Random } from '../base/index.js';
-import { LeaseClient, LoadLeases, Store } from './index.js';
+import { LeaseClient, LoadLeases, SHARED_PERIODS, Store } from './index.js';
 
 /**
  * Random interleavings of clients that read, load, write, delete, disconnect and wait. A fill must be accepted if, and
@@ -38,6 +38,7 @@ interface Given {
   readonly writes: boolean;
   endsMs: number;
   sharedFromMs: number;
+  isShared?: boolean;
   /** Used, given back, or its client died. */
   ended: boolean;
   /** The key changed since. */
@@ -180,8 +181,10 @@ class World {
     const shared = alive.find((one) => one.sharedFromMs <= this.nowMs);
     if (shared !== undefined && answer.status !== 'hit') {
       assert.equal(answer.token, shared.token, 'nobody waits for a lease that is shared');
-      Object.assign(shared, { client: op.client, endsMs: this.nowMs + leaseMs });
+      Object.assign(shared, { client: op.client, endsMs: this.nowMs + leaseMs, isShared: true });
       if (shareMs === undefined) shared.sharedFromMs = Number.POSITIVE_INFINITY;
+      else if (this.nowMs - shared.sharedFromMs >= SHARED_PERIODS * shareMs)
+        shared.sharedFromMs = this.nowMs + shareMs;
       this.shared++;
     } else if (answer.token !== undefined) {
       assert.equal(alive.length, 0, 'only one client loads at a time');
@@ -234,6 +237,10 @@ class World {
     if (op.kind === 'fail') {
       assert.equal(this.leases.fail(0, key, 0, 2, one.token, 'why', op.ms, this.nowMs), good);
       if (good && !one.writes && op.ms > 0) this.failedUntilMs.set(one.key, this.nowMs + op.ms);
+      else if (good && one.isShared) {
+        one.sharedFromMs = this.nowMs;
+        return;
+      }
     } else {
       const value = Block.of(one.token);
       const length = one.token.length;
@@ -271,7 +278,7 @@ class World {
 const key = fc.nat(KEYS - 1);
 const client = fc.nat(CLIENTS - 1);
 const leaseMs = fc.integer({ min: 1, max: 200 });
-const shareMs = fc.constantFrom(undefined, undefined, 0, 30);
+const shareMs = fc.constantFrom(undefined, undefined, 0, 3, 30);
 const of = <K extends Operation['kind']>(...kinds: K[]) => fc.constantFrom(...kinds);
 const operation = fc.oneof(
   {

@@ -24,6 +24,7 @@
  * - A client that might never fill asks with `shareMs`. Others wait only that long for it, and then receive the same
  *   token. That is safe, because a token that is still valid proves that nothing has changed since their own read either.
  *   The first fill wins. Once a client has received the token without `shareMs`, others wait for that client as usual.
+ *   A client that gives a shared token back only ends the wait, because the others may still need it.
  *
  * Memory for records is bounded: without room one may load, but not fill. Lifetimes use the store's `now` (wall clock),
  * leases `nowMs` (monotonic).
@@ -39,6 +40,11 @@ import type { Loaded, Store } from './store.js';
 import { TagChanges } from './tag-change-times.js';
 
 const ALL_DATABASES = -1;
+/**
+ * Once a lease has been shared for this many times `shareMs`, clients wait for its next holder again. An unused lease then
+ * cannot cause a stampede later, and the readers of a key that is never stored rarely wait.
+ */
+export const SHARED_PERIODS = 10;
 
 export type LeaseStatus =
   | 'hit'
@@ -165,7 +171,7 @@ export class LoadLeases {
       return;
     }
     if (state.kind === 'loading' && state.sharedFromMs <= nowMs) {
-      this.#share(state.grant, client, options, nowMs);
+      this.#share(state, client, options, nowMs);
       return;
     }
     answer.status = answer.ref === 0 ? 'wait' : 'stale';
@@ -242,8 +248,9 @@ export class LoadLeases {
     const grant = this.#find(db, key, at, length, token);
     if (grant === undefined) return false;
     const good = isGood(grant, nowMs);
-    const isShared = good && error !== '' && errorMs > 0 && grant.record.state?.kind === 'loading';
-    if (isShared) this.records.fail(grant, error, nowMs + errorMs);
+    const reportsError = good && error !== '' && errorMs > 0 && grant.record.state?.kind === 'loading';
+    if (reportsError) this.records.fail(grant, error, nowMs + errorMs);
+    else if (good && grant.isShared) this.records.shareFrom(grant, nowMs);
     else this.records.drop(grant);
     return good;
   }
@@ -325,11 +332,17 @@ export class LoadLeases {
     answer.leaseMs = leaseMs;
   }
 
-  #share(grant: Grant, client: LeaseClient, { leaseMs, shareMs }: AskOptions, nowMs: number): void {
+  #share(
+    { grant, sharedFromMs }: Extract<LeaseState, { kind: 'loading' }>,
+    client: LeaseClient,
+    { leaseMs, shareMs }: AskOptions,
+    nowMs: number,
+  ): void {
     const answer = this.#answer;
     this.records.handOver(grant, client);
     this.records.renew(grant, nowMs + leaseMs);
     if (shareMs === undefined) this.records.shareFrom(grant, Number.POSITIVE_INFINITY);
+    else if (nowMs - sharedFromMs >= SHARED_PERIODS * shareMs) this.records.shareFrom(grant, nowMs + shareMs);
     answer.status = answer.ref === 0 ? 'load' : 'refresh';
     answer.token = grant.token;
     answer.leaseMs = leaseMs;

@@ -65,6 +65,17 @@ export const leases: Cases = {
     assert.equal(await c.hit(key), 'first');
   },
 
+  async 'a shared load lease survives a release by one of its holders'(stage) {
+    const [a, b] = await stage.clients(2);
+    const key = stage.key();
+    const tokenOf = async (client: EngineClient, shareMs: number): Promise<string> =>
+      (await client.read(key, { leaseMs: 30_000, shareMs })).token ?? assert.fail('no token');
+    const first = await tokenOf(a, 0);
+    assert.equal(await b.fail(key, await b.lease(key)), true);
+    assert.equal(await b.fail(key, await tokenOf(b, 0)), true);
+    assert.equal(await a.fill(key, first, 'first'), true);
+  },
+
   async 'a delete voids a shared load lease for all its holders, and not for later ones'(stage) {
     const [a, b] = await stage.clients(2);
     const key = stage.key();

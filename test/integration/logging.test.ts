@@ -111,7 +111,7 @@ test('a value that cannot be decoded is not quoted, and its key cannot forge a l
   await writer.close();
   await cache.get(key);
   assert.deepEqual(lines, [
-    String.raw`warn The cache operation 'read' failed for "a\"\n[nuthatch] forged". The serializer could not encode a value, or could not decode a stored one.`,
+    String.raw`warn The cache operation 'read' failed for "a\"\n[nuthatch] forged". The serializer could not encode or decode a value, or a schema rejected it.`,
   ]);
 });
 

@@ -33,7 +33,12 @@ export class ReadThrough {
   }
 
   async set(key: string, value: unknown, ttl: number | undefined): Promise<boolean> {
-    const options = lifetime(ttl && ttl - Math.min(EARLY_EXPIRY_MS, Math.floor(ttl / 10)));
+    const earlyMs = ttl && ttl - Math.min(EARLY_EXPIRY_MS, Math.floor(ttl / 10));
+    // With a unit, the cache does not suspect a number such as 900 of meaning seconds.
+    const options =
+      earlyMs && earlyMs > 0 && earlyMs < Number.MAX_SAFE_INTEGER
+        ? { ttl: `${earlyMs}ms` as const }
+        : lifetime(earlyMs);
     const action = this.#misses.claim(key, performance.now());
     if (action === 'write') return this.#cache.set(key, value, options).then(() => true);
     if (action === 'delete') return this.#cache.delete(key).then(() => false);

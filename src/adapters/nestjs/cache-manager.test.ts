@@ -108,6 +108,14 @@ test('wrap refreshes a value once in the background, and only below refreshThres
   assert.deepEqual([await wrap(3 * DAY_MS), loads], [1, 1]);
 });
 
+test('wrap does not return a value that has been stale for longer than refreshThreshold', async () => {
+  const cache = createCache({ memory: { maxBytes: '1mb' }, staleIfError: '1h' });
+  const manager = new CacheManager(cache);
+  await manager.set('key', 'old', 1);
+  await new Promise((resolve) => setTimeout(resolve, 20));
+  assert.equal(await manager.wrap('key', () => 'new', DAY_MS, 5), 'new');
+});
+
 test('wrap returns the previous value during and after a failed refresh, but not after a delete', async () => {
   const { manager } = setUp();
   const wrap = (load: () => Promise<string>) => manager.wrap('key', load, 10 * DAY_MS, 3 * DAY_MS);

@@ -43,8 +43,7 @@ export class CacheManager {
     // In cache-manager, a `ttl` is exact, and a `set` does not fail while the server is unreachable.
     this.#cache = cache.part(PREFIX, { jitter: 0 });
     this.#sets = cache.part(PREFIX, { jitter: 0, allowPending: true });
-    const withStale = cache.part(PREFIX, { staleWhileRevalidate: Number.POSITIVE_INFINITY });
-    this.#refresher = new Refresher(this.#cache, withStale, (data) => this.#events.emit('refresh', data));
+    this.#refresher = new Refresher(this.#cache, (data) => this.#events.emit('refresh', data));
   }
 
   /** Returns the value of a key, or `undefined` if there is none or the server is unreachable. */

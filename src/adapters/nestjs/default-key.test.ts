@@ -17,11 +17,8 @@ test('a key looks like the call', () => {
   assert.equal(keyOf(), 'Users.find()');
   assert.equal(keyOf(7, 'Ada', [null, 1n]), 'Users.find(7,"Ada",[null,1n])');
   assert.equal(keyOf(new Date(0)), 'Users.find("1970-01-01T00:00:00.000Z")');
-  for (const query of [
-    new Query(),
-    { active: true, page: 2 },
-    runInNewContext('({ page: 2, active: true })'),
-  ])
+  assert.equal(keyOf(new Query()), 'Users.find(Query{"active":true,"page":2})');
+  for (const query of [{ active: true, page: 2 }, runInNewContext('({ page: 2, active: true })')])
     assert.equal(keyOf(query), 'Users.find({"active":true,"page":2})');
 });
 
@@ -85,4 +82,9 @@ test('two classes with the same name cannot share a cache', () => {
     () => defaultKey(cache, new Other(), Other.prototype, 'Users.find'),
     /Two classes with the same name/,
   );
+});
+
+test('an argument with a property that the key cannot show is rejected', () => {
+  for (const filter of [{ [Symbol('gt')]: 18 }, Object.defineProperty({}, 'hidden', { value: 1 })])
+    assert.throws(() => keyOf({ age: filter }), /cannot be part of a key/);
 });

@@ -57,7 +57,9 @@ function textOf(value: unknown, name: string, depth: number): string {
     if (isData(value)) {
       const entries = Object.entries(value).filter(([, item]) => item !== undefined);
       const texts = entries.map(([key, item]) => `${JSON.stringify(key)}:${textOf(item, name, depth + 1)}`);
-      return `{${texts.sort().join(',')}}`;
+      // DTOs of different classes may have the same properties.
+      const type = Object.getPrototypeOf(value)?.constructor?.name ?? 'Object';
+      return `${type === 'Object' ? '' : type}{${texts.sort().join(',')}}`;
     }
   }
   const what = depth < MAX_DEPTH ? shown(value) : `more than ${MAX_DEPTH} levels of objects`;
@@ -69,6 +71,8 @@ function textOf(value: unknown, name: string, depth: number): string {
 
 /** True for plain objects and DTOs. An object with methods, such as a Map, may have state that its properties do not show. */
 function isData(value: object): boolean {
+  // Symbols, such as the operators of Sequelize, and hidden properties would be missing from the key.
+  if (Reflect.ownKeys(value).length !== Object.keys(value).length) return false;
   // The loop stops before Object.prototype, which cannot be compared directly because Jest has a second one.
   for (
     let type = Object.getPrototypeOf(value);

@@ -3,7 +3,7 @@
  *
  * The reload must not overwrite a delete, so it has to be a load of `getOrLoad`, which only happens for a stale value. The
  * refresher therefore marks the value as stale. The server keeps it until its original expiry, and the callers that pass a
- * threshold accept it in the meantime.
+ * threshold accept it for up to that time.
  */
 import type { Cache, Loader } from '../../client/index.js';
 
@@ -14,28 +14,34 @@ type RefreshListener = (data: { key: string; value: unknown; error?: unknown }) 
 
 export class Refresher {
   readonly #cache: Cache;
-  readonly #withStale: Cache;
   readonly #onRefresh: RefreshListener;
   /** The keys whose lifetime is being checked, or that are being reloaded. */
   readonly #busy = new Set<string>();
 
-  /** @param withStale A view of the same keys as `cache`, whose `get` also returns stale values. */
-  constructor(cache: Cache, withStale: Cache, onRefresh: RefreshListener) {
+  constructor(cache: Cache, onRefresh: RefreshListener) {
     this.#cache = cache;
-    this.#withStale = withStale;
     this.#onRefresh = onRefresh;
   }
 
   async read<T>(key: string, loader: Loader<T>, thresholdMsOf: (value: T) => number): Promise<T | undefined> {
-    const value = await this.#withStale.get<T>(key);
+    const fresh = await this.#cache.get<T>(key);
+    const value = fresh === undefined ? await this.#recentlyStale(key, thresholdMsOf) : fresh;
     if (value === undefined) return this.#cache.getOrLoad(key, loader, NOT_KEPT);
     if (this.#busy.has(key)) return value;
     const thresholdMs = thresholdMsOf(value);
     this.#busy.add(key);
     this.#refreshIfDue(key, loader, thresholdMs)
       .catch((error) => this.#onRefresh({ key, value, error }))
+      // A listener has thrown.
+      .catch((error) => process.emitWarning(error))
       .finally(() => this.#busy.delete(key));
     return value;
+  }
+
+  async #recentlyStale<T>(key: string, thresholdMsOf: (value: T) => number): Promise<T | undefined> {
+    const entry = await this.#cache.peek<T>(key).catch(() => undefined);
+    if (entry?.value === undefined) return undefined;
+    return entry.state === 'fresh' || entry.ms < thresholdMsOf(entry.value) ? entry.value : undefined;
   }
 
   async #refreshIfDue<T>(key: string, loader: Loader<T>, thresholdMs: number): Promise<void> {

@@ -82,6 +82,27 @@ describe('getOrTicket', () => {
     assert.ok(!world.calls.includes('renew'));
   });
 
+  test('lets callers wait for each other again some time after a ticket was abandoned', async () => {
+    const world = new CacheWorld();
+    const cache = world.cache();
+    await ticketFor(world, cache);
+    await world.pass(5_000);
+    const { ticket } = await cache.getOrTicket('k');
+    const waiting = cache.getOrTicket('k');
+    await world.pass(20);
+    await ticket?.set('shared');
+    assert.equal((await waiting).value, 'shared');
+  });
+
+  test('keeps the ticket of a slow query valid when a later caller releases its own', async () => {
+    const world = new CacheWorld();
+    const cache = world.cache();
+    const slow = await ticketFor(world, cache);
+    (await cache.getOrTicket('k')).ticket?.release();
+    assert.equal(await cache.getOrLoad('k', () => undefined), undefined);
+    assert.equal(await slow.set('slow'), true);
+  });
+
   test('stores the first result of several slow queries', async () => {
     const world = new CacheWorld();
     const [a, b] = [world.cache(), world.cache()];

@@ -55,7 +55,7 @@ export interface Ticket<T = unknown> {
    *
    * @param value The value to store. If it is `undefined`, nothing is stored.
    * @param options Options that override those of `getOrTicket`.
-   * @returns True if the value was stored. It is false if the ticket is no longer valid or the server is unreachable.
+   * @returns True if the value was stored. It is false if the ticket is no longer valid or the server did not reply.
    * @throws {ClientError} `VALUE` if the serializer or the schema rejects the value, or `OPTIONS` if an option is invalid.
    */
   set(value: T | undefined, options?: LoadOptions): Promise<boolean>;
@@ -237,9 +237,7 @@ class LeaseTicket implements Ticket {
   }
 
   release(): void {
-    // After `shareMs`, nobody is waiting any more, and other callers may be using the same load lease.
-    if (this.#ageMs < this.#request.lease.shareMs && !this.#cache.dispatcher.isBypassed(this.#name))
-      void this.#granted?.lease.release();
+    if (!this.#cache.dispatcher.isBypassed(this.#name)) void this.#granted?.lease.release();
     this.#granted = undefined;
   }
 

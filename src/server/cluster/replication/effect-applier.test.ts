@@ -28,6 +28,8 @@ test('values of the library are applied without a new hidden class for each of t
   for (let i = 1000; i < 2000; i++) writer.entry(store, store.setLoaded(0, Block.of(`${i}`), 0, 4, loaded));
   writer.close();
   assertSame(replica.store, store, 'the replica has the values');
-  const [one, other] = setLoaded.mock.calls.slice(-2).map((call) => call.arguments[4]);
-  assert.ok(haveSameClass(one, other));
+  // V8 may replace the class a few times while it optimizes the code.
+  const all = setLoaded.mock.calls.map((call) => call.arguments[4]);
+  const changes = all.filter((one, i) => i > 0 && !haveSameClass(one, all[i - 1])).length;
+  assert.ok(changes < all.length / 10, `the class changed ${changes} times`);
 });

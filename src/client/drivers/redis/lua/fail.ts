@@ -4,7 +4,8 @@ import { saveKey } from './save-key.js';
 
 /**
  * The equivalent of LEASE.FAIL. It returns 0 if the token is no longer valid. If the server has no memory left for the
- * error, the load lease is released anyway, and a stale value is deleted.
+ * error, the load lease is released anyway, and a stale value is deleted. A load lease that several readers hold stays
+ * valid, and is only opened to the readers that are waiting.
  *
  * The arguments are the token, the error (or an empty string), and how long the error is reported to other readers.
  */
@@ -18,6 +19,8 @@ local errorMs = tonumber(ARGV[3])
 local isGood = record ~= 'c'
 if record == 'l' and ARGV[2] ~= '' and errorMs > 0 then
   record, failure, names, stops = 'f', ARGV[2], {#ARGV[2]}, {now + errorMs}
+elseif record == 'l' and string.find(names[i], '*', 1, true) then
+  names[i] = idOf(names[i]) .. '*+' .. now
 else
   drop(i)
 end

@@ -1,3 +1,4 @@
+import { SHARED_PERIODS } from '../../../../store/index.js';
 import { compareTags } from './apply-tag-changes.js';
 import { luaScript } from './lua-script.js';
 import { openKey, readValue } from './open-key.js';
@@ -49,7 +50,8 @@ end
   `
 local name, shareMs = token, tonumber(mode)
 if record == 'l' then
-  name, token = shareMs and names[1] or idOf(names[1]), idOf(names[1]) .. '/' .. token
+  name, token = idOf(names[1]) .. '*', idOf(names[1]) .. '/' .. token
+  if shareMs then name = name .. '+' .. (now - last >= ${SHARED_PERIODS} * shareMs and now + shareMs or last) end
 elseif shareMs then
   name = token .. '+' .. (now + shareMs)
 end

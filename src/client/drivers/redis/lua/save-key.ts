@@ -19,7 +19,7 @@ export const saveKey = String.raw`
 if record == '-' then names, stops = {}, {} end
 
 -- Removes the additions of a shared load lease from a token or a name (see read.ts).
-local function idOf(token) return string.match(token, '^[^+/]*') end
+local function idOf(token) return string.match(token, '^[^*+/]*') end
 
 local function holderOf(token)
   if record == 'f' then return 0 end
