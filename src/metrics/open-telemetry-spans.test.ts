@@ -7,7 +7,7 @@ import {
   InMemorySpanExporter,
   SimpleSpanProcessor,
 } from '@opentelemetry/sdk-trace-base';
-import { createCache } from '../client/index.js';
+import { type Cache, createCache } from '../client/index.js';
 import { type OpenTelemetryTracingOptions, openTelemetryTracing } from './index.js';
 
 before(() => context.setGlobalContextManager(new AsyncLocalStorageContextManager().enable()));
@@ -51,9 +51,9 @@ test("a read's span is a child of the request, the parent of the loader's work, 
 
 test('a batch has one span, which counts its outcomes and lists only its first keys', async () => {
   const { cache, tracer, spans } = tracedCache({ includeKeys: true, name: 'shop' });
-  await cache.set(0, 'cached');
+  await cache.set('0', 'cached');
   const ids = Array.from({ length: 50 }, (_, id) => id);
-  await cache.getOrLoadMany(ids, () => {
+  await (cache as Cache<unknown, number>).getOrLoadMany(ids, () => {
     tracer.startSpan('query').end();
     return {};
   });

@@ -46,7 +46,7 @@ export interface Call {
 /** A cache or one of its parts. */
 export interface View {
   readonly index: number;
-  readonly cache: Cache;
+  readonly cache: Cache<unknown, number>;
   readonly part: string;
   /** The tags that the cache and its parts add to each value. */
   readonly tags: readonly string[];

@@ -289,7 +289,7 @@ test('the error of a failed writeThrough says whether the database was written',
   let written = 0;
   const write = (): number => ++written;
   await assert.rejects(cache.writeThrough('k', write, { jitter: 2 }), { code: 'OPTIONS' });
-  await assert.rejects(cache.writeThrough(Number.NaN, write), { code: 'ARGUMENT' });
+  await assert.rejects(cache.writeThrough(Number.NaN as never, write), { code: 'ARGUMENT' });
   assert.equal(written, 0);
   // No node accepts such a long key, so there cannot be a stale value to invalidate.
   assert.equal(await cache.writeThrough('k'.repeat(100_000), write), 1);
@@ -318,7 +318,7 @@ test('cacheError reports the errors of writes that nobody awaits', async () => {
   cache.on('cacheError', ({ operation, key, error }) =>
     reported.push([operation, key, (error as ClientError).code]),
   );
-  void cache.delete(Number.NaN);
+  void cache.delete(Number.NaN as never);
   void cache.expire('\ud800');
   void cache.set('k', 1n);
   void cache.set('k', 1, { jitter: 2 });

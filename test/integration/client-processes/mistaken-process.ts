@@ -16,16 +16,16 @@ const mistakes: Record<string, (cache: Cache) => unknown> = {
     await cache.set('k', 1, { ttl: 60_000 });
     await cache.getOrLoadMany(['a', 'b'], () => ({ a: 1, other: 2 }));
     await structured.set('k', { at: new Date(), all: new Map([[1, new Set([Number.NaN])]]) });
-    await cache.delete(Number.NaN).catch(() => {});
+    await cache.delete(Number.NaN as never).catch(() => {});
     cache.on('cacheError', () => {});
-    void cache.delete(Number.NaN);
+    void cache.delete(Number.NaN as never);
   },
   'a number as a tag': (cache) => cache.getOrLoad('a\nb', (context) => (context.tags = [7 as never])),
   'an unknown duration': (cache) => cache.getOrLoad('k', (context) => (context.ttl = '10 moons' as never)),
   'too many tags': (cache) =>
     cache.getOrLoad('k', (context) => (context.tags = Array.from({ length: 33 }, (_, i) => `${i}`))),
   'a value that is too large': (cache) => cache.set('k', 'x'.repeat(2 ** 21)),
-  'a rejection that nothing awaits': (cache) => void cache.delete(Number.NaN),
+  'a rejection that nothing awaits': (cache) => void cache.delete(Number.NaN as never),
   'a lifetime for expire': (cache) => cache.expire('k', 3_600),
   'a ttl in seconds': (cache) => cache.set('k', 1, { ttl: 600 }),
   'keys that were not asked for': (cache) => cache.getOrLoadMany(['user:1'], () => ({ 1: 'Ada' })),
