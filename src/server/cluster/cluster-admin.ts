@@ -174,10 +174,7 @@ export class ClusterAdmin {
     for (let waitedMs = 0; ; waitedMs += CHECK_EVERY_MS) {
       const { members } = await agent.status();
       const alive = members.filter(({ state }) => state === 'alive');
-      const found = addresses.map(
-        (address) =>
-          alive.find((one) => isAt(one, address)) ?? alive.find((one) => isAtByLoopback(one, address)),
-      );
+      const found = addresses.map((address) => nodeAt(address, alive, addresses));
       const missing = addresses.filter((_, i) => found[i] === undefined);
       if (missing.length === 0) return found.flatMap((one) => (one === undefined ? [] : [topologyNode(one)]));
       if (waitedMs >= WAIT_MS) {
@@ -214,6 +211,22 @@ function topologyNode(claim: TopologyNode): TopologyNode {
 
 function addressOf({ host, port }: TopologyNode): string {
   return addressText(host, port);
+}
+
+/**
+ * Returns the node at one of the `listed` addresses. A node that is listed by its exact address never stands in for another
+ * loopback address, whose own node may just not have been heard of yet.
+ */
+export function nodeAt<T extends TopologyNode>(
+  address: string,
+  nodes: readonly T[],
+  listed: readonly string[],
+): T | undefined {
+  const isUnlisted = (node: T): boolean => !listed.some((other) => isAt(node, other));
+  return (
+    nodes.find((node) => isAt(node, address)) ??
+    nodes.find((node) => isAtByLoopback(node, address) && isUnlisted(node))
+  );
 }
 
 function isAt(node: TopologyNode, address: string): boolean {
