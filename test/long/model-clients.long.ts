@@ -4,7 +4,7 @@ import { missingRedis } from '../harness/servers.js';
 import { redisEngine } from '../model/engines.js';
 import { testModel } from '../model/model-test.js';
 
-const RUNS = 40;
+const RUNS = 60;
 const WITH_KEY_PREFIX = ['ioredis', 'ioredis 5', 'iovalkey', 'node-redis'];
 
 const others = otherLibraries();

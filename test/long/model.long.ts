@@ -3,7 +3,7 @@ import { installed, missingRedis } from '../harness/servers.js';
 import { clusterEngine, memoryEngine, nodeEngine, redisEngine } from '../model/engines.js';
 import { testModel } from '../model/model-test.js';
 
-const RUNS = 160;
+const RUNS = 300;
 
 testModel('memory', memoryEngine, RUNS);
 testModel('a node', nodeEngine, RUNS);

@@ -1,7 +1,7 @@
 /** The property tests that read RUNS, with more runs than `npm test` has time for. */
 import { readdirSync, readFileSync } from 'node:fs';
 
-process.env['RUNS'] = '150';
+process.env['RUNS'] = '300';
 
 const sources = new URL('../../../src/', import.meta.url);
 const built = new URL('../../', import.meta.url);
