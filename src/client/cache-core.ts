@@ -197,32 +197,21 @@ export class CacheCore {
     const unreadable = new UnreadableValues({ dispatcher, near, waiters: this.#waiters, codec, time });
     this.groups = groups;
     this.#limitSharing = new LimitSharing(prefix, groups, feeds, reporter, time);
-    this.getOrLoad = new GetOrLoad({
+    const waiters = this.#waiters;
+    const loading = {
       dispatcher,
       local,
       loads,
       leases,
-      cycles,
-      waiters: this.#waiters,
+      waiters,
       unreadable,
       writer: this.writer,
       codec,
       reporter,
       time,
-      random,
-    });
-    this.tickets = new Tickets({
-      dispatcher,
-      local,
-      loads,
-      leases,
-      waiters: this.#waiters,
-      unreadable,
-      writer: this.writer,
-      codec,
-      reporter,
-      time,
-    });
+    };
+    this.getOrLoad = new GetOrLoad({ ...loading, cycles, random });
+    this.tickets = new Tickets(loading);
     this.get = new Get({ dispatcher, batches, local, codec, reporter });
     this.inspector = new Inspector({ dispatcher, near, invalidator, codec, reporter });
   }

@@ -206,10 +206,14 @@ export class LeaseTable {
     if (this.#records.size === 0) return;
     this.#wheel.advance(nowMs, (item) => {
       if (item instanceof Grant) this.drop(item);
-      else if (!(item instanceof LeaseRecord)) return;
-      else if (item.state?.kind === 'loading') this.#wake(item, 'freed');
-      else this.end(item, 'freed');
+      else if (item instanceof LeaseRecord) this.#onRecordDue(item);
     });
+  }
+
+  /** The record of a load is due when its grant becomes shared, and that of a failed load when its error expires. */
+  #onRecordDue(record: LeaseRecord): void {
+    if (record.state?.kind === 'loading') this.#wake(record, 'freed');
+    else this.end(record, 'freed');
   }
 
   #hasRoom(bytes: number): boolean {

@@ -1,4 +1,5 @@
 /** The model test of the Next.js handlers (model/next-model.ts) on each kind of server. */
+import { ioredisLibrary } from '../conformance/existing-clients.js';
 import { installed, missingRedis } from '../harness/servers.js';
 import { clusterEngine, nodeEngine, redisEngine } from '../model/engines.js';
 import { testNextModel } from '../model/next-model.js';
@@ -9,5 +10,11 @@ testNextModel('a node', nodeEngine, RUNS);
 testNextModel('a cluster of three shards', clusterEngine, RUNS);
 testNextModel('Redis', redisEngine, RUNS, missingRedis());
 testNextModel('a Redis Cluster', () => redisEngine({ isCluster: true }), RUNS, missingRedis());
+testNextModel(
+  'an existing client',
+  () => redisEngine({ makeClient: ioredisLibrary().one }),
+  RUNS,
+  missingRedis(),
+);
 if (installed('valkey-server'))
   testNextModel('Valkey', () => redisEngine({ program: 'valkey-server' }), RUNS);

@@ -40,7 +40,6 @@ export interface Render {
 }
 
 export class EntryStore {
-  readonly cache: Cache;
   readonly stamps = new RenderStamps();
   readonly #keys: Cache;
   readonly #deadlineMs: number;
@@ -50,7 +49,6 @@ export class EntryStore {
   #isDown = false;
 
   constructor(cache: Cache, deadlineMs: number) {
-    this.cache = cache;
     this.#keys = cache.part(KEY_PREFIX);
     this.#deadlineMs = deadlineMs;
     this.#readOptions = { wait: Math.min(deadlineMs / 2, 1_000) };
@@ -77,7 +75,7 @@ export class EntryStore {
   }
 
   async #read<T>(key: string, readerTags: readonly string[]): Promise<Found<T> | undefined> {
-    // The ticket only makes other instances wait briefly for this render. It is the stamp that guards the write.
+    // The ticket only makes other instances wait briefly for this render. The write is protected by its stamp.
     const reading = this.#keys.getOrTicket<T & Stamped>(key, this.#readOptions);
     const clock = await this.#now();
     const entry = (await reading).value;
@@ -128,7 +126,7 @@ export class EntryStore {
   async #waitForClock(): Promise<void> {
     if (this.#isDown) return;
     this.#isDown = true;
-    while (!this.cache.isClosed && (await this.#records.now()) === undefined) await pauseBeforeRetry();
-    this.#isDown = this.cache.isClosed;
+    while (!this.#keys.isClosed && (await this.#records.now()) === undefined) await pauseBeforeRetry();
+    this.#isDown = this.#keys.isClosed;
   }
 }

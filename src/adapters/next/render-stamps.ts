@@ -10,7 +10,8 @@
  *   request 2                                            renders a page, and joins getPrice() ── ends with the old price
  *
  * If a call ends after the clock has advanced, all renders that were in progress at that time inherit its stamp. Next.js lets
- * renders join for a few more microtasks after the handler has finished, so a call ends only with the current tick.
+ * renders join for a few more microtasks after the handler has finished, so the end of a call is recorded in
+ * `process.nextTick`.
  */
 import { isSameStamp, type Stamp } from './tag-records.js';
 
@@ -73,7 +74,7 @@ export class RenderStamps {
     return oldest;
   }
 
-  /** A call is not late if every render that began during the call has the same stamp anyway. */
+  /** Skips the call if the clock has not changed while it ran, because its stamp then equals that of every render. */
   #addIfLate(startMs: number, stamp: Stamp, hops: number): void {
     const last = this.#readings.at(-1) ?? UNKNOWN;
     if (last.atMs > startMs || !isSameStamp(stamp, last.stamp)) this.#add(this.#lateCalls, stamp, hops);

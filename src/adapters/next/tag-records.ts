@@ -37,7 +37,7 @@ export const CLOCK = 'clock';
 /** Next.js starts the tags of paths with this prefix. */
 const PATH_PREFIX = '_N_T_';
 const ANY_PATH = '_any_path_';
-/** A new reading can be lost to another process, or to another invalidation. */
+/** Storing the next reading fails if another process stores it first, or if another invalidation happens meanwhile. */
 const CLOCK_ATTEMPTS = 10;
 const CLOCK_OPTIONS = { wait: 20, ttl: Number.POSITIVE_INFINITY } as const;
 /** Any process can create a record, so none waits for another. */
@@ -132,7 +132,7 @@ export class TagRecords {
 
   /**
    * Returns the tick of a tag's record, and creates the record if it is missing. It is undefined after a failure. This
-   * method uses `peek`, because a near cache on Redis may lag, and a wrong result would be stored for good.
+   * method uses `peek`, because a near cache on Redis may lag, and a wrong result would be stored permanently.
    */
   async #readRecord(tag: string, era: string): Promise<number | undefined> {
     const cache = this.#cache;
