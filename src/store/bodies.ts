@@ -173,6 +173,12 @@ export class Bodies {
     return this.fragments;
   }
 
+  /** The memory of the entry's cell and its fragments. */
+  cellBytesOf(ref: Ref): number {
+    const { classes } = this.#arena;
+    return classes.cellBytes[this.#arena.classAt(ref)] + this.fragmentsOf(ref) * classes.maxCellBytes;
+  }
+
   /** The value without its last bytes, in an object that is reused; undefined for a large entry. */
   valueOf(ref: Ref, lastBytes: number): Span | undefined {
     const words = this.#arena.wordsOf(ref);

@@ -37,14 +37,13 @@ export class CurrentEntries {
     return row < 0 ? 0 : this.#rows[row + STATES_BYTES];
   }
 
-  /** Makes the tags of an entry the newest. Returns whether it is known to be current. */
+  /** Records a use of the entry's tags. Returns whether it is known to be current. */
   useTags(ref: Ref): boolean {
     const row = this.#find(ref);
     if (row < 0) return false;
-    const { recency } = this.#entries;
     const rows = this.#rows;
     const end = row + FIRST_TAG + MOST_TAGS;
-    for (let at = row + FIRST_TAG; at < end && rows[at] !== 0; at++) recency.touch(rows[at]);
+    for (let at = row + FIRST_TAG; at < end && rows[at] !== 0; at++) this.#entries.touch(rows[at]);
     return true;
   }
 

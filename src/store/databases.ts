@@ -1,5 +1,5 @@
 /**
- * Sixteen databases in one store, with common memory and one LRU list.
+ * Sixteen databases in one store, with common memory and one eviction order.
  *
  * A database has an inner number, which is eight bits of an entry's STATE and a salt of its hash. SWAPDB exchanges the
  * inner numbers of two databases. FLUSHDB gives a database a new one: entries with the old number cannot be found any more,

@@ -1,8 +1,8 @@
 /**
- * The entries with all structures that link them: cells and bodies, index, recency, lifetimes.
+ * The entries with all structures that link them: cells and bodies, index, eviction order, lifetimes.
  *
  * All space is reserved before any is taken, since making room moves cells. Room is made by emptying a page of a size
- * class that has cells to spare, or else by evicting the oldest entry. The cells that this request needs are never
+ * class that has cells to spare, or else by evicting an entry. The cells that this request needs are never
  * counted as spare, or it would take pages from itself for ever.
  *
  * Worst case, per page that a reservation needs: one page of moves, and evictions until some class can spare a page:
@@ -11,6 +11,8 @@
 import { assert, type Block, copyBytes } from '../base/index.js';
 import { Arena } from './arena.js';
 import { Bodies } from './bodies.js';
+import { EvictionOrder } from './eviction-order.js';
+import type { EvictionPolicy } from './eviction-policy.js';
 import { ExpiryList } from './expiry-list.js';
 import { KeyIndex } from './key-index.js';
 import {
@@ -34,37 +36,68 @@ import {
   type Ref,
   STATE,
 } from './layout.js';
-import { LruEvictionOrder } from './lru-eviction-order.js';
 import type { PagesOptions } from './pages.js';
+import { S3Fifo } from './s3-fifo.js';
 
 const LONGEST = HEADER_MASK;
 /** Pages that tables and a half-filled class may need besides one large entry. */
 const SPARE_PAGES = 4;
 const SHAPE = HEADER_MASK | LARGE;
 
+/** What `Entries` needs to evict an entry. */
+export interface Evictor {
+  /** Returns true if the entry has expired, or was flushed or deleted by a tag. */
+  isGone(ref: Ref): boolean;
+  /** Must call `drop`. */
+  evict(ref: Ref): void;
+}
+
 export class Entries {
   // With `declare` V8 knows their types: docs/decisions/0028.
   declare readonly arena: Arena;
   declare readonly bodies: Bodies;
   declare readonly index: KeyIndex;
-  declare readonly recency: LruEvictionOrder;
+  declare readonly order: EvictionOrder;
   declare readonly lifetimes: ExpiryList;
+  /** It is undefined under LRU. */
+  s3fifo: S3Fifo | undefined = undefined;
+  /** The pages that the memory limit allows. The arena's limit is lower while the ghosts of S3-FIFO use some of them. */
+  budgetPages = 0;
   cellsMoved = 0;
   /** STATE of the entry that `find` has just returned. */
   foundState = 0;
-  readonly #evictOldest: () => void;
+  readonly #evictor: Evictor;
   readonly #moved = (from: Ref, to: Ref): void => this.#cellMoved(from, to);
   /** Must not be evicted by a reservation. Updated when the entry is moved. 0: none. */
   #pinned: Ref = 0;
 
-  constructor(options: PagesOptions, pageLimit: number, evictOldest: () => void) {
+  constructor(options: PagesOptions, pageLimit: number, evictor: Evictor) {
     this.arena = new Arena(options);
-    this.arena.pages.limit = pageLimit;
+    this.arena.pages.limit = this.budgetPages = pageLimit;
     this.bodies = new Bodies(this.arena);
     this.index = new KeyIndex(this.arena);
-    this.recency = new LruEvictionOrder(this.arena);
+    this.order = new EvictionOrder(this.arena, this.bodies);
     this.lifetimes = new ExpiryList(this.arena);
-    this.#evictOldest = evictOldest;
+    this.#evictor = evictor;
+  }
+
+  get policy(): EvictionPolicy {
+    return this.s3fifo === undefined ? 'lru' : 's3fifo';
+  }
+
+  set policy(policy: EvictionPolicy) {
+    if (policy === 'lru') this.s3fifo = undefined;
+    else this.s3fifo ??= new S3Fifo(this, (ref) => this.#evictor.isGone(ref));
+  }
+
+  get cellPageBytes(): number {
+    return (this.arena.pages.inUse - this.index.pages - this.lifetimes.pages) * this.arena.pageBytes;
+  }
+
+  /** Records a use of the entry, which delays its eviction. */
+  touch(ref: Ref): void {
+    if (this.s3fifo === undefined) this.order.touch(ref);
+    else this.s3fifo.hit(ref);
   }
 
   /** 0: none. `database`: as bits of STATE. */
@@ -88,7 +121,7 @@ export class Entries {
   fits(keyLength: number, valueLength: number): boolean {
     this.bodies.shapeOf(keyLength + valueLength, LONGEST);
     const { perPage, largest } = this.arena.classes;
-    return Math.ceil(this.bodies.fragments / perPage[largest]) + SPARE_PAGES <= this.arena.pages.limit;
+    return Math.ceil(this.bodies.fragments / perPage[largest]) + SPARE_PAGES <= this.#mostPages();
   }
 
   /** Whether two bodies fit together, if all other entries are evicted. */
@@ -98,11 +131,11 @@ export class Entries {
     const fragments = this.bodies.fragments;
     this.bodies.shapeOf(otherLength, LONGEST);
     const pages = Math.ceil((fragments + this.bodies.fragments) / perPage[largest]);
-    return pages + 2 * SPARE_PAGES <= this.arena.pages.limit;
+    return pages + 2 * SPARE_PAGES <= this.#mostPages();
   }
 
   /**
-   * Adds an entry as the newest; its value is not written yet. `state`: the bits of database and ATTRIBUTED. It must
+   * Adds an entry; its value is not written yet. `state`: the bits of database and ATTRIBUTED. It must
    * fit.
    */
   add(
@@ -130,7 +163,8 @@ export class Entries {
     if (large) bodies.appendFragments(ref, ref, fragments);
     bodies.write(ref, 0, key, keyAt, keyLength);
     this.index.insert(ref);
-    this.recency.add(ref);
+    if (this.s3fifo === undefined) this.order.addToMain(ref);
+    else this.s3fifo.add(ref, hash);
     if (expires) {
       this.lifetimes.add(ref);
       this.lifetimes.setExpiry(ref, expiry);
@@ -139,12 +173,12 @@ export class Entries {
   }
 
   /**
-   * Changes an entry's value length (cuts it, or appends zeros), expiry (0: none) and room for attributes, and makes it
-   * the newest. Returns its new ref. 0: it does not fit, and nothing was changed.
+   * Changes an entry's value length (cuts it, or appends zeros), expiry (0: none) and room for attributes, which counts
+   * as a use. Returns its new ref. 0: it does not fit, and nothing was changed.
    */
   reshape(ref: Ref, valueLength: number, expiry: number, attributed: number): Ref {
     const { arena, bodies } = this;
-    this.recency.touch(ref);
+    this.touch(ref);
     const state = arena.wordsOf(ref)[arena.wordAt(ref) + STATE];
     const keyLength = bodies.keyLength(ref);
     const oldBody = keyLength + bodies.valueLength(ref);
@@ -190,7 +224,7 @@ export class Entries {
     const large = this.bodies.shapeOf(keyLength + valueLength, state | lifetimeBits(expiry));
     const cellClass = this.arena.classes.classOf(this.bodies.cellBytes);
     const fragments = large ? this.bodies.fragments : 0;
-    this.recency.touch(ref);
+    this.touch(ref);
     this.#pinned = ref;
     const reserved = this.#reserve(cellClass, fragments, true, expiry !== 0);
     const from = this.#pinned;
@@ -205,7 +239,7 @@ export class Entries {
   drop(ref: Ref): void {
     const state = this.arena.wordsOf(ref)[this.arena.wordAt(ref) + STATE];
     this.index.remove(ref);
-    this.recency.remove(ref);
+    this.order.remove(ref);
     if (state & EXPIRES) this.lifetimes.remove(ref);
     if (state & LARGE) this.bodies.freeFragments(this.bodies.firstFragment(ref));
     this.arena.free(ref);
@@ -214,7 +248,8 @@ export class Entries {
   clear(): void {
     this.arena.clear();
     this.bodies.tables.clear();
-    this.recency.clear();
+    this.order.clear();
+    this.s3fifo?.dropGhosts();
     this.lifetimes.clear();
     this.index.clear();
   }
@@ -227,16 +262,31 @@ export class Entries {
       this.cellsMoved += moved;
       return 1 + moved;
     }
-    const { oldest } = this.recency;
-    if (oldest === 0) return 0;
-    const cells = this.cellsOf(oldest);
-    this.#evictOldest();
+    return this.evictOne();
+  }
+
+  /** Evicts the entry that the policy chooses. Returns the number of its cells, or 0 if there is none to evict. */
+  evictOne(): number {
+    // Under LRU, the pinned entry is the newest, so it is the oldest only if it is alone.
+    const ref = this.s3fifo === undefined ? this.order.oldest : this.s3fifo.victim(this.#pinned);
+    if (ref === 0 || ref === this.#pinned) return 0;
+    const cells = this.cellsOf(ref);
+    this.#evictor.evict(ref);
     return cells;
   }
 
+  hashOf(ref: Ref): number {
+    return this.arena.wordsOf(ref)[this.arena.wordAt(ref) + HASH];
+  }
+
   cellsOf(ref: Ref): number {
-    const { bodies } = this;
-    return 1 + bodies.fragmentsOf(ref);
+    return 1 + this.bodies.fragmentsOf(ref);
+  }
+
+  /** The memory of an entry, including its share of the index and of the list of lifetimes. */
+  bytesOf(ref: Ref): number {
+    const state = this.arena.wordsOf(ref)[this.arena.wordAt(ref) + STATE];
+    return this.bodies.cellBytesOf(ref) + (state & EXPIRES ? 8 : 4);
   }
 
   #reserve(cellClass: number, fragments: number, inserts: boolean, expires: boolean): boolean {
@@ -252,9 +302,20 @@ export class Entries {
         rich = largest;
       if (rich < 0 && cellClass !== largest && this.#canSpare(cellClass, 1)) rich = cellClass;
       if (rich >= 0) this.cellsMoved += arena.compact(rich, this.#moved);
-      else if (this.recency.oldest === this.#pinned) return false;
-      else this.#evictOldest();
+      else if (this.evictOne() === 0 && !this.#takePagesOfGhosts()) return false;
     }
+  }
+
+  #mostPages(): number {
+    return Math.max(this.arena.pages.limit, this.budgetPages);
+  }
+
+  /** Returns false if they have none. The ghosts give way, so that the same values fit under both policies. */
+  #takePagesOfGhosts(): boolean {
+    if (this.arena.pages.limit >= this.budgetPages) return false;
+    this.s3fifo?.dropGhosts();
+    this.arena.pages.limit = this.budgetPages;
+    return true;
   }
 
   /** Whether a class has a page's worth of free cells besides the `cells` that are needed. */
@@ -273,6 +334,7 @@ export class Entries {
     fragments: number,
   ): void {
     const { arena, bodies, lifetimes } = this;
+    const oldBytes = bodies.cellBytesOf(from);
     copyBytes(arena.blockOf(to), arena.byteAt(to), arena.blockOf(from), arena.byteAt(from), HEADER_BYTES);
     const words = arena.wordsOf(to);
     const at = arena.wordAt(to);
@@ -299,7 +361,7 @@ export class Entries {
     }
     if (oldFragments > fragments) bodies.freeFragments(surplus);
     this.index.replace(from, to);
-    this.recency.replace(from, to);
+    this.order.replace(from, to, bodies.cellBytesOf(to) - oldBytes);
     if (oldState & state & EXPIRES) {
       words[at + POSITION] = arena.wordsOf(from)[arena.wordAt(from) + POSITION];
       lifetimes.replace(to);
@@ -333,14 +395,14 @@ export class Entries {
       return;
     }
     this.index.replace(from, to);
-    this.recency.replace(from, to);
+    this.order.replace(from, to, 0);
     if (state & EXPIRES) this.lifetimes.replace(to);
     if (state & LARGE) this.bodies.largeMoved(to);
     if (this.#pinned === from) this.#pinned = to;
   }
 
   verify(visit: (ref: Ref) => void): void {
-    const { arena, bodies, index, recency, lifetimes } = this;
+    const { arena, bodies, index, order, lifetimes } = this;
     let cells = 0;
     let expiring = 0;
     index.verify((ref) => {
@@ -356,7 +418,7 @@ export class Entries {
       if (state & LARGE) this.#verifyFragments(ref, bodies.fragments);
       visit(ref);
     });
-    assert(recency.verify(index.entries) === index.entries, 'recency holds every entry');
+    assert(order.verify(index.entries) === index.entries, 'the eviction order holds every entry');
     assert(lifetimes.count === expiring, 'the list of lifetimes holds what expires');
     lifetimes.verify();
     arena.verify(cells, index.pages + lifetimes.pages);

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
 import { Block, byteString, KeyHash, Random } from '../base/index.js';
-import { LeaseClient, LoadLeases, Store, TAG } from './index.js';
+import { evictionPolicies, LeaseClient, LoadLeases, Store, TAG } from './index.js';
 
 /**
  * Random loads, invalidations and changes, compared with a naive model. A value must be found if, and only if, it was
@@ -270,26 +270,32 @@ test('a tag is not made over a key with a value, and a written tag is none any m
   assert.equal(store.addTag(0, Block.of('t')), undefined);
 });
 
-test('eviction of a tag never brings back a deleted value', () => {
-  const store = new Store({ maxBytes: 64 * 1024, hash: new KeyHash(1, 2), random: new Random(3) });
-  const leases = new LoadLeases(store, 'aa', 2 ** 20, 0);
-  const loaded = {
-    value: Block.of('v'.repeat(300)),
-    at: 0,
-    length: 300,
-    expiry: 0,
-    freshUntil: 0,
-    loadMs: 0,
-  };
-  for (let i = 0; i < 2_000; i++) {
-    const key = Block.of(`k${i}`);
-    const tag = Block.of(`tag:${i % 50}`);
-    leases.put(0, key, 0, key.bytes.length, { ...loaded, isAbsent: false, tags: [tag] });
-    const ref = store.find(0, key, 0, key.bytes.length);
-    assert.notEqual(ref, 0, 'what was just stored is there');
-    const old = store.find(0, tag, 0, tag.bytes.length);
-    store.remove(old);
-    assert.equal(store.find(0, key, 0, key.bytes.length), 0, 'its tag was deleted');
-    store.verify();
-  }
-});
+for (const eviction of evictionPolicies)
+  test(`eviction of a tag never brings back a deleted value (${eviction})`, () => {
+    const store = new Store({
+      maxBytes: 64 * 1024,
+      eviction,
+      hash: new KeyHash(1, 2),
+      random: new Random(3),
+    });
+    const leases = new LoadLeases(store, 'aa', 2 ** 20, 0);
+    const loaded = {
+      value: Block.of('v'.repeat(300)),
+      at: 0,
+      length: 300,
+      expiry: 0,
+      freshUntil: 0,
+      loadMs: 0,
+    };
+    for (let i = 0; i < 2_000; i++) {
+      const key = Block.of(`k${i}`);
+      const tag = Block.of(`tag:${i % 50}`);
+      leases.put(0, key, 0, key.bytes.length, { ...loaded, isAbsent: false, tags: [tag] });
+      const ref = store.find(0, key, 0, key.bytes.length);
+      assert.notEqual(ref, 0, 'what was just stored is there');
+      const old = store.find(0, tag, 0, tag.bytes.length);
+      store.remove(old);
+      assert.equal(store.find(0, key, 0, key.bytes.length), 0, 'its tag was deleted');
+      store.verify();
+    }
+  });

@@ -15,8 +15,8 @@
  *   the tag was expired since                      the entry is stale from the first time on
  *   more than 8 times                              it is gone, since that time is not known any more
  *
- * A tag that is evicted takes its entries with it. This is rare, because each use of an entry also makes its tags the
- * newest.
+ * A tag that is evicted takes its entries with it. This is rare, because each use of an entry also counts as a use of
+ * its tags.
  *
  * Reads compare the states only after a change of a tag: current-entries.ts.
  */
@@ -39,6 +39,7 @@ export const STATE_BYTES = EXPIRED_AT + KEPT_EXPIRIES * TIME_BYTES;
 const KEPT_BYTES = EXPIRED_AT;
 const LENGTH_BYTES = 2;
 const MAX_STATES_BYTES = MAX_TAGS * (LENGTH_BYTES + MAX_TAG_BYTES + KEPT_BYTES) + LENGTH_BYTES;
+const NO_HASHES: readonly number[] = [];
 
 export class EntryTags {
   readonly #live: LiveEntries;
@@ -87,6 +88,7 @@ export class EntryTags {
       at += LENGTH_BYTES + nameLength;
       const tag = this.#find(inner, name, 0, nameLength);
       if (tag !== 0) {
+        this.#live.entries.touch(tag);
         this.#readState(tag, KEPT_BYTES);
         copyBytes(states, at, this.#state, 0, KEPT_BYTES);
       }
@@ -143,10 +145,18 @@ export class EntryTags {
     }
   }
 
+  /** Returns the hashes of the entry's tags. */
+  hashesOf(ref: Ref): readonly number[] {
+    if (!this.isTagged(ref)) return NO_HASHES;
+    const inner = this.#live.databaseOf(ref);
+    const hashes: number[] = [];
+    this.visit(ref, (block, at, length) => hashes.push(this.#hash.hash(block, at, length, inner)));
+    return hashes;
+  }
+
   /** -1: the entry is gone. */
   #compareTags(ref: Ref): number {
     const inner = this.#live.databaseOf(ref);
-    const { recency } = this.#live.entries;
     let expiredAt = 0;
     this.#found.length = 0;
     const end = this.#readStates(ref) - LENGTH_BYTES;
@@ -155,7 +165,7 @@ export class EntryTags {
       const length = view.getUint16(at);
       const tag = this.#find(inner, this.#states, at + LENGTH_BYTES, length);
       if (tag === 0) return -1;
-      recency.touch(tag);
+      this.#live.entries.touch(tag);
       this.#found.push(tag);
       this.#readState(tag, KEPT_BYTES);
       at += LENGTH_BYTES + length;

@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import fc from 'fast-check';
 import { Block, byteString, KeyHash, Random } from '../base/index.js';
 import type { EntryWalk } from './entry-walk.js';
-import { type Ref, Store } from './index.js';
+import { type EvictionPolicy, evictionPolicies, type Ref, Store } from './index.js';
 
 /** Set RUNS=5000 for more. */
 const RUNS = Number(process.env['RUNS'] ?? 150);
@@ -13,11 +13,12 @@ const PAGES = 40;
 
 type Step =
   | { kind: 'set'; key: number; length: number }
-  | { kind: 'read' | 'remove' | 'begin' | 'end'; key: number }
+  | { kind: 'read' | 'remove' | 'cold' | 'begin' | 'end'; key: number }
   | { kind: 'expire'; key: number; at: number }
   | { kind: 'resize'; key: number; length: number }
   | { kind: 'copy'; key: number; to: number }
   | { kind: 'walk'; entries: number }
+  | { kind: 'policy' }
   | { kind: 'flush' }
   | { kind: 'flushAll' };
 
@@ -37,6 +38,12 @@ const step: fc.Arbitrary<Step> = fc.oneof(
   { weight: 1, arbitrary: fc.record({ kind: of('end'), key }) },
   { weight: 1, arbitrary: fc.record({ kind: fc.constantFrom('flush' as const, 'flushAll' as const) }) },
 ) as fc.Arbitrary<Step>;
+
+const stepOfBothPolicies: fc.Arbitrary<Step> = fc.oneof(
+  { weight: 40, arbitrary: step },
+  { weight: 2, arbitrary: fc.record({ kind: of('cold'), key }) },
+  { weight: 1, arbitrary: fc.record({ kind: of('policy') }) },
+);
 
 /** A walk, and what it must visit. */
 interface Walking {
@@ -61,8 +68,11 @@ class World {
   readonly byUse = new Set<string>();
   walks: Walking[] = [];
   finished = 0;
+  readonly isInOrderOfUse: boolean;
 
-  constructor() {
+  constructor(eviction: EvictionPolicy = 'lru') {
+    this.store.eviction = eviction;
+    this.isInOrderOfUse = eviction === 'lru';
     this.store.now = 100;
     this.store.onRemove = (ref) => this.gone(this.nameOf(ref));
   }
@@ -82,6 +92,9 @@ class World {
       if (this.walks.length < 3) this.begin();
     } else if (one.kind === 'end') {
       this.walks.pop()?.walk.end();
+    } else if (one.kind === 'policy') {
+      store.eviction = store.eviction === 'lru' ? 's3fifo' : 'lru';
+      store.endColdEntries();
     } else if (one.kind === 'walk') {
       for (const walking of [...this.walks]) this.walkOn(walking, one.entries);
     } else if (one.kind === 'flush' || one.kind === 'flushAll') {
@@ -99,6 +112,11 @@ class World {
     if (one.kind === 'set') {
       const value = Block.ofLength(one.length);
       if (store.set(0, key, 0, key.bytes.length, value, 0, one.length, 0) !== 0) this.replaced(name);
+      return;
+    }
+    if (one.kind === 'cold') {
+      store.makeCold(store.set(0, key, 0, key.bytes.length, key, 0, 1, 0));
+      this.replaced(name);
       return;
     }
     const ref = store.find(0, key, 0, key.bytes.length);
@@ -132,7 +150,7 @@ class World {
     let left = entries;
     walk.next((ref) => {
       const name = this.nameOf(ref);
-      if (unused.has(name) && !met.has(name)) {
+      if (this.isInOrderOfUse && unused.has(name) && !met.has(name)) {
         const [next] = [...unused].filter((other) => !met.has(other));
         assert.equal(
           name,
@@ -179,18 +197,26 @@ class World {
   }
 }
 
-test('a walk visits all entries that stay, in the order of their last use, whatever happens meanwhile', () => {
-  let finished = 0;
-  fc.assert(
-    fc.property(fc.array(step, { minLength: 20, maxLength: 300 }), (steps) => {
-      const world = new World();
-      world.run(steps);
-      finished += world.finished;
-    }),
-    { numRuns: RUNS },
-  );
-  assert.ok(finished > RUNS, `${finished} walks were finished`);
-});
+for (const policy of evictionPolicies)
+  test(`a walk visits all entries that stay, whatever happens meanwhile (${policy === 'lru' ? 'in the order of their last use' : 'with changing policies'})`, () => {
+    let finished = 0;
+    fc.assert(
+      fc.property(
+        fc.array(policy === 'lru' ? step : stepOfBothPolicies, {
+          minLength: 20,
+          maxLength: 300,
+          size: 'large',
+        }),
+        (steps) => {
+          const world = new World(policy);
+          world.run(steps);
+          finished += world.finished;
+        },
+      ),
+      { numRuns: RUNS },
+    );
+    assert.ok(finished > RUNS, `${finished} walks were finished`);
+  });
 
 test('a walk ends although the entries it has visited are read again each time', () => {
   const world = new World();

@@ -1,23 +1,24 @@
 /**
- * Visits all entries of database 0 in the order of their last use, so that a copy evicts in the same order.
+ * Visits all entries of database 0 in their eviction order, so that a copy evicts in about the same order.
  *
- *   1  the list of uses, from the oldest entry to the one that was the newest when the walk began
- *   2  the index, for the entries that were used since then, which are marked; skipped if there are none
+ *   1  the eviction order as it was when the walk began, from the oldest entry to the newest
+ *   2  the index, for the entries that have moved to the front since then, which are marked; skipped if there are none
  *
  * An entry that exists during the whole walk is visited once or twice, one that is added meanwhile perhaps not. The walk
  * ends even if entries are used all the time. The store may change between two calls of `next`. A mark that another walk
  * has left causes a second visit.
  */
+
+import type { OrderWalk } from './eviction-order.js';
 import { type Ref, STATE, USED_IN_WALK } from './layout.js';
 import type { LiveEntries } from './live-entries.js';
-import type { LruWalk } from './lru-eviction-order.js';
 import { MOST_LOADED, Prefetch } from './prefetch.js';
 
 const STEPS_AT_ONCE = 1024;
 
 export class EntryWalk {
   readonly #live: LiveEntries;
-  readonly #byUse: LruWalk;
+  readonly #inOrder: OrderWalk;
   readonly #prefetch: Prefetch;
   #visitedBuckets = 0;
   /** In the second part; undefined before it. */
@@ -27,7 +28,7 @@ export class EntryWalk {
   constructor(live: LiveEntries) {
     this.#live = live;
     this.#prefetch = new Prefetch(live.entries);
-    this.#byUse = live.entries.recency.beginWalk();
+    this.#inOrder = live.entries.order.beginWalk();
   }
 
   get isOver(): boolean {
@@ -49,25 +50,24 @@ export class EntryWalk {
   /** Must be called if the walk is not over. */
   end(): void {
     this.#isOver = true;
-    this.#live.entries.recency.endWalk(this.#byUse);
+    this.#live.entries.order.endWalk(this.#inOrder);
   }
 
   #visitNext(visit: (ref: Ref) => boolean): boolean {
-    const ref = this.#byUse.next;
+    const ref = this.#live.entries.order.advance(this.#inOrder);
     if (ref === 0) {
-      if (this.#byUse.hasMarks) this.#cursor = 0;
+      if (this.#inOrder.hasMarks) this.#cursor = 0;
       else this.end();
       return true;
     }
-    this.#live.entries.recency.advance(this.#byUse);
     return this.#isVisible(ref) ? visit(ref) : true;
   }
 
   #visitMarked(cursor: number, visit: (ref: Ref) => boolean): boolean {
-    const { arena, index, recency } = this.#live.entries;
+    const { arena, index, order } = this.#live.entries;
     if (this.#visitedBuckets++ % MOST_LOADED === 0) this.#prefetch.loadForWalk(cursor);
     // Another walk may still need the marks.
-    const clears = recency.walks === 1;
+    const clears = order.walks === 1;
     let wantsMore = true;
     this.#cursor = index.walk(cursor, (ref) => {
       const words = arena.wordsOf(ref);

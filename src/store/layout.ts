@@ -1,15 +1,15 @@
 /**
  * The bytes of an entry.
  *
- *   word  0 NEWER     the entry used next after this one (0: this is the newest)
- *         1 OLDER     the entry used last before this one (0: this is the oldest)
+ *   word  0 NEWER     the next newer entry in the eviction order (0: this is the newest)
+ *         1 OLDER     the next older entry (0: this is the oldest)
  *         2 CHAIN     the next entry of the same bucket
  *         3 HASH      32 bits of the key's hash
- *         4 STATE     bits 0-13 high bits of EXPIRY; 14-21 database, 22-23 type, 24 live, 25 fragment, 26 expires,
- *                     27 large, 28 attributed, 29 used during a walk, 30 marked, 31 wide
+ *         4 STATE     bits 0-9 high bits of EXPIRY; 10-11 hits, 12-13 queue, 14-21 database, 22-23 type, 24 live,
+ *                     25 fragment, 26 expires, 27 large, 28 attributed, 29 used during a walk, 30 marked, 31 wide
  *         5 LENGTHS   small: key length (low 16 bits) and value length (high 16); large: key length
- *   if it expires:    word POSITION (in the list of lifetimes), word EXPIRY (low 32 of 46 bits, ms since the epoch);
- *                     wide: float64 EXPIRY, for other times than whole ms until the year 4199
+ *   if it expires:    word POSITION (in the list of lifetimes), word EXPIRY (low 32 of 42 bits, ms since the epoch);
+ *                     wide: float64 EXPIRY, for other times than whole ms until the year 2109
  *   if attributed:    word LOAD (ms that the load took; sign bit: nothing was found),
  *                     float64 FRESH_UNTIL (ms since the epoch; 0: as long as it lives)
  *   if it is large:   word VALUE_LENGTH, word FIRST (its first fragment)
@@ -49,9 +49,17 @@ export const LARGE_BYTES = 8;
 const WIDE_BYTES = 4;
 /** In bytes from the cell's start. */
 const WIDE_EXPIRY_AT = 28;
-const MAX_NARROW_EXPIRY = 2 ** 46 - 1;
-const EXPIRY_HIGH_MASK = 0x3fff;
+const MAX_NARROW_EXPIRY = 2 ** 42 - 1;
+const EXPIRY_HIGH_MASK = 0x3ff;
 
+/** The hits that S3-FIFO has counted: s3-fifo.ts. */
+export const HITS_SHIFT = 10;
+export const HITS_MASK = 3 << HITS_SHIFT;
+/** The queues of eviction-order.ts. */
+export const MAIN = 0;
+export const FRESH = 1 << 12;
+export const TRIAL = 1 << 13;
+export const QUEUE_MASK = FRESH | TRIAL;
 export const LIVE = 1 << 24;
 export const FRAGMENT = 1 << 25;
 export const EXPIRES = 1 << 26;

@@ -1,6 +1,6 @@
 /**
  * The entries as the databases see them, and their removal by expiry (`locate`, `removeGone`) and by eviction
- * (`evictOldest`). The arena also holds expired and flushed entries. They are hidden here, and removed when an
+ * (`evict`). The arena also holds expired and flushed entries. They are hidden here, and removed when an
  * operation finds them.
  *
  * Entries are added, dropped and reshaped only here, so the counts per database and per slot are always right.
@@ -8,7 +8,7 @@
 import { assert, Block, keySlot, SLOT_COUNT } from '../base/index.js';
 import { CurrentEntries } from './current-entries.js';
 import { Databases } from './databases.js';
-import { Entries } from './entries.js';
+import { Entries, type Evictor } from './entries.js';
 import {
   ATTRIBUTED,
   attributesAt,
@@ -32,7 +32,7 @@ const SLOT_KEY_BYTES = 1024;
 
 export type RemovalReason = 'evicted' | 'expired';
 
-export class LiveEntries {
+export class LiveEntries implements Evictor {
   now = 0;
   readonly stats = { hits: 0, misses: 0, expired: 0, evicted: 0 };
   onRemove: ((ref: Ref, reason: RemovalReason) => void) | undefined;
@@ -49,7 +49,7 @@ export class LiveEntries {
   readonly #slotKey = Block.ofLength(SLOT_KEY_BYTES);
 
   constructor(pages: PagesOptions, pageLimit: number, countSlots: boolean) {
-    this.entries = new Entries(pages, pageLimit, () => this.evictOldest());
+    this.entries = new Entries(pages, pageLimit, this);
     this.current = new CurrentEntries(this.entries);
     this.#keysInSlot = countSlots ? new Int32Array(SLOT_COUNT) : undefined;
   }
@@ -136,17 +136,17 @@ export class LiveEntries {
   }
 
   /**
-   * Writes lengths and expiry over an entry, and makes it the newest. Returns false, and changes nothing, unless they fit
+   * Writes lengths and expiry over an entry, which counts as a use. Returns false, and changes nothing, unless they fit
    * its cell and fragments.
    */
   overwrite(ref: Ref, keyLength: number, valueLength: number, expiry: number, attributed: number): boolean {
-    const { bodies, lifetimes, recency } = this.entries;
+    const { bodies, lifetimes } = this.entries;
     const state = this.state(ref);
     if ((state & HEADER_MASK) !== (attributed | lifetimeBits(expiry))) return false;
     if (valueLength !== bodies.valueLength(ref) && !this.#resizeInPlace(ref, state, keyLength, valueLength))
       return false;
     if (expiry !== 0) lifetimes.setExpiry(ref, expiry);
-    recency.touch(ref);
+    this.entries.touch(ref);
     return true;
   }
 
@@ -176,7 +176,7 @@ export class LiveEntries {
     const to = this.entries.reshape(ref, valueLength, expiry, attributed);
     if (to === 0) {
       // It was alone in a budget that has become smaller than it.
-      this.#count(this.entries.recency.newest, 1);
+      this.#count(this.entries.order.newest, 1);
       return 0;
     }
     this.#count(to, 1);
@@ -245,9 +245,8 @@ export class LiveEntries {
     words[at + STATE] = (words[at + STATE] & ~TYPE_MASK) | (type << TYPE_SHIFT);
   }
 
-  /** Evicts the least recently used entry. `Entries` calls this when it needs memory. */
-  evictOldest(): void {
-    const ref = this.entries.recency.oldest;
+  /** `Entries` calls this when it needs memory. An entry that had expired already counts as expired. */
+  evict(ref: Ref): void {
     if (this.isGone(ref)) {
       this.removeGone(ref);
       return;

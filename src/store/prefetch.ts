@@ -1,7 +1,7 @@
 /**
  * Reads the entries of several keys into the CPU's cache, so that the CPU waits for their memory at the same time.
  *
- *   buckets ──> first entry of each chain ──┬─ it has the hash: the rest of the entry, its neighbors in the LRU list
+ *   buckets ──> first entry of each chain ──┬─ it has the hash: the rest of the entry, and its neighbors under LRU
  *                                           └─ else: the next entry of the chain ──> ...
  *
  * Each step first collects addresses, and then reads them in a loop that does nothing else. A CPU looks some 300
@@ -32,10 +32,12 @@ export class Prefetch {
   seen = 0;
   readonly #arena: Arena;
   readonly #index: KeyIndex;
+  readonly #entries: Entries;
 
-  constructor({ arena, index }: Entries) {
-    this.#arena = arena;
-    this.#index = index;
+  constructor(entries: Entries) {
+    this.#arena = entries.arena;
+    this.#index = entries.index;
+    this.#entries = entries;
   }
 
   load(hashes: Int32Array, count: number): void {
@@ -66,13 +68,38 @@ export class Prefetch {
   /** Reads the entries of the next MOST_LOADED buckets that a walk of the index will visit. */
   loadForWalk(cursor: number): void {
     const index = this.#index;
-    for (let i = 0, next = cursor; i < MOST_LOADED; i++, next = index.cursorAfter(next)) {
+    for (let i = 0, next = cursor; i < MOST_LOADED; i++, next = index.cursorAfter(next))
       wanted[i] = index.hashAt(next);
-      addresses[i] = index.addressOf(wanted[i]);
+    this.#loadBuckets(MOST_LOADED);
+  }
+
+  /**
+   * Reads what is needed to evict the oldest `count` entries for the keys with these hashes: the chains of the entries,
+   * and under S3-FIFO the entries that will leave FRESH, and the ghosts. `count` is at most MOST_LOADED.
+   */
+  loadForEvictions(hashes: Int32Array, count: number): void {
+    const arena = this.#arena;
+    const { order, s3fifo } = this.#entries;
+    let found = 0;
+    let fresh = order.oldestInFresh;
+    for (let ref = order.oldest; ref !== 0 && found < count; ) {
+      const words = arena.wordsOf(ref);
+      wanted[found++] = words[arena.wordAt(ref) + HASH];
+      ref = words[arena.wordAt(ref) + NEWER];
+      if (fresh !== 0) fresh = arena.wordsOf(fresh)[arena.wordAt(fresh) + NEWER];
     }
-    this.seen = this.#arena.read(addresses, MOST_LOADED);
+    if (s3fifo !== undefined)
+      this.seen = fresh | s3fifo.readGhosts(wanted, found) | s3fifo.readGhosts(hashes, count);
+    this.#loadBuckets(found);
+  }
+
+  /** Reads the buckets of the first `count` hashes in `wanted`, and all of their entries. */
+  #loadBuckets(count: number): void {
+    const index = this.#index;
+    for (let i = 0; i < count; i++) addresses[i] = index.addressOf(wanted[i]);
+    this.seen = this.#arena.read(addresses, count);
     let chains = 0;
-    for (let i = 0; i < MOST_LOADED; i++) {
+    for (let i = 0; i < count; i++) {
       refs[chains] = index.chainOf(wanted[i]);
       if (refs[chains] !== 0) chains++;
     }
@@ -96,6 +123,7 @@ export class Prefetch {
   /** Returns how many chains go on. */
   #follow(count: number): number {
     const arena = this.#arena;
+    const relinks = this.#entries.s3fifo === undefined;
     let left = 0;
     let n = 0;
     for (let i = 0; i < count; i++) {
@@ -106,6 +134,7 @@ export class Prefetch {
         const lengths = words[at + STATE] & LARGE ? 0 : words[at + LENGTHS];
         const last = (HEADER_BYTES - 1 + (lengths & 0xffff) + (lengths >>> 16)) >> 3;
         for (let by = Math.min(last, MOST_LINES * LINE); by > 0; by -= LINE) addresses[n++] = ref + by;
+        if (!relinks) continue;
         addresses[n++] = words[at + NEWER] || ref;
         addresses[n++] = words[at + OLDER] || ref;
       } else if (words[at + CHAIN] !== 0) {

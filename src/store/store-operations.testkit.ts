@@ -1,5 +1,6 @@
 /** What the property test of the store does to it, at random: few keys, tiny pages, all lengths. */
 import fc from 'fast-check';
+import type { EvictionPolicy } from './index.js';
 
 const KEYS = 120;
 
@@ -11,6 +12,8 @@ export interface Shape {
   /** With one, keys are counted per slot too. */
   readonly databases: number;
   readonly firstPage: number;
+  /** If true, the store begins with S3-FIFO, and its policy changes now and then. */
+  readonly changesPolicy?: boolean;
 }
 
 export type Operation =
@@ -22,6 +25,7 @@ export type Operation =
   | { kind: 'copy'; db: number; key: number; toDb: number; to: number }
   | { kind: 'flush'; db: number }
   | { kind: 'swap'; db: number; to: number }
+  | { kind: 'policy'; policy: EvictionPolicy }
   | { kind: 'wait'; ms: number }
   | { kind: 'budget'; pages: number; external: number }
   | { kind: 'flushAll' | 'sample' | 'reclaim' | 'walk' };
@@ -29,7 +33,11 @@ export type Operation =
 const key = fc.nat(KEYS - 1);
 const ttl = fc.constantFrom(0, 0, 1, 5, 50);
 
-export function operations({ pageBytes, databases }: Omit<Shape, 'pages'>): fc.Arbitrary<Operation> {
+export function operations({
+  pageBytes,
+  databases,
+  changesPolicy,
+}: Omit<Shape, 'pages'>): fc.Arbitrary<Operation> {
   const db = fc.nat(databases - 1);
   const length = fc.oneof(
     { weight: 8, arbitrary: fc.nat(pageBytes / 8) },
@@ -54,6 +62,10 @@ export function operations({ pageBytes, databases }: Omit<Shape, 'pages'>): fc.A
       arbitrary: fc.record({ kind: fc.constantFrom('sample' as const, 'reclaim' as const, 'walk' as const) }),
     },
     { weight: 4, arbitrary: fc.record({ kind: of('swap'), db, to: db }) },
+    {
+      weight: changesPolicy ? 3 : 0,
+      arbitrary: fc.record({ kind: of('policy'), policy: fc.constantFrom('s3fifo', 's3fifo', 'lru') }),
+    },
     { weight: 1, arbitrary: fc.record({ kind: of('flush'), db }) },
     { weight: 1, arbitrary: fc.record({ kind: of('flushAll') }) },
     {

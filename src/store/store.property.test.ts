@@ -8,7 +8,7 @@ import { type Operation, operations, type Shape } from './store-operations.testk
 /**
  * Compares the store with a naive Map at tiny sizes, so that pages fill, cells move, the index splits and merges, and
  * entries are evicted from the start. After every step all structures are verified, the contents must be those of the
- * Map, and evicted entries must have been the least recently used.
+ * Map, and under LRU, evicted entries must have been the least recently used.
  */
 /** Set RUNS=5000 for more. */
 const RUNS = Number(process.env['RUNS'] ?? 40);
@@ -43,6 +43,7 @@ class World {
       random: new Random(7),
       slots: shape.databases === 1,
       firstPage: shape.firstPage,
+      eviction: shape.changesPolicy ? 's3fifo' : 'lru',
     });
     this.store.onRemove = (ref, reason) => this.removed(ref, reason);
   }
@@ -78,7 +79,7 @@ class World {
     } else {
       this.evictions++;
       const oldest = this.model.keys().next().value;
-      assert.equal(name, oldest, 'the least recently used key is evicted');
+      if (!this.shape.changesPolicy) assert.equal(name, oldest, 'the least recently used key is evicted');
     }
     this.model.delete(name);
   }
@@ -104,6 +105,9 @@ class World {
     switch (op.kind) {
       case 'wait':
         this.now += op.ms;
+        return;
+      case 'policy':
+        store.eviction = op.policy;
         return;
       case 'sample':
         store.expireSome(() => false);
@@ -314,12 +318,13 @@ function check(shape: Shape, ops: readonly Operation[]): World {
 }
 
 function naive(title: string, shape: Omit<Shape, 'pages'>, runs: number): void {
-  test(`the store behaves like a naive map with strict LRU (${title})`, () => {
+  test(`the store behaves like a naive map with ${shape.changesPolicy ? 'changing policies' : 'strict LRU'} (${title})`, () => {
     let evictions = 0;
     let moved = 0;
     fc.assert(
       fc.property(
-        fc.integer({ min: 16, max: 28 }),
+        // The smallest store has no page to spare for the ghosts of S3-FIFO.
+        fc.integer({ min: shape.changesPolicy ? 17 : 16, max: 28 }),
         fc.array(operations(shape), { minLength: 1, maxLength: 300, size: 'max' }),
         (pages, ops) => {
           const world = check({ ...shape, pages }, ops);
@@ -339,8 +344,15 @@ naive('pages of 256 bytes', { ...tiny, pageBytes: 256 }, RUNS);
 naive('pages of 1 KB', { ...tiny, pageBytes: 1024 }, RUNS);
 naive('three databases', { ...tiny, pageBytes: 256, databases: 3 }, RUNS);
 naive('long keys', { ...tiny, pageBytes: 1024, databases: 3, longKeys: true }, RUNS);
+naive('pages of 256 bytes', { ...tiny, pageBytes: 256, changesPolicy: true }, Math.ceil(RUNS / 2));
+naive(
+  'long keys',
+  { ...tiny, pageBytes: 1024, databases: 3, longKeys: true, changesPolicy: true },
+  Math.ceil(RUNS / 2),
+);
 
 const pageBytes = 64 * 1024;
 const beforeSignBit = (16 * 2 ** 30) / pageBytes - 8;
 const high = { pageBytes, chunkBytes: 64 * 2 ** 20, firstPage: beforeSignBit, longKeys: false, databases: 1 };
-naive('addresses across 16 GiB', high, Math.ceil(RUNS / 2));
+for (const changesPolicy of [false, true])
+  naive('addresses across 16 GiB', { ...high, changesPolicy }, Math.ceil(RUNS / 2));
