@@ -218,7 +218,8 @@ export class ReplyFailure extends ClientError {
   constructor(command: string, reply: string, replyCode: string) {
     const code = scriptError.exec(reply)?.[1] ?? replyCode;
     const isTooLarge = reply.startsWith(KEY_TOO_LONG);
-    const message = `The server answered ${command} with an error: ${reply}`;
+    const remedy = code === 'NOPERM' ? patternRemedy(reply) : '';
+    const message = `The server answered ${command} with an error: ${reply}${remedy}`;
     super(isTooLarge ? 'TOO_LARGE' : 'REPLY', message, {
       retryable: transientReplies.has(code),
       mayHaveRun: !isTooLarge && !transientReplies.has(code) && !rejectingReplies.has(code),
@@ -276,6 +277,15 @@ const transientReplies: ReadonlySet<string> = new Set([
   'TRYAGAIN',
   'UNBLOCKED',
 ]);
+
+/** Redis and Nuthatch do not say which key or channel they have denied. */
+function patternRemedy(reply: string): string {
+  if (/\bchannels?\b/.test(reply))
+    return ". Give the user the channel pattern &nuthatch:group:PREFIX*, with the cache's prefix.";
+  return /\bkeys?\b/.test(reply)
+    ? ". Give the user a key pattern that covers the cache's prefix, such as ~PREFIX*."
+    : '';
+}
 
 /** These replies mean that the command did not run, and that sending it again unchanged will not help. */
 const rejectingReplies: ReadonlySet<string> = new Set([

@@ -1,4 +1,4 @@
-import type { CommandSpec, KeyRange } from './command-spec.js';
+import type { CommandSpec, KeyFlag, KeyRange } from './command-spec.js';
 import type { Request } from './request.js';
 
 /** Finds the keys of a request by the key ranges of its command. Reusable: allocates only for more keys than before. */
@@ -52,6 +52,23 @@ export function keyBounds(spec: CommandSpec): { first: number; last: number; ste
   return { first, last, step: head.step };
 }
 
+/** Returns the flags of a key range in this request. For a few commands, they depend on the options. */
+export function keyFlagsIn(request: Request, flags: readonly KeyFlag[]): readonly KeyFlag[] {
+  if (!flags.includes('variable_flags')) return flags;
+  const has = (from: number, ...words: string[]): boolean => {
+    for (let i = from; i < request.count; i++) if (words.some((word) => request.is(i, word))) return true;
+    return false;
+  };
+  if (request.is(0, 'SET')) return has(3, 'GET', 'IFEQ') ? READS_AND_WRITES : OVERWRITES;
+  if (request.is(0, 'BITFIELD')) return has(2, 'SET', 'INCRBY') ? READS_AND_WRITES : READS;
+  // LEASE.GET needs both to take a load lease, which makes other clients wait.
+  if (has(2, 'WRITE')) return OVERWRITES;
+  return has(2, 'NOLEASE', 'COPY') ? READS : READS_AND_WRITES;
+}
+
+const READS: readonly KeyFlag[] = ['RO', 'access'];
+const OVERWRITES: readonly KeyFlag[] = ['OW', 'update'];
+const READS_AND_WRITES: readonly KeyFlag[] = ['RW', 'access', 'update'];
 const FIRST_KEYS = 16;
 
 function endOf(range: KeyRange): number {

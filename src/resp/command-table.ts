@@ -34,6 +34,12 @@ export const commandTable = Object.entries<readonly CommandEntry[]>(tables).flat
   entries.map((entry) => specOf(entry, group as CommandGroup)),
 ) as readonly (CommandSpec & { readonly name: CommandName })[];
 
+/** All commands, each followed by its subcommands. */
+export const allCommandSpecs: readonly CommandSpec[] = commandTable.flatMap((spec) => [
+  spec,
+  ...(spec.subcommands ?? []),
+]);
+
 function specOf({ subcommands, ...entry }: CommandEntry, group: CommandGroup): CommandSpec {
   const spec = { complexity: 'O(1)', syntax: '', ...entry, group };
   return subcommands ? { ...spec, subcommands: subcommands.map((one) => specOf(one, group)) } : spec;

@@ -35,6 +35,11 @@ export class GlobPattern {
     this.isAll = length === 1 && pattern.bytes[at] === ASTERISK;
   }
 
+  /** If true, the pattern matches every string that begins with a string that it matches. */
+  get endsInStar(): boolean {
+    return this.#tokens.at(-1) === STAR;
+  }
+
   /** The memory of the compiled pattern, without the fixed size of its objects. */
   get bytes(): number {
     return this.#tokens.byteLength + this.#classes.byteLength;

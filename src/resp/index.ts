@@ -4,7 +4,7 @@ export { categoriesOf, categoryNames } from './command-category.js';
 export { writeCommandDocs } from './command-docs.js';
 export { CommandIndex } from './command-index.js';
 export { writeCommandInfo } from './command-info.js';
-export { CommandKeys, keyBounds } from './command-keys.js';
+export { CommandKeys, keyBounds, keyFlagsIn } from './command-keys.js';
 export type {
   CommandCategory,
   CommandFlag,
@@ -14,7 +14,13 @@ export type {
   KeyRange,
 } from './command-spec.js';
 export { type ArgumentType, type CommandArgument, parseSyntax } from './command-syntax.js';
-export { type CommandName, type ContainerName, commandTable, type SubcommandName } from './command-table.js';
+export {
+  allCommandSpecs,
+  type CommandName,
+  type ContainerName,
+  commandTable,
+  type SubcommandName,
+} from './command-table.js';
 export { GlobPattern } from './glob-pattern.js';
 export { splitInline } from './inline.js';
 export { parseBigInteger, parseInteger } from './integers.js';

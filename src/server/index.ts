@@ -1,7 +1,11 @@
 export { DEFAULT_STOP_MS } from '../cluster/index.js';
+export { loadUsers } from './acl/load-users.js';
+export type { BusStatus } from './bus/bus.js';
+export { busTlsModes } from './bus/bus-security.js';
 export { MIN_SECRET_LENGTH } from './bus/cluster-secret.js';
 export type { ResizeOptions } from './cluster/cluster-admin.js';
 export {
+  busTlsProblem,
   type ClusterOptions,
   clusterDefaults,
   type ResolvedClusterOptions,
@@ -40,6 +44,7 @@ export {
   resolve,
   systemClock,
 } from './config/options.js';
+export { type SecurityUpdate, withSecurityUpdate } from './config/security-update.js';
 export { isAnyAddress, isLoopback } from './connection/addresses.js';
 export {
   type ClientCertificates,

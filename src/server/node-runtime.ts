@@ -16,6 +16,8 @@ import { KeyHash, Random } from '../base/index.js';
 import { ReadLeases } from '../cluster/index.js';
 import { BlockPool, type RequestReader } from '../resp/index.js';
 import { DATABASE_COUNT, Store } from '../store/index.js';
+import { AclLog } from './acl/acl-log.js';
+import { UserTable } from './acl/user-table.js';
 import type { ClusterAdmin } from './cluster/cluster-admin.js';
 import type { ClusterMember } from './cluster/cluster-member.js';
 import type { ShardStore } from './cluster/replication/shard-store.js';
@@ -23,7 +25,7 @@ import { Acknowledgements } from './cluster/serving/acknowledgements.js';
 import { Gate } from './cluster/serving/gate.js';
 import { handlers } from './commands/handlers.js';
 import { Config, trackingBudget } from './config/config.js';
-import type { Clock, Log, ResolvedNodeOptions } from './config/options.js';
+import { type Clock, type Log, OptionsError, type ResolvedNodeOptions } from './config/options.js';
 import { Intake } from './connection/intake.js';
 import { Limits } from './connection/limits.js';
 import { Outbox } from './connection/outbox.js';
@@ -64,6 +66,8 @@ export class NodeRuntime implements CommandNode {
   readonly startedMs: number;
 
   readonly config: Config;
+  readonly users = new UserTable(this);
+  readonly aclLog = new AclLog(this);
   readonly stats = new Stats();
   readonly store: Store;
   readonly watches = new Watches();
@@ -116,7 +120,13 @@ export class NodeRuntime implements CommandNode {
     const random = new Random(randomInt(2 ** 32));
     this.config = new Config(options, maxMemoryBytes);
     const hash = new KeyHash(randomInt(2 ** 32) | 0, randomInt(2 ** 32) | 0);
-    this.store = new Store({ maxBytes: maxMemoryBytes, hash, random });
+    this.store = new Store({
+      maxBytes: maxMemoryBytes,
+      hash,
+      random,
+      eviction: options.eviction,
+      estimatesMisses: true,
+    });
     this.store.now = this.startedWallMs;
     const trackingBytes = trackingBudget(options.trackingTableBytes, maxMemoryBytes);
     this.tracking = new Tracking(this, trackingBytes, random);
@@ -129,6 +139,9 @@ export class NodeRuntime implements CommandNode {
     this.sessions = new SessionTable(this);
     this.latency = new Latency(options.latencyThresholdMs, () => this.clock.wallMs());
     this.refreshMeasuring();
+    const { password, secondaryPassword, aclFile } = options;
+    const problems = this.users.configure({ password, secondaryPassword, aclFile });
+    if (problems.length > 0) throw new OptionsError(problems);
   }
 
   enterCluster(member: ClusterMember, admin?: ClusterAdmin): void {
@@ -223,8 +236,17 @@ export class NodeRuntime implements CommandNode {
   }
 
   createSession(id: number, socket: Socket, wire: Wire, reader: RequestReader): CommandSession {
-    const { outbox, sessions, tickMs } = this;
-    const session: CommandSession = new Session(this, tickMs, id, socket, wire, reader, outbox.idle);
+    const { outbox, sessions, tickMs, users } = this;
+    const session: CommandSession = new Session(
+      this,
+      tickMs,
+      id,
+      socket,
+      wire,
+      reader,
+      outbox.idle,
+      users.default,
+    );
     wire.onSent = (error) => {
       if (error) sessions.close(session);
       else outbox.sent(session);
@@ -268,7 +290,7 @@ export class NodeRuntime implements CommandNode {
   resetStatistics(): void {
     this.stats.reset();
     this.outbox.bytesOut = 0;
-    Object.assign(this.store.stats, { hits: 0, misses: 0, expired: 0, evicted: 0 });
+    this.store.resetStats();
     for (const command of this.commands.list) command.resetStatistics();
   }
 

@@ -1,17 +1,27 @@
 /** Starts and stops a node. After `drain` or `stop`, the node no longer keeps the process alive. */
 import { setTimeout as sleep } from 'node:timers/promises';
+import { dialsTls } from './bus/bus-security.js';
 import type { FirstPlan, ResizeOptions } from './cluster/cluster-admin.js';
+import { busSettingsOf } from './cluster/cluster-options.js';
 import { joinCluster } from './cluster/join-cluster.js';
 import { handOverBeforeShutdown } from './cluster/run-hand-over.js';
 import type { SendableExitNotice } from './cluster/send-exit-notice.js';
 import type { ClusterStatus } from './cluster/serving/cluster-status.js';
 import type { ShardHost } from './cluster/shard-host.js';
 import { defaultMemoryBytes } from './config/available-memory.js';
-import { type NodeOptions, OptionsError, optionRanges, resolve } from './config/options.js';
+import {
+  type NodeOptions,
+  OptionsError,
+  optionRanges,
+  type ResolvedNodeOptions,
+  resolve,
+} from './config/options.js';
+import { type SecurityUpdate, withSecurityUpdate } from './config/security-update.js';
 import { drain } from './connection/drain.js';
 import { Listener } from './connection/listener.js';
 import type { Session } from './connection/session.js';
-import { type TlsOptions, tlsProblems } from './connection/tls-options.js';
+import type { TlsOptions } from './connection/tls-options.js';
+import type { HttpPort } from './http/http-port.js';
 import { NodeRuntime } from './node-runtime.js';
 import { StopTime } from './shutdown-deadlines.js';
 
@@ -125,6 +135,8 @@ export interface RunningNode {
   readonly host: string;
   /** The port on which the node listens. If you passed port 0, this is the port that the system chose. */
   readonly port: number;
+  /** The port that serves `/metrics`, `/healthz` and `/readyz`, or `undefined` without the option `httpPort`. */
+  readonly httpPort: number | undefined;
   /** The object for managing the node's cluster, or `undefined` for a standalone node. */
   readonly cluster: ClusterControl | undefined;
   /** Returns the node's current counters and memory use. */
@@ -153,6 +165,18 @@ export interface RunningNode {
    * node.renewTls({ cert: await readFile('cert.pem', 'utf8'), key: await readFile('key.pem', 'utf8') });
    */
   renewTls(tls: TlsOptions): void;
+  /**
+   * Changes the passwords, the certificate, the cluster secrets or the use of TLS between nodes, and reads the ACL file
+   * again. It does what SIGHUP does for `nuthatch start`. Clients that have logged in stay connected, and connections
+   * between nodes are replaced without losing a message. See docs/security.md for the steps of a rotation.
+   *
+   * @param update The options to change. All others keep their values.
+   * @throws {OptionsError} If an option or the ACL file is invalid, or the update skips a pass of a rotation. Nothing
+   *   changes in that case.
+   * @example
+   * node.updateSecurity({ password: newPassword, secondaryPassword: oldPassword });
+   */
+  updateSecurity(update?: SecurityUpdate): void;
   /** Stops the node immediately and closes all connections. Replies that have not been sent are lost. */
   stop(): Promise<void>;
 }
@@ -165,8 +189,8 @@ export interface RunningNode {
  * @returns A promise that resolves once the node accepts connections.
  * @throws {OptionsError} If any option is invalid. The error lists all problems.
  * @throws {JoinError} If the node cannot start as a member of a cluster.
- * @throws {Error} The system's error (`EADDRINUSE`, `EACCES` or `EADDRNOTAVAIL`), if the node cannot listen on its
- *   port.
+ * @throws {Error} The system's error (`EADDRINUSE`, `EACCES` or `EADDRNOTAVAIL`), if the node cannot listen on one
+ *   of its ports.
  * @example
  * const node = await startNode({ port: 0, maxMemoryBytes: 64 * 2 ** 20 });
  * const cache = createCache(`redis://127.0.0.1:${node.port}`);
@@ -189,10 +213,14 @@ export async function startCacheNode(
   const inside = new NodeRuntime(resolved, maxMemoryBytes);
   prepare(inside);
   const listener = new Listener(inside);
+  // This import is deferred so that other nodes do not load node:http.
+  const http = resolved.httpPort < 0 ? undefined : new (await import('./http/http-port.js')).HttpPort(inside);
   const { port, member } = await joinCluster(inside);
   try {
+    await http?.listen();
     inside.port = await listener.listen(port);
   } catch (error) {
+    http?.close();
     await member?.close();
     throw error;
   }
@@ -200,7 +228,7 @@ export async function startCacheNode(
   if (member === undefined && resolved.port !== 0) inside.acks.begin();
   inside.cron.start();
   member?.start();
-  const running = new Running(inside, listener, member);
+  const running = new Running(inside, listener, member, http);
   // Not within the command, since a drain sends the output of all sessions.
   inside.requestShutdown = () =>
     queueMicrotask(() => {
@@ -213,7 +241,7 @@ export async function startCacheNode(
 
 /**
  * Calls `listener` with the notice that a supervisor should send if this node exits: once the node belongs to a
- * cluster, and again after each new topology.
+ * cluster, and again after each new topology and each change of its security options.
  */
 export function followExitNotice(node: RunningNode, listener: (sendable: SendableExitNotice) => void): void {
   if (node instanceof Running) node.followExitNotice(listener);
@@ -222,18 +250,30 @@ export function followExitNotice(node: RunningNode, listener: (sendable: Sendabl
 class Running implements RunningNode {
   readonly host: string;
   readonly port: number;
+  readonly httpPort: number | undefined;
   readonly cluster: ClusterControl | undefined;
   readonly #node: NodeRuntime;
   readonly #listener: Listener;
   readonly #member: ShardHost | undefined;
+  readonly #http: HttpPort | undefined;
+  /** Unlike the options of the runtime, these include the updates. */
+  #options: ResolvedNodeOptions;
   #ended: Promise<void> | undefined;
 
-  constructor(node: NodeRuntime, listener: Listener, member: ShardHost | undefined) {
+  constructor(
+    node: NodeRuntime,
+    listener: Listener,
+    member: ShardHost | undefined,
+    http: HttpPort | undefined,
+  ) {
     this.#node = node;
     this.#listener = listener;
     this.#member = member;
+    this.#http = http;
+    this.#options = node.options;
     this.host = node.options.host;
     this.port = node.port;
+    this.httpPort = http?.port;
     this.cluster = node.admin;
   }
 
@@ -254,20 +294,29 @@ class Running implements RunningNode {
   }
 
   renewTls(tls: TlsOptions): void {
-    const problems = tlsProblems(tls).map(({ field, problem }) => `tls.${field} ${problem}.`);
-    if (this.#node.options.tls === undefined)
-      problems.push(
-        'The node was started without TLS, so there is no certificate to renew. Restart it with the tls option.',
-      );
+    this.#apply(withSecurityUpdate(this.#options, { tls }));
+  }
+
+  updateSecurity(update: SecurityUpdate = {}): void {
+    const options = withSecurityUpdate(this.#options, update);
+    const { password, secondaryPassword, aclFile } = options;
+    const problems = this.#node.users.configure({ password, secondaryPassword, aclFile });
     if (problems.length > 0) throw new OptionsError(problems);
-    this.#listener.renewTls(tls);
+    this.#apply(options);
   }
 
   followExitNotice(listener: (sendable: SendableExitNotice) => void): void {
     const agent = this.#member?.agent;
-    const { cluster } = this.#node.options;
-    if (agent === undefined || cluster === undefined) return;
-    agent.onExitNotice = () => agent.exitNotice && listener({ ...agent.exitNotice, secret: cluster.secret });
+    if (agent === undefined) return;
+    agent.onExitNotice = () => {
+      const { cluster, tls } = this.#options;
+      if (agent.exitNotice === undefined || cluster === undefined) return;
+      listener({
+        ...agent.exitNotice,
+        secret: cluster.secret,
+        ca: dialsTls(cluster.busTls) ? tls?.ca : undefined,
+      });
+    };
     agent.onExitNotice();
   }
 
@@ -289,7 +338,18 @@ class Running implements RunningNode {
     return this.#ended;
   }
 
+  #apply(options: ResolvedNodeOptions): void {
+    const { tls, cluster } = options;
+    this.#options = options;
+    if (tls !== undefined) this.#listener.renewTls(tls);
+    if (this.#http !== undefined) this.#http.tls = tls;
+    if (cluster === undefined) return;
+    this.#member?.agent.setSecurity(busSettingsOf(cluster, tls));
+    this.#member?.agent.onExitNotice?.();
+  }
+
   async #drain(handsOver: boolean, time: StopTime, beforeLeaving?: () => Promise<void>): Promise<void> {
+    if (this.#http !== undefined) this.#http.isDraining = true;
     if (handsOver && this.#member !== undefined) {
       let isHandedOver = await this.#handOver(time);
       if (isHandedOver !== false) {
@@ -329,5 +389,6 @@ class Running implements RunningNode {
     this.#node.cron.stop();
     this.#node.sessions.closeAll();
     this.#listener.closeHandshakes();
+    this.#http?.close();
   }
 }

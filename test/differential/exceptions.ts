@@ -53,11 +53,13 @@ export const exceptions: readonly Exception[] = [
     matches: startsWith('FUNCTION STATS'),
   },
   {
-    what: 'limits in the errors of CONFIG SET',
-    reason: 'a limit that this node could not keep is refused: numbers end at 2^53, values at 512 MB',
+    what: 'limits and choices in the errors of CONFIG SET',
+    reason:
+      'an error names what this node accepts: numbers up to 2^53, values up to 512 MB, and two eviction policies',
     matches: (command, redis, node) =>
       command.startsWith('CONFIG SET ') &&
-      [redis, node].every((reply) => reply.includes('argument must be between')),
+      ([redis, node].every((reply) => reply.includes('argument must be between')) ||
+        (redis.includes('one of the following: volatile-lru') && node.includes('must be allkeys-lru, or'))),
   },
   {
     what: 'CONFIG SET of what this node does not do',

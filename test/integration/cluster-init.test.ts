@@ -52,7 +52,13 @@ describe('nuthatch cluster init', { skip: process.platform !== 'linux', timeout:
       /^The cluster was created\.\n\nok {2}1 shard with 1 replica each on 3 nodes\n/,
     );
     const doctor = await cluster('doctor', '--host', '127.0.0.3', '--port', String(PORT));
-    assert.deepEqual([doctor.stdout, doctor.code], ['ok  No problems or risks were found on 3 nodes.\n', 0]);
+    assert.deepEqual(
+      [doctor.stdout, doctor.code],
+      [
+        'ok  No problems or risks were found on 3 nodes.\n\nThere is too little data to estimate what more memory would save.\n',
+        0,
+      ],
+    );
     const again = await cluster('init', ...addresses);
     assert.equal(again.code, 1);
     assert.match(again.stderr, /^127\.0\.0\.1:\d+@\d+ already belongs to the cluster/);

@@ -1,4 +1,4 @@
-/** TLS from outside, with certificates made as in docs/deployment.md. */
+/** TLS from outside, with certificates made as in docs/security.md. */
 import assert from 'node:assert/strict';
 import { execFile, execFileSync } from 'node:child_process';
 import { copyFileSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -122,7 +122,7 @@ describe('a node with a certificate', { skip }, () => {
       copyFileSync(path('other.crt'), path('used.crt'));
       node.signal('SIGHUP');
       await node.printed(
-        /The certificate was not reloaded, so the node keeps using the old one\. --tls-key \S+ does not match the certificate/,
+        /The settings were not reloaded, so nothing has changed\. --tls-key \S+ does not match the certificate/,
       );
       assert.equal(await nameAt(port), 'node');
       copyFileSync(path('other.key'), path('used.key'));

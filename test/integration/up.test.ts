@@ -1,7 +1,7 @@
 /** Runs `nuthatch up` as a process, and checks its startup, a failover, a handover, and that it cleans up on exit. */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
-import { mkdtempSync, rmSync } from 'node:fs';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { connect } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -30,7 +30,15 @@ interface Status {
 }
 
 async function started(args: readonly string[]): Promise<{ readonly up: Command; readonly ports: number[] }> {
-  const small = ['--port', String(FIRST_PORT), '--free-ports', '--max-memory', '16mb'];
+  const small = [
+    '--port',
+    String(FIRST_PORT),
+    '--free-ports',
+    '--dashboard-port',
+    '0',
+    '--max-memory',
+    '16mb',
+  ];
   const up = new Command(['up', ...small, ...args], { variables: { TMPDIR: folder } });
   commands.push(up);
   const [, first, last = first] = await up.printed(/is a cluster of .* on ports? (\d+)(?: to (\d+))?\n/);
@@ -82,6 +90,7 @@ describe('nuthatch up', { timeout: 120_000 }, () => {
     // The witness redirects to the primary.
     assert.equal(await ask(witness, 'SET', 'k', 'v'), 'OK\n');
 
+    const [, dashboard] = await up.printed(/^Starting .*\n\nOpen the dashboard at (\S+)\n\nNuthatch /);
     const killed = await pidOf(primary);
     // This signal has the same effect as pressing k on a terminal.
     up.signal('SIGUSR2');
@@ -95,6 +104,7 @@ describe('nuthatch up', { timeout: 120_000 }, () => {
     await up.printed(/node \d \(\d+\) {2}has exited \(SIGKILL\) and will be restarted in/);
     await up.printed(new RegExp(`Killed ${primary} \\(pid ${killed}\\), the primary of shard 1\\.\n`));
     await up.printed(new RegExp(`shard 1: ${newPrimary} took over [\\d,]+ ms after ${primary} was killed\n`));
+    assert.match(await (await fetch(dashboard)).text(), /<title>.*Nuthatch/);
     const ring = await nuthatch(['cluster', 'ring', '-p', String(witness)]);
     assert.match(
       ring.stdout,
@@ -132,11 +142,23 @@ describe('nuthatch up', { timeout: 120_000 }, () => {
   });
 
   it('stops its nodes when its terminal is closed', async () => {
-    const { up, ports } = await started(['--shards', '1', '--replicas', '0']);
+    const { up, ports } = await started(['--shards', '1', '--replicas', '0', '--no-dashboard']);
+    await up.printed(/^Starting .*\n\nNuthatch /);
     const [pid] = await Promise.all(ports.map(pidOf));
     up.signal('SIGHUP');
     assert.equal((await up.ended).signal, 'SIGHUP');
     assert.equal(runs(pid), false);
+  });
+
+  it('manages the cluster as a user of the ACL file', async () => {
+    const aclFile = join(folder, 'users.acl');
+    writeFileSync(aclFile, 'user default off\nuser admin on >secret ~* &* +@all\n');
+    const login = ['--user', 'admin', '--password', 'secret'];
+    const shape = ['--shards', '1', '--replicas', '0', '--no-dashboard'];
+    const { up, ports } = await started([...shape, ...login, '--', '--acl-file', aclFile]);
+    assert.equal(await ask(ports[0], ...login, 'SET', 'k', 'v'), 'OK\n');
+    up.signal('SIGTERM');
+    assert.equal((await up.ended).code, 0);
   });
 
   it('reports why it cannot start', async () => {

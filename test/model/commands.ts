@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';
 import fc from 'fast-check';
+import { evictionPolicies } from '#layers/store';
 import { succeeds } from '../harness/eventually.js';
 import { awaitedCommand, type Command, command } from './command-base.js';
 import * as model from './key-model.js';
@@ -68,12 +69,12 @@ const dropConnections = awaitedCommand('drop the connections', (world) => {
   return world.engine.dropConnections();
 });
 
-const fillServer = awaitedCommand('fill the server', async (world) => {
+const fillServer = awaitedCommand('fill the server', async (world, number) => {
   // A copy that is evicted at the target of a move would go missing only later.
   await world.finishResize();
   const start = world.tick();
   if (world.engine.isRedis) world.isDisturbed = world.wasFull = true;
-  await world.engine.fill();
+  await world.engine.fill(evictionPolicies[number]);
   if (world.engine.isRedis) return;
   // Evictions are reported to near caches without waiting. These answers come after the reports.
   await Promise.allSettled(world.caches.flatMap((cache) => KEYS.map((key) => cache.peek(key))));

@@ -1,6 +1,8 @@
 /** The servers on which the model test runs, and how it disturbs them. */
 
+import { fileURLToPath } from 'node:url';
 import { CacheMemory, type CacheOptions, createCache, type ExistingClient } from '#layers/client';
+import type { EvictionPolicy } from '#layers/store';
 import { startTestCluster } from '#layers/testing';
 import type { MakeClient, TestClient } from '../conformance/existing-clients.js';
 import { RawConnection } from '../harness/connection.js';
@@ -14,23 +16,34 @@ const MIB = 2 ** 20;
 /** No engine accepts a value of this size. */
 export const OVERSIZED_BYTES = 1.25 * MIB;
 const NODE_BYTES = 16 * MIB;
-export const CLUSTER_NODES = { maxMemoryBytes: NODE_BYTES, node: { maxBulkBytes: MIB } };
+const ACL_FILE = fileURLToPath(new URL('../../../test/model/users.acl', import.meta.url));
+export const CLUSTER_NODES = { maxMemoryBytes: NODE_BYTES, node: { maxBulkBytes: MIB, aclFile: ACL_FILE } };
 export const KEY_PREFIX = 'client:';
 
 export interface ModelEngine {
   /** True for Redis and Valkey. docs/on-redis.md lists the differences that the model allows for. */
   readonly isRedis: boolean;
   readonly usesExistingClient: boolean;
-  /** The options that connect one of the two caches. Only an existing client can have a `keyPrefix`. */
-  storage(cache: number, hasKeyPrefix: boolean): { options: CacheOptions; keyPrefix: string };
+  /**
+   * The options that connect one of the two caches. Only an existing client can have a `keyPrefix`. On an engine with
+   * users, the first cache logs in as a user who may access only the keys that begin with `prefix`.
+   */
+  storage(
+    cache: number,
+    hasKeyPrefix: boolean,
+    prefix?: string,
+  ): { options: CacheOptions; keyPrefix: string };
   /** Present only if the engine can add and remove shards. */
   readonly resizer?: Resizer;
   /** Deletes all keys. */
   reset(): Promise<void>;
   flushScripts(): Promise<void>;
   dropConnections(): Promise<void>;
-  /** Redis then refuses writes until `makeRoom` is called. The other engines evict their keys. */
-  fill(): Promise<void>;
+  /**
+   * Redis then refuses writes until `makeRoom` is called. The other engines evict their keys, and nodes do so
+   * by `policy`, which they keep afterwards.
+   */
+  fill(policy: EvictionPolicy): Promise<void>;
   makeRoom(): Promise<void>;
   stop(): Promise<void>;
 }
@@ -56,7 +69,7 @@ export async function memoryEngine(): Promise<ModelEngine> {
 
 /** One node, or several independent ones. */
 export async function nodeEngine(count = 1): Promise<ModelEngine> {
-  const flags = ['--max-memory', String(NODE_BYTES), '--max-value', '1mb'];
+  const flags = ['--max-memory', String(NODE_BYTES), '--max-value', '1mb', '--acl-file', ACL_FILE];
   const servers = await Promise.all(Array.from({ length: count }, () => startNuthatch(flags)));
   const stop = async (): Promise<void> => void (await Promise.all(servers.map((server) => server.stop())));
   return nuthatchEngine(
@@ -78,11 +91,20 @@ export function nuthatchEngine(ports: readonly number[], stop: () => Promise<voi
   return {
     isRedis: false,
     usesExistingClient: false,
-    storage: () => ({ options, keyPrefix: '' }),
+    storage(cache, _hasKeyPrefix, prefix = '') {
+      const login = cache === 0 ? `for-${prefix.replace(/\W/g, '')}:pw@` : '';
+      return {
+        options: { nodes: options.nodes.map((url) => url.replace('//', `//${login}`)) },
+        keyPrefix: '',
+      };
+    },
     reset: () => callAll(ports, 'FLUSHALL'),
     flushScripts: nothing,
     dropConnections: () => callAll(ports, 'CLIENT', 'KILL', 'TYPE', 'normal'),
-    fill: () => storeJunk(options, ports.length * NODE_BYTES),
+    async fill(policy) {
+      await callAll(ports, 'CONFIG', 'SET', 'eviction', policy);
+      await storeJunk(options, ports.length * NODE_BYTES);
+    },
     makeRoom: nothing,
     stop,
   };

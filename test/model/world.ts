@@ -100,7 +100,7 @@ export class World {
     const own = caches[index];
     const near = this.engine.usesExistingClient ? undefined : nearModes[own.near];
     const options: CacheOptions = {
-      ...this.engine.storage(index, hasKeyPrefix).options,
+      ...this.engine.storage(index, hasKeyPrefix, prefix).options,
       prefix,
       serializer: serializers[serializer],
       tags: own.tags[0],

@@ -87,7 +87,7 @@ export class Discovery implements EngineSource {
     this.#listener = listener;
     this.#findings = options.servers.map(() => undefined);
     this.#startup = new StartupWait(options.time);
-    const router = (): Engine => this.#router;
+    const router = (): Engine => this.#router();
     this.#waiting = new WaitingEngine(
       {
         get engine() {
@@ -102,18 +102,18 @@ export class Discovery implements EngineSource {
   }
 
   get engine(): Engine {
-    return this.#startup.isWaiting ? this.#waiting : this.#router;
+    return this.#startup.isWaiting ? this.#waiting : this.#router();
   }
 
   async ready(): Promise<void> {
     for (;;) {
-      const router = this.#router;
+      const router = this.#router();
       try {
         await Promise.race([router.ready(), this.#routerChanged.promise]);
       } catch (error) {
-        if (router === this.#router) throw error;
+        if (router === this.#router()) throw error;
       }
-      if (router === this.#router) return;
+      if (router === this.#router()) return;
     }
   }
 
@@ -124,7 +124,7 @@ export class Discovery implements EngineSource {
     this.#startup.end();
   }
 
-  get #router(): Engine {
+  #router(): Engine {
     return this.#refusal ?? this.#cluster?.router ?? this.#standalone;
   }
 
@@ -207,7 +207,7 @@ export class Discovery implements EngineSource {
   }
 
   #choose(deployment: Deployment, found: FoundServer): void {
-    const before = this.#router;
+    const before = this.#router();
     this.#refusal = undefined;
     if (deployment !== this.#cluster?.kind) {
       this.#closeCluster();
@@ -218,7 +218,7 @@ export class Discovery implements EngineSource {
         this.#cluster = { kind: deployment, router: this.#createClusterRouter(found) };
       }
     }
-    if (this.#router !== before) this.#routerChanged.end();
+    if (this.#router() !== before) this.#routerChanged.end();
   }
 
   #refuse(error: ClientError): void {
@@ -245,7 +245,7 @@ export class Discovery implements EngineSource {
   }
 
   #onStandaloneReachability(problem: Error | undefined, home: number, server: string | undefined): void {
-    if (this.#router !== this.#standalone) return;
+    if (this.#router() !== this.#standalone) return;
     this.#attempted.add(home);
     const areAllAttempted = this.#attempted.size === this.#findings.length;
     if (areAllAttempted) this.#startup.end();

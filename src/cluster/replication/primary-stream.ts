@@ -276,7 +276,7 @@ export class PrimaryStream<W> {
     attached.heardAtMs = clocks.monotonicMs;
     attached.hasBegun = true;
     const { underWay } = attached;
-    const hadRoom = attached.walk === undefined && attached.underWayBytes < this.#windowBytes;
+    const hadRoom = attached.walk === undefined && attached.underWayBytes < this.#windowBytes();
     for (const { bytes, sliceBytes } of underWay.splice(0, underWay.length - (attached.batches - batches))) {
       attached.underWayBytes -= bytes;
       attached.underWaySliceBytes -= sliceBytes;
@@ -316,8 +316,8 @@ export class PrimaryStream<W> {
 
   /** Slices have a window of their own, so that new writes and their clients need not wait for a full sync. */
   #hasRoom({ sentOffset, underWayBytes, underWaySliceBytes }: ReplicaSession<W>): boolean {
-    if (sentOffset === this.offset) return underWayBytes < this.#slicesWindowBytes;
-    return underWayBytes - Math.min(underWaySliceBytes, this.#slicesWindowBytes) < this.#windowBytes;
+    if (sentOffset === this.offset) return underWayBytes < this.#slicesWindowBytes();
+    return underWayBytes - Math.min(underWaySliceBytes, this.#slicesWindowBytes()) < this.#windowBytes();
   }
 
   #sendBatch(attached: ReplicaSession<W>, nowMs: number, outbox: Outbox<ReplicationMessage<W>>): void {
@@ -359,7 +359,7 @@ export class PrimaryStream<W> {
 
   /** Returns undefined if the copy is complete, or if the window has no room for a slice. */
   #nextSlice(attached: ReplicaSession<W>): readonly W[] | undefined {
-    if (attached.underWaySliceBytes >= this.#slicesWindowBytes) return undefined;
+    if (attached.underWaySliceBytes >= this.#slicesWindowBytes()) return undefined;
     const slice = attached.walk?.next();
     if (slice === undefined) attached.walk = undefined;
     return slice;
@@ -367,7 +367,7 @@ export class PrimaryStream<W> {
 
   #bytesOfSlice(slice: readonly W[]): number {
     const bytes = slice.reduce((sum, write) => sum + this.options.sizeOf(write), 0);
-    return Math.max(bytes, Math.ceil(this.#slicesWindowBytes / MAX_SLICES));
+    return Math.max(bytes, Math.ceil(this.#slicesWindowBytes() / MAX_SLICES));
   }
 
   /** Returns the start of the replica's read lease, on its own clock; NOTHING without one. */
@@ -382,12 +382,12 @@ export class PrimaryStream<W> {
     return currentMs;
   }
 
-  get #windowBytes(): number {
+  #windowBytes(): number {
     return this.options.windowBytes ?? windowBytesFor(this.options.backlog.maxBytes);
   }
 
-  get #slicesWindowBytes(): number {
-    return slicesWindowBytesFor(this.options.backlog.maxBytes, this.#windowBytes);
+  #slicesWindowBytes(): number {
+    return slicesWindowBytesFor(this.options.backlog.maxBytes, this.#windowBytes());
   }
 
   #detach(node: NodeId): void {

@@ -8,7 +8,7 @@ export const leaseCommands = [
     flags: ['write', 'fast'],
     takesAwayWith: ['WRITE'],
     change: 'none',
-    keys: [{ index: 1, last: 0, step: 1, flags: ['RW', 'access'] }],
+    keys: [{ index: 1, last: 0, step: 1, flags: ['RW', 'access', 'update', 'variable_flags'] }],
     categories: ['keyspace', 'string'],
     since: '0.1.0',
     summary: 'Returns a value, or a lease to load it.',

@@ -3,7 +3,13 @@ export const reasons = {
   garbage: 'the received data does not follow the bus protocol',
   version:
     'the other node uses a different version of the bus protocol; run the same or adjacent versions of Nuthatch on all nodes',
-  secret: 'the other node has a different cluster secret, or none; set the same secret on all nodes',
+  secret:
+    'the other node has a different cluster secret, or none; set the same secret on all nodes. If you are changing the secret, restart no more nodes, because they could not get their keys back. Restore the old secret, and then follow the three passes in docs/security.md',
+  'tls-off':
+    'one node dials with TLS, but the other does not accept it; set --bus-tls to accept on all nodes before you set it to dial on any',
+  'tls-required':
+    'one node requires TLS, but the other dials without it; set --bus-tls to dial on all nodes before you set it to require on any',
+  tls: 'the TLS handshake failed; check that the certificate of each node is valid now, and that --tls-ca on all nodes contains the authority that issued it',
   cluster: 'the other node belongs to a different cluster; check the addresses in the join option',
   'not-me': 'a different node is at that address now',
   self: 'the address belongs to this node itself',

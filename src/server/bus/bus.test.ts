@@ -3,6 +3,7 @@ import { once } from 'node:events';
 import { type AddressInfo, connect, createServer } from 'node:net';
 import { test } from 'node:test';
 import { Bus } from './bus.js';
+import { BusSecurity } from './bus-security.js';
 import { SECRET, TestNet, until, Wire } from './buses.testkit.js';
 import { ClusterSecret } from './cluster-secret.js';
 
@@ -117,7 +118,7 @@ test('a client that sends many kinds of garbage does not fill the log', async (t
 
 const strangers = [
   ['another secret', { secret: 'a secret of another cluster' }, /set the same secret on all nodes/],
-  ['no secret', { secret: undefined }, /set the same secret on all nodes/],
+  ['no secret', { secret: '' }, /set the same secret on all nodes/],
   ['another cluster', { cluster: 'two' }, /belongs to a different cluster/],
 ] as const;
 
@@ -159,10 +160,10 @@ test('neither another node at the expected address nor a copy of this node gets 
 
 test('without a secret the bus listens on loopback only, and a short secret is refused', async (t) => {
   const net = new TestNet(t);
-  await net.start('a', { secret: undefined });
+  await net.start('a', { secret: '' });
   const bus = new Bus({
     node: 'b',
-    secret: new ClusterSecret(undefined),
+    security: new BusSecurity({ secret: '' }),
     random: { uint32: () => 0, below: () => 0 },
     log: { debug() {}, info() {}, warn() {}, error() {} },
     cluster: () => undefined,

@@ -7,10 +7,13 @@
  *
  * Each direction has its own connection, dialed by the sender. So simultaneous dials are no special case, and both
  * nodes learn whether they can reach each other. The price is a second socket per pair.
+ *
+ * When the secret or the use of TLS changes, the dialer ends each outdated connection in good order, and dials again. The
+ * acceptor closes the connections that it no longer accepts, of which none are left if no pass was skipped.
  */
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
-import { connect, createServer, type Server, type Socket } from 'node:net';
+import { createServer, type Server, type Socket } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
 import {
   addressText,
@@ -22,10 +25,11 @@ import {
 import type { NodeId } from '../../topology/index.js';
 import type { Log } from '../config/options.js';
 import { isLoopback } from '../connection/addresses.js';
+import type { CertificateFacts } from '../connection/tls-options.js';
 import { BusError } from './bus-error.js';
-import { ByteStream } from './byte-stream.js';
+import type { BusSecurity, BusTls } from './bus-security.js';
+import { ByteStream, OUTDATED } from './byte-stream.js';
 import { Channel, type ChannelEvents } from './channel.js';
-import type { ClusterSecret } from './cluster-secret.js';
 import { type Frame, FrameType, MAX_MESSAGE_BYTES } from './frame.js';
 import { Handshake, type PeerInfo, type Purpose, type StreamPurpose } from './handshake.js';
 import { Link } from './link.js';
@@ -38,6 +42,8 @@ const MAX_LINKS = 2_048;
 const MAX_INCOMING = 4_096;
 /** Connections in their handshake, which takes milliseconds. Beyond this the oldest is closed. */
 const MAX_HANDSHAKES = 128;
+/** A TLS handshake costs about a millisecond, and a thousand at once would delay the renewal of the write lease. */
+const MAX_REPLACED_PER_TICK = 4;
 const LOG_AGAIN_MS = 600_000;
 
 const REDIAL_BACKOFF: BackoffShape = { firstMs: 100, maxMs: 3_000, jitter: 'equal' };
@@ -50,7 +56,7 @@ export interface BusEvents {
 
 export interface BusOptions {
   readonly node: NodeId;
-  readonly secret: ClusterSecret;
+  readonly security: BusSecurity;
   readonly random: RandomSource;
   readonly log: Log;
   /** Undefined until this node belongs to a cluster. */
@@ -67,6 +73,24 @@ export interface BusAddress {
   readonly announced: string;
 }
 
+/** How a node's connections with other nodes are protected. It shows how far a rotation has come. */
+export interface BusStatus {
+  /** The current value of the option `cluster.busTls`. */
+  readonly tls: BusTls;
+  /** True if the node also accepts a secondary cluster secret. */
+  readonly hasSecondarySecret: boolean;
+  /** True if the node has swapped its present two secrets while it was running. A restart resets this. */
+  readonly hasSwappedSecrets: boolean;
+  /** The number of open connections with other nodes, in both directions. */
+  readonly connections: number;
+  /** How many of those connections do not use TLS. */
+  readonly plainConnections: number;
+  /** How many of those connections were authenticated with what is now the node's secondary secret. */
+  readonly secondarySecretConnections: number;
+  /** The node's certificate and the authorities that it trusts. This field is absent if `tls` is `'off'`. */
+  readonly certificate?: CertificateFacts;
+}
+
 /** How long a port may be in use by a node that is still stopping, or by a program that looks for free ports. */
 const PORT_WAIT_MS = 1_000;
 const PORT_RETRY_MS = 50;
@@ -80,21 +104,26 @@ export class Bus {
   readonly #handshaking = new Set<Channel>();
   /** Connections dialed by others, and streams. */
   readonly #channels = new Set<Channel>();
+  /** The streams that this node has opened, until it asks for their replacement. */
+  readonly #ownStreams = new Map<Channel, ByteStream>();
   /** For each node the connection on which its messages come, and its address. */
   readonly #senders = new Map<NodeId, { readonly channel: Channel; readonly address: string }>();
   readonly #logged = new RepeatFilter(LOG_AGAIN_MS);
+  #security: BusSecurity;
+  #hasSwappedSecrets = false;
   #nowMs = 0;
   #address = '';
   #isClosed = false;
 
   constructor(options: BusOptions) {
     this.#options = options;
+    this.#security = options.security;
     this.#server = createServer((socket) => this.#accept(socket));
   }
 
   /** Resolves with the port. A bus without a secret listens on loopback only. */
   async listen({ host, port, announced }: BusAddress): Promise<number> {
-    if (!this.#options.secret.isGiven && !isLoopback(host)) {
+    if (!this.#security.secret.isGiven && !isLoopback(host)) {
       throw new Error(
         `The bus cannot listen on ${host} without a cluster secret, because anyone who can connect could take over the cluster. ` +
           'Set the same secret on all nodes (openssl rand -hex 32), or listen on 127.0.0.1.',
@@ -130,6 +159,27 @@ export class Bus {
     return [...new Set(this.#links.values())];
   }
 
+  get status(): BusStatus {
+    const { busTls, secret, acceptedSecrets, certificate } = this.#security;
+    const open = [...this.links, ...this.#channels].flatMap(({ protection }) => protection ?? []);
+    return {
+      tls: busTls,
+      hasSecondarySecret: acceptedSecrets.length > 1,
+      hasSwappedSecrets: this.#hasSwappedSecrets,
+      connections: open.length,
+      plainConnections: open.filter(({ isTls }) => !isTls).length,
+      secondarySecretConnections: open.filter((one) => !one.secret.equals(secret)).length,
+      ...(certificate !== undefined && { certificate }),
+    };
+  }
+
+  /** The connections follow within the next ticks. */
+  setSecurity(next: BusSecurity): void {
+    if (next.acceptedSecrets.length === 1) this.#hasSwappedSecrets = false;
+    else if (!next.secret.equals(this.#security.secret)) this.#hasSwappedSecrets = !this.#hasSwappedSecrets;
+    this.#security = next;
+  }
+
   /** To a node, or to the unknown node at '@HOST:PORT'. Messages that cannot be sent are dropped. */
   send(to: NodeId, message: object): void {
     if (this.#isClosed || to === this.#options.node) return;
@@ -145,12 +195,14 @@ export class Bus {
       const channel = this.#dial(to, purpose, {
         opened: () => {
           stream = new ByteStream(channel as Channel);
+          this.#ownStreams.set(channel as Channel, stream);
           resolve(stream);
         },
         frame: (frame) => stream?.frame(frame),
         drained: () => stream?.drained(),
         closed: (why) => {
-          if (channel !== undefined) this.#channels.delete(channel);
+          this.#channels.delete(channel as Channel);
+          this.#ownStreams.delete(channel as Channel);
           stream?.lost(why);
           reject(why);
         },
@@ -167,6 +219,7 @@ export class Bus {
       if (link.isIdle) this.#remove(link);
     }
     for (const channel of [...this.#handshaking, ...this.#channels]) channel.tick(nowMs);
+    this.#followSecurity();
   }
 
   async close(): Promise<void> {
@@ -176,6 +229,25 @@ export class Bus {
     for (const link of this.#links.values()) link.close(why);
     for (const channel of [...this.#handshaking, ...this.#channels]) channel.close(why);
     await closed;
+  }
+
+  /** Runs in every tick, because a handshake that began before a change may complete after it. */
+  #followSecurity(): void {
+    const security = this.#security;
+    for (const channel of this.#channels) {
+      const { protection } = channel;
+      if (protection !== undefined && !security.accepts(protection))
+        channel.close(new BusError('lost', 'this node no longer accepts its secret or its use of TLS'));
+    }
+    let left = MAX_REPLACED_PER_TICK;
+    const isDue = ({ protection }: Link | Channel): boolean =>
+      protection !== undefined && !security.dials(protection) && left-- > 0;
+    for (const [channel, stream] of this.#ownStreams) {
+      if (!isDue(channel)) continue;
+      this.#ownStreams.delete(channel);
+      stream.emit(OUTDATED);
+    }
+    for (const link of this.#links.values()) if (isDue(link)) link.replace();
   }
 
   #linkTo(target: string): Link | undefined {
@@ -195,8 +267,8 @@ export class Bus {
     const targetAddress = address === undefined ? undefined : splitAddress(address);
     if (targetAddress === undefined || this.#isClosed) return undefined;
     const to = target.startsWith('@') ? undefined : target;
-    const handshake = new Handshake('dialer', this.#options.secret, this.#ownInfo(purpose, to));
-    return new Channel(connect(targetAddress), handshake, events);
+    const handshake = new Handshake('dialer', this.#security, this.#ownInfo(purpose, to));
+    return new Channel(this.#security.connect(targetAddress), handshake, events);
   }
 
   #addressOf(node: NodeId): string | undefined {
@@ -244,7 +316,7 @@ export class Bus {
       return;
     }
     const self = this.#ownInfo('messages', undefined);
-    const handshake = new Handshake('acceptor', this.#options.secret, self);
+    const handshake = new Handshake('acceptor', this.#security, self);
     let receive: ((frame: Frame) => void) | undefined;
     let stream: ByteStream | undefined;
     const channel: Channel = new Channel(socket, handshake, {

@@ -5,8 +5,8 @@ import { eventually } from '#test/harness/eventually.js';
 import { Random } from '../../base/index.js';
 import { recordingLog } from '../data-directory/states.testkit.js';
 import { Bus } from './bus.js';
+import { BusSecurity, type BusSettings } from './bus-security.js';
 import type { ByteStream } from './byte-stream.js';
-import { ClusterSecret } from './cluster-secret.js';
 
 /** Distinguishes a hang from slowness, in ms. */
 const HANG_MS = 20_000;
@@ -33,8 +33,7 @@ export interface TestBus {
   readonly told: () => readonly string[];
 }
 
-export interface BusForm {
-  readonly secret?: string | undefined;
+export interface BusForm extends Partial<BusSettings> {
   readonly cluster?: string;
   readonly port?: number;
 }
@@ -59,7 +58,7 @@ export class TestNet {
     const streams: ByteStream[] = [];
     const bus = new Bus({
       node,
-      secret: new ClusterSecret('secret' in form ? form.secret : SECRET),
+      security: new BusSecurity({ secret: SECRET, ...form }),
       random: new Random(1),
       log,
       cluster: () => cluster,

@@ -10,6 +10,9 @@ import { type Frame, FrameType } from './frame.js';
 /** Longer writes are split, which bounds what the reader must buffer. */
 export const MAX_CHUNK_BYTES = 256 * 1024;
 
+/** The event that asks the node that has opened a stream to end it and open another, because its settings have changed. */
+export const OUTDATED = 'outdated';
+
 export class ByteStream extends Duplex {
   readonly #channel: Channel;
   #resume: (() => void) | undefined;

@@ -2,16 +2,17 @@ import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
 import { test } from 'node:test';
+import { BusSecurity } from './bus-security.js';
 import { SECRET, until } from './buses.testkit.js';
 import { Channel } from './channel.js';
-import { ClusterSecret, type Side } from './cluster-secret.js';
+import type { Side } from './cluster-secret.js';
 import { type Frame, FrameType } from './frame.js';
 import { Handshake } from './handshake.js';
 
 function channelOn(socket: Socket, side: Side): { channel: Channel; frames: Frame[] } {
   const frames: Frame[] = [];
   const self = { node: side, instance: side, address: '127.0.0.1:1', cluster: 'c', to: undefined };
-  const handshake = new Handshake(side, new ClusterSecret(SECRET), { ...self, purpose: 'stream' });
+  const handshake = new Handshake(side, new BusSecurity({ secret: SECRET }), { ...self, purpose: 'stream' });
   const events = { opened() {}, drained() {}, closed() {}, frame: (frame: Frame) => void frames.push(frame) };
   return { channel: new Channel(socket, handshake, events), frames };
 }

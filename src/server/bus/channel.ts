@@ -1,12 +1,14 @@
 /**
  * One connection between two nodes: a handshake, then authenticated frames. An idle side sends ALIVE frames, and a side
- * that hears nothing closes, so no half-open connection remains.
+ * that hears nothing closes, so no half-open connection remains. A TLS handshake counts as a part of the handshake.
  *
  * Released nodes do not know BULK frames, and refuse unknown fields in the handshake. But they ignore the body of an
  * ALIVE frame, so a side that reads BULK frames offers that in such a body. Without an offer, BYTES frames are sent.
  */
 import type { Socket } from 'node:net';
+import { TLSSocket } from 'node:tls';
 import { BusError } from './bus-error.js';
+import type { Protection } from './bus-security.js';
 import {
   type Frame,
   FrameReader,
@@ -19,7 +21,7 @@ import {
 import type { Handshake, HandshakeResult, PeerInfo } from './handshake.js';
 import { SpareBuffer } from './spare-buffer.js';
 
-/** A handshake takes two round trips. */
+/** A handshake takes two round trips, or three with TLS. */
 const HANDSHAKE_MS = 5_000;
 const ALIVE_EVERY_MS = 1_000;
 /** Enough for some lost packets and a long garbage collection. */
@@ -35,6 +37,8 @@ const spareBuffer = new SpareBuffer(BUFFER_BYTES);
 const nothing = Buffer.alloc(0);
 /** A bit in the first byte of an ALIVE frame's body. Other bits and bytes are ignored. */
 const READS_BULK = 1;
+const BINDING_LABEL = 'EXPORTER-Channel-Binding';
+const BINDING_BYTES = 32;
 
 export interface ChannelEvents {
   opened(peer: PeerInfo): void;
@@ -46,7 +50,7 @@ export interface ChannelEvents {
 }
 
 export class Channel {
-  readonly #socket: Socket;
+  #socket: Socket;
   readonly #handshake: Handshake;
   readonly #events: ChannelEvents;
   readonly #reader = new FrameReader(MAX_HANDSHAKE_FRAME_BYTES);
@@ -65,15 +69,19 @@ export class Channel {
     this.#handshake = handshake;
     this.#events = events;
     socket.setNoDelay(true);
-    socket.on('data', (chunk: Buffer) => this.#receive(chunk));
-    socket.on('drain', () => events.drained());
-    socket.on('error', (error) => this.close(new BusError('lost', error.message)));
-    socket.on('close', () => this.close(new BusError('lost')));
+    this.#watch(socket);
+    if (handshake.side === 'dialer') this.#read();
+    else socket.once('data', (first: Buffer) => this.#receiveFirst(first));
     for (const bytes of handshake.begin()) socket.write(bytes);
   }
 
   get isOpen(): boolean {
     return this.#result !== undefined && !this.#isClosed;
+  }
+
+  /** Undefined until the connection has opened. */
+  get protection(): Protection | undefined {
+    return this.#result && { secret: this.#result.secret, isTls: this.#socket instanceof TLSSocket };
   }
 
   /** Whether a frame would go to the network at once instead of waiting in memory. */
@@ -133,6 +141,42 @@ export class Channel {
     this.#events.closed(this.#refusal ?? why);
   }
 
+  #watch(socket: Socket): void {
+    socket.on('drain', () => this.#events.drained());
+    socket.on('error', (error) => this.close(this.#reasonFor(error)));
+    socket.on('close', () => this.close(new BusError('lost')));
+  }
+
+  #read(): void {
+    this.#socket.on('data', (chunk: Buffer) => this.#receive(chunk));
+  }
+
+  #receiveFirst(first: Buffer): void {
+    let secured: TLSSocket | undefined;
+    try {
+      secured = this.#handshake.security.upgrade(this.#socket, first);
+    } catch (error) {
+      if (!(error instanceof BusError)) throw error;
+      this.#refuse(error);
+      return;
+    }
+    if (secured !== undefined) {
+      this.#socket = secured;
+      this.#watch(secured);
+    }
+    this.#read();
+    if (secured === undefined) this.#receive(first);
+  }
+
+  #reasonFor({ code, message, syscall }: NodeJS.ErrnoException): BusError {
+    const isOfNetwork = code === 'ECONNRESET' || (syscall !== undefined && code !== 'EPROTO');
+    if (isOfNetwork || this.#result !== undefined || !(this.#socket instanceof TLSSocket))
+      return new BusError('lost', message);
+    const reason = /:SSL routines:[^:]*:([^:]+)/.exec(message)?.[1] ?? message;
+    // This is how OpenSSL reports that the other node has replied with a plain frame.
+    return reason === 'wrong version number' ? new BusError('tls-off') : new BusError('tls', reason);
+  }
+
   #receive(chunk: Buffer): void {
     if (this.#isClosed || this.#refusal !== undefined) return;
     try {
@@ -155,8 +199,13 @@ export class Channel {
   }
 
   #greet(frame: Frame): void {
-    const { replies, result } = this.#handshake.receive(frame);
-    for (const bytes of replies) this.#socket.write(bytes);
+    const socket = this.#socket;
+    const binding =
+      socket instanceof TLSSocket
+        ? socket.exportKeyingMaterial(BINDING_BYTES, BINDING_LABEL, nothing)
+        : nothing;
+    const { replies, result } = this.#handshake.receive(frame, binding);
+    for (const bytes of replies) socket.write(bytes);
     if (result === undefined) return;
     this.#result = result;
     this.#silentMs = 0;

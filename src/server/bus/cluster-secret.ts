@@ -15,15 +15,19 @@ export class ClusterSecret {
   readonly isGiven: boolean;
   readonly #key: Buffer;
 
-  /** Undefined: no secret. Throws if it is too short. */
-  constructor(text: string | undefined) {
-    if (text !== undefined && text.length < MIN_SECRET_LENGTH) {
+  /** An empty string means no secret. Throws if it is too short. */
+  constructor(text: string) {
+    if (text !== '' && text.length < MIN_SECRET_LENGTH) {
       throw new Error(
         `The cluster secret must have at least ${MIN_SECRET_LENGTH} characters, but has ${text.length}. Generate a random one with openssl rand -hex 32.`,
       );
     }
-    this.isGiven = text !== undefined;
-    this.#key = Buffer.from(hkdfSync('sha256', text ?? '', '', 'nuthatch bus secret', KEY_BYTES));
+    this.isGiven = text !== '';
+    this.#key = Buffer.from(hkdfSync('sha256', text, '', 'nuthatch bus secret', KEY_BYTES));
+  }
+
+  equals(other: ClusterSecret): boolean {
+    return this === other || this.#key.equals(other.#key);
   }
 
   proof(side: Side, transcript: Buffer): Buffer {

@@ -6,10 +6,13 @@
  *    │                v                  v
  *    └──queue empty── WAITING <──────────┘               after the wait, a message in the queue ─> DIALING
  *
+ *   OPEN ──replace──> ENDING ──the other node has read everything──> DIALING, or IDLE        the queue is kept
+ *
  * Queued messages are outdated by the next attempt, so they are dropped. A slow node fills only its own queue.
  */
 import type { Backoff } from '../../base/index.js';
 import type { BusError } from './bus-error.js';
+import type { Protection } from './bus-security.js';
 import type { Channel, ChannelEvents } from './channel.js';
 import { FrameType } from './frame.js';
 import type { PeerInfo } from './handshake.js';
@@ -30,6 +33,7 @@ export class Link {
   readonly #backoff: Backoff;
   readonly #events: LinkEvents;
   #channel: Channel | undefined;
+  #isReplacing = false;
   #waitMs: number | undefined;
   #dialAtMs = Number.POSITIVE_INFINITY;
 
@@ -42,6 +46,11 @@ export class Link {
 
   get isOpen(): boolean {
     return this.#channel?.isOpen ?? false;
+  }
+
+  /** Undefined unless a connection is open and stays open. */
+  get protection(): Protection | undefined {
+    return this.#isReplacing ? undefined : this.#channel?.protection;
   }
 
   /** It has no connection and nothing to send, and can be removed. */
@@ -70,7 +79,14 @@ export class Link {
     if (this.queue.length > 0) this.#dial();
   }
 
+  /** Replaces the open connection with a new one. No message is lost or reordered. */
+  replace(): void {
+    this.#isReplacing = true;
+    this.#channel?.end();
+  }
+
   close(why: BusError): void {
+    this.#isReplacing = false;
     this.#channel?.close(why);
     this.queue.clear();
   }
@@ -85,12 +101,20 @@ export class Link {
       // Nothing comes on this connection: the other node dials its own.
       frame: () => {},
       drained: () => this.#flush(),
-      closed: (why) => {
-        this.#wait();
-        this.#events.failed(this, why);
-      },
+      closed: (why) => this.#closed(why),
     });
     if (this.#channel === undefined) this.#wait();
+  }
+
+  #closed(why: BusError): void {
+    if (this.#isReplacing) {
+      this.#isReplacing = false;
+      this.#channel = undefined;
+      if (this.queue.length > 0) this.#dial();
+    } else {
+      this.#wait();
+      this.#events.failed(this, why);
+    }
   }
 
   #wait(): void {

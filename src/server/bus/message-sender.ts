@@ -5,6 +5,8 @@
  *    ^                │ failed           │ lost          the queue is dropped in both cases
  *    └──after a wait── WAITING <─────────┘               new messages are dropped while waiting
  *
+ *   OPEN ──outdated, after a whole message──> ENDING ──closed──> OPENING, or IDLE        the queue is kept
+ *
  * When the queue is full, new messages are dropped: a replica that repeats its request must not displace the answer
  * that is being sent. Large messages are sent in pieces, within a budget that all senders share: authenticating 512 MiB
  * at once would delay heartbeats by seconds.
@@ -13,7 +15,7 @@ import type { Duplex } from 'node:stream';
 import type { Backoff } from '../../base/index.js';
 import type { NodeId } from '../../topology/index.js';
 import type { ByteBudget } from './byte-budget.js';
-import { MAX_CHUNK_BYTES } from './byte-stream.js';
+import { MAX_CHUNK_BYTES, OUTDATED } from './byte-stream.js';
 import { LENGTH_BYTES, pieceOf } from './message-frames.js';
 import { SpareBuffer } from './spare-buffer.js';
 
@@ -42,6 +44,7 @@ export class MessageSender {
   readonly #options: SenderOptions;
   #stream: Duplex | undefined;
   #isOpening = false;
+  #isOutdated = false;
   #isClosed = false;
   #waitMs: number | undefined;
   #openAtMs = Number.POSITIVE_INFINITY;
@@ -117,11 +120,16 @@ export class MessageSender {
       return;
     }
     this.#stream = stream;
+    this.#isOutdated = false;
     const opened = stream;
     opened.on('drain', this.#resume);
     opened.on('close', () => this.#drop(opened));
     // The other side sends nothing but the end.
     opened.on('end', () => this.#drop(opened));
+    opened.on(OUTDATED, () => {
+      this.#isOutdated = true;
+      this.#pump();
+    });
     opened.resume();
     const hello = this.#options.hello();
     opened.write(pieceOf(hello, 0, hello.length));
@@ -132,6 +140,11 @@ export class MessageSender {
     const { budget, backoff } = this.#options;
     const stream = this.#stream;
     while (stream !== undefined && stream === this.#stream && !stream.writableNeedDrain) {
+      if (this.#isOutdated && this.#sentBytes === 0) {
+        // The other side closes the stream when it has read everything.
+        if (!stream.writableEnded) stream.end();
+        return;
+      }
       const message = this.#queue[0];
       if (message === undefined) return;
       if (!budget.hasLeft) {
@@ -162,9 +175,11 @@ export class MessageSender {
   #drop(stream: Duplex | undefined): void {
     if (stream !== this.#stream) return;
     this.#stream = undefined;
-    this.#clear();
     stream?.destroy();
-    this.#waitMs = this.#options.backoff.nextMs();
+    if (!stream?.writableEnded) {
+      this.#clear();
+      this.#waitMs = this.#options.backoff.nextMs();
+    } else if (this.#queue.length > 0) void this.#begin();
   }
 
   #clear(): void {

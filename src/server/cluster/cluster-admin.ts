@@ -111,6 +111,7 @@ export class ClusterAdmin {
       ...(copy !== undefined && { copy }),
       ...(move !== undefined && { move }),
       ...(diskProblem !== undefined && { diskProblem }),
+      ...(agent.bus !== undefined && { bus: agent.bus }),
       timeline: agent.timeline,
     };
   }

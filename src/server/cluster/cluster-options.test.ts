@@ -10,6 +10,8 @@ describe('the options of a cluster node', () => {
       busPort: 17_000,
       announceHost: '127.0.0.1',
       secret: '',
+      secondarySecret: '',
+      busTls: 'off',
       dataFolder: './nuthatch-data/7000',
       zone: '',
       isWitness: false,

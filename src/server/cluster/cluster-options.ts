@@ -2,8 +2,10 @@
 import { isIPv6 } from 'node:net';
 import { BUS_PORT_OFFSET, MAX_PORT, splitAddress } from '../../base/index.js';
 import { MAX_TOPOLOGY_NODES, MAX_ZONE_LENGTH } from '../../topology/index.js';
+import { type BusSettings, type BusTls, busTlsModes } from '../bus/bus-security.js';
 import { MIN_SECRET_LENGTH } from '../bus/cluster-secret.js';
 import { isAnyAddress, isLoopback } from '../connection/addresses.js';
+import { isIssuedByAuthority, type TlsOptions } from '../connection/tls-options.js';
 
 /**
  * The options of a node that belongs to a cluster.
@@ -33,6 +35,16 @@ export interface ClusterOptions {
    */
   readonly secret?: string;
   /**
+   * A second secret that this node accepts from other nodes, but never uses for its own connections. Set it while you
+   * change the secret of a running cluster. Default: none.
+   */
+  readonly secondarySecret?: string;
+  /**
+   * Whether the connections between nodes use TLS. Any value but `'off'` requires the node's `tls` option, whose `ca`
+   * must contain the authorities that issued the certificates of all nodes. Default: `'off'`.
+   */
+  readonly busTls?: BusTls;
+  /**
    * The data directory, in which the node stores its id and its election state. Each node needs its own directory.
    * Default: `'./nuthatch-data/PORT'`.
    */
@@ -61,20 +73,23 @@ const MAX_JOIN = 1000;
 export const clusterDefaults = Object.freeze({
   join: Object.freeze([]) as readonly string[],
   secret: '',
+  secondarySecret: '',
+  busTls: 'off' as BusTls,
   zone: '',
   isWitness: false,
   machinePorts: Object.freeze([]) as readonly number[],
 });
 
-export interface ClientAddress {
+export interface ClientPort {
   readonly host: string;
   readonly port: number;
+  readonly tls?: TlsOptions | undefined;
 }
 
 /** Fills in the defaults, and adds a sentence to `problems` for each invalid option. */
 export function resolveCluster(
   options: ClusterOptions,
-  { host, port }: ClientAddress,
+  { host, port, tls }: ClientPort,
   problems: string[],
 ): ResolvedClusterOptions {
   const given = Object.fromEntries(Object.entries(options).filter(([, value]) => value !== undefined));
@@ -90,8 +105,30 @@ export function resolveCluster(
       `cluster.${name} is not an option of a node. The cluster options are ${Object.keys(defaults).join(', ')}.`,
     );
   problems.push(...addressProblems(resolved, host, port, 'busPort' in given));
-  problems.push(...otherProblems(resolved, host));
+  problems.push(...secretProblems(resolved, host), ...otherProblems(resolved));
+  const problem = busTlsProblem(resolved.busTls, tls);
+  if (problem !== undefined) problems.push(`cluster.busTls ${problem}.`);
   return Object.freeze(resolved);
+}
+
+/** Returns only what the bus needs, because other fields of the caller's `tls` object may not be sendable to a thread. */
+export function busSettingsOf(
+  { secret, secondarySecret, busTls }: ResolvedClusterOptions,
+  tls: TlsOptions | undefined,
+): BusSettings {
+  const { cert = '', key = '', ca = '' } = tls ?? {};
+  return { secret, secondarySecret, busTls, tls: { cert, key, ca } };
+}
+
+/** Returns the rest of a sentence that begins with the name of the option. */
+export function busTlsProblem(busTls: BusTls, tls: TlsOptions | undefined): string | undefined {
+  if (!busTlsModes.includes(busTls))
+    return `must be one of ${busTlsModes.join(', ')}, but is ${JSON.stringify(busTls)}`;
+  if (busTls === 'off') return undefined;
+  if (tls === undefined)
+    return 'requires a certificate. Start the node with the tls option (--tls-cert and --tls-key)';
+  if (isIssuedByAuthority(tls)) return undefined;
+  return "requires the root certificate of the authority that issued the node's certificate. Add it to tls.ca (--tls-ca). If the node's certificate is self-signed, add that certificate itself";
 }
 
 function* addressProblems(
@@ -122,15 +159,26 @@ function* addressProblems(
   }
 }
 
-function* otherProblems(
-  { secret, dataFolder, zone, isWitness, machinePorts }: ResolvedClusterOptions,
+function* secretProblems(
+  { secret, secondarySecret }: ResolvedClusterOptions,
   host: string,
 ): Generator<string> {
-  if (typeof secret !== 'string') yield 'cluster.secret must be a string.';
-  else if (secret !== '' && secret.length < MIN_SECRET_LENGTH)
-    yield `cluster.secret must have at least ${MIN_SECRET_LENGTH} characters, but has ${secret.length}. Generate a random one with openssl rand -hex 32.`;
-  else if (secret === '' && typeof host === 'string' && !isLoopback(host))
+  for (const [name, text] of Object.entries({ secret, secondarySecret })) {
+    if (typeof text !== 'string') yield `cluster.${name} must be a string.`;
+    else if (text !== '' && text.length < MIN_SECRET_LENGTH)
+      yield `cluster.${name} must have at least ${MIN_SECRET_LENGTH} characters, but has ${text.length}. Generate a random one with openssl rand -hex 32.`;
+  }
+  if (secret === '' && secondarySecret !== '') yield 'cluster.secondarySecret requires cluster.secret.';
+  if (secret === '' && typeof host === 'string' && !isLoopback(host))
     yield `host ${host} can be reached from other machines, so any of those machines could join the cluster. Set cluster.secret to the same secret on all nodes (openssl rand -hex 32), or listen on 127.0.0.1.`;
+}
+
+function* otherProblems({
+  dataFolder,
+  zone,
+  isWitness,
+  machinePorts,
+}: ResolvedClusterOptions): Generator<string> {
   if (typeof dataFolder !== 'string' || dataFolder === '')
     yield `cluster.dataFolder must be the path of a directory, but is ${JSON.stringify(dataFolder)}.`;
   if (typeof zone !== 'string' || zone.length > MAX_ZONE_LENGTH || /\s/.test(zone))

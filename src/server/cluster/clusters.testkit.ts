@@ -58,7 +58,7 @@ export function hostOptions(t: TestContext, part: Partial<AgentHostOptions> = {}
     host: '127.0.0.1',
     port: 7000,
     bus: { host: '127.0.0.1', port: 0 },
-    secret: SECRET,
+    security: { secret: SECRET },
     zone: '',
     holdsData: true,
     seeds: [],

@@ -6,7 +6,7 @@ import type { ResolvedNodeOptions } from '../config/options.js';
 import { DiskProbe } from '../data-directory/disk-probe.js';
 import { ClusterAdmin } from './cluster-admin.js';
 import type { ClusterMember } from './cluster-member.js';
-import type { ResolvedClusterOptions } from './cluster-options.js';
+import { busSettingsOf, type ResolvedClusterOptions } from './cluster-options.js';
 import { JoinError } from './join-error.js';
 import { ShardHost, type ShardHostNode } from './shard-host.js';
 import { AgentClient } from './thread/agent-client.js';
@@ -46,14 +46,14 @@ export async function joinCluster(node: JoiningNode): Promise<Joined> {
 }
 
 async function joinOn(node: JoiningNode, cluster: ResolvedClusterOptions, port: number): Promise<Joined> {
-  const { host, log } = node.options;
-  const { dataFolder, announceHost, busPort, secret, zone, isWitness, join: seeds } = cluster;
+  const { host, log, tls } = node.options;
+  const { dataFolder, announceHost, busPort, zone, isWitness, join: seeds } = cluster;
   const place = {
     folder: join(dataFolder, 'meta'),
     host: announceHost,
     port,
     bus: { host, port: busPort },
-    secret: secret === '' ? undefined : secret,
+    security: busSettingsOf(cluster, tls),
     zone,
     holdsData: !isWitness,
     seeds,

@@ -5,6 +5,7 @@
 import assert from 'node:assert/strict';
 import { Block } from '../../base/index.js';
 import { ShardCopy } from '../../cluster/index.js';
+import type { EvictionPolicy } from '../../store/index.js';
 import {
   applyChange,
   firstTopology,
@@ -33,6 +34,7 @@ interface Letter {
 export interface ReplicatedPairOptions {
   readonly primaryBytes: number;
   readonly replicaBytes: number;
+  readonly eviction?: EvictionPolicy;
   readonly backlogBytes?: number;
   readonly windowBytes?: number;
 }
@@ -136,13 +138,13 @@ export class Member {
   readonly #decoder = new ReplicationDecoder();
 
   constructor(life: NodeLife, maxBytes: number, pair: ReplicatedPair, options: ReplicatedPairOptions) {
-    const { backlogBytes = 256 * 1024, windowBytes = 16 * 1024 } = options;
+    const { backlogBytes = 256 * 1024, windowBytes = 16 * 1024, eviction = 'lru' } = options;
     this.life = life;
     this.#pair = pair;
     const clock = { wallMs: () => START_MS + pair.nowMs, monotonicMs: () => pair.nowMs };
     const note = (message: string): void => void pair.logged.push(message);
     const log = { debug() {}, info() {}, warn: note, error: note };
-    this.node = new NodeRuntime(resolve({ clock, log }), maxBytes);
+    this.node = new NodeRuntime(resolve({ clock, log, eviction }), maxBytes);
     this.shardStore = new ShardStore(this.node, backlogBytes);
     this.copy = new ShardCopy({
       self: life,

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { SECRET, type TestBus, TestNet } from '../bus/buses.testkit.js';
+import { authority, nodeTls } from '../connection/certificates.testkit.js';
 import { type SendableExitNotice, sendExitNotice } from './send-exit-notice.js';
 import { readEnvelope } from './worker/agent-message.js';
 
@@ -29,6 +30,14 @@ test('a notice reaches the voters that are up, as a valid message under a name t
     { life: '', cluster: 'c1', body: notice },
   );
   assert.deepEqual(n3.told(), []);
+});
+
+test('a notice reaches a voter that requires TLS only if it is sent with TLS', async (t) => {
+  const n2 = await new TestNet(t).start('n2', { cluster: 'c1', busTls: 'require', tls: nodeTls });
+  await sendExitNotice(sendableTo({ n2 }));
+  assert.equal(n2.heard.length, 0);
+  await sendExitNotice({ ...sendableTo({ n2 }), ca: authority });
+  assert.equal(n2.heard.length, 1);
 });
 
 test('a notice does not reach a node with another secret, cluster or id', async (t) => {

@@ -2,7 +2,7 @@
 import { randomBytes } from 'node:crypto';
 import type { ClusterAgent } from '../../cluster/index.js';
 import { newIncarnation } from '../../topology/index.js';
-import { ClusterSecret } from '../bus/cluster-secret.js';
+import { BusSecurity } from '../bus/bus-security.js';
 import { sendOnce } from '../bus/send-once.js';
 import type { Envelope } from './worker/agent-message.js';
 
@@ -12,6 +12,8 @@ export type PreparedExitNotice = NonNullable<ClusterAgent['exitNotice']>;
 export interface SendableExitNotice extends PreparedExitNotice {
   /** The cluster secret, or an empty string if there is none. */
   readonly secret: string;
+  /** The certificate authorities, if the node dials with TLS. */
+  readonly ca?: string | undefined;
 }
 
 /**
@@ -19,10 +21,11 @@ export interface SendableExitNotice extends PreparedExitNotice {
  * voters will let another node write at once.
  */
 export async function sendExitNotice(sendable: SendableExitNotice): Promise<void> {
-  const { clusterId: cluster, notice, voters, secret } = sendable;
+  const { clusterId: cluster, notice, voters, secret, ca } = sendable;
   // The supervisor uses a name of its own. Under the node's name, it would displace the restarted node's connections.
   const name = `supervisor-${randomBytes(6).toString('hex')}`;
-  const sender = { name, cluster, secret: new ClusterSecret(secret === '' ? undefined : secret) };
+  const security = new BusSecurity(ca === undefined ? { secret } : { secret, busTls: 'dial', tls: { ca } });
+  const sender = { name, cluster, security };
   const envelope: Envelope = { life: newIncarnation(1, 0), cluster, body: notice };
   await Promise.all(voters.map((voter) => sendOnce(sender, voter, envelope)));
 }

@@ -44,6 +44,8 @@ class FakeAgent implements ShardAgent {
     this.lease = new LeaseReader(shared, hostClocks);
   }
 
+  setSecurity(): void {}
+
   alive(): void {}
   setInEvent(): void {}
 

@@ -74,7 +74,7 @@ export class ShardHost implements ClusterMember {
   readonly #attaches = new Map<NodeId, { readonly from: NodeLife; readonly message: Message }>();
   #timer: NodeJS.Timeout | undefined;
   readonly #flushes = new FlushScheduler(() => this.flush());
-  /** What the gate was told last. */
+  /** A copy of `copy.confirmed`, which takes too long to compute for each reply. */
   #confirmed = -1;
   #heldLease = false;
   #handOver: Promise<string | undefined> | undefined;
@@ -190,7 +190,7 @@ export class ShardHost implements ClusterMember {
   }
 
   get confirmed(): number {
-    return this.copy.confirmed;
+    return this.#confirmed;
   }
 
   get followers(): readonly Follower[] {
@@ -347,7 +347,7 @@ export class ShardHost implements ClusterMember {
       // or the replica would report a lower offset than its data has, and continue from there if promoted.
       if (this.#store.isSyncing || message.kind === 'replication/attach') this.#store.flush();
       this.copy.receive(from, message, this.#clocks(), this.#outbox);
-      if (this.copy.role === 'primary') this.listener.confirmed();
+      if (this.copy.role === 'primary') this.#reportConfirmed();
     });
     this.#updateIsFull();
     // A move may be waiting for this replica.
@@ -383,7 +383,10 @@ export class ShardHost implements ClusterMember {
 
   #advance(): void {
     for (const change of this.copy.tick(this.#clocks(), this.#outbox)) void this.agent.propose([change]);
-    if (this.copy.role !== 'primary' || this.copy.confirmed === this.#confirmed) return;
+    if (this.copy.role === 'primary' && this.copy.confirmed !== this.#confirmed) this.#reportConfirmed();
+  }
+
+  #reportConfirmed(): void {
     this.#confirmed = this.copy.confirmed;
     this.listener.confirmed();
   }

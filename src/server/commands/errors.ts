@@ -32,6 +32,9 @@ export const errors = {
   objectFrequency:
     'ERR An LFU maxmemory policy is not selected, access frequency not tracked. Please note that when ' +
     'switching between policies at runtime LRU and LFU data will take some time to adjust.',
+  objectIdleTime:
+    'ERR An LFU maxmemory policy is selected, idle time not tracked. Please note that when ' +
+    'switching between policies at runtime LRU and LFU data will take some time to adjust.',
   /** Not in Redis. */
   keyTooLong: 'ERR key is too long: the limit is 65536 bytes',
   tagCount: 'ERR a value has 1 to 32 tags',

@@ -14,6 +14,7 @@ import { scanHandlers } from './data/scan.js';
 import { setHandlers } from './data/set.js';
 import { stringHandlers } from './data/strings.js';
 import { tagHandlers } from './data/tags.js';
+import { aclHandlers } from './server/acl.js';
 import { clientHandlers } from './server/client.js';
 import { clientTrackingHandlers } from './server/client-tracking.js';
 import { clusterHandlers } from './server/cluster.js';
@@ -27,7 +28,7 @@ import { hotKeyHandlers } from './server/hotkeys.js';
 import { nearCacheHandlers } from './server/near-cache.js';
 import { pubsubHandlers, pubsubSubcommandHandlers } from './server/pubsub.js';
 import { replicationHandlers } from './server/replication.js';
-import { aclHandlers, functionHandlers, serverHandlers } from './server/server.js';
+import { functionHandlers, serverHandlers } from './server/server.js';
 import { transactionHandlers } from './server/transactions.js';
 
 export const handlers: Handlers = {

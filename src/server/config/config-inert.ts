@@ -15,10 +15,6 @@ import {
   yesNo,
 } from './config-parameter.js';
 
-const evictionPolicies =
-  'volatile-lru volatile-lfu volatile-random volatile-ttl allkeys-lru allkeys-lfu allkeys-random noeviction'.split(
-    ' ',
-  );
 /** Read once: the folder may be deleted later. */
 const workingDirectory = process.cwd();
 const noPersistence = 'a cache keeps nothing on disk';
@@ -145,7 +141,6 @@ export const inertParameters: readonly Parameter[] = [
   rememberedInteger('stream-node-max-entries', 0, MAX_LENGTH, 100),
   rememberedMemory('hll-sparse-max-bytes', 3000),
   ...withFormerName(rememberedInteger('busy-reply-threshold', 0, MAX_LENGTH, 5000), 'lua-time-limit'),
-  rememberedInteger('acllog-max-len', 0, MAX_LENGTH, 128),
   rememberedWord('sanitize-dump-payload', ['no', 'yes', 'clients'], 'no'),
   rememberedInteger('active-defrag-cycle-min', 1, 99, 1),
   rememberedInteger('active-defrag-cycle-max', 1, 99, 25),
@@ -189,7 +184,6 @@ export const inertParameters: readonly Parameter[] = [
     'no',
     'a shard also serves its slots while others are down',
   ),
-  fixedWord('maxmemory-policy', evictionPolicies, 'allkeys-lru', 'the policy is always allkeys-lru'),
   fixed('save', '', noPersistence),
   fixedWord('appendonly', yesNo, 'no', noPersistence),
   fixedWord('protected-mode', yesNo, 'yes', 'other machines always need a password'),

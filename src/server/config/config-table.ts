@@ -1,7 +1,7 @@
 /** The parameters of CONFIG GET and CONFIG SET. Those without effect are in config-inert.ts. */
 
-import { DATABASE_COUNT, MAX_STORE_BYTES } from '../../store/index.js';
-import { isLoopback } from '../connection/addresses.js';
+import { DATABASE_COUNT, evictionPolicies, MAX_STORE_BYTES } from '../../store/index.js';
+import { utf8Bytes } from '../acl/password.js';
 import type { CommandNode } from '../dispatch/command-node.js';
 import { memoryLimit } from './available-memory.js';
 import { type Config, defaultClientsBytes, trackingBudget } from './config.js';
@@ -24,7 +24,7 @@ import {
   wordProblem,
 } from './config-parameter.js';
 import { type AckWrites, ackWrites, type Log } from './options.js';
-import { Password } from './password.js';
+import { redisPolicyNames } from './policy-names.js';
 
 const MAX_BULK_BYTES = 512 * MIB;
 const MIN_MEMORY_BYTES = 2 * MIB;
@@ -117,6 +117,25 @@ function budgetChange(node: CommandNode, text: string): Change {
   return ranged(bytes, MIN_MEMORY_BYTES, MAX_STORE_BYTES, () => node.setMaxMemory(bytes));
 }
 
+const TWO_POLICIES = 'the policy must be allkeys-lru, or allkeys-lfu for S3-FIFO';
+
+const maxMemoryPolicy: Parameter = {
+  name: 'maxmemory-policy',
+  sort: 'effective',
+  reason: TWO_POLICIES,
+  get: ({ store }) => redisPolicyNames[store.eviction],
+  set({ store }, text) {
+    const word = text.toLowerCase().replace('s3-fifo', 's3fifo');
+    const policy = evictionPolicies.find((own) => own === word || redisPolicyNames[own] === word);
+    if (policy === undefined) return { problem: TWO_POLICIES };
+    return {
+      apply: () => {
+        store.eviction = policy;
+      },
+    };
+  },
+};
+
 const maxClientsMemory: Parameter = {
   name: 'maxmemory-clients',
   sort: 'effective',
@@ -141,23 +160,14 @@ function clientsChange({ config, store }: CommandNode, text: string): Change {
 const requirePass: Parameter = {
   name: 'requirepass',
   sort: 'effective',
-  reason: 'cannot be cleared if other machines can reach the node',
-  get: (node) => node.config.password?.text ?? '',
-  set: passwordChange,
+  reason:
+    'cannot be cleared if other machines can reach the node, and cannot be set if the ACL file defines the user `default`',
+  get: ({ users }) => users.requirePass,
+  set({ users }, text) {
+    const problem = users.requirePassProblem(text);
+    return problem === undefined ? { apply: () => users.setRequirePass(text) } : { problem };
+  },
 };
-
-function passwordChange(node: CommandNode, text: string): Change {
-  const { config, options, sessions } = node;
-  if (text === '' && !isLoopback(options.host)) {
-    return { problem: `host ${options.host} can be reached from other machines, so a password is required` };
-  }
-  return {
-    apply: () => {
-      config.password = text === '' ? undefined : new Password(text);
-      sessions.passwordChanged();
-    },
-  };
-}
 
 function setTrackingBytes(node: CommandNode, bytes: number): void {
   node.tracking.table.setMaxBytes(trackingBudget(bytes, node.store.maxBytes));
@@ -191,6 +201,7 @@ const notifyKeyspaceEvents: Parameter = {
 
 export const parameters: readonly Parameter[] = [
   maxMemory,
+  maxMemoryPolicy,
   withWords(maxClientsMemory, { off: 0 }),
   integer('maxclients', 1, MAX_UINT32, setting('maxClients')),
   withWords(time('timeout', 's', 0, MAX_INT32, setting('idleTimeoutMs', 1000)), { off: 0 }),
@@ -238,6 +249,12 @@ export const parameters: readonly Parameter[] = [
     }),
     { off: 0 },
   ),
+  integer('acllog-max-len', 0, Number.MAX_SAFE_INTEGER, {
+    get: ({ aclLog }) => aclLog.maxEntries,
+    set(node, count) {
+      node.aclLog.maxEntries = count;
+    },
+  }),
   integer('hotkeys-top-k', 0, 1000, {
     get: ({ hotKeys }) => hotKeys.topK,
     set(node, count) {
@@ -287,6 +304,7 @@ export const parameters: readonly Parameter[] = [
   immutable('port', (node) => String(node.port)),
   immutable('tls-port', (node) => (node.options.tls === undefined ? '0' : String(node.port))),
   immutable('bind', (node) => node.options.host),
+  immutable('aclfile', ({ users }) => utf8Bytes(users.aclFile)),
   immutable('databases', () => String(DATABASE_COUNT)),
   immutable('tcp-backlog', (node) => String(node.options.backlog)),
   immutable('daemonize', () => 'no'),
@@ -303,6 +321,7 @@ export const parameters: readonly Parameter[] = [
 /** The options of `nuthatch start` that have another name in Redis. */
 const redisNames: Readonly<Record<string, string>> = {
   'max-memory': 'maxmemory',
+  eviction: 'maxmemory-policy',
   'max-clients-memory': 'maxmemory-clients',
   'max-clients': 'maxclients',
   'max-value': 'proto-max-bulk-len',
@@ -313,6 +332,7 @@ const redisNames: Readonly<Record<string, string>> = {
   'slowlog-max-entries': 'slowlog-max-len',
   'latency-threshold': 'latency-monitor-threshold',
   'log-level': 'loglevel',
+  'acl-file': 'aclfile',
   host: 'bind',
   backlog: 'tcp-backlog',
   cluster: 'cluster-enabled',

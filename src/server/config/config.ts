@@ -1,7 +1,6 @@
 /** The current settings. They start as the options, and CONFIG SET changes some (config-table.ts). */
 import { type ClientCapacity, clientCapacity } from './descriptor-limit.js';
 import type { AckWrites, Log, OutputLimits, ResolvedNodeOptions } from './options.js';
-import { Password } from './password.js';
 
 const MIB = 1024 * 1024;
 /** Enough for a few large values on the smallest node. */
@@ -10,8 +9,6 @@ const TRACKING_SHARE = 1 / 32;
 const MIN_TRACKING_BYTES = MIB;
 
 export class Config {
-  /** Undefined: none is required. */
-  password: Password | undefined;
   readonly capacity: ClientCapacity;
   idleTimeoutMs: number;
   tcpKeepAliveMs: number;
@@ -35,7 +32,6 @@ export class Config {
   #maxClients = 0;
 
   constructor(options: ResolvedNodeOptions, maxMemoryBytes: number) {
-    this.password = Password.ofPlainText(options.password);
     this.#log = options.log;
     this.capacity = clientCapacity(options.cluster !== undefined);
     this.maxClients = options.maxClients;

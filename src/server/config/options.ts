@@ -1,5 +1,5 @@
 /** The options of a node, their defaults, and `resolve`, which checks them and reports all problems together. */
-import { MAX_STORE_BYTES } from '../../store/index.js';
+import { evictionPolicies, MAX_STORE_BYTES } from '../../store/index.js';
 import {
   type ClusterOptions,
   type ResolvedClusterOptions,
@@ -64,10 +64,15 @@ export type AckWrites = (typeof ackWrites)[number];
 
 /** The options of `startNode`. Clients can change some of them at run time with CONFIG SET. */
 export interface NodeOptions {
-  /** The address to listen on. Any address other than loopback requires a `password`. Default: `'127.0.0.1'`. */
+  /** The address to listen on. Any address other than loopback requires a `password` or an `aclFile`. Default: `'127.0.0.1'`. */
   host?: string;
   /** The TCP port, from 0 to 65535. Pass 0 for any free port. Default: 6379. */
   port?: number;
+  /**
+   * The port on which the node serves `/metrics`, `/healthz` and `/readyz`. It uses plain HTTP without authentication,
+   * and listens on `host`. Pass 0 for any free port. Default: -1, which means that there is no HTTP port.
+   */
+  httpPort?: number;
   /** The length of the kernel's queue of connections that have not been accepted yet. Default: 511. */
   backlog?: number;
   /**
@@ -75,8 +80,23 @@ export interface NodeOptions {
    * memory that the machine or its cgroup allows.
    */
   maxMemoryBytes?: number;
+  /**
+   * Determines which keys are evicted when the memory is full. `'lru'` evicts the least recently used key. `'s3fifo'`
+   * prefers to keep keys that are read repeatedly, which usually causes fewer misses. Default: `'lru'`.
+   */
+  eviction?: 'lru' | 's3fifo';
   /** The password of the user `default`. Default: `''`, which means that no password is required. */
   password?: string;
+  /**
+   * A second valid password of the user `default`. Set it to the old password while you move your applications to a new
+   * one. Default: `''`, which means none.
+   */
+  secondaryPassword?: string;
+  /**
+   * The path of an ACL file in the format of Redis, which defines users and their permissions. The node reads it again
+   * on ACL LOAD and `updateSecurity`. Default: `''`, which means that there is only the user `default`.
+   */
+  aclFile?: string;
   /** The maximum number of connections. Further clients receive an error and are disconnected. Default: 10,000. */
   maxClients?: number;
   /**
@@ -180,9 +200,13 @@ export const systemClock: Clock = Object.freeze({
 export const defaults: ResolvedNodeOptions = Object.freeze({
   host: '127.0.0.1',
   port: 6379,
+  httpPort: -1,
   backlog: 511,
   maxMemoryBytes: 0,
+  eviction: 'lru',
   password: '',
+  secondaryPassword: '',
+  aclFile: '',
   maxClients: 10_000,
   idleTimeoutMs: 0,
   tcpKeepAliveMs: 300_000,
@@ -254,6 +278,7 @@ export type NumberOption = {
 /** Inclusive ranges; `also` is a valid value outside of the range. */
 export const optionRanges: Readonly<Record<NumberOption, { min: number; max: number; also?: number }>> = {
   port: { min: 0, max: 65_535 },
+  httpPort: { min: 0, max: 65_535, also: -1 },
   backlog: { min: 1, max: 65_535 },
   maxMemoryBytes: { min: MIN_MEMORY_BYTES, max: MAX_STORE_BYTES, also: 0 },
   maxClients: { min: 1, max: MAX_CLIENTS },
@@ -291,16 +316,26 @@ function otherProblems(options: ResolvedNodeOptions): string[] {
     problems.push(
       `host must be an address such as '127.0.0.1' or '::1', but is ${JSON.stringify(options.host)}.`,
     );
-  } else if (!isLoopback(options.host) && options.password === '') {
+  } else if (!isLoopback(options.host) && options.password === '' && options.aclFile === '') {
     problems.push(
       `host ${options.host} can be reached from other machines, so a password is required. Set password, or listen on 127.0.0.1.`,
     );
   }
-  if (!ackWrites.includes(options.ackWrites))
-    problems.push(
-      `ackWrites must be ${ackWrites.join(' or ')}, but is ${JSON.stringify(options.ackWrites)}.`,
-    );
+  for (const [name, choices] of [
+    ['ackWrites', ackWrites],
+    ['eviction', evictionPolicies],
+  ] as const)
+    if (!choices.some((choice) => choice === options[name]))
+      problems.push(`${name} must be ${choices.join(' or ')}, but is ${JSON.stringify(options[name])}.`);
   if (typeof options.password !== 'string') problems.push('password must be a string.');
+  if (typeof options.secondaryPassword !== 'string') problems.push('secondaryPassword must be a string.');
+  else if (options.secondaryPassword !== '' && options.password === '')
+    problems.push('secondaryPassword requires password.');
+  else if (options.secondaryPassword !== '' && options.secondaryPassword === options.password)
+    problems.push(
+      'The secondary password is the same as the password. Set it to the old password, or remove it.',
+    );
+  if (typeof options.aclFile !== 'string') problems.push('aclFile must be the path of a file.');
   if (options.tls !== undefined)
     problems.push(...tlsProblems(options.tls).map(({ field, problem }) => `tls.${field} ${problem}.`));
   for (const [name, limit] of Object.entries(options.outputLimits))

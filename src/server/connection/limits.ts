@@ -195,9 +195,9 @@ export class Limits implements OutputOwner {
   }
 
   closeIdle(): void {
-    const { idleTimeoutMs, password } = this.#node.config;
+    const { idleTimeoutMs } = this.#node.config;
     const { authTimeoutMs } = this.#node.options;
-    const guards = password !== undefined && authTimeoutMs > 0;
+    const guards = authTimeoutMs > 0;
     const now = this.#node.tickMs;
     for (const session of this.#node.sessions.all()) {
       const silence = now - session.lastActiveMs;

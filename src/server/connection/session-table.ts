@@ -4,6 +4,7 @@
  */
 import type { Socket } from 'node:net';
 import { type BlockPool, type ReaderLimits, RequestReader } from '../../resp/index.js';
+import type { User } from '../acl/user.js';
 import type { Config } from '../config/config.js';
 import type { Clock } from '../config/options.js';
 import { Lingering } from './lingering.js';
@@ -17,6 +18,7 @@ const MAX_INLINE_BYTES = 64 * 1024;
 
 export interface SessionsNode<S extends Session> {
   readonly config: Config;
+  readonly users: { readonly default: User };
   readonly clock: Clock;
   readonly blocks: BlockPool;
   createSession(id: number, socket: Socket, wire: Wire, reader: RequestReader): S;
@@ -53,30 +55,37 @@ export class SessionTable<S extends Session = Session> {
 
   open(socket: Socket, wire: Wire): S {
     const node = this.#node;
-    const isRestricted = node.config.password !== undefined;
-    const reader = new RequestReader(isRestricted ? this.#unauthenticatedLimits : this.#limits, node.blocks);
+    const reader = new RequestReader(this.#unauthenticatedLimits, node.blocks);
     const session = node.createSession(++this.#lastId, socket, wire, reader);
-    if (isRestricted) session.modes |= Mode.UNAUTHENTICATED;
-    session.needsPassword = isRestricted;
+    this.logOut(session);
     this.#byId.set(session.id, session);
     return session;
   }
 
-  authenticated(session: Session): void {
+  logIn(session: Session, user: User, passwordDigest: Buffer): void {
     session.needsPassword = false;
-    this.#restrict(session, false);
+    session.passwordDigest = passwordDigest;
+    this.changeUser(session, user);
   }
 
-  /** For RESET. */
-  unauthenticated(session: Session): void {
-    session.needsPassword = true;
-    this.#restrict(session, true);
+  /** Returns the session to the state of a new one. */
+  logOut(session: Session): void {
+    const user = this.#node.users.default;
+    session.needsPassword = !user.isOpen;
+    session.passwordDigest = undefined;
+    this.changeUser(session, user);
   }
 
-  /** Sessions that have authenticated stay so. */
-  passwordChanged(): void {
-    const isNeeded = this.#node.config.password !== undefined;
-    for (const session of this.all()) if (session.needsPassword) this.#restrict(session, isNeeded);
+  /** A session that has authenticated stays so, whatever the passwords of `user` are. */
+  changeUser(session: Session, user: User): void {
+    const mustLogIn = session.needsPassword && !user.isOpen;
+    const { passwordDigest } = session;
+    session.user = user;
+    session.usesSecondaryPassword =
+      passwordDigest !== undefined && user.rules.passwords?.[0]?.matches(passwordDigest) === false;
+    session.modes &= ~(Mode.UNAUTHENTICATED | Mode.RESTRICTED);
+    session.modes |= (mustLogIn ? Mode.UNAUTHENTICATED : 0) | (user.isRestricted ? Mode.RESTRICTED : 0);
+    session.reader.limits = mustLogIn ? this.#unauthenticatedLimits : this.#limits;
   }
 
   /** For a new `maxBulkBytes`. */
@@ -84,8 +93,8 @@ export class SessionTable<S extends Session = Session> {
     this.#limits = this.#readerLimits(false);
     this.#unauthenticatedLimits = this.#readerLimits(true);
     for (const session of this.all()) {
-      const isRestricted = (session.modes & Mode.UNAUTHENTICATED) !== 0;
-      session.reader.limits = isRestricted ? this.#unauthenticatedLimits : this.#limits;
+      const mustLogIn = (session.modes & Mode.UNAUTHENTICATED) !== 0;
+      session.reader.limits = mustLogIn ? this.#unauthenticatedLimits : this.#limits;
     }
   }
 
@@ -122,13 +131,6 @@ export class SessionTable<S extends Session = Session> {
     session.holds |= Hold.CLOSING;
     this.#byId.delete(session.id);
     this.#node.forgetSession(session);
-  }
-
-  #restrict(session: Session, isRestricted: boolean): void {
-    session.modes = isRestricted
-      ? session.modes | Mode.UNAUTHENTICATED
-      : session.modes & ~Mode.UNAUTHENTICATED;
-    session.reader.limits = isRestricted ? this.#unauthenticatedLimits : this.#limits;
   }
 
   #readerLimits(unauthenticated: boolean): ReaderLimits {

@@ -11,6 +11,7 @@ import type { Socket } from 'node:net';
 import { addressText, Block } from '../../base/index.js';
 import type { ReplyWriter, Request, RequestReader } from '../../resp/index.js';
 import { LeaseClient } from '../../store/index.js';
+import type { User } from '../acl/user.js';
 import type { CommandTraits } from '../dispatch/command-traits.js';
 import type { Transaction } from '../dispatch/transaction-queue.js';
 import type { Confirmations } from '../keyspace/confirmations.js';
@@ -33,6 +34,8 @@ export const Mode = {
   NO_TOUCH: 64,
   /** Receives invalidations of another client. */
   REDIRECTED_TO: 256,
+  /** Its user may not do everything, so each request is checked. */
+  RESTRICTED: 512,
 } as const;
 
 /** The same for all sessions: bits of the node's `modes`. Both can be tested as one number. */
@@ -154,6 +157,8 @@ export class Session<Node = unknown, Command = CommandTraits> {
   out: ReplyWriter;
   protocol: 2 | 3 = 2;
   db = 0;
+  /** The user `default` until the client logs in. */
+  user: User;
   /** Bits of `Mode`. */
   modes = 0;
   /** Bits of `Hold`. */
@@ -212,6 +217,10 @@ export class Session<Node = unknown, Command = CommandTraits> {
   closed = false;
   /** The client never authenticated. */
   needsPassword = false;
+  /** The hash of the password with which the client logged in. */
+  passwordDigest: Buffer | undefined = undefined;
+  /** That password is not the first one of its user, or not one of its passwords any more. */
+  usesSecondaryPassword = false;
 
   constructor(
     node: Node,
@@ -221,6 +230,7 @@ export class Session<Node = unknown, Command = CommandTraits> {
     wire: Wire,
     reader: RequestReader,
     idleWriter: ReplyWriter,
+    user: User,
   ) {
     this.node = node;
     this.id = id;
@@ -228,6 +238,7 @@ export class Session<Node = unknown, Command = CommandTraits> {
     this.wire = wire;
     this.reader = reader;
     this.out = idleWriter;
+    this.user = user;
     this.address = endpoint(socket.remoteAddress, socket.remotePort);
     this.localAddress = endpoint(socket.localAddress, socket.localPort);
     this.connectedAtMs = nowMs;

@@ -1,7 +1,7 @@
 /**
  * The TLS options of a node. They are PEM strings, not paths, since applications keep their keys in different places.
  */
-import { createPrivateKey, X509Certificate } from 'node:crypto';
+import { createHash, createPrivateKey, X509Certificate } from 'node:crypto';
 import { createSecureContext } from 'node:tls';
 
 export const clientCertificates = ['no', 'optional', 'required'] as const;
@@ -12,7 +12,7 @@ export const clientCertificates = ['no', 'optional', 'required'] as const;
 export type ClientCertificates = (typeof clientCertificates)[number];
 
 /**
- * The TLS options of a node's client port.
+ * The TLS options of a node. They apply to its client port, and to its bus if `cluster.busTls` is set.
  *
  * @example
  * const tls = { cert: await readFile('cert.pem', 'utf8'), key: await readFile('key.pem', 'utf8') };
@@ -23,7 +23,7 @@ export interface TlsOptions {
   readonly cert: string;
   /** The certificate's private key in PEM format, without a passphrase. */
   readonly key: string;
-  /** The certificate authorities that may sign client certificates, in PEM format. Default: none. */
+  /** The certificate authorities that may sign the certificates of clients and other nodes, in PEM format. Default: none. */
   readonly ca?: string;
   /** Whether clients must present a certificate. Any value but `'no'` requires `ca`. Default: `'no'`. */
   readonly clientCertificates?: ClientCertificates;
@@ -73,6 +73,44 @@ export function validityWarning({ cert }: TlsOptions, wallMs: number): string | 
   if (Date.parse(validFrom) > wallMs)
     return `The TLS certificate is not valid before ${validFrom}, so clients will reject it.`;
   return undefined;
+}
+
+/** What other nodes need to know about a certificate, to tell whether they would accept it. */
+export interface CertificateFacts {
+  /** The time at which the certificate expires, in milliseconds since 1970. */
+  readonly expiresAtMs: number;
+  /** The fingerprints of the keys of the root certificates in `tls.ca`. */
+  readonly trustedRoots: readonly string[];
+  /** The fingerprints of those roots from which a chain of signatures leads to the certificate. */
+  readonly ownRoots: readonly string[];
+}
+
+export function certificateFacts({ cert, ca }: Partial<TlsOptions>): CertificateFacts {
+  const [own, authorities] = [certificatesIn(cert), certificatesIn(ca)];
+  const reached = new Set(own.slice(0, 1));
+  for (const one of reached)
+    for (const issuer of [...own, ...authorities]) if (one.verify(issuer.publicKey)) reached.add(issuer);
+  const roots = authorities.filter(({ subject, issuer }) => subject === issuer);
+  const fingerprint = (root: X509Certificate): string =>
+    createHash('sha256')
+      .update(root.publicKey.export({ type: 'spki', format: 'der' }))
+      .digest('hex')
+      .slice(0, 16);
+  return {
+    expiresAtMs: Date.parse(own[0]?.validTo ?? ''),
+    trustedRoots: roots.map(fingerprint),
+    ownRoots: roots.filter((root) => reached.has(root)).map(fingerprint),
+  };
+}
+
+/** Returns true if a chain of signatures leads from the certificate to a root certificate in `ca`. */
+export function isIssuedByAuthority(tls: Partial<TlsOptions>): boolean {
+  return certificateFacts(tls).ownRoots.length > 0;
+}
+
+function certificatesIn(pem: string | undefined): X509Certificate[] {
+  const blocks = String(pem).split(/(?=-----BEGIN )/);
+  return blocks.flatMap((block) => attempt(() => new X509Certificate(block)) ?? []);
 }
 
 /** Finds the problems that only OpenSSL notices, such as a damaged chain or a weak key. */

@@ -1,6 +1,8 @@
 /** What commands can use: their session, and through it these parts of the node. */
 import type { Request } from '../../resp/index.js';
 import type { Store } from '../../store/index.js';
+import type { AclLog } from '../acl/acl-log.js';
+import type { UserTable } from '../acl/user-table.js';
 import type { ClusterAdmin } from '../cluster/cluster-admin.js';
 import type { ShardStore } from '../cluster/replication/shard-store.js';
 import type { Acknowledgements } from '../cluster/serving/acknowledgements.js';
@@ -45,6 +47,8 @@ export interface CommandNode {
   readonly commandCount: number;
   readonly keyCount: number;
   readonly config: Config;
+  readonly users: UserTable;
+  readonly aclLog: AclLog;
   readonly store: Store;
   readonly keyspace: Keyspace;
   readonly watches: Watches;

@@ -1,11 +1,13 @@
 /** A command with its handler and counters. */
 import {
+  allCommandSpecs,
   CommandIndex,
   type CommandSpec,
   type ContainerName,
   commandTable,
   type SubcommandName,
 } from '../../resp/index.js';
+import { onlyKeyAccess } from '../acl/permissions.js';
 import { CallTimes } from '../observe/call-times.js';
 import type { Handler } from './command-node.js';
 import { type CommandTraits, onlyKeyOf, traitsOf } from './command-traits.js';
@@ -18,11 +20,15 @@ const SAMPLED_ONE_OF = 256;
 export class Command implements CommandTraits {
   readonly name: string;
   readonly spec: CommandSpec;
+  /** The position in `allCommandSpecs`. */
+  readonly id: number;
   /** Number of words including the name; negative: the minimum. */
   readonly arity: number;
   readonly flags: number;
   readonly handler: Handler;
   readonly keyAt: number;
+  /** The most access to that key that a user can need. Undefined unless the command has exactly one key. */
+  readonly keyAccess: number | undefined;
   readonly subcommands: CommandIndex<Command> | undefined;
   readonly children: readonly Command[];
 
@@ -41,7 +47,9 @@ export class Command implements CommandTraits {
     this.name = spec.name;
     this.arity = spec.arity;
     this.flags = traitsOf(spec);
+    this.id = allCommandSpecs.indexOf(spec);
     this.keyAt = onlyKeyOf(spec);
+    this.keyAccess = onlyKeyAccess(spec);
     this.handler = handler;
     this.children = children;
     this.subcommands =

@@ -5,7 +5,7 @@
  *      |
  *      +--special mode of session or node--> (mute) --> resolve --> admit --> queue | execute
  *                                                                     |
- *                                       password, MULTI, subscriptions, MONITOR, CLIENT PAUSE
+ *                                  login, ACL, MULTI, subscriptions, MONITOR, CLIENT PAUSE
  *
  * In a cluster the gate (server/cluster/serving/gate.ts) is asked before. Replies to writes may have to wait:
  * server/cluster/serving/acknowledgements.ts.
@@ -19,6 +19,7 @@
  * The order of checks and all error texts are those of Redis 7.0, `processCommand`.
  */
 import type { Request } from '../../resp/index.js';
+import { denialOf } from '../acl/permissions.js';
 import { Mode, muteReplies, NodeMode, ReplyMode } from '../connection/session.js';
 import type { Command } from './command.js';
 import type { CommandSession } from './command-node.js';
@@ -49,11 +50,22 @@ export function dispatch(session: CommandSession, request: Request): void {
 export function dispatchKnown(session: CommandSession, command: Command, request: Request): void {
   if ((session.modes | session.node.modes) === 0) execute(session, command, request);
   else if (needsCare(session)) dispatchWithCare(session, request);
-  else if (passesGate(session, command, request)) executeHolding(session, command, request);
+  else if (isPermitted(session, command, request) && passesGate(session, command, request))
+    executeHolding(session, command, request);
 }
 
 function needsCare({ modes, node }: CommandSession): boolean {
-  return ((modes | node.modes) & ~NodeMode.HOLDS_REPLIES) !== 0;
+  return ((modes | node.modes) & ~(NodeMode.HOLDS_REPLIES | Mode.RESTRICTED)) !== 0;
+}
+
+/** Returns false if the request was refused, because the session's user may not send it. */
+function isPermitted(session: CommandSession, command: Command, request: Request): boolean {
+  if ((session.modes & Mode.RESTRICTED) === 0) return true;
+  const denial = denialOf(session.user, command, request);
+  if (denial === undefined) return true;
+  session.lastCommand = command;
+  reject(session, command, session.node.aclLog.denied(session, denial));
+  return false;
 }
 
 /** Returns false if the request was refused or postponed. */
@@ -211,7 +223,11 @@ function dispatchHeard(session: CommandSession, request: Request): void {
 function admit(session: CommandSession, command: Command, request: Request): void {
   const { node, transaction } = session;
   const refusal = refusalOf(session, command);
-  if (refusal === undefined && !passesGate(session, command, request)) return;
+  if (
+    refusal === undefined &&
+    !(isPermitted(session, command, request) && passesGate(session, command, request))
+  )
+    return;
   const error = refusal ?? refusalInMode(session, command);
   if (error !== undefined) {
     reject(session, command, error);

@@ -25,8 +25,7 @@ const absent: Readonly<Record<string, string>> = {
   'Nuthatch does not serialize values': 'dump restore restore-asking migrate',
   'Nuthatch copies data only between the nodes of its own cluster': 'psync sync replconf',
   'Nuthatch has no debugging commands': 'debug',
-  'Nuthatch has one user, default':
-    'acl|list acl|users acl|getuser acl|setuser acl|deluser acl|dryrun acl|log acl|load acl|save acl|genpass',
+  'Nuthatch users are managed in the ACL file': 'acl|setuser acl|deluser acl|dryrun acl|save acl|genpass',
   'Nuthatch nodes arrange their cluster by themselves':
     'cluster|meet cluster|forget cluster|replicate cluster|reset cluster|addslots cluster|addslotsrange cluster|delslots cluster|delslotsrange ' +
     'cluster|flushslots cluster|setslot cluster|bumpepoch cluster|set-config-epoch cluster|saveconfig cluster|count-failure-reports',

@@ -82,6 +82,7 @@ export function pushBusyKey(
 ): void {
   for (const session of sessions) {
     if (session.pushedAcks === undefined || session.protocol !== 3 || session.db !== db) continue;
+    if (!session.user.maySee(key)) continue;
     const out = outbox.tryPush(session, PUSH_BYTES + key.length);
     out?.push(3);
     for (const text of ['busy', by, key]) out?.bulkText(text);

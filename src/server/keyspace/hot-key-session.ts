@@ -109,12 +109,16 @@ export class HotKeySession {
   }
 
   /** Keys with their microseconds or bytes, the highest first. What was not recorded is estimated. */
-  top(by: 'time' | 'bytes'): (readonly [key: string, amount: number])[] {
+  top(
+    by: 'time' | 'bytes',
+    isShown: (key: string) => boolean = () => true,
+  ): (readonly [key: string, amount: number])[] {
     const table = by === 'time' ? this.#byTime : this.#byBytes;
     const { sums } = table;
     const entries = table.named().sort((a, b) => sums[b] - sums[a]);
     const { count, sampleRatio } = this.options;
     return entries
+      .filter((entry) => isShown(table.keyOf(entry).key))
       .slice(0, count)
       .map((entry) => [table.keyOf(entry).key, Math.max(1, Math.round(sums[entry] * sampleRatio))]);
   }

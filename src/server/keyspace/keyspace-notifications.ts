@@ -104,14 +104,14 @@ export class KeyEvents {
     if (this.#queue.length === 1) this.publisher?.publishSoon();
   }
 
-  publish(send: (channel: string, message: string) => void): void {
+  publish(send: (channel: string, message: string, key: string) => void): void {
     if (this.#queue.length === 0) return;
     const queue = this.#queue;
     this.#queue = [];
     this.#queuedBytes = 0;
     for (const { name, db, key } of queue) {
-      if (this.#classes.has('K')) send(`__keyspace@${db}__:${key}`, name);
-      if (this.#classes.has('E')) send(`__keyevent@${db}__:${name}`, key);
+      if (this.#classes.has('K')) send(`__keyspace@${db}__:${key}`, name, key);
+      if (this.#classes.has('E')) send(`__keyevent@${db}__:${name}`, key, key);
     }
   }
 }

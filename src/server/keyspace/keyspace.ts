@@ -4,7 +4,7 @@
  *   a command wrote or deleted a key     changed(), stored()     load leases, WATCH, tracking clients, replicas
  *   FLUSHDB, FLUSHALL, SWAPDB            flushing(), swapping()  the same
  *   the store expired or evicted a key   onRemove                the same, but load leases stay valid
- *   a command deleted a missing key      deletedMissing()        load leases only
+ *   a command deleted a missing key      deletedMissing()        load leases, the miss curve
  *
  * Costs one test while no part listens. `changed` is called after the change; `flushing` and `swapping` before it,
  * because WATCH needs to know which keys exist.
@@ -107,6 +107,7 @@ export class Keyspace {
 
   /** A value that is being loaded for the key must not be stored. */
   deletedMissing(db: number, block: Block, at: number, length: number): void {
+    this.#store.removeMissing(db, block, at, length);
     if (this.#listeners > 0) this.#leases.changed(db, block, at, length);
   }
 

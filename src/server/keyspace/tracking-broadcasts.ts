@@ -56,7 +56,8 @@ export class Broadcasts {
       const keys = [...prefix.keys.keys()].sort(compareBytes);
       for (const session of prefix.sessions) {
         const noLoop = session.tracking?.noLoop === true;
-        const wanted = noLoop ? keys.filter((key) => prefix.keys.get(key) !== session) : keys;
+        const others = noLoop ? keys.filter((key) => prefix.keys.get(key) !== session) : keys;
+        const wanted = session.user.isRestricted ? others.filter((key) => session.user.maySee(key)) : others;
         if (wanted.length > 0) tell(session, wanted);
       }
       prefix.keys.clear();

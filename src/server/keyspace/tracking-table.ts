@@ -65,7 +65,7 @@ export class TrackingTable {
 
   /** One key at a time. Returns whether more are left. */
   evictSurplus(): boolean {
-    if (this.keys > this.#maxKeys) this.#store.evictOldest();
+    if (this.keys > this.#maxKeys) this.#store.evictOne();
     return this.keys > this.#maxKeys;
   }
 

@@ -55,6 +55,19 @@ export class CallTimes {
     return steps;
   }
 
+  /** For each of the ascending bounds, returns the number of calls that took at most that long. */
+  callsUpTo(boundsUs: readonly number[]): number[] {
+    const buckets = this.#buckets ?? NONE;
+    let calls = 0;
+    let bucket = 0;
+    return boundsUs.map((us) => {
+      // Most commands are fast, so the buckets after the slowest call are usually the majority.
+      for (const last = bucketOf(us * 1000); bucket <= last && calls < this.calls; bucket++)
+        calls += buckets[bucket];
+      return calls;
+    });
+  }
+
   reset(): void {
     this.calls = 0;
     this.totalUs = 0;

@@ -53,7 +53,7 @@ export function clientLine(session: CommandSession): string {
     'tot-mem': totalClientBytes(session),
     events: `${session.socket.isPaused() ? '' : 'r'}${session.inFlightBytes > 0 ? 'w' : ''}`,
     cmd: session.lastCommand?.name ?? 'NULL',
-    user: 'default',
+    user: session.user.name,
     redir: redirectOf(session),
     resp: session.protocol,
     'lib-name': session.libName,

@@ -1,8 +1,10 @@
 /** The sections of INFO, with all fields that known tools read. */
 import { type as osType, release, totalmem } from 'node:os';
 import { getHeapStatistics } from 'node:v8';
-import { DATABASE_COUNT } from '../../store/index.js';
+import { DATABASE_COUNT, evictionPolicies, MEMORY_FACTORS } from '../../store/index.js';
+import type { User } from '../acl/user.js';
 import { replicationSection } from '../cluster/replication/replication-section.js';
+import { redisPolicyNames } from '../config/policy-names.js';
 import type { Command } from '../dispatch/command.js';
 import type { CommandNode } from '../dispatch/command-node.js';
 import { COMPATIBLE_VERSION, NUTHATCH_VERSION } from '../version.js';
@@ -26,6 +28,7 @@ export const infoSections = {
   errorstats: errorSection,
   latencystats: latencySection,
   hotkeys: hotKeysSection,
+  eviction: evictionSection,
   cluster: (node: CommandNode): Fields => ({ cluster_enabled: node.gate === undefined ? 0 : 1 }),
   keyspace: keyspaceSection,
 } as const;
@@ -68,6 +71,9 @@ function clientsSection(node: CommandNode): Fields {
     blocked_clients: node.waits.count + node.pauses.waitingCount,
     tracking_clients: node.tracking.clientCount,
     clients_in_timeout_table: node.waits.timedCount,
+    secondary_password: (node.users.default.rules.passwords?.length ?? 0) > 1 ? 1 : 0,
+    secondary_password_clients: node.users.secondaryPasswordSessions,
+    secondary_password_logins: node.stats.secondaryPasswordLogins,
   };
 }
 
@@ -102,7 +108,7 @@ function memorySection(node: CommandNode): Fields {
     total_system_memory_human: humanBytes(totalmem()),
     maxmemory: store.maxBytes,
     maxmemory_human: humanBytes(store.maxBytes),
-    maxmemory_policy: 'allkeys-lru',
+    maxmemory_policy: redisPolicyNames[store.eviction],
     allocator_frag_ratio: '1.00',
     allocator_frag_bytes: 0,
     allocator_rss_ratio: '1.00',
@@ -179,6 +185,10 @@ function statsSection(node: CommandNode): Fields {
     client_query_buffer_limit_disconnections: stats.queryLimitCloses,
     client_output_buffer_limit_disconnections: stats.outputLimitCloses,
     protocol_errors: stats.protocolErrors,
+    acl_access_denied_auth: stats.aclDenials.auth,
+    acl_access_denied_cmd: stats.aclDenials.command,
+    acl_access_denied_key: stats.aclDenials.key,
+    acl_access_denied_channel: stats.aclDenials.channel,
   };
 }
 
@@ -224,9 +234,10 @@ function latencySection(node: CommandNode): Fields {
 }
 
 /** The first two as in Valkey. */
-function hotKeysSection({ hotKeys }: CommandNode): Fields {
+function hotKeysSection({ hotKeys }: CommandNode, user: User): Fields {
   const { samples, seconds, operations } = hotKeys.basis;
-  const busy = hotKeys.busyKey.found;
+  const { found } = hotKeys.busyKey;
+  const busy = found !== undefined && user.maySee(found.key.key) ? found : undefined;
   return {
     hotkeys_last_window_samples: samples,
     hotkeys_last_window_duration_ms: Math.round(1000 * seconds),
@@ -235,6 +246,21 @@ function hotKeysSection({ hotKeys }: CommandNode): Fields {
     hotkeys_busy_key: busy === undefined ? '' : quotedKey(busy.key.key),
     hotkeys_busy_with: busy?.by ?? '',
   };
+}
+
+function evictionSection({ store }: CommandNode): Fields {
+  const estimate = store.estimateMisses();
+  const fields: Fields = {
+    eviction_policy: store.eviction,
+    miss_curve_status: estimate ? 'ok' : 'too_little_data',
+  };
+  if (estimate === undefined) return fields;
+  fields['miss_curve_reads'] = Math.round(estimate.reads);
+  for (const policy of evictionPolicies)
+    fields[`miss_curve_${policy}`] = MEMORY_FACTORS.map(
+      (factor, i) => `${factor}x=${estimate.ratios[policy][i].toFixed(6)}`,
+    ).join(',');
+  return fields;
 }
 
 function keyspaceSection(node: CommandNode): Fields {
@@ -248,7 +274,7 @@ function keyspaceSection(node: CommandNode): Fields {
   return fields;
 }
 
-function everyCommand(node: CommandNode): Command[] {
+export function everyCommand(node: CommandNode): Command[] {
   return node.commands.list.flatMap((command) => [command, ...command.children]);
 }
 

@@ -23,6 +23,10 @@ export class Stats {
   publicationsSent = 0;
   publicationsReceived = 0;
   publicationsDropped = 0;
+  /** The failed logins, and the requests that were denied because of their command, key or channel. */
+  readonly aclDenials = { auth: 0, command: 0, key: 0, channel: 0 };
+  /** The logins with a password that is not the first one of its user. */
+  secondaryPasswordLogins = 0;
   errorReplies = 0;
   readonly errorKinds = new Map<string, number>();
   peakMemoryBytes = 0;
@@ -34,6 +38,9 @@ export class Stats {
   readonly outputRate = new Rate();
   readonly evictionRate = new Rate();
   readonly expiryRate = new Rate();
+
+  /** Called before CONFIG RESETSTAT resets any counter of the node. */
+  beforeReset: (() => void) | undefined = undefined;
 
   /** Counts the error reply `-KIND ...` that begins at `at`. */
   countErrorReply(block: Block, at: number): void {
@@ -51,7 +58,9 @@ export class Stats {
   }
 
   reset(): void {
-    Object.assign(this, new Stats(), { peakMemoryBytes: this.peakMemoryBytes });
+    const { peakMemoryBytes, beforeReset } = this;
+    beforeReset?.();
+    Object.assign(this, new Stats(), { peakMemoryBytes, beforeReset });
   }
 }
 

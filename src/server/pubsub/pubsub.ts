@@ -119,8 +119,12 @@ export class PubSub implements KeyEventPublisher {
     else session.modes &= ~Mode.SUBSCRIBED;
   }
 
-  /** Returns the number of deliveries. */
-  publish(kind: 'channel' | 'shard', publication: Publication): number {
+  /**
+   * Returns the number of deliveries.
+   *
+   * @param key The key of a keyspace notification, which reaches only the users who may see that key.
+   */
+  publish(kind: 'channel' | 'shard', publication: Publication, key?: string): number {
     this.#publishKeyEvents();
     const { block, channelAt, channelLength, messageAt, messageLength } = publication;
     const channel = byteString(block, channelAt, channelLength);
@@ -130,6 +134,7 @@ export class PubSub implements KeyEventPublisher {
       this.#frames[3].truncate(0);
       let count = 0;
       for (const session of sessions) {
+        if (key !== undefined && !session.user.maySee(key)) continue;
         const frame = this.#frames[session.protocol];
         if (frame.length === 0) {
           frame.push(pattern === undefined ? 3 : 4);
@@ -179,11 +184,11 @@ export class PubSub implements KeyEventPublisher {
       stats.publicationsDropped += events.dropped;
       events.dropped = 0;
     }
-    events.publish((channel, message) => {
+    events.publish((channel, message, key) => {
       const [channelLength, messageLength] = [channel.length, message.length];
       const block = Block.of(channel + message);
       const parts = { channelAt: 0, channelLength, messageAt: channelLength, messageLength };
-      this.publish('channel', { block, ...parts });
+      this.publish('channel', { block, ...parts }, key);
     });
   }
 

@@ -124,7 +124,7 @@ export class ClusterRead<R> implements ReadHandler<R> {
       this.#context.onWriteLeaseHeld(this.#node);
       return this.#handler.onAnswer(withWrappedToken(answer, this.#node));
     }
-    const isListedAsPrimary = this.#node === this.#primary;
+    const isListedAsPrimary = this.#node === this.#primary();
     const isFromReplica = status === 'miss' || (status === 'stale' && leaseMs === 0);
     if (isListedAsPrimary)
       this.#context.onWriteLeaseMissing(this.#node, isFromReplica ? 'replica' : 'primary');
@@ -152,19 +152,19 @@ export class ClusterRead<R> implements ReadHandler<R> {
     // The slot is changing its owner. The replicas of the previous owner know even less about that.
     if (isMoved(error) || (this.#redirections > 0 && isClusterDown(error))) return this.#retryPrimary(error);
     // Fall back to the primary, because a replica that runs an older version refuses reads of hot keys.
-    const primary = this.#isHotKeyReplica ? this.#primary : undefined;
+    const primary = this.#isHotKeyReplica ? this.#primary() : undefined;
     const next = (mayTryNext ? this.#nextCopy() : undefined) ?? primary;
     if (next !== undefined && remainingMs > 0) return this.#ask(next, remainingMs);
     const mayRetry = this.#fallback === undefined && this.#context.shouldRetryPrimary(error);
     return mayRetry ? this.#retryPrimary(error) : this.#giveUp(error);
   }
 
-  get #primary(): number | undefined {
+  #primary(): number | undefined {
     return this.#context.routes.primaryOf(this.#slot);
   }
 
   #ask(node: number, remainingMs: number): Promise<R> {
-    const isPrimary = node === this.#primary;
+    const isPrimary = node === this.#primary();
     this.#node = node;
     this.#hasAskedPrimary ||= isPrimary;
     // A redirection always names a primary, even if the topology does not say so yet.
@@ -177,7 +177,7 @@ export class ClusterRead<R> implements ReadHandler<R> {
 
   #askPrimary(fallback: Answer): R | Promise<R> {
     this.#fallback = fallback;
-    const primary = this.#hasAskedPrimary ? undefined : this.#primary;
+    const primary = this.#hasAskedPrimary ? undefined : this.#primary();
     const remainingMs = this.#endMs - this.#context.time.now();
     if (primary === undefined || remainingMs <= 0)
       return this.#handler.onAnswer(this.#withoutPrimary(fallback));
@@ -200,7 +200,7 @@ export class ClusterRead<R> implements ReadHandler<R> {
   async #retryPrimary(error: unknown): Promise<R> {
     const { time } = this.#context;
     while (await pauseBeforeRetry(time, this.#endMs)) {
-      const primary = this.#primary;
+      const primary = this.#primary();
       if (primary === undefined || primary === this.#formerPrimary) continue;
       this.#index = this.#order.length;
       // The topology may still be out of date, so this attempt may follow one redirection.
@@ -218,7 +218,7 @@ export class ClusterRead<R> implements ReadHandler<R> {
   #nextCopy(): number | undefined {
     while (++this.#index < this.#order.length) {
       const node = this.#order[this.#index];
-      const wasAsked = this.#hasAskedPrimary && node === this.#primary;
+      const wasAsked = this.#hasAskedPrimary && node === this.#primary();
       if (!wasAsked && this.#context.routes.node(node) !== undefined) return node;
     }
     return undefined;

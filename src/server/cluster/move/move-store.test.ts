@@ -3,6 +3,7 @@ import { test } from 'node:test';
 import fc from 'fast-check';
 import { SLOT_COUNT, textSlot } from '../../../base/index.js';
 import type { SlotExport, SlotImport } from '../../../cluster/index.js';
+import { evictionPolicies } from '../../../store/index.js';
 import type { SlotSpan } from '../../../topology/index.js';
 import { anyCommand } from '../../commands/any-command.testkit.js';
 import { DirectClient, encodeAll } from '../../dispatch/direct-client.testkit.js';
@@ -135,21 +136,24 @@ test("the target's own tags survive whatever happens to the same names at the so
   assert.equal(target.run(['GET', 'own'], ['PTTL', 'name']), '$1\r\nv\r\n:-1\r\n');
 });
 
-test('copies keep their order of use, and are evicted before the keys of the target', () => {
-  const [source, target] = [new Shard(), new Shard()];
-  const keysOf = (prefix: string, count: number) => Array.from({ length: count }, (_, i) => `${prefix}${i}`);
-  const [own, copied] = [keysOf('own', 2_000), keysOf('copy', 2_000)];
-  target.run(...own.map((key) => ['SET', key, 'v'.repeat(1_000)]));
-  source.run(...copied.map((key) => ['SET', key, 'v'.repeat(1_000)]));
-  const copy = new Copy(source, target, ALL_SLOTS);
-  assert.equal(copy.progress, 0);
-  copy.walk();
-  assert.equal(copy.progress, 1);
-  const keys = target.keys();
-  const kept = keys.length - own.length;
-  assert.ok(kept > 0 && kept < copied.length, `${kept} copies were kept`);
-  assert.deepEqual(keys, [...copied.slice(-kept), ...own]);
-});
+for (const policy of evictionPolicies)
+  test(`copies keep their order, and are evicted before the keys of the target (${policy})`, () => {
+    const [source, target] = [new Shard(), new Shard()];
+    source.node.store.eviction = target.node.store.eviction = policy;
+    const keysOf = (prefix: string, count: number) =>
+      Array.from({ length: count }, (_, i) => `${prefix}${i}`);
+    const [own, copied] = [keysOf('own', 2_000), keysOf('copy', 2_000)];
+    target.run(...own.map((key) => ['SET', key, 'v'.repeat(1_000)]));
+    source.run(...copied.map((key) => ['SET', key, 'v'.repeat(1_000)]));
+    const copy = new Copy(source, target, ALL_SLOTS);
+    assert.equal(copy.progress, 0);
+    copy.walk();
+    assert.equal(copy.progress, 1);
+    const keys = target.keys();
+    const kept = keys.length - own.length;
+    assert.ok(kept > 0 && kept < copied.length, `${kept} copies were kept`);
+    assert.deepEqual(keys, [...copied.slice(-kept), ...own]);
+  });
 
 test('a sweep removes the keys of other slots from all copies of the shard, and keeps the tags', () => {
   const shard = new Shard();

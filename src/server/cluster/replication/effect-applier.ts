@@ -86,12 +86,13 @@ export class EffectApplier {
     // This shard's own tag of that name must stay, or all values with the tag would be gone.
     const existing = store.hasTags ? store.peek(0, block, keyAt, keyLength) : 0;
     if (existing !== 0 && store.type(existing) === TAG) return;
-    if (kind === EffectKind.REMOVED || !this.#write(kind, block, hash)) {
+    const stored = kind === EffectKind.ENTRY ? this.#set(block, hash) : 0;
+    if (stored !== 0) store.makeCold(stored);
+    else if (kind === EffectKind.ENTRY || kind === EffectKind.REMOVED || !this.#change(kind, block)) {
       this.#remove(block, keyAt, keyLength);
       this.#events.removed(block, keyAt, keyLength);
       return;
     }
-    if (kind === EffectKind.ENTRY) store.makeNewestCold();
     this.#events.imported(effect);
   }
 
@@ -110,7 +111,7 @@ export class EffectApplier {
     }
     if (kind === EffectKind.REMOVED) {
       this.#remove(block, keyAt, keyLength);
-    } else if (!this.#write(kind, block, hash)) {
+    } else if (kind === EffectKind.ENTRY ? this.#set(block, hash) === 0 : !this.#change(kind, block)) {
       // The entry is larger than the whole store.
       this.#remove(block, keyAt, keyLength);
       this.#events.dropped();
@@ -118,9 +119,8 @@ export class EffectApplier {
     keyspace.changed(undefined, 0, block, keyAt, keyLength);
   }
 
-  /** Returns false if there is no room. */
-  #write(kind: number, block: Block, hash: number): boolean {
-    if (kind === EffectKind.ENTRY) return this.#set(block, hash) !== 0;
+  /** Changes a part of a value, or its lifetimes. Returns false if there is no room. */
+  #change(kind: number, block: Block): boolean {
     const { store } = this.#node;
     const { keyAt, keyLength } = this.#reader;
     const ref = store.peek(0, block, keyAt, keyLength);

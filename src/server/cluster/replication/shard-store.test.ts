@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { mock, test } from 'node:test';
 import { Block, Random } from '../../../base/index.js';
+import { evictionPolicies } from '../../../store/index.js';
 import { ReplicatedPair } from '../replicated-pair.testkit.js';
 import { assertSame, keysByUse } from './stores.testkit.js';
 
@@ -12,61 +13,70 @@ function verify(pair: ReplicatedPair): void {
   for (const { store } of pair.members) store.verify();
 }
 
-test('a replica gets in sync while its primary writes, deletes, expires and evicts', () => {
-  const pair = new ReplicatedPair({ primaryBytes: 2 * MIB, replicaBytes: 4 * MIB });
-  const random = new Random(1);
-  const { primary, replica } = pair;
-  const write = (): void => {
-    const key = `k${random.below(3000)}`;
-    const now = primary.node.clock.wallMs();
-    if (random.below(5) === 0) primary.delete(key);
-    else
-      primary.set(key, 'v'.repeat(random.below(4000)), random.below(3) === 0 ? now + random.below(400) : 0);
-  };
-  pair.isConnected = false;
-  for (let i = 0; i < 3000; i++) write();
-  pair.isConnected = true;
-  pair.run(400, () => {
-    for (let i = 0; i < 10; i++) write();
+for (const policy of ['lru', 's3fifo', 'changing'] as const)
+  test(`a replica gets in sync while its primary reads, writes, deletes, expires and evicts (${policy})`, () => {
+    const pair = new ReplicatedPair({
+      primaryBytes: 2 * MIB,
+      replicaBytes: 4 * MIB,
+      eviction: policy === 'lru' ? policy : 's3fifo',
+    });
+    const random = new Random(1);
+    const { primary, replica } = pair;
+    const write = (): void => {
+      const key = `k${random.below(3000)}`;
+      const now = primary.node.clock.wallMs();
+      if (policy === 'changing' && random.below(20) === 0)
+        primary.store.eviction = evictionPolicies[random.below(2)];
+      primary.read(`k${random.below(600)}`);
+      if (random.below(5) === 0) primary.delete(key);
+      else
+        primary.set(key, 'v'.repeat(random.below(4000)), random.below(3) === 0 ? now + random.below(400) : 0);
+    };
+    pair.isConnected = false;
+    for (let i = 0; i < 3000; i++) write();
+    pair.isConnected = true;
+    pair.run(400, () => {
+      for (let i = 0; i < 10; i++) write();
+    });
+    assert.ok(pair.isInSync);
+    pair.run(20);
+    assert.ok(
+      primary.store.stats.evicted > 0 && primary.store.stats.expired > 0,
+      'the primary has evicted and expired entries',
+    );
+    assertSame(replica.store, primary.store, 'both have the same data');
+    assert.equal(replica.shardStore.dropped + replica.store.stats.evicted + replica.store.stats.expired, 0);
+    verify(pair);
   });
-  assert.ok(pair.isInSync);
-  pair.run(20);
-  assert.ok(
-    primary.store.stats.evicted > 0 && primary.store.stats.expired > 0,
-    'the primary has evicted and expired entries',
-  );
-  assertSame(replica.store, primary.store, 'both have the same data');
-  assert.equal(replica.shardStore.dropped + replica.store.stats.evicted + replica.store.stats.expired, 0);
-  verify(pair);
-});
 
-test('a replica with as much memory as its primary holds everything, whatever the sizes', () => {
-  const random = new Random(2);
-  const pair = new ReplicatedPair(EQUAL);
-  const { primary, replica } = pair;
-  // Waves of different sizes leave half-filled pages behind.
-  const wave = (): void => {
-    const most = [40, 120, 250, 700, 3000, 20_000][random.below(6)] as number;
-    for (let bytes = 0; bytes < MIB / 2; ) {
-      const length = random.below(most);
-      bytes += length + 60;
-      primary.set(`k${random.below(20_000)}`, 'v'.repeat(length));
-      if (bytes % 32 === 0) pair.run(1);
-    }
-  };
-  pair.isConnected = false;
-  for (let i = 0; i < 8; i++) wave();
-  pair.isConnected = true;
-  pair.run(200);
-  assertSame(replica.store, primary.store, 'after a full sync the replica has the same data');
-  for (let i = 0; i < 8; i++) wave();
-  pair.run(200);
-  assert.ok(primary.store.stats.evicted > 1000, 'the primary is full');
-  assertSame(replica.store, primary.store, 'the replica has the same data');
-  assert.equal(replica.shardStore.dropped, 0);
-  assert.ok(replica.store.usedBytes <= replica.store.maxBytes, 'the replica stays within its memory limit');
-  verify(pair);
-});
+for (const eviction of evictionPolicies)
+  test(`a replica with as much memory as its primary holds everything, whatever the sizes (${eviction})`, () => {
+    const random = new Random(2);
+    const pair = new ReplicatedPair({ ...EQUAL, eviction });
+    const { primary, replica } = pair;
+    // Waves of different sizes leave half-filled pages behind.
+    const wave = (): void => {
+      const most = [40, 120, 250, 700, 3000, 20_000][random.below(6)] as number;
+      for (let bytes = 0; bytes < MIB / 2; ) {
+        const length = random.below(most);
+        bytes += length + 60;
+        primary.set(`k${random.below(20_000)}`, 'v'.repeat(length));
+        if (bytes % 32 === 0) pair.run(1);
+      }
+    };
+    pair.isConnected = false;
+    for (let i = 0; i < 8; i++) wave();
+    pair.isConnected = true;
+    pair.run(200);
+    assertSame(replica.store, primary.store, 'after a full sync the replica has the same data');
+    for (let i = 0; i < 8; i++) wave();
+    pair.run(200);
+    assert.ok(primary.store.stats.evicted > 1000, 'the primary is full');
+    assertSame(replica.store, primary.store, 'the replica has the same data');
+    assert.equal(replica.shardStore.dropped, 0);
+    assert.ok(replica.store.usedBytes <= replica.store.maxBytes, 'the replica stays within its memory limit');
+    verify(pair);
+  });
 
 test('a value larger than the backlog does not disconnect replicas, nor make them evict other keys', () => {
   const pair = new ReplicatedPair({ primaryBytes: 8 * MIB, replicaBytes: 8 * MIB });
@@ -229,6 +239,25 @@ test('a promoted replica expires and evicts entries, and the old primary follows
     first.shardStore.accountedBytes < second.shardStore.accountedBytes,
     'a primary keeps some memory free',
   );
+  verify(pair);
+});
+
+test('after a handover under S3-FIFO, the old primary has room for all keys of the new one', () => {
+  const pair = new ReplicatedPair({ ...EQUAL, eviction: 's3fifo' });
+  const [first, second] = pair.members;
+  let written = 0;
+  const scan = (): void => {
+    for (let i = 0; i < 400; i++) pair.primary.set(`${written++}`, '');
+  };
+  pair.run(150, scan);
+  assert.ok(first.store.stats.evicted > 0);
+  pair.run(20);
+  pair.handOver();
+  second.store.eviction = 'lru';
+  pair.run(5, scan);
+  pair.run(20);
+  assertSame(first.store, second.store, 'both have the same data');
+  assert.equal(first.shardStore.dropped, 0);
   verify(pair);
 });
 

@@ -123,6 +123,7 @@ export class ShardStore implements ReplicatedStore<EffectGroup>, Capture {
     keyspace.capture = isPrimary ? this : undefined;
     keyspace.onEvicted = isPrimary ? undefined : () => this.#entryDropped();
     store.decidesExpiry = isPrimary;
+    if (!isPrimary) store.forgetEvictions();
     store.tellReads(isPrimary ? TOLD_READS : 0, this.#onRead);
     this.#node.accountExternalBytes();
   }

@@ -1,12 +1,13 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { Block } from '../../../base/index.js';
-import { type Ref, TAG, TAG_STATE_BYTES } from '../../../store/index.js';
+import { Block, KeyHash, Random } from '../../../base/index.js';
+import { type Ref, Store, TAG, TAG_STATE_BYTES } from '../../../store/index.js';
 import { type EffectGroup, EffectWriter } from './effects.js';
 import { encodeReplication, ReplicationDecoder } from './replication-codec.js';
-import { batchOf, nodeOf, put } from './stores.testkit.js';
+import { batchOf, put } from './stores.testkit.js';
 
-const { store } = nodeOf(2 * 2 ** 20);
+/** The tests put malformed entries into it. A node's store would try to read their tags for its miss curve. */
+const store = new Store({ maxBytes: 2 * 2 ** 20, hash: new KeyHash(1, 2), random: new Random(3) });
 const KEY = Block.of('k');
 const TAG_NAME = Block.of('tag');
 

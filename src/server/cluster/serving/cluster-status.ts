@@ -1,6 +1,7 @@
 /** The JSON reply to CLUSTER STATUS, which is one node's own view. CLUSTER TOPOLOGY returns what all nodes agree on. */
 import type { RegisterRole } from '../../../cluster/index.js';
 import type { Incarnation, NodeId } from '../../../topology/index.js';
+import type { BusStatus } from '../../bus/bus.js';
 import type { TimelineEntry } from '../timeline.js';
 
 /** The names of the consensus roles in the reply. Other versions of Nuthatch read them, so they must not change. */
@@ -63,6 +64,8 @@ export interface ClusterStatus {
   readonly copy?: CopyStatus;
   /** The step of a resize that is in progress. It is present only on the primary that gives slots away in that step. */
   readonly move?: MoveStatus;
+  /** How the node's connections with other nodes are protected. Nodes of older releases do not report it. */
+  readonly bus?: BusStatus;
   /** The most recent events as this node saw them, oldest first. At most 500 are kept. */
   readonly timeline: readonly TimelineEntry[];
 }

@@ -76,6 +76,8 @@ export class Gate implements MemberListener {
   view: TopologyView | undefined;
   /** Raised when shard, epoch or role change. */
   roleVersion = 0;
+  /** How often this node has changed from replica to primary. */
+  promotions = 0;
   readonly #node: GateNode;
   readonly #keys = new CommandKeys();
   readonly #moveGuard: MoveGuard;
@@ -350,6 +352,7 @@ export class Gate implements MemberListener {
     }
     const hasNewRole =
       role !== this.#role || shard?.id !== this.#shard?.id || shard?.epoch !== this.#shard?.epoch;
+    if (role === 'primary' && this.#role === 'replica') this.promotions++;
     this.#role = role;
     this.#servesAll = role === 'primary' && this.view?.own !== undefined && this.view.routes.length === 1;
     this.#shard = shard === undefined ? undefined : { id: shard.id, epoch: shard.epoch };

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { withAclFile } from '../../acl/acl.testkit.js';
 import { eventually, resp3, type TestClient } from '../../test-client.testkit.js';
 import {
   inSync,
@@ -138,4 +139,17 @@ test('without a replica in sync, and on a replica, no key is read from copies', 
     await client.expect(NONE);
     assert.equal(hotKeys.copies, 1);
   });
+});
+
+test('a client is notified only of the hot keys that its user may see', async () => {
+  await withAclFile('user default on nopass ~b* +@all', (aclFile) =>
+    withMember({ aclFile }, async (node) => {
+      const client = await subscribed(node);
+      const { hotKeys, update } = copyReadsOf(node);
+      hotKeys.keys = ['secret', 'bar'];
+      update();
+      update();
+      await client.expect(BAR);
+    }),
+  );
 });

@@ -48,6 +48,11 @@ export class CopyReads {
     this.#clients = clients;
   }
 
+  /** The number of keys that clients may read from replicas now. */
+  get keyCount(): number {
+    return this.#told.length;
+  }
+
   /** Must be called when this node has replaced another primary. */
   tookOver(): void {
     this.#shared.tookOver(this.#node.clock.monotonicMs());
@@ -104,8 +109,9 @@ export class CopyReads {
       const out = outbox.push(session);
       out.push(2);
       out.bulkText('copies');
-      out.array(keys.length);
-      for (const key of keys) out.bulkText(key);
+      const visible = keys.filter((key) => session.user.maySee(key));
+      out.array(visible.length);
+      for (const key of visible) out.bulkText(key);
     }
   }
 }

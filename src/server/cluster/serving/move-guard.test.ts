@@ -61,8 +61,8 @@ test('the eviction or expiry of a hidden key causes no keyspace notification', a
   assert.equal(client.send('CONFIG SET notify-keyspace-events Ee'), OK);
   client.send('SUBSCRIBE __keyevent@0__:evicted');
   node.beginEvent(undefined);
-  node.store.evictOldest();
-  node.store.evictOldest();
+  node.store.evictOne();
+  node.store.evictOne();
   node.endEvent();
   assert.deepEqual((await client.replies()).match(/foo|bar/g), ['bar']);
 });

@@ -142,11 +142,14 @@ test('a worker that cannot start reports why, and leaves no lock behind', async 
     message: `The bus cannot listen on port ${port} of 127.0.0.1 because another program or node is using it. Choose a different port or bus port.`,
   });
   await assert.rejects(
-    AgentClient.start({ ...place, secret: undefined, bus: { host: '0.0.0.0', port: 0 } }, recordingLog()),
+    AgentClient.start(
+      { ...place, security: { secret: '' }, bus: { host: '0.0.0.0', port: 0 } },
+      recordingLog(),
+    ),
     /cannot listen on 0\.0\.0\.0 without a cluster secret/,
   );
   await assert.rejects(
-    AgentClient.start({ ...place, secret: 'short' }, recordingLog()),
+    AgentClient.start({ ...place, security: { secret: 'short' } }, recordingLog()),
     /must have at least 16 characters, but has 5/,
   );
   // The folder was released each time.

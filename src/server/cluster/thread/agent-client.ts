@@ -15,6 +15,7 @@ import type {
   TopologyChange,
   TopologyNode,
 } from '../../../topology/index.js';
+import type { BusSettings } from '../../bus/bus-security.js';
 import { PUBLICATIONS, REPLICATION } from '../../bus/stream-kinds.js';
 import type { Log } from '../../config/options.js';
 import type { Delivery } from '../../pubsub/publications.js';
@@ -212,6 +213,10 @@ export class AgentClient {
     if (!this.#publicationWindow.trySend(batch.length)) return false;
     this.#post({ kind: 'publications', to, bytes: batch }, [buffer]);
     return true;
+  }
+
+  setSecurity(settings: BusSettings): void {
+    this.#post({ kind: 'security', settings });
   }
 
   /** Creates a cluster. Must run on a voter of its first topology. Resolves with the reason if it is refused. */

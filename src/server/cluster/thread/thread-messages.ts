@@ -5,6 +5,7 @@
  *     begin, propose, release, status ──>
  *     <───────────────────────── answer        to each question, by number
  *     replication, publications ────────>      bytes are transferred, not copied
+ *     security ─────────────────────────>      new secrets or TLS settings for the bus
  *     sharedReplication ────────────────>      bytes are in shared-messages.ts
  *     <──────────── started, or refused        once
  *     <─ topology, deadNodes, replication, replicationProgress, publications, publicationsDropped, log
@@ -19,6 +20,8 @@ import type {
   TopologyChange,
   TopologyNode,
 } from '../../../topology/index.js';
+import type { BusStatus } from '../../bus/bus.js';
+import type { BusSettings } from '../../bus/bus-security.js';
 import type { PreparedExitNotice } from '../send-exit-notice.js';
 import type { TimelineEntry } from '../timeline.js';
 
@@ -31,8 +34,7 @@ export interface AgentHostOptions {
   readonly port: number;
   /** Where the bus listens; port 0: any free one. */
   readonly bus: { readonly host: string; readonly port: number };
-  /** Undefined: none, which is allowed on loopback only. */
-  readonly secret: string | undefined;
+  readonly security: BusSettings;
   readonly zone: string;
   /** False for a witness, which only votes. */
   readonly holdsData: boolean;
@@ -64,6 +66,8 @@ export interface AgentStatus {
   readonly isMainHung: boolean;
   /** While the disk fails the agent grants nothing. */
   readonly diskProblem: string | undefined;
+  /** Added by the agent's host. */
+  readonly bus?: BusStatus;
   /** Oldest first. */
   readonly timeline: readonly TimelineEntry[];
 }
@@ -90,6 +94,7 @@ export type Question = {
 
 export type ToWorker =
   | Question
+  | { readonly kind: 'security'; readonly settings: BusSettings }
   | { readonly kind: 'replication'; readonly to: NodeId; readonly bytes: Uint8Array }
   | { readonly kind: 'sharedReplication'; readonly to: NodeId; readonly at: number; readonly length: number }
   | { readonly kind: 'publications'; readonly to: readonly NodeId[]; readonly bytes: Uint8Array };

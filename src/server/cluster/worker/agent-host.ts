@@ -6,7 +6,7 @@ import { randomInt } from 'node:crypto';
 import { Random } from '../../../base/index.js';
 import type { NodeId, NodeLife, TopologyNode } from '../../../topology/index.js';
 import { Bus } from '../../bus/bus.js';
-import { ClusterSecret } from '../../bus/cluster-secret.js';
+import { BusSecurity } from '../../bus/bus-security.js';
 import { MessageStreams } from '../../bus/message-streams.js';
 import { PUBLICATIONS, REPLICATION } from '../../bus/stream-kinds.js';
 import type { Log } from '../../config/options.js';
@@ -53,12 +53,12 @@ export class AgentHost {
     log: Log,
     events: AgentHostEvents,
   ): Promise<AgentHost> {
-    const secret = new ClusterSecret(options.secret);
+    const security = new BusSecurity(options.security);
     const folder = await DataDirectory.open(options.folder);
     let host: AgentHost | undefined;
     const bus = new Bus({
       node: folder.node,
-      secret,
+      security,
       random: new Random(randomInt(SEEDS)),
       log,
       cluster: () => host?.loop.clusterId,
@@ -163,7 +163,7 @@ export class AgentHost {
   }
 
   status(): AgentStatus {
-    return this.loop.status();
+    return { ...this.loop.status(), bus: this.bus.status };
   }
 
   /** With `leaves`, the other nodes are told; otherwise they notice as after a crash. */

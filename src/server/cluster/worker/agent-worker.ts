@@ -2,6 +2,7 @@
 import { parentPort, workerData } from 'node:worker_threads';
 import { assert } from '../../../base/index.js';
 import type { Outcome } from '../../../cluster/index.js';
+import { BusSecurity } from '../../bus/bus-security.js';
 import { PUBLICATIONS, REPLICATION } from '../../bus/stream-kinds.js';
 import type { Log } from '../../config/options.js';
 import { SendWindow } from '../thread/send-window.js';
@@ -71,6 +72,7 @@ function serve(host: AgentHost): void {
       answer(number, undefined);
     },
     status: ({ number }) => answer(number, host.status()),
+    security: ({ settings }) => host.bus.setSecurity(new BusSecurity(settings)),
     replication: ({ to, bytes }) => {
       shared.addReceived(Received.REPLICATION_BY_WORKER, bytes.byteLength);
       host.sendReplication(to, bytes);

@@ -7,6 +7,7 @@ import { ALL_DATABASES } from '../../keyspace/watches.js';
 import { databaseArgument, int32Argument, isDatabase } from '../arguments.js';
 import { errors } from '../errors.js';
 import { fail } from '../reply.js';
+import { TimeLimit } from '../time-limit.js';
 import {
   changed,
   deletedMissing,
@@ -50,8 +51,13 @@ export const keyHandlers = {
 
   randomkey(session) {
     const { out, node } = session;
-    const ref = node.store.random(session.db, (one) => isListed(node, one));
+    // The search can take long if the user may see only few of the keys.
+    const limit = new TimeLimit(node);
+    const ends = (one: Ref): boolean =>
+      isListed(session, one) || limit.isReachedAfter(node.store.keyLength(one));
+    const ref = node.store.random(session.db, ends);
     if (ref === 0) return out.nil();
+    if (!isListed(session, ref)) return out.error(limit.error('RANDOMKEY', 'Use SCAN instead.'));
     const length = node.store.keyLength(ref);
     node.store.copyKey(ref, scratch, 0);
     out.bulk(scratch, 0, length);

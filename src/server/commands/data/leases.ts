@@ -259,7 +259,8 @@ function beginWrite(session: CommandSession, request: Request): void {
   const { node } = session;
   const { block, starts, lengths } = request;
   const ref = locateKey(session, request, 1);
-  if (ref !== 0) node.store.remove(ref);
+  if (ref === 0) node.store.removeMissing(session.db, block, starts[1], lengths[1]);
+  else node.store.remove(ref);
   changed(session, request, 1);
   if (ref !== 0) notify(session, request, 1, 'del');
   const token = node.leases.table.askToWrite(

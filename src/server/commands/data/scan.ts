@@ -90,7 +90,7 @@ class KeyList {
       store.copyKey(ref, scratch, 0);
       if (!this.#pattern.matches(scratch, 0, length)) return;
     }
-    if (!isListed(this.#session.node, ref)) return;
+    if (!isListed(this.#session, ref)) return;
     this.#found.push(ref);
     this.#replyBytes += MIN_BULK_BYTES + length;
   };

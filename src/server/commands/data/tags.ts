@@ -1,29 +1,32 @@
 /** The commands of tags (docs/protocol.md). What a tag is: store/entry-tags.ts. */
 import { Block, copyBytes } from '../../../base/index.js';
 import type { CommandName, Request } from '../../../resp/index.js';
-import { MAX_TAG_BYTES, MAX_TAGS, type Ref, type Store, TAG } from '../../../store/index.js';
+import { MAX_TAG_BYTES, MAX_TAGS, type Ref, TAG } from '../../../store/index.js';
+import { keyDenial } from '../../acl/permissions.js';
+import { Access } from '../../acl/user.js';
 import type { CommandSession, Handler } from '../../dispatch/command-node.js';
 import { errors } from '../errors.js';
 import { fail } from '../reply.js';
 import { changed, locateKey } from './values.js';
 
 export const tagHandlers = {
-  'lease.deltag': (session, request) => changeTags(session, request, (store, ref) => store.remove(ref)),
-  'lease.expiretag': (session, request) => changeTags(session, request, (store, ref) => store.expireTag(ref)),
+  'lease.deltag': (session, request) => changeTags(session, request, true),
+  'lease.expiretag': (session, request) => changeTags(session, request, false),
 } satisfies Partial<Record<CommandName, Handler>>;
 
-function changeTags(
-  session: CommandSession,
-  request: Request,
-  change: (store: Store, ref: Ref) => void,
-): void {
+function changeTags(session: CommandSession, request: Request, deletes: boolean): void {
   const { store, leases } = session.node;
+  const { block, starts, lengths } = request;
   let count = 0;
   for (let i = 1; i < request.count; i++) {
     const ref = locateTag(session, request, i);
-    leases.table.tagChanged(session.db, request.block, request.starts[i], request.lengths[i]);
-    if (ref === 0) continue;
-    change(store, ref);
+    leases.table.tagChanged(session.db, block, starts[i], lengths[i]);
+    if (ref === 0) {
+      if (deletes) store.removeMissing(session.db, block, starts[i], lengths[i], TAG);
+      continue;
+    }
+    if (deletes) store.remove(ref);
+    else store.expireTag(ref);
     changed(session, request, i);
     count++;
   }
@@ -42,6 +45,8 @@ export function tagArguments(
   const tags: Block[] = [];
   for (let i = first; i < first + count; i++) {
     if (request.lengths[i] > MAX_TAG_BYTES) return fail(session, errors.tagTooLong);
+    const denial = keyDenial(session.user, request, i, Access.WRITE);
+    if (denial !== undefined) return fail(session, session.node.aclLog.denied(session, denial));
     const ref = locateKey(session, request, i);
     if (ref !== 0 && session.node.store.type(ref) !== TAG) return fail(session, errors.tagHasValue);
     const tag = Block.ofLength(request.lengths[i]);

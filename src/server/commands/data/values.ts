@@ -23,8 +23,9 @@ import {
   type Store,
   TAG,
 } from '../../../store/index.js';
+import { Access } from '../../acl/user.js';
 import { Mode } from '../../connection/session.js';
-import type { CommandNode, CommandSession } from '../../dispatch/command-node.js';
+import type { CommandSession } from '../../dispatch/command-node.js';
 import type { KeyEventName } from '../../keyspace/keyspace-notifications.js';
 import { errors, valueTooLong } from '../errors.js';
 import { fail } from '../reply.js';
@@ -54,11 +55,8 @@ export function inspectKey(session: CommandSession, request: Request, i: number)
 }
 
 export function peekKey(session: CommandSession, request: Request, i: number): Ref {
-  const store = session.node.store;
-  const ref = locateKey(session, request, i);
-  if (ref === 0) store.stats.misses++;
-  else store.stats.hits++;
-  return ref;
+  const { block, starts, lengths } = request;
+  return session.node.store.inspect(session.db, block, starts[i], lengths[i], hashOf(session, request, i));
 }
 
 export function findKey(session: CommandSession, request: Request, i: number): Ref {
@@ -244,8 +242,11 @@ export function replyPart(out: ReplyWriter, store: Store, ref: Ref, from: number
  * Whether commands that list keys show this entry. A client could not use the name of any other entry, because the node
  * would redirect it: each shard has its own entry for a tag, and keys of other slots are here only while they move.
  */
-export function isListed({ store, gate }: CommandNode, ref: Ref): boolean {
-  return store.type(ref) !== TAG && gate?.isForeign(ref) !== true;
+export function isListed({ node: { store, gate }, user }: CommandSession, ref: Ref): boolean {
+  if (store.type(ref) === TAG || gate?.isForeign(ref) === true) return false;
+  if (!user.isRestricted) return true;
+  store.copyKey(ref, scratch, 0);
+  return user.mayAccess(scratch, 0, store.keyLength(ref), Access.NAME);
 }
 
 /** Replies with an array of the keys of these entries. */

@@ -1,4 +1,5 @@
 import type { Request } from '../../../resp/index.js';
+import { disconnect } from '../../connection/disconnect.js';
 import type { CommandSession } from '../../dispatch/command-node.js';
 import { type ClientType, clientType, parseClientType } from '../../observe/client-line.js';
 import { fail } from '../reply.js';
@@ -10,6 +11,7 @@ interface Filter {
   address: string | undefined;
   localAddress: string | undefined;
   type: ClientType | undefined;
+  user: string | undefined;
   skipMe: boolean;
 }
 
@@ -18,6 +20,7 @@ const anybody: Filter = {
   address: undefined,
   localAddress: undefined,
   type: undefined,
+  user: undefined,
   skipMe: true,
 };
 
@@ -36,14 +39,19 @@ export function killClients(session: CommandSession, request: Request): void {
 function readFilter(session: CommandSession, request: Request): Filter | undefined {
   const filter: Filter = { ...anybody };
   for (let i = 2; i < request.count; i += 2) {
-    const problem = i + 1 < request.count ? readOption(filter, request, i) : SYNTAX;
+    const problem = i + 1 < request.count ? readOption(session, filter, request, i) : SYNTAX;
     if (problem !== undefined) return fail(session, problem);
   }
   return filter;
 }
 
 /** Adds one option to the filter. Returns the error reply if the option is invalid. */
-function readOption(filter: Filter, request: Request, i: number): string | undefined {
+function readOption(
+  { node }: CommandSession,
+  filter: Filter,
+  request: Request,
+  i: number,
+): string | undefined {
   const value = request.text(i + 1);
   if (request.is(i, 'ID')) {
     const id = request.bigInteger(i + 1);
@@ -57,7 +65,8 @@ function readOption(filter: Filter, request: Request, i: number): string | undef
   } else if (request.is(i, 'LADDR')) {
     filter.localAddress = value;
   } else if (request.is(i, 'USER')) {
-    if (value !== 'default') return `ERR No such user '${value}'`;
+    filter.user = value;
+    if (node.users.find(value) === undefined) return `ERR No such user '${value}'`;
   } else if (request.is(i, 'SKIPME') && (request.is(i + 1, 'YES') || request.is(i + 1, 'NO'))) {
     filter.skipMe = request.is(i + 1, 'YES');
   } else {
@@ -68,26 +77,21 @@ function readOption(filter: Filter, request: Request, i: number): string | undef
 
 /** Returns their number. */
 function kill(session: CommandSession, filter: Filter): number {
-  const { sessions, outbox } = session.node;
   let killed = 0;
-  for (const one of [...sessions.all()]) {
+  for (const one of [...session.node.sessions.all()]) {
     if (!passes(one, filter) || (one === session && filter.skipMe)) continue;
-    if (one === session) sessions.closeAfterReply(session);
-    else {
-      // Replies to its earlier commands may still wait for the end of the turn.
-      outbox.write(one);
-      sessions.close(one);
-    }
+    disconnect(session.node, one);
     killed++;
   }
   return killed;
 }
 
-function passes(session: CommandSession, { id, address, localAddress, type }: Filter): boolean {
+function passes(session: CommandSession, { id, address, localAddress, type, user }: Filter): boolean {
   return (
     (id === undefined || session.id === id) &&
     (address === undefined || session.address === address) &&
     (localAddress === undefined || session.localAddress === localAddress) &&
+    (user === undefined || session.user.name === user) &&
     (type === undefined || clientType(session) === type)
   );
 }

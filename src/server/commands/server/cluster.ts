@@ -114,12 +114,13 @@ function replicasOf({ out, node }: CommandSession, request: Request): void {
  * Visits the keys of a slot until `visit` returns false. Scans all keys, since there is no list per slot. Returns false
  * after an error reply.
  */
-function walkSlot({ node, out }: CommandSession, slot: number, visit: (ref: Ref) => boolean): boolean {
+function walkSlot(session: CommandSession, slot: number, visit: (ref: Ref) => boolean): boolean {
+  const { node, out } = session;
   const limit = new TimeLimit(node);
   let wantsMore = true;
   const isWanted = (one: number): boolean => one === slot;
   const visitWanted = (ref: Ref): void => {
-    if (isListed(node, ref)) wantsMore &&= visit(ref);
+    if (isListed(session, ref)) wantsMore &&= visit(ref);
   };
   let cursor = 0;
   do cursor = node.store.scanSlots(cursor, isWanted, visitWanted);

@@ -1,10 +1,12 @@
 import { Block } from '../../../base/index.js';
 import {
+  allCommandSpecs,
   CommandKeys,
   type CommandSpec,
   categoriesOf,
   commandTable,
   type KeyRange,
+  keyFlagsIn,
   type Request,
   Request as RequestValue,
   type SubcommandName,
@@ -59,8 +61,7 @@ export const commandHandlers = {
         accepts = () => false;
       } else return out.error('ERR syntax error');
     }
-    const specs: readonly CommandSpec[] = commandTable;
-    const found = specs.flatMap((spec) => [spec, ...(spec.subcommands ?? [])]).filter(accepts);
+    const found = allCommandSpecs.filter(accepts);
     reply(
       out,
       found.map((spec) => spec.name),
@@ -87,7 +88,7 @@ export const commandHandlers = {
     out.array(keys.count);
     for (let k = 0; k < keys.count; k++) {
       const i = keys.arguments[k];
-      const flags = flagsIn(inner, ranges[keys.ranges[k]].flags);
+      const flags = keyFlagsIn(inner, ranges[keys.ranges[k]].flags);
       out.array(2);
       out.bulk(inner.block, inner.starts[i], inner.lengths[i]);
       out.set(flags.length);
@@ -95,19 +96,6 @@ export const commandHandlers = {
     }
   },
 } satisfies Partial<Record<SubcommandName<'command'> | 'command', Handler>>;
-
-/** For commands that may read or write depending on their arguments. */
-function flagsIn(request: Request, flags: readonly string[]): readonly string[] {
-  if (!flags.includes('variable_flags')) return flags;
-  const reads = ['RW', 'access', 'update'];
-  if (request.is(0, 'SET')) return hasWord(request, 3, 'GET') ? reads : ['OW', 'update'];
-  return hasWord(request, 2, 'SET') || hasWord(request, 2, 'INCRBY') ? reads : ['RO', 'access'];
-}
-
-function hasWord(request: Request, from: number, word: string): boolean {
-  for (let i = from; i < request.count; i++) if (request.is(i, word)) return true;
-  return false;
-}
 
 function writeAll(session: CommandSession): void {
   session.out.array(commandTable.length);

@@ -3,6 +3,7 @@ import type { Request, SubcommandName } from '../../../resp/index.js';
 import type { Change, Parameter } from '../../config/config-parameter.js';
 import { parameters, parametersByName } from '../../config/config-table.js';
 import type { CommandSession, Handler } from '../../dispatch/command-node.js';
+import { REDACTED } from '../../observe/secrets.js';
 import { patternArgument } from '../arguments.js';
 import { fail } from '../reply.js';
 
@@ -14,7 +15,9 @@ export const configHandlers = {
     out.map(found.size);
     for (const [parameter, name] of found) {
       out.bulkText(name);
-      out.bulkText(parameter.get(node));
+      // The password would let a restricted user become the user `default`.
+      const isHidden = parameter.name === 'requirepass' && session.user.isRestricted;
+      out.bulkText(isHidden ? REDACTED : parameter.get(node));
     }
   },
 

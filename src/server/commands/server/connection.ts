@@ -1,4 +1,5 @@
 import type { CommandName, Request } from '../../../resp/index.js';
+import { DEFAULT_USER } from '../../acl/user.js';
 import { hasNoShard } from '../../cluster/replication/replication-section.js';
 import { Mode, ReplyMode } from '../../connection/session.js';
 import type { CommandSession, Handler } from '../../dispatch/command-node.js';
@@ -8,7 +9,6 @@ import { int32Argument, isDatabase } from '../arguments.js';
 import { errors } from '../errors.js';
 import { reply } from '../reply.js';
 
-const DEFAULT_USER = 'default';
 const WRONG_PASSWORD = 'WRONGPASS invalid username-password pair or user is disabled.';
 /** Redis has no such limit. */
 const MAX_NAME_BYTES = 1024;
@@ -48,13 +48,12 @@ export const connectionHandlers = {
   auth(session, request) {
     const { out, node } = session;
     if (request.count > 3) return out.error('ERR syntax error');
-    if (request.count === 2 && node.config.password === undefined)
+    if (request.count === 2 && node.users.default.rules.passwords === undefined)
       return out.error(
         'ERR AUTH <password> called without any password configured for the default user. Are you sure your configuration is correct?',
       );
     const user = request.count === 3 ? request.text(1) : DEFAULT_USER;
-    if (authenticate(session, user, request.text(request.count - 1))) out.ok();
-    else out.error(WRONG_PASSWORD);
+    if (logIn(session, request.text(0), user, request.text(request.count - 1))) out.ok();
   },
 
   /** HELLO [version [AUTH user password] [SETNAME name]]. As in Redis, options before a wrong one take effect. */
@@ -91,8 +90,7 @@ export const connectionHandlers = {
     session.modes &= ~Mode.NO_TOUCH;
     // As in Redis, RESET after CLIENT REPLY SKIP has no reply.
     if (session.replyMode === ReplyMode.OFF) unmuteReplies(session);
-    if (node.config.password === undefined) node.sessions.authenticated(session);
-    else node.sessions.unauthenticated(session);
+    node.sessions.logOut(session);
     session.out.simple('RESET');
   },
 
@@ -138,10 +136,7 @@ function applyHelloOptions(session: CommandSession, request: Request): boolean {
   for (let i = 2; i < request.count; i++) {
     const left = request.count - 1 - i;
     if (request.is(i, 'AUTH') && left >= 2) {
-      if (!authenticate(session, request.text(i + 1), request.text(i + 2))) {
-        session.out.error(WRONG_PASSWORD);
-        return false;
-      }
+      if (!logIn(session, request.text(0), request.text(i + 1), request.text(i + 2))) return false;
       i += 2;
     } else if (request.is(i, 'SETNAME') && left >= 1) {
       if (!setName(session, request.text(i + 1))) return false;
@@ -154,13 +149,13 @@ function applyHelloOptions(session: CommandSession, request: Request): boolean {
   return true;
 }
 
-/** As in Redis any password is accepted if none is set. */
-function authenticate(session: CommandSession, user: string, password: string): boolean {
-  const { node } = session;
-  if (user !== DEFAULT_USER) return false;
-  if (node.config.password !== undefined && !node.config.password.matches(password)) return false;
-  node.sessions.authenticated(session);
-  return true;
+/** Returns false after an error reply. */
+function logIn(session: CommandSession, command: string, user: string, password: string): boolean {
+  const { users, aclLog } = session.node;
+  if (users.logIn(session, user, password)) return true;
+  aclLog.failedLogin(session, command, user);
+  session.out.error(WRONG_PASSWORD);
+  return false;
 }
 
 function setProtocol(session: CommandSession, protocol: 2 | 3): void {

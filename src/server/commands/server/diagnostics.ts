@@ -1,7 +1,9 @@
 import type { SubcommandName } from '../../../resp/index.js';
 import { DATABASE_COUNT } from '../../../store/index.js';
+import { Access } from '../../acl/user.js';
 import type { CommandNode, CommandSession, Handler } from '../../dispatch/command-node.js';
 import { residentBytes } from '../../observe/process-facts.js';
+import { REDACTED } from '../../observe/secrets.js';
 import { textsFrom } from '../arguments.js';
 import { subcommandSyntax } from '../errors.js';
 import { reply } from '../reply.js';
@@ -16,11 +18,13 @@ export const slowlogHandlers = {
     if (count === undefined || count < -1)
       return out.error('ERR count should be greater than or equal to -1');
     const entries = node.slowlog.latest(count === -1 ? node.slowlog.length : count);
+    // The arguments contain the keys and values of all users.
+    const showsArguments = session.user.mayAccessAll(Access.READ);
     const fields = entries.map((one) => [
       one.id,
       one.atSeconds,
       one.elapsedUs,
-      one.args,
+      showsArguments ? one.args : [one.args[0], REDACTED],
       one.address,
       one.clientName,
     ]);

@@ -6,22 +6,25 @@
  */
 import { SLOT_COUNT } from '../../../base/index.js';
 import type { Request, SubcommandName } from '../../../resp/index.js';
+import type { User } from '../../acl/user.js';
 import type { CommandNode, CommandSession, Handler } from '../../dispatch/command-node.js';
 import type { KeyDemand } from '../../keyspace/hot-key-sampler.js';
 import type { HotKeySession, HotKeySessionOptions } from '../../keyspace/hot-key-session.js';
 import { errors } from '../errors.js';
 import { fail, type ReplyValue, reply } from '../reply.js';
 
+/** A list is shortened only after the keys that the user may not see have been removed. */
+const ALL = Number.POSITIVE_INFINITY;
 const MAX_TOP = 1000;
 const MAX_COUNT = 64;
 const MAX_DURATION_SECONDS = 1_000_000;
 const MAX_INT32 = 2 ** 31 - 1;
 
 export const hotKeyHandlers = {
-  'hotkeys|get'({ out, node }) {
+  'hotkeys|get'({ out, node, user }) {
     const { session, topK } = node.hotKeys;
-    if (session !== undefined) return reply(out, [sessionFields(node, session)]);
-    const rates = node.hotKeys.top(topK, 'operations');
+    if (session !== undefined) return reply(out, [sessionFields(node, session, user)]);
+    const rates = visible(user, node.hotKeys.top(ALL, 'operations')).slice(0, topK);
     reply(
       out,
       rates.map(({ key, db, reads, writes }) => ({ key, db, qps: Math.round(reads + writes) })),
@@ -66,9 +69,16 @@ export const hotKeyHandlers = {
       else return out.error(errors.syntax);
       if (count === undefined) return;
     }
-    reply(out, node.hotKeys.topWithNearHits(count, by).map(demandFields));
+    reply(
+      out,
+      visible(session.user, node.hotKeys.topWithNearHits(ALL, by)).slice(0, count).map(demandFields),
+    );
   },
 } satisfies Partial<Record<SubcommandName<'hotkeys'>, Handler>>;
+
+function visible<T extends { readonly key: string }>(user: User, keys: readonly T[]): T[] {
+  return keys.filter(({ key }) => user.maySee(key));
+}
 
 function demandFields({ key, db, reads, writes, bytes, nearHits, isHot }: KeyDemand): ReplyValue {
   return {
@@ -82,10 +92,11 @@ function demandFields({ key, db, reads, writes, bytes, nearHits, isHot }: KeyDem
   };
 }
 
-function sessionFields(node: CommandNode, session: HotKeySession): ReplyValue {
+function sessionFields(node: CommandNode, session: HotKeySession, user: User): ReplyValue {
   const { options, all, selected, sampled } = session;
   const { slots, sampleRatio, measuresCpu, measuresNet } = options;
   const isSampled = slots !== undefined && sampleRatio > 1;
+  const top = (by: 'time' | 'bytes'): ReplyValue => session.top(by, (key) => user.maySee(key)).flat();
   const us = ({ us }: typeof all): number => Math.round(us);
   return {
     'tracking-active': session.isActive ? 1 : 0,
@@ -104,8 +115,8 @@ function sessionFields(node: CommandNode, session: HotKeySession): ReplyValue {
       'total-cpu-time-sys-ms': Math.floor(session.cpu.system / 1000),
     }),
     ...(measuresNet && { 'total-net-bytes': sampled.bytes * sampleRatio }),
-    ...(measuresCpu && { 'by-cpu-time-us': session.top('time').flat() }),
-    ...(measuresNet && { 'by-net-bytes': session.top('bytes').flat() }),
+    ...(measuresCpu && { 'by-cpu-time-us': top('time') }),
+    ...(measuresNet && { 'by-net-bytes': top('bytes') }),
   };
 }
 

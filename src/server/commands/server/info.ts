@@ -6,7 +6,7 @@ import { textsFrom } from '../arguments.js';
 
 const sections = Object.keys(infoSections) as SectionName[];
 /** Not included in INFO DEFAULT. */
-const onDemand: readonly string[] = ['commandstats', 'latencystats', 'hotkeys'];
+const onDemand: readonly string[] = ['commandstats', 'latencystats', 'hotkeys', 'eviction'];
 
 export function writeInfo(session: CommandSession, request: Request): void {
   const wanted = new Set(textsFrom(request, 1).map((name) => name.toLowerCase()));
@@ -16,7 +16,7 @@ export function writeInfo(session: CommandSession, request: Request): void {
     (name) => isAll || wanted.has(name) || (isDefault && !onDemand.includes(name)),
   );
   const texts = chosen.map((name) => {
-    const fields = Object.entries(infoSections[name](session.node));
+    const fields = Object.entries(infoSections[name](session.node, session.user));
     const title = name === 'cpu' ? 'CPU' : name[0].toUpperCase() + name.slice(1);
     return `# ${title}\r\n${fields.map(([field, value]) => `${field}:${value}\r\n`).join('')}`;
   });

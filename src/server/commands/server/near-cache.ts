@@ -51,7 +51,9 @@ function addNearHits(session: CommandSession, request: Request): boolean {
   for (let i = 2; i < request.count; i += 2) {
     const hits = integerArgument(session, request, i + 1);
     if (hits === undefined) return false;
-    session.node.hotKeys.addNearHits(session.db, request.text(i), Math.max(0, hits));
+    const key = request.text(i);
+    // An error would cost the client its read lease, so a key that its user has just lost is skipped instead.
+    if (session.user.maySee(key)) session.node.hotKeys.addNearHits(session.db, key, Math.max(0, hits));
   }
   return true;
 }

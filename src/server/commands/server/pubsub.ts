@@ -61,7 +61,12 @@ function listChannels(session: CommandSession, request: Request, kind: 'channel'
   const limit = new TimeLimit(session.node);
   const found: string[] = [];
   for (const channel of session.node.pubsub.channels(kind)) {
-    if (pattern === undefined || pattern.matches(Block.of(channel), 0, channel.length)) found.push(channel);
+    const name = Block.of(channel);
+    if (
+      pattern?.matches(name, 0, channel.length) !== false &&
+      session.user.mayUseChannel(name, 0, channel.length)
+    )
+      found.push(channel);
     if (limit.isReachedAfter(channel.length))
       return fail(session, limit.error('PUBSUB', 'Use a simpler pattern.'));
   }

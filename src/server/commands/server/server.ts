@@ -1,11 +1,4 @@
-import {
-  type CommandName,
-  type CommandSpec,
-  categoriesOf,
-  categoryNames,
-  commandTable,
-  type SubcommandName,
-} from '../../../resp/index.js';
+import type { CommandName, SubcommandName } from '../../../resp/index.js';
 import { Mode } from '../../connection/session.js';
 import type { Handler } from '../../dispatch/command-node.js';
 import { textsFrom } from '../arguments.js';
@@ -50,18 +43,6 @@ export const serverHandlers = {
   },
 } satisfies Partial<Record<CommandName, Handler>>;
 
-export const aclHandlers = {
-  'acl|whoami': (session) => session.out.bulkText('default'),
-
-  'acl|cat'(session, request) {
-    const { out } = session;
-    if (request.count > 3) return out.error(subcommandSyntax(request));
-    const names = request.count === 2 ? categoryNames : commandsOf(request.text(2).toLowerCase());
-    if (names === undefined) out.error(`ERR Unknown category '${request.text(2)}'`);
-    else reply(out, names);
-  },
-} satisfies Partial<Record<SubcommandName<'acl'>, Handler>>;
-
 /** Frameworks flush functions when they reset a server. */
 export const functionHandlers = {
   'function|flush'(session, request) {
@@ -75,12 +56,3 @@ export const functionHandlers = {
 
   'function|stats': ({ out }) => reply(out, { running_script: null, engines: {} }),
 } satisfies Partial<Record<SubcommandName<'function'>, Handler>>;
-
-function commandsOf(category: string): string[] | undefined {
-  if (!(categoryNames as readonly string[]).includes(category)) return undefined;
-  const specs: readonly CommandSpec[] = commandTable;
-  return specs
-    .flatMap((spec) => [spec, ...(spec.subcommands ?? [])])
-    .filter((spec) => (categoriesOf(spec) as readonly string[]).includes(category))
-    .map((spec) => spec.name);
-}

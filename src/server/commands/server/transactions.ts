@@ -1,4 +1,5 @@
-import type { CommandName } from '../../../resp/index.js';
+import type { CommandName, Request } from '../../../resp/index.js';
+import { denialOf } from '../../acl/permissions.js';
 import { OutputOverflow } from '../../connection/outbox.js';
 import { Mode } from '../../connection/session.js';
 import type { Command } from '../../dispatch/command.js';
@@ -68,7 +69,7 @@ function executeAll(session: CommandSession, transaction: Transaction<Command>):
     // Nobody would receive the reply, which is all that such a command produces.
     if (session.closed && (commands[i].flags & Trait.READONLY) !== 0) continue;
     try {
-      executeWithCare(session, commands[i], transaction.request(i));
+      executeQueued(session, commands[i], transaction.request(i));
     } catch (error) {
       // Only replies of many values can overflow, and their commands change nothing.
       if (!(error instanceof OutputOverflow)) throw error;
@@ -79,4 +80,11 @@ function executeAll(session: CommandSession, transaction: Transaction<Command>):
   session.inExec = false;
   if (session.closeAfterReply) outbox.unmute(session);
   if (defers) outbox.undefer(session);
+}
+
+/** The user's permissions may have changed since the command was queued. */
+function executeQueued(session: CommandSession, command: Command, request: Request): void {
+  const denial = session.user.isRestricted ? denialOf(session.user, command, request) : undefined;
+  if (denial === undefined) executeWithCare(session, command, request);
+  else session.out.error(session.node.aclLog.denied(session, denial));
 }

@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { Password } from './password.js';
+import { digestOf, Password, utf8Bytes } from './password.js';
 
 function accepts(configured: string, sent: string): boolean {
-  return Password.ofPlainText(configured)?.matches(Buffer.from(sent).toString('latin1')) === true;
+  return Password.ofPlainText(configured).matches(digestOf(utf8Bytes(sent)));
 }
 
 test('a password is accepted with and without the white space at its end', () => {
@@ -32,6 +32,6 @@ test('any other difference is a wrong password, and an empty one is never accept
 });
 
 test('a password from CONFIG SET must match exactly, as in Redis', () => {
-  assert.ok(new Password('horse ').matches('horse '));
-  assert.ok(!new Password('horse ').matches('horse'));
+  assert.ok(Password.ofBytes('horse ').matches(digestOf('horse ')));
+  assert.ok(!Password.ofBytes('horse ').matches(digestOf('horse')));
 });

@@ -1,0 +1,56 @@
+/**
+ * The reply to `/metrics`. It is computed from counters that the node keeps anyway, so commands pay nothing for it. Its
+ * cost does not depend on the number of keys, and its number of series does not depend on the size of the cluster.
+ */
+import type { CommandNode } from '../dispatch/command-node.js';
+import { clusterMetrics } from './cluster-metrics.js';
+import { type Metric, metricText, samplesOf } from './exposition.js';
+import { type NodeState, nodeMetrics, statisticsMetrics } from './node-metrics.js';
+
+/** A page is reused for this long, which limits the time that a flood of requests takes from clients. */
+export const REUSE_MS = 100;
+
+export class MetricsPage {
+  readonly #node: CommandNode;
+  readonly #state: () => Omit<NodeState, 'node'>;
+  /** What each series had counted up to the last CONFIG RESETSTAT, so that no counter ever decreases. */
+  readonly #carried = new Map<Metric<CommandNode>, ReadonlyMap<string, number>>();
+  #text = '';
+  #createdMs = Number.NEGATIVE_INFINITY;
+
+  constructor(node: CommandNode, state: () => Omit<NodeState, 'node'>) {
+    this.#node = node;
+    this.#state = state;
+    node.stats.beforeReset = () => {
+      for (const metric of statisticsMetrics) this.#carried.set(metric, this.#totals(metric));
+    };
+  }
+
+  text(): string {
+    const nowMs = this.#node.clock.monotonicMs();
+    if (nowMs - this.#createdMs >= REUSE_MS) {
+      this.#text = this.#create();
+      this.#createdMs = nowMs;
+    }
+    return this.#text;
+  }
+
+  #create(): string {
+    const node = this.#node;
+    const { gate } = node;
+    let text = textOf(nodeMetrics, { node, ...this.#state() });
+    for (const metric of statisticsMetrics) text += metricText(metric, this.#totals(metric));
+    return gate === undefined ? text : text + textOf(clusterMetrics, gate);
+  }
+
+  #totals(metric: Metric<CommandNode>): Map<string, number> {
+    const totals = new Map(this.#carried.get(metric));
+    for (const [suffix, value] of samplesOf(metric, this.#node))
+      totals.set(suffix, (totals.get(suffix) ?? 0) + value);
+    return totals;
+  }
+}
+
+function textOf<Source>(metrics: readonly Metric<Source>[], source: Source): string {
+  return metrics.map((metric) => metricText(metric, samplesOf(metric, source))).join('');
+}

@@ -1,0 +1,258 @@
+/** The metrics that every node has. A test compares them with the tables of docs/monitoring.md. */
+import { X509Certificate } from 'node:crypto';
+import { getHeapStatistics } from 'node:v8';
+import { evictionPolicies, MEMORY_FACTORS } from '../../store/index.js';
+import type { TlsOptions } from '../connection/tls-options.js';
+import type { Command } from '../dispatch/command.js';
+import type { CommandNode } from '../dispatch/command-node.js';
+import { everyCommand } from '../observe/info-sections.js';
+import { residentBytes } from '../observe/process-facts.js';
+import { NUTHATCH_VERSION } from '../version.js';
+import { counter, gauge, labelled, type Metric, type Sample } from './exposition.js';
+
+/** The upper bounds of the buckets for the durations of commands, in microseconds. */
+const DURATION_BOUNDS_US = [1, 2.5, 5, 10, 25, 100, 250, 1_000, 2_500, 10_000, 25_000, 100_000, 250_000];
+
+export interface NodeState {
+  readonly node: CommandNode;
+  readonly isReady: boolean;
+  readonly tls: TlsOptions | undefined;
+}
+
+export const nodeMetrics: readonly Metric<NodeState>[] = [
+  gauge('nuthatch_node_info', 'Always 1, with the version of Nuthatch as a label', () =>
+    labelled('version', [[NUTHATCH_VERSION, 1]]),
+  ),
+  gauge('nuthatch_node_ready', '1 if this node is ready, otherwise 0', ({ isReady }) => isReady),
+  gauge(
+    'nuthatch_node_role',
+    'Always 1, with the role as a label: standalone, primary, replica, spare or witness',
+    ({ node }) => labelled('role', [[roleOf(node), 1]]),
+  ),
+  gauge('nuthatch_node_keys', 'Keys that the node holds', ({ node }) => node.keyCount),
+  gauge(
+    'nuthatch_node_memory_usage_bytes',
+    'Memory that counts toward the memory limit',
+    ({ node }) => node.store.usedBytes,
+  ),
+  gauge(
+    'nuthatch_node_memory_limit_bytes',
+    'The memory limit, at which the node evicts keys',
+    ({ node }) => node.store.maxBytes,
+  ),
+  gauge('nuthatch_node_eviction_policy', 'Always 1, with the policy as a label: lru or s3fifo', ({ node }) =>
+    labelled('policy', [[node.store.eviction, 1]]),
+  ),
+  gauge(
+    'nuthatch_node_estimated_miss_ratio',
+    'The recent miss ratio that the node would have had, by policy and by memory, which is a multiple of its limit',
+    ({ node }) => missCurve(node),
+  ),
+  gauge('nuthatch_node_clients', 'Open client connections', ({ node }) => node.sessions.size),
+  gauge(
+    'nuthatch_node_client_limit',
+    'How many client connections the node accepts',
+    ({ node }) => node.config.maxClients,
+  ),
+  gauge(
+    'nuthatch_node_blocked_clients',
+    'Clients that wait in a blocking command or a pause',
+    ({ node }) => node.waits.count + node.pauses.waitingCount,
+  ),
+  gauge(
+    'nuthatch_node_client_memory_bytes',
+    'Memory for the buffers of all clients',
+    ({ node }) => node.limits.clientsBytes,
+  ),
+  gauge(
+    'nuthatch_node_tracked_keys',
+    'Keys that clients hold in near caches, according to the tracking table',
+    ({ node }) => node.tracking.table.keys,
+  ),
+  gauge(
+    'nuthatch_node_load_leases',
+    'Load leases that the node has on record',
+    ({ node }) => node.leases.table.records.count,
+  ),
+  gauge('nuthatch_node_hot_keys', 'Keys that are hot now', ({ node }) => node.hotKeys.list().length),
+  gauge(
+    'nuthatch_node_busy_keys',
+    '1 if a single key keeps the node busy, otherwise 0',
+    ({ node }) => node.hotKeys.busyKey.found !== undefined,
+  ),
+  gauge(
+    'nuthatch_node_certificate_expiry_timestamp_seconds',
+    'When the TLS certificate of the node expires, in Unix time',
+    ({ tls }) => tls && expirySeconds(tls),
+  ),
+  counter(
+    'nuthatch_node_busy_seconds_total',
+    'Time during which the thread that executes commands was not idle',
+    () => performance.eventLoopUtilization().active / 1000,
+  ),
+  counter('process_cpu_seconds_total', 'CPU time of the process, in user and system mode', () => {
+    const { user, system } = process.cpuUsage();
+    return (user + system) / 1e6;
+  }),
+  gauge('process_resident_memory_bytes', 'Resident memory of the process', residentBytes),
+  gauge(
+    'process_start_time_seconds',
+    'When the process started, in Unix time',
+    () => Math.round(performance.timeOrigin) / 1000,
+  ),
+  gauge(
+    'nodejs_heap_size_used_bytes',
+    'Memory that is in use on the JavaScript heap, which holds no keys or values',
+    () => getHeapStatistics().used_heap_size,
+  ),
+];
+
+/** The counters that CONFIG RESETSTAT resets in the node. */
+export const statisticsMetrics: readonly Metric<CommandNode>[] = [
+  counter('nuthatch_node_hits_total', 'Key lookups that found a value', ({ store }) => store.stats.hits),
+  counter('nuthatch_node_misses_total', 'Key lookups that found no value', ({ store }) => store.stats.misses),
+  counter(
+    'nuthatch_node_evicted_keys_total',
+    'Keys that were evicted to make room',
+    ({ store }) => store.stats.evicted,
+  ),
+  counter(
+    'nuthatch_node_expired_keys_total',
+    'Keys that were removed because they had expired',
+    ({ store }) => store.stats.expired,
+  ),
+  counter('nuthatch_node_commands_total', 'Commands that were executed, by command', (node) =>
+    byCommand(node, ({ calls }) => calls),
+  ),
+  counter(
+    'nuthatch_node_command_time_seconds_total',
+    'Time that was spent on executing commands, by command',
+    (node) => byCommand(node, ({ times }) => times.totalUs / 1e6),
+  ),
+  {
+    name: 'nuthatch_node_command_duration_seconds',
+    type: 'histogram',
+    help: 'Execution time of all commands, as a histogram',
+    read: durationHistogram,
+  },
+  counter(
+    'nuthatch_node_error_replies_total',
+    'Error replies, by code, such as ERR, MOVED or CLUSTERDOWN',
+    // With one series from the start, a graph shows 0 instead of no data.
+    ({ stats }) => labelled('code', new Map([['ERR', 0], ...stats.errorKinds])),
+  ),
+  counter(
+    'nuthatch_node_access_denials_total',
+    'Failed logins and denied requests, by reason: auth, command, key or channel',
+    ({ stats }) => labelled('reason', Object.entries(stats.aclDenials)),
+  ),
+  counter(
+    'nuthatch_node_secondary_password_logins_total',
+    'Logins with a password other than the first one of a user',
+    ({ stats }) => stats.secondaryPasswordLogins,
+  ),
+  counter(
+    'nuthatch_node_connections_total',
+    'Client connections that were accepted',
+    ({ stats }) => stats.connections,
+  ),
+  counter(
+    'nuthatch_node_rejected_connections_total',
+    'Client connections that were rejected because there were too many',
+    ({ stats }) => stats.rejectedConnections,
+  ),
+  counter(
+    'nuthatch_node_disconnected_clients_total',
+    'Clients that the node disconnected, by reason: output_limit, query_limit, memory_limit or protocol_error',
+    ({ stats }) =>
+      labelled('reason', [
+        ['output_limit', stats.outputLimitCloses],
+        ['query_limit', stats.queryLimitCloses],
+        ['memory_limit', stats.evictedClients],
+        ['protocol_error', stats.protocolErrors],
+      ]),
+  ),
+  counter(
+    'nuthatch_node_received_bytes_total',
+    'Bytes that were received from clients',
+    ({ stats }) => stats.bytesIn,
+  ),
+  counter(
+    'nuthatch_node_sent_bytes_total',
+    'Bytes that were sent to clients',
+    ({ outbox }) => outbox.bytesOut,
+  ),
+  counter(
+    'nuthatch_node_load_lease_events_total',
+    'Uses of load leases, by event: grant, wait, fill or refusal',
+    ({ stats }) =>
+      labelled('event', [
+        ['grant', stats.leaseGrants],
+        ['wait', stats.leaseWaits],
+        ['fill', stats.leaseFills],
+        ['refusal', stats.leaseRefusals],
+      ]),
+  ),
+  counter(
+    'nuthatch_node_dropped_publications_total',
+    'Published messages that were not forwarded to another node',
+    ({ stats }) => stats.publicationsDropped,
+  ),
+];
+
+function roleOf({ gate }: CommandNode): string {
+  if (gate === undefined) return 'standalone';
+  const { role, self } = gate.member;
+  if (role !== 'none') return role;
+  return self.holdsData ? 'spare' : 'witness';
+}
+
+/** Returns undefined while there is too little data. */
+function missCurve({ store }: CommandNode): Sample[] | undefined {
+  const ratios = store.estimateMisses()?.ratios;
+  return (
+    ratios &&
+    evictionPolicies.flatMap((policy) =>
+      MEMORY_FACTORS.map(
+        (factor, i): Sample => [`{policy="${policy}",memory="${factor}"}`, ratios[policy][i]],
+      ),
+    )
+  );
+}
+
+const expiries = new WeakMap<TlsOptions, number>();
+
+/** Parsing a certificate would take as long as all the rest of a scrape, so it is done once. */
+function expirySeconds(tls: TlsOptions): number {
+  const seconds = expiries.get(tls) ?? Date.parse(new X509Certificate(tls.cert).validTo) / 1000;
+  expiries.set(tls, seconds);
+  return seconds;
+}
+
+function usedCommands(node: CommandNode): Command[] {
+  return everyCommand(node).filter(({ calls }) => calls > 0);
+}
+
+function byCommand(node: CommandNode, read: (command: Command) => number): Sample[] {
+  return labelled(
+    'command',
+    usedCommands(node).map((command) => [command.name, read(command)]),
+  );
+}
+
+function durationHistogram(node: CommandNode): Sample[] {
+  const counts = DURATION_BOUNDS_US.map(() => 0);
+  let calls = 0;
+  let totalUs = 0;
+  for (const { times } of usedCommands(node)) {
+    for (const [i, count] of times.callsUpTo(DURATION_BOUNDS_US).entries()) counts[i] += count;
+    calls += times.calls;
+    totalUs += times.totalUs;
+  }
+  return [
+    ...DURATION_BOUNDS_US.map((us, i): Sample => [`_bucket{le="${us / 1e6}"}`, counts[i]]),
+    ['_bucket{le="+Inf"}', calls],
+    ['_sum', totalUs / 1e6],
+    ['_count', calls],
+  ];
+}
