@@ -15,6 +15,7 @@ export const root = dirname(dirname(fileURLToPath(import.meta.url)));
 const buildInfo = join(root, 'dist', '.build');
 const compiler = join(root, 'node_modules', 'typescript', 'bin', 'tsc');
 const commonjs = join(root, 'dist', 'commonjs', 'package.json');
+const page = join(root, 'dist', 'dashboard-page', 'licenses.txt');
 const oldestNode = 20;
 /** With these retry settings, an install without a network fails within seconds. By default, npm retries for minutes. */
 const installArguments = [
@@ -57,16 +58,22 @@ export function installStamp(folder) {
   return { file: join(folder, 'node_modules', '.nuthatch-install'), text };
 }
 
-/** Compiles the files that have changed. If there were any, it also rebuilds the CommonJS bundles. */
+/** Compiles the files that have changed. If there were any, it also rebuilds the bundles. */
 export function build() {
   const before = newestBuild();
   const start = performance.now();
   if (before === 0) process.stderr.write('Building Nuthatch. This takes a few seconds.\n');
   run(process.execPath, [compiler, '-b', root], 'The build (tsc -b)');
-  if (!existsSync(commonjs) || statSync(commonjs).mtimeMs < newestBuild()) {
-    run(process.execPath, [join(root, 'scripts', 'commonjs.mjs')], 'The build (esbuild)');
-  }
+  bundle('commonjs.mjs', commonjs, newestBuild());
+  // The compiler does not notice changes of the page's styles.
+  bundle('dashboard-page.mjs', page, Math.max(newestBuild(), newestFile(join(root, 'src', 'dashboard'))));
   if (newestBuild() !== before) say('Built Nuthatch', start);
+}
+
+/** Runs a script, unless its `output` was written after `changedMs`. */
+function bundle(script, output, changedMs) {
+  if (existsSync(output) && statSync(output).mtimeMs >= changedMs) return;
+  run(process.execPath, [join(root, 'scripts', script)], 'The build (esbuild)');
 }
 
 function run(command, args, what, { cwd = root, timeout } = {}) {
@@ -92,8 +99,13 @@ function npmCommand() {
 }
 
 function newestBuild() {
-  if (!existsSync(buildInfo)) return 0;
-  return Math.max(0, ...readdirSync(buildInfo).map((name) => statSync(join(buildInfo, name)).mtimeMs));
+  return newestFile(buildInfo);
+}
+
+function newestFile(directory) {
+  if (!existsSync(directory)) return 0;
+  const names = readdirSync(directory, { recursive: true });
+  return Math.max(0, ...names.map((name) => statSync(join(directory, name)).mtimeMs));
 }
 
 function say(what, start) {

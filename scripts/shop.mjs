@@ -6,6 +6,7 @@
 import { spawn } from 'node:child_process';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { wrapped } from '#src/cli/terminal/text-style.js';
 import { Display } from '../demo/shop/display.mjs';
 import { install, root } from './setup.mjs';
 
@@ -26,14 +27,19 @@ export function installShop() {
 }
 
 /**
- * Runs the shop on the cache at `cacheUrl` and displays its statistics. Returns two functions: `stop` stops the shop,
- * and `showBelow` displays more text below the statistics. `showBelow` takes a function `(columns, rows) => text`,
- * which receives the space that is left in the terminal.
+ * Runs the shop on the cache at `cacheUrl` and displays its statistics. If there is a `dashboard`, the two link to each
+ * other. Returns these functions:
+ *
+ * - `stop` stops the shop.
+ * - `measure` takes an event of the channel nuthatch:failover. When the failover is over, the shop's report is printed,
+ *   and shown in the dashboard.
+ * - `showBelow` displays more text below the statistics. It takes a function `(columns, rows) => text`, which receives
+ *   the space that is left in the terminal.
  */
-export function startShop(cacheUrl, { isBlock }) {
+export function startShop(cacheUrl, { isBlock, dashboard }) {
   const shop = spawn(process.execPath, [join(folder, 'main.mjs')], {
     cwd: folder,
-    env: { ...process.env, CACHE_URL: cacheUrl },
+    env: { ...process.env, CACHE_URL: cacheUrl, ...(dashboard && { DASHBOARD_URL: dashboard.url }) },
     stdio: ['ignore', 'pipe', 'pipe', 'ipc'],
   });
   const display = new Display({ isBlock });
@@ -44,7 +50,15 @@ export function startShop(cacheUrl, { isBlock }) {
   ]) {
     from.setEncoding('utf8').on('data', (text) => isStopping || to.write(text));
   }
-  shop.on('message', ({ figures }) => isStopping || display.show(figures));
+  shop.on('message', ({ url, figures, report }) => {
+    if (isStopping) return;
+    if (url !== undefined) dashboard?.linkToShop(url);
+    if (figures !== undefined) display.show(figures);
+    if (report !== undefined) {
+      process.stdout.write(`${wrapped(report.text, process.stdout.columns || Infinity, '')}\n`);
+      dashboard?.notify(report.text, report.tone);
+    }
+  });
   shop.on('error', (error) => ended(error.message));
   shop.on('exit', (code, signal) => ended(signal ?? `code ${code}`));
   // The shop must not keep this process alive.
@@ -62,7 +76,9 @@ export function startShop(cacheUrl, { isBlock }) {
     isStopping = true;
     if (shop.connected) shop.disconnect();
   };
-  return { stop, showBelow: (block) => display.showBelow(block) };
+  // The callback keeps a shop that has just exited from causing an error event.
+  const measure = (event) => shop.send(event, () => {});
+  return { stop, measure, showBelow: (block) => display.showBelow(block) };
 }
 
 if (process.argv[1] === fileURLToPath(import.meta.url)) {

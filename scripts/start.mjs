@@ -1,7 +1,8 @@
-// `npm start` prepares the checkout, runs `nuthatch up` on free ports, and starts the demo shop on that cluster.
+// `npm start` prepares the checkout, runs `nuthatch up` with its dashboard on free ports, and starts the demo shop on
+// that cluster.
 //
 //   npm start -- --shards 2     passes more arguments to `nuthatch up`
-//   npm start -- --no-shop      starts only the cluster
+//   npm start -- --no-shop      starts only the cluster and the dashboard
 //   npm start -- --lone         starts a standalone node, and accepts the options of `nuthatch start`
 //   LOAD=500 npm start          changes a setting of the shop
 //
@@ -12,6 +13,7 @@
 import { subscribe } from 'node:diagnostics_channel';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
+import { parseArgs } from 'node:util';
 import { root, setup } from './setup.mjs';
 
 /** How often the script checks that npm's shell is still running. */
@@ -28,11 +30,14 @@ const cluster = ['--shards', '3', '--replicas', '1', ...memory];
 
 const help = `Usage: npm start [-- options]
 
-Starts a cluster on free ports, and the demo shop on that cluster. While it is
+Starts a cluster on free ports, its dashboard, and the demo shop. While they are
 running, press k to kill a primary, a to add a shard, or r to remove one.
 
-  --no-shop     Start only the cluster.
-  --lone        Start a standalone node instead, with the options of nuthatch start.
+  --no-shop                Do not start the shop.
+  --no-dashboard           Do not serve the dashboard.
+  --dashboard-port <port>  Serve the dashboard on this port, if it is free.
+  --lone                   Start a standalone node instead of a cluster, with
+                           the options of nuthatch start.
 
 These environment variables configure the shop:
 
@@ -48,9 +53,14 @@ All other options are passed to the following command.
 try {
   setup();
   if (asksHelp) process.stdout.write(help);
-  const hasShop = !asksHelp && !process.argv.includes(noShop) && (await addShop());
+  const dashboardOf = isLone ? await loneDashboard() : (cache) => cache.dashboard;
+  const openShop = asksHelp || process.argv.includes(noShop) ? undefined : await installedShop();
+  subscribe('nuthatch:listening', async (cache) => {
+    const dashboard = await dashboardOf(cache);
+    openShop?.(cache, dashboard);
+  });
   // The shop displays its statistics where the node would otherwise display its status line.
-  const status = hasShop ? [] : ['--status'];
+  const status = openShop ? [] : ['--status'];
   const command = isLone
     ? ['start', '--free-port', ...memory, ...status]
     : ['up', '--free-ports', ...cluster];
@@ -62,26 +72,62 @@ try {
   process.exitCode = 1;
 }
 
-/** Arranges for the shop to start as soon as the cache is listening. Returns false if the shop cannot be installed. */
-async function addShop() {
+/**
+ * Removes the dashboard's flags from `args`, because `nuthatch start` has no dashboard. Returns a function that starts
+ * the dashboard of a node that is listening.
+ */
+async function loneDashboard() {
+  const { FlagReader } = await import('#src/cli/connection/flag-reader.js');
+  const { reachableHost } = await import('#src/cli/connection/node-address.js');
+  const { startOwnDashboard } = await import('#src/cli/up/up-dashboard.js');
+  const { dashboardPortOf } = await import('#src/cli/up/up-options.js');
+  const options = {
+    dashboard: { type: 'boolean' },
+    'dashboard-port': { type: 'string' },
+    'no-dashboard': { type: 'boolean' },
+  };
+  const { values, tokens } = parseArgs({ args, options, strict: false, tokens: true });
+  for (const { name, index, inlineValue } of tokens.toReversed())
+    if (Object.hasOwn(options, name)) args.splice(index, inlineValue === false ? 2 : 1);
+  if (values['dashboard-port'] === true)
+    throw new Error('--dashboard-port needs a port, or 0 for any free port.');
+  const flags = { dashboard: !values['no-dashboard'], dashboardPort: values['dashboard-port'] };
+  const reader = new FlagReader(flags, process.env);
+  const dashboardPort = dashboardPortOf(flags, reader);
+  if (reader.problems.length > 0) throw new Error(reader.problems.join('\n'));
+
+  return async ({ host, port, password, tls, prefaces }) => {
+    if (dashboardPort === undefined) return undefined;
+    const started = startOwnDashboard({
+      nodes: [{ host: reachableHost(host), port }],
+      access: { password, tls: tls && { isChecked: false, cert: tls.cert, key: tls.key } },
+      port: dashboardPort,
+    });
+    prefaces.push(started.then(({ text }) => text));
+    return (await started).dashboard;
+  };
+}
+
+/** Returns a function that starts the shop on a cache that is listening, or undefined if it cannot be installed. */
+async function installedShop() {
   const { installShop, startShop } = await import('./shop.mjs');
   const problem = installShop();
   if (problem !== undefined) {
     process.stderr.write(`${problem}\n`);
-    return false;
+    return undefined;
   }
-  subscribe('nuthatch:listening', (cache) => {
+  return (cache, dashboard) => {
     const own = process.env.CACHE_URL || undefined;
     if (own !== undefined)
       process.stdout.write('The shop uses the cache in CACHE_URL instead of this one.\n');
     // The shop normally redraws its statistics in place, as a block. The node's status line would overwrite that
     // block, and so would a JSON log, which bypasses process.stdout.
     const isBlock = !isLone || !args.some((arg) => /--status|json/.test(arg));
-    const shop = startShop(own ?? urlsOf(cache), { isBlock });
+    const shop = startShop(own ?? urlsOf(cache), { isBlock, dashboard });
+    if (own === undefined) subscribe('nuthatch:failover', shop.measure);
     subscribe('nuthatch:status', shop.showBelow);
     for (const signal of ['SIGINT', 'SIGTERM']) process.once(signal, shop.stop);
-  });
-  return true;
+  };
 }
 
 /** Returns the URLs of the nodes, separated by commas. A wildcard address is replaced by the loopback address. */

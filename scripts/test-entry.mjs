@@ -36,7 +36,8 @@ asyncHooks.createHook = ({ init }) => {
 const nodeTest = require('node:test');
 asyncHooks.createHook = createHook;
 
-const { describe, test } = nodeTest;
+const { after, describe, test } = nodeTest;
+const realSetImmediate = setImmediate;
 /** The recorded calls of the file that is loading, or undefined while no file is loading. */
 let kept;
 
@@ -57,7 +58,11 @@ for (const [file, calls] of suites) {
   if (calls.length > 0)
     describe(
       file,
-      noticed(() => calls.forEach((call) => void call())),
+      noticed(() => {
+        // Results are reported only when the event loop turns, so synchronous files would look like one endless test.
+        after(() => new Promise((resolve) => realSetImmediate(resolve)));
+        for (const call of calls) call();
+      }),
     );
 }
 

@@ -11,8 +11,8 @@ import { fileURLToPath } from 'node:url';
 import { globFiles } from './files.mjs';
 import { root } from './setup.mjs';
 
-const textFile = /\.(ts|mjs|json|md|yml|toml|sh|txt|grit|npmrc)$|^\.ci\/run$/;
-const formattedByBiome = /\.(ts|mjs|json|grit)$/;
+const textFile = /\.(tsx?|css|html|svg|mjs|json|md|yml|toml|sh|txt|grit|npmrc)$|^\.ci\/run$/;
+const formattedByBiome = /\.(tsx?|css|mjs|json|grit)$/;
 const generatedFile = /(^|\/)package-lock\.json$|^bench\/results\//;
 /** These files have to spell out the text that is forbidden everywhere else. */
 const filesWithExamples = ['scripts/tidy.mjs', 'test/project/tidy.test.ts'];

@@ -1,9 +1,10 @@
 /** Connects the parts of the shop: database, cache, pages, and the load. */
-import { randomUUID } from 'node:crypto';
+import { randomBytes } from 'node:crypto';
 import { colornames } from 'color-name-list/bestof';
 import { createCache } from 'nuthatch';
 import { Catalog } from './catalog.mjs';
 import { openDatabase } from './database.mjs';
+import { Failovers } from './failovers.mjs';
 import { figuresOf } from './figures.mjs';
 import { startLoad } from './load.mjs';
 import { Queries } from './queries.mjs';
@@ -30,17 +31,21 @@ export async function startApp(settings, say, open = openCache) {
   const catalog = new Catalog(cache, queries);
   /** @type {Awaited<ReturnType<typeof startShop>> | undefined} */
   let shop;
-  /** @type {ReturnType<typeof startLoad> | undefined} */
+  /** @type {import('./load.mjs').Load | undefined} */
   let load;
+  /** @type {Failovers | undefined} */
+  let failovers;
   const figures = () =>
     figuresOf({
       cacheUrls: settings.cacheUrls.map(withoutPassword),
+      dashboardUrl: settings.dashboardUrl,
       database: database.description,
       products: colornames.length,
       cache: cache.stats(),
       queries,
       shop,
       load,
+      failover: failovers?.latest,
     });
   const stop = async () => {
     stopTelling();
@@ -50,13 +55,16 @@ export async function startApp(settings, say, open = openCache) {
     await database.close();
   };
   try {
-    shop = await startShop(catalog, figures, settings.port);
+    shop = await startShop(catalog, figures, settings);
   } catch (error) {
     await stop();
     throw error;
   }
-  if (settings.load > 0) load = startLoad({ url: shop.url, rate: settings.load, colors: colornames });
-  return { url: shop.url, figures, stop };
+  if (settings.load > 0) {
+    load = startLoad({ url: shop.url, rate: settings.load, colors: colornames });
+    failovers = new Failovers(load);
+  }
+  return { url: shop.url, figures, failovers, stop };
 }
 
 /**
@@ -70,7 +78,8 @@ function openCache(settings) {
   return createCache({
     ...(others.length === 0 ? { url: first } : { nodes: settings.cacheUrls }),
     // The data of PGlite ends with this process, so its cached copies need names of their own.
-    prefix: settings.databaseUrl === undefined ? `paint-shop-${randomUUID()}:` : 'paint-shop:',
+    prefix:
+      settings.databaseUrl === undefined ? `paint-shop-${randomBytes(3).toString('hex')}:` : 'paint-shop:',
     // A product that becomes famous is kept in this process too. The server reports changes.
     near: 'hot',
     // If the database fails, prices of the last hour are shown.

@@ -3,19 +3,32 @@
  *
  * Without a cache each read of the catalogue would be a query, so reads minus queries is what the cache saved.
  */
+import { failoverSentence } from './status.mjs';
 
 /**
  * @typedef {ReturnType<typeof figuresOf>} Figures
  * @param {object} parts
  * @param {readonly string[]} parts.cacheUrls
+ * @param {string | undefined} parts.dashboardUrl
  * @param {string} parts.database
  * @param {number} parts.products
  * @param {import('nuthatch').CacheStats} parts.cache
  * @param {import('./queries.mjs').Queries} parts.queries
  * @param {import('./shop.mjs').ShopCounts | undefined} parts.shop
  * @param {import('./load.mjs').LoadCounts | undefined} parts.load
+ * @param {import('./failovers.mjs').Failover | null | undefined} parts.failover
  */
-export function figuresOf({ cacheUrls, database, products, cache, queries, shop, load }) {
+export function figuresOf({
+  cacheUrls,
+  dashboardUrl,
+  database,
+  products,
+  cache,
+  queries,
+  shop,
+  load,
+  failover,
+}) {
   const reads = shop?.reads ?? 0;
   const saved = Math.max(0, reads - queries.reads);
   const hits = cache.nearHits + cache.hits + cache.staleHits;
@@ -23,6 +36,7 @@ export function figuresOf({ cacheUrls, database, products, cache, queries, shop,
   const hot = cache.hot.find(({ key }) => key === `product:${famous?.id}`);
   return {
     shop: shop?.url ?? '',
+    dashboard: dashboardUrl ?? null,
     cacheUrls,
     database,
     products,
@@ -58,6 +72,8 @@ export function figuresOf({ cacheUrls, database, products, cache, queries, shop,
           },
     /** The load changes prices, and checks that no later view shows the old one. */
     prices: { changed: shop?.priceChanges ?? 0, checked: load?.checked ?? 0, oldSeen: load?.oldSeen ?? 0 },
+    /** What the load has measured since `npm start` last killed a primary. */
+    failover: failover ? { ...failover, text: failoverSentence(failover) } : null,
     cache,
   };
 }

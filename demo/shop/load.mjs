@@ -5,6 +5,9 @@
  *
  * If the shop is slow, requests are skipped and counted, not queued. While the shop warms up, fewer run at a time, and
  * neither skipped nor slow ones are counted.
+ *
+ * A watch counts the outcomes of a period, such as a failover. Prices change more often in that period, because it
+ * would otherwise be too short to contain a change, and could not show a stale price.
  */
 import { Agent, request } from 'node:http';
 import { famousAt } from './fame.mjs';
@@ -20,6 +23,8 @@ const TICK_MS = 20;
 const MAX_TICK_MS = 200;
 const TIMEOUT_MS = 10_000;
 const CHANGES_PER_VIEW = 1 / 130;
+/** The interval between price changes while a watch is open. Each change makes the database reload several pages. */
+const WATCHED_CHANGE_MS = 250;
 /** Of all requests while a product is famous. */
 const FAMOUS_SHARE = 0.8;
 /** Each category has this many. */
@@ -43,6 +48,18 @@ const MAX_OLD_PRICES = 10_000;
  */
 
 /**
+ * @typedef {object} Watch
+ * @property {number} requests the requests that have finished, including the failed ones
+ * @property {number} failed
+ * @property {number} skipped
+ * @property {number} checked
+ * @property {number} oldSeen
+ * @property {boolean} isOver
+ */
+
+/** @typedef {ReturnType<typeof startLoad>} Load */
+
+/**
  * Sends `rate` requests a second until it is stopped.
  *
  * @param {{ url: string, rate: number, colors: readonly { name: string }[], seed?: number }} options
@@ -63,14 +80,21 @@ export function startLoad({ url, rate, colors, seed = SEED }) {
     slowestMs: { read: 0, change: 0 },
     checked: 0,
     oldSeen: 0,
+    watch,
+    unwatch,
     stop,
   };
+  /** @type {Set<Watch>} */
+  const watches = new Set();
+  /** The views and price changes in flight. @type {Set<Promise<unknown>>} */
+  const visits = new Set();
   /** Products whose price is being changed. @type {Set<string>} */
   const changing = new Set();
   /** When a price ceased to be right, by the path of the product and the price in cents. @type {Map<string, number>} */
   const oldSinceMs = new Map();
   let inFlight = 0;
   let due = 0;
+  let changedMs = 0;
   let isStopped = false;
   let beforeMs = performance.now();
   const warmUp = new WarmUp(beforeMs);
@@ -85,12 +109,31 @@ export function startLoad({ url, rate, colors, seed = SEED }) {
     if (load.isWarm) load.famous = famousProduct(nowMs - (warmMs ??= nowMs));
     for (; due >= 1; due--) {
       if (!load.isWarm && inFlight >= MAX_COLD_IN_FLIGHT) warmUp.late(nowMs);
-      else if (inFlight >= MAX_IN_FLIGHT) load.skipped++;
+      else if (inFlight >= MAX_IN_FLIGHT) count('skipped');
       else if (load.famous !== null && random() < FAMOUS_SHARE) visit(`/products/${load.famous.id}`);
       else visit(nextPath());
     }
   }, TICK_MS);
   return load;
+
+  /** Returns counters that start at 0, and that count until they are passed to `unwatch`. @returns {Watch} */
+  function watch() {
+    const counts = { requests: 0, failed: 0, skipped: 0, checked: 0, oldSeen: 0, isOver: false };
+    watches.add(counts);
+    return counts;
+  }
+
+  /** Stops counting when the visits that are now in flight have finished. @param {Watch} counts */
+  async function unwatch(counts) {
+    await Promise.all(visits);
+    watches.delete(counts);
+    counts.isOver = true;
+  }
+
+  /** @param {'failed' | 'skipped' | 'checked' | 'oldSeen'} outcome */
+  function count(outcome) {
+    for (const counts of [load, ...watches]) counts[outcome]++;
+  }
 
   function stop() {
     isStopped = true;
@@ -106,22 +149,32 @@ export function startLoad({ url, rate, colors, seed = SEED }) {
 
   /** A few of the views of products also change the price. @param {string} path */
   function visit(path) {
-    const changes = path.startsWith('/products/') && !changing.has(path) && random() < CHANGES_PER_VIEW;
-    void (changes ? changePrice(path) : view(path));
+    const changes = path.startsWith('/products/') && !changing.has(path) && isChangeDue();
+    const done = (changes ? changePrice(path) : view(path)).finally(() => visits.delete(done));
+    visits.add(done);
+  }
+
+  function isChangeDue() {
+    if (random() < CHANGES_PER_VIEW) return true;
+    // A change waits for the failover, so the changes must leave room for the views.
+    const hasRoom = changing.size < (load.isWarm ? MAX_IN_FLIGHT : MAX_COLD_IN_FLIGHT) / 2;
+    return watches.size > 0 && hasRoom && performance.now() - changedMs >= WATCHED_CHANGE_MS;
   }
 
   /** Changes a price and reads it back. @param {string} path */
   async function changePrice(path) {
     changing.add(path);
+    changedMs = performance.now();
     const before = await view(path);
     const price = 1000 + Math.floor(random() * 5000);
+    // The product may have had this price before, and a view can show it before the change is answered.
+    oldSinceMs.delete(`${path} ${price}`);
     const changed = await send('POST', `${path}/price`, JSON.stringify({ price: price / 100 }));
     if (changed !== undefined && before !== undefined && before !== price) {
-      oldSinceMs.delete(`${path} ${price}`);
       oldSinceMs.set(`${path} ${before}`, performance.now());
       const [oldest = ''] = oldSinceMs.keys();
       if (oldSinceMs.size > MAX_OLD_PRICES) oldSinceMs.delete(oldest);
-      if ((await view(path)) !== undefined) load.checked++;
+      if ((await view(path)) !== undefined) count('checked');
     }
     changing.delete(path);
   }
@@ -132,7 +185,7 @@ export function startLoad({ url, rate, colors, seed = SEED }) {
     const text = await send('GET', path);
     if (!path.startsWith('/products/')) return undefined;
     const price = /"priceCents":(\d+)/.exec(text ?? '')?.[1];
-    if ((oldSinceMs.get(`${path} ${price}`) ?? startMs) < startMs) load.oldSeen++;
+    if ((oldSinceMs.get(`${path} ${price}`) ?? startMs) < startMs) count('oldSeen');
     return price === undefined ? undefined : Number(price);
   }
 
@@ -149,9 +202,10 @@ export function startLoad({ url, rate, colors, seed = SEED }) {
         if (isDone) return;
         isDone = true;
         inFlight--;
+        for (const counts of watches) counts.requests++;
         if (load.isWarm) load.slowestMs[kind] = Math.max(load.slowestMs[kind], performance.now() - startMs);
         if (text === undefined && !isStopped) {
-          load.failed++;
+          count('failed');
           load.problem = `${method} ${path}: ${problem}`;
         }
         resolve(text);

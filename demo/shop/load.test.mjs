@@ -3,6 +3,7 @@ import { once } from 'node:events';
 import { createServer } from 'node:http';
 import { describe, it } from 'node:test';
 import { setImmediate as nextTurn } from 'node:timers/promises';
+import { Failovers } from './failovers.mjs';
 import { customers, startLoad } from './load.mjs';
 import { randomFrom, zipf } from './random.mjs';
 
@@ -53,58 +54,107 @@ describe('zipf', () => {
   });
 });
 
-describe('the prices that the load changes', () => {
-  /** Loads a shop that shows the price `shown` of those that a product had. @param {(prices: number[]) => number | undefined} shown */
-  async function loadUntilChange(shown) {
-    /** @type {Map<string, number[]>} */
-    const all = new Map();
-    const shop = createServer(async (request, response) => {
-      const [path = ''] = /^\/products\/\d+/.exec(request.url ?? '') ?? [];
-      const prices = all.get(path) ?? [1];
-      all.set(path, prices);
-      let body = '';
-      for await (const part of request) body += part;
-      if (body !== '') prices.push(Math.round(JSON.parse(body).price * 100));
-      response.end(JSON.stringify({ priceCents: shown(prices) }));
-    }).listen(0, '127.0.0.1');
-    await once(shop, 'listening');
-    const { port } = /** @type {import('node:net').AddressInfo} */ (shop.address());
-    const load = startLoad({ url: `http://127.0.0.1:${port}`, rate: 5_000, colors });
-    while (load.checked === 0) await once(shop, 'request');
+/** Sends traffic to a server that answers with `handle`, until the test has finished. */
+async function loadOn(t, handle) {
+  const shop = createServer(handle).listen(0, '127.0.0.1');
+  await once(shop, 'listening');
+  const load = startLoad({ url: `http://127.0.0.1:${shop.address().port}`, rate: 5_000, colors });
+  t.after(() => {
     load.stop();
     shop.closeAllConnections();
     shop.close();
-    return load;
-  }
+  });
+  return load;
+}
 
-  it('are counted as old if a later view shows the one before', async () => {
-    const { oldSeen } = await loadUntilChange((prices) => prices[0]);
-    assert.ok(oldSeen > 0);
+/** Returns a request handler that calls `answer` with the response and all prices that the product has had. */
+function pricedShop(answer) {
+  const all = new Map();
+  return async (request, response) => {
+    const [path = ''] = /^\/products\/\d+/.exec(request.url ?? '') ?? [];
+    const prices = all.get(path) ?? [1];
+    all.set(path, prices);
+    let body = '';
+    for await (const part of request) body += part;
+    if (body !== '') prices.push(Math.round(JSON.parse(body).price * 100));
+    answer(response, prices);
+  };
+}
+
+const show = (response, priceCents) => response.end(JSON.stringify({ priceCents }));
+
+async function until(isSo) {
+  while (!isSo()) await nextTurn();
+}
+
+describe('the prices that the load changes', () => {
+  it('are counted as old if a later view shows the one before', async (t) => {
+    const load = await loadOn(
+      t,
+      pricedShop((response, prices) => show(response, prices[0])),
+    );
+    await until(() => load.checked > 0);
+    assert.ok(load.oldSeen > 0);
   });
 
-  it('are right in a shop that shows the last one', async () => {
-    const { oldSeen, failed } = await loadUntilChange((prices) => prices.at(-1));
-    assert.deepEqual([oldSeen, failed], [0, 0]);
+  it('are right in a shop that shows the last one', async (t) => {
+    const load = await loadOn(
+      t,
+      pricedShop((response, prices) => show(response, prices.at(-1))),
+    );
+    await until(() => load.checked > 0);
+    assert.deepEqual([load.oldSeen, load.failed], [0, 0]);
+  });
+});
+
+describe('the measurement of a failover', () => {
+  it('counts the failed requests and the stale prices of that failover only', async (t) => {
+    let answer = (response, prices) => show(response, prices[0]);
+    const load = await loadOn(
+      t,
+      pricedShop((...args) => answer(...args)),
+    );
+    const failovers = new Failovers(load, 0);
+    failovers.begin(1);
+    await until(() => failovers.latest.oldSeen > 0);
+    answer = (response) => response.writeHead(500).end();
+    await until(() => failovers.latest.failed > 0);
+    answer = (response, prices) => show(response, prices.at(-1));
+    const first = await failovers.end(1);
+    assert.deepEqual([first.failed, first.oldSeen, first.isOver], [load.failed, load.oldSeen, true]);
+    const final = { ...first };
+
+    failovers.begin(2);
+    await until(() => failovers.latest.checked > 0);
+    const { shard, failed, oldSeen, requests } = await failovers.end(2);
+    assert.deepEqual([shard, failed, oldSeen, requests > 0], [2, 0, 0, true]);
+    assert.deepEqual(first, final);
+    assert.equal(await failovers.end(3), undefined);
+  });
+
+  it('waits for a request that fails after the takeover', async (t) => {
+    let stuck;
+    const load = await loadOn(t, (_, response) =>
+      stuck === undefined ? (stuck = response) : response.end(),
+    );
+    const failovers = new Failovers(load, 0);
+    failovers.begin(1);
+    await until(() => stuck !== undefined);
+    const ended = failovers.end(1);
+    const { sent } = load;
+    await until(() => load.sent > sent + 20);
+    stuck.destroy();
+    assert.equal((await ended).failed, 1);
   });
 });
 
 describe('the load of a new shop', () => {
-  it('sends few requests at a time, and does not count skipped ones', async () => {
+  it('sends few requests at a time, and does not count skipped ones', async (t) => {
     let waiting = 0;
-    let most = 0;
     // No request is answered.
-    const shop = createServer(() => {
-      waiting++;
-      most = Math.max(most, waiting);
-    }).listen(0, '127.0.0.1');
-    await once(shop, 'listening');
-    const { port } = /** @type {import('node:net').AddressInfo} */ (shop.address());
-    const load = startLoad({ url: `http://127.0.0.1:${port}`, rate: 5_000, colors });
+    const load = await loadOn(t, () => waiting++);
     // Ten times as many are due at once.
-    while (most < 8) await nextTurn();
-    load.stop();
-    shop.closeAllConnections();
-    shop.close();
-    assert.deepEqual([most, load.skipped], [8, 0]);
+    await until(() => waiting >= 8);
+    assert.deepEqual([waiting, load.skipped], [8, 0]);
   });
 });

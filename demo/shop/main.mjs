@@ -2,10 +2,11 @@
  * The shop as a process.
  *
  *   alone (npm start here)            shows its figures, ends with Ctrl-C, SIGTERM, or with the npm that started it
- *   with an IPC channel (npm start    sends its figures to its parent each second, and ends when the parent does
- *   of the repository)
+ *   with an IPC channel (npm start    sends its figures to its parent each second, measures the failovers that the
+ *   of the repository)                parent announces, and ends when the parent does
  */
 import { readSettings, SettingsError } from './settings.mjs';
+import { failoverSentence } from './status.mjs';
 
 const FIGURES_MS = 1_000;
 const PARENT_CHECK_MS = 500;
@@ -14,7 +15,7 @@ const STOP_TIMEOUT_MS = 3_000;
 
 const isChild = process.send !== undefined;
 const parent = process.ppid;
-/** @type {{ stop: () => Promise<void> } | undefined} */
+/** @type {Awaited<ReturnType<typeof import('./app.mjs').startApp>> | undefined} */
 let app;
 let isStopping = false;
 /** @type {NodeJS.Timeout | undefined} */
@@ -23,7 +24,7 @@ let timer;
 let display;
 
 for (const signal of /** @type {const} */ (['SIGINT', 'SIGTERM'])) process.on(signal, () => void end(0));
-if (isChild) process.on('disconnect', () => void end(0));
+if (isChild) process.on('disconnect', () => void end(0)).on('message', measureFailover);
 // npm does not forward signals to its scripts.
 else if (process.env.npm_lifecycle_event === 'start')
   setInterval(() => process.ppid === parent || void end(0), PARENT_CHECK_MS).unref();
@@ -37,10 +38,8 @@ try {
   if (isStopping) await end(0);
   say(`The demo shop is running at ${started.url}`);
   if (isChild) {
-    timer = setInterval(
-      () => process.connected && process.send?.({ figures: started.figures() }),
-      FIGURES_MS,
-    );
+    tellParent({ url: started.url });
+    timer = setInterval(() => tellParent({ figures: started.figures() }), FIGURES_MS);
   } else {
     const { Display } = await import('./display.mjs');
     const shown = (display = new Display());
@@ -49,6 +48,24 @@ try {
 } catch (error) {
   process.stderr.write(`${explained(error)}\n`);
   await end(1);
+}
+
+/** @param {{ shard: number, step: 'killed' | 'replaced' }} message */
+async function measureFailover({ shard, step }) {
+  if (step === 'killed') return app?.failovers?.begin(shard);
+  const failover = await app?.failovers?.end(shard);
+  if (failover === undefined) {
+    const why = app !== undefined && app.failovers === undefined ? 'LOAD is 0' : 'it was still starting';
+    const text = `The shop did not measure the failover of shard ${shard}, because ${why}.`;
+    return tellParent({ report: { text, tone: 'neutral' } });
+  }
+  const tone = failover.failed + failover.oldSeen === 0 ? 'good' : 'warning';
+  tellParent({ report: { text: failoverSentence(failover), tone } });
+}
+
+/** @param {object} message */
+function tellParent(message) {
+  if (process.connected) process.send?.(message);
 }
 
 /** May be called again. @param {number} code */

@@ -4,6 +4,7 @@ export const variables = Object.freeze({
   CACHE_URL:
     'It names a Nuthatch, Redis or Valkey server, or several separated by commas. The default is redis://127.0.0.1:6379.',
   DATABASE_URL: 'It has the form postgres://user:password@host:5432/name. Unset it to use PGlite.',
+  DASHBOARD_URL: 'It is the address that `nuthatch dashboard` prints. The pages of the shop link to it.',
   PORT: 'It is the port of the shop. The default is 8080, or a free port if that is in use.',
   LOAD: 'It is the number of requests per second that the shop sends to itself. The default is 100.',
 });
@@ -15,7 +16,7 @@ const DEFAULT_CACHE = 'redis://127.0.0.1:6379';
 /** TLS, Sentinels and Unix sockets are parts of these schemes. The library checks the rest of the URL. */
 const CACHE_SCHEME = /^(redis|valkey)s?(\+(sentinel|unix))?:\/\//;
 
-/** @typedef {{ cacheUrls: string[], databaseUrl: string | undefined, port: number | undefined, load: number }} Settings */
+/** @typedef {{ cacheUrls: string[], databaseUrl: string | undefined, dashboardUrl: string | undefined, port: number | undefined, load: number }} Settings */
 
 /** The message has a line with a remedy for each problem. */
 export class SettingsError extends Error {}
@@ -44,9 +45,13 @@ export function readSettings(environment) {
   const databaseUrl = given('DATABASE_URL');
   if (databaseUrl !== undefined && !(/^postgres(ql)?:/.test(databaseUrl) && URL.canParse(databaseUrl)))
     noUrl('DATABASE_URL', 'postgres:// or postgresql://');
+  const dashboardUrl = given('DASHBOARD_URL');
+  if (dashboardUrl !== undefined && !(/^https?:\/\//.test(dashboardUrl) && URL.canParse(dashboardUrl)))
+    noUrl('DASHBOARD_URL', 'http:// or https://');
   const settings = {
     cacheUrls,
     databaseUrl,
+    dashboardUrl,
     port: given('PORT') === undefined ? undefined : count('PORT', 0, 65_535),
     load: count('LOAD', DEFAULT_LOAD, MAX_LOAD),
   };

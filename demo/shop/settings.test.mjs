@@ -7,6 +7,7 @@ describe('the settings', () => {
     const expected = {
       cacheUrls: ['redis://127.0.0.1:6379'],
       databaseUrl: undefined,
+      dashboardUrl: undefined,
       port: undefined,
       load: 100,
     };
@@ -18,15 +19,25 @@ describe('the settings', () => {
     const environment = {
       CACHE_URL: 'rediss://u:p@h:1, redis://h:2',
       DATABASE_URL: 'postgres://h/d',
+      DASHBOARD_URL: 'http://h:3',
       PORT: '8080',
       LOAD: '0',
     };
     assert.deepEqual(readSettings(environment), {
       cacheUrls: ['rediss://u:p@h:1', 'redis://h:2'],
       databaseUrl: 'postgres://h/d',
+      dashboardUrl: 'http://h:3',
       port: 8080,
       load: 0,
     });
+  });
+
+  it('link only to a dashboard that is a web page', () => {
+    for (const url of ['localhost:3', 'javascript:void(0)', 'http://'])
+      assert.throws(
+        () => readSettings({ DASHBOARD_URL: url }),
+        /DASHBOARD_URL must be a URL that starts with/,
+      );
   });
 
   it('name any cache of the library', () => {

@@ -13,7 +13,7 @@
 import { once } from 'node:events';
 import { createServer } from 'node:http';
 import { Latencies } from './latencies.mjs';
-import { categoryPage, errorPage, productPage, searchPage, startPage } from './pages.mjs';
+import { categoryPage, errorPage, layout, productPage, searchPage, startPage } from './pages.mjs';
 import { CATEGORY_PAGES } from './queries.mjs';
 
 const USUAL_PORT = 8080;
@@ -29,7 +29,7 @@ const RETRY_SECONDS = '1';
 
 /**
  * @typedef {{ url: string, reads: number, requests: number, failures: number, priceChanges: number, latencies: Latencies }} ShopCounts
- * @typedef {{ data: unknown, page?: () => string }} Answer
+ * @typedef {{ data: unknown, page?: () => import('./pages.mjs').Page }} Answer
  */
 
 /** The client gets the message. */
@@ -44,10 +44,10 @@ class HttpError extends Error {
 /**
  * @param {import('./catalog.mjs').Catalog} catalog
  * @param {() => object} figures
- * @param {number | undefined} port 0: a free one; undefined: the usual one, or a free one if that is taken
+ * @param {import('./settings.mjs').Settings} settings
  * @returns {Promise<ShopCounts & { stop: () => Promise<void> }>}
  */
-export async function startShop(catalog, figures, port) {
+export async function startShop(catalog, figures, { port, dashboardUrl }) {
   const server = createServer((request, response) => void handle(request, response));
   server.keepAliveTimeout = KEEP_ALIVE_MS;
   await listen(server, port);
@@ -76,11 +76,11 @@ export async function startShop(catalog, figures, port) {
     let body;
     let isPage;
     try {
-      ({ body, isPage } = textOf(await route(request), wantsPage));
+      ({ body, isPage } = textOf(await route(request), wantsPage, dashboardUrl));
     } catch (error) {
       const answer = answerOf(error);
       status = answer.status;
-      ({ body, isPage } = textOf(answer, wantsPage));
+      ({ body, isPage } = textOf(answer, wantsPage, dashboardUrl));
       if (status >= 500) shop.failures++;
     }
     response.statusCode = status;
@@ -175,7 +175,10 @@ export async function startShop(catalog, figures, port) {
   }
 }
 
-/** @param {import('node:http').Server} server @param {number | undefined} port */
+/**
+ * @param {import('node:http').Server} server
+ * @param {number | undefined} port 0: a free one; undefined: the usual one, or a free one if that is taken
+ */
 async function listen(server, port) {
   server.listen(port ?? USUAL_PORT, '127.0.0.1');
   try {
@@ -229,10 +232,10 @@ async function bodyOf(request) {
   return body;
 }
 
-/** @param {Answer} answer @param {boolean} wantsPage */
-function textOf({ data, page }, wantsPage) {
+/** @param {Answer} answer @param {boolean} wantsPage @param {string | undefined} dashboardUrl */
+function textOf({ data, page }, wantsPage, dashboardUrl) {
   const isPage = wantsPage && page !== undefined;
-  return { isPage, body: isPage ? page() : `${JSON.stringify(data)}\n` };
+  return { isPage, body: isPage ? layout(page(), dashboardUrl) : `${JSON.stringify(data)}\n` };
 }
 
 /** @param {any} error @returns {Answer & { status: number }} */

@@ -1,6 +1,7 @@
 /**
  * Formats the figures: several lines for a terminal, or one line.
  *
+ *   Dashboard   http://127.0.0.1:43116
  *   Paint shop  http://127.0.0.1:43117   4,909 products, PGlite in this process
  *
  *   near      ██████████████░░░░░░░░░░░░   51.0%  hot products, no network
@@ -9,6 +10,7 @@
  */
 
 /** @typedef {import('./figures.mjs').Figures} Figures */
+/** @typedef {import('./failovers.mjs').Failover} Failover */
 
 const BAR = 30;
 /** The columns beside a bar: its label, its share and a text. */
@@ -25,7 +27,7 @@ const MAX_COLUMNS = 100;
 export function statusLines(figures, before, seconds, { columns, color }) {
   const width = Math.min(columns, MAX_COLUMNS) - 1;
   const { near, node, database, all } = sources(figures, before);
-  const { queries, prices, load, famous } = figures;
+  const { queries, prices, load, famous, failover } = figures;
   const bar = Math.max(5, Math.min(BAR, width - AROUND_BAR));
   /** @param {string} label @param {number} part @param {string} paint @param {string} text @returns {Piece[]} */
   const row = (label, part, paint, text) => {
@@ -43,7 +45,6 @@ export function statusLines(figures, before, seconds, { columns, color }) {
   const { cluster } = figures.cache;
   const saved = `${count(queries.saved)} of ${count(figures.reads)} queries saved`;
   const kept = figures.cache.near === undefined ? 'the near cache is off' : 'hot products, no network';
-  const stale = prices.oldSeen === 1 ? '1 stale price' : `${count(prices.oldSeen)} stale prices`;
   /** @type {Piece[][]} */
   const lines = [
     [
@@ -68,15 +69,31 @@ export function statusLines(figures, before, seconds, { columns, color }) {
     [
       ['prices    ', DIM],
       [count(prices.changed).padEnd(9), BOLD],
-      [`changed; ${stale} seen after a change`, ''],
+      [`changed; ${counted(prices.oldSeen, 'stale price')} seen after a change`, ''],
     ],
   ];
+  if (figures.dashboard !== null)
+    lines.unshift([
+      ['Dashboard  ', BOLD],
+      [` ${figures.dashboard}`, ''],
+    ]);
   if (famous !== null) {
     const server = cluster === undefined ? 'the node' : 'the cluster';
     lines.push([
       ['famous    ', DIM],
       [famous.name, BOLD],
       [famousText(famous, server), ''],
+    ]);
+  }
+  if (failover !== null) {
+    const { shard, isOver, failed, oldSeen } = failover;
+    lines.push([
+      ['failover  ', DIM],
+      [`shard ${shard}${isOver ? '' : ' so far'}: `, BOLD],
+      [
+        `${failedText(failover)}, ${counted(oldSeen, 'stale price')} seen`,
+        failed + oldSeen > 0 ? RED : isOver ? GREEN : YELLOW,
+      ],
     ]);
   }
   const troubles = [
@@ -106,6 +123,23 @@ export function statusLine(figures, before, seconds) {
   ].join('   ');
 }
 
+/** Describes a failover for the terminal, the shop's page and the dashboard. @param {Failover} failover */
+export function failoverSentence(failover) {
+  const { shard, isOver, skipped, checked, oldSeen } = failover;
+  const when = isOver ? `During shard ${shard}'s failover,` : `Shard ${shard} is failing over. So far,`;
+  const stale = `${counted(oldSeen, 'stale price')} ${oldSeen === 1 ? 'was' : 'were'} seen`;
+  const unsent =
+    skipped === 0
+      ? ''
+      : ` The customers skipped ${counted(skipped, 'request')}, because the shop was too slow.`;
+  return `${when} ${failedText(failover)}, and ${stale} after ${counted(checked, 'price change')}.${unsent}`;
+}
+
+/** @param {Failover} failover */
+function failedText({ failed, requests }) {
+  return `${count(failed)} of ${counted(requests, 'request')} failed`;
+}
+
 /** Who answers its reads. @param {NonNullable<Figures['famous']>} famous @param {string} server */
 function famousText({ isHot, nearPerSecond, remotePerSecond }, server) {
   return isHot
@@ -132,6 +166,11 @@ function share(part, whole) {
 /** @param {number} value */
 function count(value) {
   return value.toLocaleString('en');
+}
+
+/** @param {number} value @param {string} noun */
+function counted(value, noun) {
+  return `${count(value)} ${noun}${value === 1 ? '' : 's'}`;
 }
 
 /** @param {number} events @param {number} seconds Infinity: not known yet */

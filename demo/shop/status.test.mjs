@@ -5,7 +5,7 @@ import { Latencies } from './latencies.mjs';
 import { statusLine, statusLines } from './status.mjs';
 
 /** @param {number} times multiplies the counts of the cache */
-function figures(times, { failures = 0, load = undefined, hot = [] } = {}) {
+function figures(times, { failures = 0, load = undefined, hot = [], failover = null } = {}) {
   const latencies = new Latencies();
   latencies.add(1.234);
   const counts = { nearHits: 50, hits: 30, staleHits: 10, misses: 8, around: 2, near: {}, hot };
@@ -27,6 +27,7 @@ function figures(times, { failures = 0, load = undefined, hot = [] } = {}) {
       latencies,
     },
     load,
+    failover,
   });
 }
 
@@ -72,6 +73,23 @@ describe('the status', () => {
     assert.equal(lineWith([]), '  famous    Sea Foam: the node answers all its reads');
     const hot = { key: 'product:7', hotMs: 1, nearPerSecond: 79.6, remotePerSecond: 1.2 };
     assert.equal(lineWith([hot]), '  famous    Sea Foam: 80 reads/s from the near cache, 1/s from the node');
+  });
+
+  it('shows what a failover has cost', () => {
+    const shown = (counts) => {
+      const failover = { shard: 2, requests: 1200, failed: 0, skipped: 0, checked: 9, oldSeen: 0, ...counts };
+      const all = figures(1, { failover });
+      return [statusLines(all, undefined, 1, { columns: 80, color: false }).at(-1), all.failover.text];
+    };
+    assert.deepEqual(shown({ isOver: false }), [
+      '  failover  shard 2 so far: 0 of 1,200 requests failed, 0 stale prices seen',
+      'Shard 2 is failing over. So far, 0 of 1,200 requests failed, and 0 stale prices were seen after 9 price changes.',
+    ]);
+    assert.deepEqual(shown({ isOver: true, failed: 7, oldSeen: 1, skipped: 3 }), [
+      '  failover  shard 2: 7 of 1,200 requests failed, 1 stale price seen',
+      "During shard 2's failover, 7 of 1,200 requests failed, and 1 stale price was seen after 9 price changes. " +
+        'The customers skipped 3 requests, because the shop was too slow.',
+    ]);
   });
 
   it('shows the nodes of a cluster as one source', () => {

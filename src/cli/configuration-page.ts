@@ -69,6 +69,8 @@ Values are written as follows:
 - **The cluster secret** is used exactly as it is written, except that one line break at the end of its file is ignored.
   The node logs a warning if the secret ends in whitespace.
 
+SIGHUP makes a running node [apply changed security settings](security.md#change-settings-without-a-restart).
+
 The node checks the configuration before it starts:
 
 - It refuses to start if a value is invalid, or if a flag or a name in the file is unknown.

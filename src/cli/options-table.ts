@@ -8,6 +8,7 @@
  */
 import {
   ackWrites,
+  busTlsModes,
   clientCertificates,
   clusterDefaults,
   DEFAULT_MEMORY_SHARE,
@@ -15,6 +16,7 @@ import {
   MIN_SECRET_LENGTH,
   optionRanges,
 } from '../server/index.js';
+import { evictionPolicies } from '../store/index.js';
 import { MAX_ZONE_LENGTH } from '../topology/index.js';
 import {
   choice,
@@ -52,6 +54,12 @@ export const optionsTable = {
     default: defaults.host,
     group: 'Network',
     help: 'Address to listen on. Use 0.0.0.0 for all IPv4 addresses, or :: for all addresses. If other machines can reach the address, you must also set a password',
+  }),
+  'http-port': option({
+    kind: port({ off: -1 }),
+    default: defaults.httpPort,
+    group: 'Network',
+    help: 'Port on which to serve /metrics for Prometheus, and the health checks /healthz and /readyz. It uses plain HTTP without a password, and listens on `host`. With `processes`, the nodes use consecutive ports',
   }),
   'free-port': option({
     kind: toggle(),
@@ -122,6 +130,31 @@ export const optionsTable = {
     group: 'Cluster',
     help: 'File that contains the cluster secret. A line break at the end of the file is ignored',
   }),
+  'secondary-cluster-secret': option({
+    kind: secret(MIN_SECRET_LENGTH),
+    default: clusterDefaults.secondarySecret,
+    group: 'Cluster',
+    help: 'Second cluster secret, which the node accepts from other nodes but never uses for its own connections. Set it while you change the secret of a running cluster',
+  }),
+  'secondary-cluster-secret-file': option({
+    kind: file(),
+    default: '',
+    group: 'Cluster',
+    help: 'File that contains the secondary cluster secret. An empty file means that there is none',
+  }),
+  'bus-tls': option({
+    kind: choice(busTlsModes, {
+      required: 'require',
+      on: 'require',
+      yes: 'require',
+      true: 'require',
+      no: 'off',
+      false: 'off',
+    }),
+    default: clusterDefaults.busTls,
+    group: 'Cluster',
+    help: 'Whether the connections between nodes use TLS, with the certificate of `tls-cert` and the authorities of `tls-ca`. Use "require" for a new cluster. In a running cluster, go through "accept", which also accepts TLS, and "dial", which also connects with TLS',
+  }),
   data: option({
     kind: directory(),
     default: '',
@@ -159,7 +192,13 @@ export const optionsTable = {
     default: { percent: DEFAULT_MEMORY_SHARE * 100 },
     defaultNote: 'of the memory of the machine or container',
     group: 'Memory',
-    help: 'Maximum memory for the cache, including keys, values, the index and fragmentation. When the cache is full, the least recently used keys are evicted. With `processes`, this is the total for all nodes',
+    help: 'Maximum memory for the cache, including keys, values, the index and fragmentation. When the cache is full, keys are evicted. With `processes`, this is the total for all nodes',
+  }),
+  eviction: option({
+    kind: choice(evictionPolicies, { 's3-fifo': 's3fifo', 'allkeys-lru': 'lru', 'allkeys-lfu': 's3fifo' }),
+    default: defaults.eviction,
+    group: 'Memory',
+    help: 'Which keys are evicted when the cache is full. "lru" evicts the least recently used key. "s3fifo" prefers to keep keys that are read repeatedly, which usually causes fewer misses. Keep "lru" for keys that are written once and read much later, such as login state',
   }),
   'max-value': option({
     kind: size(optionRanges.maxBulkBytes),
@@ -187,6 +226,24 @@ export const optionsTable = {
     group: 'Authentication and TLS',
     help: 'File that contains the password. A line break at the end of the file is ignored',
   }),
+  'secondary-password': option({
+    kind: secret(),
+    default: defaults.secondaryPassword,
+    group: 'Authentication and TLS',
+    help: 'Second password that clients may send. Set it to the old password while you move your applications to a new one',
+  }),
+  'secondary-password-file': option({
+    kind: file(),
+    default: '',
+    group: 'Authentication and TLS',
+    help: 'File that contains the secondary password. An empty file means that there is none',
+  }),
+  'acl-file': option({
+    kind: file(),
+    default: defaults.aclFile,
+    group: 'Authentication and TLS',
+    help: 'File that defines users with their passwords and permissions, in the ACL format of Redis. Send SIGHUP or ACL LOAD to reload the file',
+  }),
   'auth-timeout': option({
     kind: duration('ms', optionRanges.authTimeoutMs, { off: 0 }),
     default: defaults.authTimeoutMs,
@@ -198,7 +255,7 @@ export const optionsTable = {
   ),
   'tls-key': pemFile('PEM file with the private key of the certificate. The key must not have a passphrase'),
   'tls-ca': pemFile(
-    'PEM file with the certificate authorities against which client certificates are verified',
+    'PEM file with the certificate authorities against which the certificates of clients and of other nodes are verified',
   ),
   'tls-clients': option({
     // The values of the Redis option tls-auth-clients are accepted too.

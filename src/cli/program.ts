@@ -7,19 +7,20 @@ import { readFileSync } from 'node:fs';
 import { Command } from 'commander';
 import { addCall } from './call/call-command.js';
 import { addCluster } from './cluster/cluster-command.js';
+import { addDashboard } from './dashboard/dashboard-command.js';
 import { readFlagSpellings } from './flag-spellings.js';
 import { addHotKeys } from './hotkeys/hotkeys-command.js';
 import { addUp } from './up/up-command.js';
 import { usageError } from './usage-error.js';
 
 /** The commands that only connect to running nodes, and therefore do not need the server code. */
-const askingCommands = ['call', 'cluster', 'hotkeys'];
+const askingCommands = ['call', 'cluster', 'hotkeys', 'dashboard'];
 
 /** Runs a command line. If it is invalid, this prints an error message and rejects with a CommanderError. */
 export async function runProgram(given: readonly string[]): Promise<void> {
   const args = given.length === 0 ? ['--help'] : withHelpFlag(given);
   const program = askingCommands.includes(args[0])
-    ? createWith(addCall, addCluster, addHotKeys)
+    ? createWith(addCall, addCluster, addHotKeys, addDashboard)
     : await createProgram();
   await refuseWrongCommand(program, args);
   await program.parseAsync(readFlagSpellings(program, args), { from: 'user' });
@@ -51,6 +52,7 @@ export async function createProgram(): Promise<Command> {
     addCall,
     addCluster,
     addHotKeys,
+    addDashboard,
   );
 }
 
@@ -85,6 +87,8 @@ function createWith(...commands: readonly ((program: Command) => void)[]): Comma
     .version(version, '-v, --version', 'Print the version')
     .helpOption('-h, --help', 'Print this help')
     .helpCommand('help [command]', 'print the help of a command')
+    // By default, Commander stops wrapping descriptions when the longest flag leaves them fewer than 40 columns.
+    .configureHelp({ minWidthToWrap: 30 })
     .enablePositionalOptions()
     .exitOverride()
     .configureOutput({ outputError: (text, write) => write(usageError(text)) })
@@ -101,4 +105,5 @@ Examples:
   nuthatch up                       Start a cluster on this machine
   nuthatch cluster --help           Learn to set up a cluster on several hosts
   nuthatch hotkeys                  Show the keys that get the most traffic
+  nuthatch dashboard                Watch a node or its cluster in a browser
 `;

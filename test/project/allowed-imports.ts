@@ -11,7 +11,8 @@ export const allowedImports: Readonly<Record<string, readonly string[]>> = {
   metrics: ['base', 'resp', 'store', 'topology', 'client'],
   adapters: ['base', 'resp', 'store', 'topology', 'client'],
   testing: ['base', 'resp', 'store', 'topology', 'cluster', 'server', 'client'],
-  cli: ['base', 'resp', 'store', 'topology', 'cluster', 'lru', 'server', 'client'],
+  dashboard: ['base'],
+  cli: ['base', 'resp', 'store', 'topology', 'cluster', 'lru', 'server', 'client', 'dashboard'],
 };
 
 export const layers = Object.keys(allowedImports);

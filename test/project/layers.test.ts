@@ -97,6 +97,13 @@ for (const [layer, allowed] of Object.entries(allowedImports)) {
     });
   }
 
+  if (layer === 'dashboard') {
+    test('src/dashboard, which runs in a browser, cannot use the globals and modules of Node.js', () => {
+      assert.match(errorsOf('src/dashboard/host.ts').join('\n'), /'process'[\s\S]*'Buffer'/);
+      assert.equal(errorsOf('src/dashboard/files.ts').length, 1);
+    });
+    continue;
+  }
   const isPure = pureLayers.includes(layer);
   test(`src/${layer} ${isPure ? 'cannot' : 'can'} use the globals and modules of Node.js`, () => {
     const errors = errorsOf(`src/${layer}/host.ts`);

@@ -57,6 +57,8 @@ const importCases: Case[] = [
   ['src/client/*.ts', importOf('@scope/name'), /Only src\/cli may import npm packages/],
   ['src/server/*.ts', importOf('node:fs/promises')],
   ['src/cli/*.ts', importOf('pino')],
+  ['src/dashboard/*.ts', importOf('preact')],
+  ['src/dashboard/*.ts', importOf('pino'), /only Preact and uPlot/],
   ['src/cli/*.ts', importOf('express'), /only the packages in the dependencies/],
   ['src/cli/*.ts', importOf('fs'), /useNodejsImportProtocol/],
   ['test/integration/*.test.ts', importOf('../../src/base/a.js'), /#src\/PATH/],

@@ -52,6 +52,7 @@ export function addNodeFlags(command: Command): Command {
 
 export function addAccessFlags(command: Command): Command {
   return command
+    .option('--user <name>', 'Name of the user to log in as (default: NUTHATCH_USER, or else default)')
     .option('-a, --password <secret>', 'Password of the node (default: NUTHATCH_PASSWORD)')
     .option('--password-file <file>', 'File that contains the password (default: NUTHATCH_PASSWORD_FILE)')
     .option('--tls', 'Connect with TLS. This is implied if you set a CA file or a client certificate')

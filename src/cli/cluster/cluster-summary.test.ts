@@ -36,11 +36,13 @@ describe('the state of a cluster', () => {
     assert.equal(reasons[0], 'shard 1 has 0 of 1 replica in sync');
   });
 
-  it('is degraded if a primary does not answer, and down once other nodes consider it dead', () => {
-    const unseen = of({ away: [1] });
+  it('is degraded if a primary does not answer, and down if it has exited or other nodes consider it dead', () => {
+    const exited = of({ away: [1] });
+    assert.deepEqual([exited.state, exited.shards[0].writes], ['down', 'no']);
+    const unseen = of({ outOfReach: [1] });
     assert.deepEqual([unseen.state, unseen.shards[0].writes], ['degraded', 'unknown']);
     const members = [{ ...nodes[0], address: '', state: 'dead' as const }];
-    const dead = of({ away: [1], says: { 2: { members } } });
+    const dead = of({ outOfReach: [1], says: { 2: { members } } });
     assert.deepEqual([dead.state, dead.shards[0].writes], ['down', 'no']);
   });
 

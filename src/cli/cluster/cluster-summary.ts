@@ -200,7 +200,9 @@ function writesOf(
 ): ShardSummary['writes'] {
   const { primary, epoch, id } = shard;
   if (primary === undefined) return 'no';
-  const status = reports.get(primary.node)?.status;
+  const { status, problem } = reports.get(primary.node) ?? {};
+  // The other nodes may never declare this primary dead: it may have left cleanly, or they may have restarted since.
+  if (problem === NOTHING_LISTENS) return 'no';
   if (status === undefined) {
     const members = [...reports.values()].flatMap((report) => report.status?.members ?? []);
     const isDead = members.some(({ node, state }) => node === primary.node && state === 'dead');

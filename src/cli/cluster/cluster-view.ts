@@ -5,6 +5,7 @@
  * most AT_ONCE at a time. A node's topology is fetched only if it is newer than the newest one found so far.
  */
 import { addressText, splitAddress } from '../../base/index.js';
+import type { Reply } from '../../resp/index.js';
 import type { ClusterStatus } from '../../server/index.js';
 import { decodeTopology, isRefusal, type NodeId, type Topology } from '../../topology/index.js';
 import type { AskedNode } from '../connection/flag-reader.js';
@@ -13,6 +14,7 @@ import { reachableHost } from '../connection/node-address.js';
 import { ask, askText, connectToNode, RefusedError } from '../connection/node-client.js';
 import { ConnectionError, type NodeConnection } from '../connection/node-connection.js';
 import { escaped } from '../terminal/safe-text.js';
+import { evictionIn, type NodeEviction } from './miss-forecast.js';
 import { readStatus } from './read-status.js';
 import { compareAddresses } from './wording.js';
 
@@ -37,13 +39,17 @@ export interface NodeReport {
   readonly info?: string;
   /** The node's memory limit. It is present only if `ViewOptions.maxMemory` is set and the node reports it. */
   readonly maxMemoryBytes?: number;
-  /** The number of commands that were sent to the node to produce this report. */
-  readonly asked: number;
+  /** The reply to ACL LIST. It is present only if `ViewOptions.users` is set, and the node allows the command. */
+  readonly users?: string;
+  /** It is present only if `ViewOptions.eviction` is set, and the node reports it. */
+  readonly eviction?: NodeEviction | undefined;
 }
 
 export interface ViewOptions {
   readonly info?: boolean;
   readonly maxMemory?: boolean;
+  readonly users?: boolean;
+  readonly eviction?: boolean;
 }
 
 /** The reply comes from a server that is not a Nuthatch cluster node, or from a version that this one cannot read. */
@@ -53,10 +59,7 @@ export class ForeignError extends Error {}
 export async function viewCluster(asked: AskedNode, options: ViewOptions = {}): Promise<ClusterView> {
   const first = await askNode(asked, 0, options);
   const nodes = new Map<NodeId, NodeReport>([[first.report.node, first.report]]);
-  const others = new Map<NodeId, string>();
-  for (const { node, host, port } of first.topology?.nodes ?? []) others.set(node, addressText(host, port));
-  for (const { node, address, state } of first.report.status?.members ?? [])
-    if (state === 'alive' && !others.has(node)) others.set(node, address);
+  const others = addressesIn(first.topology, first.report.status);
   others.delete(first.report.node);
 
   let topology = first.topology;
@@ -73,14 +76,38 @@ export async function viewCluster(asked: AskedNode, options: ViewOptions = {}): 
   return { topology, nodes: [...nodes.values()].sort((a, b) => compareAddresses(a.address, b.address)) };
 }
 
+/** Returns the address of each node that is in the topology, or that is alive according to a status. */
+export function addressesIn(
+  topology: Topology | undefined,
+  status: ClusterStatus | undefined,
+): Map<NodeId, string> {
+  const addresses = new Map<NodeId, string>();
+  for (const { node, host, port } of topology?.nodes ?? []) addresses.set(node, addressText(host, port));
+  for (const { node, address, state } of status?.members ?? [])
+    if (state === 'alive' && !addresses.has(node)) addresses.set(node, address);
+  return addresses;
+}
+
+/** Returns the report of the primary of each shard that has slots. */
+export function primariesOf({ topology, nodes }: ClusterView): (NodeReport | undefined)[] {
+  const serving = new Set(topology?.slots.map(({ shard }) => shard));
+  const shards = topology?.shards.filter(({ id }) => serving.has(id)) ?? [];
+  return shards.map(({ primary }) => nodes.find(({ node }) => node === primary?.node));
+}
+
 /** Returns the number that follows `prefix` at the start of a line of the node's INFO. */
 export function infoNumber(report: NodeReport | undefined, prefix: string): number | undefined {
   const digits = new RegExp(`^${prefix}(\\d+)`, 'm').exec(report?.info ?? '')?.[1];
   return digits === undefined ? undefined : Number(digits);
 }
 
+/** Splits a reply to INFO into its fields. */
+export function infoFields(info: string): ReadonlyMap<string, string> {
+  return new Map(Array.from(info.matchAll(/^([^#:\r\n]+):(.*)/gm), ([, name, value]) => [name, value]));
+}
+
 /** The cluster ids are compared too, because a known address may by now belong to a node of another cluster. */
-function isNewer(found: Topology | undefined, known: Topology | undefined): boolean {
+export function isNewer(found: Topology | undefined, known: Topology | undefined): boolean {
   if (found === undefined || known === undefined) return found !== undefined;
   return found.clusterId === known.clusterId && found.version > known.version;
 }
@@ -102,22 +129,19 @@ async function askNode(
   const client = await connectToNode(asked);
   try {
     const sentMs = Date.now();
-    const text = await askText(client, ['CLUSTER', 'STATUS']);
-    const tookMs = Date.now() - sentMs;
-    const status = text === undefined ? undefined : readStatus(text);
-    if (status === undefined)
-      throw new ForeignError(`${client.address} did not reply to CLUSTER STATUS with a valid status.`);
-    const topology = status.version > version ? await topologyOf(client) : undefined;
-    const info = options.info === true ? await askText(client, ['INFO']) : undefined;
+    const plain = reportIn(await askText(client, ['CLUSTER', 'STATUS']), client.address, sentMs);
+    const topology =
+      plain.status.version > version
+        ? topologyIn(await ask(client, ['CLUSTER', 'TOPOLOGY']), client.address)
+        : undefined;
+    const info =
+      options.info === true ? await askText(client, ['INFO', 'default', 'commandstats']) : undefined;
     const maxMemoryBytes = options.maxMemory === true ? await maxMemoryOf(client) : undefined;
+    const users = options.users === true ? await usersOf(client) : undefined;
     const report = {
-      node: status.node,
-      address: status.address || client.address,
-      status,
-      skewMs: Math.round(status.wallMs - sentMs - tookMs / 2),
-      // Both clocks are read in whole milliseconds.
-      skewErrorMs: Math.ceil(tookMs / 2) + 1,
-      asked: client.sent,
+      ...plain,
+      ...(options.eviction === true && { eviction: await evictionOf(client) }),
+      ...(users === undefined ? {} : { users }),
       ...(info === undefined ? {} : { info }),
       ...(maxMemoryBytes === undefined ? {} : { maxMemoryBytes }),
     };
@@ -133,6 +157,35 @@ async function askNode(
   }
 }
 
+/**
+ * Reads a reply to CLUSTER STATUS that has just arrived from `address`. Throws a ForeignError if it is invalid.
+ *
+ * @param sentMs The time at which the command was sent, in milliseconds since 1970.
+ */
+export function reportIn(
+  text: string | undefined,
+  address: string,
+  sentMs: number,
+): NodeReport & { readonly status: ClusterStatus } {
+  const tookMs = Date.now() - sentMs;
+  const status = text === undefined ? undefined : readStatus(text);
+  if (status === undefined)
+    throw new ForeignError(`${address} did not reply to CLUSTER STATUS with a valid status.`);
+  return {
+    node: status.node,
+    address: status.address || address,
+    status,
+    skewMs: Math.round(status.wallMs - sentMs - tookMs / 2),
+    // Both clocks are read in whole milliseconds.
+    skewErrorMs: Math.ceil(tookMs / 2) + 1,
+  };
+}
+
+/** Returns the report of a node that does not answer. */
+export function silentReport(node: NodeId, address: string, problem: string): NodeReport {
+  return { node, address, status: undefined, problem, skewMs: 0, skewErrorMs: 0 };
+}
+
 /** Nodes of all versions answer CONFIG GET, so this also works during a rolling upgrade. */
 async function maxMemoryOf(client: NodeConnection): Promise<number | undefined> {
   const reply = await ask(client, ['CONFIG', 'GET', 'maxmemory']);
@@ -140,18 +193,32 @@ async function maxMemoryOf(client: NodeConnection): Promise<number | undefined> 
   return value instanceof Uint8Array ? Number(Buffer.from(value).toString()) : undefined;
 }
 
-/** RESP2 returns a map as an array of names and values. */
-async function topologyOf(client: NodeConnection): Promise<Topology | undefined> {
-  const reply = await ask(client, ['CLUSTER', 'TOPOLOGY']);
+/** Older releases do not have ACL LIST, and a monitor may not run it. */
+async function usersOf(client: NodeConnection): Promise<string | undefined> {
+  const reply = await ask(client, ['ACL', 'LIST']).catch(ignoreRefusal);
+  return Array.isArray(reply)
+    ? reply.map((line) => Buffer.from(line as Uint8Array).toString()).join('\n')
+    : undefined;
+}
+
+async function evictionOf(client: NodeConnection): Promise<NodeEviction | undefined> {
+  const info = await askText(client, ['INFO', 'memory', 'eviction']).catch(ignoreRefusal);
+  return evictionIn(infoFields(info ?? ''));
+}
+
+function ignoreRefusal(error: unknown): undefined {
+  if (!(error instanceof RefusedError)) throw error;
+}
+
+/** Reads the reply of `address` to CLUSTER TOPOLOGY. RESP2 returns a map as an array of names and values. */
+export function topologyIn(reply: Reply, address: string): Topology | undefined {
   if (!Array.isArray(reply)) return undefined;
   const texts = reply.map((item) => (item instanceof Uint8Array ? Buffer.from(item).toString('utf8') : ''));
   const text = texts.find((_, i) => i % 2 === 1 && texts[i - 1] === 'topology');
   if (text === undefined) return undefined;
   const topology = decodeTopology(text);
   if (isRefusal(topology))
-    throw new ForeignError(
-      `The topology that ${client.address} sent cannot be read: ${escaped(topology.refused)}.`,
-    );
+    throw new ForeignError(`The topology that ${address} sent cannot be read: ${escaped(topology.refused)}.`);
   return topology;
 }
 
@@ -164,7 +231,7 @@ async function askOther(
   options: ViewOptions,
 ): Promise<Answer> {
   const silent = (problem: string): Answer => ({
-    report: { node, address, status: undefined, problem, skewMs: 0, skewErrorMs: 0, asked: 0 },
+    report: silentReport(node, address, problem),
     topology: undefined,
   });
   const place = splitAddress(address);
@@ -175,10 +242,14 @@ async function askOther(
     if (answer.report.node === node) return { ...answer, report: { ...answer.report, address } };
     return silent(`a different node, ${answer.report.node}, now has this address`);
   } catch (error) {
-    if (error instanceof ConnectionError) return silent(error.brief);
-    if (isExpected(error)) return silent((error as Error).message.split('\n')[0]);
-    throw error;
+    if (!isExpected(error)) throw error;
+    return silent(briefOf(error as Error));
   }
+}
+
+/** Says in a few words why a node does not answer. */
+export function briefOf(error: Error): string {
+  return error instanceof ConnectionError ? error.brief : error.message.split('\n')[0];
 }
 
 /** Returns true for errors that the state of a node or of the network can cause. Any other error is a bug. */

@@ -37,7 +37,7 @@ describe('the doctor', () => {
       'wrong 10.0.0.6:6379 does not answer (nothing listens there)',
     ]);
     assert.match(
-      found(topology, nodes, { away: [1] })[0],
+      found(topology, nodes, { away: [1] }).join('\n'),
       /The voter 10\.0\.0\.1:6379 does not answer \(nothing/,
     );
     assert.match(
@@ -52,6 +52,25 @@ describe('the doctor', () => {
     assert.match(
       found(topology, nodes, { says: { 1: { role: 'follower' } } })[0],
       /^wrong The voters have not elected a leader/,
+    );
+  });
+
+  it('reports nodes with different eviction policies', () => {
+    const view = viewOf(topology, nodes);
+    const foundWith = (policyOf: (i: number) => 'lru' | 's3fifo') => {
+      const reports = view.nodes.map((report, i) => ({
+        ...report,
+        eviction: { policy: policyOf(i), canEstimate: true, estimate: undefined },
+      }));
+      return examine({ ...view, nodes: reports }, summarize(view)).map(({ what }) => what);
+    };
+    assert.deepEqual(
+      foundWith(() => 's3fifo'),
+      [],
+    );
+    assert.match(
+      foundWith((i) => (i === 1 ? 's3fifo' : 'lru'))[0],
+      /10\.0\.0\.1:6379 uses lru, and 10\.0\.0\.2:6379 uses s3fifo/,
     );
   });
 

@@ -6,6 +6,7 @@
  */
 import { formatBytes, readableBytes, readableSeconds } from '../../base/index.js';
 import { mostShards } from '../../cluster/index.js';
+import type { MissForecast } from '../../dashboard/index.js';
 import type { NodeId, Topology, TopologyNode } from '../../topology/index.js';
 import { type Paint, wrapped } from '../terminal/text-style.js';
 import {
@@ -18,6 +19,7 @@ import {
 } from './cluster-summary.js';
 import { type ClusterView, HARMFUL_SKEW_MS, type NodeReport } from './cluster-view.js';
 import { olderRelease } from './resize-summary.js';
+import { rotationRisks } from './rotation-risks.js';
 import { resizeSentence } from './status-text.js';
 import { addressOf } from './wording.js';
 
@@ -65,12 +67,14 @@ export function examine(view: ClusterView, summary: ClusterSummary): Finding[] {
     for (const shard of summary.shards) if (shard.slotCount > 0) examineShard(findings, shard, topology);
     examineResize(findings, summary);
     for (const shard of summary.shards) examineMemory(findings, shard, nodes);
+    examineEviction(findings, nodes);
     examineDisks(findings, topology, nodes);
     for (const report of nodes) examineNode(findings, report, topology, nodes);
     examineLeader(findings, summary, nodes);
     examineVoters(findings, topology, nodes);
     examinePlacement(findings, topology, nodes);
     examineClocks(findings, nodes);
+    for (const { what, remedy } of rotationRisks(nodes)) findings.risky(what, remedy);
     examineVersions(
       findings,
       topology,
@@ -93,7 +97,7 @@ function examineShard(
     );
   else if (writes === 'no')
     findings.wrong(
-      `Shard ${id} does not accept writes, because its primary ${primary.address} does not hold the write lease. A majority of the voters must grant that lease`,
+      `Shard ${id} does not accept writes, because its primary ${primary.address} ${primary.isHere ? 'does not hold the write lease. A majority of the voters must grant that lease' : 'has failed'}`,
       primary.isHere || inSync.some(({ isHere }) => isHere)
         ? `Wait a few seconds for a replica to take over. If none does, check that ${primary.address} can reach a majority of the voters`
         : `Restart ${primary.address}. No other node has a complete copy of the data. If the primary is not back within about 30 seconds, the shard will be recreated and its keys will be lost`,
@@ -154,6 +158,17 @@ function examineMemory(
   }
 }
 
+function examineEviction(findings: Findings, reports: readonly NodeReport[]): void {
+  const [lru, s3fifo] = ['lru', 's3fifo'].map((policy) =>
+    reports.find(({ eviction, status }) => status?.holdsData && eviction?.policy === policy),
+  );
+  if (lru !== undefined && s3fifo !== undefined)
+    findings.risky(
+      `The nodes use different eviction policies: ${lru.address} uses lru, and ${s3fifo.address} uses s3fifo. A failover may change which keys a shard keeps`,
+      'Start all nodes with the same --eviction. `CONFIG SET maxmemory-policy` changes only one node, and only until it restarts',
+    );
+}
+
 /** Checks the disks of the voters, because a failover completes only when a majority of them has saved it to disk. */
 function examineDisks(findings: Findings, { voters }: Topology, reports: readonly NodeReport[]): void {
   const failing = reports.filter(
@@ -210,7 +225,7 @@ function examineNode(
   if (isMember && !isReached(report, nodes))
     findings.wrong(
       `${address} is reachable from this machine, but no other node can reach it${isVoter ? ', so it cannot vote' : ''}`,
-      "Look for connection errors in the node's log. Either it has a different cluster secret, or the other nodes cannot reach its bus port",
+      "Look for connection errors in the node's log. Either it has a different cluster secret, a certificate is not trusted, or the other nodes cannot reach its bus port",
     );
 }
 
@@ -385,4 +400,9 @@ export function doctorText(
     return `${color(level)}${text.slice(level.length)}\n${paint.dim(wrapped(`${remedy}.`, columns, INDENT, INDENT))}\n`;
   });
   return parts.join('\n');
+}
+
+/** Returns the paragraph that follows the findings. */
+export function forecastText(forecast: MissForecast | undefined, columns: number): string {
+  return forecast === undefined ? '' : `\n${wrapped(forecast.sentences.join(' '), columns, '')}\n`;
 }

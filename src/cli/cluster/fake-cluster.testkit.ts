@@ -127,7 +127,6 @@ export function viewOf(
         address: `${node.host}:${node.port}`,
         skewMs: changes.skewMs?.[i] ?? 0,
         skewErrorMs: 1,
-        asked: 1,
       };
       if (changes.away?.includes(i)) return { ...plain, status: undefined, problem: 'nothing listens there' };
       if (changes.refusing?.includes(i)) return { ...plain, status: undefined, problem: 'WRONGPASS' };
@@ -149,12 +148,15 @@ export class FakeCluster {
   onCommand: (node: number, words: readonly string[]) => string = () => '+OK';
   /** Overrides for the status of every node. */
   says: Partial<ClusterStatus> = {};
+  /** The numbers of the nodes that accept connections, but do not reply. */
+  readonly hung = new Set<number>();
   readonly #servers: Server[] = [];
   readonly #sockets = new Set<Socket>();
 
-  static async start(count: number): Promise<FakeCluster> {
+  /** @param hostOf Returns the loopback address of a node. */
+  static async start(count: number, hostOf = (_node: number) => '127.0.0.1'): Promise<FakeCluster> {
     const cluster = new FakeCluster();
-    for (let i = 1; i <= count; i++) await cluster.#add(i);
+    for (let i = 1; i <= count; i++) await cluster.#add(i, hostOf(i));
     return cluster;
   }
 
@@ -168,7 +170,7 @@ export class FakeCluster {
     for (const socket of this.#sockets) socket.destroy();
   }
 
-  async #add(i: number): Promise<void> {
+  async #add(i: number, host: string): Promise<void> {
     const server = createServer((socket) => {
       this.#sockets.add(socket);
       socket.on('error', () => {});
@@ -178,15 +180,15 @@ export class FakeCluster {
         let result = reader.next();
         for (; result === READY; result = reader.next()) {
           const words = (reader.reply as Uint8Array[]).map((word) => Buffer.from(word).toString());
-          socket.write(this.#answer(i, words));
+          if (!this.hung.has(i)) socket.write(this.#answer(i, words));
         }
         if (result !== NEED_MORE) socket.destroy();
       });
     });
-    await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
+    await new Promise<void>((resolve) => server.listen(0, host, resolve));
     const { port } = server.address() as { port: number };
     this.#servers.push(server);
-    this.nodes.push(nodeNamed(i, { host: '127.0.0.1', port, busPort: i }));
+    this.nodes.push(nodeNamed(i, { host, port, busPort: i }));
   }
 
   #answer(i: number, words: readonly string[]): string {
@@ -200,7 +202,10 @@ export class FakeCluster {
         ? '$-1\r\n'
         : `*4\r\n${bulk('version')}:1\r\n${bulk('topology')}${bulk(text)}`;
     }
-    if (name === 'CLUSTER INFO') return bulk(`cluster_state:${this.topology ? 'ok' : 'fail'}\r\n`);
+    if (name === 'CLUSTER INFO')
+      return bulk(
+        `cluster_state:${this.topology ? 'ok' : 'fail'}\r\ncluster_topology_version:${this.topology?.version}\r\n`,
+      );
     this.commands.push(`${i}: ${words.join(' ')}`);
     return `${this.onCommand(i, words)}\r\n`;
   }

@@ -3,6 +3,7 @@
  * values and unknown fields are ignored.
  */
 import type {
+  BusStatus,
   ClusterStatus,
   CopyStatus,
   FollowerStatus,
@@ -27,6 +28,7 @@ export function readStatus(text: string): ClusterStatus | undefined {
   const clusterId = textOf(fields['clusterId']);
   const copy = copyOf(fields['copy']);
   const move = moveOf(fields['move']);
+  const bus = busOf(fields['bus']);
   return {
     node,
     incarnation: textOf(fields['incarnation']),
@@ -48,6 +50,7 @@ export function readStatus(text: string): ClusterStatus | undefined {
     ...(copy === undefined ? {} : { copy }),
     ...(move === undefined ? {} : { move }),
     ...(typeof fields['diskProblem'] === 'string' && { diskProblem: textOf(fields['diskProblem']) }),
+    ...(bus === undefined ? {} : { bus }),
     timeline: listOf(fields['timeline'], entryOf),
   };
 }
@@ -90,6 +93,31 @@ function moveOf(value: unknown): MoveStatus | undefined {
     ...(reason === '' ? {} : { reason }),
     progress: Math.min(1, Math.max(0, numberOf(fields['progress']))),
     copiedBytes: numberOf(fields['copiedBytes']),
+  };
+}
+
+function busOf(value: unknown): BusStatus | undefined {
+  if (typeof value !== 'object' || value === null) return undefined;
+  const fields = fieldsOf(value);
+  return {
+    tls: oneOf(fields['tls'], ['off', 'accept', 'dial', 'require']),
+    hasSecondarySecret: fields['hasSecondarySecret'] === true,
+    hasSwappedSecrets: fields['hasSwappedSecrets'] === true,
+    connections: numberOf(fields['connections']),
+    plainConnections: numberOf(fields['plainConnections']),
+    secondarySecretConnections: numberOf(fields['secondarySecretConnections']),
+    ...(fields['certificate'] !== undefined && {
+      certificate: certificateOf(fieldsOf(fields['certificate'])),
+    }),
+  };
+}
+
+function certificateOf(fields: ReturnType<typeof fieldsOf>): NonNullable<BusStatus['certificate']> {
+  const texts = (value: unknown): string[] => (Array.isArray(value) ? value.map(String) : []);
+  return {
+    expiresAtMs: numberOf(fields['expiresAtMs']),
+    trustedRoots: texts(fields['trustedRoots']),
+    ownRoots: texts(fields['ownRoots']),
   };
 }
 

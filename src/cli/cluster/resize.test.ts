@@ -230,7 +230,7 @@ describe('a move in progress', () => {
     };
     assert.equal(fault([7]), 'degraded: shard 4 has no primary that answers');
     assert.equal(fault([8, 9, 10]), 'degraded: shard 4 needs a replica, and no node is free');
-    assert.equal(fault([1, 2, 3]), 'degraded: a majority of the voters does not answer');
+    assert.equal(fault([1, 2, 3]), 'down: a majority of the voters does not answer');
   });
 
   it('is not held up while the last spare copies another shard to free a node', () => {
@@ -330,7 +330,7 @@ describe('carrying out a resize', () => {
     });
     assert.equal(failure, undefined);
     assert.deepEqual(
-      cluster.commands.filter((line) => !line.endsWith('INFO')),
+      cluster.commands.filter((line) => !line.includes('INFO')),
       ['4: CLUSTER ADDSHARDS 1'],
     );
   });

@@ -11,10 +11,11 @@ import { ExitCode } from '../exit-codes.js';
 import { duration, integer, type Kind } from '../option-kinds.js';
 import { shownValue } from '../terminal/safe-text.js';
 import { summarize } from './cluster-summary.js';
-import { type ClusterView, viewCluster } from './cluster-view.js';
-import { doctorText, examine } from './doctor.js';
+import { type ClusterView, primariesOf, viewCluster } from './cluster-view.js';
+import { doctorText, examine, forecastText } from './doctor.js';
 import { handOver } from './failover.js';
 import { init } from './init.js';
+import { missForecast } from './miss-forecast.js';
 import { columns, type Output, paint, printResult } from './print-result.js';
 import { ringText } from './ring-text.js';
 import { statusText } from './status-text.js';
@@ -23,9 +24,8 @@ import { mergeTimelines } from './timeline.js';
 export async function runView(what: 'status' | 'ring' | 'doctor', flags: TextFlags): Promise<ExitCode> {
   const reader = new FlagReader(flags, process.env);
   const asked = reader.askedNode();
-  return printResult(flags, reader.problems, async () =>
-    views[what](await viewCluster(asked, { maxMemory: what === 'doctor' })),
-  );
+  const details = what === 'doctor' ? { maxMemory: true, users: true, eviction: true } : {};
+  return printResult(flags, reader.problems, async () => views[what](await viewCluster(asked, details)));
 }
 
 /** The usual examples of a duration are too long for a write lease. */
@@ -94,9 +94,10 @@ const views: Readonly<Record<'status' | 'ring' | 'doctor', (view: ClusterView) =
   doctor(view) {
     const findings = examine(view, summarize(view));
     const isWrong = findings.some(({ level }) => level === 'wrong');
+    const misses = missForecast(primariesOf(view).map((report) => report?.eviction));
     return {
-      text: doctorText(findings, view.nodes.length, columns(), paint()),
-      data: { findings },
+      text: doctorText(findings, view.nodes.length, columns(), paint()) + forecastText(misses, columns()),
+      data: { findings, misses },
       code: isWrong ? ExitCode.ERROR_REPLY : ExitCode.OK,
     };
   },

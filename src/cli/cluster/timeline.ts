@@ -21,13 +21,13 @@ export interface HistoryEntry {
 }
 
 export function mergeTimelines(reports: readonly NodeReport[]): HistoryEntry[] {
-  const all = reports.flatMap(({ node, status, skewMs, skewErrorMs }) =>
-    (status?.timeline ?? []).map(({ atMs, text, version }) => ({
-      atMs: Math.abs(skewMs) > skewErrorMs ? atMs - skewMs : atMs,
+  const all = reports.flatMap((report) =>
+    (report.status?.timeline ?? []).map(({ atMs, text, version }) => ({
+      atMs: localMs(report, atMs),
       key: version === undefined ? text : `${version} ${text}`,
       isAgreed: version !== undefined,
       text,
-      node,
+      node: report.node,
     })),
   );
   all.sort((a, b) => a.atMs - b.atMs);
@@ -44,6 +44,11 @@ export function mergeTimelines(reports: readonly NodeReport[]): HistoryEntry[] {
     last.set(key, entry);
   }
   return merged;
+}
+
+/** Converts a time on the clock of a node to the clock of this machine. */
+export function localMs({ skewMs, skewErrorMs }: NodeReport, atMs: number): number {
+  return Math.abs(skewMs) > skewErrorMs ? atMs - skewMs : atMs;
 }
 
 /** Returns only the changes of the topology and the proposals that led to them. */

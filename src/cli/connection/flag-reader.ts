@@ -5,7 +5,7 @@
 import { readFileSync } from 'node:fs';
 import { createSecureContext } from 'node:tls';
 import { readServerUrl } from '../../client/connection/redis-url.js';
-import { file, host, type Kind, port, secret } from '../option-kinds.js';
+import { file, host, type Kind, port, secret, word } from '../option-kinds.js';
 import { reasonOf } from '../settings/file-problem.js';
 import { readPasswordFile } from '../settings/text-file.js';
 import { type Variables, variableOf, variableText, withoutQuotes } from '../settings/variables.js';
@@ -19,12 +19,14 @@ export type TextFlags = Readonly<Record<string, string | boolean | undefined>>;
 export interface AskedNode extends NodeTarget {
   /** The password, or an empty string if there is none. */
   readonly password: string;
-  /** The user name, which can only be set through `--url`. */
+  /** The user name, or undefined for the user `default`. */
   readonly username?: string | undefined;
 }
 
 /** The credentials and the TLS settings, which are the same for all nodes of a cluster. */
 export type Access = Pick<AskedNode, 'username' | 'password' | 'tls'>;
+
+const MAX_USER_LENGTH = 256;
 
 type ServerUrl = ReturnType<typeof readServerUrl>;
 
@@ -71,8 +73,13 @@ export class FlagReader {
   }
 
   access(): Access {
-    const { username } = this.#url;
+    const username = this.username();
     return { ...(username !== undefined && { username }), password: this.password(), tls: this.#tls() };
+  }
+
+  username(): string | undefined {
+    const { username } = this.#url;
+    return this.read(word(MAX_USER_LENGTH), 'user', username, username === undefined ? 'user' : undefined);
   }
 
   /**

@@ -38,7 +38,7 @@ async function greet(
   timeoutMs: number | undefined,
 ): Promise<void> {
   const commands: string[][] = [];
-  if (password !== '')
+  if (password !== '' || username !== undefined)
     commands.push(username === undefined ? ['AUTH', password] : ['AUTH', username, password]);
   if (resp === 3) commands.push(['HELLO', '3']);
   if (db !== 0) commands.push(['SELECT', String(db)]);
@@ -55,8 +55,10 @@ async function greet(
   }
 }
 
-/** Returns a line of advice for a NOAUTH error, and an empty string for any other error. */
+/** Returns a line of advice for a failed or missing login, and an empty string for any other error. */
 export function hintFor(reply: ReplyError): string {
+  const user = 'If the node has an ACL file, pass the name of your user with --user.\n';
+  if (reply.code === 'WRONGPASS') return user;
   if (reply.code !== 'NOAUTH') return '';
-  return 'Pass the password with --password or --password-file, or set NUTHATCH_PASSWORD or NUTHATCH_PASSWORD_FILE.\n';
+  return `Pass the password with --password or --password-file, or set NUTHATCH_PASSWORD or NUTHATCH_PASSWORD_FILE.\n${user}`;
 }

@@ -50,8 +50,6 @@ export class ConnectionError extends Error {
 
 export class NodeConnection {
   readonly address: string;
-  /** The number of commands sent. */
-  sent = 0;
   readonly #target: NodeTarget;
   readonly #socket: Socket;
   readonly #writer: SocketWriter;
@@ -93,7 +91,6 @@ export class NodeConnection {
 
   /** Sends a command. Each element of `words` contains the bytes of one argument. */
   send(words: readonly Uint8Array[]): void {
-    this.sent++;
     this.#writer.encoder.encode(words, Number.MAX_SAFE_INTEGER);
     this.#writer.flush();
   }

@@ -11,7 +11,8 @@ import type { HotKeyRates, HotKeysView } from './read-hot-keys.js';
 
 const MIN_KEY_COLUMNS = 20;
 
-const remedies: Readonly<Record<string, string>> = {
+/** What helps a node that is busy with the reads or the writes of one key. */
+export const remedies: Readonly<Record<string, string>> = {
   reads: 'Add replicas, or turn on the near cache in your clients',
   writes: 'Split it into several keys, or write it less often',
 };
@@ -55,7 +56,7 @@ function keyRow(rates: HotKeyRates, operations: number, columns: number, paint: 
 }
 
 /** Abbreviates a key by removing its middle. The end is kept because many keys have the same prefix. */
-function shortened(name: string, columns: number): string {
+export function shortened(name: string, columns: number): string {
   if (name.length <= columns) return name;
   const start = Math.floor((columns - 3) / 2);
   return `${name.slice(0, start)}...${name.slice(start + 3 - columns)}`;

@@ -1,7 +1,7 @@
 /** Asks a standalone node, or all data nodes of a cluster, for their hot keys, and adds up the rates of each key. */
 import { splitAddress } from '../../base/index.js';
 import type { Reply } from '../../resp/index.js';
-import { ForeignError, isExpected, viewCluster } from '../cluster/cluster-view.js';
+import { ForeignError, infoFields, isExpected, viewCluster } from '../cluster/cluster-view.js';
 import type { AskedNode } from '../connection/flag-reader.js';
 import { reachableHost } from '../connection/node-address.js';
 import { ask, askText, connectToNode, RefusedError } from '../connection/node-client.js';
@@ -79,10 +79,7 @@ async function askNode(asked: AskedNode, { by, count }: HotKeysQuery): Promise<N
     const words = ['HOTKEYS', 'TOP', 'COUNT', String(count), ...(by === 'bytes' ? ['BYTES'] : [])];
     const keys = await ask(client, words);
     const info = (await askText(client, ['INFO', 'hotkeys'])) ?? '';
-    const fields = info
-      .split('\r\n')
-      .map((line) => [line.split(':')[0], line.slice(line.indexOf(':') + 1)] as const);
-    return { node: client.address, keys, info: new Map(fields) };
+    return { node: client.address, keys, info: infoFields(info) };
   } finally {
     client.close();
   }
@@ -137,7 +134,7 @@ export function viewOf(
 }
 
 /** RESP2 returns a map as an array of names and values. */
-function fieldsOf(reply: Reply): ReadonlyMap<string, Reply> {
+export function fieldsOf(reply: Reply): ReadonlyMap<string, Reply> {
   const items = Array.isArray(reply) ? reply : [];
   const fields = new Map<string, Reply>();
   for (let i = 0; i + 1 < items.length; i += 2) {

@@ -41,7 +41,7 @@ describe('settings of a cluster node', () => {
   });
 
   it('take effect if cluster, join or voter is set', async () => {
-    const plain = { join: [], secret: '', zone: '', isWitness: false };
+    const plain = { join: [], secret: '', secondarySecret: '', busTls: 'off', zone: '', isWitness: false };
     assert.deepEqual(await optionsOf({ cluster: true }), plain);
     assert.deepEqual(await optionsOf({ voter: true }), { ...plain, isWitness: true });
     const join = '10.0.0.1:7000,b,[::1]:1@2';

@@ -61,13 +61,22 @@ export function checkCluster(
       `${placeOf('host')} can be reached from other machines, so a cluster secret is required. Generate one with \`openssl rand -hex 32\`, ` +
         'and set it on all nodes with NUTHATCH_CLUSTER_SECRET or --cluster-secret-file.',
     );
+  if (
+    settings['secondary-cluster-secret'] !== '' &&
+    !placeOf('cluster-secret') &&
+    !placeOf('cluster-secret-file')
+  )
+    problems.push(
+      'A secondary cluster secret requires a cluster secret. Set one with --cluster-secret-file.',
+    );
   if (settings['free-port'])
     problems.push(
       `${placeOf('free-port')} cannot be used in a cluster, because cluster nodes need fixed ports. Set --port for each node instead.`,
     );
-  if (hasProcesses(settings) && (port === 0 || settings['bus-port'] === 0))
+  const anyPort = (['port', 'bus-port', 'http-port'] as const).find((name) => settings[name] === 0);
+  if (hasProcesses(settings) && anyPort !== undefined)
     problems.push(
-      `${placeOf(port === 0 ? 'port' : 'bus-port')} cannot be used with ${placeOf('processes')}, because the nodes need consecutive ports. Set the port of the first node.`,
+      `${placeOf(anyPort)} cannot be used with ${placeOf('processes')}, because the nodes need consecutive ports. Set the port of the first node.`,
     );
   if (settings.voter && settings.processes > 1)
     problems.push(
@@ -96,12 +105,23 @@ export function clusterOptions(
   const { data } = settings;
   return {
     join: settings.join.map(({ host, busPort }) => addressText(host, busPort)),
-    secret: settings['cluster-secret'],
+    ...busSecurity(settings),
     zone: settings.zone,
     isWitness: settings.voter,
     ...(settings['bus-port'] < 0 ? {} : { busPort: settings['bus-port'] }),
     ...(settings['announce-host'] === '' ? {} : { announceHost: settings['announce-host'] }),
     ...(machinePorts === undefined ? {} : { machinePorts }),
     ...(data === '' ? {} : { dataFolder: data }),
+  };
+}
+
+/** Returns the cluster options that a running node can change. */
+export function busSecurity(
+  settings: Settings,
+): Pick<ClusterOptions, 'secret' | 'secondarySecret' | 'busTls'> {
+  return {
+    secret: settings['cluster-secret'],
+    secondarySecret: settings['secondary-cluster-secret'],
+    busTls: settings['bus-tls'],
   };
 }

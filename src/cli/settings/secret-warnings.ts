@@ -7,24 +7,28 @@ import { WRONG_BYTE } from './text-file.js';
  * them during a rolling upgrade. Whitespace at the end of a password needs no warning, because a node accepts the
  * password both with and without it.
  */
-export function secretWarnings({ password, 'cluster-secret': secret }: Settings): string[] {
-  const warnings: string[] = [];
+export function secretWarnings(settings: Settings): string[] {
+  return [
+    ...passwordWarnings('password', settings.password),
+    ...passwordWarnings('secondary password', settings['secondary-password']),
+    ...clusterSecretWarnings('cluster secret', settings['cluster-secret']),
+    ...clusterSecretWarnings('secondary cluster secret', settings['secondary-cluster-secret']),
+  ];
+}
+
+function* passwordWarnings(name: string, password: string): Generator<string> {
   if (password.includes(WRONG_BYTE))
-    warnings.push(
-      'The password is not valid UTF-8, so clients must send U+FFFD in place of each invalid byte. Save the password file as UTF-8.',
-    );
-  const inPassword = invisiblePart(password.trimEnd() || password);
-  if (inPassword !== undefined)
-    warnings.push(
-      `The password ${inPassword}, which counts as part of the password. Remove that character if it is not intended.`,
-    );
-  const inSecret = /\s$/.test(secret) ? 'ends in whitespace or a line break' : invisiblePart(secret);
-  if (inSecret !== undefined)
-    warnings.push(
-      `The cluster secret ${inSecret}, which counts as part of the secret. Nodes can only talk to each other if their secrets ` +
-        'are identical. Either keep that character on all nodes, or remove it from all of them at the same time.',
-    );
-  return warnings;
+    yield `The ${name} is not valid UTF-8, so clients must send U+FFFD in place of each invalid byte. Save the password file as UTF-8.`;
+  const part = invisiblePart(password.trimEnd() || password);
+  if (part !== undefined)
+    yield `The ${name} ${part}, which counts as part of the password. Remove that character if it is not intended.`;
+}
+
+function* clusterSecretWarnings(name: string, secret: string): Generator<string> {
+  const part = /\s$/.test(secret) ? 'ends in whitespace or a line break' : invisiblePart(secret);
+  if (part !== undefined)
+    yield `The ${name} ${part}, which counts as part of the secret. Nodes can only talk to each other if their secrets ` +
+      'are identical. Either keep that character on all nodes, or remove it from all of them at the same time.';
 }
 
 function invisiblePart(text: string): string | undefined {

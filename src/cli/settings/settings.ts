@@ -7,12 +7,12 @@
  */
 import { isDeepStrictEqual } from 'node:util';
 import { formatBytes, nearestName } from '../../base/index.js';
-import { isLoopback, optionRanges, type TlsOptions } from '../../server/index.js';
+import { busTlsProblem, isLoopback, loadUsers, optionRanges, type TlsOptions } from '../../server/index.js';
 import { file as fileKind } from '../option-kinds.js';
 import { flagOf, type OptionName, optionNames, optionSpec, type Settings } from '../options-table.js';
 import { escaped, shownValue } from '../terminal/safe-text.js';
 import { flagName } from '../usage-error.js';
-import { checkCluster, hasProcesses } from './cluster-settings.js';
+import { checkCluster, hasProcesses, isOfCluster } from './cluster-settings.js';
 import type { ConfigFile } from './config-file.js';
 import { reasonOf } from './file-problem.js';
 import { redisOptionAdvice, redisServerFlagAdvice } from './redis-options.js';
@@ -23,6 +23,14 @@ import { isOfKubernetes, type Variables, variableOf, variableText, withoutQuotes
 
 /** The options on the command line. Boolean flags are true or false, and all other values are still strings. */
 export type Flags = Readonly<Partial<Record<OptionName, string | boolean>>>;
+
+/** The options that hold a secret. Each has a second option, whose name ends in -file. */
+export const secretNames = [
+  'password',
+  'secondary-password',
+  'cluster-secret',
+  'secondary-cluster-secret',
+] as const;
 
 export interface LoadedSettings {
   readonly settings: Settings;
@@ -83,19 +91,29 @@ export async function loadSettings(
     else if (!places.has(one.name)) values.set(one.name, parsed.value);
     if (!places.has(one.name)) places.set(one.name, one);
   }
-  readSecretFile('password', values, places, problems);
-  readSecretFile('cluster-secret', values, places, problems);
+  for (const name of secretNames) readSecretFile(name, values, places, problems);
   const settings = withDefaults(values);
   const placeOf = (name: OptionName) => {
     const place = places.get(name);
     return place && `${place.place}${place.shown}`;
   };
   // If a password was set but is invalid, that has already been reported.
-  if (!isLoopback(settings.host) && !places.has('password') && !places.has('password-file'))
+  const hasLogin = places.has('password') || places.has('password-file') || places.has('acl-file');
+  if (!isLoopback(settings.host) && !hasLogin)
     problems.push(
       `${placeOf('host')} can be reached from other machines, so a password is required. ` +
         'Set one with NUTHATCH_PASSWORD or --password-file, or listen on 127.0.0.1.',
     );
+  if (settings['secondary-password'] !== '' && !places.has('password') && !places.has('password-file'))
+    problems.push(
+      'A secondary password requires a password. Set one with NUTHATCH_PASSWORD or --password-file.',
+    );
+  if (settings['acl-file'] !== '') {
+    const users = { password: settings.password, secondaryPassword: '', aclFile: settings['acl-file'] };
+    problems.push(...loadUsers(users, settings.host).problems);
+  }
+  if (settings['http-port'] === settings.port && settings.port !== 0)
+    problems.push(`${placeOf('http-port')} is the same as the client port. Use a different port for HTTP.`);
   const memory = settings['max-memory'];
   const { max } = optionRanges.maxMemoryBytes;
   if (!hasProcesses(settings) && 'bytes' in memory && memory.bytes > max)
@@ -105,6 +123,9 @@ export async function loadSettings(
   const cluster = checkCluster(settings, placeOf);
   const { tls, problems: tlsProblems } = readTlsFiles(settings, (name) => placeOf(name) ?? flagOf(name));
   problems.push(...cluster.problems, ...tlsProblems);
+  const unusable =
+    isOfCluster(settings) && tlsProblems.length === 0 && busTlsProblem(settings['bus-tls'], tls);
+  if (unusable) problems.push(`${placeOf('bus-tls')} ${unusable}.`);
   const warnings = [
     ...unknownVariables(variables),
     ...quotedSecrets(variables),
@@ -179,7 +200,7 @@ function isAnother(name: OptionName, digits: string, number: string): boolean {
 
 /** Reads a secret from its file, unless a source with higher precedence sets the secret directly. */
 function readSecretFile(
-  name: 'password' | 'cluster-secret',
+  name: (typeof secretNames)[number],
   values: Map<OptionName, unknown>,
   places: ReadonlyMap<OptionName, Given>,
   problems: string[],
@@ -193,11 +214,16 @@ function readSecretFile(
     problems.push(`${direct.place} and ${file.place} are both set. Use only one of them.`);
     return;
   }
-  const what = name.replace('cluster-', '');
+  const what = name.replace('cluster-', '').replace('-', ' ');
   const place = `${file.place}${file.shown}`;
   try {
     const path = String(values.get(fileName));
-    const text = name === 'password' ? readPasswordFile(path) : readClusterSecretFile(path);
+    const text = name.endsWith('password') ? readPasswordFile(path) : readClusterSecretFile(path);
+    // Flags cannot change while the node runs, so the file of a secondary secret stays in place between rotations.
+    if (name.startsWith('secondary-') && text.trim() === '') {
+      values.delete(name);
+      return;
+    }
     const parsed = optionSpec(name).kind.parse(text);
     if (text === '') problems.push(`${place} is an empty file. Write the ${what} into it.`);
     else if ('problem' in parsed) problems.push(`The ${what} in ${place} ${parsed.problem}`);
@@ -229,17 +255,22 @@ function unknownWords(words: readonly string[]): string[] {
 }
 
 function unknownVariables(variables: Variables): string[] {
-  const known = optionNames.map(variableOf);
-  return Object.keys(variables)
-    .filter((name) => name.startsWith('NUTHATCH_') && !known.includes(name))
-    .filter((name) => !isOfKubernetes(name, variables[name] ?? ''))
-    .map((name) => {
-      const advice = redisOptionAdvice(
-        name.slice('NUTHATCH_'.length).toLowerCase().replaceAll('_', '-'),
-        variableOf,
-      );
-      return `${name} ${advice ?? `is set, but Nuthatch does not use that variable. ${suggestion(name, known)}`}`;
-    });
+  // The commands that connect to a node read the user name from the same environment.
+  const known = [...optionNames, 'user'].map(variableOf);
+  return (
+    Object.keys(variables)
+      .filter((name) => name.startsWith('NUTHATCH_') && !known.includes(name))
+      // A node inherits these from `nuthatch up`, or shares its environment with `nuthatch dashboard`.
+      .filter((name) => !name.startsWith('NUTHATCH_DASHBOARD_'))
+      .filter((name) => !isOfKubernetes(name, variables[name] ?? ''))
+      .map((name) => {
+        const advice = redisOptionAdvice(
+          name.slice('NUTHATCH_'.length).toLowerCase().replaceAll('_', '-'),
+          variableOf,
+        );
+        return `${name} ${advice ?? `is set, but Nuthatch does not use that variable. ${suggestion(name, known)}`}`;
+      })
+  );
 }
 
 function quotedSecrets(variables: Variables): string[] {
@@ -248,7 +279,7 @@ function quotedSecrets(variables: Variables): string[] {
     .filter((name) => /^(["']).*\1$/s.test(variableText(variables, name) ?? ''))
     .map(
       (name) =>
-        `The value of ${variableOf(name)} is in quotes, which count as part of the ${name.replace('-', ' ')}. Remove them if that is not intended.`,
+        `The value of ${variableOf(name)} is in quotes, which count as part of the ${name.replaceAll('-', ' ')}. Remove them if that is not intended.`,
     );
 }
 

@@ -1,11 +1,20 @@
 /** Reads text files in the encodings that editors use: UTF-8, or UTF-16 with a byte-order mark. The mark is removed. */
-import { readFileSync } from 'node:fs';
+import { readFileSync, statSync } from 'node:fs';
 
 /** The character that replaces invalid UTF-8 bytes. It is harmless in a comment, but it changes a password. */
 export const WRONG_BYTE = '\ufffd';
 
+const piped = new Map<string, Buffer>();
+
+/** A pipe, such as /dev/stdin, is read only once. On a reload it would be empty, or would block the node. */
+export function readSettingsFile(path: string): Buffer {
+  const bytes = piped.get(path) ?? readFileSync(path);
+  if (!piped.has(path) && !statSync(path).isFile()) piped.set(path, bytes);
+  return bytes;
+}
+
 export function readTextFile(path: string): string {
-  const bytes = readFileSync(path);
+  const bytes = readSettingsFile(path);
   const [first, second] = bytes;
   const encoding =
     first === 0xff && second === 0xfe ? 'utf-16le' : first === 0xfe && second === 0xff ? 'utf-16be' : 'utf-8';
@@ -21,5 +30,7 @@ export function readPasswordFile(path: string): string {
  * Nuthatch must read the same string from the file.
  */
 export function readClusterSecretFile(path: string): string {
-  return readFileSync(path, 'utf8').replace(/\r?\n$/, '');
+  return readSettingsFile(path)
+    .toString()
+    .replace(/\r?\n$/, '');
 }

@@ -1,8 +1,8 @@
 /** Reads the certificate, the private key and the CA certificates of a node, at startup and again on SIGHUP. */
-import { readFileSync } from 'node:fs';
 import { type TlsOptions, type TlsProblem, tlsProblems } from '../../server/index.js';
 import type { OptionName, Settings } from '../options-table.js';
 import { reasonOf } from './file-problem.js';
+import { readSettingsFile } from './text-file.js';
 
 type TlsOption = OptionName & `tls-${string}`;
 
@@ -29,7 +29,7 @@ export function readTlsFiles(
   if (!hasKey) problems.push(`${placeOf('tls-cert')} requires a private key. Set it with --tls-key.`);
   const read = (name: 'tls-cert' | 'tls-key' | 'tls-ca') => {
     try {
-      return settings[name] === '' ? '' : readFileSync(settings[name], 'utf8');
+      return settings[name] === '' ? '' : readSettingsFile(settings[name]).toString();
     } catch (error) {
       problems.push(
         `${placeOf(name)} cannot be read (${reasonOf(error)}). Use the path of a readable PEM file.`,

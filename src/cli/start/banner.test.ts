@@ -135,6 +135,7 @@ describe('the banner of a supervisor', () => {
         version: '0.1.0',
         host: '0.0.0.0',
         ports: [6379, 6380, 6381, 6382],
+        httpPort: 9379,
         address: '10.0.0.1:6379',
         hasPassword: false,
         speaksTls: true,
@@ -146,6 +147,7 @@ describe('the banner of a supervisor', () => {
     );
     assert.match(text, /is running 4 cluster nodes on 0\.0\.0\.0, ports 6379 to 6382\n/);
     assert.match(text, /redis-cli -c --tls -p 6379\n.*nuthatch cluster init --tls 10\.0\.0\.1:6379 /s);
+    assert.match(text, /http:\/\/127\.0\.0\.1:9379\/metrics \(ports 9379 to 9382\)/);
     assert.match(text, /up to 2\.0 GB per node and 8\.0 GB in total/);
   });
 });

@@ -11,9 +11,13 @@ export interface BannerFacts {
   readonly version: string;
   readonly host: string;
   readonly port: number;
+  /** The HTTP port of the node, or of the first node of a supervisor. */
+  readonly httpPort?: number | undefined;
   /** The configured port, if it was in use and the node listens on another one. */
   readonly takenPort: number | undefined;
   readonly hasPassword: boolean;
+  /** True if the node has an ACL file. */
+  readonly hasUsers?: boolean;
   readonly budget: MemoryBudget;
   readonly pid: number;
   readonly command: string;
@@ -32,6 +36,7 @@ export function banner(facts: BannerFacts, color: boolean): string {
   const { version, host, port, takenPort, budget } = facts;
   const rows: readonly BannerRow[] = [
     ...connectionRows(facts),
+    ...httpRows(facts, 1),
     ['memory', `up to ${readableBytes(budget.bytes)}, ${budget.reason} (--max-memory)`],
     ['stop', `Ctrl-C, or kill ${facts.pid}`],
   ];
@@ -52,6 +57,7 @@ export function machineBanner(facts: MachineBannerFacts, color: boolean): string
       'create',
       `${command} cluster init ${facts.speaksTls ? '--tls ' : ''}${address}   # once, with one address per machine`,
     ],
+    ...httpRows(facts, ports.length),
     ['memory', `up to ${share} and ${readableBytes(budget.bytes)} in total, ${budget.reason} (--max-memory)`],
     ['stop', `Ctrl-C, or kill ${facts.pid}`],
   ];
@@ -82,6 +88,27 @@ function connectionRows(facts: BannerFacts): BannerRow[] {
           ['ioredis', `new Redis('${url}')`] as const,
           ['node-redis', `createClient({ url: '${url}' })`] as const,
         ]),
+    ...(facts.hasUsers === true
+      ? [
+          [
+            'users',
+            'Log in with --user NAME --password PASSWORD, or put NAME:PASSWORD@ into the URL.',
+          ] as const,
+        ]
+      : []),
+  ];
+}
+
+function httpRows(
+  { host, httpPort }: Pick<BannerFacts, 'host' | 'httpPort'>,
+  nodeCount: number,
+): BannerRow[] {
+  if (httpPort === undefined) return [];
+  const origin = `http://${addressText(reachableHost(host), httpPort)}`;
+  const others = nodeCount === 1 ? '' : ` (ports ${httpPort} to ${httpPort + nodeCount - 1})`;
+  return [
+    ['metrics', `${origin}/metrics${others}`],
+    ['readiness', `${origin}/readyz`],
   ];
 }
 

@@ -16,7 +16,7 @@ export function listenProblem(
         `Choose another port with --port${isOfCluster ? '' : ', or add --free-port to use any free one'}.`
       );
     case 'EACCES':
-      return `This user is not allowed to listen on port ${port} on ${host}. Use --port to choose a port of 1024 or higher.`;
+      return portForbidden(host, port, '--port');
     case 'EADDRNOTAVAIL':
       return `${host} is not an address of this machine. Run \`ip -brief address\` to list the addresses, and pass one of them with --host.`;
     case 'ENOTFOUND':
@@ -25,6 +25,18 @@ export function listenProblem(
     default:
       return undefined;
   }
+}
+
+/** Returns undefined unless the node has failed to listen because of the number of its HTTP port. */
+export function httpListenProblem(error: unknown, host: string): string | undefined {
+  const { option, code, port } = error as { option?: string; code?: string; port: number };
+  if (option !== 'httpPort') return undefined;
+  if (code === 'EADDRINUSE') return `${portInUse(host, port)}\nChoose another port with --http-port.`;
+  return code === 'EACCES' ? portForbidden(host, port, '--http-port') : undefined;
+}
+
+function portForbidden(host: string, port: number, flag: string): string {
+  return `This user is not allowed to listen on port ${port} on ${host}. Use ${flag} to choose a port of 1024 or higher.`;
 }
 
 export function portInUse(host: string, port: number): string {

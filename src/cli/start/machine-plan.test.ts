@@ -183,3 +183,24 @@ describe('a data directory that has been used before', () => {
       assert.equal((await single(own)).settings.data, own);
   });
 });
+
+describe('the HTTP ports of a machine', () => {
+  const portsOf = async (flags: Flags): Promise<number[]> =>
+    (await planOf({ processes: '3', ...flags })).nodes.map((node) => node['http-port']);
+
+  it('are consecutive, or off on every node', async () => {
+    assert.deepEqual(await portsOf({ 'http-port': '9379' }), [9379, 9380, 9381]);
+    assert.deepEqual(await portsOf({}), [-1, -1, -1]);
+  });
+
+  it('must be known in advance, valid, and different from the other ports', async () => {
+    for (const [port, problem] of [
+      ['0', /--http-port 0 cannot be used with --processes/],
+      ['65534', /HTTP ports 65534 to 65536, but the highest port/],
+      ['6379', /is the same as the client port/],
+      ['6381', /overlap/],
+      ['16377', /overlap/],
+    ] as const)
+      await assert.rejects(portsOf({ 'http-port': port }), problem);
+  });
+});

@@ -31,11 +31,15 @@ export interface MachinePlan {
 
 /** @throws {SettingsError} If there are not enough ports or memory for the nodes. */
 export function planMachine(settings: Settings, resources: Resources): MachinePlan {
-  const { port } = settings;
+  const { port, 'http-port': httpPort } = settings;
   const count = nodeCount(settings, resources);
   const busPort = settings['bus-port'] < 0 ? port + BUS_PORT_OFFSET : settings['bus-port'];
   const budget = memoryBudget(settings['max-memory'], optionRanges.maxMemoryBytes, resources.memory, count);
-  const problems = [...portProblems(port, busPort, count), ...memoryProblems(budget.bytes, count)];
+  const problems = [
+    ...portProblems(port, busPort, count),
+    ...httpPortProblems(httpPort, [port, busPort], count),
+    ...memoryProblems(budget.bytes, count),
+  ];
   if (problems.length > 0) throw new SettingsError(problems, []);
   const host = announcedHost(settings);
   const siblings = Array.from(
@@ -45,12 +49,13 @@ export function planMachine(settings: Settings, resources: Resources): MachinePl
   const isSame = (a: NodeAddress, b: NodeAddress): boolean => a.host === b.host && a.busPort === b.busPort;
   const others = settings.join.filter((other) => !siblings.some((sibling) => isSame(sibling, other)));
   const nodes = siblings.map(
-    (own): Settings => ({
+    (own, i): Settings => ({
       ...settings,
       cluster: true,
       processes: processesWords.off,
       port: own.port,
       'bus-port': own.busPort,
+      'http-port': httpPort < 0 ? httpPort : httpPort + i,
       join: [...others, ...siblings.filter((sibling) => sibling !== own)],
       data: nodeDirectory(settings, own.port),
       'max-memory': { bytes: Math.floor(budget.bytes / count) },
@@ -82,6 +87,14 @@ function* portProblems(port: number, busPort: number, count: number): Generator<
   if (Math.max(port, busPort) + count - 1 > MAX_PORT)
     yield `${need}, but the highest port is ${MAX_PORT}. Lower --port, --bus-port or --processes.`;
   if (Math.abs(port - busPort) < count) yield `${need}, but these ranges overlap. Choose another --bus-port.`;
+}
+
+function* httpPortProblems(first: number, otherFirsts: readonly number[], count: number): Generator<string> {
+  if (first < 0) return;
+  const need = `${count} nodes need the HTTP ports ${first} to ${first + count - 1}`;
+  if (first + count - 1 > MAX_PORT) yield `${need}, but the highest port is ${MAX_PORT}. Lower --http-port.`;
+  if (otherFirsts.some((other) => Math.abs(first - other) < count))
+    yield `${need}, but these overlap with their client ports or bus ports. Choose another --http-port.`;
 }
 
 function* memoryProblems(bytes: number, count: number): Generator<string> {

@@ -1,8 +1,11 @@
 /**
  * `nuthatch start --processes`: runs the cluster nodes of one machine as child processes, and merges their logs.
  *
- * The settings are read once, so a node that is restarted gets the same ones even if a file has changed since then.
- * SIGTERM and SIGINT stop the nodes gracefully, and a second signal kills them. With TLS, SIGHUP is passed on to them.
+ * The settings are read at startup and on SIGHUP, so a node that is restarted gets the same ones as the others even if a
+ * file has changed since then. Only the certificates and the ACL file are read by each node when it starts, so that it
+ * never returns with an expired certificate, or with a password that ACL LOAD has revoked.
+ *
+ * SIGTERM and SIGINT stop the nodes gracefully, and a second signal kills them.
  */
 import { constants } from 'node:os';
 import { availableCores, memoryLimit } from '../../server/index.js';
@@ -16,6 +19,7 @@ import { commandName, machineBanner } from './banner.js';
 import { portInUse } from './listen-problem.js';
 import { logOptions, NodeLog } from './log.js';
 import { planMachine } from './machine-plan.js';
+import { onHangUp, Reloader, type SettingsSource, updateChecker } from './reload.js';
 import { stopTimeout } from './shutdown.js';
 import { StartError } from './start-error.js';
 
@@ -24,9 +28,11 @@ const KILL_AFTER_MS = 1000;
 
 /** Resolves when the nodes have been stopped. Rejects with a StartError if one of them cannot start. */
 export async function runMachine(
-  { settings, tls, warnings }: LoadedSettings,
+  loaded: LoadedSettings,
+  source: SettingsSource,
   version: string,
 ): Promise<void> {
+  const { settings, tls, warnings } = loaded;
   // The nodes cannot work out the default themselves, because only this process is the main process of a service.
   const stopMs = stopTimeout(settings['stop-timeout'], settings['drain-timeout'], process.env);
   const plan = planMachine(
@@ -46,19 +52,29 @@ export async function runMachine(
     log.flush();
     process.exit(128 + constants.signals[signal]);
   });
-  if (tls !== undefined) process.on('SIGHUP', () => supervisor.signal('SIGHUP'));
   await checkPorts(plan.nodes);
   await log.open();
+  const check = updateChecker(loaded);
+  const reloader = new Reloader(source.loaded, log, (update, changes) => {
+    check(update);
+    supervisor.reload(changes);
+  });
+  onHangUp(loaded, () => reloader.reload(source.read));
   try {
     const early = await Promise.race([supervisor.start(nodePlans(plan.nodes)), signalled]);
     if (early === undefined) {
       const ports = plan.nodes.map(({ port }) => port);
       const { host } = settings;
       const { addresses, budget } = plan;
+      const httpPort = settings['http-port'] < 0 ? undefined : settings['http-port'];
       if (output.format === 'human') {
         const command = commandName(process.argv[1], process.cwd());
-        const facts = { version, host, ports, budget, command, pid: process.pid };
-        const access = { hasPassword: settings.password !== '', speaksTls: tls !== undefined };
+        const facts = { version, host, ports, httpPort, budget, command, pid: process.pid };
+        const access = {
+          hasPassword: settings.password !== '',
+          hasUsers: settings['acl-file'] !== '',
+          speaksTls: tls !== undefined,
+        };
         output.screen.print(machineBanner({ ...facts, ...access, address: addresses[0] }, output.color));
       } else {
         const facts = { version, host, ports, maxMemoryBytes: budget.bytes, maxMemoryReason: budget.reason };
@@ -91,9 +107,14 @@ function firstSignal(again: (signal: NodeJS.Signals) => void): Promise<NodeJS.Si
 
 /** Checks all ports in advance. Otherwise, the other nodes would join the cluster only to leave it a moment later. */
 async function checkPorts(nodes: readonly Settings[]): Promise<void> {
-  const range = (name: 'port' | 'bus-port'): string =>
+  const range = (name: 'port' | 'bus-port' | 'http-port'): string =>
     nodes.length === 1 ? `port ${nodes[0][name]}` : `ports ${nodes[0][name]} to ${nodes.at(-1)?.[name]}`;
-  for (const { host, port, 'bus-port': busPort } of nodes) {
+  for (const { host, port, 'bus-port': busPort, 'http-port': httpPort } of nodes) {
+    if (httpPort >= 0 && !(await isFree(host, httpPort)))
+      throw new StartError(
+        `${portInUse(host, httpPort)}\nThis command needs the HTTP ${range('http-port')}. Choose others with --http-port.`,
+        ExitCode.UNAVAILABLE,
+      );
     for (const one of [port, busPort]) {
       if (await isFree(host, one)) continue;
       throw new StartError(

@@ -1,6 +1,6 @@
 /**
  * `nuthatch start`: loads the settings, starts a node, and shows how to connect. See shutdown.ts for how the node
- * stops, and run-machine.ts for what the command does with `--processes`.
+ * stops, reload.ts for what SIGHUP does, and run-machine.ts for what the command does with `--processes`.
  */
 
 import diagnostics from 'node:diagnostics_channel';
@@ -15,7 +15,7 @@ import {
   type TlsOptions,
 } from '../../server/index.js';
 import { ExitCode } from '../exit-codes.js';
-import { flagOf, type Settings } from '../options-table.js';
+import type { Settings } from '../options-table.js';
 import { clusterOptions, hasProcesses, isOfCluster } from '../settings/cluster-settings.js';
 import {
   assignedSettings,
@@ -24,22 +24,26 @@ import {
   loadSettings,
   SettingsError,
 } from '../settings/settings.js';
-import { readTlsFiles } from '../settings/tls-files.js';
 import { SUPERVISED_FLAG } from '../supervisor/messages.js';
 import { SupervisorLink } from '../supervisor/supervisor-link.js';
 import { shownMessage } from '../terminal/safe-text.js';
+import { painter } from '../terminal/text-style.js';
 import { banner, commandName } from './banner.js';
-import { listenProblem } from './listen-problem.js';
+import { httpListenProblem, listenProblem } from './listen-problem.js';
 import { logOptions, NodeLog } from './log.js';
 import { type MemoryBudget, memoryBudget } from './memory-budget.js';
 import { withFormerDirectory } from './node-directories.js';
 import { warnIfAlone } from './other-machines.js';
 import { withOwnAddress } from './own-address.js';
+import { onHangUp, Reloader, type SettingsSource } from './reload.js';
 import { stopOnSignals, stopTimeout } from './shutdown.js';
 import { StartError } from './start-error.js';
 import { showTraffic } from './traffic.js';
 
-/** Tells `npm start`, which runs this command in its own process, how to connect. */
+/**
+ * Tells `npm start`, which runs this command in its own process, how to connect. It can add strings to `prefaces`, which
+ * are printed before the banner.
+ */
 const listening = diagnostics.channel('nuthatch:listening');
 
 export interface StartArguments {
@@ -57,15 +61,15 @@ export async function start({ flags, others, isSupervised }: StartArguments, ver
         `${SUPERVISED_FLAG} is for internal use only. Did you mean --processes?`,
         ExitCode.USAGE,
       );
-    const loaded =
-      supervisor?.assignment === undefined
-        ? await loadSettings(flags, process.env, others)
-        : assignedSettings(supervisor.assignment.settings);
+    const assigned = supervisor?.assignment?.settings;
+    const read = (): Promise<LoadedSettings> => loadSettings(flags, process.env, others);
+    const loaded = assigned === undefined ? await read() : assignedSettings(assigned);
+    const source = { loaded, read: assigned === undefined ? read : undefined };
     const completed = { ...loaded, settings: await withOwnAddress(loaded.settings) };
     if (hasProcesses(loaded.settings)) {
       const { runMachine } = await import('./run-machine.js');
-      await runMachine(completed, version);
-    } else await runNode(completed, version, supervisor);
+      await runMachine(completed, source, version);
+    } else await runNode(completed, source, version, supervisor);
   } catch (error) {
     const code = exitCodeFor(error);
     if (code === undefined) throw error;
@@ -76,6 +80,7 @@ export async function start({ flags, others, isSupervised }: StartArguments, ver
 
 async function runNode(
   loaded: LoadedSettings,
+  source: SettingsSource,
   version: string,
   supervisor: SupervisorLink | undefined,
 ): Promise<void> {
@@ -97,19 +102,28 @@ async function runNode(
     settings['free-port'],
   );
   ending.started(node);
-  if (tls !== undefined) process.on('SIGHUP', () => renewTls(node, settings, log));
-  supervisor?.ready(node);
+  const reloader = new Reloader(source.loaded, log, (update) => node.updateSecurity(update));
+  onHangUp(loaded, () => reloader.reload(source.read));
+  supervisor?.ready(node, (sent) => reloader.reload(() => assignedSettings(sent)));
   if (node.cluster !== undefined && assignment !== undefined) warnIfAlone(node.cluster, assignment, log);
 
-  const { host, port } = node;
+  const { host, port, httpPort } = node;
   const takenPort = settings.port !== 0 && port !== settings.port ? settings.port : undefined;
+  const prefaces: Promise<string>[] = [];
+  listening.publish({ host, port, password: settings.password, tls, prefaces });
+  for (const text of await Promise.all(prefaces)) {
+    if (format === 'human') screen.print(`\n${painter(color).bold(text)}\n`);
+    else log.info(text);
+  }
   if (format === 'human') {
     const facts = {
       version,
       host,
       port,
+      httpPort,
       takenPort,
       hasPassword: settings.password !== '',
+      hasUsers: settings['acl-file'] !== '',
       budget,
       pid: process.pid,
       command: commandName(process.argv[1], process.cwd()),
@@ -122,6 +136,7 @@ async function runNode(
       version,
       host,
       port,
+      ...(httpPort === undefined ? {} : { httpPort }),
       ...(takenPort === undefined ? {} : { takenPort }),
       maxMemoryBytes: budget.bytes,
       maxMemoryReason: budget.reason,
@@ -129,20 +144,8 @@ async function runNode(
   }
   for (const warning of [...warnings, ...(budget.warning === undefined ? [] : [budget.warning])])
     log.warn(warning);
-  listening.publish({ host, port, password: settings.password });
   if (settings.status) ending.atEnd(showTraffic(node, screen, log, color));
   await log.open();
-}
-
-/** Reloads the TLS files. If the new files are invalid, the node keeps its current certificate. */
-function renewTls(node: RunningNode, settings: Settings, log: NodeLog): void {
-  const { tls, problems } = readTlsFiles(settings, (name) => `${flagOf(name)} ${settings[name]}`);
-  if (tls === undefined) {
-    log.error(`The certificate was not reloaded, so the node keeps using the old one. ${problems.join(' ')}`);
-    return;
-  }
-  node.renewTls(tls);
-  log.info('The certificate was reloaded. New connections will use it.');
 }
 
 type ListenOptions = NodeOptions & { readonly host: string; readonly port: number };
@@ -156,6 +159,8 @@ async function listen(options: ListenOptions, mayMove: boolean): Promise<Running
     try {
       return await startNode({ ...options, port });
     } catch (error) {
+      const httpProblem = httpListenProblem(error, options.host);
+      if (httpProblem !== undefined) throw new StartError(httpProblem, ExitCode.UNAVAILABLE);
       const taken = (error as NodeJS.ErrnoException).code === 'EADDRINUSE';
       if (taken && mayMove && port !== 0) continue;
       const problem = listenProblem(error, options.host, port, options.cluster !== undefined);
@@ -174,9 +179,12 @@ function nodeOptions(
   return {
     host: settings.host,
     port: settings.port,
+    httpPort: settings['http-port'],
     backlog: settings.backlog,
     maxMemoryBytes: budget.bytes,
     password: settings.password,
+    secondaryPassword: settings['secondary-password'],
+    aclFile: settings['acl-file'],
     maxClients: settings['max-clients'],
     idleTimeoutMs: settings['idle-timeout'],
     tcpKeepAliveMs: settings['tcp-keepalive'],
@@ -195,6 +203,7 @@ function nodeOptions(
     slowlogMaxEntries: settings['slowlog-max-entries'],
     latencyThresholdMs: settings['latency-threshold'],
     publicSocketsOnly: settings['public-sockets-only'],
+    eviction: settings.eviction,
     ackWrites: settings['ack-writes'],
     maxStaleMs: settings['max-stale'],
     drainTimeoutMs: settings['drain-timeout'],

@@ -4,6 +4,7 @@
  *   supervisor                          node
  *   start, with the settings ─────────> starts to listen
  *                            <───────── ready
+ *   reload, with the settings ────────> applies the security settings
  *   stop ─────────────────────────────> hands its shard over, and drains its clients
  *                            <───────── drained
  *   leave, once all are drained ──────> leaves the cluster, and exits
@@ -24,6 +25,7 @@ export interface Assignment {
 
 export type SupervisorMessage =
   | { readonly kind: 'start'; readonly assignment: Assignment | undefined }
+  | { readonly kind: 'reload'; readonly settings: Settings }
   | { readonly kind: 'stop' | 'leave' };
 
 export interface NodeMessage {

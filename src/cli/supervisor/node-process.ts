@@ -44,7 +44,6 @@ export class NodeProcess {
   /** Resolves when the node has drained its clients during a shutdown, or has exited. */
   readonly drained: Promise<unknown>;
   readonly #child: ChildProcess;
-  #isReady = false;
 
   constructor({ program, args, variables, assignment }: NodeCommand, events: NodeProcessEvents) {
     const nodeArgs = [ONE_HELPER_THREAD, ...process.execArgv];
@@ -67,18 +66,11 @@ export class NodeProcess {
       child.on('close', (code, signal) => resolve({ code, signal }));
     });
     this.drained = Promise.race([this.#received('drained'), this.ended]);
-    void this.#received('ready').then(() => {
-      this.#isReady = true;
-      events.ready();
-    });
+    void this.#received('ready').then(() => events.ready());
   }
 
   get pid(): number | undefined {
     return this.#child.pid;
-  }
-
-  get isReady(): boolean {
-    return this.#isReady;
   }
 
   send(message: SupervisorMessage): void {

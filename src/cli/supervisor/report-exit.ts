@@ -1,7 +1,7 @@
 /**
  * Lets a supervisor report the exit of its child to the voters, so that a failover need not wait for the write lease to
- * expire. After each new topology, the child prepares the notice and sends it to the supervisor over their IPC channel.
- * The supervisor keeps the newest notice, and sends it when the child has exited.
+ * expire. After each new topology or reload, the child prepares the notice and sends it to the supervisor over their
+ * IPC channel. The supervisor keeps the newest notice, and sends it when the child has exited.
  */
 import type { ChildProcess } from 'node:child_process';
 import {

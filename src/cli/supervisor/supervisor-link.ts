@@ -1,5 +1,6 @@
 /** A node's end of the channel to its supervisor. See messages.ts for what the two exchange. */
 import type { RunningNode } from '../../server/index.js';
+import type { Settings } from '../options-table.js';
 import { hasOtherNodes } from '../start/other-machines.js';
 import type { Assignment, NodeMessage, SupervisorMessage } from './messages.js';
 import { informSupervisor } from './report-exit.js';
@@ -10,8 +11,14 @@ export class SupervisorLink {
   readonly #start = nextMessage('start');
   readonly #leave = nextMessage('leave');
   #assignment: Assignment | undefined;
+  /** Settings that have arrived while the node was starting. */
+  readonly #early: Settings[] = [];
+  #reload = (settings: Settings): void => void this.#early.push(settings);
 
   constructor() {
+    process.on('message', (message: SupervisorMessage) => {
+      if (message.kind === 'reload') this.#reload(message.settings);
+    });
     this.stopped = nextMessage('stop').then((message) =>
       message === undefined ? 'the supervisor has exited' : 'the supervisor has asked for it',
     );
@@ -32,7 +39,10 @@ export class SupervisorLink {
     return true;
   }
 
-  ready(node: RunningNode): void {
+  /** From now on, `reload` receives the settings that the supervisor has reloaded. */
+  ready(node: RunningNode, reload: (settings: Settings) => void): void {
+    this.#reload = reload;
+    for (const settings of this.#early.splice(0)) reload(settings);
     informSupervisor(node);
     send({ kind: 'ready' });
   }

@@ -6,6 +6,7 @@
  */
 import { Random, readableSeconds } from '../../base/index.js';
 import { ExitCode } from '../exit-codes.js';
+import type { Settings } from '../options-table.js';
 import { type NodeCommand, type NodeEnd, NodeProcess } from './node-process.js';
 import { RestartPolicy } from './restart-policy.js';
 
@@ -40,7 +41,7 @@ export class FailedStart extends Error {
 }
 
 interface Supervised {
-  readonly plan: NodePlan;
+  plan: NodePlan;
   readonly policy: RestartPolicy;
   process: NodeProcess | undefined;
   restartTimer: NodeJS.Timeout | undefined;
@@ -120,9 +121,15 @@ export class Supervisor {
     for (const node of this.#nodes.values()) this.#cancelRestarts(node)?.signal('SIGKILL');
   }
 
-  /** Sends a signal to the nodes that are ready. The others have not installed their signal handlers yet. */
-  signal(name: NodeJS.Signals): void {
-    for (const { process } of this.#nodes.values()) if (process?.isReady) process.signal(name);
+  /** Changes settings of all nodes that have an assignment, both now and for their restarts. */
+  reload(changes: Partial<Settings>): void {
+    for (const node of this.#nodes.values()) {
+      const { assignment } = node.plan;
+      if (assignment === undefined) continue;
+      const settings = { ...assignment.settings, ...changes };
+      node.plan = { ...node.plan, assignment: { ...assignment, settings } };
+      node.process?.send({ kind: 'reload', settings });
+    }
   }
 
   #cancelRestarts(node: Supervised): NodeProcess | undefined {

@@ -12,11 +12,13 @@ const pidOf = new Map(nodes.map(({ node, port }) => [node, port - 6000]));
 it('kills at most one primary per shard until a replica has taken over, and reports the failover time', () => {
   const printed: string[] = [];
   const killed: number[] = [];
+  const events: string[] = [];
   const kills = new Kills({
     random: new Random(1),
     pids: () => [1000, 1001, 1002, 1003],
     kill: (pid) => killed.push(pid),
     print: (line) => printed.push(line),
+    announce: ({ shard, step }) => events.push(`${step} ${shard} after ${killed.length} kills`),
     nowMs: () => 5000,
   });
   const update = (history: readonly { text: string; atMs: number; by: number }[]) =>
@@ -55,4 +57,5 @@ it('kills at most one primary per shard until a replica has taken over, and repo
   assert.deepEqual(printed.splice(0), ['shard 1: 7002 took over 2,345 ms after 7000 was killed']);
   update([old, { text: 'This node now holds the write lease of shard 1 at epoch 2', atMs: 7345, by: 2 }]);
   assert.deepEqual(printed, []);
+  assert.match(events.join(), /^killed \d after 0 kills,killed \d after 1 kills,replaced 1 after 2 kills$/);
 });

@@ -8,14 +8,21 @@
  * can be compared with the time of the kill, because all nodes use the clock of this machine.
  */
 import type { RandomSource } from '../../base/index.js';
-import { portOf, type UpFacts } from './up-text.js';
+import { type Outcome, portOf, type UpFacts } from './up-text.js';
 
 export interface KillsOptions {
   readonly random: RandomSource;
   readonly pids: () => Iterable<number | undefined>;
   readonly kill: (pid: number) => void;
   readonly print: (line: string) => void;
+  /** Is called just before the primary of a shard is killed, and again when the shard has a new primary. */
+  readonly announce: (event: FailoverEvent) => void;
   readonly nowMs: () => number;
+}
+
+export interface FailoverEvent {
+  readonly shard: number;
+  readonly step: 'killed' | 'replaced';
 }
 
 interface Kill {
@@ -34,8 +41,14 @@ export class Kills {
     this.#options = options;
   }
 
-  killPrimary(): void {
-    const { random, pids, kill, print, nowMs } = this.#options;
+  killPrimary(): Outcome {
+    const outcome = this.#kill();
+    this.#options.print(outcome.text);
+    return outcome;
+  }
+
+  #kill(): Outcome {
+    const { random, pids, kill, announce, nowMs } = this.#options;
     const running = new Set(pids());
     const victims = (this.#facts?.summary.shards ?? []).flatMap(({ id, epoch, primary, writes }) => {
       const pid = writes === 'yes' ? this.#facts?.pids.get(primary?.node ?? '') : undefined;
@@ -43,14 +56,16 @@ export class Kills {
       return [{ id, epoch, pid, port: portOf(primary.address) }];
     });
     const victim = victims[random.below(Math.max(1, victims.length))];
-    if (victim === undefined) {
-      print('There is no primary to kill, because no shard is accepting writes right now.');
-      return;
-    }
+    if (victim === undefined)
+      return {
+        isDone: false,
+        text: 'There is no primary to kill, because no shard is accepting writes right now.',
+      };
     const { id, epoch, pid, port } = victim;
     this.#open.set(id, { port, epoch, atMs: nowMs() });
+    announce({ shard: id, step: 'killed' });
     kill(pid);
-    print(`Killed ${port} (pid ${pid}), the primary of shard ${id}.`);
+    return { isDone: true, text: `Killed ${port} (pid ${pid}), the primary of shard ${id}.` };
   }
 
   /** Receives the latest state of the cluster, and reports the failovers that have completed. */
@@ -62,6 +77,7 @@ export class Kills {
       this.#open.delete(shard);
       const ms = Math.round(primary.atMs - atMs).toLocaleString('en');
       this.#options.print(`shard ${shard}: ${primary.port} took over ${ms} ms after ${port} was killed`);
+      this.#options.announce({ shard, step: 'replaced' });
     }
   }
 }

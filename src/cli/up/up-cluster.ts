@@ -11,9 +11,9 @@ export class UpCluster {
   readonly #ports: () => readonly number[];
   readonly #access: Access;
 
-  constructor(ports: () => readonly number[], { password, tls }: Access) {
+  constructor(ports: () => readonly number[], { username, password, tls }: Access) {
     this.#ports = ports;
-    this.#access = { password, tls };
+    this.#access = { username, password, tls };
   }
 
   /**

@@ -1,6 +1,7 @@
 /** The flags and the help of `nuthatch up`. */
 import type { Command } from 'commander';
 import type { TextFlags } from '../connection/flag-reader.js';
+import { DEFAULT_DASHBOARD_PORT } from '../dashboard/dashboard-command.js';
 import { ExitCode } from '../exit-codes.js';
 import { usageError } from '../usage-error.js';
 
@@ -11,7 +12,7 @@ export function addUp(program: Command, version: string): void {
     .summary('start a whole cluster on this machine')
     .description(
       'Starts a cluster on this machine, with one process per node, and shows its state until you press Ctrl-C. ' +
-        'The nodes listen only on 127.0.0.1. A node that exits is restarted.\n\n' +
+        'It also serves the dashboard. The nodes and the dashboard listen only on 127.0.0.1. A node that exits is restarted.\n\n' +
         'By default, the cluster has one shard per CPU core, so that it can use the whole machine.',
     )
     .argument('[options...]', 'Options of `nuthatch start` to pass to every node. Write them after "--"')
@@ -23,6 +24,16 @@ export function addUp(program: Command, version: string): void {
     )
     .option('--free-ports', 'If any of these ports is in use, move to the next range of free ports')
     .option(
+      '--dashboard-port <port>',
+      `Port of the dashboard. If it is 0 or in use, the dashboard takes a free port (default: NUTHATCH_DASHBOARD_PORT, or else ${DEFAULT_DASHBOARD_PORT})`,
+    )
+    .option('--dashboard', 'Serve the dashboard (the default)')
+    .option('--no-dashboard', 'Do not serve the dashboard')
+    .option(
+      '--http-port <port>',
+      'Port on which the first node serves /metrics, /healthz and /readyz. The other nodes use the ports that follow it (default: NUTHATCH_HTTP_PORT, or else none)',
+    )
+    .option(
       '--data <directory>',
       'Directory in which to keep the cluster configuration and the logs, so that the next run starts the same cluster. ' +
         'Cached keys are not kept (default: a temporary directory that is deleted on exit)',
@@ -33,7 +44,11 @@ export function addUp(program: Command, version: string): void {
     )
     .option(
       '--password <secret>',
-      'Password that clients must send (default: NUTHATCH_PASSWORD, or else none)',
+      'Password that clients must send, and that visitors of the dashboard must enter (default: NUTHATCH_PASSWORD, or else none)',
+    )
+    .option(
+      '--user <name>',
+      'User of an ACL file as whom this command manages the cluster, with the password above (default: NUTHATCH_USER)',
     )
     .option('--password-file <file>', 'File that contains the password (default: NUTHATCH_PASSWORD_FILE)')
     .option(
@@ -51,13 +66,7 @@ export function addUp(program: Command, version: string): void {
     )
     .addHelpText('after', upExamples)
     .configureOutput({
-      outputError: (text, write) =>
-        write(
-          usageError(
-            text,
-            (flag) => `To pass an option to the nodes, write it after "--": nuthatch up -- ${flag} ...\n`,
-          ),
-        ),
+      outputError: (text, write) => write(usageError(text, unknownFlagAdvice)),
     })
     .action(async (rest: string[], flags: TextFlags, command: Command) => {
       const { up } = await import('./up.js');
@@ -69,6 +78,12 @@ export function addUp(program: Command, version: string): void {
     });
 }
 
+function unknownFlagAdvice(flag: string): string {
+  return flag.startsWith('--dashboard-')
+    ? 'For other options of the dashboard, add --no-dashboard and run `nuthatch dashboard`.\n'
+    : `To pass an option to the nodes, write it after "--": nuthatch up -- ${flag} ...\n`;
+}
+
 const upExamples = `
 Examples:
   nuthatch up                                  Start one shard per CPU core
@@ -77,6 +92,7 @@ Examples:
   nuthatch up --shards 2 -- --max-stale 5s     Pass an option to every node
 
 Things to try while the cluster is running:
+  Open the dashboard. Its buttons kill a primary and add a shard.
   Press k to kill a primary, and watch its replica take over. If there is no
   terminal, send SIGUSR2 to the command instead.
   Press a to add a shard, or r to remove one, and watch the slots move. The

@@ -31,6 +31,7 @@ export interface UpDisplayOptions {
   readonly paint: Paint;
   readonly pids: () => ReadonlyMap<number, number>;
   readonly hint: string;
+  readonly dashboardUrl: string | undefined;
   readonly onUpdate: (facts: UpFacts) => void;
 }
 
@@ -65,13 +66,13 @@ export class UpDisplay {
   }
 
   #show(view: ClusterView): void {
-    const { screen, paint, pids, hint, onUpdate } = this.#options;
+    const { screen, paint, pids, hint, dashboardUrl, onUpdate } = this.#options;
     const nowMs = performance.now();
     const rates = new Map<string, NodeRate>();
-    for (const { node, info, asked } of view.nodes) {
+    for (const { node, info } of view.nodes) {
       if (info === undefined) continue;
       const reading = readingOf(info, nowMs);
-      rates.set(node, rateOf(this.#readings.get(node), reading, asked));
+      rates.set(node, rateOf(this.#readings.get(node), reading));
       this.#readings.set(node, reading);
     }
     const running = pids();
@@ -82,6 +83,8 @@ export class UpDisplay {
       pids: new Map(view.nodes.map(({ node, address }) => [node, running.get(Number(portOf(address)))])),
       nowMs: Date.now(),
       hint,
+      // The shop shows the address above its own statistics.
+      dashboardUrl: status.hasSubscribers ? undefined : dashboardUrl,
     };
     onUpdate(facts);
     const block: UpBlock = (columns, rows) => upBlock(facts, columns, rows, paint);

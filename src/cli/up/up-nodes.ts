@@ -19,7 +19,8 @@ import { type UpShape, writeShape } from './up-shape.js';
 /** How long the nodes get to shut down. By default, a node drains its clients for up to 5 s. */
 const GRACE_MS = 8000;
 
-export interface UpNodesOptions extends Pick<UpOptions, 'data' | 'password' | 'tlsArgs' | 'rest'> {
+export interface UpNodesOptions
+  extends Pick<UpOptions, 'data' | 'password' | 'httpPort' | 'tlsArgs' | 'rest'> {
   /** The directory that contains the directories of the nodes. It is either `data` or a temporary one. */
   readonly folder: string;
   /** The value of `--max-memory` for each node. */
@@ -109,7 +110,7 @@ export class UpNodes implements ResizedNodes {
   }
 
   async #start(ports: readonly number[]): Promise<void> {
-    const { data, password, tlsArgs, rest, maxMemory } = this.#options;
+    const { data, password, httpPort, tlsArgs, rest, maxMemory } = this.#options;
     const folderOf = (number: number): string => this.#folderOf(number);
     const plans = nodePlans(
       this.#shape,
@@ -117,6 +118,7 @@ export class UpNodes implements ResizedNodes {
       maxMemory,
       folderOf,
       data !== undefined,
+      httpPort,
     ).filter(({ port }) => ports.includes(port));
     for (const { port, logFolder } of plans) {
       this.#onDisk(() => makeFolder(folderOf(this.#numberOf(port))));

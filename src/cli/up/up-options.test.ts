@@ -39,6 +39,30 @@ describe('options of nuthatch up', () => {
     assert.deepEqual(given.maxMemory, { bytes: 64 * 1024 * 1024 });
   });
 
+  it('choose the port of the dashboard, or turn it off', () => {
+    const variables = { NUTHATCH_DASHBOARD_PORT: '9000' };
+    assert.equal(options().dashboardPort, 8379);
+    assert.equal(options({}, variables).dashboardPort, 9000);
+    assert.equal(options({ dashboardPort: '0' }, variables).dashboardPort, 0);
+    assert.equal(options({ dashboard: false }, variables).dashboardPort, undefined);
+    const wrong = upOptions({ dashboardPort: '70000' }, {}, ['--no-dashboard']);
+    assert.match(
+      String('problems' in wrong && wrong.problems),
+      /^--dashboard-port 70000 is too large.*--no-dashboard is an option of `nuthatch up` itself/,
+    );
+  });
+
+  it('give each node an HTTP port of its own', () => {
+    const httpPorts = (flags = {}, variables = {}) => {
+      const shape = { shards: 1, replicas: 1, port: 7000, nodes: [1, 2, 5] };
+      const plans = nodePlans(shape, [], '16mb', String, false, options(flags, variables).httpPort);
+      return plans.map(({ args }) => flagsOf(args)['http-port']).join();
+    };
+    assert.equal(httpPorts({}, { NUTHATCH_HTTP_PORT: '9379' }), '9379,9380,9383');
+    assert.equal(httpPorts({ httpPort: '0' }), '0,0,0');
+    assert.equal(httpPorts(), 'off,off,off');
+  });
+
   it('read the password from a file', () => {
     const path = join(mkdtempSync(join(tmpdir(), 'nuthatch-')), 'password');
     writeFileSync(path, 'pass word\n');

@@ -6,7 +6,8 @@ import { counted } from '../cluster/cluster-summary.js';
 import { FlagReader, type TextFlags } from '../connection/flag-reader.js';
 import { DEFAULT_PORT } from '../connection/node-address.js';
 import type { NodeTls } from '../connection/node-connection.js';
-import { directory, integer, knownPort, type MemoryAmount, memory } from '../option-kinds.js';
+import { DEFAULT_DASHBOARD_PORT } from '../dashboard/dashboard-command.js';
+import { directory, integer, knownPort, type MemoryAmount, memory, port } from '../option-kinds.js';
 import { optionSpec } from '../options-table.js';
 import type { Variables } from '../settings/variables.js';
 import { LAST_PORT } from '../supervisor/ports.js';
@@ -25,10 +26,16 @@ export interface UpOptions {
   readonly replicas: number | undefined;
   readonly port: number | undefined;
   readonly takesFreePorts: boolean;
+  /** The preferred port of the dashboard, or undefined if the dashboard is turned off. */
+  readonly dashboardPort: number | undefined;
+  /** The HTTP port of the first node. As for a node, 0 means any free port, and -1 means none. */
+  readonly httpPort: number;
   /** The data directory, or undefined to use a temporary one. */
   readonly data: string | undefined;
   /** The memory limit of each node. If it is undefined, half of the machine's memory is divided among the nodes. */
   readonly maxMemory: MemoryAmount | undefined;
+  /** The user as whom this command manages the cluster, if the nodes have an ACL file. */
+  readonly username: string | undefined;
   readonly password: string;
   readonly tls: NodeTls | undefined;
   /** The TLS flags that are passed to every node. */
@@ -48,7 +55,8 @@ export interface UpNode {
 type Size = Pick<UpShape, 'shards' | 'replicas'>;
 
 /** Matches the node options that `up` has as flags of its own, and that must therefore come before `--`. */
-const upFlags = /^--(max-memory|password|password-file|tls-cert|tls-key|tls-ca|tls-clients)(=|$)/;
+const upFlags =
+  /^--((no-)?dashboard|dashboard-port|http-port|max-memory|password|password-file|tls-cert|tls-key|tls-ca|tls-clients)(=|$)/;
 
 /** Matches the flags that `nodePlans` sets for each node, which the user must not override. */
 const ownFlags =
@@ -66,6 +74,8 @@ export function upOptions(
     replicas: reader.read<number | undefined>(integer({ min: 0, max: MAX_REPLICAS }), 'replicas', undefined),
     port: reader.read<number | undefined>(knownPort(), 'port', undefined, 'port'),
     takesFreePorts: flags['freePorts'] === true,
+    dashboardPort: dashboardPortOf(flags, reader),
+    httpPort: reader.read(port({ off: -1 }), 'http-port', -1, 'http-port'),
     data: reader.read<string | undefined>(directory(), 'data', undefined, 'data'),
     maxMemory: reader.read<MemoryAmount | undefined>(
       memory(optionRanges.maxMemoryBytes),
@@ -73,6 +83,7 @@ export function upOptions(
       undefined,
       'max-memory',
     ),
+    username: reader.username(),
     password: reader.password(),
     tls: reader.ownTls(),
     tlsArgs: (['tls-cert', 'tls-key', 'tls-ca', 'tls-clients'] as const).flatMap((name) => {
@@ -95,6 +106,12 @@ export function upOptions(
       problems.push(`${flag} cannot be passed after "--", because \`nuthatch up\` sets it for each node.`);
   }
   return problems.length > 0 ? { problems } : options;
+}
+
+/** Reads `--dashboard-port` and `--no-dashboard`, which `npm start -- --lone` accepts too. */
+export function dashboardPortOf(flags: TextFlags, reader: FlagReader): number | undefined {
+  if (flags['dashboard'] === false) return undefined;
+  return reader.read(port(), 'dashboard-port', DEFAULT_DASHBOARD_PORT, 'dashboard-port');
 }
 
 export function shapeOf(
@@ -160,6 +177,7 @@ export function nodePlans(
   maxMemory: string,
   folderOf: (number: number) => string,
   keepsLogs: boolean,
+  firstHttpPort = -1,
 ): UpNode[] {
   const numbers = nodeNumbers(shape);
   const ports = numbers.map((number) => shape.port + number - 1);
@@ -168,6 +186,7 @@ export function nodePlans(
     const others = ports.filter((other) => other !== port).map((other) => `${UP_HOST}:${other}`);
     const data = folderOf(number);
     const isWitness = number > holdingCount(shape) && number <= nodeCount(shape);
+    const httpPort = firstHttpPort > 0 ? firstHttpPort + number - 1 : firstHttpPort;
     // Every option is passed explicitly, because the inherited environment variables may be meant for another node.
     const args = [
       ['start', '--max-memory', isWitness ? WITNESS_MEMORY : maxMemory],
@@ -175,6 +194,7 @@ export function nodePlans(
       ['--cluster', '--processes', 'off', ...(others.length === 0 ? [] : ['--join', others.join(',')])],
       ['--host', UP_HOST, '--announce-host', UP_HOST],
       ['--port', String(port), '--bus-port', String(port + BUS_PORT_OFFSET), '--no-free-port'],
+      ['--http-port', httpPort < 0 ? 'off' : String(httpPort)],
       ['--data', data, isWitness ? '--voter' : '--no-voter', '--no-status', '--log-format', 'json'],
     ];
     return {

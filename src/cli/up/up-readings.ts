@@ -1,7 +1,11 @@
-/** Derives the number of keys, the memory usage and the operation rate of a node from its INFO reply. */
+/**
+ * Derives the number of keys, the memory usage and the operation rate of a node from its INFO reply. Operations are
+ * counted as in the dashboard, so the two agree, and neither counts the other's polling.
+ */
+import { operationsOf } from '../dashboard/node-reading.js';
 
 export interface NodeReading {
-  readonly commands: number;
+  readonly operations: number;
   readonly keys: number;
   readonly usedBytes: number;
   readonly maxBytes: number;
@@ -19,7 +23,7 @@ export function readingOf(info: string, atMs: number): NodeReading {
   let keys = 0;
   for (const [, count] of info.matchAll(/^db\d+:keys=(\d+)/gm)) keys += Number(count);
   return {
-    commands: number('total_commands_processed'),
+    operations: operationsOf(info),
     keys,
     usedBytes: number('used_memory'),
     maxBytes: number('maxmemory'),
@@ -27,15 +31,11 @@ export function readingOf(info: string, atMs: number): NodeReading {
   };
 }
 
-/**
- * Computes the rate between two readings. It is never negative, although a node's counter restarts at 0 with the node.
- *
- * @param ours The number of commands that this process sent to the node. They are not counted.
- */
-export function rateOf(before: NodeReading | undefined, now: NodeReading, ours: number): NodeRate {
+/** Computes the rate between two readings. It is never negative, although a node's counter restarts at 0 with the node. */
+export function rateOf(before: NodeReading | undefined, now: NodeReading): NodeRate {
   const { keys, usedBytes, maxBytes } = now;
   const seconds = before === undefined ? 0 : Math.max(now.atMs - before.atMs, 1) / 1000;
-  const commands = now.commands - (before?.commands ?? now.commands) - ours;
-  const opsPerSecond = seconds === 0 ? 0 : Math.max(0, Math.round(commands / seconds));
+  const operations = now.operations - (before?.operations ?? now.operations);
+  const opsPerSecond = seconds === 0 ? 0 : Math.max(0, Math.round(operations / seconds));
   return { opsPerSecond, keys, usedBytes, maxBytes };
 }

@@ -11,7 +11,7 @@ import { type ClusterSummary, counted, type NodeSummary } from '../cluster/clust
 import { isExpected } from '../cluster/cluster-view.js';
 import { StartError } from '../start/start-error.js';
 import { FailedStart } from '../supervisor/supervisor.js';
-import { portOf } from './up-text.js';
+import { type Outcome, portOf } from './up-text.js';
 
 const POLL_MS = 200;
 /** How long to wait for the cluster to notice that nodes have started or stopped. */
@@ -51,7 +51,7 @@ export class UpResizer {
     this.#options = options;
   }
 
-  addShard(): Promise<void> {
+  addShard(): Promise<Outcome> {
     return this.#attempt('add a shard', async (before) => {
       const { replicas, nodes, ask, print } = this.#options;
       const missing = 1 + replicas - sparesOf(before).length;
@@ -66,11 +66,14 @@ export class UpResizer {
       }
       await ask(['CLUSTER', 'ADDSHARDS', '1']);
       const { summary, time } = await this.#moved();
-      print(`Added shard ${lastShard(summary)} in ${time}. The cluster now has ${shardsText(summary)}.`);
+      return this.#report(
+        true,
+        `Added shard ${lastShard(summary)} in ${time}. The cluster now has ${shardsText(summary)}.`,
+      );
     });
   }
 
-  removeShard(): Promise<void> {
+  removeShard(): Promise<Outcome> {
     return this.#attempt('remove a shard', async (before) => {
       const { ask, print } = this.#options;
       if (before.shards.length === 1) throw new Refused('The cluster has only one shard.');
@@ -78,36 +81,44 @@ export class UpResizer {
       print(`Removing shard ${id}.`);
       await ask(['CLUSTER', 'REMOVESHARDS', String(id)]);
       const { summary, time } = await this.#moved();
-      print(`Removed shard ${id} in ${time}. The cluster now has ${shardsText(summary)}.`);
+      const removed = this.#report(
+        true,
+        `Removed shard ${id} in ${time}. The cluster now has ${shardsText(summary)}.`,
+      );
       await this.#explainFailure('stop a spare node', () => this.#stopSpares());
+      return removed;
     });
   }
 
-  async #attempt(what: string, resize: (before: ClusterSummary) => Promise<void>): Promise<void> {
-    if (this.#isBusy) {
-      this.#options.print(`Cannot ${what} before the previous change is complete.`);
-      return;
-    }
+  async #attempt(what: string, resize: (before: ClusterSummary) => Promise<Outcome>): Promise<Outcome> {
+    if (this.#isBusy) return this.#report(false, `Cannot ${what} before the previous change is complete.`);
     this.#isBusy = true;
-    await this.#explainFailure(what, async () => {
+    const outcome = await this.#explainFailure(what, async () => {
       const before = await this.#options.summary();
       if (before?.state !== 'ok' || before.resize !== undefined)
         throw new Refused('Try again when the state of the cluster is ok, and no slots are moving.');
-      await resize(before);
+      return resize(before);
     });
     this.#isBusy = false;
+    return outcome;
   }
 
-  async #explainFailure(what: string, work: () => Promise<void>): Promise<void> {
+  async #explainFailure<T>(what: string, work: () => Promise<T>): Promise<T | Outcome> {
     try {
-      await work();
+      return await work();
     } catch (error) {
       const isKnown = [Refused, StartError, FailedStart].some((kind) => error instanceof kind);
       if (!isKnown && !isExpected(error)) throw error;
-      this.#options.print(
+      return this.#report(
+        false,
         `Could not ${what}${error instanceof FailedStart ? ', because' : '.'} ${(error as Error).message}`,
       );
     }
+  }
+
+  #report(isDone: boolean, text: string): Outcome {
+    this.#options.print(text);
+    return { isDone, text };
   }
 
   /** Waits without a time limit, because a move resumes after any failure, and the status block shows its progress. */

@@ -32,6 +32,11 @@ function factsOf(changes: ViewChanges = {}): UpFacts {
 }
 
 describe('output of nuthatch up', () => {
+  it('keeps the address of the dashboard in view', () => {
+    const block = upBlock({ ...factsOf(), dashboardUrl: 'http://127.0.0.1:8379/' }, 80, 24, plain);
+    assert.match(block, /\n\nDashboard: http:\/\/127\.0\.0\.1:8379\/\nPress k [^\n]*$/);
+  });
+
   it('shows the state, the shards and the last events', () => {
     assert.deepEqual(upBlock(factsOf({ away: [3] }), 80, 24, plain).split('\n'), [
       '',
@@ -133,15 +138,15 @@ describe('output of nuthatch up', () => {
 });
 
 describe('readings of a node', () => {
-  const info = (commands: number) =>
-    `# Stats\r\ntotal_commands_processed:${commands}\r\nused_memory:1000\r\nused_memory_human:x\r\nmaxmemory:2000\r\n# Keyspace\r\ndb0:keys=7,expires=0\r\n`;
+  const info = (calls: number) =>
+    `cmdstat_get:calls=${calls}\r\ncmdstat_info:calls=${calls}\r\nused_memory:1000\r\nused_memory_human:x\r\nmaxmemory:2000\r\n# Keyspace\r\ndb0:keys=7,expires=0\r\n`;
 
-  it('come from INFO, and do not count the commands that this process sent', () => {
+  it('come from INFO, and do not count the commands of monitoring tools', () => {
     const first = readingOf(info(100), 0);
-    assert.deepEqual(first, { commands: 100, keys: 7, usedBytes: 1000, maxBytes: 2000, atMs: 0 });
-    assert.equal(rateOf(undefined, first, 2).opsPerSecond, 0);
-    assert.equal(rateOf(first, readingOf(info(302), 2000), 2).opsPerSecond, 100);
-    assert.equal(rateOf(first, readingOf(info(3), 1000), 2).opsPerSecond, 0);
+    assert.deepEqual(first, { operations: 100, keys: 7, usedBytes: 1000, maxBytes: 2000, atMs: 0 });
+    assert.equal(rateOf(undefined, first).opsPerSecond, 0);
+    assert.equal(rateOf(first, readingOf(info(300), 2000)).opsPerSecond, 100);
+    assert.equal(rateOf(first, readingOf(info(3), 1000)).opsPerSecond, 0);
     assert.equal(readingOf('', 0).keys, 0);
   });
 });

@@ -9,6 +9,7 @@
  *
  *   14:03:07.250  shard 2: primary 6380 -> 6382 (epoch 2)
  *
+ *   Dashboard: http://127.0.0.1:8379/
  *   Press k to kill a primary, a to add a shard, r to remove one, Ctrl-C to stop.
  */
 import { readableBytes, readableCount } from '../../base/index.js';
@@ -36,11 +37,19 @@ export interface UpFacts {
   readonly nowMs: number;
   /** A line that lists the keys that the user can press. It may be empty. */
   readonly hint: string;
+  readonly dashboardUrl?: string | undefined;
+}
+
+/** The result of a key or a button. */
+export interface Outcome {
+  readonly isDone: boolean;
+  /** Says what was done, or why it was not. */
+  readonly text: string;
 }
 
 /** Returns fewer than `rows` lines, each narrower than `columns`. Events and columns that do not fit are omitted. */
 export function upBlock(facts: UpFacts, columns: number, rows: number, paint: Paint): string {
-  const { summary, history, nowMs, hint } = facts;
+  const { summary, history, nowMs, hint, dashboardUrl } = facts;
   const width = columns - 1;
   const moving = summary.resize ? wrapped(`${resizeSentence(summary.resize)}.`, width, '').split('\n') : [];
   const lines = [
@@ -50,7 +59,11 @@ export function upBlock(facts: UpFacts, columns: number, rows: number, paint: Pa
     '',
     ...table(facts, width, paint),
   ];
-  const last = hint === '' ? [] : ['', paint.dim(cut(hint, width))];
+  const footer = [
+    ...(dashboardUrl === undefined ? [] : [cut(`Dashboard: ${dashboardUrl}`, width)]),
+    ...(hint === '' ? [] : [paint.dim(cut(hint, width))]),
+  ];
+  const last = footer.length === 0 ? [] : ['', ...footer];
   const ports = portsOf(summary);
   // An empty line comes before the events.
   const room = Math.min(MAX_EVENTS, rows - 2 - lines.length - last.length);

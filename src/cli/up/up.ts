@@ -2,7 +2,8 @@
  * `nuthatch up`: starts a cluster on this machine, shows its state, and stops it.
  *
  * It checks the ports, starts one process per node, and waits until all nodes answer. Unless they already form a
- * cluster, it then sends CLUSTER INIT. Once all slots are served, it shows the banner and the live status.
+ * cluster, it then sends CLUSTER INIT. Once all slots are served, it starts the dashboard, and shows the banner
+ * and the live status.
  *
  * SIGINT, SIGTERM and SIGHUP (sent when the terminal is closed) stop the nodes. A second signal kills them.
  */
@@ -34,6 +35,7 @@ import { painter } from '../terminal/text-style.js';
 import { listenToKeys } from './keys.js';
 import { Kills } from './kills.js';
 import { UpCluster } from './up-cluster.js';
+import { startOwnDashboard } from './up-dashboard.js';
 import { UpDisplay } from './up-display.js';
 import { UpNodes } from './up-nodes.js';
 import {
@@ -47,7 +49,7 @@ import {
 } from './up-options.js';
 import { UpResizer } from './up-resizer.js';
 import { forgetShape, readShape, type UpShape, writeShape } from './up-shape.js';
-import { type UpTls, upBanner } from './up-text.js';
+import { type Outcome, type UpTls, upBanner } from './up-text.js';
 
 /** A node normally starts in a second or two, but many nodes on few cores take much longer. */
 const START_TIMEOUT_MS = 60_000;
@@ -63,8 +65,10 @@ const KILL_SIGNAL = 'SIGUSR2';
 
 const END_SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const;
 
-/** Tells `npm start` how to connect. */
+/** Tells `npm start` how to connect, and passes it the dashboard. */
 const listening = diagnostics.channel('nuthatch:listening');
+/** Tells `npm start` when a failover begins and ends, so that the shop can measure it. */
+const failovers = diagnostics.channel('nuthatch:failover');
 
 export async function up(options: UpOptions, version: string): Promise<ExitCode> {
   let temporary: string | undefined;
@@ -108,7 +112,7 @@ export async function up(options: UpOptions, version: string): Promise<ExitCode>
     const view = await Promise.race([started(), ended]);
     if (typeof view !== 'number') {
       const shards = view?.topology?.shards.length ?? shape.shards;
-      endDisplay = display({ ...shape, shards }, options, {
+      endDisplay = await display({ ...shape, shards }, options, {
         version,
         memory: memory.words,
         cluster,
@@ -148,9 +152,9 @@ interface Running {
   readonly screen: Screen;
 }
 
-/** Prints how to connect, and shows the state until the returned function is called. */
-function display(shape: UpShape, options: UpOptions, running: Running): () => void {
-  const { password, tls, data } = options;
+/** Prints how to connect, and shows the state in the terminal and the dashboard until the returned function is called. */
+async function display(shape: UpShape, options: UpOptions, running: Running): Promise<() => void> {
+  const { username, password, tls, data, dashboardPort } = options;
   const { version, memory, cluster, nodes, screen } = running;
   const { ports } = nodes;
   const print = (line: string): void => screen.print(`${line}\n`);
@@ -161,6 +165,7 @@ function display(shape: UpShape, options: UpOptions, running: Running): () => vo
     pids: () => nodes.pids.values(),
     kill: (pid) => process.kill(pid, 'SIGKILL'),
     print,
+    announce: (event) => failovers.publish(event),
     nowMs: () => Date.now(),
   });
   const resizer = new UpResizer({
@@ -174,6 +179,16 @@ function display(shape: UpShape, options: UpOptions, running: Running): () => vo
     nowMs: () => performance.now(),
   });
   const killPrimary = () => kills.killPrimary();
+  const page =
+    dashboardPort === undefined
+      ? undefined
+      : await startOwnDashboard({
+          nodes: ports.map((port) => ({ host: UP_HOST, port })),
+          access: { username, password, tls },
+          port: dashboardPort,
+          actions: { killPrimary: button(killPrimary), addShard: button(() => resizer.addShard()) },
+        });
+  const dashboard = page?.dashboard;
   const pressed = (key: string): void => {
     if (key === KILL_KEY) killPrimary();
     else if (key === ADD_KEY) void resizer.addShard();
@@ -198,14 +213,16 @@ function display(shape: UpShape, options: UpOptions, running: Running): () => vo
     resizing:
       endKeys && `press ${ADD_KEY} to add a shard, or ${REMOVE_KEY} to remove one, and see the slots move`,
   };
+  if (page !== undefined) print(`\n${paint.bold(page.text)}`);
   screen.print(upBanner(facts, paint));
-  listening.publish({ host: UP_HOST, port: shape.port, ports, password });
+  listening.publish({ host: UP_HOST, port: shape.port, ports, password, dashboard });
   const live = new UpDisplay({
     cluster,
     screen,
     paint,
     pids,
     hint: endKeys === undefined ? '' : HINT,
+    dashboardUrl: dashboard?.url,
     onUpdate: (facts) => kills.update(facts),
   });
   live.start();
@@ -213,6 +230,16 @@ function display(shape: UpShape, options: UpOptions, running: Running): () => vo
     live.end();
     endKeys?.();
     process.off(KILL_SIGNAL, killPrimary);
+    void dashboard?.close();
+  };
+}
+
+/** Turns the function of a key into an action of the dashboard. */
+function button(press: () => Outcome | Promise<Outcome>): () => Promise<string> {
+  return async () => {
+    const { isDone, text } = await press();
+    if (!isDone) throw new Error(text);
+    return text;
   };
 }
 
@@ -294,11 +321,11 @@ function memoryOf({ maxMemory }: UpOptions, count: number): NodeMemory {
 /** Creates the cluster, unless the nodes already belong to one, and waits until it serves all slots. */
 async function create(
   shape: UpShape,
-  { data, password, tls }: UpOptions,
+  { data, username, password, tls }: UpOptions,
   ports: readonly number[],
 ): Promise<void> {
   const { shards, replicas } = shape;
-  const access = { password, tls };
+  const access = { username, password, tls };
   const nodes: NodeAddress[] = ports.map((port) => ({
     host: UP_HOST,
     port,

@@ -1,0 +1,76 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import type { TimelineEntry } from '../../server/index.js';
+import { describeChanges, lifeOf, type Topology } from '../../topology/index.js';
+import { nodesNamed, topologyOf, viewOf } from '../cluster/fake-cluster.testkit.js';
+import { EventLog, MAX_EVENTS } from './event-log.js';
+import type { Silence } from './node-probe.js';
+
+const AT_MS = 100_000;
+const nodes = nodesNamed(4);
+const topology = topologyOf({ shards: 2, replicas: 1, nodes });
+const [first, second] = topology.shards;
+const [from, to] = [first.primary?.node as string, first.replicas[0].node];
+const address = (id: string) => `${nodes.find(({ node }) => node === id)?.host}:6379`;
+const promoted = {
+  ...topology,
+  shards: [{ ...first, epoch: 2, primary: lifeOf(first.replicas[0]), replicas: [] }, second],
+};
+
+/** Two nodes record the change to `next`, and each view is read twice. */
+function sentencesOf(next: Topology, notes: readonly TimelineEntry[] = [], silence?: Silence): string[] {
+  const lines = describeChanges(topology, next).map((text) => ({ atMs: AT_MS, text, version: 2 }));
+  const view = viewOf(next, nodes, { timelines: { 1: lines, 2: [...notes, ...lines] } });
+  const log = new EventLog();
+  for (let i = 0; i < 2; i++) log.readTimelines(view, [{ node: from, silence }], AT_MS + 200);
+  return log.events.map(({ text }) => text);
+}
+
+const notesOf = (proposal: string, lease = 'This node now holds') => [
+  { atMs: AT_MS - 10, text: proposal },
+  { atMs: AT_MS + 100, text: `${lease} the write lease of shard 1 at epoch 2` },
+];
+
+test('a failover lasts from the loss of the old primary until the new one has its write lease', () => {
+  const start = `Shard 1 failed over to ${address(to)}`;
+  const silence = { fromMs: AT_MS - 1800, isExact: true };
+  const notes = notesOf(`Proposing to promote ${to}: it has all writes.`);
+  assert.deepEqual(sentencesOf(promoted, notes, silence), [`${start} in 1.9 s.`]);
+  assert.deepEqual(sentencesOf(promoted, notesOf('wants promote: gone', 'has'), silence), [
+    `${start} in 1.9 s.`,
+  ]);
+  assert.deepEqual(sentencesOf(promoted, notes, { ...silence, isExact: false }), [`${start} in about 2 s.`]);
+  assert.deepEqual(sentencesOf(promoted, notes), [`${start}.`]);
+  assert.deepEqual(sentencesOf(promoted, notes, { fromMs: 0, untilMs: 1000, isExact: true }), [`${start}.`]);
+});
+
+test('a hand-over and a shard that restarts empty are not called failovers', () => {
+  const sentence = (proposal: string) => sentencesOf(promoted, notesOf(proposal))[0];
+  assert.equal(
+    sentence(`Proposing to hand shard 1 over to ${to}: asked.`),
+    `${address(from)} handed shard 1 over to ${address(to)}.`,
+  );
+  assert.match(
+    sentence(`Proposing to restart shard 1 without data on ${to}: lost.`),
+    /^Shard 1 lost its keys/,
+  );
+  assert.equal(sentence('Something else.'), `${address(to)} became the primary of shard 1.`);
+});
+
+test('moved slots and lagging replicas are each described once', () => {
+  const next = {
+    ...topology,
+    shards: [{ ...first, replicas: [{ ...first.replicas[0], isInSync: false }] }, second],
+    slots: [{ first: 0, last: 16_383, shard: 2 }],
+  };
+  assert.deepEqual(sentencesOf(next), [
+    '8,192 slots moved to shard 2.',
+    `The replica ${address(to)} of shard 1 fell out of sync.`,
+  ]);
+});
+
+test('the timeline keeps only the newest events', () => {
+  const log = new EventLog();
+  for (let i = 0; i <= MAX_EVENTS; i++) log.add(`${i}`, 'neutral', i);
+  assert.deepEqual([log.events.length, log.events[0].text], [MAX_EVENTS, `${MAX_EVENTS}`]);
+});

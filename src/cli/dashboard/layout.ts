@@ -1,0 +1,133 @@
+/** Describes the shards and the nodes of a cluster for the page's ring, its list of shards and its machines. */
+import { splitAddress } from '../../base/index.js';
+import type { Layout, NodeView, ShardView, Tone } from '../../dashboard/index.js';
+import { type NodeId, nextMove } from '../../topology/index.js';
+import {
+  type ClusterSummary,
+  counted,
+  isAliveToOthers,
+  type NodeSummary,
+  type ShardSummary,
+} from '../cluster/cluster-summary.js';
+import type { ClusterView } from '../cluster/cluster-view.js';
+import { listed } from '../cluster/wording.js';
+import type { NodeProbe } from './node-probe.js';
+import type { Member } from './probe-set.js';
+
+/** @param failedOver The shards that have failed over a moment ago. */
+export function clusterLayout(
+  view: ClusterView,
+  summary: ClusterSummary,
+  members: ReadonlyMap<NodeId, Member>,
+  failedOver: ReadonlySet<number>,
+): Layout | null {
+  const { topology } = view;
+  if (topology === undefined) return null;
+  const { shards, nodes, resize } = summary;
+  const next = nextMove(topology);
+  const versions = new Set(nodes.flatMap(({ nuthatch }) => nuthatch || []));
+  return {
+    isStandalone: false,
+    shards: shards.map((shard) => {
+      const [tone, note] = noteOf(shard, view, summary, failedOver.has(shard.id));
+      const [primary, ...replicas] = [shard.primary, ...shard.replicas].map((copy) =>
+        copy?.isHere ? members.get(copy.node)?.probe : undefined,
+      );
+      return { id: shard.id, share: shard.share, tone, note, ...numbersOf(primary, replicas) };
+    }),
+    nodes: nodes.map((node) => nodeView(node, shards)),
+    move: next
+      ? {
+          source: next.source,
+          target: next.target,
+          ranges: next.ranges.map(({ first, last }) => [first, last]),
+          progress: resize?.step?.progress ?? 0,
+        }
+      : null,
+    facts: [
+      `Nuthatch ${listed([...versions])}`,
+      `${counted(shards.length, 'shard')} on ${counted(nodes.length, 'node')}`,
+      `Cluster ${topology.clusterId}`,
+    ],
+  };
+}
+
+export function standaloneLayout(probe: NodeProbe): Layout {
+  return {
+    isStandalone: true,
+    shards: [{ id: 1, share: 1, tone: 'good', note: '', ...numbersOf(probe, []) }],
+    nodes: [{ ...placeOf(probe.address), zone: '', part: 'primary', shard: 1, state: 'up' }],
+    move: null,
+    facts: [`Nuthatch ${probe.server.get('nuthatch_version')}`, 'Standalone node'],
+  };
+}
+
+/** Returns true if the primary is gone, and both an in-sync replica and a majority of the voters are there. */
+export function isFailingOver(
+  { primary, replicas }: ShardSummary,
+  { nodes, topology }: ClusterView,
+): boolean {
+  const report = nodes.find(({ node }) => node === primary?.node);
+  if (report === undefined || primary?.isHere || topology === undefined) return false;
+  const voters = nodes.filter(({ node, status }) => status !== undefined && topology.voters.includes(node));
+  return (
+    // A primary that has a status although it is not here has restarted, and lost its data.
+    (report.status !== undefined || !isAliveToOthers(report, nodes)) &&
+    replicas.some(({ isHere, isInSync }) => isHere && isInSync) &&
+    2 * voters.length > topology.voters.length
+  );
+}
+
+function noteOf(
+  shard: ShardSummary,
+  view: ClusterView,
+  { resize, replicasPerShard }: ClusterSummary,
+  hasFailedOver: boolean,
+): readonly [Tone, string] {
+  const { id, primary, replicas, writes, slotCount } = shard;
+  const present = replicas.filter(({ isHere }) => isHere);
+  if (primary === undefined) return ['bad', 'No primary'];
+  if (isFailingOver(shard, view)) return ['bad', 'Failing over'];
+  if (!primary.isHere) return ['bad', 'No answer'];
+  if (writes === 'no' && slotCount > 0) return ['bad', 'Rejects writes'];
+  if (hasFailedOver) return ['warning', 'Failed over'];
+  if (resize?.step?.source === id) return ['neutral', 'Giving slots'];
+  if (resize?.step?.target === id) return ['neutral', 'Taking slots'];
+  if (resize?.removing.includes(id)) return ['neutral', 'Being removed'];
+  if (resize?.adding.includes(id)) return ['neutral', 'Being added'];
+  if (present.length < replicasPerShard) return ['warning', 'Replica missing'];
+  if (present.filter(({ isInSync }) => isInSync).length < replicasPerShard)
+    return ['warning', 'Replica syncing'];
+  return ['good', ''];
+}
+
+function numbersOf(
+  primary: NodeProbe | undefined,
+  replicas: readonly (NodeProbe | undefined)[],
+): Pick<ShardView, 'keys' | 'operations' | 'fullness'> {
+  const counts = primary?.reading?.counts;
+  const rates = [primary, ...replicas].flatMap((probe) => probe?.traffic?.operations ?? []);
+  return {
+    keys: counts?.keys ?? null,
+    operations: rates.length === 0 ? null : Math.round(rates.reduce((sum, rate) => sum + rate)),
+    fullness: counts?.maxBytes ? Math.round((100 * counts.usedBytes) / counts.maxBytes) / 100 : null,
+  };
+}
+
+function nodeView(summary: NodeSummary, shards: readonly ShardSummary[]): NodeView {
+  const { node, address, zone, part, shard, isHere } = summary;
+  const { primary, replicas = [] } = shards.find(({ id }) => id === shard) ?? {};
+  const copy = [primary, ...replicas].find((one) => one?.node === node);
+  const hasData = copy === undefined || (copy.isHere && copy.isInSync);
+  return {
+    ...placeOf(address),
+    zone,
+    part: part === 'stranger' ? 'joining' : part,
+    shard: shard ?? null,
+    state: isHere ? (hasData ? 'up' : 'syncing') : 'down',
+  };
+}
+
+function placeOf(address: string): Pick<NodeView, 'address' | 'host' | 'port'> {
+  return { address, ...(splitAddress(address) ?? { host: address, port: 0 }) };
+}

@@ -1,0 +1,41 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import type { Reply } from '../../resp/index.js';
+import { type NodeReading, readingOf, sampleOf, trafficBetween } from './node-reading.js';
+
+function reading(atMs: number, gets: number, latency: Record<string, number[]> = {}): NodeReading {
+  const info = `keyspace_hits:${0.75 * gets}\r\nkeyspace_misses:${0.25 * gets}\r\nevicted_keys:${gets / 10}\r\nused_memory:100\r\ncmdstat_get:calls=${gets},usec=1\r\ncmdstat_info:calls=${atMs}\r\ncmdstat_cluster|status:calls=${atMs}\r\n`;
+  const reply = Object.entries(latency).flatMap(([name, steps]): Reply[] => [
+    Buffer.from(name),
+    [Buffer.from('histogram_usec'), steps],
+  ]);
+  return readingOf({ info, latency: reply, hotKeys: null }, atMs);
+}
+
+const loadOf = (before: NodeReading, now: NodeReading, isPrimary = true) => ({
+  reading: now,
+  traffic: trafficBetween(before, now),
+  isPrimary,
+});
+
+test('a sample adds up the traffic of all nodes without monitoring commands, and the memory of the primaries', () => {
+  const [before, now] = [reading(1000, 400), reading(3000, 800)];
+  const { operations, hitRatio, evictions, usedBytes } = sampleOf(
+    [loadOf(before, now), loadOf(before, now, false)],
+    0,
+  );
+  assert.deepEqual([operations, hitRatio, evictions, usedBytes], [400, 0.75, 20, 100]);
+});
+
+test('counters that were reset leave a gap instead of a spike', () => {
+  const { operations, hitRatio, p99Us } = sampleOf([loadOf(reading(1000, 4000), reading(2000, 40))], 0);
+  assert.deepEqual([operations, hitRatio, p99Us], [null, null, null]);
+});
+
+test('latency covers only the calls on data since the previous reading', () => {
+  const before = reading(1000, 0, { get: [1056, 5000] });
+  const now = reading(2000, 100, { get: [2, 90, 132, 100, 1056, 5100], info: [16_908, 1000] });
+  const { medianUs, p99Us } = sampleOf([loadOf(before, now)], 0);
+  assert.ok(medianUs !== null && medianUs > 1 && medianUs < 2.1, `${medianUs}`);
+  assert.ok(p99Us !== null && p99Us > 66 && p99Us < 133, `${p99Us}`);
+});

@@ -1,0 +1,37 @@
+/** Runs `nuthatch dashboard` until it receives SIGINT or SIGTERM. */
+import { addressText } from '../../base/index.js';
+import type { TextFlags } from '../connection/flag-reader.js';
+import { ExitCode } from '../exit-codes.js';
+import { listenProblem } from '../start/listen-problem.js';
+import { type Dashboard, startDashboard } from './dashboard.js';
+import { dashboardOptions } from './dashboard-flags.js';
+
+export async function runDashboard(flags: TextFlags): Promise<ExitCode> {
+  const options = dashboardOptions(flags, process.env, (message) => process.stderr.write(`${message}\n`));
+  if ('problems' in options) return fail(options.problems.join('\n'), ExitCode.USAGE);
+  const stopped = new Promise((resolve) => process.once('SIGINT', resolve).once('SIGTERM', resolve));
+  const [node] = options.nodes;
+  const onCutOff = (reason: Error | undefined): void => {
+    const text = reason ? `${reason.message}\nThe dashboard keeps trying.` : 'The dashboard is connected.';
+    process.stderr.write(`${text}\n`);
+  };
+  let dashboard: Dashboard;
+  try {
+    dashboard = await startDashboard({ ...options, onCutOff });
+  } catch (error) {
+    const problem = listenProblem(error, options.host, options.port, true);
+    if (problem === undefined) throw error;
+    return fail(problem.replace(/--(host|port)/, '--dashboard-$1'), ExitCode.UNAVAILABLE);
+  }
+  process.stdout.write(
+    `The dashboard of ${addressText(node.host, node.port)} is at ${dashboard.url}\nPress Ctrl-C to stop it.\n`,
+  );
+  await stopped;
+  await dashboard.close();
+  return ExitCode.OK;
+}
+
+function fail(message: string, code: ExitCode): ExitCode {
+  process.stderr.write(`${message}\n`);
+  return code;
+}

@@ -1,0 +1,21 @@
+/** The dashboard's web page. The command line, which serves the page, imports only the messages that the two exchange. */
+export {
+  ACTION_HEADER,
+  type ActionName,
+  type EventView,
+  type FindingView,
+  type Health,
+  HISTORY_MS,
+  type HotKeysPanel,
+  type HotKeyView,
+  INITIAL_STATE,
+  type Layout,
+  type Message,
+  type MissForecast,
+  type NodeView,
+  type PageState,
+  type Sample,
+  type ShardView,
+  type Tone,
+  withSamples,
+} from './page-state.js';

@@ -1,0 +1,114 @@
+/** `nuthatch dashboard` against real nodes: as a monitor user over TLS, and in a cluster with the oldest release. */
+import assert from 'node:assert/strict';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { type TestContext, test } from 'node:test';
+import { Viewer } from '#src/cli/dashboard/viewer.testkit.js';
+import { authority, nodeTls } from '#src/server/connection/certificates.testkit.js';
+import { eventually } from '../harness/eventually.js';
+import { ProcessCluster } from '../harness/process-cluster.js';
+import { buildRelease, missingRelease, RELEASES } from '../harness/releases.js';
+import { Command, nuthatch } from '../harness/run-nuthatch.js';
+import { freePort, startNuthatch } from '../harness/servers.js';
+
+/** The permissions that docs/dashboard.md lists. */
+const MONITOR = '%R~* +info +cluster|info +cluster|status +cluster|topology +hotkeys|top +latency|histogram';
+
+async function watch(t: TestContext, flags: readonly string[]): Promise<[Viewer, Command]> {
+  const command = new Command(['dashboard', '--dashboard-port', '0', ...flags]);
+  t.after(() => command.signal('SIGKILL'));
+  const [url] = await command.printed(/http:\S+/);
+  return [new Viewer(url), command];
+}
+
+test('a monitor user watches a node over TLS, through a restart with a new password', async (t) => {
+  const directory = mkdtempSync(join(tmpdir(), 'nuthatch-dashboard-'));
+  t.after(() => rmSync(directory, { recursive: true }));
+  const file = (name: string, text: string): string => {
+    writeFileSync(join(directory, name), text, { mode: 0o600 });
+    return join(directory, name);
+  };
+  const port = await freePort();
+  const start = async (rules: string) => {
+    const users = file('users.acl', `user default on >shop ~* &* +@all\nuser monitor on ${rules}\n`);
+    const tls = ['--tls-cert', file('node.crt', nodeTls.cert), '--tls-key', file('node.key', nodeTls.key)];
+    const node = await startNuthatch(['--acl-file', users, ...tls], [], port);
+    t.after(() => node.stop());
+    return node;
+  };
+  const login = ['--user', 'monitor', '--password-file', file('password', 'first')];
+  const target = ['--port', `${port}`, '--tls-ca', file('ca.crt', authority)];
+  const [viewer, command] = await watch(t, [...target, ...login]);
+  await viewer.until(({ health }) => health.title === 'No connection');
+
+  const node = await start(`>first ${MONITOR}`);
+  const idle = await viewer.until(
+    ({ samples }) => samples.filter((one) => one.operations !== null).length >= 2,
+  );
+  const { operations, hitRatio, p99Us } = idle.samples[idle.samples.length - 1];
+  assert.deepEqual(
+    [operations, hitRatio, p99Us],
+    [0, null, null],
+    "the dashboard's own commands are not shown",
+  );
+  assert.deepEqual(
+    [idle.hot, idle.gaps],
+    [
+      { keys: [], gap: '' },
+      { charts: '', latency: '' },
+    ],
+  );
+
+  const input = `SET product:7 private\n${'GET product:7\n'.repeat(500)}`;
+  await eventually(async () => {
+    await nuthatch(['call', ...target, '--password', 'shop'], { input });
+    const { hot, samples } = viewer.state;
+    return (
+      hot.keys[0]?.name === 'product:7' && samples.some((one) => one.hitRatio === 1 && one.p99Us !== null)
+    );
+  }, 'the traffic is shown');
+  assert.doesNotMatch(JSON.stringify(viewer.state), /private|first/);
+
+  await node.stop();
+  await start(`>second ${MONITOR} -latency|histogram`);
+  const { health } = await viewer.until((state) => state.health.title === 'No access');
+  assert.match(health.findings[0].what, /WRONGPASS/);
+  file('password', 'second');
+  const { gaps } = await viewer.untilEvent(/restarted with an empty cache/);
+  assert.match(gaps.latency, /\+latency\|histogram/);
+
+  command.signal('SIGTERM');
+  assert.equal((await command.ended).code, 0);
+});
+
+test('it refuses to start without a login on another address, or on a port that is in use', async (t) => {
+  const open = await nuthatch(['dashboard', '--dashboard-host', '0.0.0.0']);
+  assert.deepEqual([open.code, /needs a login/.test(open.stderr)], [64, true]);
+  const node = await startNuthatch();
+  t.after(() => node.stop());
+  const taken = await nuthatch(['dashboard', '--port', `${node.port}`, '--dashboard-port', `${node.port}`]);
+  assert.deepEqual([taken.code, /in use.*--dashboard-port/s.test(taken.stderr)], [69, true]);
+});
+
+const [oldest] = RELEASES;
+test(`it shows the failover of a hung primary in a cluster of ${oldest} with one new node`, {
+  skip: missingRelease(oldest),
+}, async (t) => {
+  const release = await buildRelease(oldest);
+  const cluster = new ProcessCluster();
+  t.after(() => cluster.stop().then(release.remove));
+  await cluster.create(2, release);
+  await cluster.addNodes(1);
+  const [viewer] = await watch(t, ['--port', `${cluster.nodes[0].port}`]);
+  const { layout, gaps } = await viewer.until((state) =>
+    state.layout?.nodes.some(({ part }) => part === 'spare'),
+  );
+  assert.deepEqual(gaps, { charts: '', latency: '' });
+  const primary = layout?.nodes.find(({ part }) => part === 'primary');
+  void cluster.nodes.find(({ port }) => port === primary?.port)?.stop('SIGSTOP');
+  await viewer.untilEvent(
+    new RegExp(`^Shard ${primary?.shard} failed over to 127\\.0\\.0\\.1:\\d+ in about \\d+ s`),
+  );
+  await viewer.untilEvent(new RegExp(`^${primary?.address} stopped answering`));
+});

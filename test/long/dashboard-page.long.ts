@@ -1,0 +1,237 @@
+/** The dashboard's page in Chromium: against real nodes, and against a feed that plays an hour in a few seconds. */
+import assert from 'node:assert/strict';
+import { readdirSync, readFileSync } from 'node:fs';
+import { after, before, describe, type TestContext, test } from 'node:test';
+import { setImmediate as tick } from 'node:timers/promises';
+import { gzipSync } from 'node:zlib';
+import { textSlot } from '#layers/base';
+import { createCache } from '#layers/client';
+import type { Layout, PageState, Sample } from '#layers/dashboard';
+import { startDashboard } from '#src/cli/dashboard/dashboard.js';
+import {
+  type Browser,
+  drawn,
+  launchBrowser,
+  looks,
+  memoryOf,
+  missingBrowser,
+  type Page,
+  serveFeed,
+  setLook,
+  violationsOf,
+} from '../browser/chromium.js';
+import { eventually } from '../harness/eventually.js';
+import { ProcessCluster } from '../harness/process-cluster.js';
+import { freePort, startNuthatch } from '../harness/servers.js';
+
+const access = () => ({ password: '' });
+let browser: Browser;
+
+/** The test fails if the page throws, violates its Content-Security-Policy, or requests anything from another site. */
+async function open(t: TestContext, url: string): Promise<Page> {
+  const page = await browser.newPage({ ...looks.light, reducedMotion: 'reduce' });
+  const faults: string[] = [];
+  page.on('pageerror', (error) => faults.push(String(error.stack)));
+  page.on(
+    'console',
+    (message) => /Content.Security|Trusted/.test(message.text()) && faults.push(message.text()),
+  );
+  page.on(
+    'request',
+    (request) => new URL(request.url()).host === new URL(url).host || faults.push(request.url()),
+  );
+  t.after(async () => {
+    await page.close();
+    assert.deepEqual(faults, []);
+  });
+  await page.goto(url);
+  return page;
+}
+
+const shows = (page: Page, selector: string, hasText: string | RegExp) =>
+  page.locator(selector, { hasText }).first().waitFor();
+
+async function assertUsable(page: Page, names: readonly (keyof typeof looks)[]): Promise<void> {
+  for (const name of names) {
+    await setLook(page, name);
+    assert.deepEqual(await violationsOf(page), [], name);
+    assert.ok(
+      await page.evaluate('document.documentElement.scrollWidth <= innerWidth'),
+      `${name} scrolls sideways`,
+    );
+  }
+}
+
+test('the page is smaller than 150 KB when gzipped, and carries the licenses of its libraries', (t) => {
+  const directory = new URL('../../dashboard-page/', import.meta.url);
+  const read = (name: string) => readFileSync(new URL(name, directory));
+  const bytes = readdirSync(directory).reduce((sum, name) => sum + gzipSync(read(name)).length, 0);
+  t.diagnostic(`The page has ${bytes} bytes when gzipped.`);
+  assert.ok(bytes < 150_000);
+  assert.match(String(read('licenses.txt')), /^preact\n[\s\S]*MIT[\s\S]*^uplot\n[\s\S]*MIT/m);
+});
+
+describe('in Chromium', { skip: missingBrowser }, () => {
+  before(async () => {
+    browser = await launchBrowser();
+  });
+  after(() => browser.close());
+
+  test('a key is found and a primary is killed by keyboard, and the failover is shown', async (t) => {
+    const cluster = new ProcessCluster();
+    t.after(() => cluster.stop());
+    await cluster.create(2);
+    const { shards } = JSON.parse((await cluster.nodes[0].command('status', '--json')).stdout);
+    const slot = textSlot('product:7');
+    const { id, primary, replicas } = shards.find((shard: { slots: { first: number; last: number }[] }) =>
+      shard.slots.some(({ first, last }) => first <= slot && slot <= last),
+    );
+    const [victim, heir] = [primary, replicas[0]].map(
+      ({ address }) => cluster.nodes.find(({ port }) => address.endsWith(`:${port}`)) ?? assert.fail(),
+    );
+    let killedMs = 0;
+    const killPrimary = async (): Promise<string> => {
+      killedMs = Date.now();
+      await victim.stop('SIGKILL');
+      return 'Killed it.';
+    };
+    const nodes = [{ host: '127.0.0.1', port: victim.port }];
+    const dashboard = await startDashboard({ nodes, access, port: 0, actions: { killPrimary } });
+    t.after(() => dashboard.close());
+    const page = await open(t, dashboard.url);
+    await shows(page, 'h2', 'Healthy');
+    await page.evaluate(`window.seenMs = {};
+      new MutationObserver(() => {
+        for (const text of ['stopped answering', 'failed over to'])
+          if (document.body.textContent.includes(text)) seenMs[text] ??= Date.now();
+      }).observe(document.body, { subtree: true, childList: true, characterData: true })`);
+
+    for (const key of ['Tab', 'Tab']) await page.keyboard.press(key);
+    await page.keyboard.type('product:7');
+    await shows(page, 'output', `belongs to shard ${id}, on ${primary.address}.`);
+    for (const key of ['Shift+Tab', 'Enter']) await page.keyboard.press(key);
+    await shows(page, '.notice', 'Killed it.');
+    await shows(page, '.timeline li', `Shard ${id} failed over to ${replicas[0].address} in `);
+    await shows(page, 'output', `on ${replicas[0].address}.`);
+
+    const seenMs = await page.evaluate<Record<string, number>>('seenMs');
+    const { history } = JSON.parse((await heir.command('ring', '--json')).stdout);
+    const { atMs } = history.find(({ text }: { text: string }) => /^shard \d+: primary/.test(text));
+    t.diagnostic(
+      `The page showed the kill after ${seenMs['stopped answering'] - killedMs} ms, and the new primary ${Math.round(seenMs['failed over to'] - atMs)} ms after it was chosen.`,
+    );
+    await assertUsable(page, ['light', 'dark', 'narrow']);
+  });
+
+  test('behind a login, key names are text, values stay hidden, and a lost connection recovers', async (t) => {
+    const node = await startNuthatch(['--max-memory', '16mb']);
+    t.after(() => node.stop());
+    const nodes = [{ host: '127.0.0.1', port: node.port }];
+    const options = { nodes, access, port: await freePort(), password: () => 'secret' };
+    let dashboard = await startDashboard(options);
+    t.after(() => dashboard.close());
+    const page = await open(t, dashboard.url.replace('//', '//me:secret@'));
+    await shows(page, '.ring', 'no keys are cached yet');
+
+    const cache = createCache({ url: `redis://127.0.0.1:${node.port}`, near: false, deadline: '10s' });
+    t.after(() => cache.close());
+    const markup = '<img src=x onerror="document.title=1">';
+    const keys = [markup, 'k'.repeat(900)];
+    await eventually(async () => {
+      for (let i = 0; i < 20; i++) await Promise.all(keys.map((key) => cache.set(key, 'a private value')));
+      return (await page.locator('.key-line').count()) >= keys.length;
+    }, 'the keys are listed');
+    await page.locator('.key-line button', { hasText: '<img src=x onerror=' }).click();
+    await shows(page, 'output', `it lives on 127.0.0.1:${node.port}`);
+    assert.equal(await page.locator('main img').count(), 0);
+    assert.doesNotMatch(await page.locator('body').textContent(), /private/);
+
+    await shows(page, '.memory', 'Too little data');
+    for (let i = 0; i < 2000; i++) await cache.getOrLoad(`product:${i}`, () => 'a product');
+    await shows(page, '.memory', 'With twice the memory you would have about as many misses.');
+
+    await dashboard.close();
+    await shows(page, 'h2', 'Connection lost');
+    await assertUsable(page, ['narrow']);
+    dashboard = await startDashboard(options);
+    await shows(page, 'h2', 'Healthy');
+  });
+
+  test('the memory of the page does not grow in an hour, and 100 shards are usable', async (t) => {
+    const { url, feed, close } = await serveFeed();
+    t.after(close);
+    const page = await open(t, url);
+    await shows(page, 'h2', 'Connecting');
+    let second = 0;
+    /** Each message carries the samples of 10 s. The page catches up once in every 5 minutes. */
+    const play = async (minutes: number) => {
+      for (const end = second + 60 * minutes; second < end; await tick()) {
+        feed.publish(
+          stateAt(second + 10, 3),
+          Array.from({ length: 10 }, () => sampleAt(second++)),
+        );
+        if (second % 300 === 0) await shows(page, '.verdict p', `${second}`);
+      }
+      await drawn(page);
+      return memoryOf(page);
+    };
+    // The charts are full after 15 minutes.
+    const [early, late] = [await play(20), await play(60)];
+    t.diagnostic(`An hour changed ${JSON.stringify(early)} to ${JSON.stringify(late)}.`);
+    // The samples of that hour alone would take several times as much.
+    assert.ok(late.dataBytes < early.dataBytes + 50_000);
+    assert.ok(late.elements <= early.elements && late.listeners <= early.listeners);
+
+    feed.publish(stateAt(0, 100));
+    await shows(page, '.ring', 'Shard 100');
+    assert.match(await page.locator('.shards tbody tr').first().textContent(), /100Failing over/);
+    await assertUsable(page, ['dark']);
+  });
+});
+
+function sampleAt(second: number): Sample {
+  const value = 100 + (second % 97) / 7;
+  const rest = { operations: value, medianUs: value, p99Us: 2 * value, usedBytes: value, maxBytes: 1000 };
+  return { atMs: 1.8e12 + 1000 * second, hitRatio: value / 200, evictions: value, ...rest };
+}
+
+/** Every second has other hot keys and other events. The last shard is failing over. */
+function stateAt(second: number, shardCount: number): Partial<PageState> {
+  const ids = Array.from({ length: shardCount }, (_, i) => i + 1);
+  const layout: Layout = {
+    isStandalone: false,
+    shards: ids.map((id) => ({
+      id,
+      share: 1 / shardCount,
+      ...(id === shardCount ? { tone: 'bad', note: 'Failing over' } : { tone: 'good', note: '' }),
+      keys: second,
+      operations: second,
+      fullness: 0.5,
+    })),
+    nodes: ids.flatMap((shard) =>
+      (['primary', 'replica'] as const).map((part, i) => {
+        const [host, port] = [`10.0.0.${(shard + i) % 10}`, 7000 + 2 * shard + i];
+        return { address: `${host}:${port}`, host, port, zone: '', part, shard, state: 'up' };
+      }),
+    ),
+    move: null,
+    facts: [],
+  };
+  const slotOf = (id: number) => Math.floor((16_384 * id) / shardCount);
+  const recent = Array.from({ length: 5 }, (_, i) => second - i);
+  const rates = {
+    db: 0,
+    reads: 900,
+    writes: 1,
+    isHot: true,
+    tone: 'good',
+    relief: 'It is relieved.',
+  } as const;
+  return {
+    health: { tone: 'bad', title: 'Failing over', sentence: `${second}`, findings: [], isCutOff: false },
+    layout,
+    ring: ids.map((id) => [slotOf(id - 1), slotOf(id) - 1, id]),
+    hot: { keys: recent.map((n) => ({ ...rates, name: `key:${n}`, slot: Math.abs(n) })), gap: '' },
+    events: recent.map((n) => ({ id: `${n}`, atMs: sampleAt(n).atMs, tone: 'bad', text: `Event ${n}.` })),
+  };
+}
