@@ -4,9 +4,18 @@ kind: Service
 metadata: { name: nuthatch }
 spec:
   clusterIP: None
-  publishNotReadyAddresses: true # nodes must find each other before they are ready
+  # The nodes must find each other by name before they can become ready.
+  publishNotReadyAddresses: true
   selector: { app: nuthatch }
-  ports: [{ port: 6379 }]
+  ports: [{ name: client, port: 6379 }]
+---
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata: { name: nuthatch }
+spec:
+  # Any two pods may hold both copies of a shard.
+  maxUnavailable: 1
+  selector: { matchLabels: { app: nuthatch } }
 ---
 apiVersion: apps/v1
 kind: StatefulSet
@@ -14,35 +23,64 @@ metadata: { name: nuthatch }
 spec:
   serviceName: nuthatch
   replicas: 3
+  # No pod becomes ready alone, so Kubernetes must not wait for the first pod before it starts the second.
+  # Updates still replace one pod at a time.
   podManagementPolicy: Parallel
-  minReadySeconds: 30 # time to copy the shards before the next pod is updated
   selector: { matchLabels: { app: nuthatch } }
   template:
     metadata: { labels: { app: nuthatch } }
     spec:
       terminationGracePeriodSeconds: 60
-      securityContext: { fsGroup: 1000 }
+      automountServiceAccountToken: false
+      # Otherwise, Kubernetes would set variables such as NUTHATCH_PORT to the addresses of Services.
+      enableServiceLinks: false
+      securityContext: { runAsNonRoot: true, fsGroup: 1000, seccompProfile: { type: RuntimeDefault } }
+      # Each pod needs a host of its own. Remove this rule to try the file on a single host.
       affinity:
         podAntiAffinity:
-          preferredDuringSchedulingIgnoredDuringExecution:
-            - weight: 100
-              podAffinityTerm:
-                topologyKey: kubernetes.io/hostname
-                labelSelector: { matchLabels: { app: nuthatch } }
+          requiredDuringSchedulingIgnoredDuringExecution:
+            - topologyKey: kubernetes.io/hostname
+              labelSelector: { matchLabels: { app: nuthatch } }
       containers:
         - name: nuthatch
           image: nuthatch:0.1.0 # from your registry
-          envFrom: [{ secretRef: { name: nuthatch } }]
           env:
             - { name: POD, valueFrom: { fieldRef: { fieldPath: metadata.name } } }
             - { name: NUTHATCH_PROCESSES, value: "2" }
             - { name: NUTHATCH_ANNOUNCE_HOST, value: $(POD).nuthatch }
             - { name: NUTHATCH_JOIN, value: "nuthatch-0.nuthatch,nuthatch-1.nuthatch,nuthatch-2.nuthatch" }
+            - { name: NUTHATCH_HTTP_PORT, value: "9379" }
             - { name: NUTHATCH_STOP_TIMEOUT, value: 55s }
+            - { name: NUTHATCH_PASSWORD_FILE, value: /etc/nuthatch/password }
+            - { name: NUTHATCH_CLUSTER_SECRET_FILE, value: /etc/nuthatch/cluster-secret }
+            # These two files are empty except during a rotation.
+            - { name: NUTHATCH_SECONDARY_PASSWORD_FILE, value: /etc/nuthatch/secondary-password }
+            - { name: NUTHATCH_SECONDARY_CLUSTER_SECRET_FILE, value: /etc/nuthatch/secondary-cluster-secret }
+          # Prometheus scrapes each node, so list one HTTP port for each of NUTHATCH_PROCESSES.
+          ports:
+            - { name: http-0, containerPort: 9379 }
+            - { name: http-1, containerPort: 9380 }
+          # The probes need neither TLS nor a password. /readyz answers for all nodes of the pod.
+          readinessProbe:
+            httpGet: { port: http-0, path: /readyz }
+            periodSeconds: 2
+            timeoutSeconds: 3
+          # A restart empties the nodes of the pod, so this probe waits for a whole minute.
+          livenessProbe:
+            httpGet: { port: http-0, path: /healthz }
+            periodSeconds: 10
+            timeoutSeconds: 5
+            failureThreshold: 6
           resources: { requests: { cpu: 2, memory: 2Gi }, limits: { memory: 2Gi } }
-          readinessProbe: { exec: { command: [nuthatch, call, PING] }, timeoutSeconds: 5 }
-          livenessProbe: { exec: { command: [nuthatch, call, PING] }, timeoutSeconds: 5, periodSeconds: 30 }
-          volumeMounts: [{ name: data, mountPath: /data }]
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: { drop: [ALL] }
+          volumeMounts:
+            - { name: data, mountPath: /data }
+            - { name: secrets, mountPath: /etc/nuthatch, readOnly: true }
+      volumes:
+        - { name: secrets, secret: { secretName: nuthatch } }
   volumeClaimTemplates:
     - metadata: { name: data }
       spec: { accessModes: [ReadWriteOnce], resources: { requests: { storage: 100Mi } } }

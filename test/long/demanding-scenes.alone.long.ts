@@ -1,6 +1,7 @@
 /**
- * The scenes `cache-down` and `grow` send calls at a fixed rate, which a busy machine cannot keep up with. The benchmark
- * `hotkey` gives its processes priority over all others.
+ * The scenes `cache-down` and `grow` send calls at a fixed rate, which a busy machine cannot keep up with. In the scene
+ * `stampede`, a caller that misses its deadline on a busy machine rightly turns to the database. The benchmark `hotkey`
+ * gives its processes priority over all others.
  */
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
@@ -15,6 +16,14 @@ import { missingRedis } from '../harness/servers.js';
 
 const benches = fileURLToPath(new URL('../../bench/main.js', import.meta.url));
 const noRedis = missingRedis();
+
+test('stampede: one query for each key, whatever the number of callers', async () => {
+  const [ours, usual] = await show('stampede', 'nuthatch', 'get-then-set');
+  assert.equal(ours['database queries'], ours['keys that were cold']);
+  assert.equal(ours['answers'], usual['answers']);
+  assert.equal(ours['errors'], 0);
+  assert.ok((usual['database queries'] as number) > (ours['database queries'] as number));
+});
 
 test('cache-down: the database gets no more queries at once than its limit, and nearly all callers get an answer', async () => {
   const [ours, usual] = await show('cache-down', 'nuthatch', 'get-then-set');

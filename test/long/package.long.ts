@@ -10,6 +10,7 @@ import { join } from 'node:path';
 import { after, before, test } from 'node:test';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { buildSync, type Format } from 'esbuild';
+import { Command } from '../harness/run-nuthatch.js';
 import { startNuthatch, type TestServer } from '../harness/servers.js';
 
 const checkout = fileURLToPath(new URL('../../../', import.meta.url));
@@ -61,7 +62,7 @@ function runProgram(name: string, code: string, args: string[] = [], place = fol
 test('the package contains code, types and documentation, but no tests and no sources', () => {
   const layers = 'base|resp|store|topology|cluster|client|lru|metrics|adapters|server|testing';
   const expected = new RegExp(
-    `^(docs/.+\\.(md|svg)|bin/nuthatch\\.mjs|dist/(${layers})/.+\\.js|dist/commonjs/(.+\\.d\\.ts|[\\w-]+\\.js(\\.map)?|package\\.json)|[A-Z]+(\\.md)?|package\\.json)$`,
+    `^(docs/.+\\.(md|svg|png)|examples/(deployment|monitoring)/.+|dist/dashboard-page/.+|bin/nuthatch\\.mjs|dist/(${layers})/.+\\.js|dist/commonjs/(.+\\.d\\.ts|[\\w-]+\\.js(\\.map)?|package\\.json)|[A-Z]+(\\.md)?|package\\.json)$`,
   );
   assert.deepEqual(
     packed.filter((path) => !expected.test(path)),
@@ -71,7 +72,13 @@ test('the package contains code, types and documentation, but no tests and no so
     packed.filter((path) => /\.test[.-]|(commands|configuration)-page/.test(path)),
     [],
   );
-  for (const path of ['README.md', 'LICENSE', 'CHANGELOG.md', 'dist/commonjs/lru/index.d.ts'])
+  for (const path of [
+    'README.md',
+    'LICENSE',
+    'CHANGELOG.md',
+    'dist/commonjs/lru/index.d.ts',
+    'dist/dashboard-page/licenses.txt',
+  ])
     assert.ok(packed.includes(path), path);
 });
 
@@ -234,6 +241,16 @@ test('the command, the node and the library report the version in package.json',
   assert.ok(command.includes(manifest.version), command);
 });
 
+test('the installed command serves the dashboard', async (t) => {
+  const program = join(installed, manifest.bin.nuthatch);
+  const command = new Command(['dashboard', '--port', `${server.port}`, '--dashboard-port', '0'], {
+    program,
+  });
+  t.after(() => command.signal('SIGKILL'));
+  const [url] = await command.printed(/http:\S+/);
+  assert.match(await (await fetch(`${url}page.js`)).text(), /Where is my data/);
+});
+
 test('the thread of a cluster node starts from a module and from CommonJS', () => {
   const use = `
     startTestCluster({ replicas: 0 }).then(async (cluster) => {
@@ -256,7 +273,7 @@ test('the thread of the agent runs from the package', () => {
     import { AgentClient } from ${JSON.stringify(module)};
     const log = { debug() {}, info() {}, warn: console.error, error: console.error };
     const bus = { host: '127.0.0.1', port: 0 };
-    const place = { folder: 'meta', host: '127.0.0.1', port: 7000, bus, secret: undefined, zone: '', holdsData: true, seeds: [] };
+    const place = { folder: 'meta', host: '127.0.0.1', port: 7000, bus, security: { secret: '' }, zone: '', holdsData: true, seeds: [] };
     const thread = await AgentClient.start(place, log);
     console.log(thread.self.incarnation, (await thread.status()).role);
     await thread.close();

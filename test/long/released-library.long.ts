@@ -8,6 +8,7 @@ import { after, before, describe, test } from 'node:test';
 import { type Cache, createCache, type Serializer, structuredSerializer } from '#layers/client';
 import { openHandler } from '#src/adapters/next/create-cache-handler.js';
 import { requestPage, revalidate } from '#src/adapters/next/next-world.testkit.js';
+import { withAclFile } from '#src/server/acl/acl.testkit.js';
 import { eventually, succeeds } from '../harness/eventually.js';
 import { Loops } from '../harness/loops.js';
 import { asOwnProcess } from '../harness/own-process.js';
@@ -103,6 +104,22 @@ for (const [server, startServer, missing] of [
     }
   });
 }
+
+test('the released library works as a user who may not run INFO, and has only its own keys', {
+  skip,
+}, async (t) => {
+  const file = 'user default off\nuser shop on >pw ~shop:* &nuthatch:group:shop:* +@all -@dangerous';
+  const node = await withAclFile(file, (path) => startNuthatch(['--acl-file', path]));
+  const options = {
+    url: `redis://shop:pw@127.0.0.1:${node.port}`,
+    prefix: 'shop:',
+    deadline: '10s',
+  } as const;
+  const [released, current] = [release.createCache(options), createCache(options)];
+  t.after(() => Promise.all([released.close(), current.close()]).then(() => node.stop()));
+  await checkSharing(released, current, 'a');
+  await checkSharing(current, released, 'b');
+});
 
 test('a warning says that a released node cannot tag a counter', { skip }, async (t) => {
   const node = await startReleasedNode();

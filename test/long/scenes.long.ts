@@ -9,14 +9,6 @@ import { missingRedis } from '../harness/servers.js';
 
 const shopPackages = fileURLToPath(new URL('../../../demo/shop/node_modules', import.meta.url));
 
-test('stampede: one query for each key, whatever the number of callers', async () => {
-  const [ours, usual] = await show('stampede', 'nuthatch', 'get-then-set');
-  assert.equal(ours['database queries'], ours['keys that were cold']);
-  assert.equal(ours['answers'], usual['answers']);
-  assert.equal(ours['errors'], 0);
-  assert.ok((usual['database queries'] as number) > (ours['database queries'] as number));
-});
-
 test('stale-fill: no read after the delete has the old value', async () => {
   const [ours, usual] = await show('stale-fill', 'nuthatch', 'get-then-set');
   assert.ok((ours['reads after the delete'] as number) > 0);

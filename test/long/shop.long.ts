@@ -10,7 +10,9 @@ import { setTimeout } from 'node:timers/promises';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { type Cache, createCache } from '#layers/client';
 import { type RunningNode, startNode } from '#layers/server';
+import { launchBrowser, looks, missingBrowser } from '../browser/chromium.js';
 import { RawConnection } from '../harness/connection.js';
+import { eventually } from '../harness/eventually.js';
 import { NpmStart } from '../harness/npm-start.js';
 import { startPostgres, type TestPostgres } from '../harness/postgres.js';
 
@@ -35,20 +37,27 @@ interface Figures {
   readonly load: { readonly sent: number; readonly failed: number; readonly problem: string } | null;
   readonly prices: { readonly changed: number; readonly checked: number; readonly oldSeen: number };
   readonly cache: { readonly nearHits: number; readonly hits: number; readonly fills: number };
+  readonly failover: { readonly failed: number; readonly oldSeen: number; readonly text: string } | null;
 }
 
 interface App {
   readonly url: string;
+  readonly failovers: { begin(shard: number): void; end(shard: number): Promise<unknown> };
   stop(): Promise<void>;
 }
 
-/** The shop, as its main.mjs starts it. */
-async function startApp(node: RunningNode, databaseUrl: string | undefined, load: number): Promise<App> {
+/** Starts the shop as its main.mjs does, but with `cache` in place of the shop's own if that is set. */
+async function startApp(
+  node: RunningNode,
+  databaseUrl: string | undefined,
+  load: number,
+  cache?: Cache,
+): Promise<App> {
   const app = (await import(pathToFileURL(join(folder, 'app.mjs')).href)) as {
-    startApp(settings: object, say: (text: string) => void): Promise<App>;
+    startApp(settings: object, say: (text: string) => void, open?: () => Cache): Promise<App>;
   };
   const cacheUrls = [`redis://127.0.0.1:${node.port}`];
-  return app.startApp({ cacheUrls, databaseUrl, port: 0, load }, () => {});
+  return app.startApp({ cacheUrls, databaseUrl, port: 0, load }, () => {}, cache && (() => cache));
 }
 
 async function get<T>(app: App, path: string): Promise<T> {
@@ -224,6 +233,27 @@ for (const [name, startDatabase] of Object.entries(databases)) {
       await assert.rejects(fetch(busy.url));
     });
 
+    if (name === 'PostgreSQL')
+      test('a failover is reported with failed requests and stale prices if the cache causes them', async () => {
+        const broken = Object.assign(createCache({ memory: { maxBytes: '16mb' } }), {
+          writeThrough: (_key: string, write: () => unknown) => Promise.resolve(write()),
+        });
+        const busy = await startApp(node, database?.url, 200, broken);
+        try {
+          busy.failovers.begin(2);
+          await figuresWhen(busy, ({ failover }) => (failover?.oldSeen ?? 0) > 0);
+          broken.getOrLoad = () => Promise.reject(new Error('The cache is broken.'));
+          await figuresWhen(busy, ({ failover }) => (failover?.failed ?? 0) > 0);
+          await busy.failovers.end(2);
+          assert.match(
+            (await get<Figures>(busy, '/stats')).failover?.text ?? '',
+            /^During shard 2's failover, [1-9]\S* of \S+ requests failed, and [1-9]\S* stale price/,
+          );
+        } finally {
+          await busy.stop();
+        }
+      });
+
     test('the shop works without the cache', async () => {
       await node.stop();
       assert.equal((await get<Card>(app, '/products/77')).id, 77);
@@ -301,7 +331,6 @@ const FIRST_PORT = 22_400;
 interface Stats {
   readonly cacheUrls: readonly string[];
   readonly cache: { readonly cluster?: { readonly shards: number } };
-  readonly prices: { readonly oldSeen: number };
 }
 
 async function stats(shop: string): Promise<Stats> {
@@ -309,25 +338,57 @@ async function stats(shop: string): Promise<Stats> {
 }
 
 describe('npm start', { skip }, () => {
-  it('runs a cluster and the shop on it; a primary is killed; and all end when npm is told to end', async () => {
-    const npm = new NpmStart(['--port', String(FIRST_PORT), '--max-memory', '16mb'], {
-      LOAD: '20',
-      PORT: '0',
-      CACHE_URL: '',
-      DATABASE_URL: '',
-    });
+  it('runs a cluster, its dashboard and the shop, reports a failover in all three, and stops with npm', {
+    skip: missingBrowser,
+  }, async (t) => {
+    const browser = await launchBrowser();
+    t.after(() => browser.close());
+    const [dashboard, shop] = [await browser.newPage(looks.light), await browser.newPage(looks.light)];
+    const args = [
+      '--shards',
+      '2',
+      '--port',
+      String(FIRST_PORT),
+      '--dashboard-port',
+      '0',
+      '--max-memory',
+      '16mb',
+    ];
+    const npm = new NpmStart(args, { LOAD: '20', PORT: '0', CACHE_URL: '', DATABASE_URL: '' });
+    /** Clicks again if the cluster declines, which it does while a node is slow to answer. */
+    const press = async (label: string, accepted: string): Promise<void> => {
+      while (!npm.output.includes(accepted)) {
+        const { length } = npm.output;
+        await dashboard.locator('button', { hasText: label }).click();
+        const answer = new RegExp(`${accepted}|Could not add|There is no primary`);
+        await eventually(() => answer.test(npm.output.slice(length)), `${answer}`, { intervalMs: LOOK_MS });
+      }
+    };
     let url = '';
     try {
+      await npm.printed('ok: 2 shards');
+      const [dashboardUrl = ''] = /\w+:\/\/\S+/.exec(npm.output) ?? [];
+      await dashboard.goto(dashboardUrl);
+      await press('Add a shard', 'Adding a shard');
+      await npm.printed('The cluster now has 3 shards.');
+      await dashboard.locator('.notice', { hasText: 'Added shard 3' }).waitFor();
+
       await npm.printed('The demo shop is running at ');
       url = /The demo shop is running at (\S+)/.exec(npm.output)?.[1] ?? '';
-      assert.match(npm.output, /is a cluster of 3 shards with 1 replica each on ports/);
-      await npm.printed('ok: 3 shards');
-      process.kill(npm.pid, 'SIGUSR2');
-      await npm.printed('ms after');
-      const [, port] = /Killed (\d+) \(pid \d+\), the primary of shard \d/.exec(npm.output) ?? [];
-      assert.match(npm.output, new RegExp(`shard \\d: \\d+ took over [\\d,]+ ms after ${port} was killed`));
-      const { cacheUrls, cache, prices } = await stats(url);
-      assert.deepEqual([cacheUrls.length, cache.cluster?.shards, prices.oldSeen], [6, 3, 0]);
+      await dashboard.locator(`a[href="${url}"]`).waitFor();
+      await shop.goto(url);
+      await shop.locator(`a[href="${dashboardUrl}"]`, { hasText: 'Nuthatch' }).waitFor();
+
+      await press('Kill a primary', 'Killed ');
+      await npm.printed("'s failover, ");
+      const [report] =
+        /During shard \d's failover, \d+ of [1-9]\S* requests? failed, and 0 stale prices were seen/.exec(
+          npm.output,
+        ) ?? assert.fail(npm.output);
+      await dashboard.locator('.notice', { hasText: report }).waitFor();
+      await shop.locator('#failover', { hasText: report }).waitFor();
+      const { cacheUrls, cache } = await stats(url);
+      assert.deepEqual([cacheUrls.length, cache.cluster?.shards], [4, 3]);
       await npm.end();
     } finally {
       npm.kill();
@@ -339,5 +400,19 @@ describe('npm start', { skip }, () => {
         () => true,
         () => false,
       );
+  });
+
+  it('serves the dashboard of a standalone node, and prints its address first', async () => {
+    const npm = new NpmStart([
+      ...['--lone', '--dashboard-port', '0', '--no-shop'],
+      ...['--port', '0', '--max-memory', '16mb', '--log-format', 'human'],
+    ]);
+    try {
+      await npm.printed('Ctrl-C, or kill');
+      const [, url] = /Open the dashboard at (\S+)\n\nNuthatch \S+ is ready/.exec(npm.output) ?? [];
+      assert.match(await (await fetch(url)).text(), /<title>.*Nuthatch/);
+    } finally {
+      await npm.end();
+    }
   });
 });

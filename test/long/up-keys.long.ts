@@ -18,7 +18,7 @@ const skip = missing('script', 'bsdutils');
 
 it('nuthatch up adds and removes a shard, and keeps the keys', { skip, timeout: 240_000 }, async (t) => {
   const data = mkdtempSync(join(tmpdir(), 'nuthatch-up-keys-'));
-  const options = `--shards 1 --port ${FIRST_PORT} --free-ports --max-memory 16mb --data "$DATA"`;
+  const options = `--shards 1 --port ${FIRST_PORT} --free-ports --dashboard-port 0 --max-memory 16mb --data "$DATA"`;
   const terminal = spawn('script', ['-qec', `exec "$NODE" "$PROGRAM" up ${options}`, '/dev/null'], {
     env: { PATH: process.env['PATH'], NO_COLOR: '1', NODE: process.execPath, PROGRAM: program, DATA: data },
   });
@@ -38,7 +38,7 @@ it('nuthatch up adds and removes a shard, and keeps the keys', { skip, timeout: 
       pattern.exec(screen) ?? assert.fail(`Expected ${pattern}, but the screen shows: ${screen.slice(-3000)}`)
     );
   };
-  const [, port] = await shown(/on ports (\d+) to.*a to add a shard, r to remove one/s);
+  const [, port] = await shown(/on ports (\d+) to.*Dashboard: http.*a to add a shard, r to remove one/s);
   const call = async (...words: string[]) => (await nuthatch(['call', '-p', port, ...words])).stdout;
   const keys = ['a', 'b', 'c', 'd'];
   for (const key of keys) await call('SET', key, key);
