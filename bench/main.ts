@@ -8,6 +8,7 @@ import { stopEverything } from './processes.js';
 
 const benches: Record<string, string> = {
   node: 'the server, compared with Redis, Valkey and memcached: CPU, memory and latency',
+  misses: 'the misses on traces under both eviction policies, compared with Redis, Valkey and memcached',
   lru: 'the in-process cache nuthatch/lru, compared with lru-cache',
   replication: 'the cost of a replica for its primary',
   move: 'how long it takes to move slots to a new shard, compared with Valkey',

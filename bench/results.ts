@@ -16,6 +16,7 @@ const repository = new URL('../../', import.meta.url);
 /** The tables of these benchmarks go to other pages than performance.md. */
 const otherPages: Readonly<Record<string, string>> = {
   lru: 'lru.md',
+  misses: 'eviction.md',
   scale: 'scale.md',
   client: 'client-performance.md',
   hotkey: 'client-performance.md',

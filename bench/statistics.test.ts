@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { median, ratioSpread, spread } from './statistics.js';
+import { estimateMean, median, ratioSpread, spread } from './statistics.js';
 
 test('median of odd and even counts, in any order', () => {
   assert.equal(median([5, 1, 3]), 3);
@@ -16,4 +16,11 @@ test('spread has the extremes beside the median', () => {
 test('ratios are taken round by round: a slow round for both does not move them', () => {
   assert.deepEqual(ratioSpread([1, 10, 1], [2, 20, 2]), { min: 0.5, median: 0.5, max: 0.5 });
   assert.throws(() => ratioSpread([1], [1, 2]), /1 rounds against 2/);
+});
+
+test('the margin of a mean is its 95 % confidence interval', () => {
+  const { mean, margin } = estimateMean([1, 2, 3, 4, 5]);
+  assert.equal(mean, 3);
+  // The quantile for four degrees of freedom is 2.776, and the standard error is the square root of 0.5.
+  assert.ok(Math.abs(margin - 1.963) < 0.02, String(margin));
 });

@@ -29,3 +29,18 @@ export function ratioSpread(ours: readonly number[], theirs: readonly number[], 
     cut,
   );
 }
+
+export interface Estimate {
+  readonly mean: number;
+  /** Half the width of the 95 % confidence interval of the mean. It is NaN for a single value. */
+  readonly margin: number;
+}
+
+export function estimateMean(values: readonly number[]): Estimate {
+  const count = values.length;
+  const mean = values.reduce((sum, value) => sum + value, 0) / count;
+  const variance = values.reduce((sum, value) => sum + (value - mean) ** 2, 0) / (count - 1);
+  // This is within 2 % of the quantile of Student's t distribution for four values or more.
+  const t = 1.96 + 2.4 / (count - 2);
+  return { mean, margin: t * Math.sqrt(variance / count) };
+}

@@ -33,7 +33,7 @@ export async function startNuthatch(): Promise<BenchCluster> {
   const child = spawnPinned(
     undefined,
     process.execPath,
-    [program, 'up', ...size, '--free-ports', ...memory],
+    [program, 'up', '--no-dashboard', ...size, '--free-ports', ...memory],
     { stdio: ['ignore', 'pipe', 'inherit'] },
   );
   const first = await firstPort(child);

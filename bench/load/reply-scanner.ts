@@ -24,6 +24,8 @@ export class ReplyScanner {
   errors = 0;
   /** The first error reply, for the report. */
   firstError = '';
+  /** It is called with the number of each reply that is a miss, counted from 1. */
+  onMiss: ((reply: number) => void) | undefined;
 
   readonly #memcached: boolean;
   readonly #line = new Uint8Array(MOST_LINE_BYTES);
@@ -65,7 +67,7 @@ export class ReplyScanner {
       return;
     }
     this.replies++;
-    if (first === DOLLAR || first === UNDERSCORE) this.misses++;
+    if (first === DOLLAR || first === UNDERSCORE) this.#miss();
     else if (first === MINUS) this.#error();
   }
 
@@ -79,12 +81,17 @@ export class ReplyScanner {
     }
     this.replies++;
     if (kind === 0x454e) {
-      if (!this.#valueSeen) this.misses++;
+      if (!this.#valueSeen) this.#miss();
       this.#valueSeen = false;
     } else if (kind !== 0x5354) {
       // neither END nor STORED
       this.#error();
     }
+  }
+
+  #miss(): void {
+    this.misses++;
+    this.onMiss?.(this.replies);
   }
 
   /** The number that ends the line, before its CR. */

@@ -9,10 +9,12 @@ import { pinning, preferChildren } from '../processes.js';
 import { describeMachine, watchSteal, writeResults, writeTable } from '../results.js';
 import { countingTable, runCounting } from './counting.js';
 import { runCpu } from './cpu.js';
+import { evictionTable, runEviction } from './eviction.js';
 import { runExpiry } from './expiry.js';
 import { runLimit } from './limit.js';
 import { runMemory } from './memory.js';
 import { type NodeBenchOptions, type ScenarioName, scenarioNames } from './options.js';
+import { overheadTable, runOverhead } from './overhead.js';
 import { runPauses } from './pauses.js';
 import { Progress } from './progress.js';
 import { type Contender, findContender, findProgram } from './servers.js';
@@ -54,6 +56,8 @@ export async function run(options: NodeBenchOptions): Promise<number> {
 const titles: Record<ScenarioName, string> = {
   cpu: 'Speed of a node',
   counting: 'Counting hot keys',
+  overhead: 'Monitoring and users',
+  eviction: 'Eviction policies',
   memory: 'Memory per key',
   pauses: 'Pauses',
   limit: 'The memory limit',
@@ -64,7 +68,7 @@ const titles: Record<ScenarioName, string> = {
 /**
  * Scenarios that measure times and need priority over other processes. The others would block these for many minutes.
  */
-const preferred: readonly ScenarioName[] = ['cpu', 'counting', 'pauses', 'start'];
+const preferred: readonly ScenarioName[] = ['cpu', 'counting', 'overhead', 'eviction', 'pauses', 'start'];
 
 async function runScenario(
   name: ScenarioName,
@@ -81,6 +85,14 @@ async function runScenario(
     case 'counting': {
       const results = await runCounting(options, progress);
       return { results, table: countingTable(results) };
+    }
+    case 'overhead': {
+      const results = await runOverhead(options, progress);
+      return { results, table: overheadTable(results) };
+    }
+    case 'eviction': {
+      const results = await runEviction(options, progress);
+      return { results, table: evictionTable(results) };
     }
     case 'memory': {
       const results = await runMemory(contenders, options, progress);

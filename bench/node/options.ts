@@ -4,7 +4,17 @@ import type { Traffic } from '../load/requests.js';
 import { list, type OptionChecks, type Parsed, resolved } from '../options.js';
 import { type ContenderName, contenderNames } from './servers.js';
 
-export const scenarioNames = ['cpu', 'counting', 'memory', 'pauses', 'limit', 'expiry', 'start'] as const;
+export const scenarioNames = [
+  'cpu',
+  'counting',
+  'overhead',
+  'eviction',
+  'memory',
+  'pauses',
+  'limit',
+  'expiry',
+  'start',
+] as const;
 export type ScenarioName = (typeof scenarioNames)[number];
 
 export interface NodeBenchOptions {
@@ -32,7 +42,7 @@ export interface NodeBenchOptions {
 export const help = `npm run bench -- node: compares a standalone Nuthatch node with Redis, Valkey and memcached
 
   npm run bench -- node --quick           measures GET and SET of 64 bytes, in about 2 minutes
-  npm run bench -- node                   runs all scenarios, in about 75 minutes
+  npm run bench -- node                   runs all scenarios, in about 90 minutes
   npm run bench -- node --only memory     runs one scenario
 
 Servers
@@ -51,6 +61,9 @@ Scenarios
             of 64 bytes are measured again with a TTL on a third of the keys. The first writes to a new process are
             reported separately.
   counting  The CPU time that counting hot keys adds to GET.
+  overhead  The CPU time that a scrape per second with an open dashboard adds, and that a key pattern adds. With --also,
+            the nodes are compared with that build of Nuthatch.
+  eviction  The CPU time of GET, and of a SET that evicts, under LRU and S3-FIFO. --also works as it does for overhead.
   memory    Resident memory per key, at 1 and 10 million keys, with and without TTLs.
   pauses    Latency with 5 million keys at half of the maximum rate, while keys are added, expire and are evicted.
   limit     Resident memory at the memory limit, and the share of it that holds data, with values from 1 byte to 1 MB.
@@ -63,12 +76,12 @@ Options
   --servers A,B        The servers to measure (default: ${contenderNames.join(', ')}).
   --also PATH          Also measure this redis-server or valkey-server, or the main.js of another Nuthatch build.
   --node-args "ARGS"   Arguments for the Node.js that runs Nuthatch, such as "--max-semi-space-size=16".
-  --rounds N           The number of rounds for cpu, counting and start (default: 3, 6 and 9).
-  --ops A,B            The commands for cpu (default: get,set,mix).
+  --rounds N           The number of rounds for cpu, counting, overhead, eviction and start (default: 3, 6, 16, 8 and 9).
+  --ops A,B            The commands for cpu and overhead (default: get,set,mix).
   --pipelines A,B      The pipeline lengths (default: 1,16,64).
   --sizes A,B          The value sizes in bytes (default: 16,64,1024,16384).
   --connections N      The number of connections (default: 50).
-  --seconds S          How long each server is measured per round of cpu and counting (default: 0.5 and 3).
+  --seconds S          How long each server is measured per round of cpu, counting and overhead (default: 0.5, 3 and 1).
   --minutes M          The length of the limit scenario (default: 10).
   --entries N          The number of keys for cpu, memory and pauses (default: 100,000, 10 million and 5 million). The
                        requests of cpu repeat after 200,000 pipelines or 384 MB, so they may reach only a random sample.

@@ -32,6 +32,8 @@ export interface StartOptions {
   readonly maxMemoryBytes: number;
   /** Arguments of the `node` command, for Nuthatch. */
   readonly nodeArguments?: readonly string[];
+  /** Further arguments of the server. They override the usual ones. */
+  readonly serverArguments?: readonly string[];
   readonly environment?: Readonly<Record<string, string>>;
 }
 
@@ -47,7 +49,7 @@ export interface RunningServer {
 const MB = 1024 * 1024;
 const INSTALL_MS = 180_000;
 
-const builtProgram = fileURLToPath(new URL('../../../bin/nuthatch.mjs', import.meta.url));
+export const builtProgram = fileURLToPath(new URL('../../../bin/nuthatch.mjs', import.meta.url));
 const condaFolder = fileURLToPath(new URL('../../../node_modules/.cache/nuthatch', import.meta.url));
 
 export const contenderNames = [
@@ -172,7 +174,10 @@ function findMemcached(): Contender | string {
 export async function startServer(contender: Contender, options: StartOptions): Promise<RunningServer> {
   const port = options.port ?? (await freePort());
   const directory = temporaryDirectory();
-  const given = contender.arguments(port, options.maxMemoryBytes, directory);
+  const given = [
+    ...contender.arguments(port, options.maxMemoryBytes, directory),
+    ...(options.serverArguments ?? []),
+  ];
   const before = contender.ours ? (options.nodeArguments ?? []) : [];
   const startedAt = performance.now();
   const env = { ...process.env, ...options.environment };

@@ -10,9 +10,11 @@ import { freePort } from '../../test/harness/servers.js';
 import { waitForInfo } from '../load/admin-client.js';
 import { type LoadWindow, runAlternatingLoad } from '../load/alternating-load.js';
 import { runOpenLoop } from '../load/open-loop.js';
+import { redisBenchmarkInstalled } from '../node/cross-check.js';
 import { cpuMs, threadCpuMs } from '../proc.js';
 import { pin, sleep, spawnPinned, stopChild } from '../processes.js';
 import { ratioSpread, type Spread, spread } from '../statistics.js';
+import { runDeletes } from './deletes.js';
 import { runFirstReads } from './first-reads.js';
 import { runFullSync } from './full-sync.js';
 import type { ReplicationBenchOptions } from './options.js';
@@ -49,9 +51,9 @@ interface Turn {
 }
 
 export async function run(options: ReplicationBenchOptions): Promise<number> {
-  const { onlySync, fullSyncMib, syncValueBytes } = options;
+  const { onlySync, onlyDeletes, fullSyncMib, syncValueBytes } = options;
   if (!onlySync) await runWrites(options);
-  if (fullSyncMib > 0) console.log(await runFullSync(program, fullSyncMib, syncValueBytes));
+  if (fullSyncMib > 0 && !onlyDeletes) console.log(await runFullSync(program, fullSyncMib, syncValueBytes));
   return 0;
 }
 
@@ -68,7 +70,7 @@ async function runWrites(options: ReplicationBenchOptions): Promise<void> {
       undefined,
       process.execPath,
       [
-        ...[program, 'up', '--shards', '1', '--replicas', '1'],
+        ...[program, 'up', '--no-dashboard', '--shards', '1', '--replicas', '1'],
         ...['--port', `${clusterPort}`, '--free-ports', '--max-memory', '1gb'],
       ],
       { stdio: 'ignore' },
@@ -88,18 +90,25 @@ async function runWrites(options: ReplicationBenchOptions): Promise<void> {
       (await untilReady('replica', clusterPort + 1, (info) => info.get('role') === 'slave')).pid,
       LOAD_CORE,
     );
-    if (options.firstReads) await runFirstReads(clusterPort, (line) => console.log(line));
-    for (const rate of options.rates) {
-      const turns = await measure(servers, options, (server, ms, round) =>
-        runAtRate(server, rate, options.valueBytes, ms, round),
-      );
-      report(`${rate} per second`, turns);
-    }
-    for (const pipeline of options.pipelines)
-      report(`pipeline ${pipeline}`, await runAtFullSpeed(servers, pipeline, options));
+    if (!options.onlyDeletes) await runSets(servers, options);
+    if (redisBenchmarkInstalled)
+      console.log(await runDeletes(clusterPort, options.rounds, SERVER_CORE, LOAD_CORE));
+    else console.log('The rate of DEL is not measured, because redis-benchmark is not installed.');
   } finally {
     for (const child of children) await stopChild(child);
   }
+}
+
+async function runSets(servers: readonly Server[], options: ReplicationBenchOptions): Promise<void> {
+  if (options.firstReads) await runFirstReads(servers[1].port, (line) => console.log(line));
+  for (const rate of options.rates) {
+    const turns = await measure(servers, options, (server, ms, round) =>
+      runAtRate(server, rate, options.valueBytes, ms, round),
+    );
+    report(`${rate} per second`, turns);
+  }
+  for (const pipeline of options.pipelines)
+    report(`pipeline ${pipeline}`, await runAtFullSpeed(servers, pipeline, options));
 }
 
 /** Waits until INFO reports the expected state. */
