@@ -8,6 +8,7 @@
 // the event loop is free. Heartbeats without a running test mean that a test has left something open.
 
 import { spawn } from 'node:child_process';
+import { constants, setPriority } from 'node:os';
 import { dirname, join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
@@ -15,7 +16,7 @@ import { fileURLToPath } from 'node:url';
 const scripts = dirname(fileURLToPath(import.meta.url));
 const watchIntervalMs = 500;
 const beatLimitMs = 3_000;
-/** The time allowed until the first event. It covers the start of Node.js and a first test that blocks the event loop. */
+/** The least time allowed until the first event. It covers the start of Node.js and a first test that blocks the event loop. */
 const startLimitMs = 180_000;
 const killDelayMs = 3_000;
 const maxOutputChars = 4_000_000;
@@ -24,10 +25,11 @@ const maxOutputChars = 4_000_000;
  * Runs `files` in one process. `testLimitMs` is the longest time allowed between two test events, and `idleLimitMs` is
  * the longest time that the process may stay alive without running a test.
  */
-export async function runTestProcess(files, { testLimitMs, idleLimitMs = 20_000 }) {
+export async function runTestProcess(files, { testLimitMs, idleLimitMs = 20_000, hasLowPriority = false }) {
   const start = performance.now();
   const run = new Run(files);
   const child = spawnTests(files);
+  if (hasLowPriority) setPriority(child.pid, constants.priority.PRIORITY_BELOW_NORMAL);
   for (const stream of [child.stdout, child.stderr]) {
     stream.setEncoding('utf8');
     stream.on('data', (text) => {
@@ -126,7 +128,7 @@ class Run {
     // Before its first test, the process may be waiting in a `before` hook.
     const isBetweenTests = this.#seen.size > 0 && this.#running.size === 0;
     const waitsForNothing = isBetweenTests && now - this.#lastBeat < beatLimitMs;
-    const testOrStartMs = this.#hasStarted ? testLimitMs : startLimitMs;
+    const testOrStartMs = this.#hasStarted ? testLimitMs : Math.max(testLimitMs, startLimitMs);
     const limitMs = waitsForNothing ? idleLimitMs : testOrStartMs;
     if (now - this.#lastProgress < limitMs) return false;
     const after = `for ${Math.round(limitMs / 1000)} s`;

@@ -21,9 +21,15 @@ const LONG_PROCESSES = 3;
 const SHARED_PROCESSES = 12;
 /** These directories have so many tests that each gets its own process. */
 const LARGE_PARTS = ['src/client/drivers', 'src/client/routing', 'src/server/cluster', 'test/sim'];
+/**
+ * These long tests only compute, so they pass however slowly they run. They run beside all others at a low priority,
+ * and use the CPU time that those leave.
+ */
+const BACKGROUND = ['sim.long.js', 'store.long.js'];
 const unitLimitMs = 120_000;
 const processLimitMs = 180_000;
 const longLimitMs = 10 * 60_000;
+const backgroundLimitMs = 40 * 60_000;
 
 const options = process.argv.slice(2).filter((word) => word.startsWith('--'));
 const filters = process.argv.slice(2).filter((word) => !word.startsWith('--'));
@@ -61,13 +67,20 @@ function runAll() {
 async function runLong() {
   const memory = memoryTests();
   const alone = find('test/long', '.alone.long.ts');
-  const others = find('test/long', '.long.ts').filter((file) => !alone.includes(file));
+  const rest = find('test/long', '.long.ts').filter((file) => !alone.includes(file));
+  const background = rest.filter((file) => BACKGROUND.includes(basename(file)));
+  const others = rest.filter((file) => !background.includes(file));
   const jobsOf = (files) => files.map((file) => jobOf([file], longLimitMs));
+  const inBackground = runEach(
+    background.map((file) => ({ ...jobOf([file], backgroundLimitMs), hasLowPriority: true })),
+    background.length,
+  );
   await runEach(jobsOf(alone), 1);
   await runEach(
     [...jobsOf(others), ...(memory.length > 0 ? [jobOf(memory, longLimitMs)] : [])],
     LONG_PROCESSES,
   );
+  await inBackground;
 }
 
 /** These tests measure the heap. They force many garbage collections, so they run with the long tests. */
@@ -114,8 +127,8 @@ async function runEach(jobs, width) {
   const waiting = [...jobs];
   const worker = async () => {
     for (let job = waiting.shift(); job !== undefined; job = waiting.shift()) {
-      const { title, files, testLimitMs } = job;
-      print(title, await runTestProcess(files, { testLimitMs }));
+      const { title, files, ...settings } = job;
+      print(title, await runTestProcess(files, settings));
     }
   };
   await Promise.all(Array.from({ length: width }, worker));
