@@ -16,6 +16,7 @@ const buildInfo = join(root, 'dist', '.build');
 const compiler = join(root, 'node_modules', 'typescript', 'bin', 'tsc');
 const commonjs = join(root, 'dist', 'commonjs', 'package.json');
 const page = join(root, 'dist', 'dashboard-page', 'licenses.txt');
+const lua = join(root, 'dist', 'lua', 'lua.wasm');
 const oldestNode = 20;
 /** With these retry settings, an install without a network fails within seconds. By default, npm retries for minutes. */
 const installArguments = [
@@ -67,13 +68,15 @@ export function build() {
   bundle('commonjs.mjs', commonjs, newestBuild());
   // The compiler does not notice changes of the page's styles.
   bundle('dashboard-page.mjs', page, Math.max(newestBuild(), newestFile(join(root, 'src', 'dashboard'))));
+  const luaInputs = ['scripts/lua-engine.mjs', 'package-lock.json'].map((path) => join(root, path));
+  bundle('lua-engine.mjs', lua, Math.max(...luaInputs.map((path) => statSync(path).mtimeMs)));
   if (newestBuild() !== before) say('Built Nuthatch', start);
 }
 
 /** Runs a script, unless its `output` was written after `changedMs`. */
 function bundle(script, output, changedMs) {
   if (existsSync(output) && statSync(output).mtimeMs >= changedMs) return;
-  run(process.execPath, [join(root, 'scripts', script)], 'The build (esbuild)');
+  run(process.execPath, [join(root, 'scripts', script)], `The build (${script})`);
 }
 
 function run(command, args, what, { cwd = root, timeout } = {}) {

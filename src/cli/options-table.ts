@@ -206,6 +206,12 @@ export const optionsTable = {
     group: 'Memory',
     help: 'Maximum size of a value, and of any other argument of a command. APPEND, SETRANGE, SETBIT and BITFIELD cannot grow a value beyond this size. A value must also fit into `max-clients-memory`',
   }),
+  'script-max-memory': option({
+    kind: size(optionRanges.scriptMaxMemoryBytes),
+    default: defaults.scriptMaxMemoryBytes,
+    group: 'Memory',
+    help: 'Stop a Lua script whose memory or reply exceeds this size. This memory is used only while the script runs, and is not a part of `max-memory`',
+  }),
   'tracking-table-max-bytes': option({
     kind: size(optionRanges.trackingTableBytes, { auto: 0 }),
     default: defaults.trackingTableBytes,
@@ -283,6 +289,12 @@ export const optionsTable = {
     defaultNote: 'half of `max-memory`, but at least 128mb',
     group: 'Clients',
     help: 'Maximum total memory for the buffers of all clients, in addition to `max-memory`. If this limit is exceeded, the node disconnects the client with the largest buffers',
+  }),
+  'script-time-limit': option({
+    kind: duration('ms', optionRanges.scriptTimeLimitMs),
+    default: defaults.scriptTimeLimitMs,
+    group: 'Clients',
+    help: 'Stop a Lua script that runs for longer than this. In a cluster, the limit is at most a third of the write lease, which is 500 ms by default',
   }),
   'idle-timeout': option({
     kind: duration('ms', optionRanges.idleTimeoutMs, { off: 0 }),

@@ -29,7 +29,8 @@ export function categoriesOf(spec: CommandSpec): CommandCategory[] {
   const categories = new Set<CommandCategory>(spec.categories);
   const has = (flag: CommandSpec['flags'][number]) => spec.flags.includes(flag);
   if (has('write')) categories.add('write');
-  if (has('readonly')) categories.add('read');
+  // As in Redis, permission to read does not include scripts.
+  if (has('readonly') && !categories.has('scripting')) categories.add('read');
   if (has('admin')) categories.add('admin').add('dangerous');
   if (has('pubsub')) categories.add('pubsub');
   categories.add(has('fast') ? 'fast' : 'slow');

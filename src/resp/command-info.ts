@@ -49,13 +49,14 @@ function writeKeyRange(writer: ReplyWriter, range: KeyRange): void {
   writer.bulkText('find_keys');
   writer.map(2);
   writer.bulkText('type');
-  writer.bulkText('range');
+  writer.bulkText(range.isCounted === true ? 'keynum' : 'range');
   writer.bulkText('spec');
   writer.map(3);
-  writer.bulkText('lastkey');
-  writer.integer(range.last);
-  writer.bulkText('keystep');
-  writer.integer(range.step);
-  writer.bulkText('limit');
-  writer.integer(0);
+  const { last: lastkey, step: keystep } = range;
+  const fields =
+    range.isCounted === true ? { keynumidx: 0, firstkey: 1, keystep } : { lastkey, keystep, limit: 0 };
+  for (const [name, value] of Object.entries(fields)) {
+    writer.bulkText(name);
+    writer.integer(value);
+  }
 }

@@ -17,8 +17,9 @@ export class CommandKeys {
     for (let r = 0; r < ranges.length; r++) {
       const range = ranges[r];
       if (range === undefined || (!withChannels && range.flags.includes('not_key'))) continue;
-      const last = Math.min(lastArgument(range, request.count), request.count - 1);
-      for (let i = range.index; i <= last; i += range.step) this.#add(i, r);
+      const last = Math.min(lastArgument(range, request), request.count - 1);
+      const first = range.isCounted === true ? range.index + 1 : range.index;
+      for (let i = first; i <= last; i += range.step) this.#add(i, r);
     }
     return this.count;
   }
@@ -37,11 +38,11 @@ export class CommandKeys {
   }
 }
 
-/** First key, last key and step, as older clients expect them; all 0 without keys. */
+/** First key, last key and step, as older clients expect them; all 0 unless the keys have fixed positions. */
 export function keyBounds(spec: CommandSpec): { first: number; last: number; step: number } {
   const ranges = spec.keys ?? [];
   const [head] = ranges;
-  if (head === undefined) return { first: 0, last: 0, step: 0 };
+  if (head === undefined || head.isCounted === true) return { first: 0, last: 0, step: 0 };
   let first = head.index;
   let last = endOf(head);
   for (const range of ranges) {
@@ -75,6 +76,12 @@ function endOf(range: KeyRange): number {
   return range.last < 0 ? range.last : range.index + range.last;
 }
 
-function lastArgument(range: KeyRange, count: number): number {
+function lastArgument(range: KeyRange, request: Request): number {
+  const { count } = request;
+  if (range.isCounted === true) {
+    const last = range.index + (request.integer(range.index) ?? 0);
+    // The command fails if it has fewer arguments.
+    return last < count ? last : range.index;
+  }
   return range.last < 0 ? count + range.last : range.index + range.last;
 }

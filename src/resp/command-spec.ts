@@ -45,6 +45,8 @@ export interface KeyRange {
   readonly last: number;
   readonly step: number;
   readonly flags: readonly KeyFlag[];
+  /** The argument at `index` is the number of keys, which follow it. */
+  readonly isCounted?: boolean;
 }
 
 /**
@@ -90,7 +92,9 @@ export type CommandFlag =
   | 'no_auth'
   | 'no_async_loading'
   | 'no_multi'
-  | 'allow_busy';
+  | 'allow_busy'
+  | 'no_mandatory_keys'
+  | 'movablekeys';
 
 export type CommandGroup =
   | 'string'

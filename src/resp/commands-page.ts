@@ -21,7 +21,7 @@ const groupTitles: Readonly<Record<Exclude<CommandGroup, 'lease'>, string>> = {
   transactions: 'transactions',
   server: 'server',
   cluster: 'cluster',
-  scripting: 'functions (there are none)',
+  scripting: 'scripts',
 };
 
 const introduction = `<!-- This page is generated from src/resp/command-table.ts and src/resp/commands-page.ts. To change it, edit those files, build, and run scripts/commands-page.mjs. -->
@@ -42,7 +42,7 @@ only after all in-sync replicas have received the change.
 const differences = `
 ## Differences from Redis
 
-- Values are strings. Commands for other data types, scripting and persistence fail with \`ERR unknown command\`.
+- Values are strings. Commands for other data types, functions and persistence fail with \`ERR unknown command\`.
   The error message gives the reason in parentheses.
 - \`FAILOVER\`, \`CLUSTER FAILOVER\`, \`REPLICAOF\`, \`SLAVEOF\` and \`CONFIG REWRITE\` are rejected, because a cluster assigns
   replicas automatically, and a node never writes its configuration file.

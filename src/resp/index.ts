@@ -39,7 +39,7 @@ export {
 } from './reply.js';
 export { type ReplyLimits, replyLimits } from './reply-limits.js';
 export { ReplyReader } from './reply-reader.js';
-export { type BlockSource, freshBlocks, ReplyWriter } from './reply-writer.js';
+export { type BlockSource, formatDouble, freshBlocks, ReplyWriter } from './reply-writer.js';
 export { MAX_TEXT_BYTES, Request, type RequestTaker } from './request.js';
 export { RequestReader } from './request-reader.js';
 export { MOST_SCANNED_ARGUMENTS, scanRequest } from './scan-request.js';

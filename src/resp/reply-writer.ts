@@ -159,8 +159,19 @@ export class ReplyWriter {
     else this.bulkText(text);
   }
 
+  boolean(value: boolean): void {
+    if (this.protocol === 3) this.#line(HASH, value ? 't' : 'f');
+    else this.integer(value ? 1 : 0);
+  }
+
+  /** `text` has no CR or LF. */
+  bigNumber(text: string): void {
+    if (this.protocol === 3) this.#line(PARENTHESIS, text);
+    else this.bulkText(text);
+  }
+
   /** `format` has three letters, such as `txt`. */
-  verbatim(format: 'txt' | 'mkd', text: string): void {
+  verbatim(format: string, text: string): void {
     if (this.protocol === 2) {
       this.bulkText(text);
       return;
@@ -306,8 +317,10 @@ const MAX_KEPT_GROWTH = 16;
 
 const LF = 0x0a;
 const CR = 0x0d;
+const HASH = 0x23;
 const DOLLAR = 0x24;
 const PERCENT = 0x25;
+const PARENTHESIS = 0x28;
 const ASTERISK = 0x2a;
 const PLUS = 0x2b;
 const COMMA = 0x2c;
@@ -332,7 +345,7 @@ function digitCount(value: number): number {
   return digits;
 }
 
-function formatDouble(value: number): string {
+export function formatDouble(value: number): string {
   if (Number.isNaN(value)) return 'nan';
   if (!Number.isFinite(value)) return value > 0 ? 'inf' : '-inf';
   if (value === 0) return Object.is(value, -0) ? '-0' : '0';

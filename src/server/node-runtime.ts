@@ -48,6 +48,7 @@ import { Monitors } from './observe/monitors.js';
 import { Slowlog } from './observe/slowlog.js';
 import { Stats } from './observe/stats.js';
 import { PubSub } from './pubsub/pubsub.js';
+import { Scripts } from './scripts/scripts.js';
 
 /** With a lower threshold every command is measured. */
 const MEASURE_ALL_BELOW_US = 1000;
@@ -78,6 +79,7 @@ export class NodeRuntime implements CommandNode {
   readonly keyspace: Keyspace;
   readonly hotKeys: HotKeys;
   readonly pubsub: PubSub;
+  readonly scripts: Scripts;
   readonly commands = buildCommands(handlers);
   readonly blocks = new BlockPool();
   readonly sessions: SessionTable<CommandSession>;
@@ -136,6 +138,7 @@ export class NodeRuntime implements CommandNode {
     this.hotKeys.busyKey.onWarning = (found) => pushBusyKey(found, this.sessions.all(), this.outbox);
     this.keyspace.onFlushing = (db) => this.hotKeys.forget(db === ALL_DATABASES ? undefined : db);
     this.pubsub = new PubSub(this);
+    this.scripts = new Scripts(this, maxMemoryBytes);
     this.sessions = new SessionTable(this);
     this.latency = new Latency(options.latencyThresholdMs, () => this.clock.wallMs());
     this.refreshMeasuring();
@@ -187,12 +190,14 @@ export class NodeRuntime implements CommandNode {
     this.#resumable.push(session);
   }
 
-  /** The tracking table, the load leases and the backlog count in the memory budget. */
+  /** The tracking table, the load leases, the scripts and the backlog count in the memory budget. */
   accountExternalBytes(): void {
     const { shardStore } = this;
     // A replica needs the same room for keys as its primary, whatever its own clients track.
     const clientBytes =
-      shardStore?.isPrimary === false ? 0 : this.tracking.usedBytes + this.leases.accountedBytes;
+      shardStore?.isPrimary === false
+        ? 0
+        : this.tracking.usedBytes + this.leases.accountedBytes + this.scripts.cache.usedBytes;
     const bytes = clientBytes + (shardStore?.accountedBytes ?? 0);
     if (bytes === this.store.externalBytes) return;
     this.store.setExternalBytes(bytes);
@@ -206,6 +211,7 @@ export class NodeRuntime implements CommandNode {
     const { table } = this.tracking;
     table.setMaxBytes(trackingBudget(table.maxBytes, bytes));
     this.leases.budgetChanged(bytes);
+    this.scripts.cache.budgetChanged(bytes);
     this.shardStore?.budgetChanged(bytes);
     this.accountExternalBytes();
   }

@@ -49,7 +49,7 @@ export const exceptions: readonly Exception[] = [
   },
   {
     what: 'FUNCTION STATS',
-    reason: 'there is no script engine to name',
+    reason: 'there are no functions, so no engine is named',
     matches: startsWith('FUNCTION STATS'),
   },
   {
@@ -83,6 +83,12 @@ export const exceptions: readonly Exception[] = [
       'clients that keep keys are told to drop them; Redis lets them go on with the values of the other database',
     matches: (command, _, node) =>
       command === 'AFTER SWAPDB' && node.startsWith('>2\r\n$10\r\ninvalidate\r\n_\r\n'),
+  },
+  {
+    what: 'tracking and scripts',
+    reason:
+      'the keys that a script reads are tracked, as in Redis since 7.2; 7.0 tracks the keys that it declares',
+    matches: (command, _, node) => command === 'AFTER A SCRIPT' && node.includes('*1\r\n$4\r\nread\r\n'),
   },
   {
     what: 'messages to a client that publishes to itself inside EXEC',

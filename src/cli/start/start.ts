@@ -201,6 +201,8 @@ function nodeOptions(
     trackingTableBytes: settings['tracking-table-max-bytes'],
     slowlogThresholdUs: settings['slowlog-threshold'],
     slowlogMaxEntries: settings['slowlog-max-entries'],
+    scriptTimeLimitMs: settings['script-time-limit'],
+    scriptMaxMemoryBytes: settings['script-max-memory'],
     latencyThresholdMs: settings['latency-threshold'],
     publicSocketsOnly: settings['public-sockets-only'],
     eviction: settings.eviction,

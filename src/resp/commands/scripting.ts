@@ -1,8 +1,104 @@
 import type { CommandEntry } from '../command-spec.js';
 import { helpOf } from './help.js';
 
-/** There are no functions. Tools send these commands to every server. */
+const script = {
+  arity: -3,
+  flags: ['noscript', 'stale', 'skip_monitor', 'no_mandatory_keys', 'movablekeys'],
+  change: 'takes away',
+  keys: [{ index: 2, last: 0, step: 1, isCounted: true, flags: ['RW', 'access', 'update'] }],
+  categories: ['scripting'],
+  complexity: 'Depends on the script',
+} as const;
+
+const readOnlyScript = {
+  ...script,
+  flags: ['readonly', ...script.flags],
+  change: 'none',
+  keys: [{ ...script.keys[0], flags: ['RO', 'access'] }],
+} as const;
+
 export const scriptingCommands = [
+  {
+    name: 'eval',
+    ...script,
+    since: '2.6.0',
+    summary: 'Runs a Lua script.',
+    syntax: 'script numkeys [key [key ...]] [arg [arg ...]]',
+  },
+  {
+    name: 'eval_ro',
+    ...readOnlyScript,
+    since: '7.0.0',
+    summary: 'Runs a Lua script that only reads.',
+    syntax: 'script numkeys [key [key ...]] [arg [arg ...]]',
+  },
+  {
+    name: 'evalsha',
+    ...script,
+    since: '2.6.0',
+    summary: 'Runs a cached Lua script.',
+    syntax: 'sha1 numkeys [key [key ...]] [arg [arg ...]]',
+  },
+  {
+    name: 'evalsha_ro',
+    ...readOnlyScript,
+    since: '7.0.0',
+    summary: 'Runs a cached Lua script that only reads.',
+    syntax: 'sha1 numkeys [key [key ...]] [arg [arg ...]]',
+  },
+  {
+    name: 'script',
+    arity: -2,
+    flags: [],
+    since: '2.6.0',
+    complexity: 'Depends on the subcommand',
+    summary: 'Manages the cache of Lua scripts.',
+    subcommands: [
+      {
+        name: 'script|exists',
+        arity: -3,
+        flags: ['noscript'],
+        categories: ['scripting'],
+        tips: ['request_policy:all_shards', 'response_policy:agg_logical_and'],
+        since: '2.6.0',
+        complexity: 'O(N) for N scripts',
+        summary: 'Checks whether scripts are cached.',
+        syntax: 'sha1 [sha1 ...]',
+      },
+      {
+        name: 'script|flush',
+        arity: -2,
+        flags: ['noscript'],
+        categories: ['scripting'],
+        tips: ['request_policy:all_nodes', 'response_policy:all_succeeded'],
+        since: '2.6.0',
+        summary: 'Removes all scripts from the cache.',
+        syntax: '[ASYNC | SYNC]',
+      },
+      helpOf('script', '5.0.0', ['scripting']),
+      {
+        name: 'script|kill',
+        arity: 2,
+        flags: ['noscript', 'allow_busy'],
+        categories: ['scripting'],
+        tips: ['request_policy:all_shards', 'response_policy:one_succeeded'],
+        since: '2.6.0',
+        summary: 'Replies NOTBUSY, because the node itself stops a script that runs for too long.',
+      },
+      {
+        name: 'script|load',
+        arity: 3,
+        flags: ['noscript', 'stale'],
+        categories: ['scripting'],
+        tips: ['request_policy:all_nodes', 'response_policy:all_succeeded'],
+        since: '2.6.0',
+        complexity: 'O(N) for a script of N bytes',
+        summary: 'Adds a script to the cache, and returns its hash.',
+        syntax: 'script',
+      },
+    ],
+  },
+  // There are no functions. Tools send these commands to every server.
   {
     name: 'function',
     arity: -2,

@@ -19,7 +19,7 @@ const WARNING_PERIOD_MS = 60_000;
 export interface AclLogEntry {
   readonly count: number;
   readonly reason: Denial['reason'] | 'auth';
-  readonly context: 'toplevel' | 'multi';
+  readonly context: 'toplevel' | 'multi' | 'lua';
   readonly object: string;
   readonly username: string;
   /** The monotonic time of the latest event. */
@@ -63,7 +63,7 @@ export class AclLog {
     this.#node.stats.aclDenials[reason]++;
     const { entries } = this;
     const [object, username] = [name, user].map(shortened);
-    const context = session.transaction !== undefined || session.inExec ? 'multi' : 'toplevel';
+    const context = contextOf(session);
     const atMs = this.#node.clock.monotonicMs();
     const isSimilar = (entry: AclLogEntry): boolean =>
       entry.reason === reason &&
@@ -92,6 +92,11 @@ export class AclLog {
     this.#unlogged = 0;
     this.#node.log.warn(message + omitted);
   }
+}
+
+function contextOf({ inScript, inExec, transaction }: CommandSession): AclLogEntry['context'] {
+  if (inScript) return 'lua';
+  return inExec || transaction !== undefined ? 'multi' : 'toplevel';
 }
 
 /** A slice would keep the whole string in memory, so the bytes are copied. */

@@ -28,6 +28,7 @@ import { hotKeyHandlers } from './server/hotkeys.js';
 import { nearCacheHandlers } from './server/near-cache.js';
 import { pubsubHandlers, pubsubSubcommandHandlers } from './server/pubsub.js';
 import { replicationHandlers } from './server/replication.js';
+import { scriptHandlers } from './server/scripts.js';
 import { functionHandlers, serverHandlers } from './server/server.js';
 import { transactionHandlers } from './server/transactions.js';
 
@@ -58,6 +59,7 @@ export const handlers: Handlers = {
   ...serverHandlers,
   ...replicationHandlers,
   ...aclHandlers,
+  ...scriptHandlers,
   ...functionHandlers,
   ...slowlogHandlers,
   ...latencyHandlers,
@@ -76,6 +78,7 @@ export const handlers: Handlers = {
     'latency|help',
     'memory|help',
     'pubsub|help',
+    'script|help',
     'slowlog|help',
   ]),
 };

@@ -23,12 +23,13 @@ import {
   withWords,
   wordProblem,
 } from './config-parameter.js';
-import { type AckWrites, ackWrites, type Log } from './options.js';
+import { type AckWrites, ackWrites, type Log, optionRanges } from './options.js';
 import { redisPolicyNames } from './policy-names.js';
 
 const MAX_BULK_BYTES = 512 * MIB;
 const MIN_MEMORY_BYTES = 2 * MIB;
 const MAX_UINT32 = 4_294_967_295;
+const { scriptTimeLimitMs: scriptTime, scriptMaxMemoryBytes: scriptMemory } = optionRanges;
 
 const logLevels: Readonly<Record<string, 'debug' | 'info' | 'warn'>> = {
   debug: 'debug',
@@ -249,6 +250,8 @@ export const parameters: readonly Parameter[] = [
     }),
     { off: 0 },
   ),
+  time('script-time-limit', 'ms', scriptTime.min, scriptTime.max, setting('scriptTimeLimitMs')),
+  memory('script-max-memory', scriptMemory.min, scriptMemory.max, setting('scriptMaxMemoryBytes')),
   integer('acllog-max-len', 0, Number.MAX_SAFE_INTEGER, {
     get: ({ aclLog }) => aclLog.maxEntries,
     set(node, count) {

@@ -26,6 +26,8 @@ export class Config {
   maxClientsPercent = 0;
   slowlogThresholdUs: number;
   slowlogMaxEntries: number;
+  scriptTimeLimitMs: number;
+  scriptMaxMemoryBytes: number;
   /** Parameters without effect, by name: config-inert.ts. */
   readonly remembered = new Map<string, string>();
   readonly #log: Log;
@@ -47,6 +49,8 @@ export class Config {
       options.maxClientsBytes === -1 ? defaultClientsBytes(maxMemoryBytes) : options.maxClientsBytes;
     this.slowlogThresholdUs = options.slowlogThresholdUs;
     this.slowlogMaxEntries = options.slowlogMaxEntries;
+    this.scriptTimeLimitMs = options.scriptTimeLimitMs;
+    this.scriptMaxMemoryBytes = options.scriptMaxMemoryBytes;
   }
 
   get maxClients(): number {

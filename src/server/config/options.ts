@@ -146,6 +146,16 @@ export interface NodeOptions {
   slowlogMaxEntries?: number;
   /** Events that take at least this long are recorded for the LATENCY command. Default: 0, which records none. */
   latencyThresholdMs?: number;
+  /**
+   * A Lua script that runs for longer than this is stopped. In a cluster, the limit is at most a third of the write
+   * lease, which is 500 ms by default. Default: 5,000.
+   */
+  scriptTimeLimitMs?: number;
+  /**
+   * A Lua script is stopped if its memory or its reply exceeds this, from 16 MiB to 1 GiB. This memory is used only
+   * while the script runs, and does not count towards `maxMemoryBytes`. Default: 64 MiB.
+   */
+  scriptMaxMemoryBytes?: number;
   /** If true, the node uses only documented socket APIs of Node.js, which is a little slower. Default: false. */
   publicSocketsOnly?: boolean;
   /**
@@ -224,6 +234,8 @@ export const defaults: ResolvedNodeOptions = Object.freeze({
   slowlogThresholdUs: 10_000,
   slowlogMaxEntries: 128,
   latencyThresholdMs: 0,
+  scriptTimeLimitMs: 5_000,
+  scriptMaxMemoryBytes: 64 * MIB,
   publicSocketsOnly: false,
   ackWrites: 'primary',
   maxStaleMs: 30_000,
@@ -293,6 +305,8 @@ export const optionRanges: Readonly<Record<NumberOption, { min: number; max: num
   slowlogThresholdUs: { min: -1, max: Number.MAX_SAFE_INTEGER },
   slowlogMaxEntries: { min: 0, max: 1_000_000 },
   latencyThresholdMs: { min: 0, max: MAX_TIME_MS },
+  scriptTimeLimitMs: { min: 50, max: MAX_TIME_MS },
+  scriptMaxMemoryBytes: { min: 16 * MIB, max: GIB },
   maxStaleMs: { min: 0, max: MAX_TIME_MS, also: -1 },
   drainTimeoutMs: { min: 0, max: MAX_TIME_MS },
 };

@@ -198,8 +198,9 @@ export class Session<Node = unknown, Command = CommandTraits> {
   blocked: BlockedCommand | undefined = undefined;
   /** The request that CLIENT PAUSE delays. */
   postponed: Request | undefined = undefined;
-  /** During EXEC commands never block. */
+  /** True during EXEC and during a script. Commands never block then. */
   inExec = false;
+  inScript = false;
 
   // For CLIENT LIST
   name = '';

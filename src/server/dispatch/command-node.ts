@@ -23,6 +23,7 @@ import type { Monitors } from '../observe/monitors.js';
 import type { Slowlog } from '../observe/slowlog.js';
 import type { Stats } from '../observe/stats.js';
 import type { PubSub } from '../pubsub/pubsub.js';
+import type { Scripts } from '../scripts/scripts.js';
 import type { Waits } from './blocked-clients.js';
 import type { Command, CommandSet } from './command.js';
 import type { Pauses } from './pauses.js';
@@ -56,6 +57,7 @@ export interface CommandNode {
   readonly leases: Leases;
   readonly hotKeys: HotKeys;
   readonly pubsub: PubSub;
+  readonly scripts: Scripts;
   readonly commands: CommandSet;
   readonly sessions: SessionTable<CommandSession>;
   readonly limits: Limits;

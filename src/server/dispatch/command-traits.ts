@@ -37,6 +37,10 @@ export const Trait = {
   COUNTED: 1048576,
   /** Its first argument is a key, and it takes little time: see batch.ts. */
   BATCHED: 2097152,
+  /** Runs a Lua script, whose commands are executed like those of a transaction. */
+  RUNS_SCRIPT: 4194304,
+  /** A script may not call it. */
+  NO_SCRIPT: 8388608,
 } as const;
 
 const neverQueued = new Set(['exec', 'discard', 'multi', 'watch', 'quit', 'reset']);
@@ -54,7 +58,8 @@ const uncounted = new Set(
 );
 /** Redis does not call DEL fast, because it may free a long list. Here it is UNLINK, which is. */
 const isFast = ({ name, flags }: CommandSpec): boolean => flags.includes('fast') || name === 'del';
-const publishes = new Set(['publish', 'spublish']);
+const publishes = new Set(['publish', 'spublish', 'eval', 'evalsha']);
+const runsScript = ({ name }: CommandSpec): boolean => name.startsWith('eval');
 
 /** Commands whose replies may depend on a write. */
 export const SPEAKS_OF_WRITES = Trait.CHANGES | Trait.MAY_TAKE_AWAY | Trait.EXECUTES;
@@ -83,7 +88,9 @@ export function traitsOf(spec: CommandSpec): number {
     when(secret.has(spec.name), Trait.SECRET) |
     when(publishes.has(spec.name), Trait.PUBLISHES) |
     when(readsKeys(spec), Trait.READS_KEYS) |
-    when(spec.flags.includes('write') && spec.change !== 'none', Trait.CHANGES) |
+    when(runsScript(spec), Trait.RUNS_SCRIPT) |
+    when(spec.flags.includes('noscript') || spec.flags.includes('no_multi'), Trait.NO_SCRIPT) |
+    when((spec.flags.includes('write') || runsScript(spec)) && spec.change !== 'none', Trait.CHANGES) |
     when(spec.change === 'takes away', Trait.TAKES_AWAY) |
     when(spec.takesAwayWith !== undefined, Trait.MAY_TAKE_AWAY) |
     when(spec.change === 'adds', Trait.ADDS) |
@@ -97,7 +104,7 @@ export function traitsOf(spec: CommandSpec): number {
 }
 
 export function onlyKeyOf({ keys = [] }: CommandSpec): number {
-  return keys.length === 1 && keys[0].last === 0 ? keys[0].index : 0;
+  return keys.length === 1 && keys[0].last === 0 && keys[0].isCounted !== true ? keys[0].index : 0;
 }
 
 function isMeasured(spec: CommandSpec): boolean {
@@ -106,9 +113,10 @@ function isMeasured(spec: CommandSpec): boolean {
 
 function readsKeys(spec: CommandSpec): boolean {
   if (writesThatRead.has(spec.name)) return true;
-  return spec.flags.includes('readonly') && !spec.flags.includes('pubsub');
+  return spec.flags.includes('readonly') && !spec.flags.includes('pubsub') && !runsScript(spec);
 }
 
-function accessesKeys({ keys = [] }: CommandSpec): boolean {
-  return keys.some(({ flags }) => !flags.includes('not_key'));
+/** A script accesses keys only through its commands. */
+function accessesKeys(spec: CommandSpec): boolean {
+  return !runsScript(spec) && (spec.keys ?? []).some(({ flags }) => !flags.includes('not_key'));
 }

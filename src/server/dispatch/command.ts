@@ -113,6 +113,7 @@ export type Handlers = Readonly<Record<HandlerName, Handler>>;
 export interface CommandSet {
   readonly list: readonly Command[];
   readonly index: CommandIndex<Command>;
+  readonly evalReadOnly: Command;
 }
 
 export function buildCommands(handlers: Handlers): CommandSet {
@@ -120,7 +121,9 @@ export function buildCommands(handlers: Handlers): CommandSet {
   const build = (spec: CommandSpec): Command =>
     new Command(spec, byName[spec.name] ?? missing, (spec.subcommands ?? []).map(build));
   const list = commandTable.map((spec) => build(spec));
-  return { list, index: new CommandIndex(list.map((command) => [command.name, command] as const)) };
+  const index = new CommandIndex(list.map((command) => [command.name, command] as const));
+  const [evalReadOnly] = list.filter(({ name }) => name === 'eval_ro');
+  return { list, index, evalReadOnly };
 }
 
 const missing: Handler = (session) => {

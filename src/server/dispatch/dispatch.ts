@@ -23,7 +23,7 @@ import { denialOf } from '../acl/permissions.js';
 import { Mode, muteReplies, NodeMode, ReplyMode } from '../connection/session.js';
 import type { Command } from './command.js';
 import type { CommandSession } from './command-node.js';
-import { SPEAKS_OF_WRITES, Trait } from './command-traits.js';
+import { type CommandTraits, SPEAKS_OF_WRITES, Trait } from './command-traits.js';
 import { absenceOf } from './unsupported-commands.js';
 
 /** Larger requests and replies take noticeable time. */
@@ -72,9 +72,10 @@ function isPermitted(session: CommandSession, command: Command, request: Request
 function passesGate(session: CommandSession, command: Command, request: Request): boolean {
   const { gate } = session.node;
   if (gate === undefined) return true;
-  const elsewhere = gate.routingError(session, command, request);
-  const refusal = elsewhere ?? gate.readOnlyError(session, command, request);
-  if (refusal === undefined && !gate.mustWaitForReplicas(session, command, request)) return true;
+  const traits = admittedAs(session, command, request);
+  const elsewhere = gate.routingError(session, traits, request);
+  const refusal = elsewhere ?? gate.readOnlyError(session, traits, request);
+  if (refusal === undefined && !gate.mustWaitForReplicas(session, traits, request)) return true;
   if (refusal === undefined || (elsewhere !== undefined && gate.shouldWait(session, elsewhere))) {
     session.node.pauses.postpone(session, request);
     return false;
@@ -82,6 +83,14 @@ function passesGate(session: CommandSession, command: Command, request: Request)
   if ((command.flags & Trait.ADDS) !== 0) gate.failLoad(session, request);
   reject(session, command, refusal, elsewhere !== undefined);
   return false;
+}
+
+/** EVAL and EVALSHA are admitted like EVAL_RO if their script has the flag `no-writes`. */
+function admittedAs({ node }: CommandSession, command: Command, request: Request): CommandTraits {
+  const mayWrite = (command.flags & Trait.RUNS_SCRIPT) !== 0 && (command.flags & Trait.CHANGES) !== 0;
+  return mayWrite && node.scripts.declaresNoWrites(command.name, request)
+    ? node.commands.evalReadOnly
+    : command;
 }
 
 /** Executes the command, and marks replies that must wait for the lease, replicas or near caches. */
@@ -92,11 +101,12 @@ function executeHolding(session: CommandSession, command: Command, request: Requ
     return;
   }
   // A push within the reply would be lost if an error replaces the reply.
-  const mayPush = session.leases !== undefined || (command.flags & Trait.EXECUTES) !== 0;
+  const mayPush =
+    session.leases !== undefined || (command.flags & (Trait.EXECUTES | Trait.RUNS_SCRIPT)) !== 0;
   const defers = mayPush && session.deferred === undefined;
   const from = session.out.length;
   if (defers) outbox.defer(session);
-  // The commands of a transaction go to replicas together.
+  // The commands of a transaction or script go to replicas together.
   const isWhole = !session.inExec;
   if (isWhole) shardStore?.beginAtomic();
   execute(session, command, request);
@@ -231,7 +241,10 @@ function admit(session: CommandSession, command: Command, request: Request): voi
   const error = refusal ?? refusalInMode(session, command);
   if (error !== undefined) {
     reject(session, command, error);
-  } else if ((node.modes & NodeMode.PAUSED) !== 0 && node.pauses.catches(session, command)) {
+  } else if (
+    (node.modes & NodeMode.PAUSED) !== 0 &&
+    node.pauses.catches(session, admittedAs(session, command, request))
+  ) {
     node.pauses.postpone(session, request);
   } else if (transaction !== undefined && (command.flags & Trait.NEVER_QUEUED) === 0) {
     session.lastCommand = command;

@@ -18,13 +18,13 @@ const absent: Readonly<Record<string, string>> = {
   'Nuthatch has no geospatial indexes':
     'geoadd geodist geohash geopos geosearch geosearchstore georadius georadius_ro georadiusbymember georadiusbymember_ro',
   'Nuthatch has no HyperLogLogs': 'pfadd pfcount pfmerge pfdebug pfselftest',
-  'Nuthatch has no scripts or functions':
-    'eval eval_ro evalsha evalsha_ro fcall fcall_ro script function|load function|delete function|dump function|restore function|kill',
+  'Nuthatch has no functions; use EVAL':
+    'fcall fcall_ro function|load function|delete function|dump function|restore function|kill',
   'Nuthatch has no modules': 'module',
   'Nuthatch keeps nothing on disk': 'save bgsave lastsave bgrewriteaof waitaof',
   'Nuthatch does not serialize values': 'dump restore restore-asking migrate',
   'Nuthatch copies data only between the nodes of its own cluster': 'psync sync replconf',
-  'Nuthatch has no debugging commands': 'debug',
+  'Nuthatch has no debugging commands': 'debug script|debug',
   'Nuthatch users are managed in the ACL file': 'acl|setuser acl|deluser acl|dryrun acl|save acl|genpass',
   'Nuthatch nodes arrange their cluster by themselves':
     'cluster|meet cluster|forget cluster|replicate cluster|reset cluster|addslots cluster|addslotsrange cluster|delslots cluster|delslotsrange ' +

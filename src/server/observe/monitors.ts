@@ -38,8 +38,16 @@ export class Monitors {
 
   show(session: Session, command: CommandTraits, request: Request): void {
     if ((command.flags & Trait.SKIP_MONITOR) !== 0 || command.spec.flags.includes('admin')) return;
-    const head = `+${this.#time()} [${session.db} ${session.address}]`;
-    const secret = secretArguments(command, request);
+    this.#send(session, request, secretArguments(command, request));
+  }
+
+  /** Unlike other commands, EVAL is shown before it is executed, so that the commands of its script follow it. */
+  showScript(session: Session, request: Request): void {
+    if (this.#sessions.size > 0) this.#send(session, request, new Set());
+  }
+
+  #send(session: Session, request: Request, secret: ReadonlySet<number>): void {
+    const head = `+${this.#time()} [${session.db} ${session.inScript ? 'lua' : session.address}]`;
     let length = head.length + LINE_END.length;
     for (let i = 0; i < request.count; i++) length += shownLength(request, i, secret);
     for (const monitor of this.#sessions) {

@@ -13,6 +13,7 @@ export class Stats {
   bytesIn = 0;
   protocolErrors = 0;
   outputLimitCloses = 0;
+  stoppedScripts = 0;
   queryLimitCloses = 0;
   evictedClients = 0;
   leaseGrants = 0;

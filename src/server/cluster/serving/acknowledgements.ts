@@ -3,6 +3,9 @@
  * This class classifies each write, asks the rule whom the reply waits for, and passes the result to held-replies.ts.
  * The reply to EXEC waits for everything that any command of its transaction would wait for.
  *
+ * The reply to a script waits like a delete of all keys that the script has used, even if it has only read them. Otherwise,
+ * a script that finds a key missing could be acknowledged while another client's delete of that key can still be undone.
+ *
  * A standalone node has no replicas, so it uses this class only while near caches may hold read leases. A client that
  * changes a key does not wait for its own near cache, because it reads the push before it reads the acknowledgement.
  */
@@ -20,6 +23,10 @@ import type { CopyReads } from './hot-key-replica-reads.js';
 /** How often to check whether a read lease that a reply waits for has expired. */
 const LOOK_MS = 10;
 
+/** A transaction or script with more keys than this waits as if it had changed all keys. */
+const MOST_KEYS = 10_000;
+const MINUS = 0x2d;
+
 /** Commands whose arguments are tags. The readers of a tag are notified like the readers of a key. */
 const changesTags: ReadonlySet<string> = new Set(['lease.deltag', 'lease.expiretag']);
 
@@ -34,7 +41,7 @@ export interface AcknowledgementsNode extends HeldRepliesNode {
   endEvent(): void;
 }
 
-/** What the reply to EXEC must wait for, given the commands of the transaction that have run so far. */
+/** What the reply to a transaction or script must wait for, given its commands that have run so far. */
 interface TransactionWaits {
   hasWrites: boolean;
   waitsForAllNearCaches: boolean;
@@ -94,7 +101,9 @@ export class Acknowledgements {
 
   /** Called after a command has been executed. Its reply starts at position `from` in the session's output. */
   executed(session: Session, command: CommandTraits, request: Request, from: number): void {
-    if ((command.flags & Trait.EXECUTES) !== 0) {
+    if ((command.flags & (Trait.EXECUTES | Trait.RUNS_SCRIPT)) !== 0) {
+      // A script in a transaction is acknowledged together with that transaction.
+      if (session.inExec) return;
       const { hasWrites, waitsForAllNearCaches, waitsForReplicas, keys } = this.#inExec;
       this.#inExec = noWaits();
       if (hasWrites) this.#mark(session, from, waitsForAllNearCaches, waitsForReplicas, keys);
@@ -111,19 +120,35 @@ export class Acknowledgements {
       (replicas === 'for-hot-keys' && gate?.copyReads.mustWait(command, request) === true);
     const waitsForAllNearCaches = nearCaches === 'all';
     const keys = mayBeNear && nearCaches !== 'none' ? this.#keysOf(command, request) : NONE;
-    if (!session.inExec) {
+    if (session.inExec) this.#add(waitsForAllNearCaches, waitsForReplicas, keys);
+    // A single command that fails has written nothing.
+    else if (session.out.block.bytes[from] !== MINUS)
       this.#mark(session, from, waitsForAllNearCaches, waitsForReplicas, keys);
-      return;
-    }
+  }
+
+  /** Called before a script that is not declared read-only. */
+  beginScript(): void {
+    if ((this.#node.modes & NodeMode.HOLDS_REPLIES) !== 0) this.#add(true, true, NONE);
+  }
+
+  /** Called after each command of such a script. Its writes have already been passed to `executed`. */
+  usedByScript(command: CommandTraits, request: Request): void {
+    const { readLeases, tickMs, modes } = this.#node;
+    const readsKeys = (command.flags & Trait.READS_KEYS) !== 0;
+    if (readsKeys && (modes & NodeMode.HOLDS_REPLIES) !== 0 && readLeases.mustWait(tickMs))
+      this.#add(true, true, this.#keysOf(command, request));
+  }
+
+  #add(waitsForAllNearCaches: boolean, waitsForReplicas: boolean, keys: readonly string[] | undefined): void {
     const all = this.#inExec;
     all.hasWrites = true;
     all.waitsForAllNearCaches ||= waitsForAllNearCaches;
     all.waitsForReplicas ||= waitsForReplicas;
-    if (keys === undefined) all.keys = undefined;
+    if (keys === undefined || (all.keys?.length ?? 0) + keys.length > MOST_KEYS) all.keys = undefined;
     else for (const key of keys) all.keys?.push(key);
   }
 
-  /** Returns the keys or tags that the command changes, or undefined if it may change all keys, as FLUSHALL does. */
+  /** Returns the keys or tags of the command, or undefined if it may concern all keys, as FLUSHALL and SCAN do. */
   #keysOf(command: CommandTraits, request: Request): readonly string[] | undefined {
     const keys: string[] = [];
     if (changesTags.has(command.name)) {

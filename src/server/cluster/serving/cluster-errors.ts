@@ -4,6 +4,7 @@ import type { TopologyNode } from '../../../topology/index.js';
 const MOVED = 'MOVED ';
 
 export const clusterErrors = {
+  keyOfOtherShard: 'ERR Script attempted to access a non local key in a cluster node',
   crossSlot: "CROSSSLOT Keys in request don't hash to the same slot",
   notServed: 'CLUSTERDOWN Hash slot not served',
   noTopology: 'CLUSTERDOWN this node does not know its cluster yet: try again',

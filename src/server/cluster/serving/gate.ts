@@ -216,6 +216,24 @@ export class Gate implements MemberListener {
     return this.#errorFor(session, this.#slotOf(command, request), flags, changesData(command, request));
   }
 
+  /**
+   * Returns the error reply if a script may not execute this command here. The script was admitted as a whole, so only
+   * its keys are checked, which it need not have declared.
+   */
+  scriptError(session: Session, command: CommandTraits, request: Request): string | undefined {
+    if (command.name === 'scan' && this.#moveGuard.refusesScans()) return clusterErrors.scanDuringMove;
+    if (this.#servesAll) return undefined;
+    const { block, starts, lengths } = request;
+    const servesKeys = this.#role === 'primary' || (this.#role === 'replica' && session.readOnly);
+    const count = this.#keys.locate(command.spec, request, true);
+    for (let k = 0; k < count; k++) {
+      const i = this.#keys.arguments[k];
+      if (!servesKeys || this.view?.hasSlot(keySlot(block, starts[i], lengths[i])) !== true)
+        return clusterErrors.keyOfOtherShard;
+    }
+    return undefined;
+  }
+
   /** A replica executes no writes, not even those without keys. */
   readOnlyError(session: Session, command: CommandTraits, request: Request): string | undefined {
     return this.#role === 'replica' && writes(session, command, request)

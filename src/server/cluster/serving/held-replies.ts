@@ -25,7 +25,6 @@ import { PushedAcks, type PushedAcksNode } from './pushed-acks.js';
 
 const UNCERTAIN =
   'UNCERTAIN the write was done here, but this node lost its lease before its replicas confirmed it: it may or may not last';
-const MINUS = 0x2d;
 /** An offset that every replica has, for replies that need not wait for replicas. */
 export const NO_REPLICA = -1;
 /** Marks a reply that need not wait for near caches. */
@@ -78,14 +77,8 @@ export class HeldReplies {
    */
   mark(session: Session, from: number, offset: number, holders: number): void {
     const { out } = session;
-    // There is nothing to hold if the reply is discarded, or if it is an error, in which case nothing was written.
-    if (
-      session.closed ||
-      session.unmuted !== undefined ||
-      out.length === from ||
-      out.block.bytes[from] === MINUS
-    )
-      return;
+    // There is nothing to hold if the reply is discarded.
+    if (session.closed || session.unmuted !== undefined || out.length === from) return;
     if (this.#acks.takes(session) && !this.isConfirmed(offset, holders)) {
       this.#acks.add(session, from, offset, holders);
       return;

@@ -133,6 +133,7 @@ function findKeys(session: CommandSession, request: Request): FoundKeys | undefi
     return fail(session, 'ERR The command has no key arguments');
   if (arity > 0 ? inner.count !== arity : inner.count < -arity)
     return fail(session, 'ERR Invalid number of arguments specified for command');
-  if (keys.locate(spec, inner) === 0) return fail(session, 'ERR Invalid arguments specified for command');
+  if (keys.locate(spec, inner) === 0 && !spec.flags.includes('no_mandatory_keys'))
+    return fail(session, 'ERR Invalid arguments specified for command');
   return { inner, ranges: spec.keys };
 }

@@ -9,6 +9,7 @@ import type { CallOptions } from '../../../connection/connection.js';
 import { utf8Text } from '../../../connection/string-decoders.js';
 import { ClientError, ReplyFailure } from '../../../errors.js';
 import type { CommandSender, Primaries } from '../../command-sender.js';
+import { refuseNodes } from '../lua/lua-script.js';
 import type { ClientKeys } from './key-prefix.js';
 import { type ClusterPrimary, SlotMap } from './slot-map.js';
 
@@ -16,7 +17,7 @@ import { type ClusterPrimary, SlotMap } from './slot-map.js';
  * This script checks that it is running on the expected node, and then scans one page. The check is skipped on services
  * that do not allow CLUSTER in scripts.
  */
-const SCAN = `
+const SCAN = `${refuseNodes}
 local id = redis.pcall('CLUSTER', 'MYID')
 if type(id) == 'string' and id ~= ARGV[1] then return false end
 return redis.call('SCAN', unpack(ARGV, 2))`;

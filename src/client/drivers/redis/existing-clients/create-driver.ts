@@ -6,6 +6,7 @@ import { ResponsiveStopwatch } from '../../../responsive-time.js';
 import { hostTime, type TimeSource } from '../../../time.js';
 import type { Engine, EngineListener, EngineOptions } from '../../engine.js';
 import { PolledWaits } from '../lease-waits.js';
+import { refuseNodes } from '../lua/lua-script.js';
 import { RedisDriver } from '../redis-driver.js';
 import type { GuardTag } from '../redis-driver-parts.js';
 import type { ClientAdapter } from './client-adapter.js';
@@ -63,7 +64,7 @@ export function createDriverWithoutBreaker(
       ready: async () => {
         await becomesReady(caller, time);
         const runScript = (...keys: string[]) =>
-          caller.call(['EVAL', 'return 1', keys.length, ...keys], { deadlineMs: READY_MS });
+          caller.call(['EVAL', refuseNodes, keys.length, ...keys], { deadlineMs: READY_MS });
         // Some services refuse scripts without keys, and others restrict which keys a user may access. So the script is
         // tried without a key first, and then with one.
         await runScript().catch((error) =>

@@ -14,6 +14,7 @@ import type { ConnectionCallOptions } from '../../../connection/connection.js';
 import { ClientError, ReplyFailure } from '../../../errors.js';
 import type { TimeSource } from '../../../time.js';
 import type { CommandSender } from '../../command-sender.js';
+import { NODE_REFUSAL } from '../lua/lua-script.js';
 import { CallDeadlines } from './call-deadlines.js';
 import { type ClientAdapter, type SentCommand, textOf } from './client-adapter.js';
 import { ClientWatch } from './client-watch.js';
@@ -156,6 +157,10 @@ export class ClientCaller implements CommandSender {
   #failure(command: string, error: unknown): ClientError {
     const reply = this.#client.replyOf(error);
     if (reply === undefined) return this.#problem(command, error);
+    if (reply.startsWith(`${NODE_REFUSAL} `)) {
+      const message = `This ${this.library} client is connected to a Nuthatch node. Pass the URL of the node to createCache instead of this client.`;
+      return new ClientError('UNSUPPORTED_SERVER', message);
+    }
     if (command === 'EVAL' && /unknown command/i.test(reply)) {
       const message =
         'The server that this client is connected to does not run Lua scripts. If it is a Nuthatch node, pass its URL to createCache instead of this client.';

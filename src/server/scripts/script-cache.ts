@@ -1,0 +1,69 @@
+/**
+ * The scripts that clients can run with EVALSHA. Some applications generate scripts without end, so the least recently used
+ * ones are evicted. A client that then gets NOSCRIPT sends the source again, as it does after a failover.
+ */
+import type { Script } from './script.js';
+
+/** The cache's share of the memory budget, and its limits in bytes. */
+const SHARE = 1 / 32;
+const MIN_BYTES = 128 * 1024;
+const MAX_BYTES = 16 * 1024 * 1024;
+/** The objects of a script, without its source. */
+const SCRIPT_BYTES = 512;
+
+export class ScriptCache {
+  usedBytes = 0;
+  #maxBytes = MIN_BYTES;
+  /** The least recently used script is first. */
+  readonly #scripts = new Map<string, Script>();
+  #newest: Script | undefined;
+
+  get count(): number {
+    return this.#scripts.size;
+  }
+
+  get maxSourceBytes(): number {
+    return this.#maxBytes - SCRIPT_BYTES;
+  }
+
+  budgetChanged(maxMemoryBytes: number): void {
+    this.#maxBytes = Math.min(MAX_BYTES, Math.max(MIN_BYTES, Math.floor(maxMemoryBytes * SHARE)));
+    this.#evict();
+  }
+
+  /** Counts as a use of the script. */
+  find(sha: string): Script | undefined {
+    const script = this.#scripts.get(sha);
+    if (script === undefined || script === this.#newest) return script;
+    this.#scripts.delete(sha);
+    this.#scripts.set(script.sha, script);
+    this.#newest = script;
+    return script;
+  }
+
+  add(script: Script): void {
+    if (this.#scripts.has(script.sha)) return;
+    this.#scripts.set(script.sha, script);
+    this.#newest = script;
+    this.usedBytes += bytesOf(script);
+    this.#evict();
+  }
+
+  clear(): void {
+    this.#scripts.clear();
+    this.#newest = undefined;
+    this.usedBytes = 0;
+  }
+
+  #evict(): void {
+    for (const script of this.#scripts.values()) {
+      if (this.usedBytes <= this.#maxBytes) return;
+      this.#scripts.delete(script.sha);
+      this.usedBytes -= bytesOf(script);
+    }
+  }
+}
+
+function bytesOf({ source }: Script): number {
+  return SCRIPT_BYTES + source.bytes.length;
+}

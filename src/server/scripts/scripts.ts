@@ -1,0 +1,150 @@
+/**
+ * The Lua scripts of a node.
+ *
+ *   EVAL ──> script-cache ──> interpreter ──> lua/ ──redis.call──> redis-library ──> script-run ──> dispatch
+ *
+ * The interpreter is created for the first script. It is discarded when a script has been stopped or has made it grow, and
+ * the next script then creates a new one. So a node without scripts pays nothing, and no script leaves anything behind.
+ */
+import { formatBytes } from '../../base/index.js';
+import type { Request } from '../../resp/index.js';
+import type { CommandNode, CommandSession } from '../dispatch/command-node.js';
+import { Interpreter } from './interpreter.js';
+import { ScriptStopped } from './lua/lua-vm.js';
+import { sha1 } from './redis-library.js';
+import { parseScript, type Script } from './script.js';
+import { ScriptCache } from './script-cache.js';
+import { ScriptRun } from './script-run.js';
+
+const SHA_LENGTH = 40;
+/** In a cluster, a script may take this share of the write lease. */
+const LEASE_SHARE = 1 / 3;
+
+export class Scripts {
+  readonly cache = new ScriptCache();
+  readonly #node: CommandNode;
+  #interpreter: Interpreter | undefined;
+
+  constructor(node: CommandNode, maxMemoryBytes: number) {
+    this.#node = node;
+    this.cache.budgetChanged(maxMemoryBytes);
+  }
+
+  /** The address space of the interpreter. The operating system provides only the part that has been used. */
+  get interpreterBytes(): number {
+    return this.#interpreter?.vm.memory.bytes.length ?? 0;
+  }
+
+  /** Returns the cached script whose hash is in argument `i`. */
+  find(request: Request, i: number): Script | undefined {
+    if (request.lengths[i] !== SHA_LENGTH) return undefined;
+    const sha = request.text(i);
+    return this.cache.find(sha) ?? this.cache.find(sha.toLowerCase());
+  }
+
+  /** Returns the script whose source is in argument `i`, or the error reply. It is neither compiled nor added to the cache. */
+  parse({ block, starts, lengths }: Request, i: number): Script | string {
+    const { maxSourceBytes } = this.cache;
+    if (lengths[i] > maxSourceBytes)
+      return `ERR The script has ${lengths[i]} bytes, but the script cache of this node holds only ${formatBytes(maxSourceBytes)}. Pass data as arguments instead of putting it into the script.`;
+    const bytes = block.bytes.subarray(starts[i], starts[i] + lengths[i]);
+    const sha = sha1(bytes);
+    return this.cache.find(sha) ?? parseScript(sha, bytes);
+  }
+
+  /** Whether the script of an EVAL or EVALSHA request has the flag `no-writes`. */
+  declaresNoWrites(command: string, request: Request): boolean {
+    const script = command === 'evalsha' ? this.find(request, 1) : this.parse(request, 1);
+    return typeof script === 'object' && script.flags.includes('no-writes');
+  }
+
+  /** Compiles a script and adds it to the cache. Returns the error reply if that fails. */
+  load(session: CommandSession, script: Script): string | undefined {
+    return this.#withInterpreter(session, script, undefined, () => {});
+  }
+
+  /** Loads a script, runs it with the keys and arguments of the request, and writes the reply. */
+  run(
+    session: CommandSession,
+    script: Script,
+    request: Request,
+    keyCount: number,
+    isReadOnly: boolean,
+  ): void {
+    const run = new ScriptRun(session, isReadOnly);
+    run.enclose(() => {
+      const { out } = session;
+      const from = out.length;
+      const error = this.#withInterpreter(session, script, run, (one) =>
+        one.run(script, run, request, keyCount),
+      );
+      if (error === undefined || session.out !== out) return;
+      out.truncate(from);
+      out.error(error);
+    });
+  }
+
+  flush(): void {
+    this.cache.clear();
+    this.#interpreter = undefined;
+    this.#node.accountExternalBytes();
+  }
+
+  /** Compiles the script and calls `body`, within the limits. Returns the error reply if either fails. */
+  #withInterpreter(
+    session: CommandSession,
+    script: Script,
+    run: ScriptRun | undefined,
+    body: (interpreter: Interpreter) => void,
+  ): string | undefined {
+    const node = this.#node;
+    try {
+      this.#interpreter ??= new Interpreter(node.clock);
+    } catch (error) {
+      return `ERR This node cannot run scripts, because its Lua engine did not start: ${(error as Error).message}`;
+    }
+    const interpreter = this.#interpreter;
+    const limitMs = this.#limitMs();
+    // The scripts of a transaction share the time, since nothing else can run between them.
+    const usedMs = (run?.isInTransaction ?? session.inExec) ? node.measuredMs : 0;
+    interpreter.vm.limit(limitMs, usedMs, node.config.scriptMaxMemoryBytes);
+    try {
+      if (usedMs >= limitMs) interpreter.vm.checkTime();
+      const error = interpreter.compile(script);
+      if (error !== undefined) return error;
+      this.#remember(script);
+      body(interpreter);
+      return undefined;
+    } catch (error) {
+      if (run?.isInCommand === true) throw error;
+      if (usedMs < limitMs) this.#interpreter = undefined;
+      node.stats.stoppedScripts++;
+      return `ERR The script was stopped, because ${reasonOf(error)} script: ${script.sha}.`;
+    } finally {
+      if (interpreter.isSpent) this.#interpreter = undefined;
+    }
+  }
+
+  #remember(script: Script): void {
+    const { usedBytes } = this.cache;
+    this.cache.add(script);
+    if (this.cache.usedBytes !== usedBytes) this.#node.accountExternalBytes();
+  }
+
+  #limitMs(): number {
+    const { config, gate } = this.#node;
+    const leaseMs = gate?.view?.topology.lease.leaseMs ?? Number.POSITIVE_INFINITY;
+    return Math.min(config.scriptTimeLimitMs, Math.floor(leaseMs * LEASE_SHARE));
+  }
+}
+
+/** Rethrows an error that no script can have caused. */
+function reasonOf(error: unknown): string {
+  if (error instanceof ScriptStopped) return error.message;
+  // The pattern matcher recurses on the native stack.
+  if (error instanceof RangeError)
+    return `it exhausted the interpreter (${error.message}). Simplify its patterns and data.`;
+  if (error instanceof Error && error.name === 'RuntimeError')
+    return `the interpreter failed (${error.message}).`;
+  throw error;
+}
