@@ -1,0 +1,159 @@
+// The scenarios for packages from npm. The arguments and the output are described in table.ts.
+
+import { once } from 'node:events';
+import { readFileSync } from 'node:fs';
+import { createRedisCache } from '@envelop/response-cache-redis';
+import fastifyRateLimit from '@fastify/rate-limit';
+import { ThrottlerStorageRedisService } from '@nest-lab/throttler-storage-redis';
+import { createCache } from 'async-cache-dedupe';
+import express from 'express';
+import { rateLimit } from 'express-rate-limit';
+import fastify from 'fastify';
+import { Cluster, Redis } from 'ioredis';
+import { RedisStore } from 'rate-limit-redis';
+import { RateLimiterRedis, RateLimiterRes } from 'rate-limiter-flexible';
+import { createCluster } from 'redis';
+import { Mutex, Semaphore } from 'redis-semaphore';
+import Redlock from 'redlock';
+
+const HOUR_S = 3600;
+const HOUR_MS = HOUR_S * 1000;
+const host = '127.0.0.1';
+const port = Number(process.argv[2]);
+const isCluster = process.argv[3] === 'cluster';
+const redis = isCluster
+  ? new Cluster([{ host, port }], { slotsRefreshTimeout: HOUR_MS })
+  : new Redis(port, host);
+await once(redis, 'ready');
+
+async function scenario(name, { part, expected, supportsCluster = true }, run) {
+  const manifest = new URL(`node_modules/${name}/package.json`, import.meta.url);
+  const { version } = JSON.parse(readFileSync(manifest, 'utf8'));
+  const report = { name: part === undefined ? name : `${name}: ${part}`, version, expected };
+  try {
+    if (supportsCluster || !isCluster) report.actual = await run();
+  } catch (error) {
+    report.error = error.message;
+  }
+  console.log(JSON.stringify(report));
+}
+
+const threeTimes = async (call) => [await call(), await call(), await call()];
+
+/** Returns the status of an HTTP response, and throws if the server reports an error. */
+function statusOf(status, body) {
+  if (status >= 500) throw new Error(body);
+  return status;
+}
+
+await scenario('redlock', { expected: ['refused', 'acquired'] }, async () => {
+  const redlock = new Redlock([redis], { retryCount: 0 });
+  redlock.on('clientError', () => {});
+  const attempt = () =>
+    redlock.lock('redlock', HOUR_MS).then(
+      () => 'acquired',
+      () => 'refused',
+    );
+  const lock = await redlock.lock('redlock', HOUR_MS);
+  await lock.extend(HOUR_MS);
+  const whileHeld = await attempt();
+  await lock.unlock();
+  return [whileHeld, await attempt()];
+});
+
+await scenario('rate-limiter-flexible', { part: '`RateLimiterRedis`', expected: [true, true, false] }, () => {
+  const limiter = new RateLimiterRedis({ storeClient: redis, points: 2, duration: HOUR_S });
+  return threeTimes(() =>
+    limiter.consume('user').then(
+      () => true,
+      (reason) => (reason instanceof RateLimiterRes ? false : Promise.reject(reason)),
+    ),
+  );
+});
+
+await scenario('rate-limit-redis', { expected: [200, 200, 429] }, async () => {
+  // The package documents its support for clusters with node-redis.
+  const options = {
+    rootNodes: [{ socket: { host, port } }],
+    defaults: { socket: { connectTimeout: HOUR_MS } },
+    commandOptions: { timeout: HOUR_MS },
+  };
+  const cluster = isCluster && (await createCluster(options).connect());
+  const store = new RedisStore(
+    cluster
+      ? {
+          sendCommandCluster: ({ key, isReadOnly, command }) => cluster.sendCommand(key, isReadOnly, command),
+        }
+      : { sendCommand: (...command) => redis.call(...command) },
+  );
+  const server = express()
+    .use(rateLimit({ store, limit: 2, windowMs: HOUR_MS }))
+    .get('/', (request, response) => response.send('ok'))
+    .use((error, request, response, next) => response.status(500).send(error.message))
+    .listen(0, host);
+  await once(server, 'listening');
+  return threeTimes(async () => {
+    const response = await fetch(`http://${host}:${server.address().port}/`);
+    return statusOf(response.status, await response.text());
+  });
+});
+
+await scenario('@fastify/rate-limit', { expected: [200, 200, 429] }, async () => {
+  const app = fastify();
+  await app.register(fastifyRateLimit, { redis, max: 2, timeWindow: HOUR_MS });
+  app.get('/', () => 'ok');
+  return threeTimes(async () => {
+    const response = await app.inject('/');
+    return statusOf(response.statusCode, response.body);
+  });
+});
+
+await scenario('@nest-lab/throttler-storage-redis', { expected: [false, false, true] }, () => {
+  const storage = new ThrottlerStorageRedisService(redis);
+  return threeTimes(async () => (await storage.increment('user', HOUR_MS, 2, HOUR_MS, 'default')).isBlocked);
+});
+
+const lockOptions = { lockTimeout: HOUR_MS, acquireTimeout: HOUR_MS, acquireAttemptsLimit: 1 };
+
+await scenario('redis-semaphore', { part: '`Mutex`', expected: [true, false, true] }, async () => {
+  const [first, second] = [1, 2].map(() => new Mutex(redis, 'report', lockOptions));
+  const whileHeld = [await first.tryAcquire(), await second.tryAcquire()];
+  await first.release();
+  return [...whileHeld, await second.tryAcquire()];
+});
+
+await scenario('redis-semaphore', { part: '`Semaphore`', expected: [true, true, false] }, () =>
+  threeTimes(() => new Semaphore(redis, 'reports', 2, lockOptions).tryAcquire()),
+);
+
+await scenario(
+  'async-cache-dedupe',
+  { expected: ['old', 'old', 'new'], supportsCluster: false },
+  async () => {
+    let stored = 'old';
+    const storage = { type: 'redis', options: { client: redis, invalidation: { referencesTTL: HOUR_S } } };
+    const cache = createCache({ ttl: HOUR_S, storage });
+    cache.define('user', { references: (id) => [`user:${id}`] }, async () => stored);
+    const loaded = await cache.user(1);
+    stored = 'new';
+    const cached = await cache.user(1);
+    await cache.invalidateAll(['user:1']);
+    return [loaded, cached, await cache.user(1)];
+  },
+);
+
+await scenario(
+  '@envelop/response-cache-redis',
+  { expected: ['Ada', null], supportsCluster: false },
+  async () => {
+    const cache = createRedisCache({ redis });
+    const entities = [{ typename: 'User', id: 1 }];
+    await cache.set('response', { data: 'Ada' }, entities, HOUR_MS);
+    const cached = await cache.get('response');
+    await cache.invalidate(entities);
+    return [cached?.data, (await cache.get('response')) ?? null];
+  },
+);
+
+// Connections, HTTP servers and the timers of held locks are still open.
+process.stdout.write('', () => process.exit());
