@@ -294,7 +294,7 @@ export const optionsTable = {
     kind: duration('ms', optionRanges.scriptTimeLimitMs),
     default: defaults.scriptTimeLimitMs,
     group: 'Clients',
-    help: 'Stop a Lua script that runs for longer than this. In a cluster, the limit is at most a third of the write lease, which is 500 ms by default',
+    help: 'Stop a Lua script that runs for longer than this. In a cluster, the limit is at most a third of the write lease. That makes 500 ms with the default lease',
   }),
   'idle-timeout': option({
     kind: duration('ms', optionRanges.idleTimeoutMs, { off: 0 }),

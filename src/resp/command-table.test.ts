@@ -273,7 +273,9 @@ describe('COMMAND', () => {
 
 test('commands with `change` write data, and the options in `takesAwayWith` are in the syntax', () => {
   for (const { name, flags, change, takesAwayWith = [], syntax } of all) {
-    if (change !== undefined) assert.ok(flags.includes('write'), `${name} writes data`);
+    // As in Redis, scripts do not have the flag.
+    if (change !== undefined && !name.startsWith('eval'))
+      assert.ok(flags.includes('write'), `${name} writes data`);
     for (const word of takesAwayWith)
       assert.ok(syntax.split(/\W+/).includes(word), `${name} has the option ${word}`);
   }

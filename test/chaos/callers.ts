@@ -9,6 +9,7 @@ import { nowNs, type Rows } from '../harness/rows.js';
 import type { Seeded } from '../harness/seeded.js';
 import { HOT, keysOfShard, nameOf, OWN } from './keys.js';
 import { Links, NoAnswer, type NodeAddress, Unreachable } from './links.js';
+import { LOCK_MS, TAKE_LOCKS, type TakenLock } from './locks.js';
 import { DELETE, DONE, READ, REFUSED, rowOf, UNKNOWN, UNSURE, WRITE } from './operations.js';
 
 export interface Load {
@@ -20,6 +21,8 @@ export interface Load {
   readonly password: string;
   /** Redis does not mark reads that may be stale. */
   readonly isRedis: boolean;
+  /** Adds a caller for each shard that takes locks with a script. */
+  readonly takesLocks: boolean;
 }
 
 /** Between two operations, and after a refused one. It limits the accuracy of gaps. */
@@ -43,6 +46,8 @@ const MAX_ERRORS = 8;
 
 export class Callers {
   readonly errors = new Set<string>();
+  /** The locks that have not been reported yet. */
+  readonly locks: TakenLock[] = [];
   readonly #load: Load;
   readonly #rows: Rows;
   readonly #random: Seeded;
@@ -72,6 +77,7 @@ export class Callers {
         return this.#write(links, at, key, isDelete ? DELETE : WRITE);
       }),
       this.#repeat((links, at) => this.#read(links, at, this.#hot(shard))),
+      ...(this.#load.takesLocks ? [this.#takeLocks(shard)] : []),
     ]);
     await Promise.all(callers);
   }
@@ -171,6 +177,26 @@ export class Callers {
     }
     tell(isRefusal(text) ? REFUSED : UNKNOWN, 0);
     return this.#elsewhere(links, node, text);
+  }
+
+  /** Each call asks for a new lock and again for the previous two, which a failover would be the most likely to lose. */
+  #takeLocks(shard: number): Promise<void> {
+    let first = 0;
+    return this.#repeat(async (links, node) => {
+      await links.reach(node);
+      const names = [0, 1, 2].map((i) => `{${this.#load.tags[shard]}}:lock:${first + i}`);
+      const startNs = nowNs();
+      const [reply] = await links.ask(
+        node,
+        [['EVAL', TAKE_LOCKS, '3', ...names, String(LOCK_MS)]],
+        DELETE_MS,
+      );
+      if (!Array.isArray(reply)) return this.#elsewhere(links, node, String(reply));
+      for (const name of reply) this.locks.push({ shard, name, node, startNs, endNs: nowNs() });
+      first++;
+      await new Promise((resolve) => setTimeout(resolve, PAUSE_MS));
+      return node;
+    });
   }
 
   #epochOf(info: Plain): number {

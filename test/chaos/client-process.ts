@@ -2,6 +2,7 @@
 import { nowNs, Rows } from '../harness/rows.js';
 import { Seeded } from '../harness/seeded.js';
 import { Callers, type Load } from './callers.js';
+import type { TakenLock } from './locks.js';
 
 export type ClientOrder =
   | { readonly kind: 'begin'; readonly load: Load; readonly seed: number }
@@ -10,6 +11,7 @@ export type ClientOrder =
 
 export interface ClientReport {
   readonly rows: Float64Array;
+  readonly locks: readonly TakenLock[];
   /** All operations that ended before this are reported. */
   readonly untilNs: number;
   readonly errors: readonly string[];
@@ -27,6 +29,7 @@ function report(more: Partial<ClientReport> = {}): void {
   const untilNs = nowNs();
   const told: ClientReport = {
     rows: rows.take(),
+    locks: callers?.locks.splice(0) ?? [],
     untilNs,
     errors: [...(callers?.errors ?? [])],
     isLast: false,

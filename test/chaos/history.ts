@@ -4,6 +4,7 @@
 import type { Cost } from './faults.js';
 import { type KeyFindings, KeyHistory } from './key-history.js';
 import { keysOfShard, shardOf } from './keys.js';
+import type { TakenLock } from './locks.js';
 import { DONE, describeOperation, type Operation, operationsOf, READ } from './operations.js';
 import { SingleWriter } from './single-writer.js';
 
@@ -16,6 +17,7 @@ const SHOWN = 12;
 export class History {
   readonly writers = new SingleWriter();
   readonly lost: { readonly shard: number; readonly one: Operation }[] = [];
+  readonly locks: TakenLock[] = [];
   undone = 0;
   impossible = 0;
   readonly described: string[] = [];

@@ -16,7 +16,8 @@ const help = `npm run chaos -- [options]
 
 Starts six real nodes (three shards with one replica each) in network namespaces of this machine,
 and clients that write, delete and read. Causes one fault after the other, and checks that no two
-nodes accept writes for a shard at once, and that no acknowledged write is lost without a reason.
+nodes accept writes for a shard at once, that no acknowledged write is lost without a reason, and
+that no lock which a script has taken gets a second holder.
 Needs Linux, root and iproute2.
 Exit code: 0 passed, 1 a guarantee was broken, 2 cannot run.
 
@@ -115,6 +116,7 @@ async function run(product: 'nuthatch' | 'redis'): Promise<ChaosVerdict> {
   const verdict = await runChaos({
     ...options,
     against: product,
+    takesLocks: true,
     endsWithViolation: !options.checksLease,
     print,
   });

@@ -36,6 +36,8 @@ export interface ChaosOptions {
   readonly seed: number;
   readonly ackWrites: 'primary' | 'replica';
   readonly checksLease: boolean;
+  /** The clients also take locks with a script. Redis is not expected to keep them. */
+  readonly takesLocks?: boolean;
   readonly cutMs: number;
   readonly keepsLogs: boolean;
   readonly endsWithViolation: boolean;
@@ -145,10 +147,12 @@ class Chaos {
       clients: CLIENTS,
       password: this.#product.password,
       isRedis: this.#product.isRedis,
+      takesLocks: this.#options.takesLocks === true && !this.#product.isRedis,
     };
     for (let number = 0; number < CLIENTS; number++) {
       const client = new Client(this.#network.places[NODES + number], number, (from, report) => {
         this.#history.tell(report.rows, from.number === 0);
+        this.#history.locks.push(...report.locks);
         this.#tellWitness(from.number, report.rows);
       });
       this.#clients.push(client);

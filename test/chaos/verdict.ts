@@ -1,6 +1,7 @@
 /** Judges a chaos run and prints its table. */
 import { type Fault, type FaultName, faultNames, mayLose } from './faults.js';
 import type { History } from './history.js';
+import { locksHeldTwice } from './locks.js';
 
 export interface Counted {
   readonly fault: Fault;
@@ -55,7 +56,11 @@ export function verdictOf({ name, acksAll, counted, history, problems, errors }:
       unexplained.push(`an acknowledged write was lost, which no fault explains: ${history.storyOf(one)}`);
   }
   const twoWriters = history.writers.found();
-  const { counts, undone, impossible } = history;
+  const { counts, undone, impossible, locks } = history;
+  const heldTwice = locksHeldTwice(
+    locks,
+    counted.map(({ fault }) => fault),
+  );
   const table = faultNames.flatMap((fault) => {
     const those = counted.filter((one) => one.fault.name === fault);
     return those.length === 0 ? [] : [rowOf(fault, those, lostBy)];
@@ -67,6 +72,9 @@ export function verdictOf({ name, acksAll, counted, history, problems, errors }:
     `two nodes accepted writes for a shard at once: ${bothMs.toFixed(0)} ms`,
     `acknowledged writes lost without a reason: ${unexplainedCount}`,
     `acknowledged deletes undone: ${undone}`,
+    ...(locks.length > 0
+      ? [`locks of scripts with two holders: ${heldTwice.length} of ${locks.length}`]
+      : []),
     `refused writes that were executed: ${impossible}`,
     `writes with an unknown epoch, which were not checked for two writers: ${history.writers.unplaced}`,
     ...errors.map((text) => `unexpected reply: ${text}`),
@@ -74,12 +82,13 @@ export function verdictOf({ name, acksAll, counted, history, problems, errors }:
   const broken = [
     ...twoWriters.slice(0, SHOWN).map((one) => `shard ${one.shard}: ${one.words}`),
     ...unexplained,
+    ...heldTwice.slice(0, SHOWN),
     ...history.described,
   ];
   return {
     lines,
     problems: [...problems, ...broken],
-    violations: twoWriters.length + unexplainedCount + undone + impossible,
+    violations: twoWriters.length + unexplainedCount + undone + impossible + heldTwice.length,
     killGapMs: percentile(
       counted.filter(({ fault }) => fault.name === 'kill' && fault.hadHeir).map((one) => one.gapMs),
       0.5,

@@ -9,6 +9,7 @@ import { type NodeWithUsers, withUsers } from '#src/server/acl/acl.testkit.js';
 import { RawConnection } from '../harness/connection.js';
 import { fillIn, sampleRequests } from './acl-requests.js';
 
+const DENIED = /NOPERM|The user executing the script can't/;
 const USERS = 'user app on >pw ~app:* &* +@all\nuser admin on >pw ~* &* +@all';
 const KEY = 'secret:key';
 const TAG = 'secret:tag';
@@ -53,7 +54,7 @@ test('no command lets a user read or change a key outside its pattern', async ()
       const restricted = await attempt(node, 'app', words);
       assert.deepEqual([restricted.isRevealed, restricted.isChanged], [false, false], request);
       if (words.some((word) => ['K', 'T', 'P'].includes(word)))
-        assert.match(restricted.reply, /NOPERM/, request);
+        assert.match(restricted.reply, DENIED, request);
       const unrestricted = await attempt(node, 'admin', words);
       assert.doesNotMatch(
         unrestricted.reply,
@@ -83,10 +84,10 @@ test('a user who may only read a key cannot change it, and one who may only writ
     )) {
       const request = words.join(' ');
       assert.equal((await attempt(node, 'reader', words)).isChanged, false, request);
-      if (!(await attempt(node, 'writer', words)).reply.includes('NOPERM')) allowed.push(request);
+      if (!DENIED.test((await attempt(node, 'writer', words)).reply)) allowed.push(request);
     }
     const reading =
-      /^(GET|MGET|LCS|INCR|DECR|BITFIELD|LEASE\.INCR K|LEASE\.GET K(?! WRITE)|COPY K|RENAME(NX)? K)|K v (GET|IFEQ)|O O K/;
+      /^(EVAL|GET|MGET|LCS|INCR|DECR|BITFIELD|LEASE\.INCR K|LEASE\.GET K(?! WRITE)|COPY K|RENAME(NX)? K)|K v (GET|IFEQ)|O O K/;
     assert.deepEqual(
       allowed.filter((request) => reading.test(request)),
       [],

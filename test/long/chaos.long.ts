@@ -27,6 +27,7 @@ const OPTIONS: ChaosOptions = {
   seed: 1,
   ackWrites: 'primary',
   checksLease: true,
+  takesLocks: true,
   cutMs: 6000,
   keepsLogs: false,
   endsWithViolation: false,
@@ -44,7 +45,8 @@ async function chaos(options: Partial<ChaosOptions>): Promise<ChaosVerdict> {
 test('all guarantees hold while nodes are killed, stopped, cut off, slowed down and started again, and while slots move', {
   skip,
 }, async () => {
-  const { problems, violations } = await chaos({});
+  const { problems, violations, lines } = await chaos({});
+  assert.match(lines.join('\n'), /two holders: \d+ of [1-9]/);
   assert.deepEqual(problems, []);
   assert.equal(violations, 0);
 });
@@ -58,6 +60,7 @@ test('a write that all copies have acknowledged is not lost', { skip }, async ()
 test('the checks detect nodes that do not check their write lease', { skip }, async () => {
   const { violations } = await chaos({
     checksLease: false,
+    takesLocks: false,
     faults: ['cut'],
     rounds: 3,
     endsWithViolation: true,

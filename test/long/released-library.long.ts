@@ -5,6 +5,7 @@
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { after, before, describe, test } from 'node:test';
+import { Redis } from 'ioredis';
 import { type Cache, createCache, type Serializer, structuredSerializer } from '#layers/client';
 import { openHandler } from '#src/adapters/next/create-cache-handler.js';
 import { requestPage, revalidate } from '#src/adapters/next/next-world.testkit.js';
@@ -119,6 +120,27 @@ test('the released library works as a user who may not run INFO, and has only it
   t.after(() => Promise.all([released.close(), current.close()]).then(() => node.stop()));
   await checkSharing(released, current, 'a');
   await checkSharing(current, released, 'b');
+});
+
+test('a node refuses the scripts of the released library, which then names the remedy', {
+  skip,
+}, async (t) => {
+  const node = await startNuthatch();
+  const redis = new Redis(node.port);
+  const cache = release.createCache({ redis, deadline: '10s' });
+  t.after(async () => {
+    await cache.close();
+    redis.disconnect();
+    await node.stop();
+  });
+  const errors: Error[] = [];
+  cache.on('cacheError', ({ error }) => errors.push(error));
+  await cache.ready();
+  assert.equal(await cache.getOrLoad('k', () => 'loaded', { tags: ['red'] }), 'loaded');
+  assert.match(errors[0].message, /pass its URL to createCache/);
+  for (const write of [() => cache.set('k', 1), () => cache.increment('n'), () => cache.deleteByTag('red')])
+    await assert.rejects(write());
+  assert.equal(await redis.dbsize(), 0);
 });
 
 test('a warning says that a released node cannot tag a counter', { skip }, async (t) => {

@@ -64,6 +64,18 @@ const advanceClock = awaitedCommand('advance the clock', async (world) => {
 
 const flushScripts = awaitedCommand('SCRIPT FLUSH', (world) => world.engine.flushScripts());
 
+const deleteByScript = fc.constantFrom(...KEYS).chain((key) =>
+  awaitedCommand(`delete ${JSON.stringify(key)} by a script`, async (world) => {
+    if (world.engine.deleteByScript === undefined) return;
+    // During a move, both the source and the target could run the script.
+    await world.finishResize();
+    const start = world.tick();
+    await world.engine.deleteByScript(world.setup.prefix + key);
+    const step = model.invalidates('delete');
+    world.record(key, { cache: undefined, text: 'deleted by a script', start, end: world.tick(), step });
+  }),
+);
+
 const dropConnections = awaitedCommand('drop the connections', (world) => {
   world.isDisturbed = true;
   return world.engine.dropConnections();
@@ -117,6 +129,7 @@ export const anyCommand: fc.Arbitrary<Command> = fc.oneof(
   { arbitrary: readWithSchema, weight: 16 },
   { arbitrary: readOften, weight: 5 },
   { arbitrary: flushScripts, weight: 10 },
+  { arbitrary: deleteByScript, weight: 4 },
   { arbitrary: dropConnections, weight: 1 },
   { arbitrary: fillServer, weight: 1 },
   { arbitrary: makeRoom, weight: 3 },

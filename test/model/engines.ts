@@ -38,6 +38,8 @@ export interface ModelEngine {
   /** Deletes all keys. */
   reset(): Promise<void>;
   flushScripts(): Promise<void>;
+  /** Deletes a key with a Lua script, as another program would. Only nodes promise that all caches then see the delete. */
+  deleteByScript?(name: string): Promise<void>;
   dropConnections(): Promise<void>;
   /**
    * Redis then refuses writes until `makeRoom` is called. The other engines evict their keys, and nodes do so
@@ -99,7 +101,9 @@ export function nuthatchEngine(ports: readonly number[], stop: () => Promise<voi
       };
     },
     reset: () => callAll(ports, 'FLUSHALL'),
-    flushScripts: nothing,
+    flushScripts: () => callAll(ports, 'SCRIPT', 'FLUSH'),
+    deleteByScript: (name) =>
+      eventually(() => deleteByScript(ports, name), 'the owner of the key runs the script'),
     dropConnections: () => callAll(ports, 'CLIENT', 'KILL', 'TYPE', 'normal'),
     async fill(policy) {
       await callAll(ports, 'CONFIG', 'SET', 'eviction', policy);
@@ -195,6 +199,17 @@ export async function callAll(ports: readonly number[], ...command: string[]): P
     if (String(reply).startsWith('-')) throw new Error(`${command.join(' ')} failed: ${String(reply)}`);
   };
   await Promise.all(ports.map(call));
+}
+
+/** Asks all nodes, and returns whether one has run the script. In a cluster, the others reply MOVED. */
+async function deleteByScript(ports: readonly number[], name: string): Promise<boolean> {
+  const hasRun = async (port: number): Promise<boolean> => {
+    const connection = await RawConnection.open(port);
+    const reply = await connection.call('EVAL', "return redis.call('DEL', KEYS[1])", '1', name);
+    connection.close();
+    return !String(reply).startsWith('-');
+  };
+  return (await Promise.all(ports.map(hasRun))).includes(true);
 }
 
 /** Stores more than fits, so that the other keys are evicted, and deletes it again. */

@@ -94,8 +94,8 @@ export class AclLog {
   }
 }
 
-function contextOf({ inScript, inExec, transaction }: CommandSession): AclLogEntry['context'] {
-  if (inScript) return 'lua';
+function contextOf({ scriptFrom, inExec, transaction }: CommandSession): AclLogEntry['context'] {
+  if (scriptFrom >= 0) return 'lua';
   return inExec || transaction !== undefined ? 'multi' : 'toplevel';
 }
 

@@ -148,7 +148,7 @@ export interface NodeOptions {
   latencyThresholdMs?: number;
   /**
    * A Lua script that runs for longer than this is stopped. In a cluster, the limit is at most a third of the write
-   * lease, which is 500 ms by default. Default: 5,000.
+   * lease. That makes 500 ms with the default lease. Default: 5,000.
    */
   scriptTimeLimitMs?: number;
   /**

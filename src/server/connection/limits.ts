@@ -16,7 +16,7 @@
 import type { Config } from '../config/config.js';
 import type { Log, OutputLimit } from '../config/options.js';
 import type { Stats } from '../observe/stats.js';
-import { type OutputOwner, unsentBytes } from './outbox.js';
+import { OutputOverflow, type OutputOwner, unsentBytes } from './outbox.js';
 import { Hold, Mode, type Session } from './session.js';
 import type { SessionTable } from './session-table.js';
 
@@ -101,6 +101,10 @@ export class Limits implements OutputOwner {
 
   #admitsLargeReply(session: Session, bytes: number): boolean {
     const { config, stats } = this.#node;
+    // A script could not receive this reply, and is stopped.
+    const scriptBytes = session.scriptFrom < 0 ? 0 : session.out.length + bytes - session.scriptFrom;
+    if (scriptBytes > config.scriptMaxMemoryBytes)
+      throw new OutputOverflow(scriptBytes, config.scriptMaxMemoryBytes);
     const { hardBytes } = this.#classLimit(session);
     const unsent = unsentBytes(session) + bytes;
     if (hardBytes !== 0 && unsent > hardBytes) {

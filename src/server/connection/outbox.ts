@@ -36,10 +36,10 @@ export const FLUSH_BYTES = LARGEST_KEPT_BYTES - 32 * 1024;
 /** For the largest transaction and one more value of maximum size. */
 const MAX_WRITER_BYTES = 1536 * 1024 * 1024;
 
-/** The replies are too large, so the client is closed. */
+/** The replies are too large, so the client is closed, or its script is stopped. */
 export class OutputOverflow extends Error {
-  constructor(bytes: number) {
-    super(`replies of ${bytes} bytes are more than ${MAX_WRITER_BYTES}`);
+  constructor(bytes: number, maxBytes = MAX_WRITER_BYTES) {
+    super(`replies of ${bytes} bytes are more than ${maxBytes}`);
     this.name = 'OutputOverflow';
   }
 }

@@ -200,7 +200,8 @@ export class Session<Node = unknown, Command = CommandTraits> {
   postponed: Request | undefined = undefined;
   /** True during EXEC and during a script. Commands never block then. */
   inExec = false;
-  inScript = false;
+  /** During a script, the position in `out` at which the script's replies begin; otherwise -1. */
+  scriptFrom = -1;
 
   // For CLIENT LIST
   name = '';

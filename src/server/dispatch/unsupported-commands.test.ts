@@ -20,7 +20,7 @@ test('an unknown command gets the error of Redis, which also names the missing f
     );
     await client.exchange(
       'FUNCTION load x',
-      "-ERR unknown subcommand 'load'. Try FUNCTION HELP. (Nuthatch has no scripts or functions)\r\n",
+      "-ERR unknown subcommand 'load'. Try FUNCTION HELP. (Nuthatch has no functions; use EVAL)\r\n",
     );
     // Redis has none of these either.
     await client.exchange('NOSUCH a', "-ERR unknown command 'NOSUCH', with args beginning with: 'a' \r\n");

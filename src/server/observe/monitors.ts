@@ -47,7 +47,7 @@ export class Monitors {
   }
 
   #send(session: Session, request: Request, secret: ReadonlySet<number>): void {
-    const head = `+${this.#time()} [${session.db} ${session.inScript ? 'lua' : session.address}]`;
+    const head = `+${this.#time()} [${session.db} ${session.scriptFrom >= 0 ? 'lua' : session.address}]`;
     let length = head.length + LINE_END.length;
     for (let i = 0; i < request.count; i++) length += shownLength(request, i, secret);
     for (const monitor of this.#sessions) {

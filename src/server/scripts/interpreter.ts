@@ -6,8 +6,8 @@ import { type State, Type } from './lua/lua-api.js';
 import { LuaVm } from './lua/lua-vm.js';
 import { Sandbox } from './lua/sandbox.js';
 import { ResultWriter, shortened } from './lua-to-reply.js';
+import type { Script } from './parse-script.js';
 import { RedisLibrary } from './redis-library.js';
-import type { Script } from './script.js';
 import type { ScriptRun } from './script-run.js';
 
 /** The argument of EVAL at which the keys begin. */

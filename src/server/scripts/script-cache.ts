@@ -2,7 +2,7 @@
  * The scripts that clients can run with EVALSHA. Some applications generate scripts without end, so the least recently used
  * ones are evicted. A client that then gets NOSCRIPT sends the source again, as it does after a failover.
  */
-import type { Script } from './script.js';
+import type { Script } from './parse-script.js';
 
 /** The cache's share of the memory budget, and its limits in bytes. */
 const SHARE = 1 / 32;

@@ -13,7 +13,7 @@ import type { CommandSession } from '../dispatch/command-node.js';
 import { Trait } from '../dispatch/command-traits.js';
 import { executeWithCare } from '../dispatch/dispatch.js';
 import { absenceOf } from '../dispatch/unsupported-commands.js';
-import { ScriptStopped } from './lua/lua-vm.js';
+import { ScriptStopped, tooLarge } from './lua/lua-vm.js';
 
 /** A loop could otherwise fill the disk, or the memory of a logger that writes asynchronously. */
 const MAX_LOG_MESSAGES = 100;
@@ -48,10 +48,10 @@ export class ScriptRun {
     const defers = session.deferred === undefined;
     if (defers) node.outbox.defer(session);
     session.inExec = true;
-    session.inScript = true;
+    session.scriptFrom = session.out.length;
     if (!this.#isReadOnly) node.acks.beginScript();
     body();
-    session.inScript = false;
+    session.scriptFrom = -1;
     session.inExec = this.isInTransaction;
     session.db = db;
     session.readOnly = readOnly;
@@ -77,10 +77,13 @@ export class ScriptRun {
     try {
       executeWithCare(session, command, request);
     } catch (error) {
+      // Only replies of many values can overflow, and their commands change nothing.
       if (!(error instanceof OutputOverflow)) throw error;
-      session.node.limits.overflowed(session);
+      this.isInCommand = false;
+      throw tooLarge('the reply of a command', session.node.config.scriptMaxMemoryBytes);
+    } finally {
+      out.protocol = session.protocol;
     }
-    out.protocol = session.protocol;
     if (!this.#isReadOnly) session.node.acks.usedByScript(command, request);
     this.isInCommand = false;
     // The reply may be incomplete.

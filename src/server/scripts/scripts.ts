@@ -11,8 +11,8 @@ import type { Request } from '../../resp/index.js';
 import type { CommandNode, CommandSession } from '../dispatch/command-node.js';
 import { Interpreter } from './interpreter.js';
 import { ScriptStopped } from './lua/lua-vm.js';
+import { parseScript, type Script } from './parse-script.js';
 import { sha1 } from './redis-library.js';
-import { parseScript, type Script } from './script.js';
 import { ScriptCache } from './script-cache.js';
 import { ScriptRun } from './script-run.js';
 

@@ -2,7 +2,7 @@ import type { Request } from '../../../resp/index.js';
 import type { HandlerName } from '../../dispatch/command.js';
 import type { CommandSession, Handler } from '../../dispatch/command-node.js';
 import { FIRST_KEY } from '../../scripts/interpreter.js';
-import type { Script } from '../../scripts/script.js';
+import type { Script } from '../../scripts/parse-script.js';
 import { errors } from '../errors.js';
 
 const NO_SCRIPT = 'NOSCRIPT No matching script. Please use EVAL.';

@@ -55,7 +55,6 @@ export interface LuaApi {
   luaL_loadbuffer(state: State, pointer: number, length: number, name: number): number;
   luaL_newstate(): State;
   luaL_optinteger(state: State, index: number, fallback: number): number;
-  luaL_optnumber(state: State, index: number, fallback: number): number;
   luaL_ref(state: State, index: number): number;
   luaL_where(state: State, level: number): void;
   luaopen_base(state: State): number;

@@ -50,6 +50,12 @@ let modules: { readonly lua: object; readonly adapter: object } | undefined;
 /** Its message completes the sentence "The script was stopped, because ...", and may add a remedy. */
 export class ScriptStopped extends Error {}
 
+export function tooLarge(what: string, maxBytes: number): ScriptStopped {
+  return new ScriptStopped(
+    `${what} exceeded ${formatBytes(maxBytes)}. Process less data in one script, or raise script-max-memory.`,
+  );
+}
+
 export class LuaVm {
   readonly api: LuaApi;
   /** The main thread. */
@@ -116,10 +122,7 @@ export class LuaVm {
 
   /** Stops the script if `what` takes more bytes than the memory limit. */
   checkSize(what: string, bytes: number): void {
-    if (bytes <= this.#maxBytes) return;
-    throw new ScriptStopped(
-      `${what} exceeded ${formatBytes(this.#maxBytes)}. Process less data in one script, or raise script-max-memory.`,
-    );
+    if (bytes > this.#maxBytes) throw tooLarge(what, this.#maxBytes);
   }
 
   pop(state: State, count = 1): void {
@@ -210,9 +213,18 @@ export class LuaVm {
     return this.#scratch;
   }
 
-  /** Returns the C function at `index`. Calling it directly adds no Lua frame, so its error messages stay the same. */
-  cFunction(state: State, index: number): LuaFunction {
-    return this.#exports.__indirect_function_table.get(this.api.lua_tocfunction(state, index));
+  /**
+   * Wraps a C function in the table on top of the main stack. Calling `original` adds no Lua frame, so its error messages
+   * stay the same. The wrapper gets its upvalue, which `pairs` needs.
+   */
+  replaceFunction(name: string, body: (state: State, original: LuaFunction) => number): void {
+    const { api, main } = this;
+    this.pushField(main, name);
+    const original = this.#exports.__indirect_function_table.get(api.lua_tocfunction(main, -1));
+    const upvalues = api.lua_getupvalue(main, -1, 1) === 0 ? 0 : 1;
+    this.pushFunction(main, (state) => body(state, original), upvalues);
+    api.lua_replace(main, -2);
+    this.setField(main, name);
   }
 
   /** Raises a Lua error with the position of the caller. */

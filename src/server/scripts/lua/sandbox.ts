@@ -9,9 +9,10 @@
  * The standard functions that bypass metatables are replaced by versions that recognize proxies.
  */
 import { randomInt } from 'node:crypto';
-import { pushBit } from './bit.js';
+import { pushBit } from './bitop.js';
 import { decodeJson } from './cjson-decode.js';
 import { encodeJson } from './cjson-encode.js';
+import { widenIntegers } from './long-integers.js';
 import { GLOBALS, type LuaFunction, type State, Type } from './lua-api.js';
 import type { LuaVm } from './lua-vm.js';
 import { pushStruct } from './struct.js';
@@ -22,6 +23,7 @@ const libraries = ['string', 'table', 'math', 'coroutine', 'cjson', 'struct', 'b
 /** Redis has these libraries. */
 const missingLibraries: ReadonlySet<string> = new Set(['cmsgpack', 'os']);
 const READ_ONLY = 'Attempt to modify a readonly table';
+const NO_BYTECODE = 'precompiled chunks are not allowed';
 /** Precompiled chunks begin with this byte. Lua does not verify them, so they could corrupt its memory. */
 const ESCAPE = 0x1b;
 /** More results than fit on a Lua stack. */
@@ -32,10 +34,10 @@ const PRELUDE = `
 local loadstring, concat = loadstring, table.concat
 function load(read, name)
   local pieces = {}
-  for piece in read do
-    if piece == '' then break end
+  repeat
+    local piece = read() or ''
     pieces[#pieces + 1] = piece
-  end
+  until piece == ''
   return loadstring(concat(pieces), name or '=(load)')
 end
 math.randomseed(...)`;
@@ -63,6 +65,7 @@ export class Sandbox {
     this.#set('redis', pushRedis);
     this.#guardTables();
     this.#guardInterpreter();
+    widenIntegers(vm);
     vm.pushText(main, PRELUDE);
     this.compile(main, '=prelude');
     api.lua_pushnumber(main, randomInt(2 ** 31));
@@ -82,7 +85,7 @@ export class Sandbox {
     const { api } = vm;
     const source = api.lua_tolstring(state, -1, 0);
     let isCompiled = false;
-    if (vm.memory.bytes[source] === ESCAPE) vm.pushText(state, 'precompiled chunks are not allowed');
+    if (vm.memory.bytes[source] === ESCAPE) vm.pushText(state, NO_BYTECODE);
     else isCompiled = api.luaL_loadbuffer(state, source, api.lua_objlen(state, -1), vm.cString(name)) === 0;
     api.lua_replace(state, -2);
     return isCompiled;
@@ -105,11 +108,11 @@ export class Sandbox {
       }
       return original(state);
     };
-    for (const name of ['rawset', 'setmetatable']) this.#replace(name, refusesProxy);
-    for (const name of ['rawget', 'next']) this.#replace(name, readsRealTable);
+    for (const name of ['rawset', 'setmetatable']) vm.replaceFunction(name, refusesProxy);
+    for (const name of ['rawget', 'next']) vm.replaceFunction(name, readsRealTable);
     vm.pushField(main, 'next');
     const next = vm.keep(main);
-    this.#replace('pairs', (state, original) => {
+    vm.replaceFunction('pairs', (state, original) => {
       if (realTable(state) === undefined) return original(state);
       vm.pushKept(state, next);
       api.lua_pushvalue(state, 1);
@@ -117,31 +120,31 @@ export class Sandbox {
       return 3;
     });
     vm.pushField(main, 'table');
-    this.#replace('insert', refusesProxy);
+    vm.replaceFunction('insert', refusesProxy);
     vm.pop(main);
   }
 
   #guardInterpreter(): void {
     const vm = this.#vm;
     const { api } = vm;
-    this.#replace('loadstring', (state, original) => {
+    vm.replaceFunction('loadstring', (state, original) => {
       const source = api.luaL_checklstring(state, 1, 0);
       if (vm.memory.bytes[source] !== ESCAPE) return original(state);
       api.lua_pushnil(state);
-      vm.pushText(state, 'precompiled chunks are not allowed');
+      vm.pushText(state, NO_BYTECODE);
       return 2;
     });
     // The number of results could overflow in the C function.
-    this.#replace('unpack', (state, original) => {
+    vm.replaceFunction('unpack', (state, original) => {
       const count = api.luaL_optinteger(state, 3, 0) - api.luaL_optinteger(state, 2, 1);
       return count > TOO_MANY_RESULTS ? vm.fail(state, 'too many results to unpack') : original(state);
     });
-    this.#replace('collectgarbage', (state, original) => {
+    vm.replaceFunction('collectgarbage', (state, original) => {
       this.isChanged ||= api.lua_type(state, 1) === Type.STRING && /^(stop|set)/.test(vm.text(state, 1));
       return original(state);
     });
     // `redis.call` raises tables. As in Redis, `pcall` returns their message instead.
-    this.#replace('pcall', (state, original) => {
+    vm.replaceFunction('pcall', (state, original) => {
       const results = original(state);
       if (api.lua_toboolean(state, 1) !== 0 || api.lua_type(state, 2) !== Type.TABLE) return results;
       if (vm.pushField(state, 'err') === Type.STRING) api.lua_replace(state, 2);
@@ -196,18 +199,6 @@ export class Sandbox {
     this.#set('__metatable', () => api.lua_pushboolean(main, 0));
     api.lua_setmetatable(main, -2);
     this.#realTables.set(api.lua_topointer(main, -1), real);
-  }
-
-  /** Replaces a C function in the table on top of the stack. The replacement gets the upvalue that `pairs` needs. */
-  #replace(name: string, body: (state: State, original: LuaFunction) => number): void {
-    const vm = this.#vm;
-    const { api, main } = vm;
-    vm.pushField(main, name);
-    const original = vm.cFunction(main, -1);
-    const upvalues = api.lua_getupvalue(main, -1, 1) === 0 ? 0 : 1;
-    vm.pushFunction(main, (state) => body(state, original), upvalues);
-    api.lua_replace(main, -2);
-    vm.setField(main, name);
   }
 
   /** Sets a field of the table on top of the stack to the value that `push` pushes. */

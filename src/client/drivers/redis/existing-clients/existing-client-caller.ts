@@ -158,7 +158,7 @@ export class ClientCaller implements CommandSender {
     const reply = this.#client.replyOf(error);
     if (reply === undefined) return this.#problem(command, error);
     if (reply.startsWith(`${NODE_REFUSAL} `)) {
-      const message = `This ${this.library} client is connected to a Nuthatch node. Pass the URL of the node to createCache instead of this client.`;
+      const message = `This ${this.library} client is connected to a Nuthatch node. To use that node, pass its URL to createCache instead of this client.`;
       return new ClientError('UNSUPPORTED_SERVER', message);
     }
     if (command === 'EVAL' && /unknown command/i.test(reply)) {

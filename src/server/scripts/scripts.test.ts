@@ -1,0 +1,198 @@
+/** The limits and the sandbox of scripts. test/differential/scripts/lua.txt compares everything else with Redis. */
+import assert from 'node:assert/strict';
+import { describe, test } from 'node:test';
+import { ReplyError } from '../../resp/index.js';
+import { withAclFile } from '../acl/acl.testkit.js';
+import type { NodeOptions } from '../config/options.js';
+import { resp3, type TestClient, type TestNode, withNode } from '../test-client.testkit.js';
+
+const MIB = 2 ** 20;
+
+/** Returns the reply, or the text of the error. */
+async function run(client: TestClient, script: string): Promise<unknown> {
+  const reply = await client.ask('EVAL', script, '0');
+  return reply instanceof ReplyError ? reply.text : reply;
+}
+
+function withClient(
+  options: NodeOptions,
+  body: (client: TestClient, node: TestNode) => Promise<void>,
+): Promise<void> {
+  return withNode({ scriptTimeLimitMs: 100_000, ...options }, async (node) =>
+    body(await node.connect(), node),
+  );
+}
+
+/** Each reading of this clock takes a millisecond, so a script is stopped after a fixed amount of work. */
+function countingTime(): NodeOptions {
+  let nowMs = 0;
+  return { scriptTimeLimitMs: 50, clock: { wallMs: () => 1_700_000_000_000, monotonicMs: () => nowMs++ } };
+}
+
+async function assertStopped(client: TestClient, code: string, reason: RegExp): Promise<void> {
+  const script = `redis.call('SET', 'before', 1) return select(2, pcall(function() ${code} end))`;
+  assert.match(
+    String(await run(client, script)),
+    new RegExp(`^ERR The script was stopped, because ${reason.source}`),
+    code,
+  );
+  assert.equal(await run(client, "return redis.call('GETDEL', 'before')"), '1', code);
+}
+
+describe('a script that exceeds a limit is stopped despite pcall, keeps its writes, and does not affect the next one', () => {
+  test('time', () =>
+    withClient(countingTime(), async (client) => {
+      const slow = [
+        'while true do end',
+        'while true do coroutine.resume(coroutine.create(function() while true do end end)) end',
+        'xpcall(error, function() while true do end end)',
+        "return (('a'):rep(60)):find(('a*'):rep(30) .. 'b')",
+        "return (''):rep(2^31 - 1)",
+        'table.insert({}, -2^31 + 1, 1)',
+        "while true do redis.call('PING') end",
+        'local t = {} for i = 1, 60 do t = {t, t} end return cjson.encode(t)',
+        'local t = {} for i = 1, 60 do t = {t, t} end return t',
+      ];
+      for (const code of slow)
+        await assertStopped(client, code, /it ran for more than 50 ms.*script-time-limit/);
+      assert.match(
+        String(await client.ask('INFO', 'stats')),
+        new RegExp(`stopped_scripts:${slow.length}\\r`),
+      );
+    }));
+
+  test('memory, the size of the reply and its nesting', () =>
+    withClient({ scriptMaxMemoryBytes: 16 * MIB }, async (client) => {
+      const many = "local s, t = 'x', {} for i = 1, 20 do s = s .. s end for i = 1, 20 do t[i] = s end";
+      await assertStopped(
+        client,
+        "local s = 'x' while true do s = s .. s end",
+        /its memory exceeded 16.*script-max-memory/,
+      );
+      await assertStopped(client, `${many} cjson.encode(t)`, /its memory exceeded/);
+      await assertStopped(
+        client,
+        `${many} redis.call('MSET', unpack(t))`,
+        /the arguments of a command exceeded/,
+      );
+      const sameKey = "local t = {} for i = 1, 100 do t[i] = 'k' end redis.call('SETRANGE', 'k', 1e6, 'x')";
+      await assertStopped(
+        client,
+        `${sameKey} redis.call('MGET', unpack(t))`,
+        /the reply of a command exceeded/,
+      );
+      await assertStopped(client, `${many} return t`, /its reply exceeded/);
+      await assertStopped(client, 'local t = {} t[1] = t return t', /its reply is nested more than 1000/);
+      await assertStopped(
+        client,
+        "return (('a'):rep(2e5)):find(('a?'):rep(2e5))",
+        /it exhausted the interpreter/,
+      );
+    }));
+});
+
+test('the scripts of a transaction share the time limit', () =>
+  withClient(countingTime(), async (client) => {
+    await client.ask('MULTI');
+    for (const script of ['while true do end', "return redis.call('SET', 'late', 1)"])
+      await client.ask('EVAL', script, '0');
+    assert.equal(JSON.stringify(await client.ask('EXEC')).match(/ran for more than/g)?.length, 2);
+    await client.exchange('EXISTS late', ':0\r\n');
+  }));
+
+test('the engine is loaded for the first script, and memory that a script has added is released', () =>
+  withClient({}, async (client, { inside }) => {
+    assert.equal(inside.scripts.interpreterBytes, 0);
+    await run(client, 'return 1');
+    assert.ok(inside.scripts.interpreterBytes > 0);
+    assert.equal(await run(client, "local s = 'x' for i = 1, 23 do s = s .. s end return #s"), 8 * MIB);
+    assert.equal(inside.scripts.interpreterBytes, 0);
+  }));
+
+test('a script cannot load bytecode, or leave anything behind for the next one', () =>
+  withClient({}, async (client, { inside }) => {
+    const dumped = 'string.dump(function() return 1 end)';
+    const refusal = /precompiled chunks are not allowed/;
+    assert.match(String(await run(client, `return select(2, loadstring(${dumped}))`)), refusal);
+    assert.match(
+      String(
+        await run(
+          client,
+          `return select(2, load(coroutine.wrap(function() coroutine.yield(${dumped}) end)))`,
+        ),
+      ),
+      refusal,
+    );
+    assert.match(String(await run(client, '\x1bLua')), refusal);
+    for (const name of ['getfenv', 'setfenv', 'newproxy', 'loadfile', 'package'])
+      assert.match(String(await run(client, `return ${name}`)), /nonexistent global variable/);
+    assert.deepEqual(await run(client, "return {getmetatable(''), getmetatable(_G), getmetatable(redis)}"), [
+      null,
+      null,
+      null,
+    ]);
+    assert.match(String(await run(client, 'local _, t = pairs(redis) t.call = nil')), /readonly table/);
+    await run(client, "collectgarbage('stop')");
+    assert.equal(inside.scripts.interpreterBytes, 0);
+  }));
+
+test('an error names the missing data type or library', () =>
+  withClient({}, async (client) => {
+    assert.match(
+      String(await run(client, "redis.call('hset', 'k', 'f', 'v')")),
+      /HSET \(Nuthatch has no hashes\)/,
+    );
+    assert.match(String(await run(client, 'return cmsgpack.pack(1)')), /Nuthatch has no cmsgpack library/);
+  }));
+
+test('the cache evicts the least recently used script, and counts towards the memory limit', () =>
+  withClient({ maxMemoryBytes: 4 * MIB }, async (client, { inside }) => {
+    const load = (n: number) =>
+      client.ask('SCRIPT', 'LOAD', `return ${n} --${'x'.repeat(50_000)}`) as Promise<string>;
+    const [used, unused] = [await load(1), await load(2)];
+    await client.exchange(`EVALSHA ${used} 0`, ':1\r\n');
+    await load(3);
+    assert.deepEqual(await client.ask('SCRIPT', 'EXISTS', used, unused), [1, 0]);
+    assert.ok(inside.store.externalBytes > 100_000);
+    assert.match(String(await run(client, '-'.repeat(200_000))), /has 200000 bytes.*Pass data as arguments/);
+    await client.ask('SCRIPT', 'FLUSH');
+    assert.equal(inside.store.externalBytes, 0);
+  }));
+
+test("each command needs the user's permission, and denials are logged", () =>
+  withAclFile('user app on >pw ~app:* +@all -flushall', (aclFile) =>
+    withClient({ aclFile }, async (admin, node) => {
+      const client = await node.connect();
+      await client.ask('AUTH', 'app', 'pw');
+      assert.equal(await run(client, "return redis.call('INCR', 'app:n')"), 1);
+      assert.match(
+        String(await run(client, "return redis.call('GET', 'other')")),
+        /can't access at least one of the keys/,
+      );
+      assert.match(String(await run(client, "return redis.call('FLUSHALL')")), /can't run this command/);
+      assert.match(String(await admin.ask('ACL', 'LOG', '1')), /context,lua,object,flushall/);
+    }),
+  ));
+
+test('MONITOR shows the commands after their script, and pushes to the caller follow its reply', () =>
+  withClient({}, async (client, node) => {
+    const monitor = await node.connect();
+    await resp3(client);
+    await client.ask('CONFIG', 'SET', 'notify-keyspace-events', 'E$');
+    await client.exchange(
+      'SUBSCRIBE __keyevent@0__:set',
+      '>3\r\n$9\r\nsubscribe\r\n$18\r\n__keyevent@0__:set\r\n:1\r\n',
+    );
+    await monitor.ask('MONITOR');
+    await client.exchange("EVAL return{redis.call('SET','k','v'),1} 0", '*2\r\n+OK\r\n:1\r\n');
+    await client.expect('>3\r\n$7\r\nmessage\r\n$18\r\n__keyevent@0__:set\r\n$1\r\nk\r\n');
+    assert.match(String(await monitor.reply()), /\[0 127\S+\] "EVAL"/);
+    assert.match(String(await monitor.reply()), /\[0 lua\] "SET" "k" "v"/);
+  }));
+
+test('redis.log writes a limited number of quoted messages', () =>
+  withClient({}, async (client, { logged }) => {
+    await run(client, "for i = 1, 500 do redis.log(redis.LOG_WARNING, 'two\\nlines', i) end");
+    const messages = logged.filter((message) => message.startsWith('A script'));
+    assert.deepEqual([messages.length, messages[0]], [100, 'A script logged "two\\nlines 1".']);
+  }));
