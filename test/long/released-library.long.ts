@@ -137,7 +137,7 @@ test('a node refuses the scripts of the released library, which then names the r
   cache.on('cacheError', ({ error }) => errors.push(error));
   await cache.ready();
   assert.equal(await cache.getOrLoad('k', () => 'loaded', { tags: ['red'] }), 'loaded');
-  assert.match(errors[0].message, /pass its URL to createCache/);
+  assert.match(errors[0].message, /give createCache its URL/);
   for (const write of [() => cache.set('k', 1), () => cache.increment('n'), () => cache.deleteByTag('red')])
     await assert.rejects(write());
   assert.equal(await redis.dbsize(), 0);

@@ -4,6 +4,7 @@ import assert from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';
 import fc from 'fast-check';
 import { evictionPolicies } from '#layers/store';
+import { nameOf } from '#src/client/key-names.js';
 import { succeeds } from '../harness/eventually.js';
 import { awaitedCommand, type Command, command } from './command-base.js';
 import * as model from './key-model.js';
@@ -70,7 +71,7 @@ const deleteByScript = fc.constantFrom(...KEYS).chain((key) =>
     // During a move, both the source and the target could run the script.
     await world.finishResize();
     const start = world.tick();
-    await world.engine.deleteByScript(world.setup.prefix + key);
+    await world.engine.deleteByScript(nameOf(world.setup.prefix, key));
     const step = model.invalidates('delete');
     world.record(key, { cache: undefined, text: 'deleted by a script', start, end: world.tick(), step });
   }),
