@@ -12,6 +12,8 @@ import type { ScriptRun } from './script-run.js';
 
 /** The argument of EVAL at which the keys begin. */
 export const FIRST_KEY = 3;
+/** Between scripts, the stack holds these values. The last two are the names of the variables. */
+const Slot = { ERROR_HANDLER: 1, GLOBALS: 2, KEYS: 3, ARGV: 4 } as const;
 /** The size of the C struct `lua_Debug`, and the offsets of two of its fields. */
 const DebugRecord = { BYTES: 128, SOURCE: 16, CURRENT_LINE: 20 } as const;
 
@@ -34,9 +36,9 @@ export class Interpreter {
     this.vm = vm;
     this.#sandbox = new Sandbox(vm, () => redis.push());
     this.#debugRecord = vm.api.malloc(DebugRecord.BYTES);
-    // Between scripts, the stack holds the error handler and the table of global variables.
     vm.pushFunction(vm.main, (state) => this.#notePosition(state));
     this.#sandbox.pushGlobals();
+    for (const name of ['KEYS', 'ARGV']) vm.pushText(vm.main, name);
   }
 
   /** True if the instance must be replaced before the next script. */
@@ -63,12 +65,12 @@ export class Interpreter {
   run(script: Script, run: ScriptRun, request: Request, keyCount: number): void {
     const { vm } = this;
     const { api, main } = vm;
-    this.#setStrings('KEYS', request, FIRST_KEY, FIRST_KEY + keyCount);
-    this.#setStrings('ARGV', request, FIRST_KEY + keyCount, request.count);
+    this.#setStrings(Slot.KEYS, request, FIRST_KEY, FIRST_KEY + keyCount);
+    this.#setStrings(Slot.ARGV, request, FIRST_KEY + keyCount, request.count);
     vm.pushKept(main, this.#functions.get(script) ?? 0);
     this.#run = run;
     this.#position = '';
-    const hasFailed = api.lua_pcall(main, 0, 1, 1) !== 0;
+    const hasFailed = api.lua_pcall(main, 0, 1, Slot.ERROR_HANDLER) !== 0;
     this.#run = undefined;
     const { out } = run.session;
     if (hasFailed) out.error(`${this.#errorMessage()} script: ${script.sha}${this.#position}.`);
@@ -76,15 +78,16 @@ export class Interpreter {
     vm.pop(main);
   }
 
-  #setStrings(name: string, { block, starts, lengths }: Request, from: number, end: number): void {
+  #setStrings(nameSlot: number, { block, starts, lengths }: Request, from: number, end: number): void {
     const { vm } = this;
     const { api, main } = vm;
+    api.lua_pushvalue(main, nameSlot);
     api.lua_createtable(main, end - from, 0);
     for (let i = from; i < end; i++) {
       vm.pushBytes(main, block, starts[i], lengths[i]);
       api.lua_rawseti(main, -2, i - from + 1);
     }
-    vm.setField(main, name);
+    api.lua_rawset(main, Slot.GLOBALS);
   }
 
   /** The error handler. It finds the innermost Lua function, and leaves the error unchanged. */

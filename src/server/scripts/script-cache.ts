@@ -2,6 +2,7 @@
  * The scripts that clients can run with EVALSHA. Some applications generate scripts without end, so the least recently used
  * ones are evicted. A client that then gets NOSCRIPT sends the source again, as it does after a failover.
  */
+import { type Block, byteString } from '../../base/index.js';
 import type { Script } from './parse-script.js';
 
 /** The cache's share of the memory budget, and its limits in bytes. */
@@ -10,6 +11,7 @@ const MIN_BYTES = 128 * 1024;
 const MAX_BYTES = 16 * 1024 * 1024;
 /** The objects of a script, without its source. */
 const SCRIPT_BYTES = 512;
+const SHA_LENGTH = 40;
 
 export class ScriptCache {
   usedBytes = 0;
@@ -17,6 +19,8 @@ export class ScriptCache {
   /** The least recently used script is first. */
   readonly #scripts = new Map<string, Script>();
   #newest: Script | undefined;
+  /** The scripts that `findAt` has returned, by the first two bytes of their hash. It is emptied when a script leaves. */
+  readonly #found = new Map<number, Script>();
 
   get count(): number {
     return this.#scripts.size;
@@ -41,6 +45,17 @@ export class ScriptCache {
     return script;
   }
 
+  /** Like `find`, for a hash in a request. Creating a string for it would take a tenth of the time of a short script. */
+  findAt(block: Block, at: number, length: number): Script | undefined {
+    if (length !== SHA_LENGTH) return undefined;
+    const start = block.view.getUint16(at);
+    const known = this.#found.get(start);
+    if (known !== undefined && hasSha(known, block, at)) return this.find(known.sha);
+    const script = this.find(byteString(block, at, length).toLowerCase());
+    if (script !== undefined) this.#found.set(start, script);
+    return script;
+  }
+
   add(script: Script): void {
     if (this.#scripts.has(script.sha)) return;
     this.#scripts.set(script.sha, script);
@@ -51,6 +66,7 @@ export class ScriptCache {
 
   clear(): void {
     this.#scripts.clear();
+    this.#found.clear();
     this.#newest = undefined;
     this.usedBytes = 0;
   }
@@ -59,9 +75,15 @@ export class ScriptCache {
     for (const script of this.#scripts.values()) {
       if (this.usedBytes <= this.#maxBytes) return;
       this.#scripts.delete(script.sha);
+      this.#found.clear();
       this.usedBytes -= bytesOf(script);
     }
   }
+}
+
+function hasSha({ sha }: Script, { bytes }: Block, at: number): boolean {
+  for (let i = 0; i < SHA_LENGTH; i++) if (bytes[at + i] !== sha.charCodeAt(i)) return false;
+  return true;
 }
 
 function bytesOf({ source }: Script): number {

@@ -16,7 +16,6 @@ import { sha1 } from './redis-library.js';
 import { ScriptCache } from './script-cache.js';
 import { ScriptRun } from './script-run.js';
 
-const SHA_LENGTH = 40;
 /** In a cluster, a script may take this share of the write lease. */
 const LEASE_SHARE = 1 / 3;
 
@@ -36,10 +35,8 @@ export class Scripts {
   }
 
   /** Returns the cached script whose hash is in argument `i`. */
-  find(request: Request, i: number): Script | undefined {
-    if (request.lengths[i] !== SHA_LENGTH) return undefined;
-    const sha = request.text(i);
-    return this.cache.find(sha) ?? this.cache.find(sha.toLowerCase());
+  find({ block, starts, lengths }: Request, i: number): Script | undefined {
+    return this.cache.findAt(block, starts[i], lengths[i]);
   }
 
   /** Returns the script whose source is in argument `i`, or the error reply. It is neither compiled nor added to the cache. */
