@@ -30,20 +30,18 @@ export class ScriptRun {
   protocol: 2 | 3 = 2;
   /** True while a command is being executed. An exception at that time is a fault of the node, not of the script. */
   isInCommand = false;
-  readonly isInTransaction: boolean;
   readonly #isReadOnly: boolean;
   #logMessages = 0;
 
   constructor(session: CommandSession, isReadOnly: boolean) {
     this.session = session;
-    this.isInTransaction = session.inExec;
     this.#isReadOnly = isReadOnly;
   }
 
   /** Calls `body`, which runs the script and writes its reply. What the script changes about its session is undone. */
   enclose(body: () => void): void {
     const { session } = this;
-    const { node, db, readOnly, lastCommand } = session;
+    const { node, db, readOnly, inExec, lastCommand } = session;
     const { measuredMs } = node;
     const defers = session.deferred === undefined;
     if (defers) node.outbox.defer(session);
@@ -52,7 +50,7 @@ export class ScriptRun {
     if (!this.#isReadOnly) node.acks.beginScript();
     body();
     session.scriptFrom = -1;
-    session.inExec = this.isInTransaction;
+    session.inExec = inExec;
     session.db = db;
     session.readOnly = readOnly;
     session.lastCommand = lastCommand;

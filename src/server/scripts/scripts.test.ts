@@ -190,6 +190,18 @@ test('MONITOR shows the commands after their script, and pushes to the caller fo
     assert.match(String(await monitor.reply()), /\[0 lua\] "SET" "k" "v"/);
   }));
 
+test('load leases, tags and hot-key counts see the commands of a script', () =>
+  withClient(countingTime(), async (client, { inside }) => {
+    const [, token] = (await client.ask('LEASE.GET', 'loading')) as string[];
+    await client.ask('LEASE.FILL', 'tagged', '*', 'v', 'TAGS', '1', 'red');
+    const script = "redis.call('DEL', 'loading') redis.call('LEASE.DELTAG', 'red') redis.call('GET', 'read')";
+    assert.equal(await client.ask('EVAL', script, '1', 'declared'), null);
+    await client.exchange(`LEASE.FILL loading ${token} stale`, ':0\r\n');
+    await client.exchange('GET tagged', '$-1\r\n');
+    const counted = inside.hotKeys.top(10, 'operations').map(({ key }) => key);
+    assert.deepEqual(counted.sort(), ['loading', 'read', 'tagged']);
+  }));
+
 test('redis.log writes a limited number of quoted messages', () =>
   withClient({}, async (client, { logged }) => {
     await run(client, "for i = 1, 500 do redis.log(redis.LOG_WARNING, 'two\\nlines', i) end");

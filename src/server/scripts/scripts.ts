@@ -57,7 +57,7 @@ export class Scripts {
 
   /** Compiles a script and adds it to the cache. Returns the error reply if that fails. */
   load(session: CommandSession, script: Script): string | undefined {
-    return this.#withInterpreter(session, script, undefined, () => {});
+    return this.#withInterpreter(script, usedMsOf(session), undefined, () => {});
   }
 
   /** Loads a script, runs it with the keys and arguments of the request, and writes the reply. */
@@ -69,12 +69,14 @@ export class Scripts {
     isReadOnly: boolean,
   ): void {
     const run = new ScriptRun(session, isReadOnly);
+    const usedMs = usedMsOf(session);
     run.enclose(() => {
       const { out } = session;
       const from = out.length;
-      const error = this.#withInterpreter(session, script, run, (one) =>
+      const error = this.#withInterpreter(script, usedMs, run, (one) =>
         one.run(script, run, request, keyCount),
       );
+      // A session that has been closed no longer owns its writer.
       if (error === undefined || session.out !== out) return;
       out.truncate(from);
       out.error(error);
@@ -89,8 +91,8 @@ export class Scripts {
 
   /** Compiles the script and calls `body`, within the limits. Returns the error reply if either fails. */
   #withInterpreter(
-    session: CommandSession,
     script: Script,
+    usedMs: number,
     run: ScriptRun | undefined,
     body: (interpreter: Interpreter) => void,
   ): string | undefined {
@@ -102,8 +104,6 @@ export class Scripts {
     }
     const interpreter = this.#interpreter;
     const limitMs = this.#limitMs();
-    // The scripts of a transaction share the time, since nothing else can run between them.
-    const usedMs = (run?.isInTransaction ?? session.inExec) ? node.measuredMs : 0;
     interpreter.vm.limit(limitMs, usedMs, node.config.scriptMaxMemoryBytes);
     try {
       if (usedMs >= limitMs) interpreter.vm.checkTime();
@@ -114,6 +114,7 @@ export class Scripts {
       return undefined;
     } catch (error) {
       if (run?.isInCommand === true) throw error;
+      // A script that has not begun leaves the instance intact.
       if (usedMs < limitMs) this.#interpreter = undefined;
       node.stats.stoppedScripts++;
       return `ERR The script was stopped, because ${reasonOf(error)} script: ${script.sha}.`;
@@ -133,6 +134,11 @@ export class Scripts {
     const leaseMs = gate?.view?.topology.lease.leaseMs ?? Number.POSITIVE_INFINITY;
     return Math.min(config.scriptTimeLimitMs, Math.floor(leaseMs * LEASE_SHARE));
   }
+}
+
+/** The scripts of a transaction share the time limit, since nothing else can run between them. */
+function usedMsOf({ inExec, node }: CommandSession): number {
+  return inExec ? node.measuredMs : 0;
 }
 
 /** Rethrows an error that no script can have caused. */

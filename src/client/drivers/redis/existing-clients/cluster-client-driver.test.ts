@@ -8,6 +8,7 @@ import { jsonSerializer } from '../../../values/serializer.js';
 import type { Answer } from '../../answer.js';
 import { returnAnswer } from '../../engine.js';
 import { recordingListener } from '../../recording-listener.testkit.js';
+import { refuseNodes } from '../lua/lua-script.js';
 import { ClusterClientDriver } from './cluster-client-driver.js';
 import { createDriverWithoutBreaker } from './create-driver.js';
 import { FakeClient, type FakeCommand } from './fake-client.testkit.js';
@@ -55,7 +56,7 @@ class Stage {
       ];
     }
     if (key !== undefined && !this.isWell && slotOf(key) >= HALF) return undefined;
-    if (args[1] === 'return 1') return 1;
+    if (args[1] === 'return 1' || args[1] === refuseNodes) return 1;
     this.sent.push(String(key));
     return [Buffer.from('miss')];
   }
