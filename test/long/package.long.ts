@@ -62,7 +62,7 @@ function runProgram(name: string, code: string, args: string[] = [], place = fol
 test('the package contains code, types and documentation, but no tests and no sources', () => {
   const layers = 'base|resp|store|topology|cluster|client|lru|metrics|adapters|server|testing';
   const expected = new RegExp(
-    `^(docs/.+\\.(md|svg|png)|examples/(deployment|monitoring)/.+|dist/dashboard-page/.+|bin/nuthatch\\.mjs|dist/(${layers})/.+\\.js|dist/commonjs/(.+\\.d\\.ts|[\\w-]+\\.js(\\.map)?|package\\.json)|[A-Z]+(\\.md)?|package\\.json)$`,
+    `^(docs/.+\\.(md|svg|png)|examples/(deployment|monitoring)/.+|dist/(dashboard-page|lua)/.+|bin/nuthatch\\.mjs|dist/(${layers})/.+\\.js|dist/commonjs/(.+\\.d\\.ts|[\\w-]+\\.js(\\.map)?|package\\.json)|[A-Z]+(\\.md)?|package\\.json)$`,
   );
   assert.deepEqual(
     packed.filter((path) => !expected.test(path)),
@@ -78,6 +78,7 @@ test('the package contains code, types and documentation, but no tests and no so
     'CHANGELOG.md',
     'dist/commonjs/lru/index.d.ts',
     'dist/dashboard-page/licenses.txt',
+    'dist/lua/license.txt',
   ])
     assert.ok(packed.includes(path), path);
 });
@@ -239,6 +240,20 @@ test('the command, the node and the library report the version in package.json',
   );
   const command = run(process.execPath, [join(installed, manifest.bin.nuthatch), '--version'], folder);
   assert.ok(command.includes(manifest.version), command);
+});
+
+test('the installed package runs a Lua script', () => {
+  const program = `
+    const { Connection } = require('nuthatch');
+    require('nuthatch/server').startNode({ port: 0 }).then(async (node) => {
+      const connection = new Connection({ port: node.port });
+      await connection.ready();
+      console.log(await connection.call(['EVAL', 'return 6 * 7', 0], { deadlineMs: 60_000 }));
+      connection.close();
+      await node.stop();
+    });
+  `;
+  assert.equal(runProgram('script.cjs', program), '42\n');
 });
 
 test('the installed command serves the dashboard', async (t) => {

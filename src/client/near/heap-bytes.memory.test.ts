@@ -39,8 +39,8 @@ const atLeast = 0.9;
  */
 const MEASUREMENTS = 3;
 
-/** Each measurement allocates this much, so that other changes in the heap are small by comparison. */
-const measuredBytes = 2_000_000;
+/** Each measurement allocates this much, because the heap of a busy process changes by up to 500 KB for other reasons. */
+const measuredBytes = 8_000_000;
 
 interface Measured {
   readonly counted: number;
