@@ -11,12 +11,13 @@ const list = (length: number, item: (n: number) => string) =>
 const names = (length: number) => Array.from({ length }, (_, n) => `name${n}`);
 
 /** Each kind of value has a function for its n-th example as JSON, and a limit for estimated size / real size. */
-const kinds: [name: string, json: (n: number) => string, atMost: number][] = [
+const kinds: [name: string, json: (n: number) => string, atMost: number, sampleBytes?: number][] = [
   ['objects without properties', () => '{}', 1.2],
   ['small objects', (n) => `{"id":${n},"ok":true,"next":null}`, 1.2],
   ['objects of 20 properties', () => object(names(20)), 1.2],
   ['objects of 1,000 properties', () => object(names(1000)), 2],
-  ['objects as tables by id', (n) => object(names(20).map((name) => `${name}:${n}`)), 1.3],
+  // With a larger sample, the result jumps between 0.75 and 1.3.
+  ['objects as tables by id', (n) => object(names(20).map((name) => `${name}:${n}`)), 1.3, 2_000_000],
   ['objects as tables by number', (n) => object(names(20).map((_, at) => String(n * 1000 + at * 37))), 2.2],
   ['numbers', () => list(100, String), 1.2],
   ['fractions', (n) => list(100, (at) => `${at}.${n}5`), 1.2],
@@ -66,12 +67,12 @@ function textsOf(json: (n: number) => string, count: number): string[] {
   return Array.from({ length: count }, (_, n) => Buffer.from(json(n)).toString());
 }
 
-for (const [name, json, atMost] of kinds) {
+for (const [name, json, atMost, sampleBytes = measuredBytes] of kinds) {
   test(`the estimate is close to the real size: ${name}`, () => {
     // This warm-up creates the shapes and the compiled code that later values share.
     const freezer = new Freezer();
     const { counted: bytes } = measure(textsOf(json, 300), freezer);
-    const count = Math.ceil((measuredBytes * 300) / bytes);
+    const count = Math.ceil((sampleBytes * 300) / bytes);
     const seen: string[] = [];
     for (let look = 1; look <= MEASUREMENTS; look++) {
       const { counted, taken } = measure(
