@@ -179,12 +179,17 @@ export class Callers {
     return this.#elsewhere(links, node, text);
   }
 
-  /** Each call asks for a new lock and again for the previous two, which a failover would be the most likely to lose. */
+  /**
+   * Each call asks for a new lock, and competes for the previous two, which a failover would be the most likely to lose.
+   * Each client has its own series of locks, so that a client which is cut off with a primary also gets new ones.
+   */
   #takeLocks(shard: number): Promise<void> {
     let first = 0;
     return this.#repeat(async (links, node) => {
       await links.reach(node);
-      const names = [0, 1, 2].map((i) => `{${this.#load.tags[shard]}}:lock:${first + i}`);
+      const names = [0, 1, 2].map(
+        (i) => `{${this.#load.tags[shard]}}:lock:${this.#load.client}:${first + i}`,
+      );
       const startNs = nowNs();
       const [reply] = await links.ask(
         node,
