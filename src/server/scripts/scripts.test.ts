@@ -4,7 +4,7 @@ import { describe, test } from 'node:test';
 import { ReplyError } from '../../resp/index.js';
 import { withAclFile } from '../acl/acl.testkit.js';
 import type { NodeOptions } from '../config/options.js';
-import { resp3, type TestClient, type TestNode, withNode } from '../test-client.testkit.js';
+import { eventually, resp3, type TestClient, type TestNode, withNode } from '../test-client.testkit.js';
 
 const MIB = 2 ** 20;
 
@@ -200,6 +200,27 @@ test('load leases, tags and hot-key counts see the commands of a script', () =>
     await client.exchange('GET tagged', '$-1\r\n');
     const counted = inside.hotKeys.top(10, 'operations').map(({ key }) => key);
     assert.deepEqual(counted.sort(), ['loading', 'read', 'tagged']);
+  }));
+
+test('CLIENT PAUSE WRITE delays a script unless it is declared read-only', () =>
+  withClient({}, async (client, node) => {
+    const other = await node.connect();
+    await other.exchange('CLIENT PAUSE 1000000 WRITE', '+OK\r\n');
+    assert.equal(await run(client, '#!lua flags=no-writes\nreturn 1'), 1);
+    await client.exchange('EVAL_RO return(2) 0', ':2\r\n');
+    client.send('EVAL', 'return 3', '0');
+    await eventually(() => node.inside.pauses.waitingCount === 1, 'the script waits');
+    await other.exchange('CLIENT UNPAUSE', '+OK\r\n');
+    await client.expect(':3\r\n');
+  }));
+
+test('the script with which a released library scans a cluster is refused', () =>
+  withClient({}, async (client) => {
+    const scan = `
+local id = redis.pcall('CLUSTER', 'MYID')
+if type(id) == 'string' and id ~= ARGV[1] then return false end
+return redis.call('SCAN', unpack(ARGV, 2))`;
+    assert.match(String(await run(client, scan)), /^ERR unknown command.*Pass the URL of this node/);
   }));
 
 test('redis.log writes a limited number of quoted messages', () =>

@@ -73,8 +73,10 @@ test('atomic effects are in one group, in order, whatever is written before and 
   );
 });
 
-test('replicas receive a transaction, or a command with many keys, as one write', async () => {
-  await withMember({}, async (node) => {
+test('replicas receive a transaction, a script, or a command with many keys, as one write', async () => {
+  // This clock stands still, so that a busy machine cannot stop the script.
+  const clock = { wallMs: () => 1_700_000_000_000, monotonicMs: () => 10_000 };
+  await withMember({ clock }, async (node) => {
     const groups: EffectGroup[] = [];
     const store = new ShardStore(node.inside, MIB);
     store.setRole((group) => groups.push(group));
@@ -87,10 +89,12 @@ test('replicas receive a transaction, or a command with many keys, as one write'
       client.write(lines.map(encode).join(''));
       await client.expect(OK, '+QUEUED\r\n'.repeat(6), '*6\r\n', OK.repeat(6));
       assert.equal(await client.ask('MSET', ...keys.flatMap((key) => [key, value])), 'OK');
+      const script = "for _, key in ipairs(KEYS) do redis.call('SET', key, ARGV[1]) end";
+      assert.equal(await client.ask('EVAL', script, '6', ...keys, value), null);
     }
     store.flush();
     const sets = keysOf(groups).flat();
-    assert.equal(sets.length, 5 * 13);
+    assert.equal(sets.length, 5 * 19);
     for (const group of keysOf(groups)) {
       const last = group.filter((key) => key !== '{bar}');
       assert.equal(last.length % keys.length, 0, `a group of ${group.join(' ')}`);
