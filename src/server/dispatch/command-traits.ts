@@ -58,7 +58,9 @@ const uncounted = new Set(
 );
 /** Redis does not call DEL fast, because it may free a long list. Here it is UNLINK, which is. */
 const isFast = ({ name, flags }: CommandSpec): boolean => flags.includes('fast') || name === 'del';
-const publishes = new Set(['publish', 'spublish', 'eval', 'evalsha']);
+const publishes = new Set(['publish', 'spublish']);
+/** Scripts that are not read-only may publish too. */
+const mayPublish = new Set([...publishes, 'eval', 'evalsha']);
 const runsScript = ({ name }: CommandSpec): boolean => name.startsWith('eval');
 
 /** Commands whose replies may depend on a write. */
@@ -86,7 +88,7 @@ export function traitsOf(spec: CommandSpec): number {
     when(neverQueued.has(spec.name), Trait.NEVER_QUEUED) |
     when(whileSubscribed.has(spec.name), Trait.WHILE_SUBSCRIBED) |
     when(secret.has(spec.name), Trait.SECRET) |
-    when(publishes.has(spec.name), Trait.PUBLISHES) |
+    when(mayPublish.has(spec.name), Trait.PUBLISHES) |
     when(readsKeys(spec), Trait.READS_KEYS) |
     when(runsScript(spec), Trait.RUNS_SCRIPT) |
     when(spec.flags.includes('noscript') || spec.flags.includes('no_multi'), Trait.NO_SCRIPT) |

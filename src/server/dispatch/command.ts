@@ -5,6 +5,7 @@ import {
   type CommandSpec,
   type ContainerName,
   commandTable,
+  type Request,
   type SubcommandName,
 } from '../../resp/index.js';
 import { onlyKeyAccess } from '../acl/permissions.js';
@@ -114,6 +115,17 @@ export interface CommandSet {
   readonly list: readonly Command[];
   readonly index: CommandIndex<Command>;
   readonly evalReadOnly: Command;
+}
+
+/** Returns the command or subcommand that a request names. */
+export function findCommand(
+  { index }: CommandSet,
+  { block, starts, lengths, count }: Request,
+): Command | undefined {
+  const command = index.find(block, starts[0], lengths[0]);
+  return command?.subcommands === undefined || count === 1
+    ? command
+    : command.subcommands.find(block, starts[1], lengths[1]);
 }
 
 export function buildCommands(handlers: Handlers): CommandSet {

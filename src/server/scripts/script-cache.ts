@@ -18,7 +18,6 @@ export class ScriptCache {
   #maxBytes = MIN_BYTES;
   /** The least recently used script is first. */
   readonly #scripts = new Map<string, Script>();
-  #newest: Script | undefined;
   /** The scripts that `findAt` has returned, by the first two bytes of their hash. It is emptied when a script leaves. */
   readonly #found = new Map<number, Script>();
 
@@ -38,10 +37,9 @@ export class ScriptCache {
   /** Counts as a use of the script. */
   find(sha: string): Script | undefined {
     const script = this.#scripts.get(sha);
-    if (script === undefined || script === this.#newest) return script;
+    if (script === undefined) return undefined;
     this.#scripts.delete(sha);
     this.#scripts.set(script.sha, script);
-    this.#newest = script;
     return script;
   }
 
@@ -59,7 +57,6 @@ export class ScriptCache {
   add(script: Script): void {
     if (this.#scripts.has(script.sha)) return;
     this.#scripts.set(script.sha, script);
-    this.#newest = script;
     this.usedBytes += bytesOf(script);
     this.#evict();
   }
@@ -67,7 +64,6 @@ export class ScriptCache {
   clear(): void {
     this.#scripts.clear();
     this.#found.clear();
-    this.#newest = undefined;
     this.usedBytes = 0;
   }
 

@@ -8,7 +8,7 @@
 import type { Request } from '../../resp/index.js';
 import { type Denial, denialOf } from '../acl/permissions.js';
 import { OutputOverflow } from '../connection/outbox.js';
-import type { Command } from '../dispatch/command.js';
+import { type Command, findCommand } from '../dispatch/command.js';
 import type { CommandSession } from '../dispatch/command-node.js';
 import { Trait } from '../dispatch/command-traits.js';
 import { executeWithCare } from '../dispatch/dispatch.js';
@@ -64,7 +64,7 @@ export class ScriptRun {
     const { session } = this;
     const { out } = session;
     const at = out.length;
-    const command = this.#find(request);
+    const command = findCommand(session.node.commands, request);
     const refusal = command === undefined ? unknownCommand(request) : this.#refusal(command, request);
     if (command === undefined || refusal !== undefined) {
       out.error(refusal ?? '');
@@ -93,13 +93,6 @@ export class ScriptRun {
     if (++this.#logMessages > MAX_LOG_MESSAGES) return;
     const text = Buffer.from(bytes, 'latin1').toString();
     this.session.node.log[level](`A script logged ${JSON.stringify(text)}.`);
-  }
-
-  #find({ block, starts, lengths, count }: Request): Command | undefined {
-    const command = this.session.node.commands.index.find(block, starts[0], lengths[0]);
-    return command?.subcommands === undefined || count === 1
-      ? command
-      : command.subcommands.find(block, starts[1], lengths[1]);
   }
 
   #refusal(command: Command, request: Request): string | undefined {

@@ -16,6 +16,7 @@ import { sha1 } from './redis-library.js';
 import { ScriptCache } from './script-cache.js';
 import { ScriptRun } from './script-run.js';
 
+const NUMBER_SIGN = 0x23;
 /** In a cluster, a script may take this share of the write lease. */
 const LEASE_SHARE = 1 / 3;
 
@@ -51,6 +52,8 @@ export class Scripts {
 
   /** Whether the script of an EVAL or EVALSHA request has the flag `no-writes`. */
   declaresNoWrites(command: string, request: Request): boolean {
+    // Most scripts have no shebang. This check saves hashing their source twice.
+    if (command === 'eval' && request.block.bytes[request.starts[1]] !== NUMBER_SIGN) return false;
     const script = command === 'evalsha' ? this.find(request, 1) : this.parse(request, 1);
     return typeof script === 'object' && script.flags.includes('no-writes');
   }

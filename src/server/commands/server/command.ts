@@ -13,7 +13,7 @@ import {
   writeCommandDocs,
   writeCommandInfo,
 } from '../../../resp/index.js';
-import type { Command } from '../../dispatch/command.js';
+import { type Command, findCommand } from '../../dispatch/command.js';
 import type { CommandSession, Handler } from '../../dispatch/command-node.js';
 import { patternArgument, textsFrom } from '../arguments.js';
 import { fail, reply } from '../reply.js';
@@ -123,10 +123,7 @@ function findKeys(session: CommandSession, request: Request): FoundKeys | undefi
   inner.count = request.count - 2;
   inner.starts = request.starts.slice(2, request.count);
   inner.lengths = request.lengths.slice(2, request.count);
-  let command = session.node.commands.index.find(inner.block, inner.starts[0], inner.lengths[0]);
-  if (command?.subcommands !== undefined && inner.count > 1) {
-    command = command.subcommands.find(inner.block, inner.starts[1], inner.lengths[1]);
-  }
+  const command = findCommand(session.node.commands, inner);
   if (command === undefined) return fail(session, 'ERR Invalid command specified');
   const { arity, spec } = command;
   if (!spec.keys?.some((range) => !range.flags.includes('not_key')))
