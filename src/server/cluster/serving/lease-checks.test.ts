@@ -6,9 +6,11 @@ import { withMember } from '../cluster-member.testkit.js';
 import { ShardStore } from '../replication/shard-store.js';
 
 const OK = '+OK\r\n';
+/** This clock stands still. Otherwise, a busy machine could end a client's turn, which causes another check. */
+const clock = { wallMs: () => 1_700_000_000_000, monotonicMs: () => 10_000 };
 
 test('the lease is checked several times within a long pipeline', async () => {
-  await withMember({}, async (node) => {
+  await withMember({ clock }, async (node) => {
     const client = await node.connect();
     const writes = 1_000;
     const before = node.member.leaseChecks;
@@ -20,7 +22,7 @@ test('the lease is checked several times within a long pipeline', async () => {
 });
 
 test('the lease is checked after commands that may have taken long', async () => {
-  await withMember({}, async (node) => {
+  await withMember({ clock }, async (node) => {
     const client = await node.connect();
     const inOneGo = async (lines: readonly string[], replies: readonly string[]): Promise<void> => {
       client.write(lines.map((line) => encode(line.split(' '))).join(''));
@@ -40,7 +42,7 @@ test('the lease is checked after commands that may have taken long', async () =>
 });
 
 test('the lease is checked after messages to subscribers or tracking clients, of which there may be thousands', async () => {
-  await withMember({}, async (node) => {
+  await withMember({ clock }, async (node) => {
     const [client, reader] = [await node.connect(), await node.connect()];
     await resp3(reader);
     await reader.exchange('CLIENT TRACKING ON', OK);
@@ -63,7 +65,7 @@ test('the lease is checked after messages to subscribers or tracking clients, of
 });
 
 test('the lease is checked after a large request, whichever part is large', async () => {
-  await withMember({}, async (node) => {
+  await withMember({ clock }, async (node) => {
     const client = await node.connect();
     const { member } = node;
     const large = encode(['SET', 'bar', 'x'.repeat(300_000), 'EX', '9']);
@@ -78,7 +80,7 @@ test('the lease is checked after a large request, whichever part is large', asyn
 });
 
 test('the lease is checked after each change of a large value, which may be copied as a whole for replicas', async () => {
-  await withMember({}, async (node) => {
+  await withMember({ clock }, async (node) => {
     new ShardStore(node.inside, 2 ** 20).setRole(() => {});
     const client = await node.connect();
     const { member } = node;
@@ -99,7 +101,7 @@ test('the lease is checked after each change of a large value, which may be copi
 });
 
 test('the lease is checked only before and after a transaction, which is executed as a whole', async () => {
-  await withMember({}, async (node) => {
+  await withMember({ clock }, async (node) => {
     const client = await node.connect();
     const { member } = node;
     await client.exchange('MULTI', OK);
