@@ -14,9 +14,8 @@
  *
  * write/write-merging.ts keeps each queue short by merging the writes that wait in it.
  *
- * If a write gets no reply, the writes queued behind it fail without being sent. The reason is that the cache deletes
- * the key after such a failure, and that delete would undo those writes. A failed increment is an exception, because no
- * delete follows it.
+ * After some failures of a write, the cache invalidates the key again later (see `isFollowedByInvalidation`). The writes
+ * that are queued behind such a write fail without being sent, because that invalidation would undo them.
  *
  * Commands are retried while the connection is overloaded (batch/backpressure.ts). The cache's `deadline` limits how
  * long a read waits for earlier writes. If the connection is overloaded, the read may wait for up to another
@@ -26,7 +25,7 @@ import { type Backpressure, isOverloaded } from './batch/backpressure.js';
 import type { BatchWindows } from './batch/batch-windows.js';
 import type { Answer } from './drivers/answer.js';
 import type { Engine, ReadHandler, ReadMode } from './drivers/engine.js';
-import { ClientError, isOutOfMemory, isUnanswered } from './errors.js';
+import { ClientError, isOutOfMemory, isUnanswered, isUncertain } from './errors.js';
 import { keyOf } from './key-names.js';
 import { OngoingWork } from './ongoing-work.js';
 import type { EngineSource } from './routing/engine-source.js';
@@ -174,7 +173,7 @@ export class Dispatcher {
         timer.cancel();
         if (hasGivenUp) return;
         // After a failed invalidation, the server may still have the stale value.
-        if (error instanceof ClientError && error.retryable && !isOutOfMemory(error)) giveUp(error);
+        if (isUnacknowledged(error)) giveUp(error);
         else resolve(this.#sendRead(read));
       };
       write.then(() => onWriteFinished(), onWriteFinished);
@@ -190,7 +189,7 @@ export class Dispatcher {
         queue.shift();
       } catch (error) {
         queue.shift()?.reject(error);
-        if (isUnanswered(error) && write.kind !== 'increment')
+        if (isFollowedByInvalidation(write.kind, error))
           for (const behind of queue.splice(0)) behind.reject(notSent(error as ClientError));
       }
       if (queue.length === 0) break;
@@ -256,6 +255,17 @@ class PlainRead extends KeyRead<Answer> {
   onNoAnswer(error: unknown): never {
     throw error;
   }
+}
+
+/** Returns true if the server could not acknowledge a write at the moment, or a failover may undo the write. */
+function isUnacknowledged(error: unknown): boolean {
+  return isUncertain(error) || (error instanceof ClientError && error.retryable && !isOutOfMemory(error));
+}
+
+/** An invalidation that was not acknowledged is retried, and a `set` that was not acknowledged becomes a delete. */
+function isFollowedByInvalidation(kind: WriteKind, error: unknown): boolean {
+  if (kind === 'set' || kind === 'delete' || kind === 'expire') return isUnacknowledged(error);
+  return kind !== 'increment' && isUnanswered(error);
 }
 
 function notSent(cause: ClientError): ClientError {

@@ -2,7 +2,7 @@
  * Counters that follow the rules of other cached values. Unlike with INCRBY, a counter that is stale starts again from 0,
  * and a new counter gets its lifetime and its tags in the same step.
  */
-import { Block, byteString, equalBytes, writeByteString } from '../base/index.js';
+import { Block, byteString, writeByteString } from '../base/index.js';
 import type { Ref } from './layout.js';
 import type { LoadLeases } from './load-leases.js';
 import type { Store } from './store.js';
@@ -38,7 +38,7 @@ export function incrementCounter(
 ): IncrementOutcome {
   const { by, expiry, tags, isEncoded = false } = increment;
   const ref = store.find(db, key, at, length);
-  const isNew = ref === 0 || store.isAbsent(ref) || isStale(store, ref);
+  const isNew = ref === 0 || store.isAbsent(ref) || store.isStale(ref);
   const isConverted = !isNew && isEncoded && store.loadMs(ref) > 0;
   const count = isNew ? 0 : isConverted ? decodedCount(store, ref, increment) : storedCount(store, ref);
   const sum = count + by;
@@ -66,11 +66,6 @@ export function incrementCounter(
   return sum;
 }
 
-function isStale(store: Store, ref: Ref): boolean {
-  const freshUntil = store.freshUntil(ref);
-  return freshUntil !== 0 && freshUntil <= store.now;
-}
-
 /** NaN if the value is not an integer. */
 function storedCount(store: Store, ref: Ref): number {
   const length = store.valueLength(ref);
@@ -82,9 +77,6 @@ function storedCount(store: Store, ref: Ref): number {
 
 /** NaN unless the entry has the value that the client has decoded. */
 function decodedCount(store: Store, ref: Ref, { decoded }: Increment): number {
-  const length = store.valueLength(ref);
-  if (decoded?.data.bytes.length !== length) return Number.NaN;
-  const stored = Block.ofLength(length);
-  store.copyValue(ref, 0, length, stored, 0);
-  return equalBytes(stored, 0, decoded.data, 0, length) ? decoded.value : Number.NaN;
+  if (decoded === undefined) return Number.NaN;
+  return store.hasValue(ref, decoded.data, 0, decoded.data.bytes.length) ? decoded.value : Number.NaN;
 }

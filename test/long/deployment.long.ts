@@ -41,7 +41,7 @@ async function pageBecomes(url: string, expected: RegExp): Promise<void> {
   assert.match(page, expected);
 }
 
-/** Calls `use` with a new cache whose deadline a busy machine can meet. */
+/** Calls `use` with a new cache whose deadline a busy machine can meet, so that every miss is real. */
 async function withCache<T>(
   nodes: string[],
   ca: string | undefined,
@@ -105,22 +105,9 @@ test('kubernetes.yaml with TLS: a rollout that waits only for the readiness prob
   const urls = names.map((name) => `rediss://:${PASSWORD}@${network.addressOf(name)}:${CLIENT_PORT}`);
   const keys = Array.from({ length: 3_000 }, (_, i) => `key:${i}`);
   const value = 'x'.repeat(10_000);
-  // While a shard changes its primary, a `set` may store nothing and a read may miss. A lost key misses every time.
-  const missingOf = async (cache: Cache, wanted: string[]): Promise<string[]> => {
-    const values = await cache.getMany(wanted);
-    return wanted.filter((_, i) => values[i] !== value);
-  };
-  await withCache(urls, cert, (cache) =>
-    eventually(
-      async () => {
-        const unstored = await missingOf(cache, keys);
-        await Promise.all(unstored.map((one) => cache.set(one, value)));
-        return unstored.length === 0;
-      },
-      'all keys are stored',
-      polling,
-    ),
-  );
+  await withCache(urls, cert, (cache) => Promise.all(keys.map((one) => cache.set(one, value))));
+  const keptKeys = () =>
+    withCache(urls, cert, async (cache) => (await cache.getMany(keys)).filter((one) => one === value).length);
 
   // A graceful stop waits for a replica by itself. Only a pod that is killed depends on the probe alone.
   for (const [i, end] of [
@@ -132,13 +119,7 @@ test('kubernetes.yaml with TLS: a rollout that waits only for the readiness prob
     pods[i] = network.run(podOf(names[i]));
     await ready(names[i]);
   }
-  let lost = keys;
-  const findsAll = async (cache: Cache): Promise<boolean> => {
-    lost = await missingOf(cache, lost);
-    return lost.length === 0;
-  };
-  await withCache(urls, cert, (cache) => becomesTrue(() => findsAll(cache), polling));
-  assert.deepEqual(lost, [], pods.map((pod) => pod.output).join('\n'));
+  assert.equal(await keptKeys(), keys.length);
 
   const [, second] = pods[0].nodePids;
   process.kill(second, 'SIGKILL');

@@ -228,7 +228,8 @@ describe('behind NAT', { concurrency: 3 }, () => {
     const cache = await useEverything(nat, url);
     await readsFromAllCopies(nat, url, 2);
     await cluster.addShard();
-    await storesAllKeys(cache, 'resized');
+    await Promise.all(KEYS.map((key) => cache.set(key, 'resized')));
+    assert.deepEqual(new Set(await cache.getMany(KEYS)), new Set(['resized']));
     assert.equal(cache.stats().cluster?.shards, 2);
 
     const unreachable: (string | undefined)[] = [];

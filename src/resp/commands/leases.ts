@@ -25,7 +25,7 @@ export const leaseCommands = [
     since: '0.1.0',
     summary: 'Stores a loaded value, unless the key has changed since the lease was granted.',
     syntax:
-      'key token value [PX milliseconds] [FRESH milliseconds] [LOAD milliseconds] [ABSENT] [TAGS count tag [tag ...]]',
+      'key token value [PX milliseconds] [FRESH milliseconds] [LOAD milliseconds] [ABSENT] [TAGS count tag [tag ...]] [IFSAME]',
   },
   {
     name: 'lease.fail',

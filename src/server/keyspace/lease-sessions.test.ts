@@ -49,6 +49,41 @@ test('one client loads, others wait, and all read the stored value', async () =>
   });
 });
 
+test('IFSAME stores a value only if the key has this value and it is fresh', async () => {
+  await withNode({}, async (node) => {
+    const client = await node.connect();
+    const large = 'x'.repeat(200_000);
+    const changes = [
+      ['DEL', 'k'],
+      ['LEASE.DELTAG', 'old'],
+      ['LEASE.EXPIRE', 'k'],
+      ['LEASE.EXPIRETAG', 'old'],
+      ['APPEND', 'k', 'y'],
+      ['SETRANGE', 'k', '199999', 'y'],
+    ];
+    for (const change of changes) {
+      await client.ask('LEASE.FILL', 'k', '*', large, 'TAGS', '1', 'old');
+      await client.ask(...change);
+      const before = await client.ask('GET', 'k');
+      assert.equal(await client.ask('LEASE.FILL', 'k', '*', large, 'IFSAME'), 0, change[0]);
+      assert.equal(await client.ask('GET', 'k'), before, change[0]);
+    }
+    await client.ask('LEASE.FILL', 'k', '*', '', 'ABSENT');
+    assert.equal(await client.ask('LEASE.FILL', 'k', '*', '', 'IFSAME'), 0);
+
+    // The equal value may come from an earlier write, so the tags and the TTL are replaced.
+    await client.ask('LEASE.FILL', 'k', '*', large, 'TAGS', '1', 'old');
+    assert.equal(
+      await client.ask('LEASE.FILL', 'k', '*', large, 'PX', '9000', 'TAGS', '1', 'new', 'IFSAME'),
+      1,
+    );
+    assert.ok(Number(await client.ask('PTTL', 'k')) > 0);
+    await client.ask('LEASE.DELTAG', 'new');
+    assert.equal(await client.ask('GET', 'k'), null);
+    await client.exchange(`LEASE.FILL k ${await token(client, 'k')} v IFSAME`, '-ERR syntax error\r\n');
+  });
+});
+
 test('deletes, also of missing keys, writes and flushes make a token void; expiry and eviction do not', async () => {
   const time = { wallMs: 1_800_000_000_000 };
   const clock = { wallMs: () => time.wallMs, monotonicMs: () => performance.now() };

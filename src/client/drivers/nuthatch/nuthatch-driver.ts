@@ -221,6 +221,11 @@ export class NuthatchDriver implements Engine {
     return this.#store(key, ANY_TOKEN, payload, deadlineMs, nothing);
   }
 
+  /** Stores a value only if the key already has this value, and it is fresh. Resolves to whether it was stored. */
+  putIfSame(key: string, payload: Payload, deadlineMs: number): Promise<boolean> {
+    return this.#ask([...fillCommand(key, ANY_TOKEN, payload), 'IFSAME'], deadlineMs, isOne);
+  }
+
   remove(key: string, deadlineMs: number): Promise<boolean> {
     return this.#ask(['UNLINK', key], deadlineMs, isOne);
   }

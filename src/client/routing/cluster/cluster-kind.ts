@@ -9,7 +9,7 @@
  */
 import type { CommandSender } from '../../drivers/command-sender.js';
 import type { DriverServer } from '../../drivers/driver-connection.js';
-import type { EngineListener, EngineOptions } from '../../drivers/engine.js';
+import type { EngineListener, EngineOptions, Payload } from '../../drivers/engine.js';
 import type { TagTracker, TagTrackerParts } from '../../drivers/redis/tags/tag-invalidation.js';
 import type { TagKeys } from '../../drivers/redis/tags/tag-keys.js';
 import type { EngineSource } from '../engine-source.js';
@@ -52,6 +52,8 @@ export interface ClusterMember extends EngineSource {
   hurry(): void;
   /** Deletes the keys with a prefix from this node, and resolves to the number of deleted keys. */
   clear(prefix: string, deadlineMs: number): Promise<number>;
+  /** See `NuthatchDriver.putIfSame`. */
+  putIfSame?(key: string, payload: Payload, deadlineMs: number): Promise<boolean>;
   /** From now on, sends ASKING before each command for this slot. Called after an ASK redirection to this node. */
   startImporting?(slot: number): void;
   /** Stops sending ASKING, because there is a new topology. */

@@ -9,6 +9,7 @@
  *   MOVED or ASK                                     asks the node that the reply names
  *   the nodes disagree about who owns the slot       asks the primary again after a pause
  *   no answer, or CLUSTERDOWN                        asks the next copy; in a Redis Cluster, the primary after a pause
+ *   the same, and the primary has been replaced      asks the new primary
  *
  * It is safe to retry a read. If an abandoned attempt is granted a load lease later, the driver releases that lease.
  * Each node gets half of the remaining time, unless it is the last one to try. A hanging primary therefore uses up half
@@ -83,7 +84,8 @@ export class ClusterRead<R> implements ReadHandler<R> {
   #redirections = 0;
   /** The node that the read is currently waiting for. */
   #node = 0;
-  #hasAskedPrimary = false;
+  /** The last node that was the primary when the read asked it. The slot may have another primary by now. */
+  #askedPrimary: number | undefined;
   /** True if `#node` is a replica that is being asked for a hot key. */
   #isHotKeyReplica = false;
   /** The answer to use if no primary replies. */
@@ -153,7 +155,7 @@ export class ClusterRead<R> implements ReadHandler<R> {
     if (isMoved(error) || (this.#redirections > 0 && isClusterDown(error))) return this.#retryPrimary(error);
     // Fall back to the primary, because a replica that runs an older version refuses reads of hot keys.
     const primary = this.#isHotKeyReplica ? this.#primary() : undefined;
-    const next = (mayTryNext ? this.#nextCopy() : undefined) ?? primary;
+    const next = (mayTryNext ? this.#nextNode() : undefined) ?? primary;
     if (next !== undefined && remainingMs > 0) return this.#ask(next, remainingMs);
     const mayRetry = this.#fallback === undefined && this.#context.shouldRetryPrimary(error);
     return mayRetry ? this.#retryPrimary(error) : this.#giveUp(error);
@@ -163,10 +165,16 @@ export class ClusterRead<R> implements ReadHandler<R> {
     return this.#context.routes.primaryOf(this.#slot);
   }
 
+  /** Returns the current primary, unless the read has already asked it. */
+  #unaskedPrimary(): number | undefined {
+    const primary = this.#primary();
+    return primary === this.#askedPrimary ? undefined : primary;
+  }
+
   #ask(node: number, remainingMs: number): Promise<R> {
     const isPrimary = node === this.#primary();
     this.#node = node;
-    this.#hasAskedPrimary ||= isPrimary;
+    if (isPrimary) this.#askedPrimary = node;
     // A redirection always names a primary, even if the topology does not say so yet.
     this.#isHotKeyReplica = this.#isHotKey && !isPrimary && this.#redirections === 0;
     const isLast = this.#index + 1 >= this.#order.length;
@@ -177,7 +185,7 @@ export class ClusterRead<R> implements ReadHandler<R> {
 
   #askPrimary(fallback: Answer): R | Promise<R> {
     this.#fallback = fallback;
-    const primary = this.#hasAskedPrimary ? undefined : this.#primary();
+    const primary = this.#unaskedPrimary();
     const remainingMs = this.#endMs - this.#context.time.now();
     if (primary === undefined || remainingMs <= 0)
       return this.#handler.onAnswer(this.#withoutPrimary(fallback));
@@ -215,13 +223,16 @@ export class ClusterRead<R> implements ReadHandler<R> {
     return this.#handler.onAnswer(this.#withoutPrimary(this.#fallback));
   }
 
-  #nextCopy(): number | undefined {
+  /** Returns the node to ask after a failure. `#order` may be out of date, so it may lack the current primary. */
+  #nextNode(): number | undefined {
+    const primary = this.#unaskedPrimary();
+    const isSuccessor = primary !== undefined && this.#askedPrimary !== undefined;
+    if (isSuccessor) return primary;
     while (++this.#index < this.#order.length) {
       const node = this.#order[this.#index];
-      const wasAsked = this.#hasAskedPrimary && node === this.#primary();
-      if (!wasAsked && this.#context.routes.node(node) !== undefined) return node;
+      if (node !== this.#askedPrimary && this.#context.routes.node(node) !== undefined) return node;
     }
-    return undefined;
+    return primary;
   }
 
   /** Adapts an answer when no primary is available. The caller may use a hit, or else load without a load lease. */

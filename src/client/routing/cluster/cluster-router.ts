@@ -11,6 +11,7 @@
  * - A call that was certainly not executed (MOVED, CLUSTERDOWN) is retried within its deadline. The router does not
  *   retry a call that may have been executed (UNCERTAIN, a broken connection). The cache itself does retry such a call
  *   if it is an invalidation, because invalidations are idempotent.
+ * - The one exception is a `put` that gets UNCERTAIN. It is retried on the condition that the key still has its value.
  * - A write that would otherwise lose its value also waits for a primary that is pausing (write-pauses.ts).
  * - When the primary, epoch or slots of a shard change, the near cache drops the values from both the old and the new
  *   primary. In addition, waiting reads are woken and pending invalidations are retried.
@@ -231,9 +232,14 @@ export class ClusterRouter extends DelegatingEngine {
     }
   }
 
-  override put(key: string, payload: Payload, deadlineMs: number): Promise<void> {
+  override async put(key: string, payload: Payload, deadlineMs: number): Promise<void> {
     const put = (node: ClusterNode, ms: number): Promise<void> => node.put(key, payload, ms);
-    return this.#sendToPrimary(textSlot(key), deadlineMs, put, { pauses: this.#writePauses });
+    const endMs = this.#options.time.now() + Math.max(deadlineMs, MAX_WRITE_PAUSE_MS);
+    try {
+      await this.#sendToPrimary(textSlot(key), deadlineMs, put, { pauses: this.#writePauses });
+    } catch (error) {
+      if (!isUncertain(error) || !(await this.#confirmPut(key, payload, endMs))) throw error;
+    }
   }
 
   override beginWrite(key: string, deadlineMs: number): Promise<string | undefined> {
@@ -304,6 +310,29 @@ export class ClusterRouter extends DelegatingEngine {
         if (!isRedirected) redirections = Math.min(redirections, MAX_REDIRECTIONS - 1);
       }
     }
+  }
+
+  /**
+   * Gets the acknowledgement of a `put` that was answered with UNCERTAIN. Resolves to false if the key no longer has the
+   * value, or if no primary has confirmed it by `endMs`. An unconditional retry could bring back a deleted value:
+   *
+   *   this process      put(v) ── executed ── UNCERTAIN ───────────── put(v)
+   *   another process              reads v ──────────── deletes the key ───── reads v again
+   */
+  async #confirmPut(key: string, payload: Payload, endMs: number): Promise<boolean> {
+    const { time } = this.#options;
+    const confirm = (node: ClusterNode, ms: number): Promise<boolean> =>
+      node.send('always', ms, async () => (await node.source.putIfSame?.(key, payload, ms)) === true);
+    while ((await pauseBeforeRetry(time, endMs)) && !this.#isClosed) {
+      try {
+        return await this.#sendToPrimary(textSlot(key), leftMs(endMs, time), confirm);
+      } catch (error) {
+        // The connection is closed if the node has left the cluster. An older node replies with a syntax error.
+        const isTransient = error instanceof ClientError && (error.retryable || error.code === 'CLOSED');
+        if (!isTransient && !isUncertain(error)) return false;
+      }
+    }
+    return false;
   }
 
   /** Checks for a newer topology if the error suggests that one exists. For a redirection, returns the target node. */

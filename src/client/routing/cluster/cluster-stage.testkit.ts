@@ -4,12 +4,16 @@ import assert from 'node:assert/strict';
 import { setTimeout as sleep, setImmediate as turn } from 'node:timers/promises';
 import { Random } from '../../../base/index.js';
 import type { Topology } from '../../../topology/index.js';
+import { Cache } from '../../cache.js';
+import { CacheCore } from '../../cache-core.js';
 import { ManualTime } from '../../connection/fake-server.testkit.js';
 import type { Answer } from '../../drivers/answer.js';
 import { type ReadMode, returnAnswer } from '../../drivers/engine.js';
 import { recordingListener } from '../../drivers/recording-listener.testkit.js';
 import type { ClientError } from '../../errors.js';
+import { type CacheBehavior, resolveBehavior } from '../../options.js';
 import { jsonSerializer } from '../../values/serializer.js';
+import { fixedSource } from '../engine-source.js';
 import { ClusterRouter } from './cluster-router.js';
 import type { ReadsFrom } from './cluster-routes.pure.js';
 import { FakeCluster, type FakeNode } from './fake-cluster.testkit.js';
@@ -91,6 +95,36 @@ export async function withCluster(
   } finally {
     engine.close();
     await cluster.stop();
+  }
+}
+
+/** Runs `body` with a whole cache, whose deadline is too long to matter. */
+export async function withCache(
+  stage: Stage,
+  behavior: CacheBehavior,
+  body: (cache: Cache) => Promise<void>,
+): Promise<void> {
+  const { time, p } = stage;
+  const random = new Random(1);
+  const router = {
+    kind: nuthatchClusterKind,
+    seeds: [{ port: p.port, time }],
+    reads: 'primary',
+    time,
+    random,
+  } as const;
+  const core = new CacheCore(
+    resolveBehavior({ deadline: '10s', ...behavior }, []),
+    (listener, options) => fixedSource(new ClusterRouter({ ...options, ...router }, listener)),
+    time,
+    1,
+  );
+  const cache = new Cache(core);
+  try {
+    await lateOutcome(stage, cache.ready());
+    await body(cache);
+  } finally {
+    await lateOutcome(stage, cache.close());
   }
 }
 

@@ -213,3 +213,11 @@ export function withPrimary(topology: Topology, primary: number): Topology {
   });
   return { ...topology, version: topology.version + 1, shards };
 }
+
+/** Makes these nodes adopt a topology, and push its version to their clients. */
+export function learn(topology: Topology, ...nodes: readonly FakeNode[]): void {
+  for (const node of nodes) {
+    node.topology = topology;
+    node.pushTopology();
+  }
+}

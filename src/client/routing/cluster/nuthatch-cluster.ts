@@ -37,6 +37,7 @@ export const nuthatchClusterKind: ClusterKind = {
       },
       hurry: () => driver.hurry(),
       clear: (prefix, deadlineMs) => driver.clear(prefix, deadlineMs),
+      putIfSame: (key, payload, deadlineMs) => driver.putIfSame(key, payload, deadlineMs),
     };
   },
   // Right after a move, the source and the target may redirect a command to each other, or to a node that is still

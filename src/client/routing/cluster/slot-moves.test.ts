@@ -4,19 +4,13 @@
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { Random, SLOT_COUNT, textSlot } from '../../../base/index.js';
+import { SLOT_COUNT, textSlot } from '../../../base/index.js';
 import type { Topology } from '../../../topology/index.js';
-import { Cache } from '../../cache.js';
-import { CacheCore } from '../../cache-core.js';
 import { eventually } from '../../connection/fake-server.testkit.js';
 import type { Payload } from '../../drivers/engine.js';
 import type { ReplyFailure } from '../../errors.js';
-import { type CacheBehavior, resolveBehavior } from '../../options.js';
-import { fixedSource } from '../engine-source.js';
-import { ClusterRouter } from './cluster-router.js';
-import { KEY, lateOutcome, outcome, type Stage, withCluster } from './cluster-stage.testkit.js';
-import { array, type FakeCluster, type FakeNode, page } from './fake-cluster.testkit.js';
-import { nuthatchClusterKind } from './nuthatch-cluster.js';
+import { KEY, lateOutcome, outcome, type Stage, withCache, withCluster } from './cluster-stage.testkit.js';
+import { array, type FakeCluster, type FakeNode, learn, page } from './fake-cluster.testkit.js';
 import { MAX_WRITE_PAUSE_MS } from './write-pauses.js';
 
 const ONE = ':1\r\n';
@@ -52,13 +46,6 @@ function moved(topology: Topology, first = KEY_SLOT): Topology {
   return { ...topology, version: topology.version + 1, shards, slots };
 }
 
-function learn(topology: Topology, ...nodes: readonly FakeNode[]): void {
-  for (const node of nodes) {
-    node.topology = topology;
-    node.pushTopology();
-  }
-}
-
 function withTwoShards(body: (stage: Stage, first: Topology) => Promise<void>): Promise<void> {
   return withCluster((stage) => body(stage, twoShards(stage.cluster)), { first: twoShards });
 }
@@ -74,36 +61,6 @@ function withUnknownShard(body: (stage: Stage, first: Topology) => Promise<void>
 
 function untilKnown({ engine, passes }: Stage, { version }: Topology): Promise<void> {
   return passes(() => engine.cluster.stats()?.version === version, 'the client knows the topology');
-}
-
-/** Runs `body` with a whole cache, whose deadline is too long to matter. */
-async function withCache(
-  stage: Stage,
-  behavior: CacheBehavior,
-  body: (cache: Cache) => Promise<void>,
-): Promise<void> {
-  const { time, p } = stage;
-  const random = new Random(1);
-  const router = {
-    kind: nuthatchClusterKind,
-    seeds: [{ port: p.port, time }],
-    reads: 'primary',
-    time,
-    random,
-  } as const;
-  const core = new CacheCore(
-    resolveBehavior({ deadline: '10s', ...behavior }, []),
-    (listener, options) => fixedSource(new ClusterRouter({ ...options, ...router }, listener)),
-    time,
-    1,
-  );
-  const cache = new Cache(core);
-  try {
-    await lateOutcome(stage, cache.ready());
-    await body(cache);
-  } finally {
-    await lateOutcome(stage, cache.close());
-  }
 }
 
 test('a tag is also deleted on a shard that has just received slots', async () => {

@@ -87,6 +87,7 @@ describe('replies to deletes', () => {
     'FLUSHDB',
     'LEASE.EXPIRE bar',
     'LEASE.FILL bar * v',
+    'LEASE.FILL bar * 1 IFSAME',
     'LEASE.VOID b',
     'LEASE.GET bar WRITE',
     'DEL {bar}nothing',

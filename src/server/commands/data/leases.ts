@@ -51,7 +51,7 @@ export const leaseHandlers = {
     }
     session.node.accountExternalBytes();
   },
-  /** LEASE.FILL key token value [PX ms] [FRESH ms] [LOAD ms] [ABSENT] [TAGS count tag [tag ...]] */
+  /** LEASE.FILL key token value [PX ms] [FRESH ms] [LOAD ms] [ABSENT] [TAGS count tag [tag ...]] [IFSAME] */
   'lease.fill'(session, request) {
     if (!parseFillOptions(session, request)) return;
     const { node, out } = session;
@@ -59,6 +59,7 @@ export const leaseHandlers = {
     if (lengths[1] > MAX_KEY_BYTES) return out.error(errors.keyTooLong);
     const token = tokenArgument(request, 2);
     const what: Loaded = { value: block, at: starts[3], length: lengths[3], ...fill };
+    if (fill.isIfSame && !hasFreshValue(session, request, what)) return out.integer(0);
     const { table } = node.leases;
     const isNew = isNewKey(session, request, 1);
     const outcome = storesWithoutLease(request)
@@ -119,10 +120,8 @@ export const leaseHandlers = {
         deletedMissing(session, request, i);
         continue;
       }
-      const freshUntil = store.freshUntil(ref);
       // An entry that is too large for the attribute is removed.
-      const isFresh = freshUntil === 0 || freshUntil > store.now;
-      const isKept = !isFresh || store.setFreshUntil(ref, store.now) !== 0;
+      const isKept = store.isStale(ref) || store.setFreshUntil(ref, store.now) !== 0;
       if (!isKept) store.remove(locateKey(session, request, i));
       changedLifetimes(session, request, i);
       notify(session, request, i, isKept ? 'expire' : 'del');
@@ -326,8 +325,15 @@ function replyToken(out: ReplyWriter, token: string | undefined): void {
   else out.bulkText(token);
 }
 
-const fillDefaults = { expiry: 0, freshUntil: 0, loadMs: 0, isAbsent: false, tags: undefined };
-const fill: Mutable<Omit<Loaded, 'value' | 'at' | 'length'>> = { ...fillDefaults };
+const fillDefaults = {
+  expiry: 0,
+  freshUntil: 0,
+  loadMs: 0,
+  isAbsent: false,
+  tags: undefined,
+  isIfSame: false,
+};
+const fill: Mutable<Omit<Loaded, 'value' | 'at' | 'length'>> & { isIfSame: boolean } = { ...fillDefaults };
 
 function parseFillOptions(session: CommandSession, request: Request): boolean {
   Object.assign(fill, fillDefaults);
@@ -335,6 +341,10 @@ function parseFillOptions(session: CommandSession, request: Request): boolean {
   for (let i = 4; i < request.count; i++) {
     if (request.is(i, 'ABSENT')) {
       fill.isAbsent = true;
+      continue;
+    }
+    if (request.is(i, 'IFSAME') && storesWithoutLease(request)) {
+      fill.isIfSame = true;
       continue;
     }
     if (request.is(i, 'TAGS') && i + 1 < request.count) {
@@ -358,6 +368,14 @@ function parseFillOptions(session: CommandSession, request: Request): boolean {
     else fill.loadMs = ms;
   }
   return true;
+}
+
+/** Returns true if the key of a LEASE.FILL already has the value of that command, and the value is not stale. */
+function hasFreshValue(session: CommandSession, request: Request, loaded: Loaded): boolean {
+  const { store } = session.node;
+  const ref = locateKey(session, request, 1);
+  if (ref === 0 || store.isStale(ref) || store.isAbsent(ref) !== loaded.isAbsent) return false;
+  return store.hasValue(ref, loaded.value, loaded.at, loaded.length);
 }
 
 export function msArgument(
