@@ -243,16 +243,13 @@ class Loads {
     const load = { id, value, entry };
     const isFailing = outcome === 'error' || outcome === '404' || outcome === 'unshared';
     const isUncertain = (): boolean => call.isTroubledLater || world.isContended(call, key);
-    const begunAt = world.tick();
-    // An early refresh begins after its call has ended, and then reloads whatever was written in between.
-    const isOvertaken = (): boolean => world.isContended(call, key, begunAt);
 
     world.record(key, {
       ...call,
-      end: begunAt,
+      end: world.tick(),
       isFollowUp: true,
       text: `a loader begins, and will find ${JSON.stringify(entry ?? outcome)}`,
-      step: (state) => model.beginsLoad(load, isUncertain() || isOvertaken())(state),
+      step: (state) => model.beginsLoad(load, isUncertain())(state),
     });
     if (delayMs > 0) await sleep(delayMs);
     const operation: Operation = {

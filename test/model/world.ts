@@ -188,9 +188,10 @@ export class World {
   }
 
   /** Whether another call that may change the key was in progress at the same time. */
-  isContended(call: Call, key: string, end = call.end): boolean {
+  isContended(call: Call, key: string): boolean {
     return this.#calls.some(
-      (other) => other !== call && other.changes.includes(key) && other.start < end && call.start < other.end,
+      (other) =>
+        other !== call && other.changes.includes(key) && other.start < call.end && call.start < other.end,
     );
   }
 

@@ -179,3 +179,19 @@ test('readers of a frequently read key never wait after the first load', async (
     assert.ok(database.queries > 20 && database.queries < 40, `${database.queries} loads in 20 lifetimes`);
   }
 });
+
+test('an early refresh runs no loader if a newer value was stored after the hit that started it', async () => {
+  const world = new CacheWorld();
+  const database = new Database(world);
+  const [a, b] = [world.cache({ ttl: '10s', jitter: 0 }), world.cache({ ttl: '10s', jitter: 0 })];
+  void a.getOrLoad('k', database.load);
+  await world.pass(9_600);
+  // The first process refreshes for 50 ms. The second one gets the old value, and its answer arrives after the fill.
+  await a.getOrLoad('k', database.load);
+  await world.pass(40);
+  world.answerMs = 20;
+  void b.getOrLoad('k', database.load);
+  await world.pass(1_000);
+  assert.deepEqual([a.stats().earlyRefreshes, b.stats().earlyRefreshes], [1, 1]);
+  assert.equal(database.queries, 2);
+});

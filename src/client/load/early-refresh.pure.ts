@@ -55,6 +55,11 @@ export function refreshLeadMs(
   return Math.min(loadMs + (earlyShare / CERTAIN_LEADS) * ttlMs, LARGEST_LEAD * ttlMs);
 }
 
+/** Returns true if a value is within the longest refresh window that a read can pick. */
+export function mayRefreshEarly(remainingMs: number, leadMs: number): boolean {
+  return remainingMs <= 2 * CERTAIN_LEADS * leadMs;
+}
+
 /** Decides whether a read should start a refresh. Each call picks a new random length for the refresh window. */
 export function refreshesEarly(
   remainingMs: number,
@@ -62,7 +67,7 @@ export function refreshesEarly(
   random: RandomSource,
   beta: number = earlyRefreshDefaults.beta,
 ): boolean {
-  if (!(remainingMs <= 2 * CERTAIN_LEADS * leadMs)) return false;
+  if (!mayRefreshEarly(remainingMs, leadMs)) return false;
   return remainingMs <= CERTAIN_LEADS * leadMs || remainingMs <= drawWindow(leadMs, random, beta);
 }
 

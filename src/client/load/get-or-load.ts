@@ -46,7 +46,7 @@ import {
 } from '../values/stored-value.js';
 import type { Writer } from '../write/writer.js';
 import { leaveOnAbort } from './abort-callers.js';
-import { refreshesEarly } from './early-refresh.pure.js';
+import { mayRefreshEarly, refreshesEarly } from './early-refresh.pure.js';
 import { markStaleAndAsk } from './force-fresh.js';
 import type { LoadLease, LoadLeases } from './lease-holder.js';
 import type { Fill, LoadAndFill } from './load-and-fill.js';
@@ -428,7 +428,8 @@ export class GetOrLoad {
     try {
       const answer = await this.#askForLease(load.key, 'early');
       // A node that is partitioned from its cluster cannot store a refreshed value.
-      if (answer.staleMs !== undefined) void this.#leases.accept(load.key, answer)?.release();
+      const isPointless = answer.staleMs !== undefined || (await this.#wasRefreshed(load.key, answer));
+      if (isPointless) void this.#leases.accept(load.key, answer)?.release();
       else if (answer.token !== undefined)
         refreshed = this.#loads.loadInBackground(load, answer, EARLY_LEASE_MS);
     } catch (error) {
@@ -436,6 +437,19 @@ export class GetOrLoad {
     }
     batch?.refreshFinished();
     await refreshed;
+  }
+
+  /**
+   * Returns true if a newer value has replaced the one that started an early refresh. The server grants the load lease
+   * however fresh the value is, so this check prevents a second query:
+   *
+   *   this process      hit, nearly stale ─────────── early, granted
+   *   another process                     ── fill ──
+   */
+  async #wasRefreshed(name: string, { status, token }: Answer): Promise<boolean> {
+    if (status !== 'refresh' || token === undefined) return false;
+    const current = await this.#askForLease(name, 'look').catch(() => undefined);
+    return current?.status === 'hit' && !mayRefreshEarly(current.ms, current.loadMs);
   }
 
   #reloadUnreadable(load: Load<Caller>, unreadable: HitAnswer): void {
