@@ -9,9 +9,13 @@ import { delimiter, join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { root } from './setup.mjs';
 
-const own = ['test/conformance/conformance.test.js', 'test/long/engines-cluster.long.js'];
+const own = [
+  'test/conformance/conformance.test.js',
+  'test/conformance/conformance-ring.long.js',
+  'test/long/engines-cluster.long.js',
+];
 const onServers = [
-  'test/conformance/conformance-redis.test.js',
+  'test/conformance/conformance-redis.long.js',
   'test/long/redis-clusters.long.js',
   'test/long/sentinel.long.js',
   'test/long/engines-redis.long.js',
@@ -37,7 +41,7 @@ function versions(path) {
 async function run(file, path) {
   const args = ['--test-reporter=tap', `--test-name-pattern=/^${prefix}/`, join(root, 'dist', file)];
   const child = spawn(process.execPath, args, {
-    env: { ...process.env, PATH: path },
+    env: { ...process.env, PATH: path, TEST_SIZE: 'full' },
     stdio: ['ignore', 'pipe', 'inherit'],
   });
   const rows = [];

@@ -32,13 +32,16 @@ const installArguments = [
   '--fetch-retry-mintimeout=1000',
 ];
 
-/** Installs and builds as needed. If that fails, it throws an error whose message can be shown to the user. */
-export function setup() {
+/**
+ * Installs and builds as needed. If that fails, it throws an error whose message can be shown to the user. Without
+ * `checksTypes`, the build takes half as long.
+ */
+export function setup({ checksTypes = true } = {}) {
   if (Number.parseInt(process.versions.node, 10) < oldestNode) {
     throw new Error(`Node.js ${process.versions.node} is too old. Install Node.js ${oldestNode} or newer.`);
   }
   install(root, 'the dependencies');
-  build();
+  build({ checksTypes });
 }
 
 /** Installs the packages in the lockfile of `folder` unless they are up to date. `what` names them in messages. */
@@ -60,11 +63,11 @@ export function installStamp(folder) {
 }
 
 /** Compiles the files that have changed. If there were any, it also rebuilds the bundles. */
-export function build() {
+export function build({ checksTypes = true } = {}) {
   const before = newestBuild();
   const start = performance.now();
   if (before === 0) process.stderr.write('Building Nuthatch. This takes a few seconds.\n');
-  run(process.execPath, [compiler, '-b', root], 'The build (tsc -b)');
+  run(process.execPath, [compiler, '-b', root, ...(checksTypes ? [] : ['--noCheck'])], 'The build (tsc -b)');
   bundle('commonjs.mjs', commonjs, newestBuild());
   // The compiler does not notice changes of the page's styles.
   bundle('dashboard-page.mjs', page, Math.max(newestBuild(), newestFile(join(root, 'src', 'dashboard'))));

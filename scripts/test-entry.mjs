@@ -7,10 +7,10 @@
 // their file is still loading. Calls through a default import of node:test are not recorded. A file that cannot be
 // loaded becomes a failed test.
 //
-// A heartbeat on file descriptor 3 tells the parent that the event loop is not blocked. On SIGTERM, the process prints
-// the resources that are still open.
+// A heartbeat on file descriptor 3 tells the parent that the event loop is not blocked. The time that each file has taken
+// is reported there too. On SIGTERM, the process prints the resources that are still open.
 
-import { writeSync } from 'node:fs';
+import { readFileSync, writeSync } from 'node:fs';
 import { createRequire, syncBuiltinESMExports } from 'node:module';
 import { pathToFileURL } from 'node:url';
 
@@ -38,6 +38,9 @@ asyncHooks.createHook = createHook;
 
 const { after, describe, test } = nodeTest;
 const realSetImmediate = setImmediate;
+const realUptime = process.uptime;
+/** The times of this process when it last finished loading or running a file. */
+let measured = { seconds: 0, cpuSeconds: 0 };
 /** The recorded calls of the file that is loading, or undefined while no file is loading. */
 let kept;
 
@@ -62,6 +65,7 @@ for (const [file, calls] of suites) {
         // Results are reported only when the event loop turns, so synchronous files would look like one endless test.
         after(() => new Promise((resolve) => realSetImmediate(resolve)));
         for (const call of calls) call();
+        after(() => reportTime(file));
       }),
     );
 }
@@ -79,7 +83,25 @@ async function load(file) {
     );
   }
   kept = undefined;
+  reportTime(file);
   return calls;
+}
+
+/** Attributes the time since the previous report to a file. */
+function reportTime(file) {
+  const now = { seconds: realUptime(), cpuSeconds: cpuSeconds() };
+  const [seconds, cpu] = [now.seconds - measured.seconds, now.cpuSeconds - measured.cpuSeconds];
+  writeSync(channel, `${JSON.stringify({ timed: file, seconds, cpuSeconds: cpu })}\n`);
+  measured = now;
+}
+
+/** Returns the CPU time of this process. On Linux, it includes the child processes that have exited. */
+function cpuSeconds() {
+  const { user, system } = process.cpuUsage();
+  if (process.platform !== 'linux') return (user + system) / 1e6;
+  // The 14th and 15th field after the name of the program hold the times of the children, in ticks of 10 ms.
+  const fields = readFileSync('/proc/self/stat', 'utf8').split(') ').at(-1).split(' ');
+  return (user + system) / 1e6 + (Number(fields[13]) + Number(fields[14])) / 100;
 }
 
 /** Wraps a function of node:test so that calls are recorded while a file is loading, and passed through otherwise. */

@@ -1,6 +1,6 @@
 // Runs compiled test files in a child process and counts the results.
 //
-//   runTestProcess(files, limits) -> { passed, failures, skips, output, seconds }
+//   runTestProcess(files, limits) -> { passed, failures, skips, output, seconds, times }
 //
 // Besides failed tests, these count as failures: a process that crashes, a file without tests, a skip without a reason,
 // a test that never finishes, and a process that does not exit after its last test. The child reports on file
@@ -23,12 +23,14 @@ const maxOutputChars = 4_000_000;
 
 /**
  * Runs `files` in one process. `testLimitMs` is the longest time allowed between two test events, and `idleLimitMs` is
- * the longest time that the process may stay alive without running a test.
+ * the longest time that the process may stay alive without running a test. `isBrief` means that the process runs many
+ * short tests.
  */
-export async function runTestProcess(files, { testLimitMs, idleLimitMs = 20_000, hasLowPriority = false }) {
+export async function runTestProcess(files, settings) {
+  const { testLimitMs, idleLimitMs = 20_000, hasLowPriority = false, isBrief = false } = settings;
   const start = performance.now();
   const run = new Run(files);
-  const child = spawnTests(files);
+  const child = spawnTests(files, isBrief);
   if (hasLowPriority) setPriority(child.pid, constants.priority.PRIORITY_BELOW_NORMAL);
   for (const stream of [child.stdout, child.stderr]) {
     stream.setEncoding('utf8');
@@ -48,16 +50,18 @@ export async function runTestProcess(files, { testLimitMs, idleLimitMs = 20_000,
   const [code, signal] = await new Promise((resolve) => child.on('close', (...how) => resolve(how)));
   clearInterval(watch);
   run.finish(code, signal);
-  const { passed, failures, skips, output } = run;
-  return { passed, failures, skips, output, seconds: (performance.now() - start) / 1000 };
+  const { passed, failures, skips, output, times } = run;
+  return { passed, failures, skips, output, times, seconds: (performance.now() - start) / 1000 };
 }
 
-function spawnTests(files) {
+function spawnTests(files, isBrief) {
   const reporter = join(scripts, 'test-reporter.mjs');
   const args = [
     '--enable-source-maps',
     // A larger young generation needs fewer garbage collections.
     '--max-semi-space-size=64',
+    // Optimizing the code of short tests costs more CPU time than it saves. Later versions of V8 lack this flag.
+    ...(isBrief && process.versions.node.startsWith('20.') ? ['--interrupt-budget=600000'] : []),
     `--test-reporter=${reporter}`,
     '--test-reporter-destination=stdout',
   ];
@@ -75,6 +79,8 @@ class Run {
   failures = [];
   skips = [];
   output = '';
+  /** Maps each file to the `seconds` and the `cpuSeconds` that it took to load and to run. */
+  times = new Map();
   #files;
   #title;
   #running = new Map();
@@ -102,7 +108,13 @@ class Run {
     this.#lastProgress = now;
     if (event.ended) this.#ended = true;
     else if (event.drained) this.#drained = true;
+    else if (event.timed) this.#addTime(event);
     else this.#count(event);
+  }
+
+  #addTime({ timed: file, seconds, cpuSeconds }) {
+    const before = this.times.get(file) ?? { seconds: 0, cpuSeconds: 0 };
+    this.times.set(file, { seconds: before.seconds + seconds, cpuSeconds: before.cpuSeconds + cpuSeconds });
   }
 
   #count({ started, passed, failed, skipped, stray, file, id, error, reason }) {

@@ -1,31 +1,39 @@
 // `npm test` prepares the checkout and runs the tests.
 //
-//   npm test                    runs the *.test.ts and *.test.mjs files
-//   npm test -- store resp      runs only the files whose path contains "store" or "resp"
-//   npm run test:long           runs test/long/*.long.ts, each in its own process, and the *.memory.test.ts files
+//   npm test                     runs the *.test.ts and *.test.mjs files
+//   npm test -- store resp       runs only the files whose path contains "store" or "resp"
+//   npm run test:long            runs the *.long.ts, *.long.test.ts and *.memory.test.ts files
+//   npm run test:long -- --all   runs them at their full size (test/harness/test-size.ts)
+//
+// The name of a long test can have these further parts, as in scenes.full.alone.long.ts:
+//
+//   full          It runs only with --all.
+//   alone         It runs while no other test does, except those in the background.
+//   background    It only computes, so it passes however slowly it runs. It gets the CPU time that the others leave.
 //
 // The runner looks for tests among the sources, so it ignores leftover files in dist/. Its last line is always
 // `N passed, N failed, N skipped`. The exit code is 0 only if there was at least one test and none failed. `--verbose`
-// also prints the output of tests that pass.
+// also prints the output of tests that pass, and `--times` lists the files by the time that they took.
 
+import { availableParallelism } from 'node:os';
 import { basename, join, relative, sep } from 'node:path';
 import { globFiles } from './files.mjs';
 import { root, setup } from './setup.mjs';
 import { runTestProcess } from './test-process.mjs';
 
-/** This is more than a small machine has cores, because about half of the processes are waiting at any time. */
-const PROCESSES = 6;
-/** The number of long tests that run at the same time. They also wait about half of the time. */
-const LONG_PROCESSES = 3;
-/** The files in test/ share this many processes, because each process spends 0.7 s of CPU time loading the sources. */
-const SHARED_PROCESSES = 12;
+/**
+ * The number of test processes that run at the same time. One more than the cores keeps those busy while some tests wait.
+ * With many more, the nodes in a test would wait so long for the CPU that their leases expire.
+ */
+const PROCESSES = Math.min(availableParallelism() + 1, 8);
+const BACKGROUND_PROCESSES = 2;
+/**
+ * The files in test/ share this many processes, because each process spends 0.7 s of CPU time loading the sources. Only
+ * those in test/long get a process of their own.
+ */
+const SHARED_PROCESSES = 4;
 /** These directories have so many tests that each gets its own process. */
 const LARGE_PARTS = ['src/client/drivers', 'src/client/routing', 'src/server/cluster', 'test/sim'];
-/**
- * These long tests only compute, so they pass however slowly they run. They run beside all others at a low priority,
- * and use the CPU time that those leave.
- */
-const BACKGROUND = ['sim.long.js', 'store.long.js'];
 const unitLimitMs = 120_000;
 const processLimitMs = 180_000;
 const longLimitMs = 10 * 60_000;
@@ -33,15 +41,20 @@ const backgroundLimitMs = 40 * 60_000;
 
 const options = process.argv.slice(2).filter((word) => word.startsWith('--'));
 const filters = process.argv.slice(2).filter((word) => !word.startsWith('--'));
-const unknown = options.find((word) => word !== '--long' && word !== '--verbose');
+const unknown = options.find((word) => !['--long', '--all', '--verbose', '--times'].includes(word));
 const total = { passed: 0, failed: 0, skipped: 0 };
 /** The names of the skipped tests, grouped by the reason for skipping them. */
 const skipped = new Map();
+const fileTimes = [];
 
 try {
   if (unknown)
-    throw new Error(`Unknown option ${unknown}. Use --long, --verbose, or a part of a test's path.`);
-  setup();
+    throw new Error(
+      `Unknown option ${unknown}. Use --long, --all, --verbose, --times, or a part of a test's path.`,
+    );
+  if (options.includes('--all') && !options.includes('--long'))
+    throw new Error('--all applies to the long tests. Run npm run test:long -- --all.');
+  setup({ checksTypes: false });
   if (options.includes('--long')) await runLong();
   else await runAll();
   if (total.passed + total.failed + total.skipped === 0)
@@ -50,6 +63,7 @@ try {
   total.failed++;
   process.stdout.write(`${error.message}\n`);
 }
+if (options.includes('--times')) printTimes();
 for (const [reason, names] of skipped) {
   const what = names.length === 1 ? names[0] : `${names.length} tests`;
   process.stdout.write(`skipped ${what}: ${reason}\n`);
@@ -59,41 +73,50 @@ process.exitCode = total.failed > 0 ? 1 : 0;
 
 function runAll() {
   const built = ['src', 'test/sim', 'bench', 'demo'].flatMap((folder) => find(folder, '.test.ts'));
-  const memory = memoryTests();
-  const units = [...built.filter((file) => !memory.includes(file)), ...find('demo', '.test.mjs')];
-  return runEach([...sharedJobs(), ...unitJobs(units)], PROCESSES);
+  const long = longUnitTests();
+  const units = [...built.filter((file) => !long.includes(file)), ...find('demo', '.test.mjs')];
+  const others = find('test', '.test.ts').filter((file) => !built.includes(file));
+  const jobs = [...sharedJobs(others, processLimitMs), ...unitJobs(units)];
+  return runEach(
+    jobs.map((job) => ({ ...job, isBrief: true })),
+    PROCESSES,
+  );
 }
 
 async function runLong() {
-  const memory = memoryTests();
-  const alone = find('test/long', '.alone.long.ts');
-  const rest = find('test/long', '.long.ts').filter((file) => !alone.includes(file));
-  const background = rest.filter((file) => BACKGROUND.includes(basename(file)));
-  const others = rest.filter((file) => !background.includes(file));
-  const jobsOf = (files) => files.map((file) => jobOf([file], longLimitMs));
+  const isFull = options.includes('--all');
+  if (isFull) process.env.TEST_SIZE = 'full';
+  const has = (word) => (file) => basename(file).split('.').slice(1).includes(word);
+  const found = find('test', '.long.ts');
+  const files = found.filter((file) => isFull || !has('full')(file));
+  const units = longUnitTests();
+  if (found.length > 0 && files.length + units.length === 0)
+    throw new Error('These tests run only with --all.');
+  const [alone, background] = [files.filter(has('alone')), files.filter(has('background'))];
+  const rest = files.filter((file) => !alone.includes(file) && !background.includes(file));
+  const large = rest.filter((file) => shown(file).startsWith(join('test', 'long', sep)));
+  const small = rest.filter((file) => !large.includes(file));
+
+  const jobsOf = (some, limitMs) => some.map((file) => jobOf([file], limitMs));
+  const backgroundJobs = jobsOf([...background, ...units], backgroundLimitMs);
   const inBackground = runEach(
-    background.map((file) => ({ ...jobOf([file], backgroundLimitMs), hasLowPriority: true })),
-    background.length,
+    backgroundJobs.map((job) => ({ ...job, hasLowPriority: true })),
+    BACKGROUND_PROCESSES,
   );
-  await runEach(jobsOf(alone), 1);
-  await runEach(
-    [...jobsOf(others), ...(memory.length > 0 ? [jobOf(memory, longLimitMs)] : [])],
-    LONG_PROCESSES,
-  );
+  await runEach(jobsOf(alone, longLimitMs), 1);
+  await runEach([...sharedJobs(small, longLimitMs), ...jobsOf(large, longLimitMs)], PROCESSES);
   await inBackground;
 }
 
-/** These tests measure the heap. They force many garbage collections, so they run with the long tests. */
-function memoryTests() {
-  return find('src', '.memory.test.ts');
+/** These unit tests compute for many seconds, or force many garbage collections to measure the heap. */
+function longUnitTests() {
+  return [...find('src', '.long.test.ts'), ...find('src', '.memory.test.ts')];
 }
 
-function sharedJobs() {
-  const simulator = find('test/sim', '.test.ts');
-  const files = find('test', '.test.ts').filter((file) => !simulator.includes(file));
+function sharedJobs(files, testLimitMs) {
   const count = Math.min(files.length, SHARED_PROCESSES);
   const shareOf = (job) => files.filter((_, i) => i % count === job);
-  return Array.from({ length: count }, (_, job) => jobOf(shareOf(job), processLimitMs));
+  return Array.from({ length: count }, (_, job) => jobOf(shareOf(job), testLimitMs));
 }
 
 /**
@@ -118,7 +141,7 @@ function partOf(path) {
 }
 
 function jobOf(files, testLimitMs) {
-  const names = files.map((file) => basename(file, '.test.js')).join(', ');
+  const names = files.map((file) => basename(file).split('.')[0]).join(', ');
   return { title: files.length > 1 ? `test: ${names}` : shown(files[0]), files, testLimitMs };
 }
 
@@ -157,7 +180,8 @@ function shown(file) {
   return relative(root, file.startsWith(join(root, 'dist')) ? sourceOf(file) : file);
 }
 
-function print(title, { passed, failures, skips, output, seconds }) {
+function print(title, { passed, failures, skips, output, seconds, times }) {
+  fileTimes.push(...times);
   total.passed += passed;
   total.failed += failures.length;
   total.skipped += skips.length;
@@ -171,6 +195,14 @@ function print(title, { passed, failures, skips, output, seconds }) {
   for (const { name, reason } of skips) skipped.set(reason, [...(skipped.get(reason) ?? []), name]);
   const state = failures.length > 0 ? 'FAILED' : 'ok';
   process.stdout.write(`${state} ${title}: ${passed} tests, ${seconds.toFixed(1)} s\n`);
+}
+
+function printTimes() {
+  process.stdout.write('\nseconds      CPU  file\n');
+  for (const [file, { seconds, cpuSeconds }] of fileTimes.sort((a, b) => a[1].seconds - b[1].seconds)) {
+    const columns = [seconds, cpuSeconds].map((time) => time.toFixed(1).padStart(7));
+    process.stdout.write(`${columns.join('  ')}  ${shown(file)}\n`);
+  }
 }
 
 function indent(text) {

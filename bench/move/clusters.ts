@@ -3,7 +3,7 @@ import { execFile } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { eventually } from '../../test/harness/eventually.js';
-import { freePort } from '../../test/harness/servers.js';
+import { freePort } from '../../test/harness/ports.js';
 import { AdminClient, type AdminReply, waitForInfo } from '../load/admin-client.js';
 import { type Contender, startRedisCluster } from '../node/servers.js';
 import { removeDirectory, spawnPinned, stopChild, temporaryDirectory } from '../processes.js';

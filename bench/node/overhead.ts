@@ -11,7 +11,7 @@ import { get } from 'node:http';
 import { join } from 'node:path';
 import { eventually } from '../../test/harness/eventually.js';
 import { fetchPage } from '../../test/harness/http-pages.js';
-import { freePort } from '../../test/harness/servers.js';
+import { freePort } from '../../test/harness/ports.js';
 import type { AlternatingResult } from '../load/alternating-load.js';
 import { removeDirectory, spawnPinned, stopChild, temporaryDirectory } from '../processes.js';
 import { markdownTable } from '../results.js';

@@ -8,8 +8,9 @@ import { spawnSync } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { freePort } from '../../test/harness/ports.js';
 import { REDIS_DEFAULT_NODE_TIMEOUT_MS, RedisCluster } from '../../test/harness/redis-cluster.js';
-import { freePort, start } from '../../test/harness/servers.js';
+import { start } from '../../test/harness/servers.js';
 import type { Dialect } from '../load/reply-scanner.js';
 import { removeDirectory, spawnPinned, temporaryDirectory } from '../processes.js';
 

@@ -6,7 +6,8 @@
  *
  * Measures Nuthatch and, if it is installed, redis-server in turn.
  */
-import { freePort, installed } from '../../test/harness/servers.js';
+import { freePort } from '../../test/harness/ports.js';
+import { installed } from '../../test/harness/servers.js';
 import { AdminClient, waitForInfo } from '../load/admin-client.js';
 import { removeDirectory, sleep, spawnPinned, stopChild, temporaryDirectory } from '../processes.js';
 

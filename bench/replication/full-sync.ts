@@ -9,7 +9,7 @@
  */
 import { spawnSync } from 'node:child_process';
 import { join } from 'node:path';
-import { freePort } from '../../test/harness/servers.js';
+import { freePort } from '../../test/harness/ports.js';
 import { AdminClient, waitForInfo } from '../load/admin-client.js';
 import { fillKeys } from '../load/closed-loop.js';
 import { judgeBlocks } from '../node/blocks.js';

@@ -6,7 +6,7 @@
  * The single node and all threads of the primary have one core. The replica shares the other with the load.
  */
 import { fileURLToPath } from 'node:url';
-import { freePort } from '../../test/harness/servers.js';
+import { freePort } from '../../test/harness/ports.js';
 import { waitForInfo } from '../load/admin-client.js';
 import { type LoadWindow, runAlternatingLoad } from '../load/alternating-load.js';
 import { runOpenLoop } from '../load/open-loop.js';

@@ -6,8 +6,8 @@ import { randomUUID } from 'node:crypto';
 import { join } from 'node:path';
 import { removeDirectory, temporaryDirectory } from '../../bench/processes.js';
 import { Network, networkProblem, type Place } from '../../test/chaos/network.js';
+import { freeClusterPorts } from '../../test/harness/ports.js';
 import { Command } from '../../test/harness/run-nuthatch.js';
-import { BUS_PORT_OFFSET, freeClusterPort, isPortFree } from '../../test/harness/servers.js';
 
 const DEFAULT_PORT = 6379;
 
@@ -38,7 +38,7 @@ export class Machines {
       'The password, the cluster secret and the data directory are set in environment variables.\n',
     );
     if (typeof network !== 'string') return new Machines(network.places, network);
-    const port = await twoFreePorts();
+    const port = await freeClusterPorts(2);
     return new Machines(names.map((name, i) => ({ name, host: `127.0.0.${i + 1}`, port, prefix: [] })));
   }
 
@@ -117,12 +117,4 @@ function networkOf(names: readonly string[]): Network | string {
 
 function flagsOf({ host, port }: Place): string[] {
   return ['--host', host, ...(port === DEFAULT_PORT ? [] : ['--port', String(port)])];
-}
-
-/** Returns the first of two consecutive ports that are free, along with their bus ports. */
-async function twoFreePorts(): Promise<number> {
-  for (;;) {
-    const port = await freeClusterPort();
-    if ((await isPortFree(port + 1)) && (await isPortFree(port + 1 + BUS_PORT_OFFSET))) return port;
-  }
 }

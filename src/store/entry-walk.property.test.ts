@@ -6,7 +6,7 @@ import type { EntryWalk } from './entry-walk.js';
 import { type EvictionPolicy, evictionPolicies, type Ref, Store } from './index.js';
 
 /** Set RUNS=5000 for more. */
-const RUNS = Number(process.env['RUNS'] ?? 150);
+const RUNS = Number(process.env['RUNS'] ?? 80);
 const KEYS = 60;
 const PAGE_BYTES = 512;
 const PAGES = 40;

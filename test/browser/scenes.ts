@@ -12,8 +12,9 @@ import { FakeCluster, topologyOf } from '#src/cli/cluster/fake-cluster.testkit.j
 import { addressOf } from '#src/cli/cluster/wording.js';
 import { startDashboard } from '#src/cli/dashboard/dashboard.js';
 import { fakeCounters, type Viewed, Viewer } from '#src/cli/dashboard/viewer.testkit.js';
+import { freeClusterPorts } from '../harness/ports.js';
 import { Command, nuthatch } from '../harness/run-nuthatch.js';
-import { freeClusterPort, startNuthatch } from '../harness/servers.js';
+import { startNuthatch } from '../harness/servers.js';
 
 const PRODUCTS = 5000;
 /** The reads for the miss curve, and how many of them are sent together. */
@@ -28,7 +29,7 @@ export async function clusterScenes(): Promise<Scenes> {
   const data = mkdtempSync(join(tmpdir(), 'nuthatch-pictures-'));
   const places: HostPort[] = [];
   while (places.length < 8) {
-    const port = await freeClusterPort();
+    const port = await freeClusterPorts();
     places.push(...[11, 12, 13].map((machine) => ({ host: `127.0.0.${machine}`, port })));
   }
   const addresses = places.map(addressOf);

@@ -6,8 +6,8 @@ import type { ClusterStatus } from '#layers/server';
 import { decodeTopology, isRefusal, type Topology } from '#layers/topology';
 import { RawConnection } from '../harness/connection.js';
 import { decode, type Plain, plain } from '../harness/frames.js';
+import { BUS_PORT_OFFSET } from '../harness/ports.js';
 import { formRedisCluster, REDIS_DEFAULT_NODE_TIMEOUT_MS } from '../harness/redis-cluster.js';
-import { BUS_PORT_OFFSET } from '../harness/servers.js';
 import type { NodeAddress } from './links.js';
 import { type Owner, readSlots } from './slots.js';
 

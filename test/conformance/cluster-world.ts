@@ -1,4 +1,5 @@
 /** Runs the conformance suite on a Nuthatch cluster in this process, with two shards and one replica each. */
+
 import { Random } from '#layers/base';
 import { ReplyFailure } from '#layers/client';
 import { startTestCluster, type TestCluster } from '#layers/testing';
@@ -7,6 +8,7 @@ import { utf8Text } from '#src/client/connection/string-decoders.js';
 import { ClusterRouter } from '#src/client/routing/cluster/cluster-router.js';
 import { nuthatchClusterKind } from '#src/client/routing/cluster/nuthatch-cluster.js';
 import { hostTime } from '#src/client/time.js';
+import { LONG_WRITE_LEASE_MS } from '../harness/write-lease.js';
 import { DEADLINE_MS, type EngineWorld } from './world.js';
 
 const MAX_HOPS = 5;
@@ -17,7 +19,12 @@ export async function startClusterWorld(): Promise<EngineWorld> {
     wallMs: () => Date.now() + passedMs,
     monotonicMs: () => performance.now() + passedMs,
   };
-  const cluster = await startTestCluster({ shards: 2, replicas: 1, node: { clock } });
+  const cluster = await startTestCluster({
+    shards: 2,
+    replicas: 1,
+    node: { clock },
+    writeLeaseMs: LONG_WRITE_LEASE_MS,
+  });
   const others = new PlainClient(cluster);
   const seeds = cluster.nodes.map(({ address }) => ({
     port: portOf(address),

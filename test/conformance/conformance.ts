@@ -4,7 +4,6 @@
  *   testEngine('a Nuthatch node', startNuthatchWorld, { freesOnClose: true, readsPlainly: true, tracks: true });
  */
 import { after, before, describe, test } from 'node:test';
-import { ReplyFailure } from '#layers/client';
 import { connectionFailures } from './connection-failures.js';
 import { counters } from './counters.js';
 import { fences } from './fences.js';
@@ -18,9 +17,6 @@ import { type EngineTraits, type EngineWorld, Stage } from './world.js';
 
 /** Test cases by their names. */
 export type Cases = Readonly<Record<string, (stage: Stage) => Promise<void>>>;
-
-/** The maximum number of attempts for a test whose node was cut off from its cluster. */
-const MAX_ATTEMPTS = 5;
 
 export function testEngine(
   name: string,
@@ -41,25 +37,14 @@ export function testEngine(
     for (const cases of parts) {
       for (const [title, body] of Object.entries<Cases[string]>(cases)) {
         test(title, async () => {
-          for (let tries = 1; ; tries++) {
-            const stage = new Stage(world, traits);
-            try {
-              return await body(stage);
-            } catch (error) {
-              if (tries === MAX_ATTEMPTS || !isCutOff(error)) throw error;
-            } finally {
-              stage.end();
-            }
+          const stage = new Stage(world, traits);
+          try {
+            await body(stage);
+          } finally {
+            stage.end();
           }
         });
       }
     }
   });
-}
-
-/**
- * A cluster node that stalls for a second loses its write lease and correctly refuses writes. The test is then retried.
- */
-function isCutOff(error: unknown): boolean {
-  return error instanceof ReplyFailure && ['CUTOFF', 'CLUSTERDOWN'].includes(error.replyCode);
 }

@@ -10,16 +10,12 @@
 import type { ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdirSync, readFileSync } from 'node:fs';
-import { connect, createServer } from 'node:net';
+import { connect } from 'node:net';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { BUS_PORT_OFFSET } from '#layers/base';
+import { freeClusterPorts } from '../harness/ports.js';
 
-const HOSTS = Array.from({ length: 9 }, (_, i) => `127.0.0.${i + 1}`);
 const WRITTEN_PORTS = [6379, 6380];
-/** These ports and their bus ports lie below those that the system hands out. */
-const FIRST_PORT = 20_000;
-const PORT_CHOICES = 2_000;
 const START_MS = 60_000;
 
 type Spawn = (command: string, folder: string) => { process: ChildProcess; output: () => string };
@@ -35,12 +31,7 @@ export class Machines {
   readonly #running = new Map<string, ChildProcess>();
 
   static async create(folder: string): Promise<Machines> {
-    for (;;) {
-      const port = FIRST_PORT + Math.floor(Math.random() * PORT_CHOICES);
-      const ports = WRITTEN_PORTS.flatMap((_, i) => [port + i, port + i + BUS_PORT_OFFSET]);
-      const checks = HOSTS.flatMap((host) => ports.map((one) => isFree(host, one)));
-      if ((await Promise.all(checks)).every(Boolean)) return new Machines(folder, port);
-    }
+    return new Machines(folder, await freeClusterPorts(WRITTEN_PORTS.length));
   }
 
   private constructor(folder: string, port: number) {
@@ -104,13 +95,6 @@ export class Machines {
     if (isKilled) for (const pid of nodes) process.kill(Number(pid), 'SIGKILL');
     await once(child, 'exit');
   }
-}
-
-function isFree(host: string, port: number): Promise<boolean> {
-  return new Promise((resolve) => {
-    const server = createServer().once('error', () => resolve(false));
-    server.listen(port, host, () => server.close(() => resolve(true)));
-  });
 }
 
 function accepts(host: string, port: number): Promise<boolean> {

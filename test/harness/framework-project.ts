@@ -9,10 +9,7 @@ export const frameworks = join(checkout, 'test', 'frameworks');
 
 /** A value for the `skip` option of a test: false if the package is installed, or else how to install it. */
 export function missingFramework(name: string): string | false {
-  return (
-    !existsSync(join(frameworks, 'node_modules', name)) &&
-    `${name} is missing: npm ci --prefix test/frameworks`
-  );
+  return !existsSync(join(frameworks, 'node_modules', name)) && `${name} is missing: npm run test:install`;
 }
 
 /**

@@ -6,7 +6,8 @@ import { createServer } from 'node:http';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
-import { freePort, start, type TestServer } from './servers.js';
+import { freePort } from './ports.js';
+import { start, type TestServer } from './servers.js';
 
 const checkout = fileURLToPath(new URL('../../../', import.meta.url));
 export const nextPackages = join(checkout, 'test', 'next');
@@ -15,8 +16,7 @@ const program = join(nextPackages, 'node_modules/next/dist/bin/next');
 const PIXEL =
   'iVBORw0KGgoAAAANSUhEUgAAAAEAAAABCAYAAAAfFcSJAAAADUlEQVR42mP8z8BQDwAEhQGAhKmMIQAAAABJRU5ErkJggg==';
 
-export const missingNext =
-  !existsSync(program) && 'Next.js is missing: npm ci --prefix test/next --ignore-scripts';
+export const missingNext = !existsSync(program) && 'Next.js is missing: npm run test:install';
 
 /** An HTTP server with a price for each row. All prices start at 1. */
 export class ShopDatabase {

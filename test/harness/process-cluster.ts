@@ -1,11 +1,13 @@
 /** A cluster of node processes on loopback ports, which a test operates through the command line as a user would. */
+
 import assert from 'node:assert/strict';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { freePort } from './ports.js';
 import { Command, type Ended, nuthatch, type RunOptions } from './run-nuthatch.js';
-import { freePort } from './servers.js';
+import { LONG_WRITE_LEASE_MS } from './write-lease.js';
 
 const SECRET = 'a secret that only these nodes know';
 const HEALTHY_WITHIN_MS = 120_000;
@@ -26,8 +28,10 @@ export class ProcessCluster {
   async create(shards: number, version: Version = {}): Promise<void> {
     await this.addNodes(2 * shards, version);
     const addresses = this.nodes.map(({ address }) => address);
+    // The first releases have no flag for the write lease.
+    const lease = version.program === undefined ? ['--write-lease', `${LONG_WRITE_LEASE_MS}ms`] : [];
     const { code, stderr } = await nuthatch(
-      ['cluster', 'init', '--shards', String(shards), ...addresses],
+      ['cluster', 'init', '--shards', String(shards), ...lease, ...addresses],
       version,
     );
     assert.equal(code, 0, stderr);

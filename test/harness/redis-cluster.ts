@@ -16,7 +16,8 @@ import { join } from 'node:path';
 import { RawConnection } from './connection.js';
 import { becomesTrue, eventually } from './eventually.js';
 import type { Plain } from './frames.js';
-import { BUS_PORT_OFFSET, freePort, redisVersion, type Spawn, start, type TestServer } from './servers.js';
+import { BUS_PORT_OFFSET, freeClusterPorts, freePort } from './ports.js';
+import { redisVersion, type Spawn, start, type TestServer } from './servers.js';
 
 const SLOTS = 16_384;
 /** The `cluster-node-timeout` that Redis and Valkey use unless they are configured otherwise. */
@@ -215,8 +216,8 @@ export class RedisCluster {
     for (let i = 0; i < primaries * (1 + replicasPerPrimary); i++) {
       const folder = join(this.#folder, String(i));
       mkdirSync(folder);
-      const [port, tlsPort] = [await freePort(), await freePort()];
-      const busPort = this.#choosesBusPort ? await freePort() : port + BUS_PORT_OFFSET;
+      const [port, tlsPort] = [await freeClusterPorts(), await freePort()];
+      const busPort = port + BUS_PORT_OFFSET;
       const node = { host: '127.0.0.1', port, tlsPort, busPort, folder, server: undefined };
       this.#nodes.push(node);
       await this.#start(node);
@@ -242,7 +243,8 @@ export class RedisCluster {
       ...args,
       ...(argsOf?.(this.#nodes.indexOf(node)) ?? []),
     ];
-    node.server = await start(this.#program, command, { port, spawn });
+    // A server accepts connections before it opens its bus port. If that fails, it exits without answering the probe.
+    node.server = await start(this.#program, command, { port, spawn, probe: 'PING\r\n' });
   }
 
   async #problem(): Promise<string | undefined> {

@@ -1,16 +1,18 @@
 /** Builds earlier versions from the git history, to test that their nodes, data and programs still work. */
 import { execFileSync, spawnSync } from 'node:child_process';
-import { existsSync, mkdtempSync, rmSync, symlinkSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { existsSync, mkdirSync, mkdtempSync, renameSync, rmSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import type { createCache } from '#layers/client';
 
-export const RELEASES = ['2c77fa8', 'b02eca97'];
+/** The released commits, oldest first. */
+export const RELEASES = ['2c77fa8', 'b02eca97', 'c261b748'];
 
-/** The layers that the package exports. The oldest version lacks some of them. */
-const LAYERS = ['src/cli', 'src/client', 'src/lru', 'src/metrics', 'src/testing'];
+/** The layers that the package exports. Older versions lack some of them, and some of the build scripts. */
+const LAYERS = ['src/adapters', 'src/cli', 'src/client', 'src/lru', 'src/metrics', 'src/testing'];
+const BUILD_SCRIPTS = ['scripts/commonjs.mjs', 'scripts/lua-engine.mjs'];
 const checkout = fileURLToPath(new URL('../../../', import.meta.url));
+const builds = join(checkout, 'dist', 'releases');
 
 /** Returns the reason to skip a test if the commit is not in the history. A shallow clone fetches it first. */
 export function missingRelease(commit: string): string | false {
@@ -25,22 +27,36 @@ export interface Release {
   /** The path of its command line program. */
   readonly program: string;
   readonly createCache: typeof createCache;
-  remove(): void;
+  /** Imports one of its compiled files, such as `client/index.js`. */
+  load<T>(path: string): Promise<T>;
 }
 
+/** Returns a release. It is built on first use, and kept in dist/releases for other tests and later runs. */
 export async function buildRelease(commit: string): Promise<Release> {
-  const directory = mkdtempSync(join(tmpdir(), 'nuthatch-released-'));
-  const archive = execFileSync('git', ['archive', commit], { cwd: checkout, maxBuffer: 2 ** 28 });
-  execFileSync('tar', ['-x', '-C', directory], { input: archive });
-  symlinkSync(join(checkout, 'node_modules'), join(directory, 'node_modules'));
-  const has = (path: string) => existsSync(join(directory, path));
-  const run = (...args: string[]) => execFileSync(process.execPath, args, { cwd: directory });
-  run(join(checkout, 'node_modules', 'typescript', 'bin', 'tsc'), '-b', ...LAYERS.filter(has));
-  if (has('scripts/commonjs.mjs')) run('scripts/commonjs.mjs');
-  const library = await import(pathToFileURL(join(directory, 'dist', 'client', 'index.js')).href);
-  return {
-    program: join(directory, 'dist', 'cli', 'main.js'),
-    createCache: library.createCache,
-    remove: () => rmSync(directory, { recursive: true, force: true }),
-  };
+  const hash = execFileSync('git', ['rev-parse', `${commit}^{commit}`], { cwd: checkout, encoding: 'utf8' });
+  const directory = join(builds, hash.trim());
+  if (!existsSync(directory)) build(commit, directory);
+  const load = (path: string) => import(pathToFileURL(join(directory, 'dist', path)).href);
+  const { createCache } = await load('client/index.js');
+  return { program: join(directory, 'dist', 'cli', 'main.js'), createCache, load };
+}
+
+/** The directory appears only when the build is complete, because another test process may need the same release. */
+function build(commit: string, target: string): void {
+  mkdirSync(builds, { recursive: true });
+  const directory = mkdtempSync(join(builds, 'building-'));
+  try {
+    const archive = execFileSync('git', ['archive', commit], { cwd: checkout, maxBuffer: 2 ** 28 });
+    execFileSync('tar', ['-x', '-C', directory], { input: archive });
+    symlinkSync(join(checkout, 'node_modules'), join(directory, 'node_modules'));
+    const has = (path: string) => existsSync(join(directory, path));
+    const run = (...args: string[]) => execFileSync(process.execPath, args, { cwd: directory });
+    run(join(checkout, 'node_modules', 'typescript', 'bin', 'tsc'), '-b', '--noCheck', ...LAYERS.filter(has));
+    for (const script of BUILD_SCRIPTS.filter(has)) run(script);
+    renameSync(directory, target);
+  } catch (error) {
+    if (!existsSync(target)) throw error;
+  } finally {
+    rmSync(directory, { recursive: true, force: true });
+  }
 }

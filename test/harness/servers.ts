@@ -5,9 +5,10 @@
 import { type ChildProcess, type SpawnOptions, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
-import { connect, createServer } from 'node:net';
+import { connect } from 'node:net';
 import { fileURLToPath } from 'node:url';
 import { becomesTrue } from './eventually.js';
+import { freePort } from './ports.js';
 
 export interface TestServer {
   readonly name: string;
@@ -44,11 +45,6 @@ export type Spawn = (program: string, args: string[], options: SpawnOptions) => 
 
 const START_TIMEOUT_MS = 20_000;
 const STOP_TIMEOUT_MS = 5_000;
-/** By default, the cluster bus of Nuthatch, Redis and Valkey listens this far above the port for clients. */
-export const BUS_PORT_OFFSET = 10_000;
-/** Free ports are below 32,768, where Linux starts to assign ports itself, so no other program gets them by chance. */
-const FIRST_PORT = 20_000;
-const PORT_COUNT = 12_000;
 
 const running = new Set<ChildProcess>();
 process.on('exit', () => {
@@ -125,35 +121,6 @@ export async function startNuthatch(
     (port) => [process.execPath, ...nodeArgs, program, 'start', '--port', String(port), ...always, ...flags],
     { port },
   );
-}
-
-/** Returns a random port on which nothing listens. */
-export async function freePort(): Promise<number> {
-  for (;;) {
-    const port = FIRST_PORT + Math.floor(Math.random() * PORT_COUNT);
-    if (await isPortFree(port)) return port;
-  }
-}
-
-/** Returns a free port whose default cluster bus port is free too. */
-export async function freeClusterPort(): Promise<number> {
-  for (;;) {
-    const busPort = await freePort();
-    if (busPort - BUS_PORT_OFFSET >= FIRST_PORT && (await isPortFree(busPort - BUS_PORT_OFFSET)))
-      return busPort - BUS_PORT_OFFSET;
-  }
-}
-
-export async function isPortFree(port: number): Promise<boolean> {
-  const server = createServer().listen(port, '127.0.0.1');
-  try {
-    await once(server, 'listening');
-  } catch (error) {
-    if ((error as NodeJS.ErrnoException).code === 'EADDRINUSE') return false;
-    throw error;
-  }
-  await once(server.close(), 'close');
-  return true;
 }
 
 /**

@@ -1,15 +1,17 @@
 /** Batches over a cluster of three shards: how often keys are loaded, and how many requests the nodes get. */
+
 import assert from 'node:assert/strict';
 import { Socket } from 'node:net';
 import { after, before, test } from 'node:test';
 import { type Cache, createCache } from '#layers/client';
 import { startTestCluster, type TestCluster } from '#layers/testing';
+import { LONG_WRITE_LEASE_MS } from '../harness/write-lease.js';
 
 let cluster: TestCluster;
 const fleet: Cache[] = [];
 
 before(async () => {
-  cluster = await startTestCluster({ shards: 3, replicas: 0 });
+  cluster = await startTestCluster({ shards: 3, replicas: 0, writeLeaseMs: LONG_WRITE_LEASE_MS });
   for (let i = 0; i < 5; i++) fleet.push(createCache({ nodes: cluster.urls, deadline: '10s', lease: '1m' }));
   await Promise.all(fleet.map((cache) => cache.ready()));
 });

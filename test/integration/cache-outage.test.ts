@@ -2,7 +2,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { type Cache, createCache, InvalidationPending } from '#layers/client';
-import { freePort, startNuthatch } from '../harness/servers.js';
+import { freePort } from '../harness/ports.js';
+import { startNuthatch } from '../harness/servers.js';
 
 const KEYS = ['a', 'b', 'c', 'd'] as const;
 

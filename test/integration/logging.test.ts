@@ -7,7 +7,8 @@ import { after, before, type TestContext, test } from 'node:test';
 import { pino } from 'pino';
 import { CacheMemory, type CacheOptions, createCache, jsonSerializer } from '#layers/client';
 import { eventually } from '../harness/eventually.js';
-import { freePort, startNuthatch, type TestServer } from '../harness/servers.js';
+import { freePort } from '../harness/ports.js';
+import { startNuthatch, type TestServer } from '../harness/servers.js';
 import { TcpProxy } from '../harness/tcp-proxy.js';
 
 const memory = { maxBytes: '1mb' } as const;

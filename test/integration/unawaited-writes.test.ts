@@ -7,7 +7,7 @@ import { test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { createCache, InvalidationPending } from '#layers/client';
 import { eventually } from '../harness/eventually.js';
-import { freePort } from '../harness/servers.js';
+import { freePort } from '../harness/ports.js';
 
 test('a process that awaits none of its writes ends normally, and events report the failures', async () => {
   const program = fileURLToPath(new URL('./client-processes/forgetful-process.js', import.meta.url));

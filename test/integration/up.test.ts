@@ -1,4 +1,5 @@
 /** Runs `nuthatch up` as a process, and checks its startup, a failover, a handover, and that it cleans up on exit. */
+
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
@@ -6,10 +7,13 @@ import { connect } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, describe, it } from 'node:test';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { RawConnection } from '../harness/connection.js';
+import { freeClusterPorts } from '../harness/ports.js';
 import { Command, nuthatch } from '../harness/run-nuthatch.js';
 
-/** No other test uses this range, and its bus ports (10,000 higher) are below the system's ephemeral ports. */
-const FIRST_PORT = 22_300;
+const MOST_NODES = 6;
+const CHECK_EVERY_MS = 500;
 const commands: Command[] = [];
 /** The commands create their temporary directories in here, because a killed command cannot delete its own. */
 const folder = mkdtempSync(join(tmpdir(), 'nuthatch-up-'));
@@ -32,7 +36,7 @@ interface Status {
 async function started(args: readonly string[]): Promise<{ readonly up: Command; readonly ports: number[] }> {
   const small = [
     '--port',
-    String(FIRST_PORT),
+    String(await freeClusterPorts(MOST_NODES)),
     '--free-ports',
     '--dashboard-port',
     '0',
@@ -59,16 +63,22 @@ async function statusOf(port: number): Promise<Status> {
   return JSON.parse(stdout) as Status;
 }
 
-/** Polls the status until `isSo` returns true. Only the timeout of the test limits the wait. */
+/** Polls the status until `isSo` returns true. Each check starts a process, so call it only once a change is due. */
 async function until(port: number, isSo: (status: Status) => boolean): Promise<Status> {
-  for (;;) {
+  for (; ; await sleep(CHECK_EVERY_MS)) {
     const status = await statusOf(port);
     if (isSo(status)) return status;
   }
 }
 
 const portOf = (address: string | undefined) => Number(address?.split(':').at(-1));
-const pidOf = async (port: number) => Number(/process_id:(\d+)/.exec(await ask(port, 'INFO', 'server'))?.[1]);
+
+async function pidOf(port: number): Promise<number> {
+  const connection = await RawConnection.open(port);
+  const info = String(await connection.call('INFO', 'server'));
+  connection.close();
+  return Number(/process_id:(\d+)/.exec(info)?.[1]);
+}
 
 function runs(pid: number): boolean {
   try {
@@ -94,6 +104,7 @@ describe('nuthatch up', { timeout: 120_000 }, () => {
     const killed = await pidOf(primary);
     // This signal has the same effect as pressing k on a terminal.
     up.signal('SIGUSR2');
+    await up.printed(/ took over /);
     const healed = await until(
       witness,
       ({ state, shards }) => state === 'ok' && shards[0].epoch > before.shards[0].epoch,
@@ -138,7 +149,7 @@ describe('nuthatch up', { timeout: 120_000 }, () => {
     // The node closes the connection when it stops.
     client.resume();
     await once(client, 'close');
-    while (runs(pid)) await new Promise((resolve) => setTimeout(resolve, 20));
+    while (runs(pid)) await sleep(20);
   });
 
   it('stops its nodes when its terminal is closed', async () => {

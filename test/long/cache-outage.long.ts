@@ -10,7 +10,8 @@
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { freePort, startNuthatch } from '../harness/servers.js';
+import { freePort } from '../harness/ports.js';
+import { startNuthatch } from '../harness/servers.js';
 import { CacheFleet } from '../integration/client-processes/cache-fleet.js';
 import type { Bucket } from '../integration/client-processes/cache-process.js';
 

@@ -5,7 +5,8 @@
 import assert from 'node:assert/strict';
 import { after, before, describe, type TestContext, test } from 'node:test';
 import { RawConnection } from '../harness/connection.js';
-import { freePort, missingRedis, startNuthatch, startRedis, type TestServer } from '../harness/servers.js';
+import { freePort } from '../harness/ports.js';
+import { missingRedis, startNuthatch, startRedis, type TestServer } from '../harness/servers.js';
 import { CacheFleet } from '../integration/client-processes/cache-fleet.js';
 import type { Outcome } from '../integration/client-processes/cache-process.js';
 

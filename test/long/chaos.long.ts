@@ -2,15 +2,18 @@
  * The short form of `npm run chaos`: some of each fault on real nodes in network namespaces, and whether the same chaos finds out nodes
  * that write without asking whether they may.
  */
+
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import type { FaultName } from '../chaos/faults.js';
 import { networkProblem } from '../chaos/network.js';
 import { type ChaosOptions, runChaos } from '../chaos/run.js';
 import type { ChaosVerdict } from '../chaos/verdict.js';
+import { isFullRun, sized } from '../harness/test-size.js';
 
-const OPTIONS: ChaosOptions = {
-  against: 'nuthatch',
-  faults: [
+const FAULTS = sized<FaultName[]>({
+  usual: ['kill', 'cut', 'resize-kill', 'term'],
+  full: [
     'kill',
     'cut',
     'stop',
@@ -23,7 +26,11 @@ const OPTIONS: ChaosOptions = {
     'resize-cut',
     'restart-all',
   ],
-  rounds: 11,
+});
+const OPTIONS: ChaosOptions = {
+  against: 'nuthatch',
+  faults: FAULTS,
+  rounds: FAULTS.length,
   seed: 1,
   ackWrites: 'primary',
   checksLease: true,
@@ -42,7 +49,7 @@ async function chaos(options: Partial<ChaosOptions>): Promise<ChaosVerdict> {
   return verdict;
 }
 
-test('all guarantees hold while nodes are killed, stopped, cut off, slowed down and started again, and while slots move', {
+test(`all guarantees hold during these faults: ${FAULTS.join(', ')}`, {
   skip,
 }, async () => {
   const { problems, violations, lines } = await chaos({});
@@ -51,19 +58,25 @@ test('all guarantees hold while nodes are killed, stopped, cut off, slowed down 
   assert.equal(violations, 0);
 });
 
-test('a write that all copies have acknowledged is not lost', { skip }, async () => {
-  const { problems, violations } = await chaos({ ackWrites: 'replica', faults: ['cut', 'kill'], rounds: 2 });
-  assert.deepEqual(problems, []);
-  assert.equal(violations, 0);
-});
-
-test('the checks detect nodes that do not check their write lease', { skip }, async () => {
-  const { violations } = await chaos({
-    checksLease: false,
-    takesLocks: false,
-    faults: ['cut'],
-    rounds: 3,
-    endsWithViolation: true,
+if (isFullRun) {
+  test('a write that all copies have acknowledged is not lost', { skip }, async () => {
+    const { problems, violations } = await chaos({
+      ackWrites: 'replica',
+      faults: ['cut', 'kill'],
+      rounds: 2,
+    });
+    assert.deepEqual(problems, []);
+    assert.equal(violations, 0);
   });
-  assert.ok(violations > 0);
-});
+
+  test('the checks detect nodes that do not check their write lease', { skip }, async () => {
+    const { violations } = await chaos({
+      checksLease: false,
+      takesLocks: false,
+      faults: ['cut'],
+      rounds: 3,
+      endsWithViolation: true,
+    });
+    assert.ok(violations > 0);
+  });
+}

@@ -6,8 +6,8 @@ import { type AddressInfo, createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
+import { freePort } from '../harness/ports.js';
 import { nuthatch } from '../harness/run-nuthatch.js';
-import { freePort } from '../harness/servers.js';
 
 const directory = mkdtempSync(join(tmpdir(), 'nuthatch-messages-'));
 after(() => rmSync(directory, { recursive: true }));

@@ -7,10 +7,11 @@ import { type TestContext, test } from 'node:test';
 import { Viewer } from '#src/cli/dashboard/viewer.testkit.js';
 import { authority, nodeTls } from '#src/server/connection/certificates.testkit.js';
 import { eventually } from '../harness/eventually.js';
+import { freePort } from '../harness/ports.js';
 import { ProcessCluster } from '../harness/process-cluster.js';
 import { buildRelease, missingRelease, RELEASES } from '../harness/releases.js';
 import { Command, nuthatch } from '../harness/run-nuthatch.js';
-import { freePort, startNuthatch } from '../harness/servers.js';
+import { startNuthatch } from '../harness/servers.js';
 
 /** The permissions that docs/dashboard.md lists. */
 const MONITOR = '%R~* +info +cluster|info +cluster|status +cluster|topology +hotkeys|top +latency|histogram';
@@ -97,7 +98,7 @@ test(`it shows the failover of a hung primary in a cluster of ${oldest} with one
 }, async (t) => {
   const release = await buildRelease(oldest);
   const cluster = new ProcessCluster();
-  t.after(() => cluster.stop().then(release.remove));
+  t.after(() => cluster.stop());
   await cluster.create(2, release);
   await cluster.addNodes(1);
   const [viewer] = await watch(t, ['--port', `${cluster.nodes[0].port}`]);

@@ -21,8 +21,9 @@ import {
   violationsOf,
 } from '../browser/chromium.js';
 import { eventually } from '../harness/eventually.js';
+import { freePort } from '../harness/ports.js';
 import { ProcessCluster } from '../harness/process-cluster.js';
-import { freePort, startNuthatch } from '../harness/servers.js';
+import { startNuthatch } from '../harness/servers.js';
 
 const access = () => ({ password: '' });
 let browser: Browser;

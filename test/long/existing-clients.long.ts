@@ -2,6 +2,7 @@
  * Clients of all libraries that a cache accepts, with real clusters and Sentinels: the suite of engines, and the loss of
  * a primary.
  */
+
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { textSlot } from '#layers/base';
@@ -9,6 +10,7 @@ import { type Cache, type CacheOptions, createCache, type ExistingClient } from 
 import { testEngine } from '../conformance/conformance.js';
 import {
   ioredisLibrary,
+  MAIN_LIBRARIES,
   type MakeClient,
   nodeRedisLibrary,
   otherLibraries,
@@ -18,15 +20,19 @@ import { SentinelServers } from '../conformance/sentinel-world.js';
 import { eventually } from '../harness/eventually.js';
 import { RedisCluster } from '../harness/redis-cluster.js';
 import { missingRedis } from '../harness/servers.js';
+import { isFullRun } from '../harness/test-size.js';
 
 const PROGRAM = 'redis-server';
 const traits = { freesOnClose: false, readsPlainly: false, tracks: false };
 const others = otherLibraries();
-const skip =
-  missingRedis() || (others === undefined && 'other libraries are missing: npm ci --prefix bench/rivals');
+const skip = missingRedis() || (others === undefined && 'other libraries are missing: npm run test:install');
 const libraries = { ioredis: ioredisLibrary(), 'node-redis': nodeRedisLibrary(), ...others };
+/** Each of these gets several clusters, which take seconds to start and to fail over. */
+const thoroughlyTested = Object.entries(libraries).filter(
+  ([name]) => isFullRun || MAIN_LIBRARIES.includes(name),
+);
 
-for (const [name, { cluster }] of Object.entries(libraries))
+for (const [name, { cluster }] of thoroughlyTested)
   testEngine(
     `a cluster, ${name}`,
     () => startProxiedClusterWorld(PROGRAM, existingClients(cluster)),
@@ -125,7 +131,7 @@ describe('clients that send reads to replicas', { skip }, () => {
 });
 
 describe('when a primary of a cluster is killed', { skip }, () => {
-  for (const [name, { cluster: make }] of Object.entries(libraries)) {
+  for (const [name, { cluster: make }] of thoroughlyTested) {
     test(`the keys of the dead primary are cached again after the failover, and all others all the time: ${name}`, async () => {
       const cluster = await startCluster();
       const slots = await cluster.slotsOf(0);
@@ -171,7 +177,7 @@ describe('when a primary of a cluster is killed', { skip }, () => {
 });
 
 describe('when Sentinels replace the primary', { skip }, () => {
-  for (const [name, { sentinel: make }] of Object.entries(libraries)) {
+  for (const [name, { sentinel: make }] of thoroughlyTested) {
     if (make === undefined) continue;
     test(`the cache continues with the new primary: ${name}`, async () => {
       const servers = await SentinelServers.start(PROGRAM, DOWN_AFTER_MS);

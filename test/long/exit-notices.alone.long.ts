@@ -7,8 +7,8 @@ import { test } from 'node:test';
 import type { ClusterStatus } from '#layers/server';
 import { ask } from '../chaos/products.js';
 import { eventually } from '../harness/eventually.js';
+import { freeClusterPorts } from '../harness/ports.js';
 import { Command, nuthatch } from '../harness/run-nuthatch.js';
-import { BUS_PORT_OFFSET, freeClusterPort, isPortFree } from '../harness/servers.js';
 
 const NOTICE =
   /The write lease of shard 1 at epoch \d+ has ended, because the supervisor of \S+ has seen it exit/;
@@ -16,10 +16,8 @@ const NOTICE =
 const call = (port: number, ...words: string[]) => ask({ host: '127.0.0.1', port }, '', words);
 
 async function threeFreePorts(): Promise<number[]> {
-  const first = await freeClusterPort();
-  const ports = [first, first + 1, first + 2];
-  const areFree = await Promise.all(ports.flatMap((port) => [port, port + BUS_PORT_OFFSET]).map(isPortFree));
-  return areFree.includes(false) ? threeFreePorts() : ports;
+  const first = await freeClusterPorts(3);
+  return [first, first + 1, first + 2];
 }
 
 async function statusOf(port: number): Promise<ClusterStatus | undefined> {

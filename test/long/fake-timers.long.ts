@@ -1,4 +1,5 @@
 /** Runs test/frameworks/fake-timers.spec.cjs in the real Jest and Vitest, in a project that has installed the package. */
+
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
 import { existsSync, readFileSync, rmSync } from 'node:fs';
@@ -9,6 +10,7 @@ import { startTestCluster } from '#layers/testing';
 import { createFrameworkProject, frameworks, missingFramework } from '../harness/framework-project.js';
 import { missingRedis, startNuthatch, startRedis, type TestServer } from '../harness/servers.js';
 import { TcpProxy } from '../harness/tcp-proxy.js';
+import { LONG_WRITE_LEASE_MS } from '../harness/write-lease.js';
 
 const SPEC = 'fake-timers.spec.cjs';
 const commands = {
@@ -39,7 +41,7 @@ describe('the library under fake timers', { skip }, () => {
     stops.push(() => rmSync(project, { recursive: true, force: true }));
     const node = await startNuthatch();
     const redis = (await startRedis()) as TestServer;
-    const cluster = await startTestCluster({ shards: 1, replicas: 0 });
+    const cluster = await startTestCluster({ shards: 1, replicas: 0, writeLeaseMs: LONG_WRITE_LEASE_MS });
     const silent = await TcpProxy.start(node.port);
     silent.hang();
     for (const each of [silent, node, redis, cluster]) stops.push(() => each.stop());

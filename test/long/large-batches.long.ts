@@ -1,8 +1,10 @@
 /** Batches of far more keys than a connection can have in flight. */
+
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { createCache } from '#layers/client';
 import { missingRedis, startNuthatch, startRedis, type TestServer } from '../harness/servers.js';
+import { isFullRun } from '../harness/test-size.js';
 
 const keys = Array.from({ length: 150_000 }, (_, i) => `row:${i}`);
 
@@ -10,6 +12,7 @@ for (const [name, start, skip] of [
   ['a node', startNuthatch, false],
   ['Redis', startRedis, missingRedis()],
 ] as const) {
+  if (name === 'Redis' && !isFullRun) continue;
   test(`${name} gets all keys of large batches, and of as many single calls at once`, { skip }, async (t) => {
     const server = (await start()) as TestServer;
     const cache = createCache({ url: `redis://127.0.0.1:${server.port}`, prefix: 'p:', deadline: '30s' });

@@ -1,10 +1,12 @@
 /** The model test (model/model-test.ts) on Nuthatch clusters whose slots move while the commands run. */
+
 import { describe } from 'node:test';
+import { sized } from '../harness/test-size.js';
 import { anyCommandOrResize } from '../model/commands.js';
 import { testModel } from '../model/model-test.js';
 import { resizingEngine } from '../model/resizing-engine.js';
 
-const RUNS = 10;
+const RUNS = sized({ usual: 4, full: 10 });
 
 // The sequences spend most of their time waiting for read leases to expire, so the clusters run side by side.
 describe('while shards are added and removed', { concurrency: true }, () => {

@@ -1,9 +1,11 @@
 /** The model test (model/model-test.ts) on all engines to which a cache connects by itself. */
+
 import { installed, missingRedis } from '../harness/servers.js';
+import { sized } from '../harness/test-size.js';
 import { clusterEngine, memoryEngine, nodeEngine, redisEngine } from '../model/engines.js';
 import { testModel } from '../model/model-test.js';
 
-const RUNS = 300;
+const RUNS = sized({ usual: 40, full: 300 });
 
 testModel('memory', memoryEngine, RUNS);
 testModel('a node', nodeEngine, RUNS);

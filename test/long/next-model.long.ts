@@ -1,11 +1,14 @@
 /** The model test of the Next.js handlers (model/next-model.ts) on each kind of server. */
+
 import { ioredisLibrary } from '../conformance/existing-clients.js';
 import { installed, missingRedis } from '../harness/servers.js';
-import { clusterEngine, nodeEngine, redisEngine } from '../model/engines.js';
+import { sized } from '../harness/test-size.js';
+import { clusterEngine, memoryEngine, nodeEngine, redisEngine } from '../model/engines.js';
 import { testNextModel } from '../model/next-model.js';
 
-const RUNS = 3;
+const RUNS = sized({ usual: 1, full: 3 });
 
+testNextModel('memory', memoryEngine, RUNS + 1);
 testNextModel('a node', nodeEngine, RUNS);
 testNextModel('a cluster of three shards', clusterEngine, RUNS);
 testNextModel('Redis', redisEngine, RUNS, missingRedis());

@@ -1,4 +1,5 @@
 /** Runs `nuthatch start --processes` with real nodes. The addresses 127.0.0.1 to 127.0.0.3 stand for three machines. */
+
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { X509Certificate } from 'node:crypto';
@@ -11,10 +12,9 @@ import { after, describe, it } from 'node:test';
 import { connect as connectTls } from 'node:tls';
 import { freeRow } from '#src/cli/supervisor/ports.js';
 import { eventually } from '../harness/eventually.js';
+import { freeClusterPorts } from '../harness/ports.js';
 import { Command, nuthatch } from '../harness/run-nuthatch.js';
 
-/** No other test uses this range, and its bus ports are below the system's ephemeral ports. */
-const FIRST_PORT = 22_500;
 const skip = process.platform !== 'linux' && 'these tests need /proc and several loopback addresses';
 const folder = mkdtempSync(join(tmpdir(), 'nuthatch-processes-'));
 const commands: Command[] = [];
@@ -36,13 +36,6 @@ interface Status {
   readonly state: string;
   readonly shards: readonly { readonly primary?: { readonly address: string } }[];
   readonly nodes: readonly { readonly node: string; readonly zone: string }[];
-}
-
-let nextPort = FIRST_PORT;
-async function freePort(): Promise<number> {
-  const port = (await freeRow('0.0.0.0', nextPort, 2)) ?? assert.fail('There are no free ports.');
-  nextPort = port + 2;
-  return port;
 }
 
 function start(name: string, args: readonly string[], variables: Record<string, string> = {}): Command {
@@ -81,7 +74,7 @@ function runs(pid: number): boolean {
 
 describe('nuthatch start --processes', { skip, timeout: 240_000 }, () => {
   it('runs a cluster on three machines, restarts a node, and hands over when a machine stops', async () => {
-    const port = await freePort();
+    const port = await freeClusterPorts(2);
     const hosts = ['127.0.0.1', '127.0.0.2', '127.0.0.3'];
     const addresses = hosts.map((host) => `${host}:${port}`);
     const config = join(folder, 'nuthatch.toml');
@@ -150,7 +143,7 @@ describe('nuthatch start --processes', { skip, timeout: 240_000 }, () => {
   });
 
   it('passes TLS and SIGHUP on to its nodes, and they do not outlive it', async () => {
-    const port = await freePort();
+    const port = await freeClusterPorts(2);
     const [cert, key] = [join(folder, 'node.crt'), join(folder, 'node.key')];
     const newCertificate = (): string => {
       const words = 'req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=localhost'.split(
@@ -185,7 +178,7 @@ describe('nuthatch start --processes', { skip, timeout: 240_000 }, () => {
   });
 
   it('prints one error and exits if a node cannot start', async () => {
-    const port = await freePort();
+    const port = await freeClusterPorts(2);
     const server = createServer().listen(port + 10_001, '127.0.0.1');
     await once(server, 'listening');
     const taken = await start('taken', ['--port', String(port)]).ended;

@@ -9,15 +9,15 @@ import { pathToFileURL } from 'node:url';
 import { type Cache, CacheMemory, type CacheOptions, createCache } from '#layers/client';
 import { checkout } from '../docs/page.js';
 import { eventually } from '../harness/eventually.js';
+import { freePort } from '../harness/ports.js';
 import { startPostgres } from '../harness/postgres.js';
-import { freePort, missingRedis, startNuthatch, startRedis, type TestServer } from '../harness/servers.js';
+import { missingRedis, startNuthatch, startRedis, type TestServer } from '../harness/servers.js';
 
 const directory = join(checkout, 'examples', 'recipes');
 const library = createRequire(join(directory, 'package.json'));
 const recipe = (name: string) => import(pathToFileURL(join(directory, `${name}.mjs`)).href);
 const notInstalled =
-  !existsSync(join(directory, 'node_modules')) &&
-  'the recipes are not installed: npm ci --prefix examples/recipes --ignore-scripts';
+  !existsSync(join(directory, 'node_modules')) && 'the recipes are not installed: npm run test:install';
 const postgres = notInstalled ? undefined : await startPostgres();
 const noDatabase = postgres === undefined && 'PostgreSQL is missing: apt-get install postgresql';
 after(() => postgres?.stop());

@@ -8,6 +8,7 @@
  * A read is old if its value was replaced longer ago than a region may lag. There are none before the cut, nor once the
  * region is back. The cut takes 15 s, or NUTHATCH_CUT_SECONDS.
  */
+
 import assert from 'node:assert/strict';
 import { mkdtemp, rm } from 'node:fs/promises';
 import type { Socket } from 'node:net';
@@ -19,6 +20,7 @@ import { type Cache, createCache } from '#layers/client';
 import { type RunningNode, startNode } from '#layers/server';
 import { startTestCluster } from '#layers/testing';
 import { type Relay, TcpProxy } from '../harness/tcp-proxy.js';
+import { LONG_WRITE_LEASE_MS } from '../harness/write-lease.js';
 
 const CUT_MS = 1_000 * Number(process.env['NUTHATCH_CUT_SECONDS'] ?? 15);
 const NORMAL_MS = 4_000;
@@ -233,7 +235,7 @@ function drawn(): string {
 const skip = process.platform !== 'linux' && 'only Linux has the address 127.0.0.2 without configuration';
 
 test('after a cut, a region has no value that is older than stated', { skip }, async (t) => {
-  const nearCluster = await startTestCluster({ shards: 2, replicas: 0 });
+  const nearCluster = await startTestCluster({ shards: 2, replicas: 0, writeLeaseMs: LONG_WRITE_LEASE_MS });
   const farCluster = new FarCluster();
   const caches: Cache[] = [];
   const cacheOf = async (options: Parameters<typeof createCache>[0]): Promise<Cache> => {

@@ -1,26 +1,28 @@
 /**
- * The library of the last release and this one share a cache: on a node of either version, and on Redis. The libraries
- * of all releases keep their guarantees while slots move.
+ * The library of a release and this one share a cache: on a node of either version, and on Redis. The libraries of all
+ * releases keep their guarantees while slots move.
  */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { after, before, describe, test } from 'node:test';
 import { Redis } from 'ioredis';
 import { type Cache, createCache, type Serializer, structuredSerializer } from '#layers/client';
-import { openHandler } from '#src/adapters/next/create-cache-handler.js';
-import { requestPage, revalidate } from '#src/adapters/next/next-world.testkit.js';
+import { type NextCacheHandler, openHandler } from '#src/adapters/next/create-cache-handler.js';
+import { cachedCall, requestPage, revalidate } from '#src/adapters/next/next-world.testkit.js';
 import { withAclFile } from '#src/server/acl/acl.testkit.js';
 import { eventually, succeeds } from '../harness/eventually.js';
 import { Loops } from '../harness/loops.js';
 import { asOwnProcess } from '../harness/own-process.js';
 import { ProcessCluster } from '../harness/process-cluster.js';
-import { buildRelease, missingRelease, type Release } from '../harness/releases.js';
+import { buildRelease, missingRelease, RELEASES, type Release } from '../harness/releases.js';
 import { missingRedis, start, startNuthatch, startRedis, type TestServer } from '../harness/servers.js';
 
-const COMMIT = 'b02eca97';
-const skip = missingRelease(COMMIT);
-/** Its library has no tags, counters or `deleteByPrefix`, and its near cache holds no read leases. */
-const FIRST_COMMIT = '2c77fa8';
+const skip = RELEASES.map(missingRelease).find(Boolean) ?? false;
+/**
+ * The first library has no tags, counters or `deleteByPrefix`, and its near cache holds no read leases. The second one has
+ * no adapters, and its nodes cannot tag counters.
+ */
+const [FIRST, SECOND] = RELEASES;
 /** There are enough of these keys for some of them to be in every step of a move. */
 const KEYS = Array.from({ length: 24 }, (_, i) => `key:${i}`);
 
@@ -41,21 +43,25 @@ const serializers = {
   'a custom serializer': { serializer: wrapping },
 };
 
-let release: Release;
+const releases: Record<string, Release> = {};
 before(async () => {
-  if (!skip) release = await buildRelease(COMMIT);
+  for (const commit of skip ? [] : RELEASES) releases[commit] = await buildRelease(commit);
 });
-after(() => release?.remove());
 
-const startReleasedNode = () =>
-  start('nuthatch', (port) => [process.execPath, release.program, 'start', '--port', String(port)]);
+const startNodeOf = (commit: string) =>
+  start('nuthatch', (port) => [process.execPath, releases[commit].program, 'start', '--port', String(port)]);
 
-for (const [server, startServer, missing] of [
-  ['a node', startNuthatch, skip],
-  ['a released node', startReleasedNode, skip],
-  ['Redis', startRedis, skip || missingRedis()],
-] as const) {
-  describe(`on ${server}`, { skip: missing }, () => {
+const pairings = RELEASES.slice(1).flatMap(
+  (commit) =>
+    [
+      [commit, 'a node', startNuthatch, skip],
+      [commit, 'a released node', () => startNodeOf(commit), skip],
+      [commit, 'Redis', startRedis, skip || missingRedis()],
+    ] as const,
+);
+
+for (const [commit, server, startServer, missing] of pairings) {
+  describe(`${commit} on ${server}`, { skip: missing }, () => {
     let running: TestServer;
     before(async () => {
       running = (await startServer()) as TestServer;
@@ -68,7 +74,10 @@ for (const [server, startServer, missing] of [
         prefix: 'tickets:',
         deadline: '10s',
       } as const;
-      const [released, current] = [release.createCache(options), createCache({ ...options, lease: '1m' })];
+      const [released, current] = [
+        releases[commit].createCache(options),
+        createCache({ ...options, lease: '1m' }),
+      ];
       t.after(() => Promise.all([released.close(), current.close()]));
       for (const invalidate of [() => released.delete('k'), () => released.deleteByTag('red')]) {
         const { ticket } = await current.getOrTicket('k');
@@ -92,11 +101,34 @@ for (const [server, startServer, missing] of [
       assert.deepEqual([await source(), await source()], ['rendered', 'fresh']);
     });
 
+    if (commit !== SECOND) {
+      test('the Next.js handlers of both versions share pages, cached functions and tags', async (t) => {
+        const options = {
+          url: `redis://127.0.0.1:${running.port}`,
+          prefix: 'next:',
+          deadline: '10s',
+        } as const;
+        const released = await releases[commit].load<{ openHandler: typeof openHandler }>(
+          'adapters/next/create-cache-handler.js',
+        );
+        const handlers = [released.openHandler(options), openHandler(options)];
+        t.after(() => Promise.all(handlers.map(({ cache }) => cache.close())));
+        for (const [i, request] of [requestPage, cachedCall, requestPage, cachedCall].entries()) {
+          const [writer, reader] = i < 2 ? handlers : handlers.toReversed();
+          const read = async (handler: NextCacheHandler, content: string) =>
+            (await request(handler, `key-${i}`, [`tag-${i}`], () => content)).text;
+          assert.deepEqual([await read(writer, 'old'), await read(reader, 'unused')], ['old', 'old']);
+          await revalidate(reader, `tag-${i}`);
+          assert.equal(await read(writer, 'new'), 'new');
+        }
+      });
+    }
+
     for (const [name, serializer] of Object.entries(serializers)) {
       test(`both libraries share values, tags and counters with ${name}`, async (t) => {
         const url = `redis://127.0.0.1:${running.port}`;
         const options = { url, prefix: `${name}:`, deadline: '10s', ...serializer } as const;
-        const [released, current] = [release.createCache(options), createCache(options)];
+        const [released, current] = [releases[commit].createCache(options), createCache(options)];
         t.after(() => Promise.all([released.close(), current.close()]));
         await Promise.all([released.ready(), current.ready()]);
         await checkSharing(released, current, 'a');
@@ -116,7 +148,7 @@ test('the released library works as a user who may not run INFO, and has only it
     prefix: 'shop:',
     deadline: '10s',
   } as const;
-  const [released, current] = [release.createCache(options), createCache(options)];
+  const [released, current] = [releases[SECOND].createCache(options), createCache(options)];
   t.after(() => Promise.all([released.close(), current.close()]).then(() => node.stop()));
   await checkSharing(released, current, 'a');
   await checkSharing(current, released, 'b');
@@ -127,7 +159,7 @@ test('a node refuses the scripts of the released library, which then names the r
 }, async (t) => {
   const node = await startNuthatch();
   const redis = new Redis(node.port);
-  const cache = release.createCache({ redis, deadline: '10s' });
+  const cache = releases[SECOND].createCache({ redis, deadline: '10s' });
   t.after(async () => {
     await cache.close();
     redis.disconnect();
@@ -144,7 +176,7 @@ test('a node refuses the scripts of the released library, which then names the r
 });
 
 test('a warning says that a released node cannot tag a counter', { skip }, async (t) => {
-  const node = await startReleasedNode();
+  const node = await startNodeOf(SECOND);
   const cache = createCache({ url: `redis://127.0.0.1:${node.port}`, deadline: '10s', tags: ['t'] });
   t.after(() => cache.close().then(() => node.stop()));
   const warned = once(process, 'warning');
@@ -167,10 +199,7 @@ async function checkSharing(first: Cache, second: Cache, tag: string): Promise<v
   assert.equal(await first.get('set'), undefined);
 }
 
-test('the libraries of all releases keep working while a shard is added and removed', {
-  skip: skip || missingRelease(FIRST_COMMIT),
-}, async (t) => {
-  const first = await buildRelease(FIRST_COMMIT);
+test('the libraries of all releases keep working while a shard is added and removed', { skip }, async (t) => {
   const cluster = new ProcessCluster();
   const loops = new Loops();
   const caches: Cache[] = [];
@@ -178,18 +207,13 @@ test('the libraries of all releases keep working while a shard is added and remo
     loops.stop();
     for (const cache of caches) await cache.close();
     await cluster.stop();
-    first.remove();
   });
   await cluster.create(2);
   const nodes = cluster.urls;
   await cluster.addNodes(2);
 
-  for (const [version, library, checks] of [
-    [FIRST_COMMIT, first, basicChecks],
-    [COMMIT, release, allChecks],
-    ['this version', { createCache }, allChecks],
-  ] as const) {
-    for (const [name, check] of Object.entries(checks)) {
+  for (const [version, library] of Object.entries({ ...releases, 'this version': { createCache } })) {
+    for (const [name, check] of Object.entries(version === FIRST ? basicChecks : allChecks)) {
       // The deadlines are long, so that a busy machine causes no misses.
       const options = {
         nodes,
@@ -197,7 +221,7 @@ test('the libraries of all releases keep working while a shard is added and remo
         deadline: '20s',
         invalidationDeadline: '20s',
       } as const;
-      const near = library !== first && { maxBytes: '1mb' as const };
+      const near = version !== FIRST && { maxBytes: '1mb' as const };
       const writer = library.createCache({ ...options, ...asOwnProcess(), near: false });
       const reader = library.createCache({ ...options, ...asOwnProcess(), near });
       caches.push(writer, reader);

@@ -3,37 +3,38 @@
  * versions use it. No read fails or returns a deleted value, every delete is acknowledged, no key is lost, and the data
  * directories are taken over in both directions.
  */
+
 import assert from 'node:assert/strict';
-import { after, before, describe, type TestContext, test } from 'node:test';
+import { before, describe, type TestContext, test } from 'node:test';
 import { type Cache, createCache } from '#layers/client';
 import { eventually, succeeds } from '../harness/eventually.js';
 import { Loops } from '../harness/loops.js';
 import { ProcessCluster } from '../harness/process-cluster.js';
 import { buildRelease, missingRelease, RELEASES, type Release } from '../harness/releases.js';
 import { nuthatch } from '../harness/run-nuthatch.js';
+import { sized } from '../harness/test-size.js';
 
 /** The number of rows that each program keeps changing. */
 const ROWS = 25;
+const COMMITS = sized({ usual: RELEASES.slice(-1), full: RELEASES });
+const RELEASES_WITHOUT_MOVES = ['2c77fa8', 'b02eca97'];
 const KEPT_KEYS = Array.from({ length: 500 }, (_, i) => `kept:${i}`);
 
 describe('a rolling upgrade', { concurrency: true }, () => {
   const releases = new Map<string, Release>();
   // Building blocks the event loop, so it is done before any cluster is in use.
   before(async () => {
-    for (const commit of RELEASES)
+    for (const commit of COMMITS)
       if (!missingRelease(commit)) releases.set(commit, await buildRelease(commit));
   });
-  after(() => {
-    for (const release of releases.values()) release.remove();
-  });
 
-  for (const commit of RELEASES) {
+  for (const commit of COMMITS) {
     const name = `a cluster of ${commit} is upgraded, gets a shard and is rolled back while it is used`;
-    test(name, { skip: missingRelease(commit) }, (t) => upgrade(t, releases.get(commit) as Release));
+    test(name, { skip: missingRelease(commit) }, (t) => upgrade(t, commit, releases.get(commit) as Release));
   }
 });
 
-async function upgrade(t: TestContext, release: Release): Promise<void> {
+async function upgrade(t: TestContext, commit: string, release: Release): Promise<void> {
   const cluster = new ProcessCluster();
   const loops = new Loops();
   const caches: Cache[] = [];
@@ -69,15 +70,17 @@ async function upgrade(t: TestContext, release: Release): Promise<void> {
     await check();
   }
   await cluster.addNodes(2);
-  const refusal = await last.command('add-shard');
-  assert.notEqual(refusal.code, 0);
-  assert.match(refusal.stderr, new RegExp(`:${last.port} runs an older release`));
-  // The command line refuses by itself, and a node has to refuse other programs too.
-  const call = await nuthatch(['call', '--port', String(others[0].port), 'CLUSTER', 'ADDSHARDS', '1']);
-  assert.match(call.stdout + call.stderr, new RegExp(`older release.*:${last.port}`));
-  await last.restart();
-  await check();
-
+  if (RELEASES_WITHOUT_MOVES.includes(commit)) {
+    const refusal = await last.command('add-shard');
+    assert.notEqual(refusal.code, 0);
+    assert.match(refusal.stderr, new RegExp(`:${last.port} runs an older release`));
+    // The command line refuses by itself, and a node has to refuse other programs too.
+    const call = await nuthatch(['call', '--port', String(others[0].port), 'CLUSTER', 'ADDSHARDS', '1']);
+    assert.match(call.stdout + call.stderr, new RegExp(`older release.*:${last.port}`));
+    await last.restart();
+    await check();
+  }
+  // After any later release, the slots move while one node still runs that release.
   await cluster.resize('add-shard');
   await check();
 

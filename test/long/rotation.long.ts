@@ -11,11 +11,11 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { type Cache, createCache } from '#layers/client';
 import { ReplyVerbatim } from '#layers/resp';
 import type { ClusterStatus } from '#layers/server';
-import { freeRow } from '#src/cli/supervisor/ports.js';
 import { Connection } from '#src/client/connection/connection.js';
 import { utf8Text } from '#src/client/connection/string-decoders.js';
 import { authority, nodeTls } from '#src/server/connection/certificates.testkit.js';
 import { becomesTrue, eventually, succeeds } from '../harness/eventually.js';
+import { freeClusterPorts } from '../harness/ports.js';
 import { Command, nuthatch } from '../harness/run-nuthatch.js';
 
 const [OLD_PASSWORD, NEW_PASSWORD] = ['the old password', 'the new password'];
@@ -52,8 +52,7 @@ const tlsPasses = ['accept', 'dial', 'require'].map(config);
 
 describe('a cluster in use', { concurrency: true }, () => {
   test('changes its password and its secret and turns on TLS between nodes, on SIGHUP', async (t) => {
-    // No other test uses these ranges, and their bus ports are below the system's ephemeral ports.
-    const cluster = await Cluster.start(t, 22_700, [2, 2, 0, 0], ['--shards', '3']);
+    const cluster = await Cluster.start(t, [2, 2, 0, 0], ['--shards', '3']);
     const application = await Application.start(t, cluster);
     const { machines } = cluster;
     const reload = async (files: Files): Promise<void> => {
@@ -113,7 +112,7 @@ describe('a cluster in use', { concurrency: true }, () => {
   });
 
   test('does the same by rolling restarts', async (t) => {
-    const cluster = await Cluster.start(t, 22_720, [0, 0, 0], ['--shards', '1', '--replicas', '2']);
+    const cluster = await Cluster.start(t, [0, 0, 0], ['--shards', '1', '--replicas', '2']);
     const application = await Application.start(t, cluster);
     for (const pass of [0, 1, 2]) {
       for (const machine of cluster.machines) {
@@ -123,8 +122,7 @@ describe('a cluster in use', { concurrency: true }, () => {
       }
       if (pass === 0) await application.deploy(NEW_PASSWORD);
     }
-    // On a busy machine, a restart can outlast the retries of a write, so only the keys are checked.
-    await application.report('all three, by restarts');
+    assert.deepEqual(await application.report('all three, by restarts'), []);
   });
 });
 
@@ -200,12 +198,10 @@ class Cluster {
 
   static async start(
     t: TestContext,
-    fromPort: number,
     processes: readonly number[],
     shape: readonly string[],
   ): Promise<Cluster> {
-    const port = (await freeRow('127.0.0.1', fromPort, 6)) ?? assert.fail('There are no free ports.');
-    const cluster = new Cluster(port, processes);
+    const cluster = new Cluster(await freeClusterPorts(6), processes);
     t.after(async () => {
       await Promise.all(cluster.machines.map((machine) => machine.stop('SIGTERM')));
       rmSync(cluster.#directory, { recursive: true });
@@ -309,7 +305,7 @@ class Application {
   #cache: Cache;
   #callers: Promise<void>[] = [];
   #calls = 0;
-  #cacheErrors = 0;
+  readonly #cacheErrors: string[] = [];
   readonly #failures: unknown[] = [];
   #isStopped = false;
 
@@ -359,11 +355,11 @@ class Application {
   async report(what: string): Promise<unknown[]> {
     const lost = await this.lostKeys();
     console.log(
-      `${what}: ${this.#failures.length} of ${this.#calls} calls failed (${this.#cacheErrors} cacheError events), ${lost} of ${KEPT_KEYS.length} keys lost`,
+      `${what}: ${this.#failures.length} of ${this.#calls} calls failed (${this.#cacheErrors.length} cacheError events), ${lost} of ${KEPT_KEYS.length} keys lost`,
+      new Set(this.#cacheErrors.splice(0)),
     );
     assert.equal(lost, 0);
     this.#calls = 0;
-    this.#cacheErrors = 0;
     return this.#failures.splice(0).slice(0, 3);
   }
 
@@ -381,7 +377,7 @@ class Application {
       deadline: '10s',
       invalidationDeadline: '60s',
     });
-    cache.on('cacheError', () => this.#cacheErrors++);
+    cache.on('cacheError', ({ operation, error }) => this.#cacheErrors.push(`${operation}: ${error}`));
     return cache;
   }
 

@@ -1,4 +1,5 @@
 /** The demo in demo/shop, on PGlite and on a real PostgreSQL: its pages, its prices, its load, its end. */
+
 import assert from 'node:assert/strict';
 import { spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
@@ -14,12 +15,13 @@ import { launchBrowser, looks, missingBrowser } from '../browser/chromium.js';
 import { RawConnection } from '../harness/connection.js';
 import { eventually } from '../harness/eventually.js';
 import { NpmStart } from '../harness/npm-start.js';
+import { freeClusterPorts } from '../harness/ports.js';
 import { startPostgres, type TestPostgres } from '../harness/postgres.js';
 
 const checkout = fileURLToPath(new URL('../../../', import.meta.url));
 const folder = join(checkout, 'demo', 'shop');
 const isInstalled = existsSync(join(folder, 'node_modules', '@electric-sql', 'pglite'));
-const skip = !isInstalled && 'demo/shop is not installed: npm run demo:install';
+const skip = !isInstalled && 'demo/shop is not installed: npm run test:install';
 
 /** Who looks all the time takes the processor from what is looked at. */
 const LOOK_MS = 20;
@@ -325,12 +327,10 @@ describe('main.mjs', { skip }, () => {
   });
 });
 
-/** With the buses 10,000 above it below the ports that the system gives out, and no other test's. */
-const FIRST_PORT = 22_400;
-
 interface Stats {
   readonly cacheUrls: readonly string[];
   readonly cache: { readonly cluster?: { readonly shards: number } };
+  readonly prices: { readonly oldSeen: number };
 }
 
 async function stats(shop: string): Promise<Stats> {
@@ -348,7 +348,7 @@ describe('npm start', { skip }, () => {
       '--shards',
       '2',
       '--port',
-      String(FIRST_PORT),
+      String(await freeClusterPorts(8)),
       '--dashboard-port',
       '0',
       '--max-memory',
@@ -387,8 +387,8 @@ describe('npm start', { skip }, () => {
         ) ?? assert.fail(npm.output);
       await dashboard.locator('.notice', { hasText: report }).waitFor();
       await shop.locator('#failover', { hasText: report }).waitFor();
-      const { cacheUrls, cache } = await stats(url);
-      assert.deepEqual([cacheUrls.length, cache.cluster?.shards], [4, 3]);
+      const { cacheUrls, cache, prices } = await stats(url);
+      assert.deepEqual([cacheUrls.length, cache.cluster?.shards, prices.oldSeen], [4, 3, 0]);
       await npm.end();
     } finally {
       npm.kill();

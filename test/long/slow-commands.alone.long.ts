@@ -6,8 +6,9 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { RawConnection } from '../harness/connection.js';
 import { eventually } from '../harness/eventually.js';
+import { freePort } from '../harness/ports.js';
 import { nuthatch } from '../harness/run-nuthatch.js';
-import { freePort, startNuthatch, type TestServer } from '../harness/servers.js';
+import { startNuthatch, type TestServer } from '../harness/servers.js';
 
 /** The write lease lasts 1.5 s. */
 const BLOCKED_MS = 4000;

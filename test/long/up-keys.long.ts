@@ -1,4 +1,5 @@
 /** Presses the keys of `nuthatch up` that add and remove a shard. The program `script` provides the terminal. */
+
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -8,17 +9,16 @@ import { join } from 'node:path';
 import { it } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { becomesTrue } from '../harness/eventually.js';
+import { freeClusterPorts } from '../harness/ports.js';
 import { nuthatch } from '../harness/run-nuthatch.js';
 import { missing } from '../harness/servers.js';
 
-/** No other test uses this range, and its bus ports are below the system's ephemeral ports. */
-const FIRST_PORT = 22_550;
 const program = fileURLToPath(new URL('../../../bin/nuthatch.mjs', import.meta.url));
 const skip = missing('script', 'bsdutils');
 
 it('nuthatch up adds and removes a shard, and keeps the keys', { skip, timeout: 240_000 }, async (t) => {
   const data = mkdtempSync(join(tmpdir(), 'nuthatch-up-keys-'));
-  const options = `--shards 1 --port ${FIRST_PORT} --free-ports --dashboard-port 0 --max-memory 16mb --data "$DATA"`;
+  const options = `--shards 1 --port ${await freeClusterPorts(6)} --dashboard-port 0 --max-memory 16mb --data "$DATA"`;
   const terminal = spawn('script', ['-qec', `exec "$NODE" "$PROGRAM" up ${options}`, '/dev/null'], {
     env: { PATH: process.env['PATH'], NO_COLOR: '1', NODE: process.execPath, PROGRAM: program, DATA: data },
   });

@@ -10,6 +10,7 @@ import { eventually, succeeds } from '../harness/eventually.js';
 import { RedisCluster } from '../harness/redis-cluster.js';
 import { startServerlessProxy } from '../harness/serverless-proxy.js';
 import { startNuthatch, startRedis, type TestServer } from '../harness/servers.js';
+import { LONG_WRITE_LEASE_MS } from '../harness/write-lease.js';
 import type { Resizer } from './resizing-engine.js';
 
 const MIB = 2 ** 20;
@@ -17,7 +18,11 @@ const MIB = 2 ** 20;
 export const OVERSIZED_BYTES = 1.25 * MIB;
 const NODE_BYTES = 16 * MIB;
 const ACL_FILE = fileURLToPath(new URL('../../../test/model/users.acl', import.meta.url));
-export const CLUSTER_NODES = { maxMemoryBytes: NODE_BYTES, node: { maxBulkBytes: MIB, aclFile: ACL_FILE } };
+export const CLUSTER_NODES = {
+  writeLeaseMs: LONG_WRITE_LEASE_MS,
+  maxMemoryBytes: NODE_BYTES,
+  node: { maxBulkBytes: MIB, aclFile: ACL_FILE },
+};
 export const KEY_PREFIX = 'client:';
 
 export interface ModelEngine {

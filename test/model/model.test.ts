@@ -2,9 +2,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Cache } from '#layers/client';
-import { missingRedis } from '../harness/servers.js';
 import { methodCommands } from './commands.js';
-import { clusterEngine, memoryEngine, nodeEngine, redisEngine } from './engines.js';
+import { memoryEngine, nodeEngine } from './engines.js';
 import { testModel } from './model-test.js';
 
 test('the model test has a command for every public member of a cache', () => {
@@ -12,7 +11,5 @@ test('the model test has a command for every public member of a cache', () => {
   assert.deepEqual(Object.keys(methodCommands).sort(), members.sort());
 });
 
-testModel('memory', memoryEngine, 60);
-testModel('a node', nodeEngine, 20);
-testModel('a cluster of three shards', clusterEngine, 10);
-testModel('Redis', redisEngine, 20, missingRedis());
+testModel('memory', memoryEngine, 20);
+testModel('a node', nodeEngine, 10);

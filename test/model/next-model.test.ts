@@ -2,4 +2,4 @@
 import { memoryEngine } from './engines.js';
 import { testNextModel } from './next-model.js';
 
-testNextModel('memory', memoryEngine, 4);
+testNextModel('memory', memoryEngine, 1);

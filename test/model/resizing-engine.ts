@@ -38,8 +38,6 @@ export async function resizingEngine(replicas: number): Promise<ModelEngine> {
     node: { ...CLUSTER_NODES.node, log: { debug: onLog, info: onLog, warn() {}, error() {} } },
     shards: MOST_SHARDS,
     replicas,
-    // A long write lease keeps a busy machine from causing a failover, which could lose values.
-    writeLeaseMs: 5_000,
   });
   const statuses = (): Promise<ClusterStatus[]> =>
     Promise.all(cluster.nodes.map(({ control }) => control.status()));

@@ -24,10 +24,6 @@ if (missing) {
 }
 
 const release = commit === undefined ? undefined : await buildRelease(commit);
-try {
-  const rows = await runPackages(release?.program);
-  console.log(markdownTable(rows));
-  console.error(['', ...failures(rows)].join('\n'));
-} finally {
-  release?.remove();
-}
+const rows = await runPackages(release?.program);
+console.log(markdownTable(rows));
+console.error(['', ...failures(rows)].join('\n'));

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { test } from 'node:test';
-import { freePort } from '#test/harness/servers.js';
+import { freePort } from '#test/harness/ports.js';
 import { createCache } from '../../client/index.js';
 import { CacheManager } from './cache-manager.js';
 

@@ -1,12 +1,15 @@
 import assert from 'node:assert/strict';
 import { createServer } from 'node:net';
 import { describe, it } from 'node:test';
+import { freeClusterPorts } from '#test/harness/ports.js';
 import { freeRow, takenPort } from './ports.js';
 
 describe('ports of nodes', () => {
   it('finds consecutive free ports whose bus ports are free too', async () => {
     const host = '127.0.0.1';
-    const start = (await freeRow(host, 21_000, 4)) ?? assert.fail();
+    // The search that skips a taken port must also stay within the reserved ports.
+    const start = await freeClusterPorts(8);
+    assert.equal(await freeRow(host, start, 4), start);
     assert.equal(await takenPort(host, start, 4), undefined);
     for (const taken of [start + 1, start + 10_002]) {
       const server = createServer().listen(taken, host);

@@ -9,12 +9,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
 import { eventually } from '#test/harness/eventually.js';
-import {
-  freeClusterPort,
-  missingRedis70,
-  start as startServer,
-  type TestServer,
-} from '#test/harness/servers.js';
+import { freeClusterPorts } from '#test/harness/ports.js';
+import { missingRedis70, start as startServer, type TestServer } from '#test/harness/servers.js';
 import { ReplyVerbatim } from '../../resp/index.js';
 import type { TopologyNode } from '../../topology/index.js';
 import { TestClient } from '../test-client.testkit.js';
@@ -34,9 +30,9 @@ before(async () => {
   if (needed.skip) return;
   folder = mkdtempSync(join(tmpdir(), 'nuthatch-redis-cluster-'));
   nodes = [
-    clusterNode('n-p', await freeClusterPort()),
-    clusterNode('n-q', await freeClusterPort()),
-    clusterNode('n-r', await freeClusterPort()),
+    clusterNode('n-p', await freeClusterPorts()),
+    clusterNode('n-q', await freeClusterPorts()),
+    clusterNode('n-r', await freeClusterPorts()),
   ];
   const [p, , r] = nodes;
   await Promise.all([start(p), start(r)]);

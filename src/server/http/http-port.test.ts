@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { describe, it } from 'node:test';
-import { freePort, isPortFree } from '#test/harness/servers.js';
+import { freePort, isPortFree } from '#test/harness/ports.js';
 import { startNode } from '../node.js';
 import { TestClient, withNode } from '../test-client.testkit.js';
 import { MAX_CONNECTIONS } from './http-port.js';

@@ -12,7 +12,8 @@ import { Connection } from '#src/client/connection/connection.js';
 import { utf8Text } from '#src/client/connection/string-decoders.js';
 import { eventually } from '../harness/eventually.js';
 import { asOwnProcess } from '../harness/own-process.js';
-import { freePort, missingRedis, startRedis, type TestServer } from '../harness/servers.js';
+import { freePort } from '../harness/ports.js';
+import { missingRedis, startRedis, type TestServer } from '../harness/servers.js';
 
 const LEASE_MS = 60_000;
 

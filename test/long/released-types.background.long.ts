@@ -23,9 +23,12 @@ import { after, before, test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { missingRelease, RELEASES } from '../harness/releases.js';
 
-const ENTRIES = ['client/index', 'lru/index', 'metrics/index', 'server/server', 'testing/index'];
-/** Where the released versions have an entry whose directory has been renamed since. */
-const RELEASED_PATHS: Readonly<Record<string, string>> = { 'server/server': 'node/server' };
+const ENTRIES = [
+  ...['client/index', 'lru/index', 'metrics/index', 'server/server', 'testing/index'],
+  ...['adapters/keyv/index', 'adapters/nestjs/index', 'adapters/next/index'],
+];
+/** Maps the entries of a release that have been renamed since to their current paths. */
+const RENAMED: Readonly<Record<string, string>> = { 'node/server': 'server/server' };
 /** The types whose values applications create. The library creates the others, so those may gain required members. */
 const INPUT_TYPES = /(Options|Behavior|Client|Serializer|Source)$/;
 
@@ -88,9 +91,8 @@ for (const commit of RELEASES) {
     mkdirSync(sources);
     const archive = execFileSync('git', ['archive', commit, 'src'], { cwd: checkout, maxBuffer: 2 ** 28 });
     execFileSync('tar', ['-x', '-C', sources], { input: archive });
-    const declared = declare(join(sources, 'src'), commit, ENTRIES.map(releasedPath));
-    const entries = ENTRIES.filter((entry) => declared.includes(releasedPath(entry)));
-    const checks = entries.flatMap((entry, index) => checksOf(commit, entry, index));
+    const declared = declare(join(sources, 'src'), commit, [...ENTRIES, ...Object.keys(RENAMED)]);
+    const checks = declared.flatMap((entry, index) => checksOf(commit, entry, index));
     assert.ok(checks.length > 100, 'the exports were found');
     const lines = [...PRELUDE.split('\n'), ...checks];
     writeFileSync(join(folder, `${commit}.ts`), lines.join('\n'));
@@ -98,10 +100,6 @@ for (const commit of RELEASES) {
     const withLines = output.replaceAll(/^\w+\.ts\((\d+),\d+\):/gm, (_, line) => `${lines[line - 1]}\n `);
     assert.ok(output === '', withLines);
   });
-}
-
-function releasedPath(entry: string): string {
-  return RELEASED_PATHS[entry] ?? entry;
 }
 
 /** Returns the errors. */
@@ -146,10 +144,10 @@ function declare(sources: string, name: string, wanted: readonly string[]): stri
 function checksOf(commit: string, entry: string, index: number): string[] {
   const [old, current] = [`Old${index}`, `New${index}`];
   const checks = [
-    `import type * as ${old} from './${commit}/${releasedPath(entry)}.js';`,
-    `import type * as ${current} from './current/${entry}.js';`,
+    `import type * as ${old} from './${commit}/${entry}.js';`,
+    `import type * as ${current} from './current/${RENAMED[entry] ?? entry}.js';`,
   ];
-  for (const { name, kind, parameters } of exportsOf(join(folder, commit), releasedPath(entry))) {
+  for (const { name, kind, parameters } of exportsOf(join(folder, commit), entry)) {
     if (kind !== 'interface' && kind !== 'type') {
       const [before, now] = [old, current].map((module) => `typeof ${module}.${name}`);
       checks.push(

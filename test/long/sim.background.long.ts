@@ -1,22 +1,27 @@
 /**
- * For each world: many seeds without a violation, all marks reached, identical traces for the same seed, and each
- * mutant noticed.
+ * Runs each world of the simulator with many seeds, and checks that the same seed gives the same trace. The full run also
+ * checks that the seeds reach every mark, and that they detect every mutant.
  */
+
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { isFullRun, sized } from '../harness/test-size.js';
 import { mutantsFoundBy, worldNamed, worldNames } from '../sim/command/experiments.js';
 import { regressionSeedsOf } from '../sim/command/known-seeds.js';
 import { runMutants, runSeeds, type SeedsOptions } from '../sim/command/seeds.js';
 import { describeTally } from '../sim/command/tally.js';
 
-const SEEDS = { from: 1, to: 151 };
-const TWICE = { from: 1, to: 21 };
+const SEEDS = { from: 1, to: sized({ usual: 13, full: 151 }) };
+const TWICE = { from: 1, to: sized({ usual: 3, full: 21 }) };
 /** A run of this world takes several times as long. `npm run sim -- --moves 10000` runs many more seeds. */
-const RESIZE = { seeds: { from: 7, to: 15 }, twice: { from: 7, to: 9 } };
+const RESIZE = {
+  seeds: { from: 7, to: sized({ usual: 9, full: 15 }) },
+  twice: { from: 7, to: sized({ usual: 8, full: 9 }) },
+};
 /** Traces cost more time than the runs. */
 const TWICE_MS = 30_000;
 const MUTANT_SEEDS = { from: 1, to: 2001 };
-const PROCESSES = 2;
+const PROCESSES = sized({ usual: 1, full: 2 });
 
 const print = (line: string): void => {
   process.stdout.write(`${line}\n`);
@@ -30,11 +35,12 @@ for (const world of worldNames) {
     ...{ isTwice: false, endsWithViolation: false },
   };
 
-  test(`${world}: no violation, and every mark is reached`, async () => {
+  test(`${world}: no violation${isFullRun ? ', and every mark is reached' : ''}`, async () => {
     const tally = await runSeeds(ranges.seeds, options, PROCESSES, print);
     for (const line of describeTally(tally, marks)) print(line);
     assert.deepEqual(tally.violations, []);
     assert.equal(tally.seeds, ranges.seeds.to - ranges.seeds.from);
+    if (!isFullRun) return;
     assert.deepEqual(
       marks.filter((name) => tally.marks[name] === undefined),
       [],
@@ -54,6 +60,7 @@ for (const world of worldNames) {
     assert.deepEqual(tally.violations, []);
   });
 
+  if (!isFullRun) continue;
   test(`${world}: each mutant is detected`, async () => {
     const missed: string[] = [];
     const mutants = mutantsFoundBy(worldNamed(world));

@@ -8,8 +8,9 @@ import { after, describe, it } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { Connection } from '#src/client/connection/connection.js';
 import { eventually, succeeds } from '../harness/eventually.js';
+import { isPortFree } from '../harness/ports.js';
 import { withNode } from '../harness/run-nuthatch.js';
-import { isPortFree, missing } from '../harness/servers.js';
+import { missing } from '../harness/servers.js';
 
 const program = fileURLToPath(new URL('../../../bin/nuthatch.mjs', import.meta.url));
 const directory = mkdtempSync(join(tmpdir(), 'nuthatch-reload-'));

@@ -1,9 +1,11 @@
 /** A key that all read is answered by all copies of its shard, and these never miss what was just written. */
+
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
 import { type Cache, createCache } from '#layers/client';
 import { startTestCluster, type TestCluster } from '#layers/testing';
 import { RawConnection } from '../harness/connection.js';
+import { LONG_WRITE_LEASE_MS } from '../harness/write-lease.js';
 
 const KEY = 'famous';
 const AT_ONCE = 50;
@@ -13,7 +15,7 @@ let cluster: TestCluster;
 let reader: Cache;
 
 before(async () => {
-  cluster = await startTestCluster({ shards: 1, replicas: 2 });
+  cluster = await startTestCluster({ shards: 1, replicas: 2, writeLeaseMs: LONG_WRITE_LEASE_MS });
   reader = createCache({ nodes: cluster.urls, near: false, deadline: '60s' });
   await reader.ready();
 });

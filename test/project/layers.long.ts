@@ -56,7 +56,7 @@ function compile(): string {
 
 /**
  * References are transitive. Tests that reference a project in test/, such as the harness, can therefore see all layers
- * that this project uses. Only Biome forbids those imports, which lint-rules.test.ts checks.
+ * that this project uses. Only Biome forbids those imports, which lint-rules.long.ts checks.
  */
 function isVisibleThroughTestCode(layer: string, other: string): boolean {
   const visible = new Set(

@@ -7,8 +7,8 @@ import { type AddressInfo, createServer, type Server } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, it } from 'node:test';
+import { freePort } from '../harness/ports.js';
 import { Command, nuthatch, withNode } from '../harness/run-nuthatch.js';
-import { freePort } from '../harness/servers.js';
 
 describe('nuthatch call', () => {
   it('explains how to start a node if none runs', async () => {

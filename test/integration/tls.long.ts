@@ -10,8 +10,9 @@ import { promisify } from 'node:util';
 import { createCache } from '#layers/client';
 import { Connection } from '#src/client/connection/connection.js';
 import { utf8Text } from '#src/client/connection/string-decoders.js';
+import { freePort } from '../harness/ports.js';
 import { Command, nuthatch, withNode } from '../harness/run-nuthatch.js';
-import { freePort, missing } from '../harness/servers.js';
+import { missing } from '../harness/servers.js';
 
 const folder = mkdtempSync(join(tmpdir(), 'nuthatch-tls-'));
 const path = (name: string) => join(folder, name);

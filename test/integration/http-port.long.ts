@@ -2,8 +2,8 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { fetchPage } from '../harness/http-pages.js';
+import { freeClusterPorts } from '../harness/ports.js';
 import { nuthatch, withNode } from '../harness/run-nuthatch.js';
-import { freeClusterPort } from '../harness/servers.js';
 
 const LIST_MODULES =
   'data:text/javascript,process.on("exit", () => console.error(process.moduleLoadList.join()))';
@@ -16,7 +16,7 @@ describe('--http-port', { concurrency: true }, () => {
       const second = ['start', '--max-memory', '16mb', '--http-port', port];
       const refusals = await Promise.all([
         nuthatch([...second, '--port', '0', '--free-port']),
-        nuthatch([...second, '--port', String(await freeClusterPort()), '--processes', '1']),
+        nuthatch([...second, '--port', String(await freeClusterPorts()), '--processes', '1']),
       ]);
       for (const { code, stderr } of refusals) {
         assert.match(

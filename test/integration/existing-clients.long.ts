@@ -16,7 +16,8 @@ import { createExistingClientDriver } from '#src/client/drivers/redis/existing-c
 import { ioredisLibrary, nodeRedisLibrary } from '../conformance/existing-clients.js';
 import { existingClients, startRedisWorld } from '../conformance/redis-world.js';
 import { DEADLINE_MS, EngineClient, failsWith, Stage } from '../conformance/world.js';
-import { freePort, missingRedis, startNuthatch, startRedis, type TestServer } from '../harness/servers.js';
+import { freePort } from '../harness/ports.js';
+import { missingRedis, startNuthatch, startRedis, type TestServer } from '../harness/servers.js';
 
 const skip = missingRedis();
 const options = { serializer: jsonSerializer, leaseMs: 5_000, tracks: false };

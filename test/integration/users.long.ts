@@ -1,4 +1,5 @@
 /** The ready-made users of docs/users.md can do their jobs on a cluster, and nothing else. */
+
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
@@ -7,6 +8,7 @@ import { startTestCluster } from '#layers/testing';
 import { withAclFile } from '#src/server/acl/acl.testkit.js';
 import { eventually } from '../harness/eventually.js';
 import { nuthatch } from '../harness/run-nuthatch.js';
+import { LONG_WRITE_LEASE_MS } from '../harness/write-lease.js';
 
 const page = readFileSync(new URL('../../../docs/users.md', import.meta.url), 'utf8');
 const documented = /<<'END'\n(.*?)\nEND/s.exec(page)?.[1];
@@ -16,7 +18,12 @@ const FILE = `${documented}\nuser listed on >listed-password ~shop:* ${listed}`;
 
 test('the documented users work on a cluster', async (t) => {
   await withAclFile(FILE, async (aclFile) => {
-    const cluster = await startTestCluster({ shards: 2, replicas: 1, node: { aclFile } });
+    const cluster = await startTestCluster({
+      shards: 2,
+      replicas: 1,
+      node: { aclFile },
+      writeLeaseMs: LONG_WRITE_LEASE_MS,
+    });
     t.after(() => cluster.stop());
     const urlOf = (user: string): string => cluster.urls[0].replace('//', `//${user}:${user}-password@`);
     const open = (user: string, prefix: string) => {

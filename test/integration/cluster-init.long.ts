@@ -4,8 +4,8 @@ import { mkdtempSync, rmSync, symlinkSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, describe, it } from 'node:test';
+import { freePort } from '../harness/ports.js';
 import { Command, nuthatch } from '../harness/run-nuthatch.js';
-import { freePort } from '../harness/servers.js';
 
 const SECRET = 'a secret that only these nodes know';
 /** All nodes use the same ports, each on its own address. */

@@ -8,8 +8,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, describe, it } from 'node:test';
 import { NpmStart } from '../harness/npm-start.js';
+import { freePort } from '../harness/ports.js';
 import { nuthatch, withNode } from '../harness/run-nuthatch.js';
-import { freePort } from '../harness/servers.js';
 
 const folder = mkdtempSync(join(tmpdir(), 'nuthatch-cli-'));
 after(() => rmSync(folder, { recursive: true }));

@@ -13,13 +13,14 @@ import { fileURLToPath } from 'node:url';
 const script = fileURLToPath(new URL('../../../.ci/run', import.meta.url));
 
 /**
- * Runs the script with a fake `npm` and `npx`, as if all optional programs were installed. A linter fails if its
- * command line matches the regular expression `failingLinters`.
+ * Runs the script with a fake `npm`, `npx` and `micromamba`, as if all optional programs were installed. A linter fails
+ * if its command line matches the regular expression `failingLinters`.
  */
 function run(
   npmTest: string,
   npmRunLong: string,
   failingLinters = '^$',
+  args: string[] = [],
 ): { status: number | null; lastLine: string | undefined; output: string } {
   const folder = mkdtempSync(join(tmpdir(), 'nuthatch-ci-'));
   try {
@@ -30,13 +31,15 @@ function run(
     const linter = `echo "linter: $*"; ! [[ "$*" =~ ${failingLinters} ]]`;
     write(
       'npm',
-      `case "$*" in\ntest) ${npmTest};;\n*test:long) ${npmRunLong};;\n*tidy|*docs:api*) ${linter};;\nesac`,
+      `case "$*" in\ntest) ${npmTest};;\n*test:long*) echo "npm $*"; ${npmRunLong};;\n*build|*tidy|*docs:api*) ${linter};;\nesac`,
     );
     write('npx', linter);
     write('dpkg-query', "echo 'install ok installed'");
     write('valkey-server', 'exit 1');
+    write('micromamba', 'exit 0');
+    write('git', 'exit 0');
     const env = { ...process.env, PATH: `${folder}:${process.env.PATH}` };
-    const done = spawnSync(script, [], { encoding: 'utf8', env });
+    const done = spawnSync(script, args, { encoding: 'utf8', env });
     return { status: done.status, lastLine: done.stdout.trimEnd().split('\n').at(-1), output: done.stdout };
   } finally {
     rmSync(folder, { recursive: true, force: true });
@@ -89,6 +92,7 @@ test('an exit code that contradicts the summary makes the check fail', () => {
 test('each linter that reports a problem counts as a failed test, and the long tests still run', () => {
   const passing = 'echo 5 passed, 0 failed, 0 skipped';
   for (const [linters, failed] of [
+    ['build', 1],
     ['biome', 1],
     ['knip', 1],
     ['tidy', 1],
@@ -101,4 +105,23 @@ test('each linter that reports a problem counts as a failed test, and the long t
     assert.match(output, new RegExp(`(${linters}).* failed \\(exit code 1\\)`));
     assert.match(output, /^linter: .*biome ci --error-on-warnings .*\.$/m);
   }
+});
+
+test('--all adds npm test on the newest Node.js, and each part can run by itself', () => {
+  const [short, long] = ['echo 10 passed, 0 failed, 0 skipped', 'echo 5 passed, 0 failed, 0 skipped'];
+  for (const [args, passed, failed, longRun] of [
+    ['--all', 25, 1, '--all'],
+    ['--all sim chaos', 5, 0, '--all sim chaos'],
+    ['long', 5, 0, ''],
+    ['newest-node', 10, 0, undefined],
+    ['short lint', 10, 1, undefined],
+  ] as const) {
+    const { status, lastLine, output } = run(short, long, 'knip', args.split(' '));
+    assert.equal(lastLine, `${passed} passed, ${failed} failed, 0 skipped`, args);
+    assert.equal(status, failed, args);
+    assert.equal(/^npm run test:long -- ?(.*)/m.exec(output)?.[1], longRun, args);
+  }
+  assert.equal(run(short, long, 'knip', ['lint']).status, 1);
+  assert.equal(run(short, long, '^$', ['lint']).status, 0);
+  assert.equal(run(short, long, '^$', ['--al']).status, 2);
 });
