@@ -11,7 +11,7 @@ import { type Operation, operations, type Shape } from './store-operations.testk
  * Map, and under LRU, evicted entries must have been the least recently used.
  */
 /** Set RUNS=5000 for more. */
-const RUNS = Number(process.env['RUNS'] ?? 16);
+const RUNS = Number(process.env['RUNS'] ?? 40);
 
 interface ModelEntry {
   value: string;

@@ -188,17 +188,19 @@ function exportsOf(declarations: string, entry: string): Export[] {
     parameters: match[3]?.replaceAll(/(?<=.)<[^<>]*>/g, '').split(',').length ?? 0,
   });
   const own = [...text.matchAll(declaration('\\w+'))].map((match) => found(match));
+  const declarationOf = (name: string, module: string): RegExpMatchArray => {
+    const moduleText = files.includes(module) ? read(module) : '';
+    // The module may only pass on the declaration of another one, possibly under a new name.
+    const original = new RegExp(`(\\w+) as ${name}\\b`).exec(moduleText)?.[1] ?? name;
+    for (const candidate of [moduleText, ...files.map(read)])
+      for (const match of candidate.matchAll(declaration(original))) return match;
+    return assert.fail(`The declaration of ${name} was not found.`);
+  };
   const listed = [...text.matchAll(/^export (?:type )?\{(.*?)\}(?: from '(.*?)\.js')?/gms)].flatMap(
     ([, names, from = '.']) =>
-      [...names.matchAll(/(?:type )?(\w+)(?: as (\w+))?/g)].map(([, name, alias]) => {
-        // The module that is named may only export the declaration of another one.
-        const candidates = [join(entry, '..', `${from}.d.ts`), ...files].filter((file) =>
-          files.includes(file),
-        );
-        for (const file of candidates)
-          for (const match of read(file).matchAll(declaration(name))) return found(match, alias);
-        return assert.fail(`The declaration of ${name} was not found.`);
-      }),
+      [...names.matchAll(/(?:type )?(\w+)(?: as (\w+))?/g)].map(([, name, alias]) =>
+        found(declarationOf(name, join(entry, '..', `${from}.d.ts`)), alias ?? name),
+      ),
   );
   return [...own, ...listed];
 }
