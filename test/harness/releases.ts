@@ -38,7 +38,10 @@ export async function buildRelease(commit: string): Promise<Release> {
   if (!existsSync(directory)) build(commit, directory);
   const load = (path: string) => import(pathToFileURL(join(directory, 'dist', path)).href);
   const { createCache } = await load('client/index.js');
-  return { program: join(directory, 'dist', 'cli', 'main.js'), createCache, load };
+  // The command in bin/ starts twice as fast, but the first release does not have it.
+  const command = join(directory, 'bin', 'nuthatch.mjs');
+  const program = existsSync(command) ? command : join(directory, 'dist', 'cli', 'main.js');
+  return { program, createCache, load };
 }
 
 /** The directory appears only when the build is complete, because another test process may need the same release. */

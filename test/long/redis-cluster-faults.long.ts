@@ -7,6 +7,7 @@ import { eventually } from '../harness/eventually.js';
 import { asOwnProcess } from '../harness/own-process.js';
 import { RedisCluster } from '../harness/redis-cluster.js';
 import { installed, missingRedis } from '../harness/servers.js';
+import { isFullRun } from '../harness/test-size.js';
 import { runTorture } from '../torture/run.js';
 
 const KEYS = Array.from({ length: 60 }, (_, i) => `key:${i}`);
@@ -22,8 +23,8 @@ for (const [engine, program] of [
   ['redis-cluster', 'redis-server'],
   ['valkey-cluster', 'valkey-server'],
 ] as const) {
-  // Valkey is tested only where it is installed.
-  if (program === 'valkey-server' && !installed(program)) continue;
+  // Valkey is tested only in the full run, and only where it is installed.
+  if (program === 'valkey-server' && !(isFullRun && installed(program))) continue;
   const torture = async (near: boolean, killsPrimaries: boolean): Promise<void> => {
     const { violations, problems, interleavings, lines } = await runTorture({
       processes: 4,

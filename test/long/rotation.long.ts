@@ -17,6 +17,7 @@ import { authority, nodeTls } from '#src/server/connection/certificates.testkit.
 import { becomesTrue, eventually, succeeds } from '../harness/eventually.js';
 import { freeClusterPorts } from '../harness/ports.js';
 import { Command, nuthatch } from '../harness/run-nuthatch.js';
+import { isFullRun } from '../harness/test-size.js';
 
 const [OLD_PASSWORD, NEW_PASSWORD] = ['the old password', 'the new password'];
 const [OLD_SECRET, NEW_SECRET] = ['the old secret of the cluster', 'the new secret of the cluster'];
@@ -111,6 +112,8 @@ describe('a cluster in use', { concurrency: true }, () => {
     assert.doesNotMatch(logged(), /There is no bus connection|the (old|new) (password|secret of)/);
   });
 
+  // In the usual run, the tests of upgrades and deployments cover rolling restarts.
+  if (!isFullRun) return;
   test('does the same by rolling restarts', async (t) => {
     const cluster = await Cluster.start(t, [0, 0, 0], ['--shards', '1', '--replicas', '2']);
     const application = await Application.start(t, cluster);

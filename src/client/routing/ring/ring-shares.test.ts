@@ -6,7 +6,7 @@ import { largestShare, nodesOf } from './ring-shares.testkit.js';
 const promised = 1.1;
 
 /**
- * The largest share relative to the mean, for 3, 10, 30 and 100 nodes. test/long/ring-shares.long.ts covers all sizes.
+ * The largest share relative to the mean, for 3, 10, 30 and 100 nodes. `.ci/run --all` covers all sizes.
  */
 const equalWeights: Record<string, string[]> = {
   addresses: ['1.0037', '1.0278', '1.0422', '1.0435'],
