@@ -264,7 +264,7 @@ function isUnacknowledged(error: unknown): boolean {
 
 /** An invalidation that was not acknowledged is retried, and a `set` that was not acknowledged becomes a delete. */
 function isFollowedByInvalidation(kind: WriteKind, error: unknown): boolean {
-  if (kind === 'set' || kind === 'delete' || kind === 'expire') return isUnacknowledged(error);
+  if (['set', 'delete', 'expire', 'retry'].includes(kind)) return isUnacknowledged(error);
   return kind !== 'increment' && isUnanswered(error);
 }
 

@@ -62,6 +62,7 @@ export function keyFlagsIn(request: Request, flags: readonly KeyFlag[]): readonl
   };
   if (request.is(0, 'SET')) return has(3, 'GET', 'IFEQ') ? READS_AND_WRITES : OVERWRITES;
   if (request.is(0, 'BITFIELD')) return has(2, 'SET', 'INCRBY') ? READS_AND_WRITES : READS;
+  if (request.is(0, 'LEASE.FILL')) return has(4, 'IFSAME') ? READS_AND_WRITES : OVERWRITES;
   // LEASE.GET needs both to take a load lease, which makes other clients wait.
   if (has(2, 'WRITE')) return OVERWRITES;
   return has(2, 'NOLEASE', 'COPY') ? READS : READS_AND_WRITES;

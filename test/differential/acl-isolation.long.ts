@@ -93,6 +93,8 @@ test('a user who may only read a key cannot change it, and one who may only writ
       [],
     );
     assert.ok(allowed.includes('SET K v') && allowed.includes('LEASE.GET K WRITE'));
+    assert.ok(allowed.some((request) => request.startsWith('LEASE.FILL K')));
+    assert.match((await attempt(node, 'writer', ['LEASE.FILL', 'K', '*', 'v', 'IFSAME'])).reply, DENIED);
   });
 });
 

@@ -354,7 +354,7 @@ export class Invalidator {
       finish();
     };
     try {
-      await writes.add(this.#dispatcher.write(name, 'other', send));
+      await writes.add(this.#dispatcher.write(name, 'retry', send));
     } catch (error) {
       // The `cacheError` event was already emitted when the first attempt failed.
       if (canNeverSucceed(error, name)) finish(error);

@@ -195,3 +195,21 @@ test('an early refresh runs no loader if a newer value was stored after the hit 
   assert.deepEqual([a.stats().earlyRefreshes, b.stats().earlyRefreshes], [1, 1]);
   assert.equal(database.queries, 2);
 });
+
+test('an early refresh runs no loader if the key is deleted right after its load lease was granted', async () => {
+  const world = new CacheWorld();
+  const database = new Database(world);
+  const [a, b] = [world.cache({ ttl: '10s', jitter: 0 }), world.cache({ ttl: '10s', jitter: 0 })];
+  void a.getOrLoad('k', database.load);
+  await world.pass(9_600);
+  world.answerMs = 20;
+  void a.getOrLoad('k', database.load);
+  await world.pass(30);
+  void b.delete('k');
+  await world.pass(200);
+  assert.deepEqual([a.stats().earlyRefreshes, database.queries], [1, 1]);
+  // No load lease is left behind, so the next reader does not wait.
+  void b.getOrLoad('k', database.load);
+  await world.pass(30);
+  assert.equal(database.queries, 2);
+});

@@ -284,7 +284,7 @@ export class GetOrLoad {
       if (answer.status === 'load' || answer.status === 'refresh') {
         if (!mayServeNow) return this.#load(load, answer, stale);
         this.#serveStale(load, stale);
-        return this.#loads.loadInBackground(load, answer);
+        return this.#loads.loadInBackground(load, answer, this.#leases.accept(load.key, answer));
       }
       if (mayServeNow) return this.#serveStale(load, stale);
 
@@ -427,11 +427,13 @@ export class GetOrLoad {
     batch?.refreshSent();
     try {
       const answer = await this.#askForLease(load.key, 'early');
+      // Without a token, another process is already refreshing the value.
+      const lease =
+        answer.token === undefined ? undefined : this.#leases.accept(load.key, answer, EARLY_LEASE_MS);
       // A node that is partitioned from its cluster cannot store a refreshed value.
       const isPointless = answer.staleMs !== undefined || (await this.#wasRefreshed(load.key, answer));
-      if (isPointless) void this.#leases.accept(load.key, answer)?.release();
-      else if (answer.token !== undefined)
-        refreshed = this.#loads.loadInBackground(load, answer, EARLY_LEASE_MS);
+      if (isPointless) void lease?.release();
+      else refreshed = this.#loads.loadInBackground(load, answer, lease);
     } catch (error) {
       this.#reporter.readError(load.key, error);
     }
@@ -448,8 +450,13 @@ export class GetOrLoad {
    */
   async #wasRefreshed(name: string, { status, token }: Answer): Promise<boolean> {
     if (status !== 'refresh' || token === undefined) return false;
-    const current = await this.#askForLease(name, 'look').catch(() => undefined);
-    return current?.status === 'hit' && !mayRefreshEarly(current.ms, current.loadMs);
+    // Unlike other reads, an early one always goes to the primary. A replica may not have the newer value yet.
+    const current = await this.#askForLease(name, 'early').catch(() => undefined);
+    if (current?.token === undefined)
+      return current?.status === 'hit' && !mayRefreshEarly(current.ms, current.loadMs);
+    // The server has granted another load lease, so a write has voided the first one.
+    void this.#leases.accept(name, current)?.release();
+    return true;
   }
 
   #reloadUnreadable(load: Load<Caller>, unreadable: HitAnswer): void {

@@ -228,15 +228,10 @@ export class LoadAndFill {
     return new ClientError('LOAD_FAILED', message, { cause: this.#sharedErrors.causeOf(name, error) });
   }
 
-  /**
-   * Loads and stores a value that no caller is waiting for.
-   *
-   * @param leaseMs The initial duration of the load lease, if it differs from the `lease` option.
-   */
-  async loadInBackground(load: LoadTarget, answer: Answer, leaseMs?: number): Promise<void> {
-    const stale = answer.isThere ? readAnswer(this.#codec, answer, load.request.options.schema) : undefined;
-    const lease = this.#leases.accept(load.key, answer, leaseMs);
+  /** Loads and stores a value that no caller is waiting for. Without a load lease, it does nothing. */
+  async loadInBackground(load: LoadTarget, answer: Answer, lease: LoadLease | undefined): Promise<void> {
     if (lease === undefined) return;
+    const stale = answer.isThere ? readAnswer(this.#codec, answer, load.request.options.schema) : undefined;
     await this.finishInBackground(load, lease, this.run(load, { mode: 'background', answer, stale }), answer);
   }
 

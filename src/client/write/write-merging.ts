@@ -18,11 +18,11 @@
 import { ClientError } from '../errors.js';
 
 /**
- * `begin` starts a `writeThrough`, and `fill` stores a value under a load lease. `set`, `delete` and `expire` resolve
- * to a boolean. For `delete` and `expire`, the boolean says whether the key had an entry. A write that is replaced by a
- * later write resolves to true.
+ * `begin` starts a `writeThrough`, `fill` stores a value under a load lease, and `retry` is another attempt at a pending
+ * invalidation. `set`, `delete` and `expire` resolve to a boolean. For `delete` and `expire`, the boolean says whether
+ * the key had an entry. A write that is replaced by a later write resolves to true.
  */
-export type WriteKind = 'set' | 'delete' | 'expire' | 'begin' | 'fill' | 'increment' | 'other';
+export type WriteKind = 'set' | 'delete' | 'expire' | 'begin' | 'fill' | 'increment' | 'retry' | 'other';
 
 /**
  * If a read is waiting for a write, that write is protected from being replaced. The protection applies only while the
@@ -44,7 +44,7 @@ const MAY_PASS: Partial<Record<WriteKind, readonly WriteKind[]>> = {
   delete: ['fill'],
   expire: [],
   begin: ['fill', 'delete'],
-  fill: ['set', 'delete', 'expire', 'begin', 'increment', 'other'],
+  fill: ['set', 'delete', 'expire', 'begin', 'increment', 'retry', 'other'],
 };
 
 export class Write {

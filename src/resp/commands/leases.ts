@@ -20,7 +20,7 @@ export const leaseCommands = [
     arity: -4,
     flags: ['write', 'denyoom', 'fast'],
     change: 'adds',
-    keys: [{ index: 1, last: 0, step: 1, flags: ['OW', 'update'] }],
+    keys: [{ index: 1, last: 0, step: 1, flags: ['RW', 'access', 'update', 'variable_flags'] }],
     categories: ['keyspace', 'string'],
     since: '0.1.0',
     summary: 'Stores a loaded value, unless the key has changed since the lease was granted.',

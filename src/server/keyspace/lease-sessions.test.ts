@@ -49,7 +49,7 @@ test('one client loads, others wait, and all read the stored value', async () =>
   });
 });
 
-test('IFSAME stores a value only if the key has this value and it is fresh', async () => {
+test('IFSAME stores a value only if the key has it with the same tags, and never lengthens its life', async () => {
   await withNode({}, async (node) => {
     const client = await node.connect();
     const large = 'x'.repeat(200_000);
@@ -65,20 +65,28 @@ test('IFSAME stores a value only if the key has this value and it is fresh', asy
       await client.ask('LEASE.FILL', 'k', '*', large, 'TAGS', '1', 'old');
       await client.ask(...change);
       const before = await client.ask('GET', 'k');
-      assert.equal(await client.ask('LEASE.FILL', 'k', '*', large, 'IFSAME'), 0, change[0]);
+      assert.equal(
+        await client.ask('LEASE.FILL', 'k', '*', large, 'TAGS', '1', 'old', 'IFSAME'),
+        0,
+        change[0],
+      );
       assert.equal(await client.ask('GET', 'k'), before, change[0]);
     }
     await client.ask('LEASE.FILL', 'k', '*', '', 'ABSENT');
     assert.equal(await client.ask('LEASE.FILL', 'k', '*', '', 'IFSAME'), 0);
 
-    // The equal value may come from an earlier write, so the tags and the TTL are replaced.
-    await client.ask('LEASE.FILL', 'k', '*', large, 'TAGS', '1', 'old');
-    assert.equal(
-      await client.ask('LEASE.FILL', 'k', '*', large, 'PX', '9000', 'TAGS', '1', 'new', 'IFSAME'),
-      1,
-    );
-    assert.ok(Number(await client.ask('PTTL', 'k')) > 0);
-    await client.ask('LEASE.DELTAG', 'new');
+    // The equal value may come from an earlier or a later write, with other tags and another TTL.
+    const fill = (options: string) => client.ask('LEASE.FILL', 'k', '*', large, ...options.split(' '));
+    await fill('TAGS 2 a b');
+    for (const tags of ['', 'TAGS 1 a ', 'TAGS 2 a c ', 'TAGS 3 a b c '])
+      assert.equal(await fill(`${tags}IFSAME`), 0, tags);
+    for (const lifetime of ['PX 900000 FRESH 800000', 'PX 9000000 FRESH 8000000', 'LOAD 1']) {
+      assert.equal(await fill(`${lifetime} TAGS 2 b a IFSAME`), 1);
+      const expiresInMs = Number(await client.ask('PTTL', 'k'));
+      const freshMs = Number(((await client.ask('LEASE.GET', 'k', 'NOLEASE')) as unknown[])[2]);
+      assert.ok(freshMs > 0 && freshMs <= 800_000 && expiresInMs > 0 && expiresInMs <= 900_000, lifetime);
+    }
+    await client.ask('LEASE.DELTAG', 'b');
     assert.equal(await client.ask('GET', 'k'), null);
     await client.exchange(`LEASE.FILL k ${await token(client, 'k')} v IFSAME`, '-ERR syntax error\r\n');
   });

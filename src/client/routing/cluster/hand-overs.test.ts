@@ -124,3 +124,18 @@ test('the retry of a delete that got UNCERTAIN does not silently undo a later wr
     });
   });
 });
+
+test('a write that waits behind a failed retry of a delete is not silently undone by the next retry', async () => {
+  await withCluster(async (stage) => {
+    await withCache(stage, {}, async (cache) => {
+      let counted: ReturnType<typeof outcome> | undefined;
+      stage.p.answer = () => {
+        if (stage.p.asked.length === 2) counted = outcome(cache.increment(KEY));
+        return stage.p.asked.length <= 2 ? UNCERTAIN : ONE;
+      };
+      await lateOutcome(stage, cache.delete(KEY));
+      assert.match((await counted)?.error?.message ?? 'no error', /not sent, because an earlier write/);
+      assert.deepEqual(namesOf(stage.p.asked), ['UNLINK', 'UNLINK', 'UNLINK']);
+    });
+  });
+});

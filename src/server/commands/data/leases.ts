@@ -58,8 +58,9 @@ export const leaseHandlers = {
     const { block, starts, lengths } = request;
     if (lengths[1] > MAX_KEY_BYTES) return out.error(errors.keyTooLong);
     const token = tokenArgument(request, 2);
-    const what: Loaded = { value: block, at: starts[3], length: lengths[3], ...fill };
-    if (fill.isIfSame && !hasFreshValue(session, request, what)) return out.integer(0);
+    const given: Loaded = { value: block, at: starts[3], length: lengths[3], ...fill };
+    const what = fill.isIfSame ? ifSame(session, request, given) : given;
+    if (what === undefined) return out.integer(0);
     const { table } = node.leases;
     const isNew = isNewKey(session, request, 1);
     const outcome = storesWithoutLease(request)
@@ -370,12 +371,29 @@ function parseFillOptions(session: CommandSession, request: Request): boolean {
   return true;
 }
 
-/** Returns true if the key of a LEASE.FILL already has the value of that command, and the value is not stale. */
-function hasFreshValue(session: CommandSession, request: Request, loaded: Loaded): boolean {
+/**
+ * Returns what `LEASE.FILL ... IFSAME` stores, or undefined unless the key has a fresh entry with the same value and tags.
+ * That entry may come from a later write of another client, so the command must not let it live any longer.
+ */
+function ifSame(session: CommandSession, request: Request, loaded: Loaded): Loaded | undefined {
   const { store } = session.node;
   const ref = locateKey(session, request, 1);
-  if (ref === 0 || store.isStale(ref) || store.isAbsent(ref) !== loaded.isAbsent) return false;
-  return store.hasValue(ref, loaded.value, loaded.at, loaded.length);
+  if (ref === 0 || store.isStale(ref) || store.isAbsent(ref) !== loaded.isAbsent) return undefined;
+  if (!store.hasValue(ref, loaded.value, loaded.at, loaded.length)) return undefined;
+  const storedTags = new Set<string>();
+  store.visitTags(ref, (block, at, length) => storedTags.add(byteString(block, at, length)));
+  const tags = new Set(loaded.tags?.map((tag) => byteString(tag, 0, tag.bytes.length)));
+  if (tags.size !== storedTags.size || [...tags].some((tag) => !storedTags.has(tag))) return undefined;
+  return {
+    ...loaded,
+    expiry: earlier(loaded.expiry, store.expiry(ref)),
+    freshUntil: earlier(loaded.freshUntil, store.freshUntil(ref)),
+  };
+}
+
+/** Returns the earlier of two times, of which 0 means never. */
+function earlier(a: number, b: number): number {
+  return a === 0 || b === 0 ? a || b : Math.min(a, b);
 }
 
 export function msArgument(
