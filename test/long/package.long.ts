@@ -12,6 +12,7 @@ import { fileURLToPath, pathToFileURL } from 'node:url';
 import { buildSync, type Format } from 'esbuild';
 import { Command } from '../harness/run-nuthatch.js';
 import { startNuthatch, type TestServer } from '../harness/servers.js';
+import { isFullRun } from '../harness/test-size.js';
 
 const checkout = fileURLToPath(new URL('../../../', import.meta.url));
 const manifest = JSON.parse(readFileSync(join(checkout, 'package.json'), 'utf8'));
@@ -110,16 +111,18 @@ test('npm installs the packed file without a warning about scripts', () => {
   assert.doesNotMatch(installFrom(tarball), /script/i);
 });
 
-test('npm builds the package when it installs it from a git URL', () => {
-  // The repository is created from the working tree, so that the test also covers uncommitted changes.
-  const repository = mkdtempSync(join(folder, 'repository-'));
-  const git = (...args: string[]) =>
-    run('git', ['-c', 'user.name=Test', '-c', 'user.email=test@example.org', ...args], repository);
-  git('init', '--quiet');
-  git('--work-tree', checkout, 'add', '--all');
-  git('commit', '--quiet', '--no-gpg-sign', '--message', 'Add the working tree');
-  installFrom(`git+${pathToFileURL(repository).href}`);
-});
+// npm builds the package from scratch here, which takes a minute.
+if (isFullRun)
+  test('npm builds the package when it installs it from a git URL', () => {
+    // The repository is created from the working tree, so that the test also covers uncommitted changes.
+    const repository = mkdtempSync(join(folder, 'repository-'));
+    const git = (...args: string[]) =>
+      run('git', ['-c', 'user.name=Test', '-c', 'user.email=test@example.org', ...args], repository);
+    git('init', '--quiet');
+    git('--work-tree', checkout, 'add', '--all');
+    git('commit', '--quiet', '--no-gpg-sign', '--message', 'Add the working tree');
+    installFrom(`git+${pathToFileURL(repository).href}`);
+  });
 
 test('a project can depend on a built checkout, as the demo shop does', () => {
   assert.doesNotMatch(installFrom(`file:${checkout}`), /script/i);

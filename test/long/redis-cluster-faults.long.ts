@@ -7,11 +7,11 @@ import { eventually } from '../harness/eventually.js';
 import { asOwnProcess } from '../harness/own-process.js';
 import { RedisCluster } from '../harness/redis-cluster.js';
 import { installed, missingRedis } from '../harness/servers.js';
-import { isFullRun } from '../harness/test-size.js';
+import { isFullRun, sized } from '../harness/test-size.js';
 import { runTorture } from '../torture/run.js';
 
 const KEYS = Array.from({ length: 60 }, (_, i) => `key:${i}`);
-const SECONDS = 8;
+const SECONDS = sized({ usual: 4, full: 8 });
 /** A primary is killed after ten. */
 const SECONDS_WITH_KILLS = 20;
 
@@ -42,7 +42,8 @@ for (const [engine, program] of [
     test('while slots move, no read returns a value from before an invalidation', () =>
       torture(false, false));
     test('while slots move, near values are within their bound', () => torture(true, false));
-    test('when primaries die, only their last writes are lost', () => torture(false, true));
+    // In the usual run, the tests below cover the failure of a primary.
+    if (isFullRun) test('when primaries die, only their last writes are lost', () => torture(false, true));
   });
 }
 

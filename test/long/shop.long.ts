@@ -17,6 +17,7 @@ import { eventually } from '../harness/eventually.js';
 import { NpmStart } from '../harness/npm-start.js';
 import { freeClusterPorts } from '../harness/ports.js';
 import { startPostgres, type TestPostgres } from '../harness/postgres.js';
+import { isFullRun } from '../harness/test-size.js';
 
 const checkout = fileURLToPath(new URL('../../../', import.meta.url));
 const folder = join(checkout, 'demo', 'shop');
@@ -97,7 +98,8 @@ describe('the demo shop', { skip }, () => {
 });
 
 const databases: Record<string, () => Promise<TestPostgres | undefined>> = {
-  PGlite: async () => undefined,
+  // In the usual run, the test of `npm start` covers PGlite.
+  ...(isFullRun && { PGlite: async () => undefined }),
   PostgreSQL: async () => {
     const url = process.env['DATABASE_URL'];
     return url ? { url, stop: async () => {} } : startPostgres();

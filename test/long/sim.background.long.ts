@@ -11,7 +11,7 @@ import { regressionSeedsOf } from '../sim/command/known-seeds.js';
 import { runMutants, runSeeds, type SeedsOptions } from '../sim/command/seeds.js';
 import { describeTally } from '../sim/command/tally.js';
 
-const SEEDS = { from: 1, to: sized({ usual: 13, full: 151 }) };
+const SEEDS = { from: 1, to: sized({ usual: 9, full: 151 }) };
 const TWICE = { from: 1, to: sized({ usual: 3, full: 21 }) };
 /** A run of this world takes several times as long. `npm run sim -- --moves 10000` runs many more seeds. */
 const RESIZE = {
