@@ -16,8 +16,8 @@ const kinds: [name: string, json: (n: number) => string, atMost: number, sampleB
   ['small objects', (n) => `{"id":${n},"ok":true,"next":null}`, 1.2],
   ['objects of 20 properties', () => object(names(20)), 1.2],
   ['objects of 1,000 properties', () => object(names(1000)), 2],
-  // With a larger sample, the result jumps between 0.75 and 1.3.
-  ['objects as tables by id', (n) => object(names(20).map((name) => `${name}:${n}`)), 1.3, 2_000_000],
+  // The sample is smaller, because V8 stores the shapes more compactly once there are more than 1,536 of them.
+  ['objects as tables by id', (n) => object(names(20).map((name) => `${name}:${n}`)), 1.3, 4_000_000],
   ['objects as tables by number', (n) => object(names(20).map((_, at) => String(n * 1000 + at * 37))), 2.2],
   ['numbers', () => list(100, String), 1.2],
   ['fractions', (n) => list(100, (at) => `${at}.${n}5`), 1.2],
@@ -35,12 +35,7 @@ const kinds: [name: string, json: (n: number) => string, atMost: number, sampleB
 /** The lower limit for estimated size / real size. */
 const atLeast = 0.9;
 
-/**
- * Other tests in this process can disturb a measurement, so a test only fails if this many measurements are all off.
- */
-const MEASUREMENTS = 3;
-
-/** Each measurement allocates this much, because the heap of a busy process changes by up to 500 KB for other reasons. */
+/** Each measurement allocates this much, because the size of the heap varies by about 250 KB for other reasons. */
 const measuredBytes = 8_000_000;
 
 interface Measured {
@@ -73,17 +68,12 @@ for (const [name, json, atMost, sampleBytes = measuredBytes] of kinds) {
     const freezer = new Freezer();
     const { counted: bytes } = measure(textsOf(json, 300), freezer);
     const count = Math.ceil((sampleBytes * 300) / bytes);
-    const seen: string[] = [];
-    for (let look = 1; look <= MEASUREMENTS; look++) {
-      const { counted, taken } = measure(
-        textsOf((n) => json(1000 * look + n), count),
-        freezer,
-      );
-      const ratio = counted / taken;
-      if (ratio >= atLeast && ratio <= atMost) return;
-      seen.push(`${counted} bytes counted, ${taken} taken: ${ratio}`);
-    }
-    assert.fail(seen.join('; '));
+    const { counted, taken } = measure(
+      textsOf((n) => json(1000 + n), count),
+      freezer,
+    );
+    const ratio = counted / taken;
+    assert.ok(ratio >= atLeast && ratio <= atMost, `${counted} bytes counted, ${taken} taken: ${ratio}`);
   });
 }
 
