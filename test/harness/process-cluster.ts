@@ -11,7 +11,8 @@ import { LONG_WRITE_LEASE_MS } from './write-lease.js';
 
 const SECRET = 'a secret that only these nodes know';
 const HEALTHY_WITHIN_MS = 120_000;
-const CHECK_EVERY_MS = 200;
+/** Each check starts a process, which takes the CPU from the nodes that it waits for. */
+const CHECK_EVERY_MS = 600;
 
 /** Selects the command line program of a release. The default is the program of this checkout. */
 type Version = Pick<RunOptions, 'program'>;

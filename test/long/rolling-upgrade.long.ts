@@ -15,7 +15,7 @@ import { nuthatch } from '../harness/run-nuthatch.js';
 import { sized } from '../harness/test-size.js';
 
 /** The number of rows that each program keeps changing. */
-const ROWS = 25;
+const ROWS = sized({ usual: 6, full: 25 });
 const COMMITS = sized({ usual: RELEASES.slice(-1), full: RELEASES });
 const RELEASES_WITHOUT_MOVES = ['2c77fa8', 'b02eca97'];
 const KEPT_KEYS = Array.from({ length: 500 }, (_, i) => `kept:${i}`);

@@ -17,12 +17,12 @@ import { authority, nodeTls } from '#src/server/connection/certificates.testkit.
 import { becomesTrue, eventually, succeeds } from '../harness/eventually.js';
 import { freeClusterPorts } from '../harness/ports.js';
 import { Command, nuthatch } from '../harness/run-nuthatch.js';
-import { isFullRun } from '../harness/test-size.js';
+import { isFullRun, sized } from '../harness/test-size.js';
 
 const [OLD_PASSWORD, NEW_PASSWORD] = ['the old password', 'the new password'];
 const [OLD_SECRET, NEW_SECRET] = ['the old secret of the cluster', 'the new secret of the cluster'];
 const KEPT_KEYS = Array.from({ length: 10_000 }, (_, i) => `kept:${i}`);
-const CALLERS = 16;
+const CALLERS = sized({ usual: 4, full: 16 });
 const ASK_MS = 20_000;
 const POLL = { intervalMs: 100 };
 
@@ -343,7 +343,7 @@ class Application {
     await old.close();
   }
 
-  /** Resolves after some hundred further calls. */
+  /** Resolves after 20 further calls for each caller. */
   async served(): Promise<void> {
     const goal = this.#calls + 20 * CALLERS;
     await eventually(() => this.#calls >= goal);

@@ -14,7 +14,7 @@ const SEED = 1;
 const KEYS = 64;
 const INTERLEAVINGS = 30_000;
 /** Workers are killed and stopped in that time. */
-const SECONDS = sized({ usual: 4, full: 6 });
+const SECONDS = sized({ usual: 3, full: 6 });
 /** A node is killed, another one stopped and one cut off. */
 const CLUSTER_SECONDS = 12;
 /** It ends with the first, which a busy machine comes to later. */
