@@ -1,8 +1,8 @@
 // `npm test` prepares the checkout and runs the tests.
 //
-//   npm test                     runs the *.test.ts and *.test.mjs files
+//   npm test                     runs the *.test.ts and *.test.mjs files that are not long tests
 //   npm test -- store resp       runs only the files whose path contains "store" or "resp"
-//   npm run test:long            runs the *.long.ts, *.long.test.ts and *.memory.test.ts files
+//   npm run test:long            runs the *.long.ts, *.long.test.ts, *.memory.test.ts and *.property.test.ts files
 //   npm run test:long -- --all   runs them at their full size (test/harness/test-size.ts)
 //
 // The name of a long test can have these further parts, as in scenes.full.alone.long.ts:
@@ -57,8 +57,10 @@ try {
   setup({ checksTypes: false });
   if (options.includes('--long')) await runLong();
   else await runAll();
-  if (total.passed + total.failed + total.skipped === 0)
-    throw new Error(`No test matches ${filters.join(' ') || 'anything'}.`);
+  if (total.passed + total.failed + total.skipped === 0) {
+    const other = options.includes('--long') ? 'npm test' : 'npm run test:long';
+    throw new Error(`No test matches ${filters.join(' ') || 'anything'}. The other tests run with ${other}.`);
+  }
 } catch (error) {
   total.failed++;
   process.stdout.write(`${error.message}\n`);
@@ -73,7 +75,7 @@ process.exitCode = total.failed > 0 ? 1 : 0;
 
 function runAll() {
   const built = ['src', 'test/sim', 'bench', 'demo'].flatMap((folder) => find(folder, '.test.ts'));
-  const long = longUnitTests();
+  const long = [...longUnitTests(), ...propertyTests()];
   const units = [...built.filter((file) => !long.includes(file)), ...find('demo', '.test.mjs')];
   const others = find('test', '.test.ts').filter((file) => !built.includes(file));
   const jobs = [...sharedJobs(others, processLimitMs), ...unitJobs(units)];
@@ -89,8 +91,8 @@ async function runLong() {
   const has = (word) => (file) => basename(file).split('.').slice(1).includes(word);
   const found = find('test', '.long.ts');
   const files = found.filter((file) => isFull || !has('full')(file));
-  const units = longUnitTests();
-  if (found.length > 0 && files.length + units.length === 0)
+  const [units, properties] = [longUnitTests(), propertyTests()];
+  if (found.length > 0 && files.length + units.length + properties.length === 0)
     throw new Error('These tests run only with --all.');
   const [alone, background] = [files.filter(has('alone')), files.filter(has('background'))];
   const rest = files.filter((file) => !alone.includes(file) && !background.includes(file));
@@ -104,13 +106,20 @@ async function runLong() {
     BACKGROUND_PROCESSES,
   );
   await runEach(jobsOf(alone, longLimitMs), 1);
-  await runEach([...sharedJobs(small, longLimitMs), ...jobsOf(large, longLimitMs)], PROCESSES);
+  const jobs = [...sharedJobs(small, longLimitMs), ...jobsOf(large, longLimitMs)];
+  if (properties.length > 0)
+    jobs.push({ title: 'property tests', files: properties, testLimitMs: unitLimitMs, isBrief: true });
+  await runEach(jobs, PROCESSES);
   await inBackground;
 }
 
 /** These unit tests compute for many seconds, or force many garbage collections to measure the heap. */
 function longUnitTests() {
   return [...find('src', '.long.test.ts'), ...find('src', '.memory.test.ts')];
+}
+
+function propertyTests() {
+  return ['src', 'test/sim'].flatMap((folder) => find(folder, '.property.test.ts'));
 }
 
 function sharedJobs(files, testLimitMs) {

@@ -1,4 +1,4 @@
-/** The property tests that read RUNS, with more runs than `npm test` has time for. */
+/** The property tests that read RUNS, with more runs than the usual run has time for. */
 import { readdirSync, readFileSync } from 'node:fs';
 
 process.env['RUNS'] = '300';
