@@ -172,7 +172,9 @@ export class Channel {
     const isOfNetwork = code === 'ECONNRESET' || (syscall !== undefined && code !== 'EPROTO');
     if (isOfNetwork || this.#result !== undefined || !(this.#socket instanceof TLSSocket))
       return new BusError('lost', message);
-    const reason = /:SSL routines:[^:]*:([^:]+)/.exec(message)?.[1] ?? message;
+    // Newer versions of Node.js append the advice to use --use-system-ca, which has no effect beside --tls-ca.
+    const reason =
+      /:SSL routines:[^:]*:([^:]+)/.exec(message)?.[1] ?? message.replace(/; if the root CA .*/, '');
     // This is how OpenSSL reports that the other node has replied with a plain frame.
     return reason === 'wrong version number' ? new BusError('tls-off') : new BusError('tls', reason);
   }
