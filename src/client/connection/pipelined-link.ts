@@ -106,6 +106,8 @@ export class Link {
   #timer: Timer | undefined;
   #tickMs: number;
   #isClosed = false;
+  /** True once a Nuthatch node has announced that it executes no further commands from this connection. */
+  #isServerClosing = false;
   /** The first error that a decoder threw while the current reply was being read. */
   #decodeError: { readonly error: unknown } | undefined;
   #tooManyCalls: ClientError | undefined;
@@ -278,6 +280,7 @@ export class Link {
       if (failure !== undefined) this.#owner.onErrorReply(this, failure);
       return true;
     }
+    if (inner.items[0] === 'closing') this.#isServerClosing = true;
     try {
       this.#owner.onPush(inner.items as Reply<string>[]);
     } catch (error) {
@@ -396,7 +399,8 @@ export class Link {
       const call = this.#pending.at(place);
       const { callOptions, resolve, reject } = call;
       call.settle();
-      failCall(callOptions, resolve, reject, place >= size - this.#unwritten ? unwritten : written);
+      const mayHaveRun = !this.#isServerClosing && place < size - this.#unwritten;
+      failCall(callOptions, resolve, reject, mayHaveRun ? written : unwritten);
     }
   }
 

@@ -56,6 +56,19 @@ test('a drain delivers all messages that were published before', async () => {
   });
 });
 
+test('a drain ends with the push closing, but only for clients that have asked for pushes', async () => {
+  await withNode({ drainTimeoutMs: LONG_MS }, async (node) => {
+    const [library, other] = [await node.connect(), await node.connect()];
+    for (const client of [library, other]) client.write(encode(['HELLO', '3']));
+    library.write(encode(['LEASE.ACKS', 'PUSH']));
+    await Promise.all([once(library.socket, 'data'), once(other.socket, 'data')]);
+    const drained = node.running.drain();
+    assert.match(await library.closed(), /\+OK\r\n>1\r\n\$7\r\nclosing\r\n$/);
+    assert.doesNotMatch(await other.closed(), /closing/);
+    await drained;
+  });
+});
+
 test('a drain ends early although a client keeps sending at a moderate rate', async () => {
   await withNode({ drainTimeoutMs: LONG_MS }, async (node) => {
     const client = await node.connect();

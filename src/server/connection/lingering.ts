@@ -15,12 +15,12 @@ export class Lingering {
     return this.#sockets.size;
   }
 
-  /** All output must have been given to the kernel. */
-  add(socket: Socket, nowMs: number): void {
+  /** All other output must have been given to the kernel. `lastBytes` are sent after it. */
+  add(socket: Socket, nowMs: number, lastBytes = ''): void {
     if (socket.destroyed) return;
     this.#sockets.set(socket, { bytesRead: socket.bytesRead, quietSinceMs: nowMs });
     socket.once('close', () => this.#sockets.delete(socket));
-    socket.end();
+    socket.end(lastBytes);
     socket.resume();
   }
 

@@ -11,6 +11,9 @@ import { Lingering } from './lingering.js';
 import { Hold, Mode, type Session } from './session.js';
 import type { Wire } from './wire.js';
 
+/** Tells a client that its unanswered requests were not executed, so that it can send them to another node. */
+const CLOSING_PUSH = '>1\r\n$7\r\nclosing\r\n';
+
 /** As in Redis. */
 const MAX_ARGUMENTS = 2 ** 31 - 1;
 /** As in Redis. */
@@ -117,7 +120,8 @@ export class SessionTable<S extends Session = Session> {
       this.close(session);
     } else if (!session.closed) {
       this.#forget(session);
-      this.lingering.add(session.socket, this.#node.clock.monotonicMs());
+      const wantsPushes = session.pushedAcks !== undefined && session.protocol === 3;
+      this.lingering.add(session.socket, this.#node.clock.monotonicMs(), wantsPushes ? CLOSING_PUSH : '');
     }
   }
 

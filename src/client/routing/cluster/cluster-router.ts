@@ -35,7 +35,7 @@ import { forwardingListener, handleRead, mayUseNearCache } from '../../drivers/e
 import { pauseBeforeRetry } from '../../drivers/nuthatch/retry-refused.js';
 import type { TagTracker } from '../../drivers/redis/tags/tag-invalidation.js';
 import type { TagKeys } from '../../drivers/redis/tags/tag-keys.js';
-import { ClientError, isCutOff, isUncertain } from '../../errors.js';
+import { ClientError, isCutOff, isUnanswered, isUncertain } from '../../errors.js';
 import type { InvalidationKind } from '../../invalidate/retry-queue.pure.js';
 import { SharedWait } from '../../shared-wait.js';
 import { leftMs } from '../../time.js';
@@ -291,8 +291,9 @@ export class ClusterRouter extends DelegatingEngine {
     let node = first ?? this.#routes.primaryOf(slot);
     for (let redirections = 0; ; ) {
       if (node === undefined) throw this.#unservedSlotError(slot);
+      const target = this.#nodes.get(node);
       try {
-        const result = await send(this.#nodes.get(node), leftMs(endMs, time), node);
+        const result = await send(target, leftMs(endMs, time), node);
         pauses?.end(node);
         return result;
       } catch (error) {
@@ -300,9 +301,11 @@ export class ClusterRouter extends DelegatingEngine {
         if (pauses !== undefined)
           endMs = Math.max(endMs, Math.min(pauses.onFailed(node, error), startMs + MAX_WRITE_PAUSE_MS));
         const isRedirected = next !== undefined && redirections++ < MAX_REDIRECTIONS;
+        const isTemporary =
+          this.#kind.isRefusedForNow(error) || (isUnsent(error) && this.#mayBeReplaced(target, node, slot));
         const mayRetry = isRedirected
           ? time.now() < endMs
-          : this.#kind.isRefusedForNow(error) && (await pauseBeforeRetry(time, endMs));
+          : isTemporary && (await pauseBeforeRetry(time, endMs));
         if (this.#isClosed) throw error;
         if (!mayRetry) throw next === undefined ? error : redirectedTooLong(error, deadlineMs);
         node = isRedirected ? next : this.#routes.primaryOf(slot);
@@ -310,6 +313,15 @@ export class ClusterRouter extends DelegatingEngine {
         if (!isRedirected) redirections = Math.min(redirections, MAX_REDIRECTIONS - 1);
       }
     }
+  }
+
+  /**
+   * Returns true if a node is no longer the primary of a slot, or has announced a topology that is still being fetched.
+   * A primary that shuts down announces its successor, but may close its connections before a busy client has reacted.
+   */
+  #mayBeReplaced({ source }: ClusterNode, number: number, slot: number): boolean {
+    const knownVersion = this.#routes.topology?.version ?? 0;
+    return this.#routes.primaryOf(slot) !== number || (source.topologyVersion ?? 0) > knownVersion;
   }
 
   /**
@@ -606,4 +618,9 @@ export class ClusterRouter extends DelegatingEngine {
 function redirectedTooLong(cause: unknown, deadlineMs: number): ClientError {
   const message = `The cluster kept redirecting the call, so it was not executed within ${Math.round(deadlineMs)} ms.`;
   return new ClientError('DEADLINE', message, { cause });
+}
+
+/** Returns true if a call has failed for lack of a connection, and the node has certainly not executed it. */
+function isUnsent(error: unknown): boolean {
+  return isUnanswered(error) && !(error as ClientError).mayHaveRun && !isOverloaded(error);
 }

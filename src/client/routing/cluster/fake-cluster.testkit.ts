@@ -88,6 +88,14 @@ export class FakeNode {
     for (const socket of this.#sockets) socket.destroy();
   }
 
+  /** Announces a topology and closes all connections, as a primary does when it has handed its shard over. */
+  shutDown(topology: Topology, lastPush: string): void {
+    this.hangs = true;
+    learn(topology, this);
+    this.#server.close();
+    for (const socket of this.#sockets) socket.end(lastPush);
+  }
+
   /** Closes all connections of the node, and accepts no new ones. */
   async stop(): Promise<void> {
     this.drop();

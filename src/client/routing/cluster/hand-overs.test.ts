@@ -100,6 +100,34 @@ for (const [situation, reply] of [
   });
 }
 
+for (const [situation, lastPush, commands, expectedFailures] of [
+  [
+    'goes to the new primary if the old one has not executed it',
+    '>1\r\n$7\r\nclosing\r\n',
+    ['LEASE.FILL'],
+    0,
+  ],
+  ['becomes a delete if the old primary may have executed it', '', ['UNLINK'], 1],
+] as const) {
+  test(`a set whose connection closes after a hand-over ${situation}`, async () => {
+    await withCluster(async (stage) => {
+      await withCache(stage, {}, async (cache) => {
+        const { p, r } = stage;
+        const failures = failedWritesOf(cache);
+        p.answer = () => {
+          r.topology = withPrimary(stage.cluster.first(), 1);
+          p.shutDown(r.topology, lastPush);
+          return undefined;
+        };
+        r.answer = () => ONE;
+        assert.deepEqual(await lateOutcome(stage, cache.set(KEY, 'v')), { value: undefined });
+        assert.deepEqual(namesOf(r.asked), commands);
+        assert.equal(failures.length, expectedFailures);
+      });
+    });
+  });
+}
+
 test('a read that waits for a delete does not return the old value if the delete gets UNCERTAIN', async () => {
   await withCluster(async (stage) => {
     await withCache(stage, {}, async (cache) => {
