@@ -1,7 +1,8 @@
 /**
  * The scenes `cache-down` and `grow` send calls at a fixed rate, which a busy machine cannot keep up with. In the scene
- * `stampede`, a caller that misses its deadline on a busy machine rightly turns to the database. The benchmark `hotkey`
- * gives its processes priority over all others.
+ * `stampede`, a caller that misses its deadline on a busy machine rightly turns to the database. The scene `hot-key`
+ * starts so many processes at once that they cannot connect in time on a busy machine. The benchmark `hotkey` gives its
+ * processes priority over all others.
  */
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
@@ -70,4 +71,13 @@ test('bench hotkey: near caches relieve the node of a hot key, which a Redis Clu
   assert.ok(found !== 'never' && relieved !== 'never');
   assert.ok(Number(/1 in ([\d,]+)/.exec(fall)?.[1]?.replace(',', '')) > 10, fall);
   assert.deepEqual(lastCells('ioredis, Redis Cluster'), ['never', 'never', 'all of them |']);
+});
+
+test('hot-key: no old value is read after a delete, unless the client knows that it may be old', {
+  skip: noRedis,
+}, async () => {
+  const [ours, usual] = await show('hot-key', 'nuthatch', 'get-then-set');
+  assert.ok((ours['reads'] as number) > 0 && (ours['acknowledged deletes'] as number) > 0);
+  assert.equal(ours['old reads'], ours['of these known to the client']);
+  assert.ok((usual['old reads'] as number) > 0);
 });

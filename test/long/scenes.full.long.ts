@@ -46,12 +46,3 @@ test('redis-cluster: no old price is seen while a slot moves and a primary is de
   assert.equal(ours['old prices seen'], 0);
   assert.ok((usual['old prices seen'] as number) > 0);
 });
-
-test('hot-key: no old value is read after a delete, unless the client knows that it may be old', {
-  skip: noRedis,
-}, async () => {
-  const [ours, usual] = await show('hot-key', 'nuthatch', 'get-then-set');
-  assert.ok((ours['reads'] as number) > 0 && (ours['acknowledged deletes'] as number) > 0);
-  assert.equal(ours['old reads'], ours['of these known to the client']);
-  assert.ok((usual['old reads'] as number) > 0);
-});
