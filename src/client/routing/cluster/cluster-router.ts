@@ -320,8 +320,10 @@ export class ClusterRouter extends DelegatingEngine {
    * A primary that shuts down announces its successor, but may close its connections before a busy client has reacted.
    */
   #mayBeReplaced({ source }: ClusterNode, number: number, slot: number): boolean {
+    // Redis announces no topologies, and its ASK redirections also lead to nodes that are not the primary of the slot.
+    if (source.topologyVersion === undefined) return false;
     const knownVersion = this.#routes.topology?.version ?? 0;
-    return this.#routes.primaryOf(slot) !== number || (source.topologyVersion ?? 0) > knownVersion;
+    return this.#routes.primaryOf(slot) !== number || source.topologyVersion > knownVersion;
   }
 
   /**
