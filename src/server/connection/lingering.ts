@@ -20,7 +20,8 @@ export class Lingering {
     if (socket.destroyed) return;
     this.#sockets.set(socket, { bytesRead: socket.bytesRead, quietSinceMs: nowMs });
     socket.once('close', () => this.#sockets.delete(socket));
-    socket.end(lastBytes);
+    if (lastBytes !== '' && socket.writable) socket.write(lastBytes);
+    socket.end();
     socket.resume();
   }
 
