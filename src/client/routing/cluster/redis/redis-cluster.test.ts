@@ -44,6 +44,17 @@ test('an ASK redirects only one call: ASKING precedes each attempt, and the slot
   });
 });
 
+test('a write that an ASK redirects to a node that is down fails without a retry', async () => {
+  await withRedisCluster(async (stage) => {
+    const [source, , , target] = stage.nodes;
+    source.answer = () => `-ASK ${SLOT} 127.0.0.1:${target.port}\r\n`;
+    await target.node.stop();
+    const { error } = await settled(stage, stage.engine.remove('k', PATIENCE_MS));
+    assert.equal(error?.code, 'NOT_CONNECTED');
+    assert.deepEqual(source.asked, ['EVAL remove k']);
+  });
+});
+
 test('a MOVED is followed at once, also to an unknown node, and the slot map is read again', async () => {
   await withRedisCluster(async (stage) => {
     const { nodes, read, engine, agree, passes } = stage;
