@@ -44,6 +44,21 @@ test('the result of a forced load is not stored if the key is invalidated or wri
   assert.deepEqual(await other.getMany(['a', 'b']), [undefined, 2]);
 });
 
+test('a read after a forced load does not get an older value from the near cache', async () => {
+  for (const result of [2, undefined]) {
+    const world = new CacheWorld();
+    const [cache, other] = [world.cache(graceful), world.cache()];
+    world.answerMs = 10;
+    const forced = cache.getOrLoad('k', () => world.after(100, () => result), forceFresh);
+    const readBack = forced.then(async (loaded) => [loaded, await cache.get('k')]);
+    // The other process writes after the key has been marked as stale, and before the load lease is granted.
+    await world.pass(5);
+    await read(world, other.set('k', 1), 20);
+    assert.equal(await read(world, cache.get('k'), 20), 1);
+    assert.deepEqual(await read(world, readBack), [result, result]);
+  }
+});
+
 test('concurrent forced calls share their loads, while other callers get the stale value', async () => {
   const world = new CacheWorld();
   const [cache, other] = [world.cache(graceful), world.cache(graceful)];

@@ -359,6 +359,8 @@ export class GetOrLoad {
     answer: LoadAnswer | RefreshAnswer,
   ): Promise<void> {
     this.#flights.filling(load);
+    // Only a forced load can replace a fresh value, which a read may have put into the near cache during the load.
+    if (load.request.isForced) this.#local.near?.invalidate(load.key);
     let fill: Fill;
     try {
       fill = this.#loads.fill(load, lease, loaded, answer);
