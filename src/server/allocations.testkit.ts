@@ -42,9 +42,8 @@ export type Allocated = Readonly<
 
 export async function allocatedBytes(): Promise<Allocated> {
   const flags = ['--expose-gc', '--single-threaded', '--min-semi-space-size=64', '--max-semi-space-size=64'];
-  // Without NODE_OPTIONS, and without the counters of code coverage.
+  // NODE_OPTIONS and code coverage would change the result. Node.js passes NODE_V8_COVERAGE on unless it is set here.
   const { stdout } = await promisify(execFile)(process.execPath, [...flags, fileURLToPath(import.meta.url)], {
-    // Node.js would otherwise pass this variable on, and code allocates more while its coverage is measured.
     env: { NODE_V8_COVERAGE: '' },
   });
   return JSON.parse(stdout) as Allocated;

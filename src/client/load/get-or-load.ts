@@ -359,7 +359,8 @@ export class GetOrLoad {
     answer: LoadAnswer | RefreshAnswer,
   ): Promise<void> {
     this.#flights.filling(load);
-    // Only a forced load can replace a fresh value, which a read may have put into the near cache during the load.
+    // A forced load may replace a value that is still fresh. The callers get the new value before the server has stored
+    // it, so their next read must not find the old one in the near cache.
     if (load.request.isForced) this.#local.near?.invalidate(load.key);
     let fill: Fill;
     try {
