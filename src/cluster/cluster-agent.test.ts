@@ -67,13 +67,16 @@ test('a node that has exited counts as dead at once', () => {
   assert.deepEqual(states.sort(), ['n01 alive', 'n02 dead', 'n03 alive']);
 });
 
-test('a voter that has just restarted waits for the grace period despite a notice', () => {
-  const world = new AgentWorld();
-  const { disk } = world.node('n03');
-  world.kill('n03');
-  world.start('n03', 2, disk);
-  world.notify(world.kill('n01'));
-  assert.ok(world.msUntil(() => world.writer !== undefined) >= graceMs(LEASE));
+test('a voter that has just restarted waits for the grace period, unless it gets a notice', () => {
+  for (const isNotified of [false, true]) {
+    const world = new AgentWorld();
+    const { disk } = world.node('n03');
+    world.kill('n03');
+    world.start('n03', 2, disk);
+    const prepared = world.kill('n01');
+    if (isNotified) world.notify(prepared);
+    assert.equal(world.msUntil(() => world.writer !== undefined) < graceMs(LEASE), isNotified);
+  }
 });
 
 testRule('notice-for-any-life', 'a late notice does not end the write lease of the next incarnation', () => {

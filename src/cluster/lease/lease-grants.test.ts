@@ -190,6 +190,21 @@ testRule(
   },
 );
 
+test('a voter that has just started agrees at once to the epoch that follows a release, but not to a later one', () => {
+  const bench = new Bench();
+  bench.restart();
+  bench.release(Q);
+  assert.deepEqual(bench.voter.report(bench.nowMs), []);
+  bench.release();
+  assert.deepEqual(bench.voter.report(bench.nowMs), [{ shard: SHARD, epoch: 1, life: P }]);
+  assert.equal(
+    bench.begin(moved(moved(FIRST, Q), { node: 'r', incarnation: '1' })),
+    false,
+    'Q may rely on a forgotten grant',
+  );
+  assert.equal(bench.begin(moved(FIRST, Q)), true);
+});
+
 testRule(
   'no-voter-silence',
   'for G after a committed change of voters, no topology that deposes a primary is accepted',

@@ -111,7 +111,7 @@ export class LeaseGrants {
     this.#noteVoters(baseVoterVersion, nowMs);
     if (this.#accepting !== undefined) return this.#accepting === next;
     const deposed = this.#deposals(current, next);
-    const obstacle = deposed.length > 0 ? this.obstacle(deposed, nowMs) : undefined;
+    const obstacle = deposed.length > 0 ? this.obstacle(deposed, next, nowMs) : undefined;
     if (obstacle !== undefined) {
       if (this.#withheld === undefined)
         outbox.note(`Topology ${next.version} must wait because ${obstacle}.`);
@@ -149,11 +149,13 @@ export class LeaseGrants {
    * it, since one that has to wait holds up all other changes.
    */
   report(nowMs: number): readonly Deposal[] {
-    if (this.#accepted === undefined || this.noDeposalUntilMs() > nowMs) return [];
+    if (this.#accepted === undefined) return [];
+    const knowsAllGrants = this.noDeposalUntilMs() <= nowMs;
     const lapsed: Deposal[] = [];
     for (const { id, epoch, primary } of this.#accepted.shards) {
       if (primary === undefined || this.#grantedUntilMs(id) > nowMs) continue;
-      lapsed.push({ shard: id, epoch, life: { node: primary.node, incarnation: primary.incarnation } });
+      const deposal = { shard: id, epoch, life: { node: primary.node, incarnation: primary.incarnation } };
+      if (knowsAllGrants || this.hasReleased(deposal)) lapsed.push(deposal);
     }
     return lapsed;
   }
@@ -253,15 +255,23 @@ export class LeaseGrants {
   }
 
   /** Why these primaries cannot be deposed yet. */
-  protected obstacle(deposed: readonly Deposal[], nowMs: number): string | undefined {
+  protected obstacle(deposed: readonly Deposal[], next: Topology, nowMs: number): string | undefined {
     const waitMs = this.noDeposalUntilMs() - nowMs;
-    if (waitMs > 0)
+    if (waitMs > 0 && !deposed.every((primary) => this.#followsRelease(primary, next)))
       return `this voter may not agree to replace a primary for another ${Math.ceil(waitMs)} ms`;
     const alive = deposed.find(({ shard }) => this.#grantedUntilMs(shard) > nowMs);
     return (
       alive &&
       `the write lease granted to ${alive.life.node} for shard ${alive.shard} at epoch ${alive.epoch} has not expired`
     );
+  }
+
+  /**
+   * Returns true if `next` begins the epoch after one that its primary has released. That primary relies on no grant, so
+   * it does not matter which grants this voter has forgotten. A later epoch may also depose a primary in between.
+   */
+  #followsRelease(primary: Deposal, next: Topology): boolean {
+    return this.hasReleased(primary) && epochOf(next, primary.shard) === primary.epoch + 1;
   }
 
   #grantedUntilMs(shard: number): number {
