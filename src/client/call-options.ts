@@ -117,7 +117,7 @@ export interface PartOptions<T = unknown> extends LoadOptions {
 /** The options of a call that reads and loads values, such as `getOrLoad`. */
 export interface ReadOptions extends LoadOptions, OutcomeOptions {
   /**
-   * If true, the call marks the cached value as stale, and returns the result of a loader that starts after the call.
+   * If true, the call marks the cached value as stale, and returns a value that is loaded or written after that.
    * It never returns a stale value, even if the loader fails. Default: `false`.
    */
   readonly forceFresh?: boolean | undefined;

@@ -215,7 +215,7 @@ export function toInternalEngine(engine: Engine): InternalEngine {
     nodeOf: (key) => engine.nodeOf(key),
     homeOf: (key) => engine.homeOf(key),
     ready: () => engine.ready(),
-    // Only `getOrTicket` uses a mode that these engines do not know, and a cache never runs on one of them.
+    // Only a cache uses modes that these engines do not know, and a cache never runs on one of them.
     read: (key, mode, deadlineMs, handler) =>
       engine.read(key, mode as ReadMode, deadlineMs, {
         answered: (answer) => handler.onAnswer(answer as InternalAnswer),

@@ -95,6 +95,8 @@ export const UNTRACKED = -1;
 export type ReadMode =
   /** Requests the load lease if there is no fresh value. */
   | 'lease'
+  /** Like 'lease', but the read never goes to a replica. */
+  | 'primary'
   /** Requests the load lease even if there is a fresh value, for at most `EARLY_LEASE_MS`. */
   | 'early'
   /** Never requests the load lease. */

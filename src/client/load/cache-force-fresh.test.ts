@@ -44,19 +44,42 @@ test('the result of a forced load is not stored if the key is invalidated or wri
   assert.deepEqual(await other.getMany(['a', 'b']), [undefined, 2]);
 });
 
-test('a read after a forced load does not get an older value from the near cache', async () => {
-  for (const result of [2, undefined]) {
+test('a forced call uses a value that is written after its mark, so that it never replaces a fresh value', async () => {
+  const world = new CacheWorld();
+  const [cache, other] = [world.cache(graceful), world.cache()];
+  const database = new Database(world);
+  world.answerMs = 10;
+  const forced = cache.getOrLoad('k', database.load, forceFresh);
+  // The other process writes after the key has been marked as stale, and before it is read.
+  await world.pass(5);
+  void other.set('k', 7);
+  assert.deepEqual([await read(world, forced), database.queries], [7, 0]);
+});
+
+test('readers that arrive together with a forced call keep their grace periods', async () => {
+  for (const grace of ['staleWhileRevalidate', 'staleIfError']) {
     const world = new CacheWorld();
-    const [cache, other] = [world.cache(graceful), world.cache()];
-    world.answerMs = 10;
-    const forced = cache.getOrLoad('k', () => world.after(100, () => result), forceFresh);
-    const readBack = forced.then(async (loaded) => [loaded, await cache.get('k')]);
-    // The other process writes after the key has been marked as stale, and before the load lease is granted.
-    await world.pass(5);
-    await read(world, other.set('k', 1), 20);
-    assert.equal(await read(world, cache.get('k'), 20), 1);
-    assert.deepEqual(await read(world, readBack), [result, result]);
+    const cache = world.cache({ [grace]: '1h' });
+    const database = new Database(world);
+    await cache.set('k', 0);
+    database.failure = new Error('no database');
+    const forced = cache.getOrLoad('k', database.load, forceFresh).catch((error) => error);
+    const reader = cache.getOrLoad('k', database.load);
+    assert.equal(await read(world, reader, grace === 'staleIfError' ? 1_000 : 0), 0);
+    assert.equal(await read(world, forced), database.failure);
   }
+});
+
+test('only the forced call gets the error of its loader', async () => {
+  const world = new CacheWorld();
+  const [cache, other] = [world.cache(), world.cache()];
+  const broken = new Database(world);
+  broken.failure = new Error('no permission');
+  await cache.set('k', 0);
+  const forced = cache.getOrLoad('k', broken.load, forceFresh).catch((error) => error);
+  await world.pass(10);
+  const readers = [cache, other].map((one) => one.getOrLoad('k', () => 1));
+  assert.deepEqual(await read(world, Promise.all([forced, ...readers])), [broken.failure, 1, 1]);
 });
 
 test('concurrent forced calls share their loads, while other callers get the stale value', async () => {
@@ -136,7 +159,7 @@ test('if the server refuses to mark the key, a forced call does not wait for an 
   );
 });
 
-test('a forced call that has waited does not trust the value of a replica', async () => {
+test('a forced call that has waited does not trust the value of a node without a write lease', async () => {
   const world = new CacheWorld();
   const cache = world.cache();
   const { load } = new Database(world);

@@ -3,7 +3,7 @@
  * the call never returns a stale value.
  *
  * Marking the key revokes its load lease. Any value that the server has afterwards was therefore written, or began to
- * load, after the call. The call can therefore wait for another call's load, and use its result.
+ * load, after the call. The call can therefore use that value, or wait for another call's load.
  *
  * Unlike `expire`, the mark is neither retried nor sent to other regions. If it fails, the call bypasses the cache.
  */
@@ -12,7 +12,7 @@ import type { Dispatcher } from '../key-order-dispatcher.js';
 import type { LocalState } from '../local-state.js';
 
 interface ForceOptions {
-  /** Reads the key from its primary, and asks for its load lease. */
+  /** Reads the key from its primary, and asks for its load lease unless it has a fresh value. */
   readonly ask: () => Promise<Answer>;
   readonly dispatcher: Dispatcher;
   readonly local: LocalState;

@@ -194,12 +194,14 @@ export class GetOrLoad {
   #beginForced(load: Load<Caller>): void {
     const dispatcher = this.#dispatcher;
     this.#flights.asked(load);
+    // Other callers must not join, because they would lose their grace periods.
+    this.#flights.invalidate(load.key);
     if (dispatcher.isBypassed(load.key)) {
       void this.#bypassCache(load, 'unfenced');
       return;
     }
     this.#writer.sendDelayed(load.key);
-    const ask = (): Promise<Answer> => this.#askForLease(load.key, 'early');
+    const ask = (): Promise<Answer> => this.#askForLease(load.key, 'primary');
     this.#askAndFollow(load, false, () => markStaleAndAsk(load.key, { ask, dispatcher, local: this.#local }));
   }
 
@@ -262,7 +264,7 @@ export class GetOrLoad {
     let outcome: 'hit' | 'wait' = 'hit';
     for (let answer = first; ; ) {
       if (answer.status === 'hit') {
-        // A replica may still have the value that `forceFresh` has marked as stale.
+        // A primary that has been replaced may still have the value that `forceFresh` has marked as stale.
         if (load.request.isForced && answer.staleMs !== undefined) return this.#bypassCache(load, 'unfilled');
         const stored = readAnswer(this.#codec, answer, schema);
         if (stored !== undefined) this.#serveHit(load, answer, stored, sentMs, outcome);
@@ -306,7 +308,7 @@ export class GetOrLoad {
       sequence = this.#waiters.sequence;
       sentMs = this.#time.now();
       try {
-        answer = await this.#askForLease(load.key, 'lease');
+        answer = await this.#askForLease(load.key, load.request.isForced ? 'primary' : 'lease');
       } catch (error) {
         return this.#bypassAfterError(load, error);
       }
@@ -319,9 +321,9 @@ export class GetOrLoad {
     answer: LoadAnswer | RefreshAnswer,
     stale: Stored | undefined,
   ): Promise<void> {
-    const { options, isForced } = load.request;
+    const { options } = load.request;
     this.#reporter.counts.misses++;
-    const lease = this.#leases.accept(load.key, answer, isForced ? EARLY_LEASE_MS : undefined);
+    const lease = this.#leases.accept(load.key, answer);
     const mayServeStale = stale !== undefined && answer.ms < gracePeriodsOf(load).staleIfErrorMs;
     // Callers that join before the loader starts may share the loader's result. However, they must not receive the
     // stale value. The key may have been deleted between the server's reply and their arrival.
@@ -359,9 +361,6 @@ export class GetOrLoad {
     answer: LoadAnswer | RefreshAnswer,
   ): Promise<void> {
     this.#flights.filling(load);
-    // A forced load may replace a value that is still fresh. The callers get the new value before the server has stored
-    // it, so their next read must not find the old one in the near cache.
-    if (load.request.isForced) this.#local.near?.invalidate(load.key);
     let fill: Fill;
     try {
       fill = this.#loads.fill(load, lease, loaded, answer);

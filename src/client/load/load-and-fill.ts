@@ -214,7 +214,8 @@ export class LoadAndFill {
     }
     counts.loadErrors++;
     events.emit('loadError', { key, error, background: mode === 'background' });
-    if (lease !== undefined && isToBeShared(error, request.options)) {
+    // A forced load has made a good value stale. Other readers would have hit it, so they get to try for themselves.
+    if (lease !== undefined && !request.isForced && isToBeShared(error, request.options)) {
       const ttlMs = request.options.errorTtlMs;
       this.#sharedErrors.add(name, error, this.#time.now(), ttlMs);
       void lease.release({ message: messageOf(error), ttlMs });

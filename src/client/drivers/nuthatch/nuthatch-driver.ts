@@ -120,6 +120,7 @@ export class NuthatchDriver implements Engine {
     const lasting = this.#leaseMs === DEFAULT_LEASE_MS ? [] : ['LEASE', String(this.#leaseMs)];
     this.#reads = {
       lease: ['LEASE.GET', '', ...lasting],
+      primary: ['LEASE.GET', '', ...lasting],
       early: ['LEASE.GET', '', 'EARLY', 'LEASE', Math.min(this.#leaseMs, EARLY_LEASE_MS)],
       look: ['LEASE.GET', '', 'NOLEASE'],
       copy: ['LEASE.GET', '', 'COPY'],

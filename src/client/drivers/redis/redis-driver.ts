@@ -159,7 +159,7 @@ export class RedisDriver implements Engine {
   }
 
   read<R>(key: string, mode: ReadMode, deadlineMs: number, handler: ReadHandler<R>): Promise<R> {
-    if (this.#direct !== undefined && mode !== 'early')
+    if (this.#direct !== undefined && mode !== 'early' && mode !== 'primary')
       return this.#direct.read(key, mode, deadlineMs, handler);
     const endMs = this.#parts.time.now() + deadlineMs;
     const tags = this.#tagged.areUsed ? this.#tagged.expect(key, endMs) : undefined;

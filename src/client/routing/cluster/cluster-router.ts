@@ -213,7 +213,8 @@ export class ClusterRouter extends DelegatingEngine {
   read<R>(key: string, mode: ReadMode, deadlineMs: number, handler: ReadHandler<R>): Promise<R> {
     const slot = textSlot(key);
     const drawn = this.#options.reads === 'any' ? this.#options.random.uint32() / 2 ** 32 : 0;
-    const order = mode === 'early' ? this.#primaryOnly(slot) : this.#routes.readersOf(slot, drawn);
+    const order =
+      mode === 'early' || mode === 'primary' ? this.#primaryOnly(slot) : this.#routes.readersOf(slot, drawn);
     if (order.length === 0) return handleRead(Promise.reject(this.#unservedSlotError(slot)), handler);
     const plan = this.#hotKeyReads.plan(key, order, handler) ?? { order, handler, isHotKey: false };
     return new ClusterRead(this.#readContext, key, slot, mode, deadlineMs, plan).start(deadlineMs);
@@ -298,11 +299,15 @@ export class ClusterRouter extends DelegatingEngine {
         return result;
       } catch (error) {
         const next = this.#onCallFailed(node, error, slot);
-        if (pauses !== undefined)
-          endMs = Math.max(endMs, Math.min(pauses.onFailed(node, error), startMs + MAX_WRITE_PAUSE_MS));
         const isRedirected = next !== undefined && redirections++ < MAX_REDIRECTIONS;
-        const isTemporary =
-          this.#kind.isRefusedForNow(error) || (isUnsent(error) && this.#mayBeReplaced(target, node, slot));
+        const isReplaced = isUnsent(error) && this.#mayBeReplaced(target, node, slot);
+        if (pauses !== undefined) {
+          // A busy client may not learn of a hand-over before its deadline has passed.
+          const pauseEndMs =
+            isRedirected || isReplaced ? Number.POSITIVE_INFINITY : pauses.onFailed(node, error);
+          endMs = Math.max(endMs, Math.min(pauseEndMs, startMs + MAX_WRITE_PAUSE_MS));
+        }
+        const isTemporary = isReplaced || this.#kind.isRefusedForNow(error);
         const mayRetry = isRedirected
           ? time.now() < endMs
           : isTemporary && (await pauseBeforeRetry(time, endMs));

@@ -128,6 +128,22 @@ for (const [situation, lastPush, commands, expectedFailures] of [
   });
 }
 
+test('a set follows a redirection that a busy client reads after the deadline', async () => {
+  await withCluster(async (stage) => {
+    await withCache(stage, { deadline: '200ms' }, async (cache) => {
+      const { p, r, time } = stage;
+      const failures = failedWritesOf(cache);
+      p.answer = () => {
+        time.holdUp(300);
+        return `-MOVED 1 127.0.0.1:${r.port}\r\n`;
+      };
+      r.answer = () => ONE;
+      assert.deepEqual(await lateOutcome(stage, cache.set(KEY, 'v')), { value: undefined });
+      assert.deepEqual([namesOf(r.asked), failures], [['LEASE.FILL'], []]);
+    });
+  });
+});
+
 test('a read that waits for a delete does not return the old value if the delete gets UNCERTAIN', async () => {
   await withCluster(async (stage) => {
     await withCache(stage, {}, async (cache) => {

@@ -5,7 +5,7 @@ import { openKey, readValue } from './open-key.js';
 import { saveKey } from './save-key.js';
 
 /**
- * The equivalent of LEASE.GET. The arguments are the mode (lease, early or look), the token, the duration of the load
+ * The equivalent of LEASE.GET. The arguments are the `ReadMode`, the token, the duration of the load
  * lease, and the arguments of apply-tag-changes.ts. For a `SharedLease`, the mode is the number of milliseconds after
  * which the load lease is shared. A reader that shares a load lease receives the token `FIRST/OWN`: the first part
  * identifies the load lease, and the second records when this reader's load began.
