@@ -348,8 +348,9 @@ describe('behind NAT', { concurrency: 3 }, () => {
       'it begins',
       POLL,
     );
+    // When a Sentinel promotes a replica, it closes all client connections there, which may include this one.
     await eventually(
-      async () => (await ask(replica, 'ROLE')).includes('master'),
+      async () => (await ask(replica, 'ROLE').catch(() => '')).includes('master'),
       'the replica is promoted',
       POLL,
     );
