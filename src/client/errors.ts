@@ -60,6 +60,8 @@ export interface ClientErrorDetails {
   readonly mayHaveRun?: boolean;
   /** Whether the same call may succeed later. Default: the entry for the code in {@link clientErrors}. */
   readonly retryable?: boolean;
+  /** The HTTP status of the error that caused this one. */
+  readonly status?: number | undefined;
 }
 
 /**
@@ -84,17 +86,22 @@ export class ClientError extends Error {
    * server has certainly not executed any part of it.
    */
   readonly mayHaveRun: boolean;
+  /** For `LOAD_FAILED` and `KEYS_FAILED`, the HTTP status of the loader's error, if it had one. */
+  declare readonly status?: number;
+  /** The same as `status`. Some web frameworks read this property instead. */
+  declare readonly statusCode?: number;
 
   /**
    * @param code The kind of error.
    * @param message A description for people. Control characters in it are escaped.
-   * @param details The cause, and values for `retryable` and `mayHaveRun`.
+   * @param details The cause, and values for `retryable`, `mayHaveRun` and `status`.
    */
   constructor(code: ClientErrorCode, message: string, details: ClientErrorDetails = {}) {
     super(printable(message), details.cause === undefined ? undefined : { cause: details.cause });
     this.code = code;
     this.retryable = details.retryable ?? clientErrors[code].retryable;
     this.mayHaveRun = details.mayHaveRun ?? false;
+    if (details.status !== undefined) this.status = this.statusCode = details.status;
   }
 }
 

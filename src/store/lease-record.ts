@@ -22,9 +22,11 @@ export class Grant extends Timed {
   /** Grows with each grant. */
   readonly sequence: number;
   readonly record: LeaseRecord;
-  /** The client whose connection the grant ends with. It is the last one that received the token. */
+  /** The client that others wait for, or have waited for last. */
   client: LeaseClient;
-  /** True once a second client has received the token. */
+  /** The sequence number in the token of that client. */
+  holder: number;
+  /** True once a second client has received a token for this grant. */
   isShared = false;
 
   constructor(token: string, sequence: number, record: LeaseRecord, client: LeaseClient) {
@@ -33,16 +35,26 @@ export class Grant extends Timed {
     this.sequence = sequence;
     this.record = record;
     this.client = client;
+    this.holder = sequence;
   }
 }
 
+/** The error of a failed load. It no longer applies once one of the load's tags has changed. */
+export interface LoadFailure {
+  readonly error: string;
+  /** The ids of the tags. */
+  readonly tags: readonly string[];
+  /** The sequence number in the token of the load. */
+  readonly sequence: number;
+}
+
 export type LeaseState =
-  /** From `sharedFromMs` on, a client that asks receives the same token instead of waiting. */
+  /** From `sharedFromMs` on, a client that asks receives a token for the same grant instead of waiting. */
   | { readonly kind: 'loading'; readonly grant: Grant; sharedFromMs: number }
   /** The grants of all current writers, also void ones: a new writer overlaps with all of them. */
   | { readonly kind: 'writing'; readonly grants: Set<Grant>; isContended: boolean }
   /** Ends at `endsMs` of the record. */
-  | { readonly kind: 'failed'; readonly error: string };
+  | ({ readonly kind: 'failed' } & LoadFailure);
 
 export class LeaseRecord extends Timed {
   /** The database as one char, then the key as a byte string. */

@@ -23,7 +23,7 @@ test('a record ends once, although its client is closed while all records end', 
   const records = new LeaseTable('t', 2 ** 20, 0);
   let listeners = 0;
   records.onListening = (change) => void (listeners += change);
-  records.onWake = (client) => records.release(client);
+  records.onWake = (client) => records.release(client, 0);
   const [loader, waiter] = [new LeaseClient(), new LeaseClient()];
   const first = records.open(idOf(0, 'a'), 'loading', loader, 1_000, 0);
   records.open(idOf(0, 'b'), 'loading', waiter, 1_000, 0);

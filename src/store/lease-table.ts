@@ -7,16 +7,22 @@
  *
  * However a record ends, its grants are removed from the wheel and their clients, its bytes are freed, and its waiters
  * are woken. O(1) per grant and waiter.
+ *
+ * Tickets (grants that nobody renews, and that may never be used) give way when the table is full, the oldest one first.
  */
 import { assert, Block, byteString, TimerWheel } from '../base/index.js';
-import { Grant, type LeaseClient, LeaseRecord, type Timed } from './lease-record.js';
+import { Grant, type LeaseClient, LeaseRecord, type LoadFailure, type Timed } from './lease-record.js';
 
 /** Besides the key: the record, its grant, and their entries in maps and wheel. Estimated, like all sizes here. */
 const RECORD_BYTES = 700;
 /** A waiter, or one more writer. */
 const MEMBER_BYTES = 150;
+/** One tag of a failed load, besides its name. */
+const TAG_BYTES = 32;
 const CHAR_BYTES = 2;
 const MAX_WRITERS = 64;
+/** Tickets give way in groups, because finding the oldest entry of a Set means skipping the entries deleted before it. */
+const TICKETS_AT_ONCE = 32;
 /** Leases end at most a tick late, if `advance` is called then. */
 const WHEEL = { tickMs: 16, slots: 512 };
 const BUCKET_BITS = 12;
@@ -34,6 +40,8 @@ export class LeaseTable {
   /** Counts records by a hash of their key. Most writes find 0 here, and need not build an id. */
   readonly #filter = new Uint32Array(2 ** BUCKET_BITS);
   readonly #wheel: TimerWheel<Timed>;
+  /** The records that give way, in the order in which they were last asked for. */
+  readonly #tickets = new Set<LeaseRecord>();
   #sequence = 0;
 
   constructor(tokenPrefix: string, maxBytes: number, nowMs: number) {
@@ -42,9 +50,13 @@ export class LeaseTable {
     this.#wheel = new TimerWheel(WHEEL, nowMs);
   }
 
-  /** The number of the newest grant. */
+  /** The sequence number in the newest token. */
   get sequence(): number {
     return this.#sequence;
+  }
+
+  nextSequence(): number {
+    return ++this.#sequence;
   }
 
   get count(): number {
@@ -88,7 +100,7 @@ export class LeaseTable {
     leaseMs: number,
     nowMs: number,
   ): Grant | undefined {
-    if (!this.#hasRoom(RECORD_BYTES + id.length)) return undefined;
+    if (!this.#makeRoom(RECORD_BYTES + id.length)) return undefined;
     this.usedBytes += RECORD_BYTES + id.length;
     const record = new LeaseRecord(id, bucketOf(Block.of(id), 1, id.length - 1));
     this.#filter[record.bucket]++;
@@ -102,20 +114,38 @@ export class LeaseTable {
     return grant;
   }
 
-  /** Sets the time from which a load's grant is shared, and wakes its waiters then. Infinity means never. */
+  /** Sets the time from which a load's grant is shared, and wakes its waiters then. */
   shareFrom({ record }: Grant, fromMs: number): void {
     assert(record.state?.kind === 'loading', 'only the grant of a load is shared');
     record.state.sharedFromMs = fromMs;
     this.#wheel.remove(record);
-    if (fromMs !== Number.POSITIVE_INFINITY) this.#wheel.add(record, fromMs);
+    this.#wheel.add(record, fromMs);
   }
 
-  /** Moves a grant to another client, so that it no longer ends with the connection of the previous one. */
-  handOver(grant: Grant, client: LeaseClient): void {
+  /** Sets whether a grant gives way when the table is full. If it does, it counts as the newest ticket. */
+  setIsTicket({ record }: Grant, isTicket: boolean): void {
+    this.#tickets.delete(record);
+    if (isTicket) this.#tickets.add(record);
+  }
+
+  /** Makes another client the one that others wait for. `holder` is the sequence number in its token. */
+  handOver(grant: Grant, client: LeaseClient, holder: number): void {
     grant.client.grants.delete(grant);
     grant.client = client;
-    grant.isShared = true;
+    grant.holder = holder;
     client.grants.add(grant);
+  }
+
+  /** Ends the wait for the holder of a grant. A shared grant stays valid for the other clients that have a token. */
+  giveUp(grant: Grant, nowMs: number): void {
+    const { state } = grant.record;
+    if (!grant.isShared || state?.kind !== 'loading') {
+      this.drop(grant);
+      return;
+    }
+    grant.client.grants.delete(grant);
+    this.shareFrom(grant, Math.min(state.sharedFromMs, nowMs));
+    this.setIsTicket(grant, true);
   }
 
   /** Adds a writer to others: none of them may fill. Undefined if there is no room. */
@@ -123,19 +153,21 @@ export class LeaseTable {
     const { state } = record;
     assert(state?.kind === 'writing', 'writers join writers');
     state.isContended = true;
-    if (state.grants.size >= MAX_WRITERS || !this.#hasRoom(MEMBER_BYTES)) return undefined;
+    if (state.grants.size >= MAX_WRITERS || !this.#makeRoom(MEMBER_BYTES, record)) return undefined;
     this.usedBytes += MEMBER_BYTES;
     const grant = this.#newGrant(record, client, leaseMs, nowMs);
     state.grants.add(grant);
     return grant;
   }
 
-  /** The client is woken when the record ends, if there is room to note that. */
-  waitFor(record: LeaseRecord, client: LeaseClient): void {
-    if (record.waiters.has(client) || !this.#hasRoom(MEMBER_BYTES)) return;
+  /** Arranges for the client to be woken when the record ends. Returns false if there is no room for that. */
+  waitFor(record: LeaseRecord, client: LeaseClient): boolean {
+    if (record.waiters.has(client)) return true;
+    if (!this.#makeRoom(MEMBER_BYTES, record)) return false;
     this.usedBytes += MEMBER_BYTES;
     record.waiters.add(client);
     client.awaited.add(record);
+    return true;
   }
 
   renew(grant: Grant, endsMs: number): void {
@@ -145,16 +177,17 @@ export class LeaseTable {
   }
 
   /** The load has failed: the error is shared until `endsMs`, if there is room. */
-  fail(grant: Grant, error: string, endsMs: number): void {
+  fail(grant: Grant, failure: LoadFailure, endsMs: number): void {
     const { record } = grant;
-    const bytes = error.length * CHAR_BYTES;
-    if (!this.#hasRoom(bytes)) {
+    const bytes = bytesOf(failure);
+    this.setIsTicket(grant, false);
+    if (!this.#makeRoom(bytes, record)) {
       this.end(record, 'freed');
       return;
     }
     this.usedBytes += bytes;
     this.#forget(grant);
-    record.state = { kind: 'failed', error };
+    record.state = { kind: 'failed', ...failure };
     record.endsMs = endsMs;
     this.#wheel.remove(record);
     this.#wheel.add(record, endsMs);
@@ -179,22 +212,23 @@ export class LeaseTable {
     if (state === undefined) return;
     this.#wheel.remove(record);
     if (state.kind === 'loading') this.#forget(state.grant);
-    if (state.kind === 'failed') this.usedBytes -= state.error.length * CHAR_BYTES;
+    if (state.kind === 'failed') this.usedBytes -= bytesOf(state);
     if (state.kind === 'writing') {
       for (const grant of state.grants) this.#forget(grant);
       this.usedBytes -= (state.grants.size - 1) * MEMBER_BYTES;
     }
     record.state = undefined;
     this.#records.delete(record.id);
+    this.#tickets.delete(record);
     this.#filter[record.bucket]--;
     this.usedBytes -= RECORD_BYTES + record.id.length;
     if (this.#records.size === 0) this.onListening(-1);
     this.#wake(record, reason);
   }
 
-  /** The connection was closed: ends its grants and waits. */
-  release(client: LeaseClient): void {
-    for (const grant of [...client.grants]) this.drop(grant);
+  /** Gives up the grants and ends the waits of a client whose connection has closed. */
+  release(client: LeaseClient, nowMs: number): void {
+    for (const grant of [...client.grants]) this.giveUp(grant, nowMs);
     for (const record of client.awaited) {
       record.waiters.delete(client);
       this.usedBytes -= MEMBER_BYTES;
@@ -216,12 +250,20 @@ export class LeaseTable {
     else this.end(record, 'freed');
   }
 
-  #hasRoom(bytes: number): boolean {
-    return this.usedBytes + bytes <= this.maxBytes;
+  /** Ends tickets until `bytes` fit. Returns false if they do not. The record that needs the bytes is spared. */
+  #makeRoom(bytes: number, needed?: LeaseRecord): boolean {
+    if (this.usedBytes + bytes <= this.maxBytes) return true;
+    let count = 0;
+    for (const oldest of this.#tickets) {
+      if (oldest !== needed) this.end(oldest, 'freed');
+      if (++count >= TICKETS_AT_ONCE && this.usedBytes + bytes <= this.maxBytes) break;
+    }
+    // Waking a client can close it, which ends its records.
+    return this.usedBytes + bytes <= this.maxBytes && (needed === undefined || needed.state !== undefined);
   }
 
   #newGrant(record: LeaseRecord, client: LeaseClient, leaseMs: number, nowMs: number): Grant {
-    const token = this.#tokenPrefix + (++this.#sequence).toString(36);
+    const token = this.#tokenPrefix + this.nextSequence().toString(36);
     const grant = new Grant(token, this.#sequence, record, client);
     grant.endsMs = nowMs + leaseMs;
     this.#wheel.add(grant, grant.endsMs);
@@ -245,6 +287,10 @@ export class LeaseTable {
     }
     record.waiters.clear();
   }
+}
+
+function bytesOf({ error, tags }: LoadFailure): number {
+  return tags.reduce((sum, tag) => sum + TAG_BYTES + tag.length, error.length * CHAR_BYTES);
 }
 
 export function leaseId(db: number, key: Block, at: number, length: number): string {

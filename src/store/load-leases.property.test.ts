@@ -32,13 +32,15 @@ type Operation =
 
 /** A granted token, and what has happened since. */
 interface Given {
-  readonly token: string;
+  /** The first token, and those of the clients that share it. */
+  readonly tokens: string[];
+  /** The token of the client that others wait for. */
+  holder: string;
   readonly key: number;
-  client: number;
+  client: number | undefined;
   readonly writes: boolean;
   endsMs: number;
   sharedFromMs: number;
-  isShared?: boolean;
   /** Used, given back, or its client died. */
   ended: boolean;
   /** The key changed since. */
@@ -106,8 +108,8 @@ class World {
         return;
       }
       case 'die':
-        this.leases.records.release(this.clients[op.client] as LeaseClient);
-        for (const one of this.given) if (one.client === op.client) one.ended = true;
+        this.leases.records.release(this.clients[op.client] as LeaseClient, this.nowMs);
+        for (const one of this.given) if (one.client === op.client) this.giveUp(one);
         for (const name of [...this.waiting]) {
           if (name.startsWith(`${op.client}/`)) this.waiting.delete(name);
         }
@@ -180,16 +182,22 @@ class World {
     }
     const shared = alive.find((one) => one.sharedFromMs <= this.nowMs);
     if (shared !== undefined && answer.status !== 'hit') {
-      assert.equal(answer.token, shared.token, 'nobody waits for a lease that is shared');
-      Object.assign(shared, { client: op.client, endsMs: this.nowMs + leaseMs, isShared: true });
-      if (shareMs === undefined) shared.sharedFromMs = Number.POSITIVE_INFINITY;
-      else if (this.nowMs - shared.sharedFromMs >= SHARED_PERIODS * shareMs)
-        shared.sharedFromMs = this.nowMs + shareMs;
+      const { token } = answer;
+      assert.ok(token !== undefined, 'nobody waits for a lease that is shared');
+      assert.ok(!shared.tokens.includes(token), 'no token is granted twice');
+      shared.tokens.push(token);
+      shared.endsMs = Math.max(shared.endsMs, this.nowMs + leaseMs);
+      if (shareMs === undefined || this.nowMs - shared.sharedFromMs >= SHARED_PERIODS * shareMs)
+        Object.assign(shared, {
+          holder: token,
+          client: op.client,
+          sharedFromMs: this.nowMs + (shareMs ?? leaseMs),
+        });
       this.shared++;
     } else if (answer.token !== undefined) {
       assert.equal(alive.length, 0, 'only one client loads at a time');
       assert.ok(!failed, 'an error is shared for a while, and nobody is told to load meanwhile');
-      assert.ok(!this.given.some((one) => one.token === answer.token), 'no token is granted twice');
+      assert.ok(!this.given.some((one) => one.tokens[0] === answer.token), 'no token is granted twice');
       this.give(answer.token, op, false);
     } else if (answer.status === 'failed') {
       assert.ok(failed);
@@ -218,7 +226,17 @@ class World {
     assert.ok(token.startsWith(of), `the token contains the incarnation, the shard and the epoch: ${token}`);
     const { key, client, leaseMs, shareMs = Number.POSITIVE_INFINITY } = op;
     const [endsMs, sharedFromMs] = [this.nowMs + leaseMs, this.nowMs + shareMs];
-    this.given.push({ token, key, client, writes, endsMs, sharedFromMs, ended: false, void: false });
+    this.given.push({
+      tokens: [token],
+      holder: token,
+      key,
+      client,
+      writes,
+      endsMs,
+      sharedFromMs,
+      ended: false,
+      void: false,
+    });
   }
 
   use(op: Extract<Operation, { kind: 'fill' | 'fail' | 'renew' }>): void {
@@ -227,32 +245,45 @@ class World {
     if (one === undefined) return;
     const good = !one.ended && !one.void && one.endsMs > this.nowMs;
     const key = this.key(one.key);
+    const token = one.tokens[op.ms % one.tokens.length];
+    const isShared = one.tokens.length > 1;
     if (op.kind === 'renew') {
-      assert.equal(this.leases.renew(0, key, 0, 2, one.token, op.ms + 1, this.nowMs), good);
+      assert.equal(this.leases.renew(0, key, 0, 2, token, op.ms + 1, this.nowMs), good);
       const isKept = !one.ended && one.endsMs > this.nowMs && (good || one.writes);
-      if (isKept) one.endsMs = this.nowMs + op.ms + 1;
+      if (isKept) one.endsMs = Math.max(this.nowMs + op.ms + 1, isShared ? one.endsMs : 0);
+      if (isKept && isShared && token === one.holder) one.sharedFromMs = this.nowMs + op.ms + 1;
       return;
     }
     const wasKept = !one.ended && (good || one.writes);
     if (op.kind === 'fail') {
-      assert.equal(this.leases.fail(0, key, 0, 2, one.token, 'why', op.ms, this.nowMs), good);
-      if (good && !one.writes && op.ms > 0) this.failedUntilMs.set(one.key, this.nowMs + op.ms);
-      else if (good && one.isShared) {
-        one.sharedFromMs = this.nowMs;
+      const error = op.ms < 50 ? 'why' : '';
+      assert.equal(this.leases.fail(0, key, 0, 2, token, error, op.ms, this.nowMs), good);
+      if (token !== one.holder) return;
+      if (good && !one.writes && error !== '' && op.ms > 0)
+        this.failedUntilMs.set(one.key, this.nowMs + op.ms);
+      else if (good) {
+        this.giveUp(one);
         return;
       }
     } else {
-      const value = Block.of(one.token);
-      const length = one.token.length;
+      const value = Block.of(token);
+      const { length } = token;
       const fill = { value, at: 0, length, expiry: 0, freshUntil: 0, loadMs: 5, isAbsent: false };
-      const outcome = this.leases.fill(0, key, 0, 2, one.token, fill, this.nowMs);
+      const outcome = this.leases.fill(0, key, 0, 2, token, fill, this.nowMs);
       assert.equal(outcome, good ? 'accepted' : 'refused');
       if (good) {
-        this.values.set(one.key, one.token);
+        this.values.set(one.key, token);
         this.accepted++;
       } else this.refused++;
     }
     if (wasKept) one.ended = true;
+  }
+
+  /** The client that others wait for stops loading. */
+  giveUp(one: Given): void {
+    if (one.tokens.length === 1) one.ended = true;
+    one.client = undefined;
+    one.sharedFromMs = Math.min(one.sharedFromMs, this.nowMs);
   }
 
   check(): void {
@@ -267,7 +298,7 @@ class World {
   }
 
   end(): void {
-    for (const client of this.clients) this.leases.records.release(client);
+    for (const client of this.clients) this.leases.records.release(client, this.nowMs);
     this.leases.records.advance(this.nowMs + 10_000);
     assert.equal(this.leases.records.count, 0, 'no record is left');
     assert.equal(this.leases.records.usedBytes, 0, 'all memory is released');

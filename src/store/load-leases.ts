@@ -21,20 +21,22 @@
  * - Writers that overlap void each other: the order of their writes to the database is not known. Void ones stay in the
  *   record until they end, since a third writer may overlap them.
  * - A waiter is woken when the record ends, and has to ask again.
- * - A client that might never fill asks with `shareMs`. Others wait only that long for it, and then receive the same
- *   token. That is safe, because a token that is still valid proves that nothing has changed since their own read either.
- *   The first fill wins. Once a client has received the token without `shareMs`, others wait for that client as usual.
- *   A client that gives a shared token back only ends the wait, because the others may still need it.
+ * - A client that might never fill asks with `shareMs`, and its grant is called a ticket. Others wait only that long for
+ *   it, and then share the grant. That is safe, because a grant that is still valid proves that nothing has changed since
+ *   their own read either. The first fill wins.
+ * - Each client that shares a grant gets the token `FIRST/OWN`. The second part is a sequence number, which shows when
+ *   its load began. Others wait for only one of these clients, the holder. A client that asks without `shareMs` always
+ *   becomes the holder. When the holder gives up, only the wait ends. When another client gives up, nothing changes.
  *
- * Memory for records is bounded: without room one may load, but not fill. Lifetimes use the store's `now` (wall clock),
- * leases `nowMs` (monotonic).
+ * The memory for records is bounded. A client for which there is no room is told to ask again soon. Lifetimes use the
+ * store's `now` (the wall clock), and leases use `nowMs` (the monotonic clock).
  *
  * Source: Nishtala et al., Scaling Memcache at Facebook (NSDI 2013), section 3.2.1; waiters, errors and writers are
  * added.
  */
 import type { Block } from '../base/index.js';
 import type { Ref } from './layout.js';
-import type { Grant, LeaseClient, LeaseRecord, LeaseState } from './lease-record.js';
+import type { Grant, LeaseClient, LeaseRecord, LeaseState, LoadFailure } from './lease-record.js';
 import { databaseOf, LeaseTable, leaseId } from './lease-table.js';
 import type { Loaded, Store } from './store.js';
 import { TagChanges } from './tag-change-times.js';
@@ -45,6 +47,8 @@ const ALL_DATABASES = -1;
  * cannot cause a stampede later, and the readers of a key that is never stored rarely wait.
  */
 export const SHARED_PERIODS = 10;
+/** A client that finds no room in the table, for a lease or as a waiter, should ask again after this time. */
+const RETRY_MS = 50;
 
 export type LeaseStatus =
   | 'hit'
@@ -76,13 +80,17 @@ export interface AskOptions {
 export interface LeaseAnswer {
   status: LeaseStatus;
   ref: Ref;
-  /** Set for `refresh` and `load`. Undefined: load, but do not fill, since there is no room for another lease. */
+  /** Set for `refresh`, and for `load` unless there is no room for another lease. */
   token: string | undefined;
   /** For a hit: ms until it is stale or gone, or -1 for never. For a stale value: ms since it became stale. */
   ms: number;
-  /** Ms left of the lease that was granted, or of the one to wait for. */
+  /** The ms left of the lease that was granted, or else the ms after which the client should ask again. */
   leaseMs: number;
   error: string;
+  /** True if the client has been told to wait, and will be woken when it should ask again. */
+  willWake: boolean;
+  /** True if a lease was needed, but there was no room for it. */
+  isFull: boolean;
 }
 
 export type LeasedStore = Readonly<
@@ -98,7 +106,16 @@ export class LoadLeases {
   readonly #tagChanges = new TagChanges();
   readonly #store: LeasedStore;
   readonly #incarnation: string;
-  readonly #answer: LeaseAnswer = { status: 'miss', ref: 0, token: undefined, ms: 0, leaseMs: 0, error: '' };
+  readonly #answer: LeaseAnswer = {
+    status: 'miss',
+    ref: 0,
+    token: undefined,
+    ms: 0,
+    leaseMs: 0,
+    error: '',
+    willWake: false,
+    isFull: false,
+  };
 
   /** `incarnation` must differ for each start of any process. */
   constructor(store: LeasedStore, incarnation: string, maxBytes: number, nowMs: number) {
@@ -139,6 +156,7 @@ export class LoadLeases {
     answer.token = undefined;
     answer.leaseMs = 0;
     answer.error = '';
+    answer.willWake = answer.isFull = false;
     const freshMs = ref === 0 ? 0 : this.#freshMs(ref);
     answer.ms = freshMs !== 0 || ref === 0 ? freshMs : this.#store.now - this.#store.freshUntil(ref);
     answer.status = ref === 0 ? 'miss' : freshMs === 0 ? 'stale' : 'hit';
@@ -159,6 +177,8 @@ export class LoadLeases {
     const answer = this.#answer;
     const isFresh = answer.status === 'hit';
     const record = this.records.current(id, nowMs);
+    if (record?.state?.kind === 'failed' && this.#haveTagsChanged(record.state))
+      this.records.end(record, 'freed');
     const state = record?.state;
     if (record === undefined || state === undefined) {
       this.#open(client, id, options, nowMs);
@@ -176,7 +196,8 @@ export class LoadLeases {
     }
     answer.status = answer.ref === 0 ? 'wait' : 'stale';
     answer.leaseMs = Math.max(1, endOf(state) - nowMs);
-    if (options.waits) this.records.waitFor(record, client);
+    answer.willWake = options.waits && this.records.waitFor(record, client);
+    if (options.waits && !answer.willWake) answer.leaseMs = Math.min(answer.leaseMs, RETRY_MS);
   }
 
   /**
@@ -211,8 +232,9 @@ export class LoadLeases {
   ): FillOutcome {
     const grant = this.#find(db, key, at, length, token);
     if (grant === undefined) return 'refused';
-    if (!isGood(grant, nowMs) || this.#haveTagsChanged(db, loaded, grant)) {
-      this.records.drop(grant);
+    const sequence = sequenceIn(token, grant);
+    if (!isGood(grant, nowMs) || this.#haveTagsChanged({ tags: tagIds(db, loaded.tags), sequence })) {
+      if (sequence === grant.holder) this.records.giveUp(grant, nowMs);
       return 'refused';
     }
     const outcome = this.put(db, key, at, length, loaded);
@@ -233,7 +255,7 @@ export class LoadLeases {
 
   /**
    * Ends a lease without a value. Clients that ask within `errorMs` get the error; without one, the next client loads.
-   * Returns whether the token was valid.
+   * Returns false if the token was not valid, or if one of the load's `tags` has changed since it was granted.
    */
   fail(
     db: number,
@@ -244,14 +266,16 @@ export class LoadLeases {
     error: string,
     errorMs: number,
     nowMs: number,
+    tags?: readonly Block[],
   ): boolean {
     const grant = this.#find(db, key, at, length, token);
     if (grant === undefined) return false;
-    const good = isGood(grant, nowMs);
+    const failure = { error, tags: tagIds(db, tags), sequence: sequenceIn(token, grant) };
+    const good = isGood(grant, nowMs) && !this.#haveTagsChanged(failure);
+    if (failure.sequence !== grant.holder) return good;
     const reportsError = good && error !== '' && errorMs > 0 && grant.record.state?.kind === 'loading';
-    if (reportsError) this.records.fail(grant, error, nowMs + errorMs);
-    else if (good && grant.isShared) this.records.shareFrom(grant, nowMs);
-    else this.records.drop(grant);
+    if (reportsError) this.records.fail(grant, failure, nowMs + errorMs);
+    else this.records.giveUp(grant, nowMs);
     return good;
   }
 
@@ -267,7 +291,11 @@ export class LoadLeases {
   ): boolean {
     const grant = this.#find(db, key, at, length, token);
     if (grant === undefined || grant.endsMs <= nowMs) return false;
-    this.records.renew(grant, nowMs + leaseMs);
+    this.records.renew(grant, Math.max(nowMs + leaseMs, grant.isShared ? grant.endsMs : 0));
+    if (sequenceIn(token, grant) === grant.holder) {
+      this.records.setIsTicket(grant, false);
+      if (grant.isShared) this.records.shareFrom(grant, nowMs + leaseMs);
+    }
     return isGood(grant, nowMs);
   }
 
@@ -324,12 +352,14 @@ export class LoadLeases {
     const grant = this.records.open(id, 'loading', client, leaseMs, nowMs);
     // An early refresh saves others from waiting, but not if it cannot be stored.
     if (grant === undefined && isFresh) return;
-    answer.status = answer.ref === 0 ? 'load' : 'refresh';
+    answer.isFull = grant === undefined;
+    answer.status = answer.ref === 0 ? 'load' : answer.isFull ? 'stale' : 'refresh';
+    answer.token = grant?.token;
+    answer.leaseMs = answer.isFull ? RETRY_MS : leaseMs;
     if (isFresh) answer.ms = 0;
-    if (grant === undefined) return;
-    if (shareMs !== undefined) this.records.shareFrom(grant, nowMs + shareMs);
-    answer.token = grant.token;
-    answer.leaseMs = leaseMs;
+    if (grant === undefined || shareMs === undefined) return;
+    this.records.shareFrom(grant, nowMs + shareMs);
+    this.records.setIsTicket(grant, true);
   }
 
   #share(
@@ -339,27 +369,29 @@ export class LoadLeases {
     nowMs: number,
   ): void {
     const answer = this.#answer;
-    this.records.handOver(grant, client);
-    this.records.renew(grant, nowMs + leaseMs);
-    if (shareMs === undefined) this.records.shareFrom(grant, Number.POSITIVE_INFINITY);
-    else if (nowMs - sharedFromMs >= SHARED_PERIODS * shareMs) this.records.shareFrom(grant, nowMs + shareMs);
+    const sequence = this.records.nextSequence();
+    grant.isShared = true;
+    this.records.renew(grant, Math.max(grant.endsMs, nowMs + leaseMs));
+    this.records.setIsTicket(grant, shareMs !== undefined);
+    if (shareMs === undefined || nowMs - sharedFromMs >= SHARED_PERIODS * shareMs) {
+      this.records.handOver(grant, client, sequence);
+      this.records.shareFrom(grant, nowMs + (shareMs ?? leaseMs));
+    }
     answer.status = answer.ref === 0 ? 'load' : 'refresh';
-    answer.token = grant.token;
+    answer.token = `${grant.token}/${sequence.toString(36)}`;
     answer.leaseMs = leaseMs;
   }
 
   #find(db: number, key: Block, at: number, length: number, token: string): Grant | undefined {
     const state = this.records.find(db, key, at, length)?.state;
-    if (state?.kind === 'loading') return state.grant.token === token ? state.grant : undefined;
+    if (state?.kind === 'loading') return state.grant.token === token.split('/')[0] ? state.grant : undefined;
     if (state?.kind !== 'writing') return undefined;
     for (const grant of state.grants) if (grant.token === token) return grant;
     return undefined;
   }
 
-  #haveTagsChanged(db: number, { tags = [] }: Loaded, { sequence }: Grant): boolean {
-    return tags.some((tag) =>
-      this.#tagChanges.hasChangedSince(leaseId(db, tag, 0, tag.bytes.length), sequence),
-    );
+  #haveTagsChanged({ tags, sequence }: Omit<LoadFailure, 'error'>): boolean {
+    return tags.some((tag) => this.#tagChanges.hasChangedSince(tag, sequence));
   }
 
   #void(record: LeaseRecord): void {
@@ -371,6 +403,15 @@ export class LoadLeases {
 /** Whether `askForLease` must follow `read`. */
 export function needsLease({ status }: LeaseAnswer, { lookOnly, early }: AskOptions): boolean {
   return !lookOnly && (status !== 'hit' || early);
+}
+
+/** Returns the sequence number of the client that received this token for the grant. */
+function sequenceIn(token: string, grant: Grant): number {
+  return Number.parseInt(token.slice(grant.token.length + 1), 36) || grant.sequence;
+}
+
+function tagIds(db: number, tags: readonly Block[] = []): string[] {
+  return tags.map((tag) => leaseId(db, tag, 0, tag.bytes.length));
 }
 
 function isGood(grant: Grant, nowMs: number): boolean {

@@ -76,6 +76,29 @@ export const leases: Cases = {
     assert.equal(await a.fill(key, first, 'first'), true);
   },
 
+  async 'readers keep waiting for a loader when an earlier holder of its shared load lease gives up'(stage) {
+    const [a, b, c] = await stage.clients(3);
+    const key = stage.key();
+    const shared = { leaseMs: 30_000, shareMs: 0 };
+    const tokens = [(await a.read(key, shared)).token, (await a.read(key, shared)).token];
+    const loader = await b.lease(key);
+    for (const token of tokens) assert.equal(await a.fail(key, String(token)), true);
+    assert.equal((await c.read(key)).status, 'wait');
+    assert.equal(await b.fail(key, loader), true);
+    assert.equal((await c.read(key)).status, 'load', 'the wait ends when the loader gives up');
+  },
+
+  async 'a shared load lease outlives the shorter lease and the connection of another holder'(stage) {
+    const [a, b, c] = await stage.clients(3);
+    const key = stage.key();
+    const { token } = await a.read(key, { leaseMs: 30_000, shareMs: 0 });
+    await b.read(key, { leaseMs: 30_000, shareMs: 0 });
+    await c.read(key, { leaseMs: 1, shareMs: 0 });
+    for (const client of [b, c]) client.engine.close();
+    await stage.world.pass(50);
+    assert.equal(await a.fill(key, String(token), 1), true);
+  },
+
   async 'a delete voids a shared load lease for all its holders, and not for later ones'(stage) {
     const [a, b] = await stage.clients(2);
     const key = stage.key();

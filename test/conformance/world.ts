@@ -110,8 +110,8 @@ export class EngineClient implements EngineListener {
     return this.engine.put(key, payload(value, changes), DEADLINE_MS);
   }
 
-  fail(key: string, token: string, error = '', errorMs = 0): Promise<boolean> {
-    return this.engine.fail(key, token, error, errorMs, DEADLINE_MS);
+  fail(key: string, token: string, error = '', errorMs = 0, tags?: readonly string[]): Promise<boolean> {
+    return this.engine.fail(key, token, error, errorMs, DEADLINE_MS, tags);
   }
 
   renew(key: string, token: string): Promise<boolean> {

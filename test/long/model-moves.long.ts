@@ -11,7 +11,7 @@ const RUNS = sized({ usual: 4, full: 10 });
 // The sequences spend most of their time waiting for read leases to expire, so the clusters run side by side.
 describe('while shards are added and removed', { concurrency: true }, () => {
   for (const replicas of [0, 1]) {
-    const sequences = { commands: anyCommandOrResize, seedOffset: replicas };
+    const sequences = { mixes: [anyCommandOrResize], seedOffset: replicas };
     void testModel(`${replicas} replicas`, () => resizingEngine(replicas), RUNS, false, sequences);
   }
 });

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import fc from 'fast-check';
 import { KeysFailed, type LoadOptions } from '#layers/client';
-import { SHORT_TTL_MS, type Storing } from './options.js';
+import { CACHES, SHORT_TTL_MS, type Storing } from './options.js';
 import type { Call, View, World } from './world.js';
 
 export type Command = fc.AsyncCommand<object, World>;
@@ -15,7 +15,11 @@ export interface Caller {
   readonly isAwaited: boolean;
 }
 
-const callers = fc.record({ cache: fc.constantFrom(0, 0, 1), depth: fc.nat(2), isAwaited: fc.boolean() });
+const callers = fc.record({
+  cache: fc.constantFrom(0, ...CACHES),
+  depth: fc.nat(2),
+  isAwaited: fc.boolean(),
+});
 
 /** `run` makes the call before its first `await`, and records it in the histories of its keys. */
 export function command<T extends object>(
@@ -39,7 +43,7 @@ export function awaitedCommand(
   name: string,
   run: (world: World, cache: number) => Promise<void>,
 ): fc.Arbitrary<Command> {
-  return fc.nat(1).map((cache) => ({
+  return fc.constantFrom(...CACHES).map((cache) => ({
     check: () => true,
     run: (_model, world) => run(world, cache),
     toString: () => `\n${name} ${cache}`,

@@ -10,9 +10,9 @@ import { awaitedCommand, type Command, command } from './command-base.js';
 import * as model from './key-model.js';
 import { KEYS, SHORT_TTL_MS } from './options.js';
 import { readCommands, readOften } from './read-commands.js';
-import { resize } from './resize-command.js';
+import { handOver, resize } from './resize-command.js';
 import { readWithSchema } from './schema-command.js';
-import { getOrTicket } from './ticket-commands.js';
+import { getOrTicket, useKeptTicket } from './ticket-commands.js';
 import type { World } from './world.js';
 import { writeCommands } from './write-commands.js';
 
@@ -50,10 +50,7 @@ export const methodCommands: Readonly<Record<string, fc.Arbitrary<Command>>> = {
   settled: awaitedCommand('settled', (world) => world.settle()),
   close: awaitedCommand('close and reopen', async (world, cache) => {
     await world.settle();
-    const closed = world.caches[cache];
-    await (cache === 0 ? closed.close() : closed[Symbol.asyncDispose]());
-    assert.equal(closed.isClosed, true);
-    await world.open(cache);
+    await world.reopen(cache);
   }),
 };
 
@@ -87,12 +84,30 @@ const fillServer = awaitedCommand('fill the server', async (world, number) => {
   await world.finishResize();
   const start = world.tick();
   if (world.engine.isRedis) world.isDisturbed = world.wasFull = true;
-  await world.engine.fill(evictionPolicies[number]);
+  await world.engine.fill(evictionPolicies[number % evictionPolicies.length]);
   if (world.engine.isRedis) return;
   // Evictions are reported to near caches without waiting. These answers come after the reports.
   await Promise.allSettled(world.caches.flatMap((cache) => KEYS.map((key) => cache.peek(key))));
   recordForAll(world, 'may be evicted', start, world.tick(), model.either(model.unchanged, model.evicts));
 });
+
+/** The load leases of the model's servers may use 512 KiB, which is enough for about 700. */
+const abandonManyTickets = awaitedCommand('another application abandons many tickets', async (world) => {
+  if (world.engine.isRedis) return;
+  const other = await world.otherApplication();
+  world.crowded.add('tickets');
+  await Promise.all(Array.from({ length: 2_500 }, (_, i) => other.getOrTicket(`${i}`, { wait: 0 })));
+});
+
+/** A node remembers the last 4,096 changes of tags. */
+const deleteManyTags = awaitedCommand('another application deletes many tags', async (world) => {
+  if (world.engine.isRedis) return;
+  const other = await world.otherApplication();
+  world.crowded.add('tag changes');
+  await Promise.allSettled(Array.from({ length: 4_200 }, (_, i) => other.deleteByTag(`${i}`)));
+});
+
+const pause = awaitedCommand('pause', () => sleep(2));
 
 const makeRoom = awaitedCommand('make room', (world) => world.engine.makeRoom());
 
@@ -124,7 +139,7 @@ const weights: Readonly<Record<string, number>> = {
   has: 6,
 };
 
-export const anyCommand: fc.Arbitrary<Command> = fc.oneof(
+const anyCommand: fc.Arbitrary<Command> = fc.oneof(
   ...Object.entries(methodCommands).map(([name, arbitrary]) => ({ arbitrary, weight: weights[name] ?? 2 })),
   { arbitrary: advanceClock, weight: 6 },
   { arbitrary: readWithSchema, weight: 16 },
@@ -134,9 +149,30 @@ export const anyCommand: fc.Arbitrary<Command> = fc.oneof(
   { arbitrary: dropConnections, weight: 1 },
   { arbitrary: fillServer, weight: 1 },
   { arbitrary: makeRoom, weight: 3 },
+  { arbitrary: useKeptTicket, weight: 6 },
+  { arbitrary: abandonManyTickets, weight: 1 },
 );
 
+/** With few writes, keys stay missing for long enough that loads and tickets meet. */
+const commandOfMisses: fc.Arbitrary<Command> = fc.oneof(
+  { arbitrary: readCommands.getOrLoad, weight: 90 },
+  { arbitrary: readCommands.getOrLoadMany, weight: 10 },
+  { arbitrary: getOrTicket, weight: 70 },
+  { arbitrary: useKeptTicket, weight: 40 },
+  { arbitrary: pause, weight: 40 },
+  { arbitrary: writeCommands.delete, weight: 30 },
+  { arbitrary: writeCommands.deleteByTag, weight: 30 },
+  { arbitrary: writeCommands.clear, weight: 10 },
+  { arbitrary: methodCommands.close, weight: 6 },
+  { arbitrary: methodCommands.settled, weight: 6 },
+  { arbitrary: abandonManyTickets, weight: 2 },
+  { arbitrary: deleteManyTags, weight: 1 },
+);
+
+export const mixes = [anyCommand, commandOfMisses];
+
 export const anyCommandOrResize: fc.Arbitrary<Command> = fc.oneof(
-  { arbitrary: anyCommand, weight: 9 },
-  { arbitrary: resize, weight: 1 },
+  { arbitrary: anyCommand, weight: 27 },
+  { arbitrary: resize, weight: 2 },
+  { arbitrary: handOver, weight: 1 },
 );

@@ -11,6 +11,7 @@ import { RedisCluster } from '../harness/redis-cluster.js';
 import { startServerlessProxy } from '../harness/serverless-proxy.js';
 import { startNuthatch, startRedis, type TestServer } from '../harness/servers.js';
 import { LONG_WRITE_LEASE_MS } from '../harness/write-lease.js';
+import { CACHES } from './options.js';
 import type { Resizer } from './resizing-engine.js';
 
 const MIB = 2 ** 20;
@@ -30,7 +31,7 @@ export interface ModelEngine {
   readonly isRedis: boolean;
   readonly usesExistingClient: boolean;
   /**
-   * The options that connect one of the two caches. Only an existing client can have a `keyPrefix`. On an engine with
+   * The options that connect one of the caches. Only an existing client can have a `keyPrefix`. On an engine with
    * users, the first cache logs in as a user who may access only the keys that begin with `prefix`.
    */
   storage(
@@ -143,7 +144,7 @@ export async function redisEngine(how: RedisEngineOptions = {}): Promise<ModelEn
   const proxy = how.isServerless ? await startServerlessProxy(ports[0]) : undefined;
 
   const clients = new Map<string, TestClient>();
-  for (const cache of makeClient === undefined ? [] : [0, 1]) {
+  for (const cache of makeClient === undefined ? [] : CACHES) {
     for (const keyPrefix of how.hasKeyPrefix ? ['', KEY_PREFIX] : [''])
       clients.set(`${cache} ${keyPrefix}`, await (makeClient as MakeClient)(ports[0], keyPrefix));
   }

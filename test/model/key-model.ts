@@ -19,11 +19,19 @@ export interface Entry {
   readonly isStale: boolean;
 }
 
-/** A load or a write-through that may still store its result. `entry` is undefined if there is nothing to store. */
+/**
+ * A load, a ticket or a write-through whose result is still current. A load that has failed remains one for as long as its
+ * error is shared.
+ */
 export interface Load {
   readonly id: number;
-  readonly value: Value | undefined;
+  readonly value: Value | 'error' | undefined;
+  /** This is undefined if there is nothing to store. */
   readonly entry: Entry | undefined;
+  /** The tags of a result that is not stored. */
+  readonly tags?: readonly string[];
+  /** True if no other load may begin, because this one has the load lease to itself. */
+  readonly isExclusive?: boolean;
 }
 
 export interface KeyState {
@@ -73,7 +81,7 @@ export function invalidatesTag(kind: 'delete' | 'expire', tag: string): Step {
   return ({ entry, loads }) => [
     {
       entry: entry?.tags.includes(tag) ? invalidated(entry, kind) : entry,
-      loads: loads.filter((load) => !load.entry?.tags.includes(tag)),
+      loads: loads.filter((load) => !(load.entry ?? load).tags?.includes(tag)),
     },
   ];
 }
@@ -89,11 +97,17 @@ export function increments(by: number, fresh: Entry, result?: number | 'refused'
   };
 }
 
-/** `isNeedless`: whether the loader may run although the key has a fresh value. */
-export function beginsLoad(load: Load, isNeedless: boolean): Step {
-  return ({ entry, loads }) => {
-    const isFresh = entry !== undefined && !entry.isStale && !entry.isShortLived;
-    return isFresh && !isNeedless ? [] : [{ entry, loads: [...loads, load] }];
+/** Returns true unless the key has a fresh value. A short-lived value may be refreshed early. */
+export function needsLoad({ entry }: KeyState): boolean {
+  return entry === undefined || entry.isStale || entry.isShortLived;
+}
+
+/** A load may begin only if the key needs one and has none, unless there is an `excuse` (see excuses.ts). */
+export function beginsLoad(load: Load, excuse: string | undefined): Step {
+  return (state) => {
+    const { entry, loads } = state;
+    const isNeeded = needsLoad(state) && !loads.some(({ isExclusive }) => isExclusive);
+    return isNeeded || excuse !== undefined ? [{ entry, loads: [...loads, load] }] : [];
   };
 }
 

@@ -1,14 +1,16 @@
 /**
- * The model test of the client library. It runs random sequences of commands on two caches with random options, and
+ * The model test of the client library. It runs random sequences of commands on three caches with random options, and
  * compares what they did with a model (key-model.ts). It checks these properties:
  *
- * 1. After an acknowledged invalidation, no read returns an older value.
+ * 1. After an acknowledged invalidation, no read returns an older result, even one that was never stored.
  * 2. A write that resolved can be read back unless it was evicted, and it changes no other key.
  * 3. The calls of one cache on one key take effect in the order in which they were made.
  * 4. All engines give the same results, except for the documented differences.
  * 5. No failure is silent, and nothing fails while the servers are healthy.
  * 6. Every read reports one outcome for each key, and that outcome agrees with its result.
- * 7. All of this also holds while slots move (resize-command.ts).
+ * 7. A key is loaded only if it has neither a fresh value nor a load in flight, and the result is stored. excuses.ts lists
+ *    the exceptions.
+ * 8. All of this also holds while slots move and shards are handed over (resize-command.ts).
  *
  * MODEL_RUNS sets the number of sequences, and MODEL_SEED the seed.
  */
@@ -19,9 +21,9 @@ import fc from 'fast-check';
 import { type Cache, createCache, type TracedRead } from '#layers/client';
 import { startNuthatch } from '../harness/servers.js';
 import type { Command } from './command-base.js';
-import { anyCommand } from './commands.js';
+import { mixes } from './commands.js';
 import { type ModelEngine, urlOf } from './engines.js';
-import { KEYS, type Setup, setups, TAGS } from './options.js';
+import { CACHES, KEYS, type Setup, setups, TAGS } from './options.js';
 import { get, peek } from './read-commands.js';
 import { World } from './world.js';
 
@@ -31,7 +33,8 @@ const DEFAULT_SEED = 1;
 const SHRINK_MS = 20_000;
 
 export interface Sequences {
-  readonly commands: fc.Arbitrary<Command>;
+  /** Each sequence draws its commands from one of these. */
+  readonly mixes: readonly fc.Arbitrary<Command>[];
   /** This is added to the seed, so that similar engines get different sequences. */
   readonly seedOffset: number;
 }
@@ -41,21 +44,23 @@ export function testModel(
   start: () => Promise<ModelEngine>,
   runs: number,
   skip: string | false = false,
-  { commands, seedOffset }: Sequences = { commands: anyCommand, seedOffset: 0 },
+  sequences: Sequences = { mixes, seedOffset: 0 },
 ): Promise<void> {
   const numRuns = Number(process.env['MODEL_RUNS'] ?? runs);
-  const seed = Number(process.env['MODEL_SEED'] ?? DEFAULT_SEED) + seedOffset;
+  const seed = Number(process.env['MODEL_SEED'] ?? DEFAULT_SEED) + sequences.seedOffset;
   // A command shrinks to undefined, which is left out.
-  const sequences = fc.array(fc.option(commands, { nil: undefined, freq: 2 ** 30 }), {
-    minLength: COMMANDS,
-    maxLength: COMMANDS,
-  });
+  const lists = sequences.mixes.map((commands) =>
+    fc.array(fc.option(commands, { nil: undefined, freq: 2 ** 30 }), {
+      minLength: COMMANDS,
+      maxLength: COMMANDS,
+    }),
+  );
   return test(`${name}: ${numRuns} sequences of ${COMMANDS} commands agree with the model`, {
     skip,
   }, async () => {
     const [engine, region] = await Promise.all([start(), startNuthatch()]);
     let failedMs = Number.POSITIVE_INFINITY;
-    const property = fc.asyncProperty(setups, sequences, async (setup, drawn) => {
+    const property = fc.asyncProperty(setups, fc.oneof(...lists), async (setup, drawn) => {
       if (performance.now() > failedMs + SHRINK_MS) return;
       const sequence = drawn.filter((command) => command !== undefined);
       await runSequence(engine, urlOf(region.port), setup, sequence).catch((error) => {
@@ -85,11 +90,11 @@ export async function runSequence(
   const onTraced = (message: unknown): void => world.checkTrace(message as TracedRead);
   if (setup.isTraced) traced.subscribe(onTraced);
   try {
-    await Promise.all([world.open(0), world.open(1)]);
+    await Promise.all(CACHES.map((index) => world.open(index)));
     await fc.asyncModelRun(() => ({ model: {}, real: world }), commands);
     await world.finishResize();
     await world.settle();
-    const views = [world.view(0, 0), world.view(1, 0)];
+    const views = CACHES.map((index) => world.view(index, 0));
     await Promise.all(
       views.flatMap((view) => KEYS.flatMap((key) => [get(world, view, key), peek(world, view, key)])),
     );

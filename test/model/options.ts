@@ -1,4 +1,4 @@
-/** The options that the model test draws at random: those of the two caches, of their parts, and of single calls. */
+/** The options that the model test draws at random: those of the caches, of their parts, and of single calls. */
 import { deserialize, serialize } from 'node:v8';
 import fc from 'fast-check';
 import { type CacheOptions, jsonSerializer, type Serializer, structuredSerializer } from '#layers/client';
@@ -18,6 +18,7 @@ export const KEYS = [
   'p:\0tag:x',
   '\0tag:x',
 ];
+export const CACHES = [0, 1, 2];
 export const TAGS = ['x', 'y', 'z'];
 /** The prefixes of the cache, its part, and the part of that part. */
 export const PARTS = ['', 'p:', 'p:q:'];
@@ -69,7 +70,7 @@ export const setups = fc.record({
   hasKeyPrefix: fc.boolean(),
   hasRegion: rarely,
   isTraced: rarely,
-  caches: fc.tuple(cacheSetup, cacheSetup),
+  caches: fc.tuple(cacheSetup, cacheSetup, cacheSetup),
 });
 
 export type Setup = typeof setups extends fc.Arbitrary<infer T> ? T : never;
@@ -94,13 +95,16 @@ export type Storing = typeof storing extends fc.Arbitrary<infer T> ? T : never;
 
 export const loading = fc.record({
   tags,
-  delayMs: fc.constantFrom(0, 0, 1, 4),
+  delayMs: fc.constantFrom(0, 0, 1, 4, 12),
   outcome: fc.oneof(
-    { arbitrary: fc.constant('value' as const), weight: 4 },
+    { arbitrary: fc.constant('value' as const), weight: 3 },
     fc.constantFrom(
       'not found' as const,
       'undefined' as const,
+      'ttl 0' as const,
+      'too many tags' as const,
       'error' as const,
+      '429' as const,
       '404' as const,
       'unshared' as const,
     ),

@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { ClientError, KeysFailed, type LoadContext, type Outcome, type Peeked } from '#layers/client';
 import { command, errorOf, keyIn, optionsOf } from './command-base.js';
+import { type Query, whyRefused, whyWithoutLease } from './excuses.js';
 import type { Operation } from './history.js';
 import * as model from './key-model.js';
 import { key, keys, type Loading, loading, rarely, type Storing, storing } from './options.js';
@@ -170,7 +171,10 @@ function recordGet(world: World, view: View, call: Call, key: string, result: un
     const used = gotten(view, entry);
     return value === visible(used) && describes(outcome, used);
   });
-  world.record(key, readOperation(world, view, call, `get returned ${value} (${outcome})`, step));
+  const read = readOperation(world, view, call, `get returned ${value} (${outcome})`, step);
+  // A near cache that keeps all values does not look at the clock on every hit, so it may miss that one has expired.
+  const mayBeExpired = outcome === 'near' && keepsAll(view) && world.shortLivedValues.has(value);
+  world.record(key, mayBeExpired ? { ...read, mayLag: true } : read);
 }
 
 function recordPeek(world: World, view: View, call: Call, key: string, peeked: Peeked | undefined): void {
@@ -197,13 +201,15 @@ export function readOperation(
   return { ...call, text, isRead: true, mayLag, step };
 }
 
+function keepsAll({ setup }: View): boolean {
+  return setup.near === 'all' || setup.near === 'copies';
+}
+
 function served(entry: model.Entry | undefined, mayBeStale: boolean): model.Entry | undefined {
   return entry?.isStale && !mayBeStale ? undefined : entry;
 }
 
-export function visible(
-  holder: { readonly value: model.Value | undefined } | undefined,
-): model.Value | undefined {
+export function visible(holder: Pick<model.Load, 'value'> | undefined): model.Load['value'] {
   return holder?.value === 'not found' ? undefined : holder?.value;
 }
 
@@ -213,7 +219,11 @@ interface Drawn {
   readonly forceFresh?: boolean;
 }
 
+/** The message of an error contains the id of its load. */
 class LoaderError extends Error {}
+
+const TOO_MANY_TAGS = Array.from({ length: 40 }, (_, i) => `row:${i}`);
+const FAILURES: readonly Loading['outcome'][] = ['error', '429', '404', 'unshared'];
 
 /** The loader of one call. Each run returns a value of its own, so a result shows which run it came from. */
 class Loads {
@@ -222,6 +232,7 @@ class Loads {
   readonly #storing: Storing;
   readonly #loading: Loading;
   readonly #isForced: boolean;
+  readonly #bypasses: number;
   /** The operations that store a loaded value, by key, until the call has resolved. */
   readonly #fills: { key: string; load: model.Load; operation: { orderedAt?: number } }[] = [];
 
@@ -231,58 +242,80 @@ class Loads {
     this.#storing = storing;
     this.#loading = loading;
     this.#isForced = forceFresh;
+    this.#bypasses = view.cache.stats().around;
   }
 
   async run(call: Call, context: LoadContext): Promise<unknown> {
     const [world, { outcome, delayMs, tags }] = [this.#world, this.#loading];
     const key = this.view.part + context.key;
     assert.ok(call.changes.includes(key), `the loader was asked for ${JSON.stringify(key)}`);
-    const { id, value: found, real } = world.newValue(this.#storing);
-    const value = outcome === 'value' ? found : outcome === 'not found' ? outcome : undefined;
-    const entry = value === undefined ? undefined : world.entryOf(this.view, value, this.#storing, tags);
-    const load = { id, value, entry };
-    const isFailing = outcome === 'error' || outcome === '404' || outcome === 'unshared';
-    const isUncertain = (): boolean => call.isTroubledLater || world.isContended(call, key);
-
+    const { id, value, real } = world.newValue(this.#storing);
+    const load = this.#describe(id, value);
+    const mayBypass = this.view.cache.stats().around > this.#bypasses;
+    const end = Number.POSITIVE_INFINITY;
+    const query = { call, key, tags: load.tags, mayBypass, end, endMs: end };
     world.record(key, {
       ...call,
       end: world.tick(),
       isFollowUp: true,
-      text: `a loader begins, and will find ${JSON.stringify(entry ?? outcome)}`,
-      step: (state) => model.beginsLoad(load, isUncertain())(state),
+      text: `a loader begins, and will find ${JSON.stringify(load.entry ?? { id, outcome, tags: load.tags })}`,
+      step(state) {
+        const excuse = whyWithoutLease(world, query);
+        return model.beginsLoad({ ...load, isExclusive: excuse === undefined }, excuse)(state);
+      },
     });
     if (delayMs > 0) await sleep(delayMs);
+    world.endsWhenSettled(query).endMs = performance.now();
+    this.#recordEnd(query, load);
+
+    if (tags.length > 0) context.tags = tags;
+    if (outcome === 'too many tags') context.tags = TOO_MANY_TAGS;
+    if (outcome === 'ttl 0') context.ttl = 0;
+    if (load.value === 'error')
+      throw Object.assign(new LoaderError(`${outcome} #${id}`), { status: Number(outcome) });
+    return outcome === 'not found' ? context.notFound() : outcome === 'undefined' ? undefined : real;
+  }
+
+  /** Describes the next run of the loader, in which it finds `found` unless its outcome says otherwise. */
+  #describe(id: number, found: model.Value): model.Load & { readonly tags: readonly string[] } {
+    const { outcome } = this.#loading;
+    const tags = [...this.view.tags, ...this.#storing.tags, ...this.#loading.tags];
+    if (FAILURES.includes(outcome)) return { id, tags, value: 'error', entry: undefined };
+    if (outcome === 'undefined') return { id, tags, value: undefined, entry: undefined };
+    if (outcome === 'ttl 0' || outcome === 'too many tags')
+      return { id, tags, value: found, entry: undefined };
+    const value = outcome === 'not found' ? outcome : found;
+    return { id, tags, value, entry: this.#world.entryOf(this.view, value, this.#storing, tags) };
+  }
+
+  #recordEnd(query: Query, load: model.Load): void {
+    const [world, { outcome }, { call, key }] = [this.#world, this.#loading, query];
+    const isShared =
+      (outcome === 'error' || outcome === '429') && this.view.setup.sharesErrors && !this.#isForced;
+    if (isShared) world.failedKeys.add(key);
+    const abandons = model.abandonsLoad(load);
+    const deletes = model.either(abandons, model.invalidates('delete'));
     const operation: Operation = {
       cache: call.cache,
       start: world.tick(),
       end: Number.POSITIVE_INFINITY,
       isFollowUp: true,
-      text: `the load of ${value ?? outcome} ends`,
+      text: `load ${load.id} ends`,
       step: (state) => {
-        // Redis cannot tell a change of a tag just before a load from one just after its start.
-        const hasRecentTag = world.engine.isRedis && world.tagChanges > 0 && Boolean(entry?.tags.length);
-        const mayBeVoided = world.wasResizing({ start: call.start, end: operation.end });
-        // A ticket may share the load lease, and end it by a release or a refused fill.
-        const mayBeDropped =
-          isUncertain() ||
-          world.ticketKeys.has(key) ||
-          hasRecentTag ||
-          mayBeVoided ||
-          this.#storing.kind === 'oversized';
-        const dropped = isFailing || mayBeDropped ? [...model.abandonsLoad(load)(state)] : [];
-        if (world.wasFull && state.entry?.isStale) dropped.push(...dropped.flatMap(model.evicts));
-        // A load without a value deletes the stale entry in two steps, between which another cache may write.
-        if (!isFailing && entry === undefined && world.isChangedByOther(operation, key))
-          dropped.push(...[...model.abandonsLoad(load)(state)].flatMap(model.evicts));
-        return isFailing ? dropped : [...model.endsLoad(load)(state), ...dropped];
+        const steps = [load.value !== 'error' ? model.endsLoad(load) : isShared ? model.unchanged : abandons];
+        if (whyRefused(world, query) !== undefined || this.#storing.kind === 'oversized')
+          steps.push(abandons);
+        if (world.wasFull && state.entry?.isStale) steps.push(deletes);
+        if (load.value !== 'error' && load.entry === undefined) {
+          // The stale entry is deleted only if there was one, and in two steps between which another cache may write.
+          if (state.entry === undefined) steps.push(abandons);
+          if (world.isChangedByOther(operation, key)) steps.push(deletes);
+        }
+        return model.either(...steps)(state);
       },
     };
     world.record(key, operation);
     this.#fills.push({ key, load, operation });
-    if (outcome === 'error') world.failedKeys.add(key);
-    if (isFailing) throw Object.assign(new LoaderError(outcome), outcome === '404' && { status: 404 });
-    if (tags.length > 0) context.tags = tags;
-    return outcome === 'value' ? real : outcome === 'not found' ? context.notFound() : undefined;
   }
 
   recordResult(call: Call, key: string, result: unknown, error: unknown): void {
@@ -291,11 +324,12 @@ class Loads {
     if (outcome !== undefined)
       assert.equal(outcome === 'error', error !== undefined, `the outcome is ${outcome}`);
     recordMark(world, this.view, call, key, this.#isForced);
-    if (error instanceof ClientError && error.code === 'LOAD_FAILED') {
-      assert.ok(world.failedKeys.has(key), `no loader has failed with an error to share: ${error.message}`);
+    const never = Number.POSITIVE_INFINITY;
+    world.leaseRequests.push(world.endsWhenSettled({ call, key, end: never, untilMs: never }));
+    if (error instanceof LoaderError || (error instanceof ClientError && error.code === 'LOAD_FAILED')) {
+      this.#recordError(call, key, error);
       return;
     }
-    if (error instanceof LoaderError) return;
     assert.ifError(error);
     const value = world.received(result);
     const own = this.#fills.find(
@@ -321,6 +355,20 @@ class Loads {
     const read = readOperation(world, this.view, call, `getOrLoad returned ${value} (${outcome})`, step);
     // The later start orders the read of a forced call after its own mark.
     world.record(key, this.#isForced ? { ...read, mayLag: false, start: call.start + 0.5 } : read);
+  }
+
+  /** An error is a result like any other: it must come from a load that has not been invalidated before the call. */
+  #recordError(call: Call, key: string, error: Error): void {
+    const id = Number(/#(\d+)$/.exec(error.message)?.[1]);
+    if (error instanceof ClientError) {
+      assert.ok(
+        this.#world.failedKeys.has(key),
+        `no loader has failed with an error to share: ${error.message}`,
+      );
+      assert.equal(error.status, error.message.includes('429 #') ? 429 : undefined);
+    } else if (this.#fills.some(({ load }) => load.id === id)) return;
+    const step = model.reads(({ loads }) => loads.some((load) => load.id === id));
+    this.#world.record(key, { ...call, isRead: true, text: `getOrLoad rejected: ${error.message}`, step });
   }
 }
 

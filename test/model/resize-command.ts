@@ -1,11 +1,11 @@
 /**
- * The command of the model test that adds or removes a shard. The resize continues while later commands run. It may
- * drop values with tags, or any value if it does not copy, and it may void loads. Nothing else may change, and no call
- * may fail.
+ * The commands of the model test that add, remove or hand over a shard. They continue while later commands run, and may
+ * void loads. A resize may also drop values with tags, or any value if it does not copy. Nothing else may change, and no
+ * call may fail.
  */
 import fc from 'fast-check';
 import { eventually } from '../harness/eventually.js';
-import type { Command } from './command-base.js';
+import { awaitedCommand, type Command } from './command-base.js';
 import * as model from './key-model.js';
 import { KEYS } from './options.js';
 import type { Resize, Resizer } from './resizing-engine.js';
@@ -29,13 +29,23 @@ export const resize: fc.Arbitrary<Command> = resizes.map((drawn) => ({
   toString: () => `\nresize ${JSON.stringify(drawn)}`,
 }));
 
+export const handOver = awaitedCommand('hand a shard over', async (world) => {
+  const resizer = world.engine.resizer as Resizer;
+  if (!world.isResizing)
+    world.leaveResizing(resizer.handOver().then((version) => untilKnown(world, version)));
+  await Promise.race([resizer.next('paused'), world.finishResize()]);
+});
+
+function untilKnown({ caches }: World, version: number): Promise<void> {
+  return eventually(
+    () => caches.every((cache) => (cache.stats().cluster?.version ?? 0) >= version),
+    'the caches know the new topology',
+  );
+}
+
 async function resizeAndRecord(world: World, resizer: Resizer, how: Resize): Promise<void> {
   const start = world.tick();
-  const version = await resizer.resize(how);
-  await eventually(
-    () => world.caches.every((cache) => (cache.stats().cluster?.version ?? 0) >= version),
-    'the caches know that the resize is complete',
-  );
+  await untilKnown(world, await resizer.resize(how));
   const text = how.copy ? 'may move, without tags' : 'may move, without its value';
   const step = model.either(model.unchanged, how.copy ? model.dropsTagged : model.evicts);
   const end = world.tick();

@@ -21,6 +21,8 @@ export interface Resize {
 export interface Resizer {
   /** Adds or removes a shard. Resolves to the version of the topology when all slots have moved. */
   resize(how: Resize): Promise<number>;
+  /** Hands a shard over to its replica, if it has one. Resolves to the version of the topology afterwards. */
+  handOver(): Promise<number>;
   /** Resolves when the source of a move next reaches this moment. */
   next(moment: keyof typeof MOMENTS): Promise<void>;
 }
@@ -39,6 +41,7 @@ export async function resizingEngine(replicas: number): Promise<ModelEngine> {
     shards: MOST_SHARDS,
     replicas,
   });
+  let handOvers = 0;
   const statuses = (): Promise<ClusterStatus[]> =>
     Promise.all(cluster.nodes.map(({ control }) => control.status()));
 
@@ -58,6 +61,18 @@ export async function resizingEngine(replicas: number): Promise<ModelEngine> {
       return changed.length === all.length;
     };
     assert.ok(await becomesTrue(isComplete, { intervalMs: 50 }), refusal ?? 'the resize has not finished');
+    return versionWhenReady();
+  }
+
+  async function handOver(): Promise<number> {
+    const all = await statuses();
+    const primaries = cluster.nodes.filter((_, i) => all[i].copy?.role === 'primary');
+    // A refusal changes nothing.
+    await primaries[handOvers++ % primaries.length].control.handOver();
+    return versionWhenReady();
+  }
+
+  async function versionWhenReady(): Promise<number> {
     await cluster.ready();
     return Math.max(...(await statuses()).map(({ version }) => version));
   }
@@ -71,7 +86,7 @@ export async function resizingEngine(replicas: number): Promise<ModelEngine> {
     eventually(() => succeeds(flush()), 'the cluster is flushed', { intervalMs: 50 });
 
   try {
-    // Voters that have just started let no epoch end for some seconds, so the first move has a very long pause.
+    // The first move shows that the nodes still log the messages of MOMENTS.
     void Promise.all([next('paused'), next('resumed')]);
     await resize({ copy: true, removes: 'newest' });
     assert.deepEqual([...waiting.values()], [], 'the nodes no longer log these messages');
@@ -82,7 +97,7 @@ export async function resizingEngine(replicas: number): Promise<ModelEngine> {
   return {
     ...nuthatchEngine(portsOf(cluster.nodes), () => cluster.stop()),
     reset,
-    resizer: { resize, next },
+    resizer: { resize, handOver, next },
   };
 }
 

@@ -1,8 +1,10 @@
-/** The command of the model test that reads with `getOrTicket`, and stores a value with the ticket. */
+/** The commands of the model test that read with `getOrTicket`, and use, release or abandon the ticket. */
 import assert from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';
 import fc from 'fast-check';
+import type { Ticket } from '#layers/client';
 import { command, keyIn, optionsOf } from './command-base.js';
+import { whyVoid, whyWithoutLease } from './excuses.js';
 import * as model from './key-model.js';
 import { key, type Storing, storing } from './options.js';
 import {
@@ -14,14 +16,14 @@ import {
   recordMark,
   visible,
 } from './read-commands.js';
-import type { View, World } from './world.js';
+import type { Call, View, World } from './world.js';
 
 export const ticketShape = {
   key,
   storing,
   waitMs: fc.constantFrom(0, 2, 20),
   delayMs: fc.constantFrom(0, 0, 3, 10),
-  use: fc.constantFrom('set', 'set', 'set', 'release', 'forget'),
+  use: fc.constantFrom('set', 'set', 'set', 'release', 'forget', 'keep', 'keep'),
 };
 
 interface Drawn {
@@ -36,9 +38,14 @@ export const getOrTicket = command('getOrTicket', ticketShape, (world, drawn) =>
   readWithTicket(world, world.view(drawn.cache, drawn.depth, [drawn.key]), drawn),
 );
 
+export const useKeptTicket = command(
+  'use a kept ticket',
+  { use: fc.constantFrom('set' as const, 'release' as const), isOldest: fc.boolean() },
+  async (world, { use, isOldest }) => (isOldest ? world.keptTickets.shift() : world.keptTickets.pop())?.(use),
+);
+
 export async function readWithTicket(world: World, view: View, drawn: Drawn): Promise<void> {
-  const { key, storing, waitMs, delayMs, use } = drawn;
-  world.ticketKeys.add(key);
+  const { key, waitMs, delayMs, use } = drawn;
   const asked = await world.call(view, [key], ({ onOutcome }) =>
     view.cache.getOrTicket(keyIn(view, key), { wait: waitMs, onOutcome }),
   );
@@ -59,25 +66,48 @@ export async function readWithTicket(world: World, view: View, drawn: Drawn): Pr
     return;
   }
 
+  world.leaseRequests.push({ call, key, end: Number.POSITIVE_INFINITY, untilMs: performance.now() + waitMs });
+  const useTicket = recordTicket(world, view, call, ticket, drawn);
+  if (use === 'keep') world.keptTickets.push(useTicket);
+  if (use !== 'set' && use !== 'release') return;
+  if (delayMs > 0) await sleep(delayMs);
+  await useTicket(use);
+}
+
+/** Records the miss that has returned a ticket, and returns a function that uses the ticket. */
+function recordTicket(world: World, view: View, call: Call, ticket: Ticket, { key, storing }: Drawn) {
   const { id, value, real } = world.newValue(storing);
-  const load = { id, value, entry: world.entryOf(view, value, storing) };
-  const begins = (state: model.KeyState) =>
-    model.beginsLoad(load, call.isTroubledLater || world.isContended(call, key))(state);
+  const entry = world.entryOf(view, value, storing);
+  const load = { id, value, entry };
+  const query = { call, key, tags: entry?.tags ?? [], mayBypass: false, end: call.end, endMs: call.startMs };
+  /** An unused ticket may have been void from the start, because nothing shows otherwise. */
+  let mayBeVoid = (): boolean => true;
   world.record(key, {
     ...call,
     isFollowUp: true,
     text: `getOrTicket returned a ticket for ${value}`,
-    step: begins,
+    step(state) {
+      const excuse = whyWithoutLease(world, query);
+      if (!mayBeVoid()) return model.beginsLoad(load, excuse)(state);
+      // A ticket takes an early load lease to check a value that its schema rejects.
+      return model.needsLoad(state) || excuse !== undefined || view.rejectsIntegers ? [state] : [];
+    },
   });
-  if (delayMs > 0) await sleep(delayMs);
-  if (use === 'release') ticket.release();
-  if (use !== 'set') return;
 
-  const stored = await world.call(view, [key], () => ticket.set(real, optionsOf(storing)));
-  assert.ifError(stored.error);
-  const fills = model.endsLoad(load, () => []);
-  const isRefused = model.abandonsLoad(load);
-  // If the reply was lost, the value may have been stored although the call returned false.
-  const step = stored.result ? fills : stored.call.isTroubled ? model.either(fills, isRefused) : isRefused;
-  world.record(key, { ...stored.call, text: `ticket.set(${value}) returned ${stored.result}`, step });
+  return async (use: 'set' | 'release'): Promise<void> => {
+    if (use === 'release') return ticket.release();
+    const stored = await world.call(view, [key], () => ticket.set(real, optionsOf(storing)));
+    assert.ifError(stored.error);
+    query.end = stored.call.end;
+    const {
+      result,
+      call: { isTroubled },
+    } = stored;
+    mayBeVoid = () => !result && !isTroubled && (entry === undefined || whyVoid(world, query) !== undefined);
+    const fills = model.endsLoad(load, () => []);
+    const isRefused = model.reads(({ loads }) => loads.every((other) => other.id !== id));
+    // If the reply was lost, the value may have been stored although the call returned false.
+    const step = result ? fills : isTroubled ? model.either(fills, model.abandonsLoad(load)) : isRefused;
+    world.record(key, { ...stored.call, text: `ticket.set(${value}) returned ${result}`, step });
+  };
 }

@@ -1,4 +1,4 @@
-/** The two caches of one sequence of commands, and the record of what they did. */
+/** The caches of one sequence of commands, and the record of what they did. */
 import assert from 'node:assert/strict';
 import { z } from 'zod';
 import {
@@ -43,6 +43,14 @@ export interface Call {
   readonly onOutcome: (outcome: Outcome, key: string) => void;
 }
 
+/** A call that may have taken the load lease of a key. Others wait for it until `end` or `untilMs`, whichever is first. */
+export interface LeaseRequest {
+  readonly call: Call;
+  readonly key: string;
+  end: number;
+  untilMs: number;
+}
+
 /** A cache or one of its parts. */
 export interface View {
   readonly index: number;
@@ -63,8 +71,12 @@ export class World {
   readonly errors: CacheEvents['cacheError'][] = [];
   /** The keys whose loader has thrown an error that other callers may get. */
   readonly failedKeys = new Set<string>();
-  /** The keys for which `getOrTicket` has been called. */
-  readonly ticketKeys = new Set<string>();
+  readonly shortLivedValues = new Set<Value | undefined>();
+  readonly leaseRequests: LeaseRequest[] = [];
+  /** Each function uses or releases a ticket that an earlier command has kept. */
+  readonly keptTickets: ((use: 'set' | 'release') => Promise<void>)[] = [];
+  /** The tables of the server that another application has filled. */
+  readonly crowded = new Set<'tickets' | 'tag changes'>();
   /** What the other region must have been told to delete, and to expire. */
   readonly invalidated = { keys: new Set<string>(), tags: new Set<string>() };
   /**
@@ -81,7 +93,9 @@ export class World {
   readonly #calls: Call[] = [];
   readonly #running = new Set<Promise<void>>();
   /** Operations that take effect in the background, at the latest when the caches have settled. */
-  readonly #unsettled: Operation[] = [];
+  readonly #unsettled: { end: number }[] = [];
+  readonly #closings: { readonly cache: number; readonly at: number }[] = [];
+  #otherApplication: Cache | undefined;
   readonly #resizes: { readonly start: number; end: number }[] = [];
   #resizing: Promise<void> | undefined;
   readonly #problems: unknown[] = [];
@@ -108,7 +122,7 @@ export class World {
       staleWhileRevalidate: own.staleWhileRevalidate ? HOUR : 0,
       staleIfError: own.staleIfError ? HOUR : 0,
       errorTtl: own.sharesErrors ? '1m' : 0,
-      unsharedErrors: (error: unknown) => (error as Error).message === 'unshared',
+      unsharedErrors: (error: unknown) => (error as Error).message.startsWith('unshared'),
       allowPending: own.allowPending,
       deadline: '10s',
       invalidationDeadline: '30s',
@@ -131,6 +145,29 @@ export class World {
     });
     this.caches[index] = cache;
     await eventually(() => succeeds(cache.ready()), 'the cache is ready');
+  }
+
+  /** Closes a cache, and opens a new one in its place. */
+  async reopen(index: number): Promise<void> {
+    const closed = this.caches[index];
+    this.#closings.push({ cache: index, at: this.tick() });
+    await (index === 0 ? closed.close() : closed[Symbol.asyncDispose]());
+    assert.equal(closed.isClosed, true);
+    await this.open(index);
+  }
+
+  wasClosed(index: number, { start, end }: Pick<Call, 'start' | 'end'>): boolean {
+    return this.#closings.some(({ cache, at }) => cache === index && start < at && at < end);
+  }
+
+  /** A cache on the same servers that shares no keys with the others. */
+  async otherApplication(): Promise<Cache> {
+    const { options } = this.engine.storage(1, false);
+    this.#otherApplication ??= createCache({ ...options, prefix: 'other:', deadline: '30s', near: false });
+    const cache = this.#otherApplication;
+    cache.on('cacheError', () => {});
+    await eventually(() => succeeds(cache.ready()), 'the other application is ready');
+    return cache;
   }
 
   /** The cache, or its part at this depth if all keys are within that part. */
@@ -187,9 +224,13 @@ export class World {
     return { call, ...outcome };
   }
 
-  /** Whether another call that may change the key was in progress at the same time. */
   isContended(call: Call, key: string): boolean {
-    return this.#calls.some(
+    return this.rivalsOf(call, key).length > 0;
+  }
+
+  /** The other calls that may change the key, and were in progress at the same time. */
+  rivalsOf(call: Call, key: string): Call[] {
+    return this.#calls.filter(
       (other) =>
         other !== call && other.changes.includes(key) && other.start < call.end && call.start < other.end,
     );
@@ -200,7 +241,7 @@ export class World {
     return this.oversizedKeys.has(key) && this.isContended(call, key);
   }
 
-  /** Whether the other cache may have changed the key during an operation. */
+  /** Whether another cache may have changed the key during an operation. */
   isChangedByOther({ cache, start, end }: Operation, key: string): boolean {
     return this.#calls.some(
       (other) =>
@@ -210,7 +251,13 @@ export class World {
 
   record(key: string, operation: Operation): void {
     this.histories.get(key)?.push(operation);
-    if (operation.end === Number.POSITIVE_INFINITY) this.#unsettled.push(operation);
+    if (operation.end === Number.POSITIVE_INFINITY) this.endsWhenSettled(operation);
+  }
+
+  /** Sets the `end` of something that continues in the background as soon as the caches have settled. */
+  endsWhenSettled<T extends { end: number }>(span: T): T {
+    this.#unsettled.push(span);
+    return span;
   }
 
   /** A value that no other call stores: as the model has it, and as the cache gets it. */
@@ -223,6 +270,7 @@ export class World {
   /** Undefined if the value is too large to be stored. */
   entryOf(view: View, value: Value, storing: Storing, loaderTags: readonly string[] = []): Entry | undefined {
     if (storing.kind === 'oversized' && value !== 'not found') return undefined;
+    if (storing.isShortLived) this.shortLivedValues.add(value);
     return {
       value,
       tags: [...new Set([...view.tags, ...storing.tags, ...loaderTags])].sort(),
@@ -314,13 +362,14 @@ export class World {
     await this.finishResize();
     await this.engine.makeRoom();
     await Promise.all(this.#running);
-    await Promise.all(this.caches.map((cache) => cache.close()));
+    await Promise.all([...this.caches, this.#otherApplication].map((cache) => cache?.close()));
   }
 }
 
 /** These failures are caused by the call itself, and the commands check them. */
 function isExpected({ operation, error }: CacheEvents['cacheError']): boolean {
   if (!(error instanceof ClientError)) return false;
+  if (error.code === 'OPTIONS') return operation === 'fill' && error.message.includes('tags');
   if (error.code === 'VALUE') return operation === 'read' && error.message.includes('the schema rejects it');
   return error.code === 'TOO_LARGE' || (operation === 'increment' && isNotAnInteger(error));
 }

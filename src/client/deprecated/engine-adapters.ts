@@ -222,7 +222,7 @@ export function toInternalEngine(engine: Engine): InternalEngine {
         failed: (error) => handler.onError(error),
       }),
     fill: (...args) => engine.fill(...args),
-    fail: (...args) => engine.fail(...args),
+    fail: (key, token, error, errorMs, deadlineMs) => engine.fail(key, token, error, errorMs, deadlineMs),
     renew: (...args) => engine.renew(...args),
     put: (...args) => engine.put(...args),
     remove: (...args) => engine.remove(...args),

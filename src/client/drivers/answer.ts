@@ -99,7 +99,7 @@ interface WithoutEntry {
 interface GrantedLease {
   /** The token to pass to `fill`. If it is undefined, the reader should load the value but not store it. */
   readonly token: string | undefined;
-  /** The duration of the load lease that was granted, or 0 if the server does not report it. */
+  /** The duration of the load lease that was granted, or 0 if the server does not report it. See also `hasNoRoom`. */
   readonly leaseMs: number;
 }
 
@@ -283,6 +283,11 @@ export function missAnswer(ticket: number, node: number, staleMs?: number): Miss
     node,
     staleMs,
   };
+}
+
+/** Returns true if the server has no room for another load lease, but may have after `leaseMs`. */
+export function hasNoRoom({ status, token, leaseMs }: Answer): boolean {
+  return status === 'load' && token === undefined && leaseMs > 0;
 }
 
 /** Returns a copy of the answer with a different load lease token. */

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Cache } from '../cache.js';
-import { CacheWorld, settle } from '../cache-world.testkit.js';
+import { CacheWorld, Database, read, settle } from '../cache-world.testkit.js';
 import { ClientError } from '../errors.js';
 
 async function failWith(cache: Cache, error: unknown): Promise<unknown> {
@@ -13,7 +13,7 @@ async function failWith(cache: Cache, error: unknown): Promise<unknown> {
 
 const errorWith = (fields: object): Error => Object.assign(new Error('it failed'), fields);
 
-test('after an error with a status from 400 to 499, the next caller runs its own loader', async () => {
+test('after an error with a status such as 404, the next caller runs its own loader', async () => {
   for (const fields of [{ status: 400 }, { status: 404 }, { statusCode: 499 }]) {
     const world = new CacheWorld();
     const cache = world.cache();
@@ -25,7 +25,7 @@ test('after an error with a status from 400 to 499, the next caller runs its own
 });
 
 test('other errors are shared as LOAD_FAILED, with the original error as the cause in the process that threw it', async () => {
-  for (const fields of [{}, { status: 399 }, { statusCode: 500 }]) {
+  for (const fields of [{}, { status: 399 }, { statusCode: 500 }, { status: 408 }, { status: 429 }]) {
     const world = new CacheWorld();
     const [cache, other] = [world.cache(), world.cache()];
     const first = errorWith(fields);
@@ -34,6 +34,37 @@ test('other errors are shared as LOAD_FAILED, with the original error as the cau
     assert.ok(here instanceof ClientError && there instanceof ClientError);
     assert.deepEqual([here.code, there.code], ['LOAD_FAILED', 'LOAD_FAILED']);
     assert.ok(here.cause === first && there.cause === undefined);
+  }
+});
+
+test('LOAD_FAILED and KEYS_FAILED have the status of the original error, in every process', async () => {
+  const world = new CacheWorld();
+  const [cache, other] = [world.cache(), world.cache()];
+  const statusOf = (error: unknown) => [(error as ClientError).status, (error as ClientError).statusCode];
+  const batch = (keys: string[]) =>
+    other.getOrLoadMany(keys, () => Promise.reject(new Error('another error'))).catch(statusOf);
+  await failWith(cache, errorWith({ statusCode: 503 }));
+  for (const caller of [cache, other])
+    assert.deepEqual(statusOf(await failWith(caller, 'not run')), [503, 503]);
+  assert.deepEqual(await batch(['k']), [503, 503]);
+  assert.deepEqual(await batch(['k', 'another key']), [undefined, undefined]);
+});
+
+test('callers that join a load get its error without another query if nothing has changed', async () => {
+  for (const [fields, tags] of [
+    [{}, []],
+    [{}, ['t']],
+    [{ status: 404 }, []],
+  ] as const) {
+    const world = new CacheWorld();
+    const cache = world.cache({ tags });
+    const database = new Database(world);
+    database.failure = errorWith(fields);
+    const first = cache.getOrLoad('k', database.load).catch((error) => error);
+    await world.pass(10);
+    const later = cache.getOrLoad('k', database.load).catch((error) => error);
+    assert.deepEqual(await read(world, Promise.all([first, later])), [database.failure, database.failure]);
+    assert.equal(database.queries, 1);
   }
 });
 

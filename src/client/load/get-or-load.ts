@@ -7,7 +7,8 @@
  *
  *   hit              Return the value. If it will soon become stale, refresh it in the background.
  *   unreadable hit   Mark the value as stale, and ask again (reload-unreadable.ts).
- *   load             Run the loader, and store its result (load-and-fill.ts).
+ *   load             Run the loader, and store its result (load-and-fill.ts). If the server has no room for another load
+ *                    lease, wait for room as for another process.
  *   refresh          Within `staleWhileRevalidate`, return the stale value and load in the background. Otherwise,
  *                    proceed as for `load`.
  *   wait, stale      Within `staleWhileRevalidate`, return the stale value. Otherwise, wait for the process that is
@@ -27,7 +28,14 @@
  */
 
 import type { RandomSource } from '../../base/index.js';
-import type { Answer, FailedAnswer, HitAnswer, LoadAnswer, RefreshAnswer } from '../drivers/answer.js';
+import {
+  type Answer,
+  type FailedAnswer,
+  type HitAnswer,
+  hasNoRoom,
+  type LoadAnswer,
+  type RefreshAnswer,
+} from '../drivers/answer.js';
 import { EARLY_LEASE_MS, type ReadMode } from '../drivers/engine.js';
 import { type Dispatcher, KeyRead } from '../key-order-dispatcher.js';
 import type { LoadPermit } from '../limit/load-permit.js';
@@ -66,6 +74,8 @@ const endOfTick = Promise.resolve();
  * load one after another, and each reader would wait for all earlier ones.
  */
 const MAX_AWAITED_LOADS = 2;
+/** A read that waits for room adds this share of the time that it has waited to each pause, to spare a busy server. */
+const ROOM_BACK_OFF = 0.25;
 const NO_GRACE = { staleWhileRevalidateMs: 0, staleIfErrorMs: 0 };
 
 export interface GetOrLoadOptions {
@@ -256,8 +266,8 @@ export class GetOrLoad {
    * method waits and then reads the key again.
    */
   async #followAnswer(load: Load<Caller>, first: Answer, start: ReadStart): Promise<void> {
-    const { softTimeoutMs, waitTimeoutMs, schema } = load.request.options;
-    const { staleWhileRevalidateMs, staleIfErrorMs } = gracePeriodsOf(load);
+    const { schema } = load.request.options;
+    const { staleWhileRevalidateMs } = gracePeriodsOf(load);
     let { sequence, wasUnreadable } = start;
     let sentMs = start.startMs;
     let awaitedLoads = 0;
@@ -283,34 +293,41 @@ export class GetOrLoad {
       }
       if (answer.status === 'failed') return this.#serveSharedError(load, answer, stale);
       const mayServeNow = stale !== undefined && answer.ms < staleWhileRevalidateMs;
-      if (answer.status === 'load' || answer.status === 'refresh') {
+      const leftMs = start.startMs + maxWaitOf(load, answer, stale) - this.#time.now();
+      // A nested read does not wait for room, because the loads that wait for it may be the ones that take the room.
+      const waitsForRoom = hasNoRoom(answer) && leftMs > 0 && load.request.within === undefined;
+      if ((answer.status === 'load' || answer.status === 'refresh') && !waitsForRoom) {
         if (!mayServeNow) return this.#load(load, answer, stale);
         this.#serveStale(load, stale);
         return this.#loads.loadInBackground(load, answer, this.#leases.accept(load.key, answer));
       }
       if (mayServeNow) return this.#serveStale(load, stale);
 
-      // Another process holds the load lease.
-      const mayFallBack = stale !== undefined && answer.ms < staleIfErrorMs;
-      const maxWaitMs = mayFallBack ? Math.min(waitTimeoutMs, softTimeoutMs) : waitTimeoutMs;
-      const leftMs = start.startMs + maxWaitMs - this.#time.now();
+      // Another process holds the load lease, or other loads take all the room.
       if (leftMs <= 0 || awaitedLoads > MAX_AWAITED_LOADS) {
-        return mayFallBack ? this.#serveStale(load, stale) : this.#bypassCache(load, 'unfilled');
+        return mayFallBack(load, answer, stale)
+          ? this.#serveStale(load, stale)
+          : this.#bypassCache(load, 'unfilled');
       }
       this.#reporter.counts.waits++;
       outcome = 'wait';
       load.isLoading = true;
       for (const caller of [...load.callers]) this.#cycles.rejectIfInCycle(caller);
-      const sleepMs = Math.min(leftMs, answer.leaseMs + SLACK_MS);
+      const backOffMs = waitsForRoom ? (this.#time.now() - start.startMs) * ROOM_BACK_OFF : 0;
+      const sleepMs = Math.min(leftMs, answer.leaseMs + SLACK_MS + backOffMs);
       if ((await this.#waiters.sleep(load.key, sequence, sleepMs, this.#time)) === 'woken') awaitedLoads++;
       load.isLoading = false;
       if (this.#dispatcher.isBypassed(load.key)) return this.#bypassCache(load, 'unfenced');
       sequence = this.#waiters.sequence;
       sentMs = this.#time.now();
+      // The keys of a batch that ask again together also share a call of the loader.
+      const readFinished = batchOf(load.request)?.longReadSent();
       try {
         answer = await this.#askForLease(load.key, load.request.isForced ? 'primary' : 'lease');
       } catch (error) {
         return this.#bypassAfterError(load, error);
+      } finally {
+        if (readFinished !== undefined) void endOfTick.then(readFinished);
       }
     }
   }
@@ -324,7 +341,7 @@ export class GetOrLoad {
     const { options } = load.request;
     this.#reporter.counts.misses++;
     const lease = this.#leases.accept(load.key, answer);
-    const mayServeStale = stale !== undefined && answer.ms < gracePeriodsOf(load).staleIfErrorMs;
+    const mayServeStale = mayFallBack(load, answer, stale);
     // Callers that join before the loader starts may share the loader's result. However, they must not receive the
     // stale value. The key may have been deleted between the server's reply and their arrival.
     const isForAllSoFar = lease === undefined && !mayServeStale;
@@ -332,7 +349,7 @@ export class GetOrLoad {
       this.#cycles.setLoader(load, permit);
       if (isForAllSoFar) this.#flights.loading(load);
     };
-    const work = this.#loads.run(load, { mode: 'foreground', answer, stale, onStart });
+    const work = this.#loads.run(load, { mode: 'foreground', answer, lease, stale, onStart });
     if (mayServeStale && (await takesLongerThan(work, options.softTimeoutMs, this.#time))) {
       this.#serveStale(load, stale);
       return this.#loads.finishInBackground(load, lease, work, answer);
@@ -343,7 +360,8 @@ export class GetOrLoad {
     } catch (error) {
       const ending = this.#loads.handleFailure(load, lease, error, 'foreground');
       if (mayServeStale) this.#serveStale(load, stale);
-      else this.#fail(load, ending, error);
+      else if (typeof ending === 'string') this.#fail(load, ending, error);
+      else await this.#failIfConfirmed(load, ending, error);
       return;
     }
     if (lease === undefined) this.#settleWithoutFill(load, loaded, 'unfilled', 'load');
@@ -365,7 +383,7 @@ export class GetOrLoad {
     try {
       fill = this.#loads.fill(load, lease, loaded, answer);
     } catch (error) {
-      this.#fail(load, 'failed', error);
+      this.#fail(load, 'refused', error);
       return;
     }
     const { stored, accepted } = fill;
@@ -378,6 +396,13 @@ export class GetOrLoad {
     if (this.#time.endOfEvent === undefined) resolveFirstCallers();
     else this.#time.endOfEvent(resolveFirstCallers);
     this.#settle(load, (await accepted) ? 'accepted' : 'refused', stored, 'load');
+  }
+
+  /** Rejects the first callers at once, and the later callers if the server confirms that the error is not stale. */
+  async #failIfConfirmed(load: Load<Caller>, confirmed: Promise<boolean>, error: unknown): Promise<void> {
+    this.#flights.filling(load);
+    for (const caller of this.#flights.takeFirst(load)) caller.reject(error);
+    this.#fail(load, (await confirmed) ? 'accepted' : 'refused', error);
   }
 
   #serveHit(load: Load<Caller>, hit: HitAnswer, stored: Stored, sentMs: number, outcome: Outcome): void {
@@ -409,7 +434,7 @@ export class GetOrLoad {
       return;
     }
     this.#reporter.counts.sharedErrors++;
-    this.#fail(load, 'failed', this.#loads.sharedErrorOf(load.key, answer));
+    this.#fail(load, 'hit', this.#loads.sharedErrorOf(load.key, answer));
   }
 
   /**
@@ -539,11 +564,13 @@ export class GetOrLoad {
       loaded = await this.#loads.run(load, {
         mode: 'foreground',
         answer: undefined,
+        lease: undefined,
         stale: undefined,
         onStart,
       });
     } catch (error) {
-      this.#fail(load, this.#loads.handleFailure(load, undefined, error, 'foreground'), error);
+      const failed = this.#loads.handleFailure(load, undefined, error, 'foreground');
+      this.#fail(load, typeof failed === 'string' ? failed : ending, error);
       return;
     }
     this.#settleWithoutFill(load, loaded, ending, 'bypass');
@@ -554,7 +581,7 @@ export class GetOrLoad {
     try {
       stored = this.#loads.encodeUnstored(load, loaded);
     } catch (error) {
-      this.#fail(load, 'failed', error);
+      this.#fail(load, ending, error);
       return;
     }
     this.#settle(load, ending, stored, outcome);
@@ -573,7 +600,7 @@ export class GetOrLoad {
     if (next !== undefined) this.#startAgain(next);
   }
 
-  #fail(load: Load<Caller>, ending: 'failed' | 'abandoned', error: unknown): void {
+  #fail(load: Load<Caller>, ending: LoadEnding, error: unknown): void {
     const { callers, next } = this.#flights.settle(load, ending);
     for (const caller of callers) caller.reject(error);
     if (next !== undefined) this.#startAgain(next);
@@ -628,6 +655,17 @@ class FirstRead extends KeyRead<void> {
 
 function gracePeriodsOf({ request }: Load<Caller>): typeof NO_GRACE {
   return request.isForced ? NO_GRACE : request.options;
+}
+
+/** Returns true if the stale value may be used when a load fails or takes too long. */
+function mayFallBack(load: Load<Caller>, answer: Answer, stale: Stored | undefined): stale is Stored {
+  return stale !== undefined && answer.ms < gracePeriodsOf(load).staleIfErrorMs;
+}
+
+/** Returns for how long a read waits for other loads. */
+function maxWaitOf(load: Load<Caller>, answer: Answer, stale: Stored | undefined): number {
+  const { softTimeoutMs, waitTimeoutMs } = load.request.options;
+  return mayFallBack(load, answer, stale) ? Math.min(waitTimeoutMs, softTimeoutMs) : waitTimeoutMs;
 }
 
 /**

@@ -8,7 +8,7 @@
  */
 
 import type { BatchWindows } from '../batch/batch-windows.js';
-import type { Answer } from '../drivers/answer.js';
+import { type Answer, hasNoRoom } from '../drivers/answer.js';
 import type { Payload } from '../drivers/engine.js';
 import { ClientError } from '../errors.js';
 import type { Dispatcher } from '../key-order-dispatcher.js';
@@ -16,6 +16,10 @@ import type { Reporter } from '../reporter.js';
 import type { Timer, TimeSource } from '../time.js';
 
 const RENEWALS_PER_LEASE = 3;
+const NO_ROOM =
+  'Too many loads are in flight, and their load leases may use only 1/32 of the memory. Raise the memory limit, or load fewer keys at once.';
+const UNKNOWN_CAUSE =
+  'If it is Redis or Valkey, it is probably out of memory, and needs a maxmemory-policy that evicts keys. If it is a Nuthatch node, too many loads or writes are in flight.';
 
 export interface LoadLeaseOptions {
   readonly dispatcher: Dispatcher;
@@ -59,7 +63,7 @@ export class LoadLeases {
   acceptForWrite(name: string, token: string | undefined): LoadLease | undefined {
     if (token !== undefined)
       return new LoadLease(this.#options, name, token, this.#options.leaseMs, this.#onEnd);
-    this.#reportMissing(name);
+    this.#reportMissing(name, UNKNOWN_CAUSE);
     return undefined;
   }
 
@@ -68,18 +72,19 @@ export class LoadLeases {
     for (const lease of this.#held) void lease.release();
   }
 
-  #leaseIn(name: string, { token, staleMs }: Answer, leaseMs: number | undefined): LoadLease | undefined {
+  #leaseIn(name: string, answer: Answer, leaseMs: number | undefined): LoadLease | undefined {
+    const { token, staleMs } = answer;
     if (token !== undefined) return new LoadLease(this.#options, name, token, leaseMs, this.#onEnd);
     // While its primary is down, a replica may reply without a load lease. That case is not reported here, because the
     // `reachable` event already reports it.
-    if (staleMs === undefined) this.#reportMissing(name);
+    if (staleMs === undefined) this.#reportMissing(name, hasNoRoom(answer) ? NO_ROOM : UNKNOWN_CAUSE);
     return undefined;
   }
 
-  #reportMissing(name: string): void {
+  #reportMissing(name: string, cause: string): void {
     const { reporter } = this.#options;
     const key = reporter.keyOf(name);
-    const message = `The server granted no load lease for '${key}', so its value is not stored. Check whether the server is out of memory; Redis needs a maxmemory-policy that evicts keys.`;
+    const message = `The server granted no load lease for '${key}', so its value is not stored. ${cause}`;
     reporter.cacheError('fill', key, new ClientError('NO_LEASE', message));
   }
 }
@@ -88,10 +93,14 @@ export class LoadLeases {
 interface SharedFailure {
   readonly message: string;
   readonly ttlMs: number;
+  /** The tags of the load, in the form that `tagName` returns. Invalidating one of them ends the sharing. */
+  readonly tags: readonly string[];
 }
 
 /** One load lease. Its methods report their failures as `cacheError` events, and never reject. */
 export class LoadLease {
+  /** If the loader has failed, these are the tags that its value would have had. */
+  tagsOfFailure: readonly string[] = [];
   readonly #options: LoadLeaseOptions;
   readonly #name: string;
   readonly #token: string;
@@ -136,7 +145,10 @@ export class LoadLease {
     }
   }
 
-  /** Ends the load lease without storing a value. Resolves to true if the lease was still valid. */
+  /**
+   * Ends the load lease without storing a value. Resolves to true if the lease was still valid, and the tags of the
+   * failure are unchanged.
+   */
   async release(failure?: SharedFailure): Promise<boolean> {
     this.#end();
     const { dispatcher } = this.#options;
@@ -148,6 +160,7 @@ export class LoadLease {
         failure?.message ?? '',
         failure?.ttlMs ?? 0,
         deadlineMs,
+        failure?.tags,
       );
     try {
       return await writes.add(dispatcher.sendUnordered(send));

@@ -9,9 +9,13 @@
  *   a value that fails the schema This counts as an error, so `errorTtl` keeps each read from loading it again.
  *   LoadShed from the group       The lease is released, because another process may have room to load.
  *   a value that fails to encode  The lease is released.
+ *
+ * Each of these steps also reports whether the server has confirmed the outcome. That is the case if neither the key nor
+ * a tag of the load has changed since the load began. Callers that joined the load later may only use a confirmed outcome.
  */
 
 import { assert, type RandomSource } from '../../base/index.js';
+import { addTags, checkTagCount } from '../call-options.js';
 import type { Answer, FailedAnswer } from '../drivers/answer.js';
 import type { Payload } from '../drivers/engine.js';
 import { ClientError, LoadShed } from '../errors.js';
@@ -21,6 +25,7 @@ import type { LocalState } from '../local-state.js';
 import type { SharedValue } from '../near/near-values.js';
 import type { Reporter } from '../reporter.js';
 import type { EngineSource } from '../routing/engine-source.js';
+import { tagNames } from '../tag-names.js';
 import type { TimeSource } from '../time.js';
 import { fits, type Schema } from '../values/schema.js';
 import {
@@ -35,9 +40,9 @@ import { jitteredTtl } from './jitter.pure.js';
 import type { LoadLease, LoadLeases } from './lease-holder.js';
 import { LoadBatch } from './load-batch.js';
 import type { LoadCycles } from './load-cycles.js';
-import type { Caller } from './load-request.js';
+import type { Caller, LoadContext } from './load-request.js';
 import { isToBeStored, type Loaded, type LoadMode, runLoader } from './run-loader.js';
-import { isToBeShared, messageOf, SharedErrors } from './shared-errors.js';
+import { isToBeShared, messageOf, SharedErrors, statusIn } from './shared-errors.js';
 import type { Load } from './single-flight.pure.js';
 
 /** The memory overhead of each value that is kept in UnstoredValues, in addition to its data. */
@@ -63,6 +68,7 @@ interface RunOptions {
   readonly mode: LoadMode;
   /** The answer that led to this load, or undefined if the load bypasses the cache. */
   readonly answer: Answer | undefined;
+  readonly lease: LoadLease | undefined;
   readonly stale: Stored | undefined;
   /** Called when the loader group has admitted the load, just before the loader starts. */
   readonly onStart?: (permit: LoadPermit) => void;
@@ -74,7 +80,7 @@ export interface Fill {
    * plain `undefined`.
    */
   readonly stored: Stored | undefined;
-  /** Resolves to true if the server accepted the result. The server refuses it if the key changed during the load. */
+  /** Resolves to true if the server has confirmed the result. */
   readonly accepted: Promise<boolean>;
 }
 
@@ -105,7 +111,7 @@ export class LoadAndFill {
   /** Waits until the loader group is below its concurrency limit, and runs the loader. */
   async run(
     { key: name, request }: LoadTarget,
-    { mode, answer, stale, onStart }: RunOptions,
+    { mode, answer, lease, stale, onStart }: RunOptions,
   ): Promise<Loaded> {
     const reporter = this.#reporter;
     const time = this.#time;
@@ -124,10 +130,21 @@ export class LoadAndFill {
     reporter.counts.loads++;
     const since = answer?.staleMs === undefined ? undefined : this.#local.unstored.begin(time.now());
     this.#cycles.loaderStarted(name, permit);
-    const loaded = await runLoader(key, request, loader, permit, staleValue, time, mode).finally(() =>
-      this.#cycles.loaderFinished(name, permit),
-    );
-    checkSchema(this.#codec, key, loaded.value, request.options.schema);
+    let context: LoadContext | undefined;
+    const load = (given: LoadContext): unknown => {
+      context = given;
+      return loader(given);
+    };
+    let loaded: Loaded;
+    try {
+      loaded = await runLoader(key, request, load, permit, staleValue, time, mode);
+      checkSchema(this.#codec, key, loaded.value, request.options.schema);
+    } catch (error) {
+      if (lease !== undefined && context !== undefined) lease.tagsOfFailure = context.tags;
+      throw error;
+    } finally {
+      this.#cycles.loaderFinished(name, permit);
+    }
     if (loaded.problem !== undefined) reporter.cacheError('fill', key, loaded.problem);
     if (reporter.events.isListened('load')) reporter.events.emit('load', { key, loadMs: loaded.loadMs });
     return since === undefined ? loaded : { ...loaded, since };
@@ -144,7 +161,12 @@ export class LoadAndFill {
     try {
       if (!isToBeStored(loaded)) {
         const stored = this.encodeUnstored(load, loaded);
-        return { stored, accepted: this.#storeNothing(name, lease, answer) };
+        // A release does not check any tags. If there is a problem, `tags` lacks those that the loader has set.
+        const hasTags = loaded.tags.length > 0 || loaded.problem !== undefined;
+        return {
+          stored,
+          accepted: this.#storeNothing(name, lease, answer).then((isValid) => isValid && !hasTags),
+        };
       }
       const freshMs = jitteredTtl(loaded.ttlMs, request.options.jitter, this.#random);
       const key = this.#reporter.keyOf(name);
@@ -192,14 +214,16 @@ export class LoadAndFill {
    * Reports a failed load, and releases its load lease.
    *
    * @returns 'abandoned' if the caller that started the load has aborted. The abort may have caused the failure, so the
-   *   other callers should retry the load instead of receiving the error.
+   *   other callers should retry the load instead of receiving the error. Otherwise, the result is 'failed' if the error
+   *   does not come from a query, or a promise that says whether the server has confirmed the error.
    */
   handleFailure(
-    { key: name, request }: LoadTarget,
+    load: LoadTarget,
     lease: LoadLease | undefined,
     error: unknown,
     mode: LoadMode,
-  ): 'abandoned' | 'failed' {
+  ): 'abandoned' | 'failed' | Promise<boolean> {
+    const { key: name, request } = load;
     const { counts, events } = this.#reporter;
     if (request.signal?.aborted === true) {
       void lease?.release();
@@ -214,26 +238,52 @@ export class LoadAndFill {
     }
     counts.loadErrors++;
     events.emit('loadError', { key, error, background: mode === 'background' });
+    const confirmed =
+      lease === undefined ? Promise.resolve(false) : this.#releaseAfterError(load, lease, error);
+    const code = error instanceof ClientError ? error.code : undefined;
+    return code === 'LOAD_TIMEOUT' || code === 'LOAD_CYCLE' ? 'failed' : confirmed;
+  }
+
+  /** Releases the load lease of a failed load, and resolves to true if the server has confirmed the error. */
+  async #releaseAfterError(
+    { key: name, request }: LoadTarget,
+    lease: LoadLease,
+    error: unknown,
+  ): Promise<boolean> {
+    const tags = lease.tagsOfFailure;
+    const problems: string[] = [];
+    checkTagCount(addTags('ctx.tags', [], tags, problems), problems);
     // A forced load has made a good value stale. Other readers would have hit it, so they get to try for themselves.
-    if (lease !== undefined && !request.isForced && isToBeShared(error, request.options)) {
-      const ttlMs = request.options.errorTtlMs;
-      this.#sharedErrors.add(name, error, this.#time.now(), ttlMs);
-      void lease.release({ message: messageOf(error), ttlMs });
-    } else void lease?.release();
-    return 'failed';
+    if (request.isForced || problems.length > 0 || !isToBeShared(error, request.options))
+      return (await lease.release()) && tags.length === 0;
+    const ttlMs = request.options.errorTtlMs;
+    this.#sharedErrors.add(name, error, this.#time.now(), ttlMs);
+    return lease.release({
+      message: messageOf(error),
+      ttlMs,
+      tags: tagNames(this.#codec.prefix, tags) ?? [],
+    });
   }
 
   /** Creates the error that a read rejects with when the server reports a recent failed load of the key. */
   sharedErrorOf(name: string, { error }: FailedAnswer): ClientError {
     const message = `A recent load of '${this.#reporter.keyOf(name)}' failed: ${error}`;
-    return new ClientError('LOAD_FAILED', message, { cause: this.#sharedErrors.causeOf(name, error) });
+    return new ClientError('LOAD_FAILED', message, {
+      cause: this.#sharedErrors.causeOf(name, error),
+      status: statusIn(error),
+    });
   }
 
   /** Loads and stores a value that no caller is waiting for. Without a load lease, it does nothing. */
   async loadInBackground(load: LoadTarget, answer: Answer, lease: LoadLease | undefined): Promise<void> {
     if (lease === undefined) return;
     const stale = answer.isThere ? readAnswer(this.#codec, answer, load.request.options.schema) : undefined;
-    await this.finishInBackground(load, lease, this.run(load, { mode: 'background', answer, stale }), answer);
+    await this.finishInBackground(
+      load,
+      lease,
+      this.run(load, { mode: 'background', answer, lease, stale }),
+      answer,
+    );
   }
 
   /** Waits for a loader that is already running in the background, and stores its result. */
@@ -248,7 +298,7 @@ export class LoadAndFill {
       if (lease === undefined) this.encodeUnstored(load, loaded);
       else await this.fill(load, lease, loaded, answer).accepted;
     } catch (error) {
-      this.handleFailure(load, lease, error, 'background');
+      await this.handleFailure(load, lease, error, 'background');
     }
   }
 

@@ -1,13 +1,18 @@
 /**
  * When a loader fails, the server passes the error on to other readers for the duration of `errorTtl`. Those readers
- * reject with LOAD_FAILED. The server stores only the error's message. This process therefore keeps the error objects
- * of its own loaders for the same duration, so that it can use them as the `cause` of LOAD_FAILED.
+ * reject with LOAD_FAILED. The server stores only a string, which consists of the error's HTTP status and its message.
+ * This process therefore keeps the error objects of its own loaders for the same duration, so that it can use them as the
+ * `cause` of LOAD_FAILED.
  */
 import type { ResolvedLoadOptions } from '../call-options.js';
+import { httpStatusOf } from '../http-status.js';
 
 const MAX_ERRORS = 1_000;
 /** Servers truncate long messages, so only this many characters are compared. */
 const COMPARED_CHARS = 200;
+/** Request Timeout and Too Many Requests are about the state of a service, which more requests would only make worse. */
+const STATUSES_OF_OVERLOAD: readonly number[] = [408, 429];
+const STATUS_IN_MESSAGE = /^\(status (\d{3})\) /;
 
 export class SharedErrors {
   /** The last error of each key, with the oldest error first. */
@@ -33,13 +38,13 @@ export class SharedErrors {
 
 /**
  * Returns whether other readers should receive this error. An error is not shared if it concerns the request rather
- * than the database, such as a web framework's 404 error. If such an error were shared, it would lose its class and its
- * status, and the framework would respond with a 500.
+ * than the database, such as a web framework's 404 error. If such an error were shared, it would lose its class and the
+ * response that the framework has prepared.
  */
 export function isToBeShared(error: unknown, { errorTtlMs, unsharedErrors }: ResolvedLoadOptions): boolean {
   try {
-    const { status, statusCode } = Object(error);
-    const isClientError = [status, statusCode].some((code) => code >= 400 && code <= 499);
+    const status = httpStatusOf(error);
+    const isClientError = status !== undefined && status < 500 && !STATUSES_OF_OVERLOAD.includes(status);
     return errorTtlMs > 0 && !isClientError && !unsharedErrors?.(error);
   } catch {
     // If the application's `unsharedErrors` function throws, callers must still receive the error of the loader.
@@ -55,5 +60,14 @@ export function messageOf(error: unknown): string {
   } catch {
     // String() throws for some objects.
   }
-  return typeof message === 'string' && message !== '' ? message : 'The loader failed without a message.';
+  const text =
+    typeof message === 'string' && message !== '' ? message : 'The loader failed without a message.';
+  const status = httpStatusOf(error);
+  return status === undefined ? text : `(status ${status}) ${text}`;
+}
+
+/** Returns the HTTP status that `messageOf` has put into a message. */
+export function statusIn(message: string): number | undefined {
+  const status = STATUS_IN_MESSAGE.exec(message)?.[1];
+  return status === undefined ? undefined : Number(status);
 }

@@ -15,13 +15,15 @@
  *   a new caller of k joins the load
  *   the loader returns the old row                <- valid for the first caller, but not for the new one
  *
+ * The same is true of a result that is not stored, and of an error. A 404 error, for example, is as stale as the old row.
+ *
  *   how a load ends                                              first callers   later callers
- *   hit        the node had the value                            value           read again
- *   accepted   the node stored the fill                          value           value
- *   refused    the key was invalidated, so the fill was refused  value           read again
- *   unfilled   the node granted no load lease                    value           read again
- *   unfenced   no node answered, so the value is not stored      value           load again
- *   failed     the loader threw an error                         error           error
+ *   hit        the node had a value or an error                  result          read again
+ *   accepted   the node confirmed that nothing has changed       result          result
+ *   refused    the node did not confirm that                     result          read again
+ *   unfilled   the node granted no load lease                    result          read again
+ *   unfenced   no node answered, so the value is not stored      result          load again
+ *   failed     the loader was shed, timed out or met a cycle     error           error
  *   abandoned  the loader failed after its caller had aborted    read again      read again
  *
  * First callers receive the loaded value without waiting for the reply to the fill (see `takeFirst`). If a caller

@@ -32,6 +32,7 @@ import type { OutcomeListener } from '../outcomes.js';
 import type { Reporter } from '../reporter.js';
 import type { TimeSource } from '../time.js';
 import { checkSchema, readAnswer, type ValueCodec } from '../values/stored-value.js';
+import { warnOnce } from '../warnings.js';
 import type { Writer } from '../write/writer.js';
 import type { LoadLease, LoadLeases } from './lease-holder.js';
 import type { LoadAndFill } from './load-and-fill.js';
@@ -85,6 +86,8 @@ export interface TicketRequest {
   readonly options: ResolvedLoadOptions;
   readonly lease: SharedLease;
   readonly groups: GroupNames;
+  /** True if the caller has not chosen a `wait`, and may not know that slow queries need a longer one. */
+  readonly hasDefaultWait: boolean;
 }
 
 export interface TicketsOptions {
@@ -154,23 +157,21 @@ export class Tickets {
         report?.('stale', key);
         return { value: stale, ticket: undefined };
       }
+      const hasWaited = giveUpMs !== undefined;
       giveUpMs ??= time.now() + lease.shareMs;
       const leftMs = giveUpMs - time.now();
       if ((answer.status !== 'wait' && answer.status !== 'stale') || leftMs <= 0) {
         reporter.counts.misses++;
         report?.('miss', key);
-        return this.#miss(name, request, isGranted ? answer : undefined, stale);
+        const granted = isGranted ? { answer, hasWaited } : undefined;
+        return { value: undefined, ticket: new LeaseTicket(this.#cache, name, request, granted, stale) };
       }
       reporter.counts.waits++;
       await waiters.sleep(name, sequence, Math.min(leftMs, answer.leaseMs) + SLACK_MS, time);
     }
     reporter.counts.around++;
     report?.('bypass', key);
-    return this.#miss(name, request, undefined, undefined);
-  }
-
-  #miss(name: string, request: TicketRequest, granted: Answer | undefined, stale: unknown): ValueOrTicket {
-    return { value: undefined, ticket: new LeaseTicket(this.#cache, name, request, granted, stale) };
+    return { value: undefined, ticket: new LeaseTicket(this.#cache, name, request, undefined, undefined) };
   }
 
   #reloadUnreadable(name: string, answer: Answer, { lease, options }: TicketRequest): Promise<Answer> {
@@ -197,7 +198,14 @@ export function ticketRequest(
   const shareMs = Math.ceil(checkDuration('wait', wait, 0, MAX_TICKET_MS, problems));
   throwProblems(problems);
   const leaseMs = Math.ceil(Math.min(options.hardTimeoutMs, MAX_TICKET_MS));
-  return { options, lease: { leaseMs, shareMs }, groups };
+  return { options, lease: { leaseMs, shareMs }, groups, hasDefaultWait: given?.wait === undefined };
+}
+
+interface Grant {
+  /** The answer that granted the load lease. */
+  readonly answer: Answer;
+  /** True if the caller first had to wait for another caller, who has stored nothing. */
+  readonly hasWaited: boolean;
 }
 
 class LeaseTicket implements Ticket {
@@ -206,14 +214,14 @@ class LeaseTicket implements Ticket {
   readonly #name: string;
   readonly #request: TicketRequest;
   readonly #missedMs: number;
-  /** The load lease, and the answer that granted it. It is undefined if the ticket is void or has been used. */
-  #granted: { readonly lease: LoadLease; readonly answer: Answer } | undefined;
+  /** This is undefined if the ticket is void or has been used. */
+  #granted: (Grant & { readonly lease: LoadLease }) | undefined;
 
   constructor(
     cache: TicketsOptions,
     name: string,
     request: TicketRequest,
-    answer: Answer | undefined,
+    grant: Grant | undefined,
     stale: unknown,
   ) {
     this.stale = stale;
@@ -221,8 +229,8 @@ class LeaseTicket implements Ticket {
     this.#name = name;
     this.#request = request;
     this.#missedMs = cache.time.now();
-    const lease = answer === undefined ? undefined : cache.leases.acceptForTicket(name, answer);
-    this.#granted = answer === undefined || lease === undefined ? undefined : { lease, answer };
+    const lease = grant && cache.leases.acceptForTicket(name, grant.answer);
+    this.#granted = grant && lease && { ...grant, lease };
   }
 
   set(value: unknown, options?: LoadOptions): Promise<boolean> {
@@ -257,10 +265,19 @@ class LeaseTicket implements Ticket {
       return Promise.resolve(false);
     }
     this.#granted = undefined;
+    if (granted.hasWaited) this.#warnIfSlow();
     writer.sendDelayed(this.#name);
     const loaded = { value, isAbsent: false, ttlMs: options.ttlMs, loadMs: this.#ageMs, tags: options.tags };
     return loads.fill({ key: this.#name, request: { options } }, granted.lease, loaded, granted.answer)
       .accepted;
+  }
+
+  /** If a query takes longer than `wait`, the wait for the other caller was bound to fail, and both have run the query. */
+  #warnIfSlow(): void {
+    if (!this.#request.hasDefaultWait || this.#ageMs <= DEFAULT_WAIT_MS) return;
+    const key = this.#cache.reporter.keyOf(this.#name);
+    const message = `Several callers have queried '${key}' at once, because the query took ${Math.round(this.#ageMs)} ms, and callers wait only ${DEFAULT_WAIT_MS} ms for a ticket. Pass a longer wait to getOrTicket, or use getOrLoad. With Keyv and cache-manager, use createCacheManager.`;
+    warnOnce({ code: 'SLOW_TICKET', message });
   }
 
   #problemWith({ tags }: ResolvedLoadOptions): ClientError | undefined {

@@ -32,9 +32,16 @@ export abstract class DelegatingEngine implements Engine {
     return this.delegate(key, deadlineMs, call, token);
   }
 
-  fail(key: string, token: string, error: string, errorMs: number, deadlineMs: number): Promise<boolean> {
+  fail(
+    key: string,
+    token: string,
+    error: string,
+    errorMs: number,
+    deadlineMs: number,
+    tags?: readonly string[],
+  ): Promise<boolean> {
     const call: EngineCall<boolean> = (engine, ms, lease = token) =>
-      engine.fail(key, lease, error, errorMs, ms);
+      engine.fail(key, lease, error, errorMs, ms, tags);
     return this.delegate(key, deadlineMs, call, token);
   }
 

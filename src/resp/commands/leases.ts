@@ -36,7 +36,7 @@ export const leaseCommands = [
     categories: ['keyspace', 'string'],
     since: '0.1.0',
     summary: 'Returns a lease without a value, optionally with the error of the load.',
-    syntax: 'key token [message [PX milliseconds]]',
+    syntax: 'key token [message [PX milliseconds [TAGS count tag [tag ...]]]]',
   },
   {
     name: 'lease.renew',

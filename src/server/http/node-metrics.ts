@@ -184,13 +184,14 @@ export const statisticsMetrics: readonly Metric<CommandNode>[] = [
   ),
   counter(
     'nuthatch_node_load_lease_events_total',
-    'Uses of load leases, by event: grant, wait, fill or refusal',
+    'Uses of load leases, by event: grant, wait, fill, refusal of a fill, or overflow of their memory',
     ({ stats }) =>
       labelled('event', [
         ['grant', stats.leaseGrants],
         ['wait', stats.leaseWaits],
         ['fill', stats.leaseFills],
         ['refusal', stats.leaseRefusals],
+        ['overflow', stats.leaseOverflows],
       ]),
   ),
   counter(

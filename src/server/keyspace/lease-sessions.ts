@@ -6,6 +6,7 @@
  */
 import { randomBytes } from 'node:crypto';
 import { LoadLeases, type Store, type WakeReason } from '../../store/index.js';
+import type { Clock } from '../config/options.js';
 import type { Outbox } from '../connection/outbox.js';
 import { type Session, SessionLeases } from '../connection/session.js';
 import type { Waits } from '../dispatch/blocked-clients.js';
@@ -20,6 +21,7 @@ const PUSH_BYTES = 64;
 export interface LeasesNode {
   readonly store: Store;
   readonly startedMs: number;
+  readonly clock: Clock;
   readonly waits: Waits;
   readonly outbox: Outbox;
   accountExternalBytes(): void;
@@ -62,7 +64,7 @@ export class Leases {
     const client = session.leases;
     if (client === undefined) return;
     session.leases = undefined;
-    this.table.records.release(client);
+    this.table.records.release(client, this.#node.clock.monotonicMs());
   }
 
   get hasWoken(): boolean {

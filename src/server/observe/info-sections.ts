@@ -182,6 +182,7 @@ function statsSection(node: CommandNode): Fields {
     load_lease_waits: stats.leaseWaits,
     load_lease_fills: stats.leaseFills,
     load_lease_refusals: stats.leaseRefusals,
+    load_lease_overflows: stats.leaseOverflows,
     unexpected_error_replies: 0,
     total_error_replies: stats.errorReplies,
     client_query_buffer_limit_disconnections: stats.queryLimitCloses,

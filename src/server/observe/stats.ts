@@ -20,6 +20,8 @@ export class Stats {
   leaseWaits = 0;
   leaseFills = 0;
   leaseRefusals = 0;
+  /** Requests for a load lease that found no room in the table. */
+  leaseOverflows = 0;
   /** A publication counts once for each other node. */
   publicationsSent = 0;
   publicationsReceived = 0;

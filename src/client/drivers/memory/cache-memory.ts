@@ -103,7 +103,7 @@ export class CacheMemory {
   /** Unregisters a client, and releases its load leases. */
   leave(client: MemoryClient): void {
     this.#clients.delete(client);
-    this.run(() => this.leases.records.release(client));
+    this.run(() => this.leases.records.release(client, this.time.now()));
   }
 
   /** Calls `work`, which may use the store, and returns its result. Clients are notified of changes afterwards. */

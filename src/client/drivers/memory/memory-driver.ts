@@ -93,10 +93,17 @@ export class MemoryDriver implements Engine {
     });
   }
 
-  fail(key: string, token: string, error: string, errorMs: number): Promise<boolean> {
+  fail(
+    key: string,
+    token: string,
+    error: string,
+    errorMs: number,
+    _deadlineMs?: number,
+    tags?: readonly string[],
+  ): Promise<boolean> {
     const shared = error.slice(0, MAX_ERROR_CHARS);
     return this.#runOn(key, (block, length, nowMs) =>
-      this.#memory.leases.fail(DB, block, 0, length, token, shared, errorMs, nowMs),
+      this.#memory.leases.fail(DB, block, 0, length, token, shared, errorMs, nowMs, tags?.map(keyBlock)),
     );
   }
 

@@ -188,8 +188,7 @@ export class NuthatchDriver implements Engine {
     return this.#read(key, args, deadlineMs, {
       onAnswer: (answer) => handler.onAnswer(answer),
       onError: (error) => {
-        if (!(error instanceof ReplyFailure) || error.reply !== 'ERR syntax error')
-          return handler.onError(error);
+        if (!isSyntaxError(error)) return handler.onError(error);
         this.#cannotShareUntilMs = this.#time.now() + OLD_NODE_MS;
         return this.read(key, 'lease', leftMs(nowMs + deadlineMs, this.#time), handler);
       },
@@ -205,13 +204,27 @@ export class NuthatchDriver implements Engine {
     return this.#store(key, token, payload, deadlineMs, isOne);
   }
 
-  fail(key: string, token: string, error: string, errorMs: number, deadlineMs: number): Promise<boolean> {
-    const args = ['LEASE.FAIL', key, token];
-    const shared =
-      error === '' || errorMs <= 0
-        ? args
-        : [...args, error.slice(0, MAX_ERROR_CHARS), 'PX', wholeMs(errorMs, MAX_LEASE_MS)];
-    return this.#ask(shared, deadlineMs, isOne);
+  async fail(
+    key: string,
+    token: string,
+    error: string,
+    errorMs: number,
+    deadlineMs: number,
+    tags: readonly string[] = [],
+  ): Promise<boolean> {
+    const args: Argument[] = ['LEASE.FAIL', key, token];
+    if (error !== '' && errorMs > 0)
+      args.push(error.slice(0, MAX_ERROR_CHARS), 'PX', wholeMs(errorMs, MAX_LEASE_MS));
+    if (tags.length === 0) return this.#ask(args, deadlineMs, isOne);
+    const endMs = this.#time.now() + deadlineMs;
+    try {
+      return await this.#ask([...args, 'TAGS', tags.length, ...tags], deadlineMs, isOne);
+    } catch (problem) {
+      // An older node shares the error whatever happens to its tags.
+      if (!isSyntaxError(problem)) throw problem;
+      await this.#ask(args, leftMs(endMs, this.#time), isOne);
+      return false;
+    }
   }
 
   renew(key: string, token: string, deadlineMs: number): Promise<boolean> {
@@ -357,6 +370,11 @@ function incrementCommand(key: string, by: number, lifetimeMs: number, options: 
   if (decoded !== undefined) args.push('DECODED', decoded.data, decoded.value);
   if (tags.length > 0) args.push('TAGS', tags.length, ...tags);
   return args;
+}
+
+/** This is how an older node replies to an option that it does not know. */
+function isSyntaxError(error: unknown): boolean {
+  return error instanceof ReplyFailure && error.reply === 'ERR syntax error';
 }
 
 function groupsOf(keys: readonly Uint8Array[]): Uint8Array[][] {

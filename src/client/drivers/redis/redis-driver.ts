@@ -14,8 +14,8 @@ import { ClientError, ReplyFailure } from '../../errors.js';
 import type { InvalidationKind } from '../../invalidate/retry-queue.pure.js';
 import { tagOffset } from '../../tag-names.js';
 import { leftMs } from '../../time.js';
-import type { Answer } from '../answer.js';
-import { withTicket } from '../answer.js';
+import type { Answer, FailedAnswer } from '../answer.js';
+import { failedAnswer, withTicket } from '../answer.js';
 import { callDeadline, deleteByPrefix } from '../delete-by-prefix.js';
 import type {
   CounterOptions,
@@ -35,6 +35,7 @@ import type { LeaseWaits } from './lease-waits.js';
 import { beginWriteScript } from './lua/begin-write.js';
 import { failScript } from './lua/fail.js';
 import { fillScript } from './lua/fill.js';
+import { forgetFailureScript } from './lua/forget-failure.js';
 import { incrementScript, UNOPENED_TAGS } from './lua/increment.js';
 import { watchScript } from './lua/lease-time-left.js';
 import type { LuaScript } from './lua/lua-script.js';
@@ -45,7 +46,7 @@ import { removeScript } from './lua/remove.js';
 import { renewScript } from './lua/renew.js';
 import type { RedisDriverParts } from './redis-driver-parts.js';
 import { ScriptCalls } from './script-calls.js';
-import { type OpenTags, TagTracker } from './tags/tag-invalidation.js';
+import { CURRENT, type OpenTags, TagTracker } from './tags/tag-invalidation.js';
 import { TagKeys } from './tags/tag-keys.js';
 import {
   type AskedTags,
@@ -59,6 +60,11 @@ import { isLate, RecentFills, UnusedLeases } from './unused-leases.js';
 /** The maximum number of concurrent write-throughs of one key. Each adds about 45 bytes to the key's header. */
 const MAX_WRITERS = 64;
 const MAX_ERROR_CHARS = 1_024;
+/** Separates the error of a failed load from the tag header of that load. */
+const TAGS_MARK = '\0';
+/** With these limits, an error and its tags fit into the part of a key that the scripts read first. */
+const MAX_TAGGED_ERROR_CHARS = 256;
+const MAX_ERROR_TAGS_BYTES = 3_000;
 /** The deadline for commands that no caller is waiting for. */
 const BACKGROUND_DEADLINE_MS = 1_000;
 
@@ -182,6 +188,8 @@ export class RedisDriver implements Engine {
       if (token === undefined) this.#parts.own?.answered();
       else this.#parts.own?.wrote(key);
       if (leaseMs > 0 && (status === 'wait' || status === 'stale')) this.waits.begin(key, leaseMs);
+      if (status === 'failed' && answer.error.includes(TAGS_MARK))
+        return this.#checkFailure(key, mode, endMs, handler, answer);
       return handler.onAnswer(tags === undefined ? answer : withTicket(answer, tags.ticket));
     };
     const failed = (error: unknown): R | Promise<R> => handler.onError(error);
@@ -201,6 +209,28 @@ export class RedisDriver implements Engine {
       if (newToken !== undefined) this.#unused.requestFailed(key, newToken, error);
       return handler.onError(error);
     }
+  }
+
+  /** Passes on the error of a load with tags. If one of them has changed, it removes the error and reads again. */
+  async #checkFailure<R>(
+    key: string,
+    mode: ReadMode,
+    endMs: number,
+    handler: ReadHandler<R>,
+    answer: FailedAnswer,
+  ): Promise<R> {
+    const { time } = this.#parts;
+    const at = answer.error.indexOf(TAGS_MARK);
+    let isCurrent: boolean;
+    try {
+      isCurrent = (await this.tags.check(answer.error.slice(at + 1), endMs)).staleMs === CURRENT;
+      if (!isCurrent) await this.#write(forgetFailureScript, key, [answer.error], leftMs(endMs, time));
+    } catch (error) {
+      return handler.onError(error);
+    }
+    if (!isCurrent) return this.#askScript(key, mode, leftMs(endMs, time), handler);
+    const stale = answer.isThere ? answer : undefined;
+    return handler.onAnswer(failedAnswer(answer.error.slice(0, at), stale, UNTRACKED, answer.node));
   }
 
   fill(key: string, token: string, payload: Payload, deadlineMs: number): Promise<boolean> {
@@ -225,8 +255,27 @@ export class RedisDriver implements Engine {
     return isStored;
   }
 
-  fail(key: string, token: string, error: string, errorMs: number, deadlineMs: number): Promise<boolean> {
-    const args = [token, error.slice(0, MAX_ERROR_CHARS), wholeMs(errorMs)];
+  async fail(
+    key: string,
+    token: string,
+    error: string,
+    errorMs: number,
+    deadlineMs: number,
+    tags: readonly string[] = [],
+  ): Promise<boolean> {
+    const { time } = this.#parts;
+    const endMs = time.now() + deadlineMs;
+    const message = error.replaceAll(TAGS_MARK, ' ').slice(0, MAX_ERROR_CHARS);
+    if (tags.length === 0) return this.#release(key, token, message, errorMs, deadlineMs);
+    const opened = await this.tags.open(tags, wholeMs(errorMs), endMs).catch(() => undefined);
+    const isCurrent = opened !== undefined && opened.unchangedSinceMs <= createdAtMs(token);
+    const isShared = isCurrent && Buffer.byteLength(opened.header) <= MAX_ERROR_TAGS_BYTES;
+    const text = isShared ? message.slice(0, MAX_TAGGED_ERROR_CHARS) + TAGS_MARK + opened.header : '';
+    return (await this.#release(key, token, text, errorMs, leftMs(endMs, time))) && isCurrent;
+  }
+
+  #release(key: string, token: string, error: string, errorMs: number, deadlineMs: number): Promise<boolean> {
+    const args = [token, error, wholeMs(errorMs)];
     const failed = (problem: unknown): never => {
       this.#unused.releaseFailed(key, token, problem);
       throw problem;

@@ -82,19 +82,23 @@ export const leaseHandlers = {
     node.accountExternalBytes();
   },
 
+  /** LEASE.FAIL key token [message [PX ms [TAGS count tag [tag ...]]]] */
   'lease.fail'(session, request) {
     const { node, out } = session;
-    let errorMs: number | undefined = DEFAULT_ERROR_MS;
-    if (request.count === 5 || request.count > 6 || (request.count === 6 && !request.is(4, 'PX')))
+    const [hasTime, hasTags] = [request.count > 4, request.count > 6];
+    if (hasTime && (request.count < 6 || !request.is(4, 'PX'))) return out.error(errors.syntax);
+    if (hasTags && (request.count < 9 || !request.is(6, 'TAGS') || !request.is(7, `${request.count - 8}`)))
       return out.error(errors.syntax);
-    if (request.count === 6) errorMs = msArgument(session, request, 5, 0, MAX_LEASE_MS);
+    const errorMs = hasTime ? msArgument(session, request, 5, 0, MAX_LEASE_MS) : DEFAULT_ERROR_MS;
     if (errorMs === undefined) return;
+    const tags = hasTags ? tagArguments(session, request, 8, request.count - 8) : [];
+    if (tags === undefined) return;
     const { block, starts, lengths } = request;
     const error = request.count > 3 ? request.text(3).slice(0, MAX_ERROR_BYTES) : '';
     const now = node.clock.monotonicMs();
     const token = tokenArgument(request, 2);
     const { table } = node.leases;
-    const good = table.fail(session.db, block, starts[1], lengths[1], token, error, errorMs, now);
+    const good = table.fail(session.db, block, starts[1], lengths[1], token, error, errorMs, now, tags);
     out.integer(good ? 1 : 0);
   },
 
@@ -206,6 +210,7 @@ function ask(
     const now = node.clock.monotonicMs();
     table.askForLease(client, session.db, block, starts[1], lengths[1], asked, now);
     if (answer.token !== undefined) node.stats.leaseGrants++;
+    if (answer.isFull) node.stats.leaseOverflows++;
   }
   if (answer.ref === 0) notify(session, request, 1, 'keymiss');
   return answer;
@@ -215,7 +220,7 @@ function ask(
 function askAndWait(session: CommandSession, request: Request, waitMs: number): void {
   const { node } = session;
   const answer = ask(session, request, true);
-  if (!mustWait(answer)) {
+  if (!answer.willWake) {
     replyAnswer(session, answer);
     return;
   }
@@ -234,7 +239,7 @@ function askAndWait(session: CommandSession, request: Request, waitMs: number): 
       return true;
     }
     const again = ask(session, later, waits, how);
-    if (waits && mustWait(again)) return false;
+    if (again.willWake) return false;
     node.outbox.push(session);
     replyAnswer(session, again);
     if (isTracked) node.tracking.rememberLater(session, later, 1);
@@ -249,10 +254,6 @@ function askAndWait(session: CommandSession, request: Request, waitMs: number): 
   const key = byteString(later.block, later.starts[1], later.lengths[1]);
   node.leases.clientOf(session).blocked = { command: blocked, db: session.db, key };
   node.waits.block(session, blocked);
-}
-
-function mustWait(answer: LeaseAnswer): boolean {
-  return answer.status === 'wait' || (answer.status === 'stale' && answer.leaseMs > 0);
 }
 
 function beginWrite(session: CommandSession, request: Request): void {
@@ -272,8 +273,9 @@ function beginWrite(session: CommandSession, request: Request): void {
     options.leaseMs,
     node.clock.monotonicMs(),
   );
-  if (token !== undefined) node.stats.leaseGrants++;
-  replyLoad(session.out, token, options.leaseMs);
+  if (token === undefined) node.stats.leaseOverflows++;
+  else node.stats.leaseGrants++;
+  replyLoad(session.out, token, token === undefined ? 0 : options.leaseMs);
 }
 
 /**
@@ -318,7 +320,7 @@ function replyLoad(out: ReplyWriter, token: string | undefined, leaseMs: number,
   out.array(3 + more);
   out.bulkText('load');
   replyToken(out, token);
-  out.integer(token === undefined ? 0 : leaseMs);
+  out.integer(leaseMs);
 }
 
 function replyToken(out: ReplyWriter, token: string | undefined): void {

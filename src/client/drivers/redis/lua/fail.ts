@@ -4,8 +4,8 @@ import { saveKey } from './save-key.js';
 
 /**
  * The equivalent of LEASE.FAIL. It returns 0 if the token is no longer valid. If the server has no memory left for the
- * error, the load lease is released anyway, and a stale value is deleted. A load lease that several readers hold stays
- * valid, and is only opened to the readers that are waiting.
+ * error, the load lease is released anyway, and a stale value is deleted. A load lease that several readers have stays
+ * valid. If others are waiting for this reader, their wait ends.
  *
  * The arguments are the token, the error (or an empty string), and how long the error is reported to other readers.
  */
@@ -15,12 +15,14 @@ export const failScript = luaScript(
   `
 local i = holderOf(ARGV[1])
 if i == 0 then return 0 end
+local isShared = awaitedIn(names[i])
+if isShared and not isAwaited(names[i], ARGV[1]) then return 1 end
 local errorMs = tonumber(ARGV[3])
 local isGood = record ~= 'c'
 if record == 'l' and ARGV[2] ~= '' and errorMs > 0 then
   record, failure, names, stops = 'f', ARGV[2], {#ARGV[2]}, {now + errorMs}
-elseif record == 'l' and string.find(names[i], '*', 1, true) then
-  names[i] = idOf(names[i]) .. '*+' .. now
+elseif isShared then
+  await(ARGV[1], math.min(last, now))
 else
   drop(i)
 end

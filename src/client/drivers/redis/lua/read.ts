@@ -48,14 +48,17 @@ end
 `,
   saveKey,
   `
-local name, shareMs = token, tonumber(mode)
+local shareMs = tonumber(mode)
 if record == 'l' then
-  name, token = idOf(names[1]) .. '*', idOf(names[1]) .. '/' .. token
-  if shareMs then name = name .. '+' .. (now - last >= ${SHARED_PERIODS} * shareMs and now + shareMs or last) end
-elseif shareMs then
-  name = token .. '+' .. (now + shareMs)
+  if not shareMs or now - last >= ${SHARED_PERIODS} * shareMs then
+    await(token, now + (shareMs or leaseMs))
+  else
+    await(awaitedIn(names[1]) or idOf(names[1]), last)
+  end
+  token, stops[1] = idOf(names[1]) .. '/' .. token, math.max(stops[1], now + leaseMs)
+else
+  record, names, stops = 'l', {shareMs and token .. '+' .. (now + shareMs) or token}, {now + leaseMs}
 end
-record, names, stops = 'l', {name}, {now + leaseMs}
 local isGranted, refusal = save(true)
 -- The READONLY error is passed on, because the client may still be connected to a former primary.
 if kind == '-' and not isGranted and string.find(refusal.err, 'READONLY', 1, true) then return refusal end

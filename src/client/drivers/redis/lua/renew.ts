@@ -9,7 +9,9 @@ export const renewScript = luaScript(
   `
 local i = holderOf(ARGV[1])
 if i == 0 then return 0 end
-stops[i] = now + tonumber(ARGV[2])
+local stop = now + tonumber(ARGV[2])
+if isAwaited(names[i], ARGV[1]) then await(ARGV[1], stop) end
+stops[i] = awaitedIn(names[i]) and math.max(stops[i], stop) or stop
 save()
 return record ~= 'c' and 1 or 0
 `,

@@ -21,10 +21,20 @@ if record == '-' then names, stops = {}, {} end
 -- Removes the additions of a shared load lease from a token or a name (see read.ts).
 local function idOf(token) return string.match(token, '^[^*+/]*') end
 
+-- Returns the reader that others wait for, if the name is that of a load lease that several readers have.
+local function awaitedIn(name) return string.match(name, '%*([^+]*)') end
+
+local function isAwaited(name, token) return awaitedIn(name) == string.match(token, '[^/]*$') end
+
 local function holderOf(token)
   if record == 'f' then return 0 end
-  for i = 1, #names do if idOf(names[i]) == idOf(token) then return i end end
+  for i = 1, #names do if idOf(names[i]) == idOf(token) or isAwaited(names[i], token) then return i end end
   return 0
+end
+
+-- Makes others wait until a given time for the reader with this token, which shares the load lease.
+local function await(token, untilMs)
+  names[1] = idOf(names[1]) .. '*' .. string.match(token, '[^/]*$') .. '+' .. untilMs
 end
 
 -- Releases a load lease without a fill.

@@ -1,0 +1,66 @@
+/** Tests that a result which is never stored, or an error, does not outlive an invalidation either. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import type { Cache } from '../cache.js';
+import { CacheWorld, read } from '../cache-world.testkit.js';
+import type { LoadContext } from './load-request.js';
+
+const failWith = (fields: object) => (): never => {
+  throw Object.assign(new Error('no such row'), fields);
+};
+
+const results: Record<string, (context: LoadContext) => unknown> = {
+  undefined: () => undefined,
+  'a value with a ttl of 0': (context) => {
+    context.ttl = 0;
+    return 'old';
+  },
+  'a value with too many tags': (context) => {
+    context.tags = Array.from({ length: 40 }, (_, i) => `row:${i}`);
+    return 'old';
+  },
+  'a value that cannot be encoded': () => 1n,
+  'a 404 error': failWith({ status: 404 }),
+  'a shared error': failWith({}),
+};
+
+const invalidations: Record<string, (cache: Cache) => Promise<unknown>> = {
+  delete: (cache) => cache.delete('k'),
+  deleteByTag: (cache) => cache.deleteByTag('rows'),
+};
+
+for (const [result, finish] of Object.entries(results)) {
+  for (const [method, invalidate] of Object.entries(invalidations)) {
+    test(`a read that begins after ${method} in another process does not get ${result} from an earlier load`, async () => {
+      const world = new CacheWorld();
+      const [cache, other] = [world.cache(), world.cache()];
+      cache.on('cacheError', () => {});
+      const load = (context: LoadContext): Promise<unknown> => {
+        context.tags = ['rows'];
+        return world.after(50, () => finish(context));
+      };
+      cache.getOrLoad('k', load).catch(() => {});
+      await world.pass(10);
+      await invalidate(other);
+      assert.equal(
+        await read(
+          world,
+          cache.getOrLoad('k', () => 'new'),
+        ),
+        'new',
+      );
+    });
+  }
+}
+
+test('deleting a tag ends the sharing of an error', async () => {
+  const world = new CacheWorld();
+  const [cache, other] = [world.cache({ tags: ['rows'] }), world.cache()];
+  await assert.rejects(read(world, cache.getOrLoad('k', failWith({})), 0));
+  await assert.rejects(
+    other.getOrLoad('k', () => 'new'),
+    { code: 'LOAD_FAILED' },
+  );
+  await other.deleteByTag('rows');
+  assert.equal(await other.getOrLoad('k', () => 'new'), 'new');
+});
