@@ -1,6 +1,6 @@
 /**
  * Durations as text: `250ms`, `1.5h`, `10 minutes`. The settings of a server may also use microseconds and several
- * units (`1m30s`).
+ * units (`1m30s`), but not weeks.
  */
 import { inWholeUnits, quantity, settingQuantity } from './quantity.js';
 
@@ -24,23 +24,26 @@ const namesUs: Readonly<Record<string, number>> = Object.fromEntries(
   ]),
 );
 
-const namesMs: Readonly<Record<string, number>> = Object.fromEntries(
-  Object.entries(namesUs).flatMap(([name, us]) => (us < 1_000 ? [] : [[name, us / 1_000]])),
-);
+const WEEK_MS = 7 * 86_400_000;
 
-/** The short units of a `Duration`: milliseconds, seconds, minutes, hours and days. */
+const namesMs: Readonly<Record<string, number>> = Object.fromEntries([
+  ...Object.entries(namesUs).flatMap(([name, us]) => (us < 1_000 ? [] : [[name, us / 1_000]])),
+  ...['w', 'week', 'weeks'].map((name) => [name, WEEK_MS]),
+]);
+
+/** The short units of a `Duration` up to a day: milliseconds, seconds, minutes, hours and days. */
 export type DurationUnit = 'ms' | 's' | 'm' | 'h' | 'd';
 
 /**
  * A length of time: a number of milliseconds, or a string with a unit, such as `'5m'` or `'10 minutes'`. The units are
- * ms, s, m, h and d, and their names in the singular or plural.
+ * ms, s, m, h, d and w, and their names in the singular or plural.
  */
 export type Duration =
   | number
-  | `${number}${'' | ' '}${DurationUnit}`
-  | `${number}${'' | ' '}${'msec' | 'millisecond' | 'sec' | 'second' | 'min' | 'minute' | 'hr' | 'hour' | 'day'}${'' | 's'}`;
+  | `${number}${'' | ' '}${DurationUnit | 'w'}`
+  | `${number}${'' | ' '}${'msec' | 'millisecond' | 'sec' | 'second' | 'min' | 'minute' | 'hr' | 'hour' | 'day' | 'week'}${'' | 's'}`;
 
-export const DURATION_FORMS = "milliseconds, or a number with ms, s, m, h or d such as '5m'";
+export const DURATION_FORMS = "milliseconds, or a number with ms, s, m, h, d or w such as '5m'";
 
 /** In ms; NaN if it is invalid. May be fractional or negative. */
 export function durationMs(duration: Duration): number {

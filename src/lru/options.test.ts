@@ -36,7 +36,7 @@ test('defaults are filled in, and cannot be changed', () => {
 test('all problems are reported together, each with its value and a remedy', () => {
   assert.deepEqual(problemsOf({ maxEntries: 0, ttl: '5 moons', now: 7, onEvict: 'log', max: 10 }), [
     'maxEntries must be an integer from 1 to 8388608, but is 0.',
-    "ttl must be a duration above 0, but is '5 moons'. Pass milliseconds, or a number with ms, s, m, h or d such as '5m'.",
+    "ttl must be a duration above 0, but is '5 moons'. Pass milliseconds, or a number with ms, s, m, h, d or w such as '5m'.",
     'now must be a function that returns milliseconds, but is 7.',
     "onEvict must be a function, but is 'log'.",
     'max is not an option of this kind of cache. The options are maxEntries, now, onEvict, ttl.',
@@ -44,7 +44,7 @@ test('all problems are reported together, each with its value and a remedy', () 
   assert.deepEqual(problemsOf({ maxBytes: '10kb', values: 'json', ttl: 0 }), [
     "maxBytes must be a size from 65536 (64kb) to 34359738368 (32gb), but is '10kb'. Pass bytes, or a number with b, kb, mb or gb such as '64mb'.",
     "values must be 'string' or 'bytes', but is 'json'. To store other values, use maxEntries instead of maxBytes.",
-    "ttl must be a duration above 0, but is 0. Pass milliseconds, or a number with ms, s, m, h or d such as '5m'.",
+    "ttl must be a duration above 0, but is 0. Pass milliseconds, or a number with ms, s, m, h, d or w such as '5m'.",
   ]);
 });
 
