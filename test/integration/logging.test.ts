@@ -141,6 +141,26 @@ test('a shed load is a warning', async (t) => {
   ]);
 });
 
+test('process warnings also go to each logger once, until its caches are closed', async (t) => {
+  const listeners = process.listenerCount('warning');
+  const warn = t.mock.fn((_line: string) => {});
+  const logger = { info: warn, warn, error: warn };
+  const caches = [createCache({ memory, logger, ttl: 3_600 }), createCache({ memory, logger })];
+  process.emitWarning('This is not a warning of the cache.');
+  // A cache without a logger reports its own failures, whose messages may quote values.
+  await createCache({ memory }).set('large', 'x'.repeat(2 ** 21));
+  await caches[0].getMany(['k'], { forceFresh: true } as never);
+  await Promise.all(caches.map((cache) => cache.close()));
+  await new Promise(setImmediate);
+  await createCache({ memory }).expire('k', 60);
+  await new Promise(setImmediate);
+  const lines = warn.mock.calls.map(({ arguments: [line] }) => line);
+  assert.equal(lines.length, 2, lines.join('\n'));
+  assert.match(lines[0], /^\[nuthatch\] ttl is 3600, .* \(NUTHATCH_TTL_IN_SECONDS\)$/);
+  assert.match(lines[1], /forceFresh.* \(NUTHATCH_IGNORED_OPTION\)$/);
+  assert.ok(process.listenerCount('warning') <= listeners);
+});
+
 test('a busy key is a warning', async (t) => {
   // A node is busy only under a long load, so the proxy adds its push.
   const sockets: Socket[] = [];

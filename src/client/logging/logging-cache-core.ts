@@ -11,11 +11,13 @@ import { isTemporary } from '../routing/unreachable-nodes.js';
 import { hostTime } from '../time.js';
 import type { CacheLogger } from './cache-logger.js';
 import { LimitedLog, shortened } from './limited-log.js';
+import { logWarnings } from './log-warnings.js';
 
 const MAX_KEY_LENGTH = 200;
 
 export class LoggingCacheCore extends CacheCore {
   readonly #log: LimitedLog;
+  readonly #stopLoggingWarnings: () => void;
   #closed: Promise<void> | undefined;
 
   constructor(logger: CacheLogger, ...core: ConstructorParameters<typeof CacheCore>) {
@@ -23,10 +25,12 @@ export class LoggingCacheCore extends CacheCore {
     this.#log = new LimitedLog(logger, hostTime);
     for (const listen of [logReachability, logInvalidations, logFailures, logAdvice])
       listen(this.reporter.events, this.#log);
+    this.#stopLoggingWarnings = logWarnings(this.#log, logger);
   }
 
   override close(): Promise<void> {
     return (this.#closed ??= super.close().finally(() => {
+      this.#stopLoggingWarnings();
       this.#log.flush();
       const count = this.stats().pendingInvalidations;
       if (count === 0) return;
