@@ -15,7 +15,12 @@ import type {
   ReadOptions,
   ResolvedLoadOptions,
 } from './call-options.js';
-import { resolveIncrement, resolveLoadOptions, resolvePartOptions } from './call-options.js';
+import {
+  resolveIncrement,
+  resolveLoadOptions,
+  resolvePartOptions,
+  warnOfOtherOptions,
+} from './call-options.js';
 import {
   checkEntries,
   checkIncrement,
@@ -30,8 +35,8 @@ import { batchKeyOf, escapeName, type Key, nameOf } from './key-names.js';
 import type { LoaderOfMany } from './load/load-batch.js';
 import type { LoadContext, Loader } from './load/load-request.js';
 import type { Explanation, Peeked } from './load/peek-and-explain.js';
-import { Reader } from './load/reader.js';
-import type { TicketOptions, ValueOrTicket } from './load/tickets.js';
+import { REFRESH, Reader } from './load/reader.js';
+import type { Ticket, TicketOptions, ValueOrTicket } from './load/tickets.js';
 import type { CacheStats } from './stats.js';
 import { TRACING } from './tracing.js';
 import type { Writer } from './write/writer.js';
@@ -43,6 +48,8 @@ import type { Writer } from './write/writer.js';
 type InvalidationOptions = Pick<LoadOptions, 'allowPending'> | number;
 /** Allows a number for the same reason. */
 type GetOptions = OutcomeOptions | number;
+
+const INVALIDATIONS = 'Invalidations such as delete and expire';
 
 /**
  * The type of a value that a read returns. In an untyped cache, it is the type `T` that the call names or that its
@@ -56,6 +63,11 @@ type Cached<V, T> = [V] extends [object | string | number | bigint | boolean | s
 
 /** Widens the type of a list's keys, so that the loader of `['a', 'b']` receives strings. */
 type KeyOfBatch<K> = [K] extends [string] ? string : K extends number ? number : string;
+
+/** The two forms of a `ValueOrTicket`. They let TypeScript conclude that there is a value if there is no ticket. */
+type HitOrMiss<T> =
+  | { readonly value: T; readonly ticket: undefined }
+  | { readonly value: undefined; readonly ticket: Ticket<T> };
 
 declare global {
   /** Lets these types compile in projects whose `lib` option does not include this symbol. */
@@ -97,6 +109,11 @@ export class Cache<V = unknown, K extends number = unknown extends V ? never : n
     Object.defineProperty(Cache.prototype, TRACING, {
       get(this: Cache) {
         return this.#core.tracing;
+      },
+    });
+    Object.defineProperty(Cache.prototype, REFRESH, {
+      value(this: Cache, ...args: Parameters<Reader['refresh']>) {
+        return this.#reader.refresh(...args);
       },
     });
   }
@@ -182,6 +199,37 @@ export class Cache<V = unknown, K extends number = unknown extends V ? never : n
     loader: LoaderOfMany<T, S, KeyOfBatch<B>>,
     options?: ReadOptions,
   ): Promise<(Cached<V, T> | undefined)[]>;
+  /**
+   * Returns the values of several numeric keys. TypeScript does not infer the type of the keys if you pass the type of
+   * the values, so such a call needs this overload. It behaves like the first overload.
+   *
+   * @param keys The keys to read.
+   * @param loader The function that loads the missing keys, which it receives as numbers.
+   * @param options Options that override the defaults of the cache for this call.
+   * @returns The values in the order of `keys`, with `undefined` for each key that the loader did not return.
+   * @example
+   * const users = await cache.part('user:').getOrLoadMany<User>([1, 2], (ids) => db.usersById(ids));
+   */
+  getOrLoadMany<T extends V, S extends V = T, B extends string | K = K>(
+    keys: readonly B[],
+    loader: LoaderOfMany<T, S, KeyOfBatch<B>>,
+    options?: ReadOptions,
+  ): Promise<(Cached<V, T> | undefined)[]>;
+  /**
+   * Returns the values of a list that has both strings and numbers as keys. It behaves like the first overload.
+   *
+   * @param keys The keys to read.
+   * @param loader The function that loads the missing keys, which it receives as you passed them.
+   * @param options Options that override the defaults of the cache for this call.
+   * @returns The values in the order of `keys`, with `undefined` for each key that the loader did not return.
+   * @example
+   * const users = await cache.part('user:').getOrLoadMany<User>([1, 'admin'], (ids) => db.usersById(ids));
+   */
+  getOrLoadMany<T extends V, S extends V = T, B extends string | K = string | K>(
+    keys: readonly B[],
+    loader: LoaderOfMany<T, S, KeyOfBatch<B>>,
+    options?: ReadOptions,
+  ): Promise<(Cached<V, T> | undefined)[]>;
   getOrLoadMany(
     keys: readonly Key[],
     loader: LoaderOfMany<unknown, never, never>,
@@ -232,16 +280,14 @@ export class Cache<V = unknown, K extends number = unknown extends V ? never : n
    *
    * @param key The key to read.
    * @param options How long to wait for other callers, and the default options of `ticket.set()`.
-   * @returns An object with the `value` after a hit, or with a `ticket` after a miss.
+   * @returns A `ValueOrTicket`, with the `value` after a hit, or with a `ticket` after a miss. An entry that was stored
+   *   by `ctx.notFound()` is a hit whose value is `undefined`. If the key can have one, include `undefined` in `T`.
    * @example
    * const { value, ticket } = await cache.getOrTicket<User>('user:7');
    * const user = ticket ? await db.findUser(7) : value;
    * await ticket?.set(user, { ttl: '10m' });
    */
-  getOrTicket<T extends V = V>(
-    key: string | K,
-    options?: TicketOptions,
-  ): Promise<ValueOrTicket<Cached<V, T>>>;
+  getOrTicket<T extends V = V>(key: string | K, options?: TicketOptions): Promise<HitOrMiss<Cached<V, T>>>;
   getOrTicket(key: Key, options?: TicketOptions): Promise<ValueOrTicket> {
     return this.#reader.getOrTicket(key, options);
   }
@@ -353,9 +399,12 @@ export class Cache<V = unknown, K extends number = unknown extends V ? never : n
    * await cache.deleteMany(['user:1', 'user:2']);
    */
   deleteMany(keys: readonly (string | K)[], options?: Pick<LoadOptions, 'allowPending'>): Promise<number> {
-    return this.#change('delete', undefined, (writer) =>
-      writer.deleteMany(this.#prefix, checkKeys(keys), this.#resolve(options)),
-    );
+    return this.#change('delete', undefined, (writer) => {
+      // Unlike `delete`, this method rejects options that are invalid for every call.
+      const [checked, resolved] = [checkKeys(keys), this.#resolve(options)];
+      warnOfOtherOptions(options, 'allowPending', INVALIDATIONS);
+      return writer.deleteMany(this.#prefix, checked, resolved);
+    });
   }
 
   /**
@@ -489,8 +538,11 @@ export class Cache<V = unknown, K extends number = unknown extends V ? never : n
 
   /**
    * Writes to the database, and updates the cache to match. It deletes the key, runs `write`, and stores the value that
-   * `write` returns. If the key was changed elsewhere in the meantime, no value is stored and the key is deleted again.
-   * The key is also deleted again if `write` returns `undefined`.
+   * `write` returns. If the key or one of the value's tags was changed in the meantime, no value is stored and the key is
+   * deleted again. The key is also deleted again if `write` returns a plain `undefined`.
+   *
+   * Like a loader, `write` receives a context, with which it can set the lifetime and the tags of the value. `ctx.stale`
+   * is always `undefined`. `ctx.signal` aborts after `hardTimeout`, but the call still waits for `write` to finish.
    *
    * @param key The key whose value changes.
    * @param write The function that writes to the database and returns the new value. It is not called if the key or the
@@ -502,15 +554,24 @@ export class Cache<V = unknown, K extends number = unknown extends V ? never : n
    * @throws {ClientError} `CLOSED` if the database was written, but the cache was closed before the server acknowledged
    *   the invalidation.
    * @example
-   * const user = await cache.writeThrough('user:7', () => db.updateUser(7, { name: 'Ada' }));
+   * const user = await cache.writeThrough('user:7', async (ctx) => {
+   *   const row = await db.updateUser(7, { name: 'Ada' });
+   *   ctx.tags = [`team:${row.teamId}`];
+   *   return row;
+   * });
    */
   // biome-ignore lint/suspicious/noConfusingVoidType: a function that returns nothing only deletes the key
   async writeThrough<T extends V | undefined | void>(
     key: string | K,
-    write: () => Promise<T> | T,
+    write: (context: LoadContext<never>) => Promise<T> | T,
     options?: LoadOptions,
   ): Promise<T> {
-    return this.#core.writer.writeThrough(nameOf(this.#prefix, key), write, this.#resolve(options));
+    return this.#core.writer.writeThrough(
+      nameOf(this.#prefix, key),
+      String(key),
+      write,
+      this.#resolve(options),
+    );
   }
 
   /**
@@ -654,13 +715,13 @@ export class Cache<V = unknown, K extends number = unknown extends V ? never : n
 
   #invalidate(kind: InvalidationKind, key: Key, options?: InvalidationOptions): Promise<boolean> {
     return this.#change(kind, key, (writer) =>
-      writer.invalidate(nameOf(this.#prefix, key), kind, this.#resolve(onlyPending(options))),
+      writer.invalidate(nameOf(this.#prefix, key), kind, this.#resolve(onlyPending(kind, options))),
     );
   }
 
   #invalidateTag(kind: InvalidationKind, tag: string, options?: InvalidationOptions): Promise<void> {
     return this.#change(kind, tag, (writer) =>
-      writer.invalidateTag(tag, kind, this.#resolve(onlyPending(options))),
+      writer.invalidateTag(tag, kind, this.#resolve(onlyPending(kind, options))),
     );
   }
 
@@ -684,7 +745,14 @@ export class Cache<V = unknown, K extends number = unknown extends V ? never : n
  * Extracts `allowPending` from the options. Other arguments are ignored, such as the array index that
  * `keys.map(cache.delete, cache)` passes.
  */
-function onlyPending(options: InvalidationOptions | undefined): LoadOptions | undefined {
+function onlyPending(
+  kind: InvalidationKind,
+  options: InvalidationOptions | undefined,
+): LoadOptions | undefined {
+  if (options === undefined) return undefined;
+  // `warnIfTtlPassed` has a more helpful warning for this mistake.
+  const isTtlOfExpire = kind === 'expire' && Object(options).ttl !== undefined;
+  if (!isTtlOfExpire) warnOfOtherOptions(options, 'allowPending', INVALIDATIONS);
   const isGiven = typeof options === 'object' && options !== null && 'allowPending' in options;
   return isGiven ? { allowPending: options.allowPending } : undefined;
 }

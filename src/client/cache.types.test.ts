@@ -5,7 +5,7 @@ import { type } from 'arktype';
 import * as v from 'valibot';
 import { z } from 'zod';
 import { CacheWorld, read } from './cache-world.testkit.js';
-import type { Cache, Explanation, Peeked, ValueOrTicket } from './index.js';
+import type { Cache, Explanation, Peeked, Ticket, ValueOrTicket } from './index.js';
 
 interface Article {
   readonly title: string;
@@ -68,6 +68,47 @@ test('the value type of getOrLoadMany is inferred from its loader', async () => 
   await read(world, Promise.all([byMap, byObject, failing, known, list]));
 });
 
+test('getOrLoadMany of a part accepts any keys together with a type argument', async () => {
+  const world = new CacheWorld();
+  const part = world.cache().part('article:');
+  const results = Promise.all([
+    part.getOrLoadMany<Article>([1, 2], (ids) => {
+      isType<Same<typeof ids, readonly number[]>>();
+      return new Map(ids.map((id) => [id, article]));
+    }),
+    part.getOrLoadMany<Article>(['a'], (keys) => {
+      isType<Same<typeof keys, readonly string[]>>();
+      return {};
+    }),
+    part.getOrLoadMany<Article>([3, 'b'], (keys) => {
+      isType<Same<typeof keys, readonly (string | number)[]>>();
+      return {};
+    }),
+  ]);
+  type Articles = (Article | undefined)[];
+  isType<Same<typeof results, Promise<[Articles, Articles, Articles]>>>();
+  await read(world, results);
+  const double: Pick<Cache, 'getOrLoadMany'> = { getOrLoadMany: async (keys) => keys.map(() => undefined) };
+  assert.deepEqual(await double.getOrLoadMany(['a'], () => ({})), [undefined]);
+});
+
+test('getOrTicket has a value if it has no ticket', async () => {
+  const cache = new CacheWorld().cache();
+  const load = async (): Promise<Article> => {
+    const { value, ticket } = await cache.getOrTicket<Article>('k');
+    if (!ticket) return value;
+    isType<Same<typeof ticket, Ticket<Article>>>();
+    await ticket.set(article);
+    return article;
+  };
+  assert.deepEqual([await load(), await load()], [article, article]);
+  interface Timed extends ValueOrTicket<Article> {
+    readonly ms: number;
+  }
+  const timed: Timed = { ...(await cache.getOrTicket<Article>('k')), ms: 1 };
+  assert.deepEqual(timed.value, article);
+});
+
 test('the result types of `peek` and `explain` are exported', async () => {
   const cache = new CacheWorld().cache();
   const [peeked, explanation] = [cache.peek<Article>('k'), cache.explain('k')];
@@ -99,7 +140,7 @@ test('a typed part types its values, its loaders and their stale values', async 
       isType<Same<typeof ids, readonly number[]>>();
       return new Map(ids.map((id) => [id, ctx.for(id).stale ?? article]));
     }),
-    articles.getOrTicket(6),
+    articles.getOrTicket(6).then(({ value }) => value),
     articles.peek(7),
     articles.wrap((_: number) => detailed, { key: (id) => id })(8),
     articles.wrap(find, { key: (title) => title })('k'),
@@ -112,7 +153,7 @@ test('a typed part types its values, its loaders and their stale values', async 
     Article,
     Maybe,
     Maybe[],
-    ValueOrTicket<Article>,
+    Maybe,
     Peeked<Article> | undefined,
     Article,
     Maybe,

@@ -335,6 +335,24 @@ export function checkOnOutcome(onOutcome: unknown): void {
   if (problems.length > 0) throw new ClientOptionsError(problems);
 }
 
+/**
+ * Warns if a call that has only one option receives another one. Such a call does not reject, because a program may pass
+ * the same options to all of its calls.
+ *
+ * @param methods The methods that have only this option, as the subject of a sentence.
+ */
+export function warnOfOtherOptions(options: unknown, only: string, methods: string): void {
+  if (typeof options !== 'object') return;
+  for (const name in options) {
+    if (name === only || options[name as keyof typeof options] === undefined) continue;
+    const remedy =
+      name === 'forceFresh' || name === 'signal' ? 'Remove it, or pass it to getOrLoad.' : 'Remove it.';
+    const message = `${methods} ignore the option ${name}, because their only option is ${only}. ${remedy}`;
+    warnOnce({ code: 'IGNORED_OPTION', kind: only, message });
+    return;
+  }
+}
+
 const incrementNames: readonly (keyof IncrementOptions)[] = ['ttl', 'combineWithin', 'tags'];
 const MAX_COMBINE_MS = 1_000;
 

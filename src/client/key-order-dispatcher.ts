@@ -9,7 +9,7 @@
  *
  *   set(k, 1)   ──sent────────answered
  *   set(k, 2)     waits, and is never sent
- *   delete(k)       waits ─────────────sent────────answered
+ *   set(k, 3)       waits ─────────────sent────────answered
  *   get(k)            waits ───────────────────────────────sent──>
  *
  * write/write-merging.ts keeps each queue short by merging the writes that wait in it.
@@ -110,9 +110,16 @@ export class Dispatcher {
    * Calls `send` when the earlier writes of the key have finished, or immediately if there are none.
    *
    * @param tags The names of the tags with which the value is stored.
+   * @param valueBytes The size of the value that a `set` stores.
    */
-  write<T>(name: string, kind: WriteKind, send: () => Promise<T>, tags?: readonly string[]): Promise<T> {
-    const write = new Write(kind, send);
+  write<T>(
+    name: string,
+    kind: WriteKind,
+    send: () => Promise<T>,
+    tags?: readonly string[],
+    valueBytes = 0,
+  ): Promise<T> {
+    const write = new Write(kind, send, valueBytes);
     const queue = this.#queues.get(name);
     const outcome = queue === undefined ? write.outcome : enqueue(queue, write);
     if (queue === undefined) void this.#drain(name, [write]);

@@ -12,6 +12,8 @@ const expected: Record<string, RegExp> = {
   'a value that is too large': /^NUTHATCH_CACHE_ERROR .*does not fit/,
   'a rejection that nothing awaits': /^NUTHATCH_UNAWAITED_REJECTION .*key/,
   'a lifetime for expire': /^NUTHATCH_EXPIRE_WITH_TTL .*3600/,
+  'an option that reads ignore': /^NUTHATCH_IGNORED_OPTION get, getMany and has .*forceFresh.*getOrLoad/,
+  'an option that invalidations ignore': /^NUTHATCH_IGNORED_OPTION Invalidations .*option tags/,
   'a ttl in seconds': /^NUTHATCH_TTL_IN_SECONDS .*'600s'/,
   'keys that were not asked for': /^NUTHATCH_UNASKED_KEYS .*"user:1".*"1"/,
   'an instance of a class': /^NUTHATCH_LOSSY_VALUE structuredSerializer .*\(User\)/,

@@ -2,27 +2,40 @@
 import assert from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';
 import fc from 'fast-check';
-import { ClientError } from '#layers/client';
+import { ClientError, type LoadContext } from '#layers/client';
 import { assertExcused, type Caller, command, errorOf, keyIn, optionsOf } from './command-base.js';
 import * as model from './key-model.js';
-import { KEYS, key, keys, SHORT_TTL_MS, type Storing, storing, TAGS, tags } from './options.js';
+import { KEYS, key, keys, rarely, SHORT_TTL_MS, type Storing, storing, TAGS, tags } from './options.js';
 import { type Call, isNotAnInteger, type View, type World } from './world.js';
 
 type Kind = 'delete' | 'expire';
 
 const tag = fc.constantFrom(...TAGS);
+const setAndInvalidation = fc.record({
+  isOversized: rarely,
+  kind: fc.constantFrom<Kind>('delete', 'expire'),
+});
 const LATER = Number.POSITIVE_INFINITY;
 /** A value is deleted when one of its tags has been expired this often, retries included. */
 const MANY_TAG_CHANGES = 4;
 
 export const writeCommands = {
-  set: command('set', { key, storing }, async (world, { cache, depth, key, storing }) => {
-    const view = world.view(cache, depth, [key]);
-    const { value, real } = world.newValue(storing);
-    const set = () => view.cache.set(keyIn(view, key), real, optionsOf(storing));
-    const { call, error } = await world.call(view, [key], set);
-    recordSet(world, view, call, key, value, storing, error);
-  }),
+  set: fc.oneof(
+    { arbitrary: command('set', { key, storing }, set), weight: 3 },
+    // Random commands rarely queue up behind each other, and those that do are rarely too large.
+    command(
+      'sets and invalidations at once',
+      { key, storing, pairs: fc.array(setAndInvalidation, { minLength: 1, maxLength: 2 }) },
+      async (world, { pairs, ...drawn }) => {
+        const first = set(world, drawn);
+        const queued = pairs.flatMap(({ isOversized, kind }) => [
+          set(world, { ...drawn, storing: { ...drawn.storing, kind: isOversized ? 'oversized' : 'object' } }),
+          invalidate(world, drawn, kind),
+        ]);
+        await Promise.all([first, ...queued]);
+      },
+    ),
+  ),
 
   setMany: command('setMany', { keys, storing }, async (world, { cache, depth, keys, storing }) => {
     const view = world.view(cache, depth, keys);
@@ -88,24 +101,41 @@ export const writeCommands = {
 
   writeThrough: command(
     'writeThrough',
-    { key, storing, delayMs: fc.constantFrom(0, 2), fails: fc.nat(4).map((n) => n === 4) },
-    async (world, { cache, depth, key, storing, delayMs, fails }) => {
+    {
+      key,
+      storing,
+      rowTags: tags,
+      isNotFound: rarely,
+      deletesTag: rarely,
+      delayMs: fc.constantFrom(0, 2),
+      fails: fc.nat(4).map((n) => n === 4),
+    },
+    async (world, { cache, depth, key, storing, rowTags, isNotFound, deletesTag, delayMs, fails }) => {
       const view = world.view(cache, depth, [key]);
       const { id, value, real } = world.newValue(storing);
-      const load = { id, value: undefined, entry: fails ? undefined : world.entryOf(view, value, storing) };
+      const entry = world.entryOf(view, isNotFound ? 'not found' : value, storing, rowTags);
+      const load = { id, value: undefined, entry: fails ? undefined : entry };
       const failure = new Error('the database refused the write');
       let [begun, written] = [0, 0];
-      const write = async (): Promise<unknown> => {
+      const write = async (context: LoadContext): Promise<unknown> => {
         begun = world.tick();
         if (delayMs > 0) await sleep(delayMs);
+        // The other cache deletes a tag that the value is about to get.
+        if (deletesTag && rowTags.length > 0)
+          await invalidateTag(
+            world,
+            { cache: cache === 0 ? 1 : 0, depth, isAwaited: true, tag: rowTags[0] },
+            'delete',
+          );
         written = world.tick();
         if (fails) throw failure;
-        return real;
+        context.tags = rowTags;
+        return isNotFound ? context.notFound() : real;
       };
       const writeThrough = () => view.cache.writeThrough(keyIn(view, key), write, optionsOf(storing));
       const { call, result, error } = await world.call(view, [key], writeThrough);
       assert.equal(error, fails ? failure : undefined);
-      assert.equal(result, fails ? undefined : real);
+      assert.equal(result, fails || isNotFound ? undefined : real);
 
       const begins = model.beginsWrite(load);
       const step = call.isTroubled ? model.either(begins, model.unchanged) : begins;
@@ -136,6 +166,17 @@ export const writeCommands = {
   }),
 };
 
+async function set(
+  world: World,
+  { cache, depth, key, storing }: Caller & { key: string; storing: Storing },
+): Promise<void> {
+  const view = world.view(cache, depth, [key]);
+  const { value, real } = world.newValue(storing);
+  const run = (): Promise<void> => view.cache.set(keyIn(view, key), real, optionsOf(storing));
+  const { call, error } = await world.call(view, [key], run);
+  recordSet(world, view, call, key, value, storing, error);
+}
+
 function recordSet(
   world: World,
   view: View,
@@ -146,7 +187,6 @@ function recordSet(
   error: unknown,
 ): void {
   assertExcused(call, 'set', error);
-  if (storing.kind === 'oversized') world.oversizedKeys.add(key);
   const entry = world.entryOf(view, value, storing);
   const text = `set ${JSON.stringify(entry ?? 'a value that is too large')}`;
   const step = racesWithTags(world, call, key, entry, model.stores(entry));
@@ -196,11 +236,7 @@ async function invalidate(world: World, drawn: Caller & { key: string }, kind: K
   // Redis still has the values whose tags were deleted.
   const isUnknown = call.isTroubled || (result === true && world.engine.isRedis && world.tagChanges > 0);
   const kinds: Kind[] = world.wasFull ? [kind, 'delete'] : [kind];
-  const step: model.Step = (state) => {
-    const wasThere =
-      isUnknown || (result === true && world.mayReplaceOversized(call, key)) ? undefined : result;
-    return model.either(...kinds.map((each) => model.invalidates(each, wasThere)))(state);
-  };
+  const step = model.either(...kinds.map((each) => model.invalidates(each, isUnknown ? undefined : result)));
   recordInvalidation(world, call, key, `${kind} returned ${result}`, step);
   world.invalidated.keys.add(key);
 }

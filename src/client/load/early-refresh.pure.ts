@@ -39,6 +39,9 @@ export interface EarlyRefresh {
   readonly earlyShare: number;
 }
 
+/** Returns true if a fresh value with this remaining lifetime and this lead time needs a refresh. */
+export type IsRefreshDue = (remainingMs: number, leadMs: number) => boolean;
+
 export const earlyRefreshDefaults: EarlyRefresh = Object.freeze({ beta: 1, earlyShare: 0.05 });
 
 /** The maximum lead time for an early refresh, as a fraction of the TTL. */

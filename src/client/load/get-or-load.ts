@@ -46,7 +46,7 @@ import {
 } from '../values/stored-value.js';
 import type { Writer } from '../write/writer.js';
 import { leaveOnAbort } from './abort-callers.js';
-import { mayRefreshEarly, refreshesEarly } from './early-refresh.pure.js';
+import { type IsRefreshDue, mayRefreshEarly, refreshesEarly } from './early-refresh.pure.js';
 import { markStaleAndAsk } from './force-fresh.js';
 import type { LoadLease, LoadLeases } from './lease-holder.js';
 import type { Fill, LoadAndFill } from './load-and-fill.js';
@@ -425,22 +425,65 @@ export class GetOrLoad {
 
   async #refreshEarly(load: Load<Caller>): Promise<void> {
     const batch = batchOf(load.request);
-    let refreshed: Promise<void> | undefined;
     batch?.refreshSent();
-    try {
-      const answer = await this.#askForLease(load.key, 'early');
-      // Without a token, another process is already refreshing the value.
-      const lease =
-        answer.token === undefined ? undefined : this.#leases.accept(load.key, answer, EARLY_LEASE_MS);
-      // A node that is partitioned from its cluster cannot store a refreshed value.
-      const isPointless = answer.staleMs !== undefined || (await this.#wasRefreshed(load.key, answer));
-      if (isPointless) void lease?.release();
-      else refreshed = this.#loads.loadInBackground(load, answer, lease);
-    } catch (error) {
-      this.#reporter.readError(load.key, error);
-    }
+    const granted = await this.#askToRefresh(load.key, mayRefreshEarly);
+    const refreshed = granted && this.#loads.loadInBackground(load, granted.answer, granted.lease);
     batch?.refreshFinished();
     await refreshed;
+  }
+
+  /**
+   * Reloads a value that is stale, or fresh for less than `thresholdMs`. As in an early refresh, only one process reloads
+   * it, and readers keep receiving the previous value in the meantime.
+   *
+   * @returns The result of the loader, or undefined if this call did not run the loader.
+   * @throws The error of the load.
+   */
+  refreshBelow(name: string, request: LoadRequest, thresholdMs: number): Promise<Loaded | undefined> {
+    const isDue = (remainingMs: number): boolean => remainingMs < thresholdMs;
+    const refresh = async (): Promise<Loaded | undefined> => {
+      if (this.#dispatcher.isBypassed(name)) return undefined;
+      // Most values are not due, and a look takes no load lease.
+      const seen = await this.#dispatcher
+        .ask(name, 'look')
+        .catch((error) => this.#reporter.readError(name, error));
+      if (!seen?.isThere || (seen.status === 'hit' && !isDue(seen.ms)) || this.#dispatcher.isBypassed(name))
+        return undefined;
+      const granted = await this.#askToRefresh(name, isDue);
+      if (granted === undefined) return undefined;
+      this.#reporter.counts.earlyRefreshes++;
+      const { answer, lease } = granted;
+      const load = { key: name, request };
+      try {
+        const loaded = await this.#loads.run(load, { mode: 'background', answer, stale: undefined });
+        await this.#loads.fill(load, lease, loaded, answer).accepted;
+        return loaded;
+      } catch (error) {
+        this.#loads.handleFailure(load, lease, error, 'background');
+        throw error;
+      }
+    };
+    return this.#work.add(refresh());
+  }
+
+  /** Requests the load lease for a value that may still be fresh. Resolves to undefined if no load should run. */
+  async #askToRefresh(
+    name: string,
+    isDue: IsRefreshDue,
+  ): Promise<{ answer: Answer; lease: LoadLease } | undefined> {
+    try {
+      const answer = await this.#askForLease(name, 'early');
+      // Without a token, another process is already refreshing the value.
+      const lease =
+        answer.token === undefined ? undefined : this.#leases.accept(name, answer, EARLY_LEASE_MS);
+      // A node that is partitioned from its cluster cannot store a refreshed value.
+      const isPointless = answer.staleMs !== undefined || (await this.#wasRefreshed(name, answer, isDue));
+      if (!isPointless) return lease && { answer, lease };
+      void lease?.release();
+    } catch (error) {
+      this.#reporter.readError(name, error);
+    }
+    return undefined;
   }
 
   /**
@@ -450,12 +493,11 @@ export class GetOrLoad {
    *   this process      hit, nearly stale ─────────── early, granted
    *   another process                     ── fill ──
    */
-  async #wasRefreshed(name: string, { status, token }: Answer): Promise<boolean> {
+  async #wasRefreshed(name: string, { status, token }: Answer, isDue: IsRefreshDue): Promise<boolean> {
     if (status !== 'refresh' || token === undefined) return false;
     // Unlike other reads, an early one always goes to the primary. A replica may not have the newer value yet.
     const current = await this.#askForLease(name, 'early').catch(() => undefined);
-    if (current?.token === undefined)
-      return current?.status === 'hit' && !mayRefreshEarly(current.ms, current.loadMs);
+    if (current?.token === undefined) return current?.status === 'hit' && !isDue(current.ms, current.loadMs);
     // The server has granted another load lease, so a write has voided the first one.
     void this.#leases.accept(name, current)?.release();
     return true;

@@ -10,7 +10,7 @@ import type { LoadCaller } from './single-flight.pure.js';
 
 /**
  * The context object that is passed to a loader. It describes the load, and lets the loader decide how its result is
- * stored.
+ * stored. The function that you pass to `writeThrough` receives such a context too.
  *
  * @typeParam T The type of the stale value.
  * @example

@@ -21,9 +21,10 @@ import {
   type ReadOptions,
   type ResolvedLoadOptions,
   resolveLoadOptions,
+  warnOfOtherOptions,
 } from '../call-options.js';
 import { checkKeys, checkLoader } from '../check-arguments.js';
-import { checkedNameOf, type Key, keyAsString, uncheckedNameOf } from '../key-names.js';
+import { checkedNameOf, type Key, keyAsString, nameOf, uncheckedNameOf } from '../key-names.js';
 import { currentPermit } from '../limit/load-permit.js';
 import type { NearValues } from '../near/near-values.js';
 import { bothListeners, inCallerContext, type OutcomeListener } from '../outcomes.js';
@@ -33,10 +34,14 @@ import { getOrLoadMany } from './get-or-load-many.js';
 import { LoadBatch, type LoaderOfMany } from './load-batch.js';
 import { NestedWait, watchIfNested } from './load-cycles.js';
 import type { Loader, LoadRequest } from './load-request.js';
+import type { Loaded } from './run-loader.js';
 import { type TicketOptions, ticketRequest, type ValueOrTicket } from './tickets.js';
 
 /** The listener for the outcomes of a call, or undefined if nobody is interested in them. */
 type Report = OutcomeListener | undefined;
+
+/** The key of the hidden method through which `nuthatch/nestjs` calls `Reader.refresh`. */
+export const REFRESH = Symbol.for('nuthatch.refresh');
 
 export class Reader {
   readonly #core: CacheCore;
@@ -108,6 +113,12 @@ export class Reader {
   getOrTicket(key: Key, options: TicketOptions | undefined): Promise<ValueOrTicket> {
     if (this.#tracing.isOn) return this.#trace('getOrTicket', [key], this.#getOrTicket, key, options);
     return this.#getOrTicket(this.#count, key, options);
+  }
+
+  /** See `GetOrLoad.refreshBelow`. */
+  async refresh(key: Key, loader: Loader<unknown>, thresholdMs: number): Promise<Loaded | undefined> {
+    const request = this.#request(loader, undefined, undefined);
+    return this.#core.getOrLoad.refreshBelow(nameOf(this.#prefix, key), request, thresholdMs);
   }
 
   #trace<A extends unknown[], T>(
@@ -204,7 +215,7 @@ export class Reader {
     try {
       const key = keyAsString(given);
       const name = uncheckedNameOf(this.#prefix, key);
-      const report = withOnOutcome(observer, options);
+      const report = withOnlyOnOutcome(observer, options);
       return this.#readOrReread(this.#near?.getAccepted(name, 'get', this.#schema), name, key, report);
     } catch (error) {
       return Promise.reject(error);
@@ -234,7 +245,7 @@ export class Reader {
     keys: readonly Key[],
     options: OutcomeOptions | undefined,
   ): Promise<unknown[]> {
-    const report = withOnOutcome(observer, options);
+    const report = withOnlyOnOutcome(observer, options);
     return this.#core.get.readMany(this.#prefix, checkKeys(keys), (key) => this.#get(report, key, undefined));
   }
 
@@ -263,6 +274,13 @@ function withOnOutcome(observer: Report, options: OutcomeOptions | undefined): R
   if (onOutcome === undefined) return observer;
   checkOnOutcome(onOutcome);
   return bothListeners(observer, inCallerContext(onOutcome));
+}
+
+/** Like `withOnOutcome`, for the reads that have no other option. */
+function withOnlyOnOutcome(observer: Report, options: OutcomeOptions | undefined): Report {
+  if (options === undefined) return observer;
+  warnOfOtherOptions(options, 'onOutcome', 'get, getMany and has');
+  return withOnOutcome(observer, options);
 }
 
 /** Returns true if a near-cache hit can ignore the options. */

@@ -73,9 +73,7 @@ export function runLoader(
     };
     const onValue = (value: unknown): void => {
       end();
-      const isAbsent = value === undefined && context.isAbsent;
-      const loadMs = Math.max(0, time.now() - startMs);
-      resolve({ value, isAbsent, loadMs, ...context.settingsFor(isAbsent ? 'absence' : 'value') });
+      resolve(context.resultOf(value, Math.max(0, time.now() - startMs)));
     };
     const onError = (error: unknown): void => {
       end();
@@ -91,11 +89,12 @@ export function runLoader(
   });
 }
 
-class Context implements LoadContext {
+/** The context of a loader, and of the function that is passed to `writeThrough`. */
+export class Context<T = unknown> implements LoadContext<T> {
   readonly key: string;
-  readonly stale: unknown;
+  readonly stale: T | undefined;
   ttl: Duration;
-  isAbsent = false;
+  #isAbsent = false;
   readonly #defaults: Pick<ResolvedLoadOptions, 'ttlMs' | 'tags'>;
   /** This stays undefined until the loader uses `tags`. */
   #tags: readonly string[] | undefined;
@@ -104,7 +103,7 @@ class Context implements LoadContext {
   #controller: AbortController | undefined;
   #aborted: unknown;
 
-  constructor(key: string, stale: unknown, defaults: Pick<ResolvedLoadOptions, 'ttlMs' | 'tags'>) {
+  constructor(key: string, stale: T | undefined, defaults: Pick<ResolvedLoadOptions, 'ttlMs' | 'tags'>) {
     this.key = key;
     this.stale = stale;
     this.ttl = defaults.ttlMs;
@@ -128,7 +127,7 @@ class Context implements LoadContext {
   }
 
   notFound(options: { readonly ttl?: Duration } = {}): undefined {
-    this.isAbsent = true;
+    this.#isAbsent = true;
     this.#absentTtl = options.ttl;
     return undefined;
   }
@@ -138,17 +137,18 @@ class Context implements LoadContext {
     this.#controller?.abort(reason);
   }
 
-  /** Validates and returns the lifetime and the tags of the result. */
-  settingsFor(result: 'value' | 'absence'): Pick<Loaded, 'ttlMs' | 'tags' | 'problem'> {
+  /** Combines the value that the function has returned with its validated lifetime and tags. */
+  resultOf(value: unknown, loadMs: number): Loaded {
+    const isAbsent = value === undefined && this.#isAbsent;
     const problems = this.#problems;
     const defaults = this.#defaults;
-    const ttl = (result === 'absence' ? this.#absentTtl : undefined) ?? this.ttl;
+    const ttl = (isAbsent ? this.#absentTtl : undefined) ?? this.ttl;
     const ttlMs = ttl === defaults.ttlMs ? defaults.ttlMs : checkLifetime('ctx.ttl', ttl, problems);
     checkTagCount(this.#tags ?? defaults.tags, problems);
     // Tags that the loader has pushed to the array, instead of assigning them, have not been validated yet.
     const isUsed = this.#tags !== undefined && problems.length === 0;
     const tags = isUsed ? addTags('ctx.tags', defaults.tags, this.tags, problems) : defaults.tags;
-    if (problems.length === 0) return { ttlMs, tags };
-    return { ttlMs: 0, tags: [], problem: new ClientOptionsError(problems) };
+    if (problems.length === 0) return { value, isAbsent, loadMs, ttlMs, tags };
+    return { value, isAbsent, loadMs, ttlMs: 0, tags: [], problem: new ClientOptionsError(problems) };
   }
 }

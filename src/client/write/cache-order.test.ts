@@ -1,6 +1,7 @@
 /** Tests the order of calls for one key. test/model checks this on real servers, where commands can be reordered. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import fc from 'fast-check';
 import type { Cache } from '../cache.js';
 import { CacheWorld, read, settle, watch } from '../cache-world.testkit.js';
 import { ClientError } from '../errors.js';
@@ -34,12 +35,82 @@ test('a burst of writes to one key takes only a few round trips, and each call g
     void cache.set('k', i);
     deletes.push(cache.delete('k'), cache.delete('k'));
   }
-  await read(world, cache.set('k', 'last'), 3 * ANSWER_MS);
+  await read(world, cache.set('k', 'last'), 5 * ANSWER_MS);
+  assert.deepEqual(sent(world), ['put', 'remove', 'put', 'remove', 'put']);
   assert.deepEqual(
     await Promise.all(deletes),
     Array.from(deletes, (_, i) => i % 2 === 0),
   );
   assert.equal(await read(world, cache.get('k')), 'last');
+});
+
+test('a delete or expire behind a waiting set is true only if the server accepts the value', async () => {
+  const oversized = 'x'.repeat(17 * 2 ** 20);
+  for (const method of ['delete', 'expire'] as const) {
+    for (const values of [[oversized], [oversized, 'small'], ['small', oversized, 'small']]) {
+      const world = slowWorld();
+      const cache = world.cache();
+      cache.on('cacheError', () => {});
+      void cache.delete('k');
+      const results = values.map((value) => {
+        void cache.set('k', value);
+        return cache[method]('k');
+      });
+      void cache.set('k', 'last');
+      const expected = values.map((value) => value !== oversized);
+      assert.deepEqual(await read(world, Promise.all(results)), expected, method);
+      assert.equal(await read(world, cache.get('k')), 'last');
+    }
+  }
+});
+
+test('in a burst of sets that a full server refuses, every delete and expire is false', async () => {
+  const world = slowWorld();
+  const cache = world.cache();
+  cache.on('cacheError', () => {});
+  world.memory.leases.put = () => 'too large';
+  const results = Array.from({ length: 100 }, (_, i) => {
+    void cache.set('k', i);
+    return i % 3 === 0 ? cache.delete('k') : cache.expire('k');
+  });
+  await world.pass(10 * ANSWER_MS);
+  assert.deepEqual(new Set(await Promise.all(results)), new Set([false]));
+});
+
+test('a burst of large values and deletes is merged too', async () => {
+  const world = slowWorld();
+  const cache = world.cache();
+  const deletes = Array.from({ length: 100 }, (_, i) => {
+    void cache.set('k', 'x'.repeat(20_000 + i));
+    return cache.delete('k');
+  });
+  await world.pass(10 * ANSWER_MS);
+  assert.deepEqual(new Set(await Promise.all(deletes)), new Set([true]));
+});
+
+test('merging does not change the result of any call, or the final state of the key', async () => {
+  const calls = {
+    set: (cache: Cache, i: number) => cache.set('k', 'x'.repeat(1 + ((i * 7) % 11))),
+    delete: (cache: Cache) => cache.delete('k'),
+    expire: (cache: Cache) => cache.expire('k'),
+  };
+  const sequences = fc.array(fc.constantFrom('set', 'set', 'delete', 'expire'), {
+    maxLength: 30,
+    size: 'max',
+  });
+  const property = fc.asyncProperty(sequences, async (kinds) => {
+    const world = slowWorld();
+    const [merging, awaiting] = [world.cache(), new CacheWorld().cache()];
+    const results = kinds.map((kind, i) => calls[kind](merging, i));
+    const expected: unknown[] = [];
+    for (const [i, kind] of kinds.entries()) expected.push(await calls[kind](awaiting, i));
+    await world.pass(10 * ANSWER_MS);
+    assert.deepEqual(await Promise.all(results), expected);
+    world.answerMs = 0;
+    const [merged, awaited] = [await merging.peek('k'), await awaiting.peek('k')];
+    assert.deepEqual([merged?.value, merged?.state], [awaited?.value, awaited?.state]);
+  });
+  await fc.assert(property, { numRuns: 200 });
 });
 
 test('increments that are queued behind one in flight share a command, and resolve in order', async () => {
@@ -91,6 +162,12 @@ test('a delete waits for only a few round trips, however often its key is writte
   const patterns = {
     writeThrough: (cache: Cache) => cache.writeThrough('k', () => 1),
     'set and expire': (cache: Cache) => Promise.all([cache.set('k', 1), cache.expire('k')]),
+    'set and delete': (cache: Cache) => Promise.all([cache.set('k', 1), cache.delete('k')]),
+    'set, expire, set and delete': (cache: Cache) =>
+      Promise.all([cache.set('k', 1), cache.expire('k'), cache.set('k', 2), cache.delete('k')]),
+    // A server allows only 64 overlapping write-throughs of a key.
+    'set, delete and writeThrough': (cache: Cache, i: number) =>
+      Promise.all([cache.set('k', 1), cache.delete('k'), i % 2 === 0 && cache.writeThrough('k', () => 1)]),
     'delete and expire': (cache: Cache) => Promise.all([cache.delete('k'), cache.expire('k')]),
     'delete and increment': (cache: Cache) =>
       Promise.all([cache.delete('k'), cache.increment('k', 2).then((sum) => assert.equal(sum, 2))]),
@@ -100,7 +177,7 @@ test('a delete waits for only a few round trips, however often its key is writte
     const world = slowWorld();
     const cache = world.cache();
     for (let i = 0; i < 300; i++) {
-      void write(cache);
+      void write(cache, i);
       await world.pass(1);
     }
     const deleted = watch(cache.delete('k'));

@@ -4,13 +4,20 @@
  * written very often:
  *
  *   already waiting     new write        result
- *   set                 set, delete      The new write replaces the `set`, which settles together with it.
- *   set, expire         set, delete      The new write replaces both.
+ *   set                 set              The new write replaces the `set`, which settles together with it.
+ *   set, expire         delete           The delete replaces the expire, and both have the same result.
  *   delete, increment   set, delete      The new write replaces the increment, which is known to count from 0.
  *   delete              delete, expire   Only one delete is sent.
  *   expire              expire           Only one expire is sent.
  *   begin ...           begin            Both are sent together. Overlapping writers store nothing, in either order.
  *   fill ...            fill             Both are sent together. The server refuses a fill that a write has overtaken.
+ *
+ * A delete or an expire reports whether the key had an entry. Behind a `set`, that depends on whether the server accepts
+ * the value, so such a `set` cannot simply be dropped. Instead, two pairs of a `set` and an invalidation are merged into
+ * one pair, and both invalidations report what the server replies for it:
+ *
+ *   set, delete or expire, set, delete     ──>   the larger set, delete
+ *   set, expire, set, expire, set          ──>   the larger set, expire, set
  *
  * counters.ts adds up consecutive increments. Merging is not always possible when different kinds of write alternate,
  * so the queue also has a maximum length.
@@ -20,7 +27,7 @@ import { ClientError } from '../errors.js';
 /**
  * `begin` starts a `writeThrough`, `fill` stores a value under a load lease, and `retry` is another attempt at a pending
  * invalidation. `set`, `delete` and `expire` resolve to a boolean. For `delete` and `expire`, the boolean says whether
- * the key had an entry. A write that is replaced by a later write resolves to true.
+ * the key had an entry. A `set` or an increment that is replaced by a later write resolves to true.
  */
 export type WriteKind = 'set' | 'delete' | 'expire' | 'begin' | 'fill' | 'increment' | 'retry' | 'other';
 
@@ -30,6 +37,11 @@ export type WriteKind = 'set' | 'delete' | 'expire' | 'begin' | 'fill' | 'increm
  * write.
  */
 const MAX_PROTECTED_WRITES = 8;
+/**
+ * No server refuses a value of this size because it is too large. A larger value may be refused although a small one
+ * would be stored, so its `set` is protected from `mergePairs` in the same way as a write that a read is waiting for.
+ */
+const SMALL_VALUE_BYTES = 16 * 1024;
 /**
  * The length at which a queue is full. Further increments are then rejected, and `writeThrough` continues without a
  * load lease.
@@ -50,6 +62,8 @@ const MAY_PASS: Partial<Record<WriteKind, readonly WriteKind[]>> = {
 export class Write {
   readonly kind: WriteKind;
   readonly send: () => Promise<unknown>;
+  /** The size of the value of a `set`, and 0 for other writes. */
+  readonly valueBytes: number;
   readonly outcome: Promise<unknown>;
   resolve!: (result: unknown) => void;
   reject!: (error: unknown) => void;
@@ -57,9 +71,10 @@ export class Write {
   /** The writes that are sent together with this one. */
   companions: Write[] | undefined;
 
-  constructor(kind: WriteKind, send: () => Promise<unknown>) {
+  constructor(kind: WriteKind, send: () => Promise<unknown>, valueBytes: number) {
     this.kind = kind;
     this.send = send;
+    this.valueBytes = valueBytes;
     this.outcome = new Promise((resolve, reject) => {
       this.resolve = resolve;
       this.reject = reject;
@@ -74,17 +89,16 @@ export function enqueue(queue: Write[], write: Write): Promise<unknown> {
     return Promise.reject(tooMany());
   const last = queue[queue.length - 1];
   if (kind === 'expire' && queue.length > 1 && last.kind === 'delete') return last.outcome.then(() => false);
-  const dropped = kind === 'set' || kind === 'delete' ? takeOverwritten(queue) : [];
+  const replaced = takeReplaced(queue, kind);
   const same = waitingToJoin(queue, kind);
   if (same === undefined) queue.push(write);
   else if (kind === 'begin' || kind === 'fill') return accompany(same, write);
   const { outcome } = same ?? write;
-  for (const { resolve, reject } of dropped) outcome.then(() => resolve(true), reject);
-  if (kind !== 'delete' || (same === undefined && dropped.length === 0)) return outcome;
-  // A delete reports whether the key had an entry, and merging must not change that result. If this delete replaced a
-  // queued write, the result is true, because that write would have created an entry. If it was only merged with an
-  // earlier delete, the result is false.
-  return outcome.then(() => dropped.length > 0);
+  // A replaced expire finds an entry exactly if the delete that replaces it does.
+  if (replaced !== undefined) settleAfter(replaced, outcome, replaced.kind === 'expire' ? outcome : true);
+  if (same === undefined) mergePairs(queue);
+  // Behind an earlier delete, the key has an entry only if an increment has created it since.
+  return kind === 'delete' && same !== undefined ? outcome.then(() => replaced !== undefined) : outcome;
 }
 
 /** Returns true if the write at this position must stay as it is, because a read is waiting for its result. */
@@ -92,23 +106,57 @@ export function isProtectedForRead(queue: readonly Write[], at: number): boolean
   return queue[at].isAwaitedByRead && queue.length <= MAX_PROTECTED_WRITES;
 }
 
-/** Removes and returns the last writes in the queue if a new `set` or `delete` makes them unnecessary. */
-function takeOverwritten(queue: Write[]): Write[] {
+/** Removes and returns the last write in the queue if a new write of this kind makes it unnecessary. */
+function takeReplaced(queue: Write[], kind: WriteKind): Write | undefined {
   const last = queue.length - 1;
-  const { kind } = queue[last];
-  const before = last > 1 ? queue[last - 1].kind : undefined;
-  const at = kind === 'expire' && before === 'set' ? last - 1 : last;
-  const isKnown = at > 0 && (queue[at].kind === 'set' || (kind === 'increment' && before === 'delete'));
-  return isKnown && !isProtectedForRead(queue, at) && !isProtectedForRead(queue, last)
-    ? queue.splice(at)
-    : [];
+  const isReplaced =
+    (kind === 'set' && areWaiting(queue, last, 'set')) ||
+    (kind === 'delete' && areWaiting(queue, last - 1, 'set', 'expire')) ||
+    ((kind === 'set' || kind === 'delete') && areWaiting(queue, last - 1, 'delete', 'increment'));
+  return isReplaced && !isProtectedForRead(queue, last) ? queue.pop() : undefined;
+}
+
+/**
+ * Merges the last two pairs of a `set` and an invalidation into one, if the new write at the end of the queue overwrites
+ * both values. The remaining `set` is the larger one. If the server stores it, it would have stored the other one too.
+ */
+function mergePairs(queue: Write[]): void {
+  const newest = queue[queue.length - 1];
+  for (;;) {
+    const at = queue.length - (newest.kind === 'set' ? 5 : 4);
+    const mayMerge =
+      areWaiting(queue, at, 'set', 'delete', 'set', 'delete') ||
+      areWaiting(queue, at, 'set', 'expire', 'set', 'delete') ||
+      areWaiting(queue, at, 'set', 'expire', 'set', 'expire', 'set');
+    if (!mayMerge || [0, 1, 2, 3].some((offset) => isProtectedForRead(queue, at + offset))) return;
+    const [firstSet, first, secondSet, second] = queue.slice(at);
+    const keepsFirst = firstSet.valueBytes > secondSet.valueBytes;
+    const [keptSet, mergedSet] = keepsFirst ? [firstSet, secondSet] : [secondSet, firstSet];
+    if (keptSet.valueBytes > SMALL_VALUE_BYTES && queue.length <= MAX_PROTECTED_WRITES) return;
+    const [kept, merged] = keepsFirst && second.kind === 'expire' ? [first, second] : [second, first];
+    queue.splice(at, 4, keptSet, kept);
+    settleAfter(mergedSet, newest.outcome, true);
+    settleAfter(merged, newest.outcome, kept.outcome);
+  }
+}
+
+/** Returns true if writes of these kinds are queued from this position on, and none of them is in flight. */
+function areWaiting(queue: readonly Write[], at: number, ...kinds: WriteKind[]): boolean {
+  return at > 0 && kinds.every((kind, offset) => queue[at + offset]?.kind === kind);
+}
+
+/** Settles a write that is never sent. It has not taken effect until the write that overwrites it has finished. */
+function settleAfter(unsent: Write, overwritten: Promise<unknown>, result: Promise<unknown> | true): void {
+  overwritten.then(() => result).then(unsent.resolve, unsent.reject);
 }
 
 function waitingToJoin(queue: readonly Write[], kind: WriteKind): Write | undefined {
   const mayPass = MAY_PASS[kind];
   if (mayPass === undefined) return undefined;
   let at = queue.length - 1;
-  while (at > 0 && mayPass.includes(queue[at].kind)) at--;
+  // A `set` that is deleted right away leaves nothing behind for `writeThrough` to delete.
+  const passesDeletedSet = (): boolean => kind === 'begin' && areWaiting(queue, at, 'set', 'delete');
+  while (at > 0 && (mayPass.includes(queue[at].kind) || passesDeletedSet())) at--;
   return at > 0 && queue[at].kind === kind ? queue[at] : undefined;
 }
 

@@ -15,7 +15,7 @@ import type { RandomSource } from '../../base/index.js';
 import type { BatchRequest, BatchWindows, StartedCall } from '../batch/batch-windows.js';
 import { checkTagCount, type ResolvedIncrement, type ResolvedLoadOptions } from '../call-options.js';
 import type { Payload } from '../drivers/engine.js';
-import { ClientOptionsError, isUnanswered } from '../errors.js';
+import { ClientError, ClientOptionsError, isUnanswered } from '../errors.js';
 import { errorAfterWrite, type Invalidator } from '../invalidate/invalidator.js';
 import type { RegionSet } from '../invalidate/region-set.js';
 import type { InvalidationKind } from '../invalidate/retry-queue.pure.js';
@@ -24,6 +24,8 @@ import { checkKey, escapeName, nameOf } from '../key-names.js';
 import type { Dispatcher } from '../key-order-dispatcher.js';
 import { jitteredTtl } from '../load/jitter.pure.js';
 import type { LoadLease, LoadLeases } from '../load/lease-holder.js';
+import type { LoadContext } from '../load/load-request.js';
+import { Context, isToBeStored, type Loaded } from '../load/run-loader.js';
 import type { LocalState } from '../local-state.js';
 import { throwProblems } from '../options.js';
 import type { Reporter } from '../reporter.js';
@@ -48,6 +50,9 @@ export interface WriterOptions {
 /** The result of serializing a value: either the payload or the error. It is undefined if the value's `ttl` is 0. */
 type Encoding = Payload | { readonly error: unknown } | undefined;
 
+/** The function that is passed to `writeThrough`. */
+type WriteDatabase<T> = (context: LoadContext<never>) => Promise<T> | T;
+
 const nothing = (): void => {};
 
 export class Writer {
@@ -59,6 +64,7 @@ export class Writer {
   readonly #regions: RegionSet | undefined;
   readonly #codec: ValueCodec;
   readonly #reporter: Reporter;
+  readonly #time: TimeSource;
   readonly #random: RandomSource;
   readonly #counters: Counters;
 
@@ -82,6 +88,7 @@ export class Writer {
     this.#regions = regions;
     this.#codec = codec;
     this.#reporter = reporter;
+    this.#time = time;
     this.#random = random;
     this.#counters = new Counters({ dispatcher, local, invalidator, codec, reporter, time });
   }
@@ -108,13 +115,24 @@ export class Writer {
     return this.#counters.increment(name, by, options);
   }
 
-  /** See `Cache.writeThrough`. */
-  async writeThrough<T>(name: string, write: () => Promise<T> | T, options: ResolvedLoadOptions): Promise<T> {
+  /**
+   * See `Cache.writeThrough`. The tags of the value are known only after the write. The load lease is taken before it,
+   * so the server can still refuse the value if one of its tags has been invalidated in the meantime.
+   *
+   * @param key The key as the caller passed it, for `ctx.key`.
+   */
+  async writeThrough<T>(
+    name: string,
+    key: string,
+    write: WriteDatabase<T>,
+    options: ResolvedLoadOptions,
+  ): Promise<T> {
     this.sendDelayed(name);
     const lease = await this.#beginWrite(name);
+    const context = new Context<never>(key, undefined, options);
     let value: T;
     try {
-      value = await this.#writeDatabase(name, write);
+      value = await this.#writeDatabase(name, write, context, options);
     } catch (error) {
       void lease?.release();
       // The database may have been changed despite the error, so the results of earlier loads must not be stored.
@@ -123,8 +141,11 @@ export class Writer {
       });
       throw error;
     }
-    if (value !== undefined && options.ttlMs > 0 && lease !== undefined) {
-      const isFilled = await this.#fillWritten(name, lease, value, options);
+    const written = context.resultOf(value, 0);
+    if (written.problem !== undefined)
+      this.#reporter.cacheError('fill', this.#reporter.keyOf(name), written.problem);
+    if (isToBeStored(written) && lease !== undefined) {
+      const isFilled = await this.#fillWritten(name, lease, written, options);
       this.#local.forget(name);
       if (isFilled) {
         this.#regions?.invalidate(name, 'delete');
@@ -222,7 +243,7 @@ export class Writer {
     };
     this.#local.forget(name);
     this.#invalidator.retryFirst(name);
-    await this.#dispatcher.write(name, 'set', send, payload.tags);
+    await this.#dispatcher.write(name, 'set', send, payload.tags, Buffer.byteLength(payload.data));
     this.#regions?.invalidate(name, 'delete');
     this.#local.forget(name);
   }
@@ -249,10 +270,22 @@ export class Writer {
     }
   }
 
-  async #writeDatabase<T>(name: string, write: () => Promise<T> | T): Promise<T> {
+  /** After `hardTimeout`, the signal aborts, but the call keeps waiting, because the write may still be committed. */
+  async #writeDatabase<T>(
+    name: string,
+    write: WriteDatabase<T>,
+    context: Context<never>,
+    { hardTimeoutMs }: ResolvedLoadOptions,
+  ): Promise<T> {
+    const onTimeout = (): void => {
+      const message = `The writeThrough of '${this.#reporter.keyOf(name)}' did not finish within the hardTimeout of ${hardTimeoutMs} ms. Raise hardTimeout if the write needs more time.`;
+      context.abort(new ClientError('LOAD_TIMEOUT', message));
+    };
+    const timer = this.#time.later(onTimeout, hardTimeoutMs, false);
     try {
-      return await write();
+      return await write(context);
     } finally {
+      timer.cancel();
       // A batch that was started during the write may hold a stale value for the key. That value must reach the server
       // before `writeThrough` finishes, or it would replace the new value.
       this.#batches.sendAhead(name);
@@ -262,12 +295,12 @@ export class Writer {
   async #fillWritten(
     name: string,
     lease: LoadLease,
-    value: unknown,
+    written: Loaded,
     options: ResolvedLoadOptions,
   ): Promise<boolean> {
     const key = this.#reporter.keyOf(name);
     try {
-      return await lease.fill(this.#encode(key, value, options));
+      return await lease.fill(this.#encode(key, written, options));
     } catch (error) {
       // The call still succeeds, and the next read will load the value.
       void lease.release();
@@ -278,8 +311,11 @@ export class Writer {
 
   /** This must run before `set` returns, because the application may modify the value afterwards. */
   #tryEncode(key: string, value: unknown, options: ResolvedLoadOptions): Encoding {
+    const { ttlMs, tags } = options;
     try {
-      return options.ttlMs === 0 ? undefined : this.#encode(key, value, options);
+      return ttlMs === 0
+        ? undefined
+        : this.#encode(key, { value, isAbsent: false, ttlMs, loadMs: 0, tags }, options);
     } catch (error) {
       return { error };
     }
@@ -288,14 +324,14 @@ export class Writer {
   /**
    * @throws {ClientError} VALUE if the serializer or the schema rejects the value, or OPTIONS if it has too many tags.
    */
-  #encode(key: string, value: unknown, options: ResolvedLoadOptions): Payload {
-    const { ttlMs, jitter, tags } = options;
+  #encode(key: string, loaded: Loaded, options: ResolvedLoadOptions): Payload {
+    const { value, ttlMs, tags } = loaded;
     const problems: string[] = [];
     checkTagCount(tags, problems);
     throwProblems(problems);
     checkSchema(this.#codec, key, value, options.schema);
-    const loaded = { value, isAbsent: false, ttlMs, loadMs: 0, tags };
-    return encodeLoaded(this.#codec, key, loaded, jitteredTtl(ttlMs, jitter, this.#random), options).payload;
+    return encodeLoaded(this.#codec, key, loaded, jitteredTtl(ttlMs, options.jitter, this.#random), options)
+      .payload;
   }
 
   /**

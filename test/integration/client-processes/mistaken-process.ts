@@ -13,6 +13,9 @@ const structured = createCache({ memory: { maxBytes: '1mb' }, serializer: struct
 const mistakes: Record<string, (cache: Cache) => unknown> = {
   'no mistake': async (cache) => {
     await Promise.all(['a', 'b'].map(cache.expire, cache));
+    await Promise.all(['a', 'b'].map(cache.get, cache));
+    await cache.has('k', { onOutcome: () => {}, signal: undefined } as never);
+    await cache.deleteMany(['k'], { allowPending: true });
     await cache.set('k', 1, { ttl: 60_000 });
     await cache.getOrLoadMany(['a', 'b'], () => ({ a: 1, other: 2 }));
     await structured.set('k', { at: new Date(), all: new Map([[1, new Set([Number.NaN])]]) });
@@ -27,6 +30,11 @@ const mistakes: Record<string, (cache: Cache) => unknown> = {
   'a value that is too large': (cache) => cache.set('k', 'x'.repeat(2 ** 21)),
   'a rejection that nothing awaits': (cache) => void cache.delete(Number.NaN as never),
   'a lifetime for expire': (cache) => cache.expire('k', 3_600),
+  'an option that reads ignore': async (cache) => {
+    const options = { forceFresh: true } as never;
+    await Promise.all([cache.get('k', options), cache.getMany(['k'], options), cache.has('k', options)]);
+  },
+  'an option that invalidations ignore': (cache) => cache.delete('k', { tags: ['users'] } as never),
   'a ttl in seconds': (cache) => cache.set('k', 1, { ttl: 600 }),
   'keys that were not asked for': (cache) => cache.getOrLoadMany(['user:1'], () => ({ 1: 'Ada' })),
   'an instance of a class': () => structured.set('k', new Map([['ada', new User()]])),
