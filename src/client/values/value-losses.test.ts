@@ -6,6 +6,7 @@ import { CacheWorld, read } from '../cache-world.testkit.js';
 import type { CacheEvents } from '../events.js';
 import { jsonSerializer } from './serializer.js';
 import { structuredSerializer } from './structured-serializer.js';
+import { inspectInFull } from './value-losses.js';
 
 type LossEvent = CacheEvents['lossyValue'];
 
@@ -45,7 +46,7 @@ test('each kind of value that JSON changes is reported with key and path, and st
     [{ why: new TypeError('x') }, 'why', 'TypeError', 'an object without its message'],
     [{ price: new Money() }, 'price', 'Money', 'an object without its methods'],
     [{ link: new URL('http://a.b/') }, 'link', 'URL', 'what its toJSON returns'],
-    [{ row: new Row(new Date(7)) }, 'row.at', 'Date', 'a string'],
+    [{ row: new Row('plain') }, 'row', 'Row', 'a plain object'],
     [new Date(7), '', 'Date', 'a string'],
   ];
   for (const [value, path, kind, becomes] of losses) {
@@ -72,7 +73,7 @@ test('does not report values that JSON preserves, or objects with their own toJS
     { a: 1, b: 'text', c: [true, null, { d: 1.5 }], e: undefined },
     Object.assign(Object.create(null), { a: 1 }),
     { toJSON: () => 'as it likes' },
-    new Row('plain'),
+    Object.create({}),
     Object('boxed'),
   ];
   for (const value of [...kept, 0, '', null]) await read(world, cache.set('k', value), 0);
@@ -105,6 +106,21 @@ test('reports each kind of loss once, even if it comes after an already reported
       ['k2', 'Money', '[0].price'],
     ],
   );
+});
+
+test('a marked value is inspected completely, however large it is and however many values came before it', async () => {
+  const world = new CacheWorld();
+  for (const serializer of [jsonSerializer, structuredSerializer]) {
+    const cache = world.cache({ serializer });
+    const reported = lossesOf(cache);
+    for (let i = 0; i < 101; i++) await read(world, cache.set('k', i), 0);
+    const value = [Buffer.from('a'), ...Array(2_000).fill(0), new Row(new Money())];
+    await read(world, cache.set('k', inspectInFull(value, ['Buffer'])), 0);
+    assert.deepEqual(
+      reported.map(({ kind, path }) => `${kind} at ${path}`),
+      ['Row at [2001]', 'Money at [2001].at'],
+    );
+  }
 });
 
 test('reports nothing for a date with structuredSerializer or with a custom serializer', async () => {

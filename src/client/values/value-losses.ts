@@ -5,7 +5,7 @@
  *
  * To keep the cost low, only a sample is inspected. The sample consists of the first FIRST_VALUES stored values, and
  * then one out of every SAMPLE_EVERY values. An inspection stops after MAX_PARTS properties and array elements.
- * `npm run bench -- values` measures the cost.
+ * `npm run bench -- values` measures the cost. Neither limit applies to a value that is passed to `inspectInFull`.
  */
 
 import { types } from 'node:util';
@@ -22,6 +22,23 @@ interface Loss {
   readonly kind: string;
   readonly becomes: string;
   readonly path: (string | number)[];
+  /** True for an instance of the application's own class, which no built-in serializer preserves. */
+  readonly isInstance: boolean;
+}
+
+/** The values that `inspectInFull` has marked, each with the kinds of loss that must not be reported for it. */
+const marked = new WeakMap<object, readonly string[]>();
+
+/**
+ * Marks a value that is about to be stored, so that all of it is inspected. The adapters use this where a loss can reveal
+ * data: NestJS hides the fields that have `@Exclude()` only as long as the value is an instance of its class.
+ *
+ * @param restoredKinds The kinds of value that the caller restores after reading them, such as 'Buffer'.
+ * @returns The value itself.
+ */
+export function inspectInFull<T>(value: T, restoredKinds: readonly string[] = []): T {
+  if (typeof value === 'object' && value !== null) marked.set(value, restoredKinds);
+  return value;
 }
 
 export class ValueLosses {
@@ -36,45 +53,57 @@ export class ValueLosses {
   }
 
   stored(key: string, value: unknown): void {
-    const isSearched = this.#stored < FIRST_VALUES || this.#stored % SAMPLE_EVERY === 0;
+    const isSampled = this.#stored < FIRST_VALUES || this.#stored % SAMPLE_EVERY === 0;
     this.#stored++;
-    if (!isSearched || this.#reported.size >= MAX_KINDS) return;
-    const loss = this.#search(value);
-    if (loss === undefined) return;
+    const restoredKinds = marked.get(value as object);
+    if (restoredKinds !== undefined) {
+      marked.delete(value as object);
+      while (this.#reportNext(key, value, restoredKinds, Number.POSITIVE_INFINITY));
+    } else if (isSampled) this.#reportNext(key, value, [], MAX_PARTS);
+  }
+
+  /** Reports the first loss of a new kind in the value. Returns false if there is none. */
+  #reportNext(key: string, value: unknown, restoredKinds: readonly string[], maxParts: number): boolean {
+    if (this.#reported.size >= MAX_KINDS) return false;
+    const isKnown = (kind: string): boolean => this.#reported.has(kind) || restoredKinds.includes(kind);
+    let loss: Loss | undefined;
+    try {
+      loss = new Search(isKnown, this.#isJson, maxParts).find(value, 'property');
+    } catch {
+      // A getter or a proxy threw during the inspection, although it did not throw when the value was encoded.
+    }
+    if (loss !== undefined) this.#report(key, loss);
+    return loss !== undefined;
+  }
+
+  #report(key: string, loss: Loss): void {
     const { becomes, kind } = loss;
     this.#reported.add(kind);
     const path = formatPath(loss.path.reverse());
     if (this.#events.emit('lossyValue', { key, path, kind, becomes })) return;
-    const remedy = this.#isJson
-      ? 'Set `serializer: structuredSerializer` to preserve most types.'
-      : 'Store plain objects, and create the instances after reading them.';
+    const remedy =
+      this.#isJson && !loss.isInstance
+        ? 'Set `serializer: structuredSerializer` to preserve most types.'
+        : 'Decorators such as @Exclude() no longer hide its fields. Store plain objects, and create the instances after reading them.';
     warnOnce({
       code: 'LOSSY_VALUE',
       kind,
       message: `${this.#isJson ? 'JSON' : 'structuredSerializer'} changes the value of '${key}': ${path || 'the value'} (${kind}) becomes ${becomes}.`,
-      detail: `Every read returns the changed value, including the read that loaded it. ${remedy} To handle this yourself and silence the warning, listen for the cache's \`lossyValue\` event.`,
+      detail: `Reads return the changed value. ${remedy} To handle this yourself and silence the warning, listen for the cache's \`lossyValue\` event.`,
     });
-  }
-
-  #search(value: unknown): Loss | undefined {
-    try {
-      return new Search(this.#reported, this.#isJson).find(value, 'property');
-    } catch {
-      // A getter or a proxy threw during the inspection, although it did not throw when the value was encoded.
-      return undefined;
-    }
   }
 }
 
 /** One inspection of a value. It stops at the first lossy conversion whose kind has not been reported yet. */
 class Search {
-  readonly #known: ReadonlySet<string>;
+  readonly #isKnown: (kind: string) => boolean;
   readonly #isJson: boolean;
-  #left = MAX_PARTS;
+  #left: number;
 
-  constructor(known: ReadonlySet<string>, isJson: boolean) {
+  constructor(isKnown: (kind: string) => boolean, isJson: boolean, maxParts: number) {
+    this.#isKnown = isKnown;
     this.#isJson = isJson;
-    this.#known = known;
+    this.#left = maxParts;
   }
 
   /** The position matters because JSON omits a property that it cannot represent, but writes null in an array. */
@@ -112,8 +141,8 @@ class Search {
     }
     const change = isPlain(object) ? undefined : changeOf(object);
     if (change !== undefined) {
-      const loss = this.#loss(change.kind, change.becomes);
-      if (loss !== undefined || !change.keepsMembers) return loss;
+      const loss = this.#loss(change.kind, change.becomes, change.isInstance);
+      if (loss !== undefined || !change.isInstance) return loss;
     }
     for (const name in object) {
       if (this.#left-- <= 0) return undefined;
@@ -126,8 +155,8 @@ class Search {
     return undefined;
   }
 
-  #loss(kind: string, becomes: string): Loss | undefined {
-    return this.#known.has(kind) ? undefined : { kind, becomes, path: [] };
+  #loss(kind: string, becomes: string, isInstance = false): Loss | undefined {
+    return this.#isKnown(kind) ? undefined : { kind, becomes, path: [], isInstance };
   }
 }
 
@@ -140,7 +169,7 @@ function within(loss: Loss, step: string | number): Loss {
  * Returns true for a plain object. This includes plain objects from another realm, such as a test runner's sandbox,
  * although that realm has its own Object.prototype.
  */
-function isPlain(object: object): boolean {
+export function isPlain(object: object): boolean {
   const prototype = Object.getPrototypeOf(object);
   return prototype === Object.prototype || prototype === null || Object.getPrototypeOf(prototype) === null;
 }
@@ -160,13 +189,14 @@ function isKeptByStructured(object: object): boolean {
 interface Change {
   readonly kind: string;
   readonly becomes: string;
-  readonly keepsMembers: boolean;
+  /** True for an instance that loses its class, but keeps its properties. */
+  readonly isInstance: boolean;
 }
 
 /** Describes how JSON changes an object that is not plain. Returns `undefined` if nothing is lost. */
 function changeOf(object: object): Change | undefined {
   const { name } = (object.constructor ?? Object) as { name: string };
-  const change = (becomes: string): Change => ({ kind: name, becomes, keepsMembers: false });
+  const change = (becomes: string): Change => ({ kind: name, becomes, isInstance: false });
   if (types.isDate(object)) return change('a string');
   if (types.isNativeError(object)) return change('an object without its message');
   if (ArrayBuffer.isView(object)) return change('an object of numbers');
@@ -181,7 +211,9 @@ function changeOf(object: object): Change | undefined {
     types.isWeakMap(object) ||
     types.isWeakSet(object);
   if (isEmptied) return change('{}');
-  return hasMethods(object) ? { ...change('an object without its methods'), keepsMembers: true } : undefined;
+  if (hasMethods(object)) return { ...change('an object without its methods'), isInstance: true };
+  // Even a class without methods matters, because `instanceof` and decorators depend on it.
+  return name === 'Object' ? undefined : { ...change('a plain object'), isInstance: true };
 }
 
 function hasMethods(object: object): boolean {
