@@ -1,7 +1,7 @@
-/** Validates the options that an adapter adds to those of the cache. */
+/** Validates the cache that an adapter receives, and the options that it adds to those of the cache. */
 import { inspect } from 'node:util';
 import { nearestName } from '../base/index.js';
-import { ClientOptionsError } from '../client/index.js';
+import { Cache, ClientError, ClientOptionsError } from '../client/index.js';
 
 /** Says what an option must be, in words that follow "must be", and tests a value. */
 export type OptionRule = readonly [expected: string, isValid: (value: unknown) => boolean];
@@ -34,6 +34,20 @@ export function checkOptions(
     return `${name} is not an option of ${caller}. ${hint}`;
   });
   if (problems.length > 0) throw new ClientOptionsError(problems);
+}
+
+/**
+ * @param caller The function that received `cache`, such as 'createKeyvStore'.
+ * @throws {ClientError} `ARGUMENT` if `cache` is not a cache.
+ */
+export function checkCache(caller: string, cache: unknown): void {
+  if (cache instanceof Cache) return;
+  // A string is probably a URL, which may contain a password.
+  const given = typeof cache === 'string' ? 'a string' : shown(cache);
+  throw new ClientError(
+    'ARGUMENT',
+    `${caller} expects a cache, but received ${given}. Call it as ${caller}(createCache(url)).`,
+  );
 }
 
 /** Formats a value for an error message. It omits the contents of objects, which may include passwords. */

@@ -10,9 +10,20 @@ export interface Entry<T = unknown> {
   readonly ttl?: number | undefined;
 }
 
+const DIGITS = /^\s*-?\d+(\.\d+)?\s*$/;
+
 /** Returns the options of a write. Without a `ttl`, the default of the cache applies. */
 export function lifetime(ttl: number | null | undefined): Pick<LoadOptions, 'ttl'> | undefined {
-  return ttl === undefined || ttl === null ? undefined : { ttl: ttl === 0 ? Number.POSITIVE_INFINITY : ttl };
+  const ms = milliseconds(ttl);
+  return ms === undefined ? undefined : { ttl: ms === 0 ? Number.POSITIVE_INFINITY : ms };
+}
+
+/**
+ * Converts a string of digits to a number. Such a string usually comes from an environment variable, and the frameworks
+ * pass it on in spite of their types. Any other string is left for the cache to parse or to reject.
+ */
+export function milliseconds(given: number | null | undefined): number | undefined {
+  return typeof given === 'string' && DIGITS.test(given) ? Number(given) : (given ?? undefined);
 }
 
 /** Stores the entries with one `setMany` for each distinct `ttl`. If a key occurs twice, its last entry counts. */

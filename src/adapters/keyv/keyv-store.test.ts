@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { type Cache, type CacheBehavior, createCache } from '../../client/index.js';
+import { warningsOf } from '../warnings.testkit.js';
 import { createKeyvStore } from './index.js';
 
 const DAY_MS = 86_400_000;
@@ -115,15 +116,72 @@ test('with readThrough, the expires property of a value is not mistaken for that
   assert.equal(await store.get('key'), envelope);
 });
 
-test('with readThrough, too many misses without a set cause a warning, and sets then delete their keys', async () => {
+test('with readThrough, an empty envelope is not stored, and one of another store is a miss with a ticket', async () => {
+  const cache = newCache();
+  const [store, plain] = [createKeyvStore(cache, { readThrough: true }), createKeyvStore(cache)];
+  const expires = Date.now() + DAY_MS;
+  for (const empty of ['{}', '{"expires":null}', `{"expires":${expires}}`, { value: undefined, expires }]) {
+    await store.get('key');
+    assert.deepEqual([await store.set('key', empty), await plain.has('key')], [true, false]);
+    await plain.set('key', empty);
+    assert.equal(await store.get('key'), undefined);
+    await plain.delete('key');
+    assert.equal(await store.set('key', 'stale'), false);
+    await store.set('key', 'old');
+    assert.deepEqual([await store.set('key', empty), await plain.has('key')], [true, false]);
+  }
+});
+
+test('with readThrough, a miss that has or hasMany found gets a ticket', async () => {
   const store = createKeyvStore(newCache(), { readThrough: true });
-  const warnings: unknown[] = [];
-  const listener = (warning: Error & { code?: string }) => warnings.push(warning.code);
-  process.on('warning', listener);
-  await store.set('key', 'old');
-  await store.getMany(Array.from({ length: 50_001 }, (_, i) => String(i)));
-  await new Promise(setImmediate);
-  process.off('warning', listener);
-  assert.ok(warnings.includes('NUTHATCH_TOO_MANY_MISSES'));
-  assert.deepEqual([await store.set('key', 'new'), await store.has('key')], [false, false]);
+  for (const look of [() => store.has('key'), () => store.hasMany(['key'])]) {
+    await look();
+    await store.delete('key');
+    assert.equal(await store.set('key', 'stale'), false);
+  }
+});
+
+test('with readThrough, a key is stored again after a failed load, however often it is deleted', async () => {
+  for (const encode of [JSON.stringify, (envelope: object) => envelope]) {
+    const store = createKeyvStore(newCache(), { readThrough: true });
+    let loads = 0;
+    const read = async (value: number): Promise<void> => {
+      if ((await store.get('key')) !== undefined) return;
+      await store.set('key', encode({ value, expires: Date.now() + DAY_MS + ++loads }), DAY_MS);
+    };
+    await store.get('key');
+    for (let version = 0; version < 3; version++) {
+      await store.delete('key');
+      for (let i = 0; i < 5; i++) await read(version);
+    }
+    assert.equal(loads, 6);
+  }
+});
+
+test('with readThrough, too many misses without a set cause a warning, and only their keys are not stored', async () => {
+  const store = createKeyvStore(newCache(), { readThrough: true });
+  const keys = Array.from({ length: 50_001 }, (_, i) => String(i));
+  assert.equal((await warningsOf('TOO_MANY_MISSES', () => store.getMany(keys))).length, 1);
+  assert.deepEqual([await store.set('7', 'x'), await store.set('other', 'x')], [false, true]);
+});
+
+test('a ttl can be a string of digits', async () => {
+  for (const readThrough of [false, true]) {
+    const cache = newCache();
+    const store = createKeyvStore(cache, { readThrough });
+    const ttl = String(10 * DAY_MS) as never;
+    await store.get('missed');
+    for (const key of ['missed', 'written']) await store.set(key, 'x', ttl);
+    await store.setMany([{ key: 'batch', value: 'x', ttl }]);
+    await store.set('zero', 'x', '0' as never);
+    const days = ['missed', 'written', 'batch', 'zero'].map(async (key) =>
+      Math.round((await lifetimeOf(cache, key)) / DAY_MS),
+    );
+    assert.deepEqual(await Promise.all(days), [10, 10, 10, 366]);
+  }
+});
+
+test('an invalid ttl causes a warning, because Keyv drops the error', async () => {
+  const set = () => assert.rejects(createKeyvStore(newCache()).set('key', 'x', 'soon' as never));
+  assert.match(String(await warningsOf('KEYV_SET_FAILED', set)), /ttl must be a duration, but is "soon"/);
 });

@@ -2,17 +2,19 @@
  * A store for Keyv. It follows the contract of Keyv 5, which Keyv 4 and Keyv 6 also accept, so there is no version to
  * check. Each namespace is a part of the cache with the prefix `keyv:NAMESPACE:`.
  */
-import { Cache, ClientError } from '../../client/index.js';
-import { aBoolean, checkOptions, shown } from '../check-options.js';
+import { type Cache, ClientError } from '../../client/index.js';
+import { aBoolean, checkCache, checkOptions } from '../check-options.js';
+import { warnOnce } from '../client-internals.js';
 import { inChunks } from '../in-chunks.js';
 import { type Entry, lifetime, setEntries } from '../lifetimes.js';
 import { ReadThrough } from './read-through.js';
+import { SharedStoreDetector } from './shared-store-detector.js';
 
 /** The options of `createKeyvStore`. */
 export interface KeyvStoreOptions {
   /**
    * If true, a `set` that follows a miss stores nothing if the key has been deleted or written since the miss. Set it if
-   * your code only stores what it has just loaded, as `wrap` in cache-manager does. Default: `false`.
+   * your code only stores what it has just loaded. In place of cache-manager, prefer `createCacheManager`. Default: `false`.
    */
   readonly readThrough?: boolean;
 }
@@ -60,14 +62,7 @@ export interface KeyvStore {
  * await keyv.set('greeting', 'Hello', 60_000);
  */
 export function createKeyvStore(cache: Cache, options: KeyvStoreOptions = {}): KeyvStore {
-  if (!(cache instanceof Cache)) {
-    // A string is probably a URL, which may contain a password.
-    const given = typeof cache === 'string' ? 'a string' : shown(cache);
-    throw new ClientError(
-      'ARGUMENT',
-      `createKeyvStore expects a cache, but received ${given}. Call it as createKeyvStore(createCache(url)).`,
-    );
-  }
+  checkCache('createKeyvStore', cache);
   checkOptions('createKeyvStore', options, { readThrough: aBoolean });
   return new Store(cache, options);
 }
@@ -84,6 +79,7 @@ const partOptions = {
 class Store implements KeyvStore {
   readonly opts: KeyvStoreOptions;
   readonly #cache: Cache;
+  readonly #detector = new SharedStoreDetector();
   #namespace: string | undefined;
   #part!: Cache;
   #readThrough: ReadThrough | undefined;
@@ -91,14 +87,21 @@ class Store implements KeyvStore {
   constructor(cache: Cache, options: KeyvStoreOptions) {
     this.opts = { ...options };
     this.#cache = cache;
-    this.namespace = undefined;
+    this.#useNamespace(undefined);
   }
 
   get namespace(): string | undefined {
+    this.#detector.namespaceRead();
     return this.#namespace;
   }
 
   set namespace(namespace: string | undefined) {
+    this.#detector.namespaceAssigned(namespace);
+    // Assigning the same namespace again must not discard the outstanding misses.
+    if (namespace !== this.#namespace) this.#useNamespace(namespace);
+  }
+
+  #useNamespace(namespace: string | undefined): void {
     // Colons are escaped, or clearing the namespace 'a' would also clear the namespace 'a:b'.
     const escaped = String(namespace ?? '').replace(/[%:]/g, encodeURIComponent);
     this.#namespace = namespace;
@@ -115,22 +118,21 @@ class Store implements KeyvStore {
   }
 
   async has(key: string): Promise<boolean> {
-    return this.#part.has(key);
+    return this.#readThrough ? (await this.#readThrough.get(key)) !== undefined : this.#part.has(key);
   }
 
   hasMany(keys: string[]): Promise<boolean[]> {
-    return inChunks(keys, (key) => this.#part.has(key));
+    return inChunks(keys, (key) => this.has(key));
   }
 
   set(key: string, value: unknown, ttl?: number): Promise<boolean> {
-    return (
-      this.#readThrough?.set(key, value, ttl) ?? this.#part.set(key, value, lifetime(ttl)).then(() => true)
-    );
+    if (this.#readThrough) return this.#readThrough.set(key, value, ttl).catch(warnOfMistake);
+    return this.#part.set(key, value, lifetime(ttl)).then(() => true, warnOfMistake);
   }
 
   async setMany(entries: Entry[]): Promise<boolean[]> {
     if (this.#readThrough) return inChunks(entries, ({ key, value, ttl }) => this.set(key, value, ttl));
-    await setEntries(this.#part, entries);
+    await setEntries(this.#part, entries).catch(warnOfMistake);
     return entries.map(() => true);
   }
 
@@ -152,6 +154,16 @@ class Store implements KeyvStore {
 
   // Forwarding `cacheError` would do harm: Keyv 5 drops an error that has no listener, and Keyv 6 throws it.
   on(): this {
+    this.#detector.listenerAdded();
     return this;
   }
+}
+
+/** Keyv 5 drops the error of a write unless it has a listener, so a mistake would silently keep values from being stored. */
+function warnOfMistake(error: unknown): never {
+  if (error instanceof ClientError && ['ARGUMENT', 'OPTIONS', 'VALUE'].includes(error.code)) {
+    const message = `A Keyv store could not store a value. ${error.message}`;
+    warnOnce({ code: 'KEYV_SET_FAILED', kind: error.code, message });
+  }
+  throw error;
 }

@@ -1,25 +1,28 @@
 /**
  * Implements `get` and `set` for a store with `readThrough`: a miss keeps its ticket, and a later `set` uses it.
  *
- * Keyv wraps each value in an envelope with an expiry time. If Keyv finds that this time has passed, it reports a miss
- * to its caller, and that miss would have no ticket. Two measures prevent this. Values expire on the server a little
- * before their envelopes do. If an expired envelope is read anyway, because clocks differ, it is deleted and read again.
+ * Whatever the caller of Keyv takes for a miss must be a miss here too, or the `set` that follows would have no ticket. Keyv
+ * wraps each value in an envelope, and returns `undefined` if that envelope is empty or has expired. Empty envelopes are
+ * therefore never stored, and values expire on the server a little before their envelopes do. If such an envelope is read
+ * anyway, because another store wrote it or because clocks differ, it is deleted and the key is read again.
  */
 import { performance } from 'node:perf_hooks';
-import type { Cache, Ticket, ValueOrTicket } from '../../client/index.js';
-import { lifetime } from '../lifetimes.js';
-import { MAX_LOAD_MS, OutstandingMisses } from './outstanding-misses.js';
+import { durationMs } from '../../base/index.js';
+import type { Cache, LoadOptions, Ticket, ValueOrTicket } from '../../client/index.js';
+import { warnOnce } from '../client-internals.js';
+import { lifetime, milliseconds } from '../lifetimes.js';
+import { digestOf, isEmpty, isMissForKeyv, isReadable } from './envelope.js';
+import { MAX_LOAD_MS, OutstandingMisses, type Trouble } from './outstanding-misses.js';
 
 /** A value expires on the server this much earlier than its envelope, but by at most a tenth of its lifetime. */
 const EARLY_EXPIRY_MS = 250;
-/** Keyv checks an envelope a moment after this file does, so one that expires within this time counts as expired. */
-const EXPIRY_MARGIN_MS = 5;
-/** Stands in for a ticket if the key has an expired envelope even after it was deleted. */
+/** Stands in for a ticket if the key has an empty or expired envelope even after it was deleted. */
 const voidTicket = { set: async () => false };
+const REMEDY = 'Use createCacheManager or cache.getOrLoad, which do not have this limit.';
 
 export class ReadThrough {
   readonly #cache: Cache;
-  readonly #misses = new OutstandingMisses<Pick<Ticket, 'set'>>(warnOfOverflow);
+  readonly #misses = new OutstandingMisses<Pick<Ticket, 'set'>>(warnOfTrouble);
 
   constructor(cache: Cache) {
     this.#cache = cache;
@@ -28,22 +31,24 @@ export class ReadThrough {
   get(key: string): Promise<unknown> {
     return this.#cache.getOrTicket(key).then((read) => {
       if (read.ticket !== undefined) return this.#miss(key, read);
-      return isExpired(read.value) ? this.#readAgain(key) : read.value;
+      return isMissForKeyv(read.value) ? this.#readAgain(key) : read.value;
     });
   }
 
-  async set(key: string, value: unknown, ttl: number | undefined): Promise<boolean> {
-    const earlyMs = ttl && ttl - Math.min(EARLY_EXPIRY_MS, Math.floor(ttl / 10));
-    // With a unit, the cache does not suspect a number such as 900 of meaning seconds.
-    const options =
-      earlyMs && earlyMs > 0 && earlyMs < Number.MAX_SAFE_INTEGER
-        ? { ttl: `${earlyMs}ms` as const }
-        : lifetime(earlyMs);
-    const action = this.#misses.claim(key, performance.now());
-    if (action === 'write') return this.#cache.set(key, value, options).then(() => true);
+  async set(key: string, envelope: unknown, givenTtl: number | undefined): Promise<boolean> {
+    if (!isReadable(envelope)) warnOfUnreadable();
+    const ttl = milliseconds(givenTtl);
+    const action = this.#misses.claim(key, performance.now(), () => digestOf(envelope));
+    if (isEmpty(envelope)) {
+      // A ticket that is given `undefined` is released.
+      await (typeof action === 'string' ? this.#cache.delete(key) : action.set(undefined));
+      return true;
+    }
+    if (action === 'write') return this.#cache.set(key, envelope, earlyLifetime(ttl)).then(() => true);
     if (action === 'delete') return this.#cache.delete(key).then(() => false);
-    const isStored = await action.set(value, options);
-    if (isStored && ttl) this.#misses.forgetAt(key, performance.now() + ttl);
+    const isStored = await action.set(envelope, earlyLifetime(ttl));
+    if (isStored)
+      this.#misses.stored(key, performance.now() + (durationMs(ttl ?? 0) || Number.POSITIVE_INFINITY));
     return isStored;
   }
 
@@ -51,7 +56,7 @@ export class ReadThrough {
     // If the delete fails, the cache retries it and bypasses the key in the meantime.
     await this.#cache.delete(key).catch(() => {});
     const read = await this.#cache.getOrTicket(key);
-    return read.ticket !== undefined || isExpired(read.value) ? this.#miss(key, read) : read.value;
+    return read.ticket !== undefined || isMissForKeyv(read.value) ? this.#miss(key, read) : read.value;
   }
 
   #miss(key: string, { ticket }: ValueOrTicket): undefined {
@@ -59,24 +64,29 @@ export class ReadThrough {
   }
 }
 
-const EXPIRES = '"expires":';
-/** The digits of a time in milliseconds since 1970, for the years 2001 to 2286. */
-const TIME_DIGITS = 13;
-
-/** Understands an envelope that is an object, or JSON that ends with `"expires":TIME}`, as Keyv writes it. */
-function isExpired(envelope: unknown): boolean {
-  let expires: unknown = (envelope as { expires?: unknown } | undefined)?.expires;
-  if (typeof envelope === 'string') {
-    // A fractional ttl leads to a time with decimals.
-    const at = envelope.indexOf(EXPIRES, envelope.length - EXPIRES.length - 2 * TIME_DIGITS);
-    if (at >= 0) expires = Number(envelope.slice(at + EXPIRES.length, -1));
-  }
-  return typeof expires === 'number' && expires < Date.now() + EXPIRY_MARGIN_MS;
+function earlyLifetime(ttl: number | undefined): LoadOptions | undefined {
+  if (typeof ttl !== 'number' || !(ttl > 0 && ttl < Number.MAX_SAFE_INTEGER)) return lifetime(ttl);
+  // With a unit, the cache does not suspect a number such as 900 of meaning seconds.
+  return { ttl: `${ttl - Math.min(EARLY_EXPIRY_MS, Math.floor(ttl / 10))}ms` };
 }
 
-function warnOfOverflow(): void {
-  process.emitWarning(
-    `A Keyv store with readThrough stores nothing for ${MAX_LOAD_MS / 1000} s, because too many misses were not followed by a set. Use a store without readThrough for keys that are read but never stored.`,
-    { type: 'NuthatchWarning', code: 'NUTHATCH_TOO_MANY_MISSES' },
-  );
+function warnOfUnreadable(): void {
+  warnOnce({
+    code: 'KEYV_UNREADABLE',
+    message: `A Keyv store with readThrough cannot read the values that Keyv passes to it, because of Keyv's serializer, compression or encryption. It can therefore store a deleted value after a load has returned undefined, or if clocks differ. ${REMEDY}`,
+  });
+}
+
+function warnOfTrouble(trouble: Trouble): void {
+  if (trouble.kind === 'overflow') {
+    warnOnce({
+      code: 'TOO_MANY_MISSES',
+      message: `A Keyv store with readThrough has too many misses that were not followed by a set, so it does not store those keys for up to ${MAX_LOAD_MS / 1000} s. Use a store without readThrough for keys that are read but never stored.`,
+    });
+  } else {
+    warnOnce({
+      code: 'KEYV_UNCACHED',
+      message: `A Keyv store with readThrough keeps refusing the values of '${trouble.key}', because they may belong to earlier misses that no set has followed yet. ${REMEDY}`,
+    });
+  }
 }

@@ -1,9 +1,11 @@
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { test } from 'node:test';
+import { deserialize, serialize } from 'node:v8';
 import { freePort } from '#test/harness/ports.js';
-import { createCache } from '../../client/index.js';
-import { CacheManager } from './cache-manager.js';
+import { createCache, jsonSerializer, structuredSerializer } from '../../client/index.js';
+import { warningsOf } from '../warnings.testkit.js';
+import { CacheManager, createCacheManager } from './cache-manager.js';
 
 const DAY_MS = 86_400_000;
 
@@ -166,4 +168,126 @@ test('while the server is down, only deletes reject, and they need not be awaite
   assert.deepEqual(await Promise.all(results), [undefined, undefined, 1, 2]);
   await assert.rejects(manager.del('a'), { code: 'INVALIDATION_PENDING' });
   await cache.close();
+});
+
+test('createCacheManager checks its arguments', () => {
+  const { cache } = setUp();
+  assert.throws(() => createCacheManager('redis://host' as never), /createCacheManager expects a cache/);
+  assert.throws(() => createCacheManager(cache, { errorTTL: 1 } as never), /Did you mean errorTtl\?/);
+  assert.throws(() => createCacheManager(cache, { errorTtl: '1h' }), /errorTtl must be a duration/);
+});
+
+test('a ttl and a refreshThreshold can be strings of digits', async () => {
+  const { manager, daysLeft } = setUp();
+  const days = (count: number) => String(count * DAY_MS) as unknown as number;
+  await manager.set('set', 1, days(3));
+  await manager.mset([{ key: 'mset', value: 1, ttl: days(3) }]);
+  await manager.wrap('wrap', () => 1, days(3));
+  for (const key of ['set', 'mset', 'wrap']) assert.equal(await daysLeft(key), 3, key);
+  const refreshed = once(
+    manager.on('refresh', () => {}),
+    'refresh',
+  );
+  await manager.wrap('wrap', () => 2, days(9), days(4));
+  assert.deepEqual(await refreshed, [{ key: 'wrap', value: 2 }]);
+});
+
+test("wrap returns the loader's own result on a miss, and the stored value on a hit", async () => {
+  for (const near of [false, { maxBytes: '1mb' }] as const) {
+    const cache = createCache({ memory: { maxBytes: '1mb' }, near });
+    cache.on('lossyValue', () => {});
+    const manager = createCacheManager(cache);
+    for (const refreshThreshold of [undefined, 1]) {
+      const own = { at: new Date(7) };
+      const wrap = () => manager.wrap(`key ${refreshThreshold}`, () => own, DAY_MS, refreshThreshold);
+      assert.equal(await wrap(), own);
+      assert.equal(Object.isFrozen(own), false);
+      assert.deepEqual(await wrap(), { at: own.at.toJSON() });
+    }
+  }
+});
+
+test('storing an instance of a class warns once, even after many other values', async () => {
+  const { manager } = setUp();
+  class BySet {}
+  class ByMset {}
+  class ByWrap {}
+  const messages = await warningsOf('LOSSY_VALUE', async () => {
+    for (let i = 0; i < 130; i++) await manager.set('key', i);
+    for (const key of ['a', 'b']) {
+      await manager.set(key, new BySet());
+      await manager.mset([{ key, value: [new ByMset()] }]);
+      await manager.wrap(`wrap ${key}`, () => ({ items: [new ByWrap()] }));
+    }
+  });
+  assert.deepEqual(
+    messages.map((message) => /\((\w+)\)/.exec(message)?.[1]),
+    ['BySet', 'ByMset', 'ByWrap'],
+  );
+});
+
+test("wrap rejects with the loader's own error, unless errorTtl is set", async () => {
+  const { cache, manager } = setUp();
+  const error = new Error('no database');
+  const fail = () => Promise.reject(error);
+  const sharing = createCacheManager(cache, { errorTtl: '1m' });
+  for (const one of [manager, manager, sharing])
+    await assert.rejects(one.wrap('key', fail), (got) => got === error);
+  await assert.rejects(sharing.wrap('key', fail), { code: 'LOAD_FAILED' });
+  await assert.rejects(manager.wrap('key', fail), (got) => got === error);
+});
+
+test('a wrap that a loader does not await is not part of a cycle', async () => {
+  const { manager } = setUp();
+  let prefetch: Promise<string> | undefined;
+  await manager.wrap('a', async () => {
+    await new Promise<void>((resolve) => {
+      prefetch = manager.wrap('b', () => {
+        setImmediate(resolve);
+        return manager.wrap('a', () => 'loaded again');
+      });
+    });
+    return 'a';
+  });
+  assert.equal(await prefetch, 'a');
+});
+
+test('Buffers come back as Buffers, without a warning', async () => {
+  const lookalikes = [
+    { type: 'Buffer', data: [256] },
+    { type: 'Buffer', data: [1], name: 'x' },
+  ];
+  for (const serializer of [jsonSerializer, structuredSerializer]) {
+    for (const near of [false, { maxBytes: '1mb' }] as const) {
+      const cache = createCache({ memory: { maxBytes: '1mb' }, serializer, near });
+      const losses: unknown[] = [];
+      cache.on('lossyValue', (loss) => losses.push(loss));
+      const manager = createCacheManager(cache);
+      for (const value of [
+        Buffer.from([0, 255]),
+        { files: [null, { bytes: Buffer.alloc(0) }], lookalikes },
+      ]) {
+        await manager.set('key', value);
+        const wrap = (threshold?: number) => manager.wrap('key', () => assert.fail(), DAY_MS, threshold);
+        const reads = [
+          await manager.get('key'),
+          ...(await manager.mget(['key'])),
+          await wrap(),
+          await wrap(1),
+        ];
+        assert.deepEqual(reads, Array(4).fill(value));
+      }
+      assert.deepEqual(losses, []);
+    }
+  }
+});
+
+test('a circular value of a custom serializer is returned unchanged', async () => {
+  const decode = (data: string | Uint8Array): unknown => deserialize(data as Uint8Array);
+  const serializer = { name: 'v8', reads: 'bytes', encode: serialize, decode } as const;
+  const manager = createCacheManager(createCache({ memory: { maxBytes: '1mb' }, serializer }));
+  const value: unknown[] = [Buffer.from('a')];
+  value.push(value);
+  await manager.set('key', value);
+  assert.deepEqual(await manager.get('key'), value);
 });

@@ -1,14 +1,52 @@
-/** Implements the interface of cache-manager 7 on a part of the cache, for the CACHE_MANAGER provider. */
+/**
+ * Implements the interface of cache-manager 7 on a part of the cache, for the CACHE_MANAGER provider and for
+ * `createCacheManager`. This file is also part of `nuthatch/keyv`, so it must not depend on NestJS.
+ */
 import { randomUUID } from 'node:crypto';
 import { EventEmitter } from 'node:events';
-import type { Cache, Loader } from '../../client/index.js';
-import { type Entry, lifetime, setEntries } from '../lifetimes.js';
+import { durationMs } from '../../base/index.js';
+import { type Cache, ClientError, type Duration, type Loader } from '../../client/index.js';
+import { checkCache, checkOptions } from '../check-options.js';
+import { inspectInFull, wrapUnwatched } from '../client-internals.js';
+import { type Entry, lifetime, milliseconds, setEntries } from '../lifetimes.js';
+import { restoreBuffers } from '../restore-buffers.js';
 import { Refresher } from './refresher.js';
 
 /** The injection token of the {@link CacheManager}. It equals the token that `@nestjs/cache-manager` exports. */
 export const CACHE_MANAGER = 'CACHE_MANAGER';
 
+/** The options of `createCacheManager`. */
+export interface CacheManagerOptions {
+  /**
+   * How long `wrap` remembers the error of a load. During this time, calls in all processes reject with `LOAD_FAILED`
+   * instead of loading the key again. The `errorTtl` of the cache does not apply. Default: `0`.
+   */
+  readonly errorTtl?: Duration | undefined;
+}
+
+/**
+ * Creates a replacement for the cache of cache-manager. Its `wrap` runs one load for all processes, and never stores a
+ * value that was deleted while it loaded. It needs neither cache-manager, Keyv nor NestJS to be installed.
+ *
+ * @param cache The cache, or a part of it, that holds the values.
+ * @param options The options of the cache manager.
+ * @throws {ClientError} `ARGUMENT` if `cache` is not a cache, or `OPTIONS` if an option is invalid.
+ * @example
+ * const manager = createCacheManager(createCache('redis://localhost:6379'));
+ * const user = await manager.wrap('user:7', () => db.findUser(7), 60_000);
+ */
+export function createCacheManager(cache: Cache, options: CacheManagerOptions = {}): CacheManager {
+  checkCache('createCacheManager', cache);
+  // The cache checks the form and the range of the duration.
+  checkOptions('createCacheManager', options, {
+    errorTtl: ['a duration', (value) => typeof value === 'number' || typeof value === 'string'],
+  });
+  return new CacheManager(cache, options);
+}
+
 const PREFIX = 'cache-manager:';
+/** The kinds of value that JSON changes, but that the reads of this file restore. */
+const RESTORED_KINDS = ['Buffer'];
 
 /** A number of milliseconds, or a function that computes it from the value. */
 type Milliseconds<T> = number | ((value: T) => number);
@@ -23,8 +61,9 @@ interface WrapOptions<T> {
 }
 
 /**
- * The provider that is injected as `CACHE_MANAGER`. It has the interface of cache-manager 7. Its keys start with
- * `cache-manager:`. A `ttl` is in milliseconds, and 0 means no expiry. Without a `ttl`, that of the cache applies.
+ * The object that `createCacheManager` returns, and that NestJS injects as `CACHE_MANAGER`. It has the interface of
+ * cache-manager 7. Its keys start with `cache-manager:`. A `ttl` is in milliseconds, and 0 means no expiry. Without a
+ * `ttl`, that of the cache applies.
  *
  * @example
  * const user = await this.cacheManager.wrap(`user:${id}`, () => db.findUser(id), 60_000);
@@ -37,23 +76,28 @@ export class CacheManager {
   readonly #events = new EventEmitter();
   readonly #id = randomUUID();
   readonly #refresher: Refresher;
+  readonly #sharesErrors: boolean;
 
   /** @internal */
-  constructor(cache: Cache) {
+  constructor(cache: Cache, { errorTtl = 0 }: CacheManagerOptions = {}) {
     // In cache-manager, a `ttl` is exact, and a `set` does not fail while the server is unreachable.
-    this.#cache = cache.part(PREFIX, { jitter: 0 });
+    this.#cache = cache.part(PREFIX, { jitter: 0, errorTtl });
     this.#sets = cache.part(PREFIX, { jitter: 0, allowPending: true });
-    this.#refresher = new Refresher(this.#cache, (data) => this.#events.emit('refresh', data));
+    this.#refresher = new Refresher(this.#cache, (data) =>
+      this.#events.emit('refresh', { ...data, value: restoreBuffers(data.value) }),
+    );
+    this.#sharesErrors = durationMs(errorTtl) > 0;
   }
 
   /** Returns the value of a key, or `undefined` if there is none or the server is unreachable. */
   get<T>(key: string): Promise<T | undefined> {
-    return this.#report(this.#cache.get<T>(key), 'get', (value) => ({ key, value }));
+    return this.#report(this.#cache.get<T>(key).then(restoreBuffers), 'get', (value) => ({ key, value }));
   }
 
   /** Returns the values in the order of `keys`. */
   mget<T>(keys: string[]): Promise<(T | undefined)[]> {
-    return this.#report(this.#cache.getMany<T>(keys), 'mget', (values) => ({ keys, values }));
+    const read = this.#cache.getMany<T>(keys).then((values) => values.map(restoreBuffers));
+    return this.#report(read, 'mget', (values) => ({ keys, values }));
   }
 
   /** Returns the time at which a key expires, in milliseconds since 1970, or `undefined` if it has no value. */
@@ -64,7 +108,10 @@ export class CacheManager {
 
   /** Stores a value and returns it. If the value is `undefined`, the key is deleted. */
   set<T>(key: string, value: T, ttl?: number): Promise<T> {
-    const write = value === undefined ? this.#sets.delete(key) : this.#sets.set(key, value, lifetime(ttl));
+    const write =
+      value === undefined
+        ? this.#sets.delete(key)
+        : this.#sets.set(key, inspectInFull(value, RESTORED_KINDS), lifetime(ttl));
     return this.#write(write, value, 'set', () => ({ key, value }));
   }
 
@@ -72,6 +119,7 @@ export class CacheManager {
   mset<T>(list: { key: string; value: T; ttl?: number }[]): Promise<typeof list> {
     const absent = list.filter(({ value }) => value === undefined).map(({ key }) => key);
     const present: Entry[] = list.filter(({ value }) => value !== undefined);
+    for (const { value } of present) inspectInFull(value, RESTORED_KINDS);
     const writes = Promise.all([setEntries(this.#sets, present), this.#sets.deleteMany(absent)]);
     return this.#write(writes, list, 'mset', () => ({ list }));
   }
@@ -93,6 +141,7 @@ export class CacheManager {
 
   /**
    * Returns the value of a key, or loads and stores it with `cache.getOrLoad`. All processes together run one load.
+   * The call that runs `load` gets its own result or error. Other calls get the value as the cache has stored it.
    *
    * @param key The key to read.
    * @param load The function that loads the value.
@@ -125,13 +174,28 @@ export class CacheManager {
     }
     // `getOrLoad` rejects anything but a function, with a message that explains the mistake.
     if (typeof load !== 'function') return this.#cache.getOrLoad(key, load);
+    let hasStarted = false;
+    let loaded: T | undefined;
     const loader: Loader<T> = async (context) => {
+      hasStarted = true;
       const value = await load();
       context.ttl = lifetime(millisecondsFor(value, ttl))?.ttl ?? context.ttl;
-      return value;
+      loaded = value;
+      return inspectInFull(value, RESTORED_KINDS);
     };
-    if (refreshThreshold === undefined) return this.#cache.getOrLoad(key, loader);
-    return this.#refresher.read(key, loader, (value) => millisecondsFor(value, refreshThreshold) ?? 0);
+    const read = (): Promise<T | undefined> =>
+      refreshThreshold === undefined
+        ? this.#cache.getOrLoad(key, loader)
+        : this.#refresher.read(key, loader, (value) => thresholdMsOf(value, refreshThreshold));
+    const onValue = (value: T | undefined): T | undefined => loaded ?? restoreBuffers(value);
+    const onError = (error: unknown): T | Promise<T> => {
+      // The server passes on the errors of processes that do share them, such as those of an earlier release.
+      const isShared = !hasStarted && error instanceof ClientError && error.code === 'LOAD_FAILED';
+      if (isShared && !this.#sharesErrors) return load();
+      throw error;
+    };
+    // Inside another loader, these handlers must not count as awaiting the result, or a prefetch could look like a cycle.
+    return wrapUnwatched(read, (start) => start().then(onValue, onError));
   }
 
   /** Adds a listener for `get`, `mget`, `set`, `mset`, `del`, `mdel`, `clear` or `refresh`. */
@@ -144,7 +208,7 @@ export class CacheManager {
     return this.#events.off(event, listener);
   }
 
-  /** Waits for the background work of the cache. The cache stays open until the application shuts down. */
+  /** Waits for the background work of the cache. The cache stays open, because other code may be using it. */
   async disconnect(): Promise<undefined> {
     await this.#cache.settled();
   }
@@ -180,6 +244,10 @@ export class CacheManager {
       },
     );
   }
+}
+
+function thresholdMsOf<T>(stored: T, threshold: Milliseconds<T>): number {
+  return milliseconds(typeof threshold === 'function' ? threshold(restoreBuffers(stored)) : threshold) ?? 0;
 }
 
 function millisecondsFor<T>(value: T, given: Milliseconds<T> | undefined): number | undefined {

@@ -5,6 +5,7 @@
  */
 import { Cache, ClientError, ClientOptionsError, type LoadOptions } from '../../client/index.js';
 import { shown } from '../check-options.js';
+import { inspectInFull } from '../client-internals.js';
 import { defaultKey } from './default-key.js';
 
 /**
@@ -14,10 +15,10 @@ import { defaultKey } from './default-key.js';
  */
 export interface CachedOptions<A extends unknown[] = never[]> extends Omit<LoadOptions, 'tags'> {
   /**
-   * The key, or a function that computes it from the arguments of the method. By default, the key looks like the call,
-   * such as `UsersService.find(7)`.
+   * The key, or a function that computes it from the arguments of the method. A key is a string or a safe integer. By
+   * default, the key looks like the call, such as `UsersService.find(7)`.
    */
-  readonly key?: string | ((...args: A) => string);
+  readonly key?: string | number | ((...args: A) => string | number);
   /** The tags of the value, or a function that computes them from the arguments of the method. Default: none. */
   readonly tags?: readonly string[] | ((...args: A) => readonly string[]);
 }
@@ -64,8 +65,10 @@ export function Cached<A extends unknown[] = any[]>(
       `@Cached expects options such as { ttl: '5m' }, but received ${shown(options)}.`,
     ]);
   const { key } = options;
-  if (key !== undefined && typeof key !== 'string' && typeof key !== 'function')
-    throw new ClientOptionsError([`key must be a string or a function, but is ${shown(key)}.`]);
+  if (key !== undefined && typeof key !== 'string' && typeof key !== 'function' && !Number.isSafeInteger(key))
+    throw new ClientOptionsError([
+      `key must be a string, a safe integer or a function, but is ${shown(key)}.`,
+    ]);
   return (prototype, name, descriptor: PropertyDescriptor) => {
     const method: Method = descriptor?.value;
     if (typeof prototype !== 'object' || typeof method !== 'function' || !('defineMetadata' in Reflect))
@@ -114,7 +117,11 @@ function injectCache(
   metadata.defineMetadata(INJECTED_PROPERTIES, [...others, { key, type: Cache }], prototype.constructor);
 }
 
-function cachedCall(cache: Cache, method: Method, { key, tags, ...others }: ResolvedOptions): CachedCall {
+function cachedCall(
+  cache: Cache<unknown, number>,
+  method: Method,
+  { key, tags, ...others }: ResolvedOptions,
+): CachedCall {
   const options: LoadOptions =
     tags === undefined || typeof tags === 'function' ? others : { ...others, tags };
   // `wrap` validates the options, so that a mistake does not wait for the first call.
@@ -122,8 +129,8 @@ function cachedCall(cache: Cache, method: Method, { key, tags, ...others }: Reso
   return (instance, args) => {
     try {
       return cache.getOrLoad(
-        typeof key === 'string' ? key : key(...args),
-        () => method.apply(instance, args),
+        typeof key === 'function' ? key(...args) : key,
+        async () => inspectInFull(await method.apply(instance, args)),
         typeof tags === 'function' ? { ...options, tags: tags(...args) } : options,
       );
     } catch (error) {

@@ -2,10 +2,16 @@
  * The NestJS module. It describes its providers as plain objects and imports nothing from NestJS, so the same code works
  * with NestJS 11, which is CommonJS, and with NestJS 12, which consists of ES modules.
  */
-import { Cache, type CacheOptions, ClientOptionsError, createCache } from '../../client/index.js';
+import {
+  Cache,
+  type CacheOptions,
+  ClientOptionsError,
+  createCache,
+  type Duration,
+} from '../../client/index.js';
 import { checkFramework } from '../check-framework.js';
 import { aBoolean, checkOptions, type OptionRule } from '../check-options.js';
-import { CACHE_MANAGER, CacheManager } from './cache-manager.js';
+import { CACHE_MANAGER, createCacheManager } from './cache-manager.js';
 
 /** The options of `NuthatchModule.forRoot()`: all options of `createCache`, and `isGlobal`. */
 export interface NuthatchModuleOptions extends CacheOptions {
@@ -82,26 +88,49 @@ export class NuthatchModule {
       throw new ClientOptionsError([
         'useFactory is missing. Pass a function that returns the options of the cache.',
       ]);
+    // The cache manager does not inject the options, so that a test that overrides `Cache` never runs `useFactory`.
+    const errorTtls = new WeakMap<Cache, Duration | undefined>();
+    const openCache = async (...providers: unknown[]): Promise<Cache> => {
+      const where = await useFactory(...providers);
+      const cache = createCache(where);
+      if (typeof where !== 'string') errorTtls.set(cache, where.errorTtl);
+      return cache;
+    };
     const dynamicModule = {
       module: NuthatchModule,
       global: isGlobal,
       imports,
       providers: [
+        { provide: Cache, inject, useFactory: openCache },
         {
-          provide: Cache,
-          inject,
-          useFactory: async (...providers: unknown[]) => createCache(await useFactory(...providers)),
-        },
-        { provide: CACHE_MANAGER, inject: [Cache], useFactory: (cache: Cache) => new CacheManager(cache) },
-        // This is the last hook that NestJS calls, so requests and other hooks can use the cache until they finish.
-        {
-          provide: 'NUTHATCH_SHUTDOWN',
+          provide: CACHE_MANAGER,
           inject: [Cache],
-          useFactory: (cache: Cache) => ({ onApplicationShutdown: () => cache.close() }),
+          useFactory: (cache: Cache) => createCacheManager(cache, { errorTtl: errorTtls.get(cache) }),
         },
+        { provide: 'NUTHATCH_SHUTDOWN', inject: [Cache], useFactory: createShutdownHook },
       ],
       exports: [Cache, CACHE_MANAGER],
     };
     return dynamicModule;
   }
+}
+
+/** The part of NestJS's record of a provider that leads to its module. NestJS calls a factory as a method of that record. */
+interface ProviderRecord {
+  readonly host?: { distance: number };
+}
+
+/**
+ * Creates the provider that closes the cache, after the shutdown hooks of all other modules have finished.
+ *
+ * NestJS shuts modules down in the order of their distance from the root module. All global modules have the distance
+ * Number.MAX_VALUE, so the order of the imports would decide among them. NestJS has no public way to come last, so this
+ * function gives its own module a greater distance.
+ */
+function createShutdownHook(
+  this: ProviderRecord | undefined,
+  cache: Cache,
+): { onApplicationShutdown(): Promise<void> } {
+  if (typeof this?.host?.distance === 'number') this.host.distance = Number.POSITIVE_INFINITY;
+  return { onApplicationShutdown: () => cache.close() };
 }
