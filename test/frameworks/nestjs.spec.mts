@@ -1,11 +1,13 @@
 // Tests the NestJS adapter in real applications. test/long/adapters.long.ts compiles this file as an ES module and as
-// CommonJS, and runs both with NestJS 11 and 12.
+// CommonJS, and runs both with NestJS 11 and 12. test/long/oldest-frameworks.full.long.ts uses NestJS 11.0.0.
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import { CACHE_MANAGER, CacheInterceptor, CacheTTL } from '@nestjs/cache-manager';
 import {
+  ClassSerializerInterceptor,
   Controller,
   Get,
+  Global,
   Header,
   Inject,
   Injectable,
@@ -13,12 +15,14 @@ import {
   type ModuleMetadata,
   Param,
   Scope,
+  ServiceUnavailableException,
   UseInterceptors,
 } from '@nestjs/common';
 import { NestFactory } from '@nestjs/core';
 import { ExpressAdapter } from '@nestjs/platform-express';
-import type { Cache as Manager } from 'cache-manager';
-import { Cache } from 'nuthatch';
+import { Test } from '@nestjs/testing';
+import { Exclude } from 'class-transformer';
+import { Cache, createCache } from 'nuthatch';
 import { Cached, type CacheManager, NuthatchModule, CACHE_MANAGER as OUR_TOKEN } from 'nuthatch/nestjs';
 
 const memory = { maxBytes: '1mb' } as const;
@@ -142,7 +146,7 @@ test('routes work with @Cached in any order of decorators, and with CacheInterce
       assert.deepEqual([await response.text(), response.headers.get('X-Page')], [`a ${i + 1}`, 'yes']);
     }
   }
-  const manager: Manager = app.get<CacheManager>(CACHE_MANAGER);
+  const manager = app.get<CacheManager>(CACHE_MANAGER);
   assert.equal(await manager.get('/intercepted/a'), 'a 3');
   assert.equal(OUR_TOKEN, CACHE_MANAGER);
 });
@@ -167,12 +171,107 @@ test('the cache stays open for all other shutdown hooks, and is then closed', as
     }
   }
   const worker = () => moduleOf({ providers: [Worker] });
+  const globalWorker = () => {
+    const module = worker();
+    Global()(module);
+    return module;
+  };
   const app = await start(t, {
-    imports: [worker(), NuthatchModule.forRoot({ memory }), worker()],
+    imports: [globalWorker(), worker(), NuthatchModule.forRoot({ memory }), worker(), globalWorker()],
     providers: [Worker],
   });
   await app.close();
-  assert.deepEqual([...wasClosed, app.get(Cache).isClosed], [false, false, false, true]);
+  assert.deepEqual([...wasClosed, app.get(Cache).isClosed], [false, false, false, false, false, true]);
+});
+
+test('@Cached accepts numeric keys', async (t) => {
+  @Injectable()
+  class Orders {
+    @Cached({ key: (id: number) => id })
+    async find(id: number) {
+      return `order ${id}`;
+    }
+
+    @Cached({ key: 0 })
+    async first() {
+      return 'first';
+    }
+  }
+  const app = await start(t, { providers: [Orders] });
+  await Promise.all([app.get(Orders).find(7), app.get(Orders).first()]);
+  assert.deepEqual(await app.get(Cache).getMany(['7', '0']), ['order 7', 'first']);
+});
+
+test('wrap keeps hidden fields out of the response to a miss, and every stored class is reported', async (t) => {
+  class Account {
+    name = 'Ada';
+    @Exclude() passwordHash = 'private';
+  }
+  class Decorated {}
+  class Intercepted {}
+  @Controller()
+  class Accounts {
+    constructor(@Inject(CACHE_MANAGER) readonly manager: CacheManager) {}
+
+    @Get('wrapped')
+    @UseInterceptors(ClassSerializerInterceptor)
+    wrapped() {
+      return this.manager.wrap('account', () => new Account());
+    }
+
+    @Get('decorated')
+    @Cached()
+    async decorated() {
+      return new Decorated();
+    }
+
+    @Get('intercepted')
+    @UseInterceptors(CacheInterceptor)
+    intercepted() {
+      return new Intercepted();
+    }
+  }
+  const app = await start(t, { controllers: [Accounts] });
+  await app.listen(0, '127.0.0.1');
+  const kinds: string[] = [];
+  app.get(Cache).on('lossyValue', ({ kind }) => kinds.push(kind));
+  // The cache inspects only a sample of the values that follow these.
+  for (let i = 0; i < 101; i++) await app.get(Cache).set('key', i);
+  const get = async (route: string) => (await fetch(`${await app.getUrl()}/${route}`)).json();
+  assert.deepEqual(await get('wrapped'), { name: 'Ada' });
+  for (const route of ['decorated', 'intercepted']) await get(route);
+  assert.deepEqual(kinds, ['Account', 'Decorated', 'Intercepted']);
+});
+
+test('wrap remembers errors only if the module has an errorTtl', async (t) => {
+  const fail = () => Promise.reject(new ServiceUnavailableException());
+  for (const [options, second] of [
+    [{ memory }, ServiceUnavailableException],
+    [{ memory, errorTtl: '1m' }, { code: 'LOAD_FAILED' }],
+  ] as const) {
+    const app = await start(t, { imports: [NuthatchModule.forRoot(options)] });
+    const manager = app.get<CacheManager>(CACHE_MANAGER);
+    await assert.rejects(manager.wrap('rates', fail), ServiceUnavailableException);
+    await assert.rejects(manager.wrap('rates', fail), second);
+  }
+});
+
+test('an end-to-end test can replace the cache', async () => {
+  const cacheModule = NuthatchModule.forRootAsync({
+    useFactory: () => assert.fail('The real options were read.'),
+  });
+  const testingModule = await Test.createTestingModule({
+    imports: [moduleOf({ imports: [cacheModule], providers: [Users] })],
+  })
+    .overrideProvider(Cache)
+    .useFactory({ factory: () => createCache({ memory }) })
+    .compile();
+  const app = await testingModule.createNestApplication(new ExpressAdapter(), quiet).init();
+  await app.get(Users).count();
+  await app.get<CacheManager>(CACHE_MANAGER).set('key', 2);
+  assert.deepEqual(await app.get(Cache).getMany(['count', 'cache-manager:key']), [1, 2]);
+  await app.close();
+  assert.equal(app.get(Cache).isClosed, true);
 });
 
 test('mistakes stop the application when it starts', async (t) => {
@@ -199,7 +298,10 @@ test('mistakes stop the application when it starts', async (t) => {
   assert.throws(() => NuthatchModule.forRootAsync({ useClass: Users } as never), /useClass is not an option/);
   assert.throws(() => NuthatchModule.forRootAsync({} as never), /useFactory is missing/);
   assert.throws(() => Cached('1m' as never), /@Cached expects options such as/);
-  assert.throws(() => Cached({ key: 7 as never }), /key must be a string or a function, but is 7\./);
+  assert.throws(
+    () => Cached({ key: 0.5 }),
+    /key must be a string, a safe integer or a function, but is 0\.5\./,
+  );
 });
 
 test('@Cached explains where it cannot be used', async () => {

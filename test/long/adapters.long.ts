@@ -1,46 +1,24 @@
 /** Runs the Keyv store and the NestJS module in the real frameworks. The test programs are in test/frameworks. */
 import assert from 'node:assert/strict';
-import { type ChildProcess, execFile, fork } from 'node:child_process';
+import { type ChildProcess, fork } from 'node:child_process';
 import { on } from 'node:events';
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { after, before, describe, type TestContext, test } from 'node:test';
-import { fileURLToPath } from 'node:url';
-import type { CacheOptions } from '#layers/client';
-import { createFrameworkProject, missingFramework } from '../harness/framework-project.js';
-import { installed, missingRedis, startNuthatch } from '../harness/servers.js';
-import { TcpProxy } from '../harness/tcp-proxy.js';
-import { clusterEngine, type ModelEngine, nodeEngine, redisEngine, urlOf } from '../model/engines.js';
-
-const tools = fileURLToPath(new URL('../../../node_modules/', import.meta.url));
-const compile = [
-  join(tools, 'typescript', 'bin', 'tsc'),
-  ...['--strict', '--skipLibCheck', '--module', 'nodenext', '--target', 'es2023'],
-  ...[
-    '--experimentalDecorators',
-    '--emitDecoratorMetadata',
-    '--types',
-    'node',
-    '--typeRoots',
-    join(tools, '@types'),
-  ],
-];
-
-function projectFor(t: TestContext, files: Record<string, string>, workspace?: string): string {
-  const project = createFrameworkProject(files, workspace);
-  t.after(() => rmSync(project, { recursive: true, force: true }));
-  return project;
-}
-
-/** Runs Node.js in a project, and returns its output. It rejects unless the process exits by itself, with the code 0. */
-function runNode(cwd: string, args: readonly string[], variables: NodeJS.ProcessEnv = {}): Promise<string> {
-  const env = { ...process.env, NODE_TEST_CONTEXT: undefined, NO_COLOR: '1', ...variables };
-  return new Promise((resolve, reject) => {
-    execFile(process.execPath, args, { cwd, env, timeout: 300_000 }, (error, output) =>
-      error === null ? resolve(output) : reject(new Error(`${error.message}\n${output}`)),
-    );
-  });
-}
+import { after, before, describe, test } from 'node:test';
+import { type Cache, type CacheOptions, createCache } from '#layers/client';
+import { type CacheManager, createCacheManager } from '#src/adapters/keyv/index.js';
+import { missingFramework } from '../harness/framework-project.js';
+import { buildRelease, missingRelease, RELEASES } from '../harness/releases.js';
+import { installed, missingRedis } from '../harness/servers.js';
+import { clusterEngine, type ModelEngine, nodeEngine, redisEngine } from '../model/engines.js';
+import {
+  checkKeyvWarnings,
+  compile,
+  projectFor,
+  runKeyvSpec,
+  runNestSpec,
+  runNode,
+} from './framework-specs.js';
 
 describe('the adapters', { concurrency: 2, skip: missingRedis() || missingFramework('keyv') }, () => {
   const engines = new Map<string, ModelEngine>();
@@ -58,21 +36,41 @@ describe('the adapters', { concurrency: 2, skip: missingRedis() || missingFramew
   after(() => Promise.all([...engines.values()].map((engine) => engine.stop())));
 
   test('the Keyv store passes its tests on every engine', async (t) => {
-    const project = projectFor(t, { 'keyv.spec.mjs': 'keyv.spec.mjs' });
-    const node = await startNuthatch();
-    const silent = await TcpProxy.start(node.port);
-    t.after(() => Promise.all([silent.stop(), node.stop()]));
-    silent.hang();
-    const vitest = ['node_modules/vitest/vitest.mjs', 'run', '--no-cache', '--testTimeout=60000'];
-    const variables = {
-      ENGINES: JSON.stringify(Object.fromEntries(storages())),
-      SILENT_SERVER: urlOf(silent.port),
-    };
-    const output = await runNode(project, vitest, variables);
-    t.diagnostic(/Tests +\d+ passed/.exec(output)?.[0] ?? assert.fail(output));
+    await runKeyvSpec(t, '.', Object.fromEntries(storages()));
   });
 
-  test('the Keyv store matches the types of Keyv 5 and 6', async (t) => {
+  test('the Keyv store warns about mistakes, and only about mistakes', (t) => checkKeyvWarnings(t, '.'));
+
+  test('createCacheManager works without NestJS, Keyv and cache-manager', async (t) => {
+    const project = projectFor(t, {});
+    for (const name of ['@nestjs', 'keyv', 'cache-manager', 'reflect-metadata'])
+      rmSync(join(project, 'node_modules', name));
+    const program = `
+      const cache = require('nuthatch').createCache({ memory: { maxBytes: '1mb' } });
+      require('nuthatch/keyv').createCacheManager(cache).wrap('key', () => 'loaded').then(console.log);`;
+    assert.equal(await runNode(project, ['-e', program]), 'loaded\n');
+  });
+
+  const release = RELEASES.at(-1) as string;
+  test('the cache managers of the last release and of this one read the Buffers of each other', {
+    skip: missingRelease(release),
+  }, async (t) => {
+    const { createCache: createReleased, load } = await buildRelease(release);
+    const { CacheManager: Released } = await load<{ CacheManager: new (cache: Cache) => CacheManager }>(
+      'adapters/nestjs/cache-manager.js',
+    );
+    const [[, storage]] = storages().filter(([name]) => name === 'node');
+    const caches = [createReleased, createCache].map((create) => create({ ...storage, deadline: '10s' }));
+    t.after(() => Promise.all(caches.map((cache) => cache.close())));
+    caches[0].on('lossyValue', () => {});
+    const [released, current] = [new Released(caches[0]), createCacheManager(caches[1])];
+    const value = { name: 'logo', bytes: Buffer.from([0, 255]) };
+    await Promise.all([released.set('old', value), current.set('new', value)]);
+    assert.deepEqual(await current.mget(['old', 'new']), [value, value]);
+    assert.deepEqual(await released.mget(['old', 'new']), JSON.parse(JSON.stringify([value, value])));
+  });
+
+  test('nuthatch/keyv matches the types of Keyv 5, Keyv 6 and cache-manager', async (t) => {
     await runNode(projectFor(t, { 'types.mts': 'keyv-types.mts' }), [...compile, '--noEmit', 'types.mts']);
   });
 
@@ -80,16 +78,8 @@ describe('the adapters', { concurrency: 2, skip: missingRedis() || missingFramew
     [11, 'nestjs-11'],
     [12, '.'],
   ] as const) {
-    test(`NestJS ${version} passes its tests in an ES module and in CommonJS`, async (t) => {
-      const project = projectFor(
-        t,
-        { 'app.mts': 'nestjs.spec.mts', 'app.cts': 'nestjs.spec.mts' },
-        workspace,
-      );
-      await runNode(project, [...compile, 'app.mts', 'app.cts']);
-      for (const output of await Promise.all(['app.mjs', 'app.cjs'].map((file) => runNode(project, [file]))))
-        assert.match(output, /\bpass [1-9]/);
-    });
+    test(`NestJS ${version} passes its tests in an ES module and in CommonJS`, (t) =>
+      runNestSpec(t, workspace));
   }
 
   test('NuthatchModule rejects NestJS 10', async (t) => {
