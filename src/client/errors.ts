@@ -206,7 +206,7 @@ export class ReplyFailure extends ClientError {
   readonly reply: string;
   /**
    * The first word of the reply, such as "MOVED". If a command inside a Lua script failed, this is the error code of
-   * that command.
+   * that command. If the user may not run that command, it is "NOPERM".
    */
   readonly replyCode: string;
 
@@ -216,13 +216,16 @@ export class ReplyFailure extends ClientError {
    * @param replyCode The first word of the reply.
    */
   constructor(command: string, reply: string, replyCode: string) {
-    const code = scriptError.exec(reply)?.[1] ?? replyCode;
+    const isDeniedInScript = scriptDenial.test(reply);
+    const code = isDeniedInScript ? 'NOPERM' : (scriptError.exec(reply)?.[1] ?? replyCode);
     const isTooLarge = reply.startsWith(KEY_TOO_LONG);
-    const remedy = code === 'NOPERM' ? patternRemedy(reply) : '';
+    const remedy = code === 'NOPERM' ? denialRemedy(reply) : '';
     const message = `The server answered ${command} with an error: ${reply}${remedy}`;
     super(isTooLarge ? 'TOO_LARGE' : 'REPLY', message, {
       retryable: transientReplies.has(code),
-      mayHaveRun: !isTooLarge && !transientReplies.has(code) && !rejectingReplies.has(code),
+      // A script keeps the writes that it has made before the denied command.
+      mayHaveRun:
+        isDeniedInScript || (!isTooLarge && !transientReplies.has(code) && !rejectingReplies.has(code)),
     });
     this.reply = reply;
     this.replyCode = code;
@@ -235,6 +238,11 @@ export class ReplyFailure extends ClientError {
  */
 export function isUnanswered(error: unknown): boolean {
   return error instanceof ClientError && error.retryable && !(error instanceof ReplyFailure);
+}
+
+/** Returns true if the server's access control list (ACL) does not allow the request. */
+export function isDenied(error: unknown): error is ReplyFailure {
+  return error instanceof ReplyFailure && error.replyCode === 'NOPERM';
 }
 
 export function isOutOfMemory(error: unknown): boolean {
@@ -261,6 +269,12 @@ export function isUnknownCommand(error: unknown): boolean {
  */
 const scriptError = /@user_script: \d+: -([A-Z]+) /;
 
+/**
+ * Recognizes a command that was denied inside a script, for which the server replies with the code ERR. Redis uses the
+ * first wording up to version 7.0. Later versions and Valkey use the second.
+ */
+const scriptDenial = /^ERR .*(The user executing the script can't |ACL failure in script)/;
+
 /** These error replies mean that the server could not run the command in its current state. A retry may succeed. */
 const transientReplies: ReadonlySet<string> = new Set([
   'BUSY',
@@ -279,11 +293,13 @@ const transientReplies: ReadonlySet<string> = new Set([
 ]);
 
 /** Redis and Nuthatch do not say which key or channel they have denied. */
-function patternRemedy(reply: string): string {
+function denialRemedy(reply: string): string {
+  if (/\bto run the '|\bcan't run this command/.test(reply))
+    return ". Allow the command in the user's ACL rules. ACL LOG lists the denied commands.";
   if (/\bchannels?\b/.test(reply))
     return ". Give the user the channel pattern &nuthatch:group:PREFIX*, with the cache's prefix.";
   return /\bkeys?\b/.test(reply)
-    ? ". Give the user a key pattern that covers the cache's prefix, such as ~PREFIX*."
+    ? ". Give the user a key pattern that allows reading and writing under the cache's prefix, such as ~PREFIX*."
     : '';
 }
 

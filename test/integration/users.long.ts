@@ -12,7 +12,7 @@ import { LONG_WRITE_LEASE_MS } from '../harness/write-lease.js';
 
 const page = readFileSync(new URL('../../../docs/users.md', import.meta.url), 'utf8');
 const documented = /<<'END'\n(.*?)\nEND/s.exec(page)?.[1];
-/** The rules in the table under "What the library needs". */
+/** The rules that released versions of the docs list for the library. Users who have them must keep working. */
 const listed = '+@read +@write +@connection +cluster|topology +@pubsub &nuthatch:group:shop:* -@dangerous';
 const FILE = `${documented}\nuser listed on >listed-password ~shop:* ${listed}`;
 

@@ -2,26 +2,31 @@
  * Deletes and expires keys and tags, and retries until the server has acknowledged the invalidation.
  *
  *   delete(key) --> forget the key locally --> send --acknowledged--> forget it again, and resolve
+ *                                                |    '--denied by the server's ACL--> reject
  *                                                | failed
  *                                                v
  *                     pending: reads of the key bypass the cache, and the invalidation is retried
  *                        | with `allowPending` -----------------------------> resolve
  *                        | acknowledged within `invalidationDeadline` ------> resolve
+ *                        | a retry is denied -------------------------------> reject, and stop retrying
  *                        | otherwise ---------------------------------------> reject with InvalidationPending
  *
  * Once a node is known to be down (outages.ts), callers wait for just one attempt, which takes no longer than the
  * cache's `deadline`. retry-queue.pure.ts limits the number of pending invalidations, and chooses the delays between
  * retries.
+ *
+ * A denied invalidation never stays pending. Only an operator can change the user's permissions, so it would make this
+ * process bypass the cache indefinitely. For a tag on Nuthatch, that would affect all reads.
  */
 
 import type { RandomSource } from '../../base/index.js';
 import { MAX_TIMER_MS } from '../call-options.js';
-import { ClientError, InvalidationPending, printable } from '../errors.js';
+import { ClientError, InvalidationPending, isDenied, printable, ReplyFailure } from '../errors.js';
 import type { Dispatcher } from '../key-order-dispatcher.js';
 import type { LocalState } from '../local-state.js';
 import { OngoingWork } from '../ongoing-work.js';
 import type { Reporter } from '../reporter.js';
-import { isTagName } from '../tag-names.js';
+import { isTagName, tagName } from '../tag-names.js';
 import { pause, type Timer, type TimeSource } from '../time.js';
 import { Outages } from './outages.js';
 import type { PendingTags } from './pending-tags.pure.js';
@@ -169,6 +174,13 @@ export class Invalidator {
       this.#local.forget(name);
       return wasThere;
     } catch (error) {
+      if (isDenied(error)) {
+        // Other shards, or the first commands of a script, may have executed the invalidation.
+        this.#local.forget(name);
+        const denial = new InvalidationDenied(key, error);
+        this.#reporter.rejection(kind, key, denial);
+        throw denial;
+      }
       this.#reporter.rejection(kind, key, error);
       if (this.#isClosed || canNeverSucceed(error, name)) throw error;
       this.#recordFailure(node, sentMs, error);
@@ -234,7 +246,7 @@ export class Invalidator {
       } catch (error) {
         this.#reporter.rejection('clear', undefined, error);
         const isOver = time.now() + pauseMs > endMs || this.#isClosed;
-        if (isOver || refusesClient(error) || canNeverSucceed(error)) throw error;
+        if (isOver || refusesClient(error) || isDenied(error) || canNeverSucceed(error)) throw error;
       } finally {
         // The server does not notify a client of its own deletes, and it stops tracking the keys that were deleted.
         this.#local.forgetAll();
@@ -298,7 +310,7 @@ export class Invalidator {
       const onDone = (error?: ClientError): void => {
         timer?.cancel();
         if (error === undefined) resolve();
-        else reject(error);
+        else reject(isDenied(error) ? new InvalidationDenied(key, error) : error);
       };
       waiting.add(onDone);
       wait();
@@ -356,8 +368,9 @@ export class Invalidator {
     try {
       await writes.add(this.#dispatcher.write(name, 'retry', send));
     } catch (error) {
-      // The `cacheError` event was already emitted when the first attempt failed.
-      if (canNeverSucceed(error, name)) finish(error);
+      if (isDenied(error)) this.#reportDeniedRetry(attempt, error);
+      // For other errors, the `cacheError` event was already emitted when the first attempt failed.
+      if (isDenied(error) || canNeverSucceed(error, name)) finish(error);
       else this.#recordFailure(node, sentMs, error);
     }
   }
@@ -372,7 +385,8 @@ export class Invalidator {
     try {
       await clearPending(this.#dispatcher.engine, name, this.#prefix, RECOVERY_PAGE_MS);
     } catch (error) {
-      if (!canNeverSucceed(error, name)) return this.#outages.allFailed(this.#time.now());
+      if (isDenied(error)) this.#reportDeniedRetry(attempt, error);
+      else if (!canNeverSucceed(error, name)) return this.#outages.allFailed(this.#time.now());
       refusal = error;
     } finally {
       this.#clearing.delete(id);
@@ -383,6 +397,13 @@ export class Invalidator {
       [...this.#waiting.keys()].filter((key) => key.startsWith(name)),
       refusal,
     );
+  }
+
+  /** The caller may no longer be waiting, so this can be the only sign that the invalidation is lost. */
+  #reportDeniedRetry({ scope, name, kind }: InvalidationAttempt, error: ReplyFailure): void {
+    const key = isTagName(name) ? name.slice(tagName(this.#prefix, '').length) : this.#reporter.keyOf(name);
+    if (scope === 'key') this.#reporter.cacheError(kind, key, new InvalidationDenied(key, error));
+    else this.#reporter.cacheError('clear', undefined, new InvalidationDenied(`${key}*`, error));
   }
 
   /** Resolves the calls that are waiting for these names, or rejects them if the server has refused permanently. */
@@ -398,10 +419,31 @@ export class Invalidator {
 
 const CLOSED_WHILE_PENDING = 'The cache was closed before the server acknowledged the invalidation.';
 
+/** The server's denial, with a message that names the key or the tag and explains the consequence. */
+class InvalidationDenied extends ReplyFailure {
+  readonly key: string;
+  override readonly mayHaveRun: boolean;
+
+  constructor(key: string, { reply, replyCode, message, mayHaveRun }: ReplyFailure) {
+    super('', reply, replyCode);
+    this.key = key;
+    this.mayHaveRun = mayHaveRun;
+    withMessage(
+      this,
+      `The invalidation of '${key}' was denied and will not be retried, so a stale value may be read. ${message}`,
+    );
+  }
+}
+
 /** Creates the error that `writeThrough` throws if the database write succeeded but the invalidation failed. */
 export function errorAfterWrite(error: unknown): ClientError {
   const written = 'The database was written, but the cache may still have the previous value.';
   if (error instanceof InvalidationPending) return withMessage(error, `${written} ${error.message}`);
+  if (error instanceof InvalidationDenied) {
+    // Applications rely on this code to tell that the database was written.
+    const pending = Object.assign(new InvalidationPending(error.key, 0, error), { retryable: false });
+    return withMessage(pending, `${written} ${error.message}`);
+  }
   return new ClientError('CLOSED', `${written} ${CLOSED_WHILE_PENDING}`, { cause: error, mayHaveRun: true });
 }
 

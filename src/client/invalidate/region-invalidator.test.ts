@@ -217,7 +217,7 @@ test('close waits for invalidations in flight, and reports those that the region
 
 test('a region that refuses invalidations is reported once, and receives them when it stops refusing', async () => {
   const stage = new Stage();
-  stage.failure = new ReplyFailure('UNLINK', 'NOPERM this user has no permissions', 'NOPERM');
+  stage.failure = new ReplyFailure('EVAL', "ERR unknown command 'EVAL'", 'ERR');
   for (const key of ['p:a', 'p:b']) stage.region.invalidate(key, 'delete');
   await stage.pass(20_000);
   assert.deepEqual(
@@ -228,6 +228,44 @@ test('a region that refuses invalidations is reported once, and receives them wh
   await stage.pass(10_100);
   assert.equal(stage.region.stats().pendingInvalidations, 0);
   assert.equal(stage.reports.at(-1)?.problem, undefined);
+});
+
+test('a denied invalidation is sent once and reported as lost, and later ones still arrive', async () => {
+  const stage = new Stage({ databaseLagMs: 2_000 });
+  const denial = new ReplyFailure('UNLINK', 'NOPERM this user has no permissions', 'NOPERM');
+  stage.failure = denial;
+  stage.region.invalidate('p:a', 'delete');
+  stage.region.invalidate(tagName('p:', 'red'), 'expire');
+  stage.region.clear('p:user:');
+  await stage.pass(MINUTE_MS);
+  assert.equal(stage.calls.length, 3);
+  assert.equal(stage.region.stats().pendingInvalidations, 0);
+  assert.deepEqual(stage.lost.flatMap(({ keys }) => keys).sort(), [tagName('', 'red'), 'a']);
+  assert.deepEqual(
+    stage.lost.flatMap(({ prefixes }) => prefixes),
+    ['user:'],
+  );
+  stage.failure = undefined;
+  await stage.fill('p:b');
+  stage.region.invalidate('p:b', 'delete');
+  await stage.pass(100);
+  assert.equal(await stage.has('p:b'), false);
+  assert.deepEqual(
+    stage.reports.map(({ problem }) => problem),
+    [denial, undefined],
+  );
+});
+
+test('a denial does not discard a change of the key that was made after the attempt', async () => {
+  const stage = new Stage();
+  await stage.fill('p:a');
+  stage.failure = new ReplyFailure('UNLINK', 'NOPERM this user has no permissions', 'NOPERM');
+  stage.region.invalidate('p:a', 'delete');
+  await stage.pass(10);
+  stage.failure = undefined;
+  stage.region.invalidate('p:a', 'delete');
+  await stage.pass(200);
+  assert.equal(await stage.has('p:a'), false);
 });
 
 test('an invalidation that can never succeed is not retried', async () => {

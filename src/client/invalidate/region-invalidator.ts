@@ -10,6 +10,7 @@
  *   database replica.
  * - After a reconnection or a failover, everything pending is sent immediately. This includes invalidations that were
  *   acknowledged within the last `databaseLagMs`, because the new primary may not have received them.
+ * - An invalidation that the region's ACL denies is not retried, and is reported as lost.
  * - At most MAX_KEYS keys can be pending. Beyond that limit, retry-queue.pure.ts replaces keys by their common
  *   prefixes, and those prefixes are cleared. A cache without a `prefix` must never delete by prefix. For such a cache,
  *   the keys that exceed the limit stay in the region until they expire.
@@ -18,7 +19,7 @@
 import type { RandomSource } from '../../base/index.js';
 import type { Backpressure } from '../batch/backpressure.js';
 import { type EngineListener, type EngineOptions, silentListener } from '../drivers/engine.js';
-import { ReplyFailure } from '../errors.js';
+import { isDenied, ReplyFailure } from '../errors.js';
 import type { Events } from '../events.js';
 import { keyOf } from '../key-names.js';
 import { behaviorDefaults } from '../options.js';
@@ -229,6 +230,7 @@ export class Region {
     } catch (error) {
       // A permanent error means that no value can be cached under this name, so there is nothing to invalidate.
       if (canNeverSucceed(error, attempt.name)) this.#pending.acknowledge(attempt);
+      else if (isDenied(error)) this.#onDenied(attempt, error);
       else {
         this.#isFailing = true;
         // The engine reports lost connections itself, so only error replies are reported here.
@@ -237,6 +239,18 @@ export class Region {
     }
     this.#inFlight--;
     this.#schedule();
+  }
+
+  #onDenied(attempt: InvalidationAttempt, error: ReplyFailure): void {
+    const { scope, name } = attempt;
+    const { events } = this.#options;
+    // The region is responding, so the invalidations that it allows must not be throttled.
+    this.#isFailing = false;
+    this.#reportReachability(error, undefined);
+    if (!this.#pending.abandon(attempt)) return;
+    if (scope === 'key') this.#reportLost([name], []);
+    else this.#reportLost([], [name]);
+    if (!events.isListened('regionReachable') && !events.isListened('invalidationsLost')) this.#warn(error);
   }
 
   #retryNow(): void {

@@ -238,12 +238,8 @@ export class RetryQueue {
 
   /** Records that the node has confirmed an attempt. Returns true if this removed the record. */
   acknowledge(attempt: InvalidationAttempt): boolean {
-    const { node, scope, name, sequence, sentMs } = attempt;
-    const nodeRecords = this.#nodes.get(node);
-    const record =
-      scope === 'key'
-        ? nodeRecords?.keys.get(name)
-        : nodeRecords?.prefixes.find((prefix) => prefix.name === name && prefix.scope === scope);
+    const { sequence, sentMs } = attempt;
+    const record = this.#recordOf(attempt);
     if (record === undefined) return false;
     if (record.sequence === sequence) {
       if (sentMs >= record.finalAfterMs) {
@@ -259,6 +255,19 @@ export class RetryQueue {
       this.#dueAt(record, sentMs);
     }
     return false;
+  }
+
+  /**
+   * Gives up an invalidation, even if `againMs` asks for a second attempt. A change that was added after the attempt
+   * keeps the record, and gets an attempt of its own. Returns true if this removed the record.
+   */
+  abandon(attempt: InvalidationAttempt): boolean {
+    const record = this.#recordOf(attempt);
+    if (record === undefined) return false;
+    const isLatest = record.sequence === attempt.sequence;
+    if (isLatest) this.#drop(record);
+    else this.#dueAt(record, Math.min(record.dueMs, attempt.sentMs));
+    return isLatest;
   }
 
   /**
@@ -278,6 +287,13 @@ export class RetryQueue {
       yield* prefixes;
       yield* keys.values();
     }
+  }
+
+  #recordOf({ node, scope, name }: InvalidationAttempt): QueueRecord | undefined {
+    const nodeRecords = this.#nodes.get(node);
+    return scope === 'key'
+      ? nodeRecords?.keys.get(name)
+      : nodeRecords?.prefixes.find((prefix) => prefix.name === name && prefix.scope === scope);
   }
 
   #addAgain(record: QueueRecord, kind: InvalidationKind, nowMs: number, staleUntilMs: number): void {

@@ -5,18 +5,20 @@
 import { type Reply, ReplyMap } from '../../../resp/index.js';
 import { decodeTopology, isRefusal, type Topology } from '../../../topology/index.js';
 import { replyToString } from '../../connection/reply-text.js';
+import type { CommandSender } from '../../drivers/command-sender.js';
 import { NuthatchDriver } from '../../drivers/nuthatch/nuthatch-driver.js';
 import { isRefusedForNow } from '../../drivers/nuthatch/retry-refused.js';
-import { ClientError } from '../../errors.js';
+import { ClientError, isDenied } from '../../errors.js';
 import { fixedSource } from '../engine-source.js';
-import type { ClusterKind, TopologyReader } from './cluster-kind.js';
+import type { AskedNode, ClusterKind, TopologyQuestion, TopologyReader } from './cluster-kind.js';
+import type { ClusterTopology } from './cluster-routes.pure.js';
 import { isMoved } from './parse-redirection.js';
 import { TOPOLOGY_CALL } from './topology-watch.js';
 
 export const nuthatchClusterKind: ClusterKind = {
   name: 'nuthatch',
   movesKeys: false,
-  createTopologyReader: () => reader,
+  createTopologyReader: () => new NuthatchTopologyReader(),
   connect: (server, options, listener, { onTopologyChanged, onHotKeysChanged }) => {
     let topologyVersion = 0;
     const driver = new NuthatchDriver(server, options, listener, {
@@ -45,10 +47,15 @@ export const nuthatchClusterKind: ClusterKind = {
   isRefusedForNow: (error) => isRefusedForNow(error) || isMoved(error),
 };
 
-const reader: TopologyReader = {
-  async read({ caller }, { known, expectsNewer }) {
+class NuthatchTopologyReader implements TopologyReader {
+  #mayAskInfo = true;
+
+  async read(
+    { caller }: AskedNode,
+    { known, expectsNewer }: TopologyQuestion,
+  ): Promise<ClusterTopology | undefined> {
     if (!expectsNewer) {
-      const version = versionOf(await caller.call(['CLUSTER', 'INFO'], TOPOLOGY_CALL));
+      const version = await this.#readVersion(caller);
       if (version === undefined) return undefined;
       if (version === known?.version) return known;
     }
@@ -56,8 +63,21 @@ const reader: TopologyReader = {
     if (topology !== undefined) return topology;
     const message = 'The node does not belong to a cluster yet. Create one with `nuthatch cluster init`.';
     throw new ClientError('NOT_CONNECTED', message);
-  },
-};
+  }
+
+  /** Resolves to undefined if the node has no topology. */
+  async #readVersion(caller: CommandSender): Promise<number | undefined> {
+    try {
+      if (this.#mayAskInfo) return versionOf(await caller.call(['CLUSTER', 'INFO'], TOPOLOGY_CALL));
+    } catch (error) {
+      if (!isDenied(error)) throw error;
+      this.#mayAskInfo = false;
+    }
+    // The connection is already subscribed, so this only returns the version. The oldest nodes lack this form of the
+    // command, but they have no users either.
+    return Number(await caller.call(['CLUSTER', 'TOPOLOGY', 'PUSH'], TOPOLOGY_CALL)) || undefined;
+  }
+}
 
 function versionOf(reply: Reply<string>): number | undefined {
   const version = /^cluster_topology_version:(\d+)/m.exec(replyToString(reply))?.[1];

@@ -10,7 +10,7 @@
  * knows the node's version before and after the call without sending another command.
  */
 import { isRefusedForNow, isReplicaNow, pauseBeforeRetry } from '../../drivers/nuthatch/retry-refused.js';
-import { ClientError, isUncertain } from '../../errors.js';
+import { ClientError, isDenied, isUncertain } from '../../errors.js';
 import type { InvalidationKind } from '../../invalidate/retry-queue.pure.js';
 import type { TimeSource } from '../../time.js';
 import type { AllPrimaries } from './all-primaries.js';
@@ -82,9 +82,10 @@ export class ShardFanOut {
       if (fanOut.isComplete) return;
 
       const failures = outcomes.filter((outcome) => 'error' in outcome);
-      const lasting = failures.find(
-        ({ shard, error }) => !mayPass(error) && isSameEpoch(shard, used, topology()),
-      );
+      // A denial comes first, because the cache would keep retrying after the error of a shard that is down.
+      const lasting =
+        failures.find(({ error }) => isDenied(error)) ??
+        failures.find(({ shard, error }) => !mayPass(error) && isSameEpoch(shard, used, topology()));
       if (lasting !== undefined) throw lasting.error;
       endMs ??= time.now() + Math.min(deadlineMs, MAX_WRITE_PAUSE_MS);
       const mayRetry = topology() !== used || (await pauseBeforeRetry(time, endMs));
