@@ -82,6 +82,16 @@ test('declared keys route the script, and it may use any key of its shard', () =
     assert.match(await errorOf(client, 'EVAL', '#!lua flags=no-cluster\nreturn 1', '0'), /no-cluster/);
   }));
 
+test('a script cannot invalidate a tag, because other shards may have values with it', () =>
+  withShard({}, async (client) => {
+    await client.exchange('LEASE.FILL bar * v TAGS 1 red', ':1\r\n');
+    for (const command of ['LEASE.DELTAG', 'LEASE.EXPIRETAG']) {
+      const error = await errorOf(client, 'EVAL', `return redis.call('${command}', 'red')`, '1', 'bar');
+      assert.ok(error.includes(`ERR A script cannot run ${command} in a cluster of 2 shards`), error);
+    }
+    assert.equal(await client.ask('GET', 'bar'), 'v');
+  }));
+
 test('a replica runs only read-only scripts, for clients that have sent READONLY', () =>
   withShard({ self: r }, async (client) => {
     assert.match(await errorOf(client, 'EVAL_RO', GET, '0', 'bar'), /non local key/);

@@ -40,3 +40,7 @@ export const temporaryRefusals: ReadonlySet<string> = new Set([
   clusterErrors.noLease,
   clusterErrors.silentReplicas,
 ]);
+
+export function tagInScriptError(command: string, shards: number): string {
+  return `ERR A script cannot run ${command.toUpperCase()} in a cluster of ${shards} shards, because it would reach only one of them. Use deleteByTag or expireByTag, or send the command to every primary.`;
+}

@@ -30,7 +30,7 @@ import type { PubSub } from '../../pubsub/pubsub.js';
 import type { ClusterMember, Follower, MemberListener } from '../cluster-member.js';
 import type { Acknowledgements } from './acknowledgements.js';
 import { ReplicaWaits } from './blocked-in-wait.js';
-import { clusterErrors, movedError, temporaryRefusals } from './cluster-errors.js';
+import { clusterErrors, movedError, tagInScriptError, temporaryRefusals } from './cluster-errors.js';
 import { ClusterReplies } from './cluster-replies.js';
 import { changesData, readsOnly, writes } from './data-changes.js';
 import type { HeldReplies } from './held-replies.js';
@@ -51,6 +51,9 @@ const CROSS_SLOT = -2;
 
 /** Some clients fail on an empty reply to these, but ask another node after an error. */
 const discoveryCommands: ReadonlySet<string> = new Set(['cluster|slots', 'cluster|shards', 'cluster|nodes']);
+
+/** These commands must reach every shard, because the values with a tag can be in any slot. */
+const tagCommands: ReadonlySet<string> = new Set(['lease.deltag', 'lease.expiretag']);
 
 export interface GateNode extends TopologySubscribersNode, CopyReadsNode {
   readonly acks: Acknowledgements;
@@ -218,11 +221,13 @@ export class Gate implements MemberListener {
 
   /**
    * Returns the error reply if a script may not execute this command here. The script was admitted as a whole, so only
-   * its keys are checked, which it need not have declared.
+   * its keys and tags are checked, which it need not have declared.
    */
   scriptError(session: Session, command: CommandTraits, request: Request): string | undefined {
     if (command.name === 'scan' && this.#moveGuard.refusesScans()) return clusterErrors.scanDuringMove;
     if (this.#servesAll) return undefined;
+    const shards = this.view?.routes.length ?? 0;
+    if (shards > 1 && tagCommands.has(command.name)) return tagInScriptError(command.name, shards);
     const { block, starts, lengths } = request;
     const servesKeys = this.#role === 'primary' || (this.#role === 'replica' && session.readOnly);
     const count = this.#keys.locate(command.spec, request, true);

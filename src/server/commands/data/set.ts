@@ -1,10 +1,12 @@
 /** SET and its older forms, and GETEX, which has the same options. */
+import type { Block } from '../../../base/index.js';
 import type { CommandName, Request } from '../../../resp/index.js';
 import type { Ref } from '../../../store/index.js';
 import type { CommandSession, Handler } from '../../dispatch/command-node.js';
 import { expiryArgument, TimeUnit } from '../arguments.js';
 import { errors } from '../errors.js';
 import { fail } from '../reply.js';
+import { putTagged, tagsOf } from './tags.js';
 import {
   changedLifetimes,
   findKey,
@@ -132,8 +134,10 @@ function setWithOptions(session: CommandSession, request: Request): undefined {
     if (!replyOld) out.nil();
     return;
   }
-  if ((flags & KEEPTTL) !== 0 && ref !== 0) expiry = session.node.store.expiry(ref);
-  if (!putUnder(session, request, mark, expiry)) return;
+  const keepsLifetime = (flags & KEEPTTL) !== 0 && ref !== 0;
+  if (keepsLifetime) expiry = session.node.store.expiry(ref);
+  // Tags end the life of a value just as its TTL does, so KEEPTTL keeps them too.
+  if (!putUnder(session, request, mark, expiry, keepsLifetime ? tagsOf(session, ref) : undefined)) return;
   if (!replyOld) out.ok();
   if (options.lifetimeAt !== 0) notify(session, request, 1, 'expire');
 }
@@ -166,8 +170,16 @@ function putWithLifetime(
 }
 
 /** The old value may already be in the reply, from `mark` on; an error replaces it. */
-function putUnder(session: CommandSession, request: Request, mark: number, expiry: number): boolean {
-  if (putValue(session, request, 1, 2, expiry)) return true;
+function putUnder(
+  session: CommandSession,
+  request: Request,
+  mark: number,
+  expiry: number,
+  tags?: readonly Block[],
+): boolean {
+  const isStored =
+    tags === undefined ? putValue(session, request, 1, 2, expiry) : putTagged(session, request, expiry, tags);
+  if (isStored) return true;
   session.out.truncate(mark);
   refuse(session, request, 1);
   return false;

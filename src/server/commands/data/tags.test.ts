@@ -105,3 +105,51 @@ test('SCAN and KEYS do not list the entries of tags', async () => {
     assert.deepEqual(await client.ask('SCAN', '0', 'COUNT', '10000'), ['0', ['a']]);
   });
 });
+
+test('every command that keeps the TTL of a value also keeps its tags, inside and outside of scripts', async () => {
+  const changes = [
+    'SET k 22 KEEPTTL',
+    'SET k 22 XX GET KEEPTTL',
+    'SET k 22 IFEQ 1 KEEPTTL',
+    `SET k ${'x'.repeat(100_000)} KEEPTTL`,
+    'APPEND k 2',
+    'SETRANGE k 5 2',
+    'SETBIT k 100 1',
+    'BITFIELD k SET u8 64 1',
+    'INCRBY k 100',
+    'INCRBYFLOAT k 0.5',
+    'LEASE.INCR k 100',
+  ];
+  await withNode({}, async (node) => {
+    const client = await node.connect();
+    for (const start of [[], ['EVAL', 'return redis.call(unpack(ARGV))', '0']]) {
+      for (const change of changes) {
+        const what = [...start, change].join(' ').slice(0, 80);
+        await fill(client, 'k', '1', 'red', 'blue');
+        await client.ask(...start, ...change.split(' '));
+        assert.ok(![null, '1'].includes((await client.ask('GET', 'k')) as string), what);
+        assert.ok(Number(await client.ask('PTTL', 'k')) > 0, what);
+        await client.ask('LEASE.DELTAG', 'blue');
+        assert.equal(await client.ask('EXISTS', 'k'), 0, what);
+      }
+    }
+  });
+});
+
+test('SET KEEPTTL stores a fresh value after its tag was expired, and one without tags after it was deleted', async () => {
+  await withNode({}, async (node) => {
+    const client = await node.connect();
+    const status = async (): Promise<unknown> =>
+      ((await client.ask('LEASE.GET', 'k', 'NOLEASE')) as unknown[])[0];
+    await fill(client, 'k', '1', 'red');
+    await client.ask('LEASE.EXPIRETAG', 'red');
+    await client.ask('SET', 'k', '2', 'KEEPTTL');
+    assert.equal(await status(), 'hit');
+    await client.ask('LEASE.EXPIRETAG', 'red');
+    assert.equal(await status(), 'stale');
+    await client.ask('LEASE.DELTAG', 'red');
+    await client.ask('SET', 'k', '3', 'KEEPTTL');
+    await client.ask('LEASE.DELTAG', 'red');
+    assert.equal(await client.ask('GET', 'k'), '3');
+  });
+});
