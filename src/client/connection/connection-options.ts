@@ -72,9 +72,21 @@ export interface ConnectionOptions extends Omit<ServerAddress, 'password'> {
   endpoint?: Endpoint;
   /**
    * A cache sets this option if the server's address comes from a cluster or a Sentinel. `translate` applies the cache's
-   * `natMap`, and `seedHost` is the host through which the cache found the cluster. Default: none.
+   * `natMap`, and `seedHost` is the host through which the cache found the cluster. `node` identifies the cluster
+   * node that must answer. Default: none.
    */
-  announcement?: { readonly translate: TranslateAddress | undefined; readonly seedHost?: string | undefined };
+  announcement?: {
+    readonly translate: TranslateAddress | undefined;
+    readonly seedHost?: string | undefined;
+    readonly node?: {
+      /** Returns the id of the node, or undefined while the topology does not list it. */
+      id(): string | undefined;
+      /** The command that asks a server for its id. */
+      readonly command: readonly string[];
+      /** Returns the ids of the nodes that the server stands for, given its reply. Only a proxy has more than one. */
+      idsIn(reply: string): readonly string[];
+    };
+  };
   /** The name of the connection in `CLIENT LIST`. It must be printable ASCII without spaces. Default: none. */
   clientName?: string;
   /**

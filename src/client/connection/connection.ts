@@ -31,6 +31,7 @@ import type { ServerGreeting } from './connection-event.js';
 import type { ConnectionOptions, ResolvedConnectionOptions } from './connection-options.js';
 import { optionsAt, resolveConnectionOptions } from './connection-options.js';
 import { greet, setUp } from './handshake.js';
+import { wrongNodeError } from './node-check.js';
 import type { LateAnswer, LinkCallOptions, Settle } from './pending-calls.js';
 import { Link, type LinkOwner } from './pipelined-link.js';
 import { retryRoundsOf } from './retry-rounds.js';
@@ -90,6 +91,9 @@ const SLOW_ATTEMPT_MS = 100;
  */
 export let sendNow: (connection: Connection, args: readonly Argument[]) => void;
 
+/** Reconnects if the topology now lists another node than the one that has answered (see node-check.ts). */
+export let checkNodeAgain: (connection: Connection) => void;
+
 /**
  * A pipelined RESP3 connection to one server, which reconnects automatically until you close it. It has no offline
  * queue, so a call is rejected immediately while the connection is down.
@@ -103,6 +107,7 @@ export let sendNow: (connection: Connection, args: readonly Argument[]) => void;
 export class Connection {
   static {
     sendNow = (connection, args) => connection.#readyLink?.sendNow(args);
+    checkNodeAgain = (connection) => connection.#checkNodeAgain();
   }
 
   readonly #options: ResolvedConnectionOptions;
@@ -112,6 +117,8 @@ export class Connection {
   readonly #owner: LinkOwner;
   #state: ConnectionState = 'idle';
   #server: ServerGreeting | undefined;
+  /** The ids with which a cluster node has identified itself on `#readyLink`. */
+  #nodeIds: readonly string[] = [];
   /** The current link, which may still be connecting. */
   #link: Link | undefined;
   /** The current link, once it has completed the handshake. It is `undefined` in every state but 'ready'. */
@@ -146,7 +153,7 @@ export class Connection {
     this.#owner = {
       onOpen: (link) => {
         all.onReached();
-        greet(link, link.options, (server) => this.#onGreeted(link, server));
+        greet(link, link.options, (server, nodeIds) => this.#onGreeted(link, server, nodeIds));
       },
       onPush: all.onPush,
       onErrorReply: (link, failure) => this.#onErrorReply(link, failure),
@@ -334,7 +341,7 @@ export class Connection {
     this.#state = 'connecting';
     this.#attemptStartMs = this.#options.time.now();
     this.#begin(link);
-    setUp(link, this.#options, () => this.#onGreeted(link, server));
+    setUp(link, this.#options, () => this.#onGreeted(link, server, predecessor.#nodeIds));
   }
 
   #begin(link: Link): void {
@@ -353,15 +360,21 @@ export class Connection {
     this.#timer = responsiveTimer(time, onTimeout, connectDeadlineMs, false);
   }
 
-  #onGreeted(link: Link, server: ServerGreeting): void {
+  #onGreeted(link: Link, server: ServerGreeting, nodeIds: readonly string[]): void {
     if (link !== this.#link || this.#state !== 'connecting') return;
     const { endpoint } = this.#options;
     if (server.mode !== 'cluster' && endpoint?.accepts(server, this.#endpointMoves) === false) {
       link.fail(primaryMoved(link));
       return;
     }
+    const wrongNode = wrongNodeError(link.options, server.mode, nodeIds);
+    if (wrongNode !== undefined) {
+      link.fail(wrongNode);
+      return;
+    }
     this.#endAttempt();
     this.#state = 'ready';
+    this.#nodeIds = nodeIds;
     this.#server = server;
     this.#readyLink = link;
     this.#readySinceMs = this.#options.time.now();
@@ -369,6 +382,13 @@ export class Connection {
     // takeover closes this connection.
     this.#readiness.end();
     this.#options.onEvent({ kind: 'ready', server });
+  }
+
+  #checkNodeAgain(): void {
+    const link = this.#readyLink;
+    if (link === undefined || this.#server === undefined) return;
+    const wrongNode = wrongNodeError(link.options, this.#server.mode, this.#nodeIds);
+    if (wrongNode !== undefined) link.fail(wrongNode);
   }
 
   #onErrorReply(link: Link, { replyCode }: ReplyFailure): void {

@@ -5,6 +5,7 @@
  *   command                                        if the server replies with an error
  *   HELLO 3 [AUTH user password] [SETNAME name]    the attempt fails
  *   CLIENT SETINFO LIB-NAME and LIB-VER            it is ignored, because older servers lack this command
+ *   a cluster node's id (node-check.ts)            the attempt fails if the error is temporary
  *   SELECT, and the `setup` commands               the attempt fails
  *   the `optionalSetup` commands                   it is ignored
  *   the `question`                                 the error becomes the greeting's `answer`
@@ -19,18 +20,19 @@ import { LIBRARY_NAME, LIBRARY_VERSION } from '../version.js';
 import type { Argument } from './command-encoder.js';
 import type { ServerGreeting } from './connection-event.js';
 import type { PasswordSource, ResolvedConnectionOptions } from './connection-options.js';
+import { idRefusedError } from './node-check.js';
 import type { LinkCallOptions } from './pending-calls.js';
 import type { Link } from './pipelined-link.js';
+import { replyToString } from './reply-text.js';
 import { utf8Text } from './string-decoders.js';
 
 const SHOWN_CHARS = 200;
 
+/** `nodeIds` is empty unless a cluster node has identified itself. */
+type OnGreeted = (server: ServerGreeting, nodeIds: readonly string[]) => void;
+
 /** Performs the handshake. Calls `onGreeted` if it succeeds, and otherwise closes the link with an error. */
-export function greet(
-  link: Link,
-  options: ResolvedConnectionOptions,
-  onGreeted: (server: ServerGreeting) => void,
-): void {
+export function greet(link: Link, options: ResolvedConnectionOptions, onGreeted: OnGreeted): void {
   const { password } = options;
   if (typeof password !== 'function') {
     greetWith(password, link, options, onGreeted);
@@ -63,12 +65,13 @@ function greetWith(
   password: string | undefined,
   link: Link,
   options: ResolvedConnectionOptions,
-  onGreeted: (server: ServerGreeting) => void,
+  onGreeted: OnGreeted,
 ): void {
   let server: ServerGreeting | undefined;
   let answer: ServerGreeting['answer'];
+  let nodeIds: readonly string[] = [];
   const send = sender(link, options, () => {
-    if (server !== undefined) onGreeted(answer === undefined ? server : { ...server, answer });
+    if (server !== undefined) onGreeted(answer === undefined ? server : { ...server, answer }, nodeIds);
   });
   send(
     helloCommand(password, options),
@@ -80,6 +83,13 @@ function greetWith(
   );
   send(['CLIENT', 'SETINFO', 'LIB-NAME', LIBRARY_NAME], ignore, tolerated);
   send(['CLIENT', 'SETINFO', 'LIB-VER', LIBRARY_VERSION], ignore, tolerated);
+  const node = options.announcement?.node;
+  if (node !== undefined) {
+    const onId = (reply: Reply<string>): void => {
+      nodeIds = node.idsIn(replyToString(reply));
+    };
+    send(node.command, onId, (failure) => idRefusedError(options, node, failure));
+  }
   if (options.database !== 0)
     send(['SELECT', options.database], ignore, (failure) =>
       setupRefused(failure, options, `to select database ${options.database}`),

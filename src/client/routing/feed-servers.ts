@@ -92,6 +92,7 @@ export function serversIdOf(servers: readonly DriverServer[]): string {
   return JSON.stringify(ids);
 }
 
+/** A cluster node that takes over the address of another one counts as a new server. */
 function nameOf(server: DriverServer): string {
-  return `${addressOf(server)}/${server.database ?? 0}`;
+  return `${addressOf(server)}/${server.database ?? 0} ${server.announcement?.node?.id() ?? ''}`;
 }

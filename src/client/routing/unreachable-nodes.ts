@@ -3,6 +3,7 @@
  * only when a node becomes unreachable or comes back.
  */
 
+import { WrongNode } from '../connection/node-check.js';
 import { ClientError } from '../errors.js';
 import { warnOnce } from '../warnings.js';
 
@@ -29,7 +30,7 @@ export class UnreachableNodes {
   /**
    * Records the outcome of an attempt to reach a node. If the node's state has changed, this method calls `emit`, which
    * returns whether the event has a listener. If there is no listener and no node has ever been reached, the method
-   * also calls `warn`.
+   * also calls `warn`. It does the same if the address of a node is unusable.
    */
   note(
     node: string | undefined,
@@ -40,7 +41,8 @@ export class UnreachableNodes {
     if (!this.#hasChanged(node, problem) || emit()) return;
     if (problem === undefined) return;
     // The reply of a seed sets `#wasReached`, although the cluster may be unusable.
-    if (!this.#wasReached || problem instanceof AnnouncedNodesUnreachable) warn(problem);
+    const isBadAddress = problem instanceof AnnouncedNodesUnreachable || problem instanceof WrongNode;
+    if (!this.#wasReached || isBadAddress) warn(problem);
   }
 
   #hasChanged(node: string | undefined, problem: Error | undefined): boolean {
@@ -50,7 +52,8 @@ export class UnreachableNodes {
     }
     const before = this.#problems.get(node);
     this.#problems.set(node, problem);
-    return before === undefined || isTemporary(before) !== isTemporary(problem);
+    if (before === undefined || isTemporary(before) !== isTemporary(problem)) return true;
+    return problem instanceof WrongNode && !(before instanceof WrongNode);
   }
 }
 

@@ -51,6 +51,14 @@ test('every user may ask for INFO server, and for no other section', async () =>
   });
 });
 
+test('every user may ask for the id of the node', async () => {
+  await withUsers('user app on >pw', async ({ logIn }) => {
+    const client = await logIn('app');
+    assert.match(String(await client.ask('CLUSTER', 'MYID')), /^[0-9a-f]{40}$/);
+    await client.exchange('CLUSTER NODES', noPermission.command('cluster|nodes'));
+  });
+});
+
 test('every user may skip a reply, even the error for a request that it may not send', async () => {
   await withUsers('user app on >pw +echo', async ({ logIn }) => {
     const client = await logIn('app');

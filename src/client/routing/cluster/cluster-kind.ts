@@ -7,13 +7,14 @@
  *   Redis, Valkey (redis/redis-cluster.ts)     Config epochs tell which of two topologies is newer, and a slot migrates
  *                                              one key at a time.
  */
+import type { ExpectedNode } from '../../connection/node-check.js';
 import type { CommandSender } from '../../drivers/command-sender.js';
 import type { DriverServer } from '../../drivers/driver-connection.js';
 import type { EngineListener, EngineOptions, Payload } from '../../drivers/engine.js';
 import type { TagTracker, TagTrackerParts } from '../../drivers/redis/tags/tag-invalidation.js';
 import type { TagKeys } from '../../drivers/redis/tags/tag-keys.js';
 import type { EngineSource } from '../engine-source.js';
-import type { ClusterTopology } from './cluster-routes.pure.js';
+import type { ClusterTopology, RoutedNode } from './cluster-routes.pure.js';
 
 export interface ClusterKind {
   /** The name of the server software, such as 'nuthatch' or 'redis'. It is used in error messages. */
@@ -23,6 +24,8 @@ export interface ClusterKind {
    * that is not in the topology yet. If this is false, a load lease can only be released on the node that granted it.
    */
   readonly movesKeys: boolean;
+  /** It is missing only if an application has defined the kind through the deprecated API. */
+  readonly identity?: NodeIdentity;
   createTopologyReader(): TopologyReader;
   /**
    * This method exists only if the cluster stores each tag on a single node. Otherwise, each shard stores the tags of
@@ -38,6 +41,12 @@ export interface ClusterKind {
   ): ClusterMember;
   /** Returns true if the error says that the command was not executed, and may succeed soon. */
   isRefusedForNow(error: unknown): boolean;
+}
+
+/** Describes how a node identifies itself (see connection/node-check.ts). */
+export interface NodeIdentity extends Omit<ExpectedNode, 'id'> {
+  /** Returns the id with which a node of the topology must answer. */
+  idOf(node: RoutedNode): string;
 }
 
 /** The connection to one node of a cluster. It provides the driver for the node's current role. */
@@ -56,6 +65,11 @@ export interface ClusterMember extends EngineSource {
   putIfSame?(key: string, payload: Payload, deadlineMs: number): Promise<boolean>;
   /** From now on, sends ASKING before each command for this slot. Called after an ASK redirection to this node. */
   startImporting?(slot: number): void;
+  /**
+   * Reconnects if the topology now lists another id at the node's address. Only Redis and Valkey need this, because a
+   * Nuthatch node with another id gets another `ClusterMember`.
+   */
+  checkNodeAgain?(): void;
   /** Stops sending ASKING, because there is a new topology. */
   stopImporting?(): void;
   /**

@@ -1,9 +1,10 @@
 /** The nodes of a cluster, each with its own circuit breaker. The client connects to a node on first use. */
 import type { TranslateAddress } from '../../connection/nat-map.js';
+import type { ExpectedNode } from '../../connection/node-check.js';
 import type { DriverServer } from '../../drivers/driver-connection.js';
 import type { EngineListener, EngineOptions } from '../../drivers/engine.js';
 import { ServerNode, type ServerNodeOptions } from '../server-node.js';
-import type { AskedNode, ClusterKind, ClusterMember, MemberContext } from './cluster-kind.js';
+import type { AskedNode, ClusterKind, ClusterMember, MemberContext, NodeIdentity } from './cluster-kind.js';
 import type { ClusterRoutes } from './cluster-routes.pure.js';
 
 const PING_DEADLINE_MS = 1_000;
@@ -62,6 +63,11 @@ export class ClusterNodes {
     for (const { source } of this.#nodes.values()) source.stopImporting?.();
   }
 
+  /** See `ClusterMember.checkNodeAgain`. */
+  checkNodesAgain(): void {
+    for (const { source } of this.#nodes.values()) source.checkNodeAgain?.();
+  }
+
   /** See `ClusterMember.takeFills`. */
   takeFills(number: number): ReadonlyMap<string, string> {
     return this.#nodes.get(number)?.source.takeFills?.() ?? new Map();
@@ -72,7 +78,9 @@ export class ClusterNodes {
     const [seed] = this.#options.seeds;
     const node = this.#routes.node(number);
     if (node === undefined) return { ...seed };
-    const announcement = { translate: this.#options.translate, seedHost: seed.host };
+    const { translate, kind } = this.#options;
+    const expected = kind.identity && { node: this.#expected(number, kind.identity) };
+    const announcement = { translate, seedHost: seed.host, ...expected };
     return { ...seed, host: node.host, port: node.port, announcement };
   }
 
@@ -96,6 +104,14 @@ export class ClusterNodes {
 
   close(): void {
     for (const node of this.#nodes.values()) node.close();
+  }
+
+  #expected(number: number, { command, idsIn, idOf }: NodeIdentity): ExpectedNode {
+    const id = (): string | undefined => {
+      const listed = this.#routes.listedNode(number);
+      return listed && idOf(listed);
+    };
+    return { id, command, idsIn };
   }
 
   #connect(number: number): ClusterNode {

@@ -409,3 +409,34 @@ test('while a shard has no primary, clear deletes the keys of the other shards a
     assert.ok(p.asked.length > 0);
   });
 });
+
+test('no call is sent to a server that is not the node of the topology, until the address is right again', async () => {
+  await withCluster(async (stage) => {
+    const { engine, p, r, told, passes } = stage;
+    const { id } = p;
+    p.answer = () => ':1\r\n';
+    p.id = r.id;
+    p.drop();
+    await passes(() => told.filter((event) => event.startsWith('unreachable')).length > 1, 'it is refused');
+    const { error } = await lateOutcome(stage, engine.invalidateTag('t', 'delete', 1_000));
+    assert.match(String(error), /is the node \w{40}, but the cluster lists the node \w{40} there/);
+    assert.deepEqual(p.asked, []);
+    p.id = id;
+    told.length = 0;
+    await passes(() => told.includes('reachable 0'), 'it is accepted');
+    assert.equal((await lateOutcome(stage, engine.invalidateTag('t', 'delete', 1_000))).error, undefined);
+    assert.deepEqual(p.asked, ['LEASE.DELTAG t']);
+  });
+});
+
+test('a denial by one shard outranks the failure of another', async () => {
+  await withCluster(
+    async (stage) => {
+      stage.p.answer = () => '-ERR unexpected\r\n';
+      stage.r.answer = () => '-NOPERM no\r\n';
+      const { error } = await lateOutcome(stage, stage.engine.invalidateTag('t', 'delete', 10_000));
+      assert.match(String(error), /NOPERM/);
+    },
+    { first: (cluster) => cluster.first('fake', 2) },
+  );
+});

@@ -455,6 +455,7 @@ export class ClusterRouter extends DelegatingEngine {
       onHotKeysChanged: (keys) => this.#hotKeyReads.setHotKeys(node, keys),
       onKeysMoving: (primaries = []) => {
         this.#allPrimaries.onKeysMoved(primaries.map((primary) => this.#numberOf(primary)));
+        this.#nodes.checkNodesAgain();
         this.#watch.checkSoon();
       },
     };
@@ -464,7 +465,7 @@ export class ClusterRouter extends DelegatingEngine {
   #numberOf(node: NamedNode): number {
     const { host, port } =
       this.#routes.topology?.nodes.find(({ incarnation }) => incarnation === node.id) ?? node;
-    return this.#routes.numberAt(host, port);
+    return this.#routes.numberAt(host, port, node.id);
   }
 
   // -- Changes of nodes and of the topology
@@ -544,6 +545,7 @@ export class ClusterRouter extends DelegatingEngine {
       if (primary !== undefined) this.#nodes.get(primary).source.hurry();
       if (this.#options.reads !== 'primary') for (const copy of copies) this.#nodes.get(copy).source.hurry();
     }
+    this.#nodes.checkNodesAgain();
     this.#updateFeedServers();
     this.#firstTopology.end();
     if (!isFirst) this.#counts.changes++;

@@ -88,6 +88,7 @@ export class ClusterRoutes {
   readonly #roundTripsMs = new Map<number, number>();
   readonly #shardAt = new Uint16Array(SLOT_COUNT);
   readonly #routes = new Map<number, Route>();
+  readonly #listed = new Map<number, RoutedNode>();
   #replicas: ReadonlySet<number> = new Set();
   readonly #leftOver = new Set<number>();
   #topology: ClusterTopology | undefined;
@@ -118,17 +119,31 @@ export class ClusterRoutes {
     return this.#nodes.get(number);
   }
 
+  /** Returns the node's entry in the topology, or undefined for a node that only a redirection has named. */
+  listedNode(number: number): RoutedNode | undefined {
+    return this.#listed.get(number);
+  }
+
+  /** Prefers a primary, because the topology may still list a dead node at the address of its replacement. */
   nodeAt(host: string, port: number): ClusterNode | undefined {
-    for (const node of this.#nodes.values()) if (node.host === host && node.port === port) return node;
-    return undefined;
+    const found = [...this.#nodes.values()].filter((node) => node.host === host && node.port === port);
+    if (found.length < 2) return found[0];
+    const primaries = [...this.#routes.values()].map(({ primary }) => primary);
+    return found.find(({ number }) => primaries.includes(number)) ?? found[0];
   }
 
   /**
    * Returns the node number for the target address of a redirection. If the node is not in the topology yet, it is
    * added temporarily, until the next topology arrives. Use this only for clusters whose node ids are addresses.
+   *
+   * @param incarnation The node's own id, if another node has reported it.
    */
-  numberAt(host: string, port: number): number {
-    return this.nodeAt(host, port)?.number ?? this.#numberOf({ node: serverName(host, port), host, port });
+  numberAt(host: string, port: number, incarnation?: string): number {
+    const named = { node: serverName(host, port), host, port };
+    const number = this.nodeAt(host, port)?.number ?? this.#numberOf(named);
+    if (incarnation !== undefined && !this.#listed.has(number))
+      this.#listed.set(number, { ...named, incarnation, holdsData: true });
+    return number;
   }
 
   shard(id: number): ShardRoute | undefined {
@@ -211,7 +226,8 @@ export class ClusterRoutes {
     const moved = before === undefined ? new Set<number>() : this.#movedBetween(before, topology);
     const gone = this.#forgetNodes(topology);
     for (const number of gone) moved.add(number);
-    for (const node of topology.nodes) if (node.holdsData) this.#numberOf(node);
+    this.#listed.clear();
+    for (const node of topology.nodes) if (node.holdsData) this.#listed.set(this.#numberOf(node), node);
     if (before !== undefined) for (const number of this.#movedBetween(topology, before)) moved.add(number);
     this.#routes.clear();
     for (const shard of topology.shards) this.#routes.set(shard.id, this.#routeOf(shard, topology));

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { ClusterRoutes } from './cluster-routes.pure.js';
-import { cluster, promoted, withShard } from './cluster-routes.testkit.js';
+import { cluster, node, promoted, withShard } from './cluster-routes.testkit.js';
 
 /** Returns the ports of the nodes that a read of slot 0 tries, in order. */
 function ports(routes: ClusterRoutes, drawn = 0): number[] {
@@ -80,4 +80,12 @@ test('the topology of a different cluster is accepted only on request, and then 
   const [{ number }] = [...routes.shards].map(({ primary }) => ({ number: primary! }));
   assert.ok(routes.learn(other, true)!.moved.includes(number));
   assert.equal(routes.topology, other);
+});
+
+test('a redirection leads to the primary at an address, and not to a dead node that had the same address', () => {
+  const routes = new ClusterRoutes('primary');
+  const topology = cluster(1, 0);
+  const [{ host, port }] = topology.nodes;
+  routes.learn({ ...topology, nodes: [node(9, port), ...topology.nodes] });
+  assert.equal(routes.nodeAt(host, port)?.number, routes.primaryOf(0));
 });

@@ -5,6 +5,7 @@
  *   cluster.agree(topology);                         all nodes report it
  *   cluster.nodes[0].answer = (words) => reply       RESP; undefined: the node does not answer
  */
+import { createHash } from 'node:crypto';
 import { once } from 'node:events';
 import { createServer, type Server, type Socket } from 'node:net';
 import { Block } from '../../../base/index.js';
@@ -29,6 +30,8 @@ export const page = (...keys: readonly string[]): string => `*2\r\n${bulk('0')}$
 
 export class FakeNode {
   readonly port: number;
+  /** The node's id in the topology. */
+  id = '';
   /** The commands for keys that the node has received. */
   readonly asked: string[] = [];
   answer: (words: readonly string[]) => string | undefined = () => array('miss');
@@ -148,6 +151,7 @@ export class FakeNode {
       case 'LEASE.PUSHES':
         return this.pushes === null ? '_\r\n' : `:${this.pushes}\r\n`;
       case 'CLUSTER':
+        if (words[1] === 'MYID') return bulk(createHash('sha1').update(`node:${this.id}`).digest('hex'));
         if (words[2] === 'PUSH') return `:${this.topology?.version ?? 0}\r\n`;
         return words[1] === 'INFO' ? this.#info() : this.#topology();
       default:
@@ -174,16 +178,17 @@ export class FakeCluster {
 
   private constructor(nodes: readonly FakeNode[]) {
     this.nodes = nodes;
+    for (const [i, node] of nodes.entries()) node.id = `n-${i}`;
   }
 
   static async start(count: number): Promise<FakeCluster> {
     return new FakeCluster(await Promise.all(Array.from({ length: count }, () => FakeNode.start())));
   }
 
-  /** Returns a topology with one shard. The first node is its primary, and the others are its replicas. */
-  first(clusterId = 'fake'): Topology {
-    const nodes = this.nodes.map(({ port }, i) => ({
-      node: `n-${i}`,
+  /** Returns a topology whose first nodes are the primaries. The other nodes are their replicas. */
+  first(clusterId = 'fake', shards = 1): Topology {
+    const nodes = this.nodes.map(({ id, port }, i) => ({
+      node: id,
       incarnation: '1-a',
       host: '127.0.0.1',
       port,
@@ -191,11 +196,11 @@ export class FakeCluster {
       zone: '',
       holdsData: true,
     }));
-    const replicasPerShard = nodes.length - 1;
+    const replicasPerShard = nodes.length / shards - 1;
     const made = firstTopology({
       clusterId,
       nodes,
-      shards: 1,
+      shards,
       replicasPerShard,
       ...topologyDefaults,
     });

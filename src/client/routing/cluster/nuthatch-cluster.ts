@@ -2,6 +2,7 @@
  * The behavior that is specific to a Nuthatch cluster. Its topologies have version numbers. The client first asks a
  * node for the version, and fetches the topology only if that version differs from the known one.
  */
+import { createHash } from 'node:crypto';
 import { type Reply, ReplyMap } from '../../../resp/index.js';
 import { decodeTopology, isRefusal, type Topology } from '../../../topology/index.js';
 import { replyToString } from '../../connection/reply-text.js';
@@ -18,6 +19,12 @@ import { TOPOLOGY_CALL } from './topology-watch.js';
 export const nuthatchClusterKind: ClusterKind = {
   name: 'nuthatch',
   movesKeys: false,
+  identity: {
+    command: ['CLUSTER', 'MYID'],
+    idsIn: (reply) => [reply],
+    // Redis clients expect an id of 40 hexadecimal digits, so a node reports this hash of its own id.
+    idOf: ({ node }) => createHash('sha1').update(`node:${node}`).digest('hex'),
+  },
   createTopologyReader: () => new NuthatchTopologyReader(),
   connect: (server, options, listener, { onTopologyChanged, onHotKeysChanged }) => {
     let topologyVersion = 0;

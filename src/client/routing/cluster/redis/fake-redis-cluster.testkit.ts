@@ -49,6 +49,8 @@ export class FakeRedisNode {
   moving = '';
   /** The host under which CLUSTER SLOTS lists the node. The default is its address. */
   endpoint: string | null = '127.0.0.1';
+  /** If this is set, the node claims to be that one, as if its address led there. */
+  answersAs: FakeRedisNode | undefined;
   readonly #all: () => readonly FakeRedisNode[];
   owners: readonly Owner[] = [];
 
@@ -122,7 +124,7 @@ export class FakeRedisNode {
     const lines = this.#all().map((node, number) => {
       const owned = this.owners.filter(({ primary }) => primary === number);
       const isPrimary = owned.length > 0 || !this.owners.some(({ replicas }) => replicas?.includes(number));
-      const flags = `${node === this ? 'myself,' : ''}${isPrimary ? 'master' : 'slave'}`;
+      const flags = `${node === (this.answersAs ?? this) ? 'myself,' : ''}${isPrimary ? 'master' : 'slave'}`;
       const slots = owned.map(({ first, last }) => (first === last ? first : `${first}-${last}`)).join(' ');
       const moving = node === this && this.moving !== '' ? ` ${this.moving}` : '';
       return `id-${number} 127.0.0.1:${node.port}@1 ${flags} - 0 0 ${owned[0]?.epoch ?? 0} connected ${slots}${moving}`;

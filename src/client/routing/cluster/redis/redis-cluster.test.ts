@@ -286,3 +286,29 @@ test('the error for a slot without a node says how to repair the cluster', async
     });
   });
 });
+
+test('a connection that a redirection has opened is dropped if the topology then lists another node there', async () => {
+  await withRedisCluster(async (stage) => {
+    const { nodes, read, agree, passes, told } = stage;
+    const [source, other, , target] = nodes;
+    source.answer = () => `-MOVED ${SLOT} :${target.port}\r\n`;
+    target.answer = () => HIT;
+    target.answersAs = other;
+    assert.equal((await read('k')).value, 'v');
+    agree(MOVED);
+    await passes(() => told.some((event) => event.startsWith('unreachable')), 'the connection is dropped');
+    const { error } = await lateOutcome(stage, stage.engine.remove('k', PATIENCE_MS));
+    assert.match(String(error), /is the node id-1, but the cluster lists the node id-3 there/);
+  });
+});
+
+test('clear fails if the address of a new primary, which is not in the topology yet, leads to another node', async () => {
+  await withRedisCluster(async (stage) => {
+    const { nodes, engine } = stage;
+    for (const node of nodes) node.answer = holds([]);
+    nodes[0].moving = `[${SLOT}->-id-3]`;
+    nodes[3].answersAs = nodes[1];
+    const { error } = await lateOutcome(stage, engine.clear('a:', 1_000));
+    assert.match(String(error), /is the node id-1, but the cluster lists the node id-3 there/);
+  });
+});

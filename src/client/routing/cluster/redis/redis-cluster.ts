@@ -4,6 +4,7 @@ import { ReplyFailure } from '../../../errors.js';
 import type { ClusterKind } from '../cluster-kind.js';
 import type { ReadsFrom } from '../cluster-routes.pure.js';
 import { RedisClusterMember } from './redis-cluster-member.js';
+import { ownIds } from './redis-topology.js';
 import { RedisTopologyReader } from './redis-topology-reader.js';
 
 /**
@@ -27,6 +28,8 @@ export function redisClusterKind(name: string, reads: ReadsFrom): ClusterKind {
   return {
     name,
     movesKeys: true,
+    // CLUSTER MYID is not among the commands that a user must be allowed to run.
+    identity: { command: ['CLUSTER', 'NODES'], idsIn: ownIds, idOf: ({ incarnation }) => incarnation },
     createTopologyReader: () => new RedisTopologyReader({ readsReplicas }),
     createTagTracker: (parts) => new TagTracker(parts),
     connect: (server, options, listener, cluster) =>

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { type Reply, ReplyMap } from '../../../../resp/index.js';
-import { isOutdated, ownLine, redisTopology } from './redis-topology.js';
+import { isOutdated, ownIds, ownLine, redisTopology } from './redis-topology.js';
 
 const NODES = `a 10.0.0.1:6379@16379 myself,master - 0 0 7 connected 0-99 101 [5->-b]
 b 10.0.0.2:6379@16379,b.example master - 0 0 3 connected 100 102-16383
@@ -83,4 +83,12 @@ test('CLUSTER NODES tells the role of a node, its slots, and whether they are mi
 
 test('a reply that is not a list of slots causes a clear error', () => {
   for (const reply of ['OK', [1, 2], null]) assert.throws(() => topologyOf(reply), { code: 'PROTOCOL' });
+});
+
+test('a proxy stands for all working nodes at its address, but a node does not stand for its predecessor', () => {
+  assert.deepEqual(ownIds(NODES), ['a']);
+  assert.deepEqual(ownIds(`${NODES}d 10.0.0.1:6379@16379 master - 0 0 8 connected 200\n`), ['a', 'd']);
+  assert.deepEqual(ownIds(`${NODES}d 10.0.0.1:6379@16379 master - 0 0 8 disconnected 200\n`), ['a']);
+  assert.deepEqual(ownIds(`${NODES}d 10.0.0.1:6379@16379 master,fail? - 0 0 8 connected 200\n`), ['a']);
+  assert.deepEqual(ownIds(''), []);
 });

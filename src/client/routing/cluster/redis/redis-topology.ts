@@ -119,6 +119,24 @@ export function ownLine(nodesText: string): OwnLine | undefined {
 }
 
 /**
+ * Returns the id of the node that has sent a reply to CLUSTER NODES. It is followed by the ids of the other working nodes
+ * at the same address, because a proxy may serve several shards on one port.
+ */
+export function ownIds(nodesText: string): string[] {
+  const lines = nodesText.split('\n').map((line) => line.trim().split(' '));
+  const own = lines.find((words) => words[FLAGS]?.split(',').includes('myself'));
+  if (own === undefined) return [];
+  const others = lines.filter(
+    (words) =>
+      words !== own &&
+      words[ADDRESS] === own[ADDRESS] &&
+      words[LINK] === 'connected' &&
+      !words[FLAGS].includes('fail'),
+  );
+  return [own, ...others].map(([id]) => id);
+}
+
+/**
  * Returns the primaries in a reply to CLUSTER NODES that may hold keys. These are the primaries that own slots, and those
  * to which a slot is migrating. CLUSTER SLOTS does not list a new primary until its first slot has arrived completely.
  */
@@ -134,8 +152,10 @@ export function primariesWithKeys(nodesText: string): NamedNode[] {
 }
 
 // The columns of CLUSTER NODES are: ID ADDRESS FLAGS PRIMARY PING PONG EPOCH LINK SLOTS...
+const ADDRESS = 1;
 const FLAGS = 2;
 const EPOCH = 6;
+const LINK = 7;
 const FIRST_SLOTS = 8;
 
 /** Returns the config epoch of each node, by its id. */
