@@ -87,11 +87,13 @@ async function assertWrongNodeIsRefused(
 
   let isStale = true;
   const natMap = (address: string): string | undefined => (isStale && address === right ? wrong : undefined);
-  const cache = await open(t, { url, invalidationDeadline: '1s', connection: { natMap } });
+  const cache = create(t, { url, invalidationDeadline: '1s', connection: { natMap } });
   const problems: string[] = [];
   const changed = new Set<string | undefined>();
+  // Without a listener from the start, this cache would use up the warning, which a process emits only once.
   cache.on('cacheError', ({ error }) => problems.push(error.message));
   cache.on('invalidate', ({ key }) => changed.add(key));
+  await cache.ready();
   if (hasTagsOnEachShard) await assert.rejects(cache.deleteByTag('red'), { code: 'INVALIDATION_PENDING' });
   await assert.rejects(cache.clear());
   assert.match(
@@ -115,6 +117,12 @@ async function assertWrongNodeIsRefused(
 }
 
 async function open(t: TestContext, options: CacheOptions): Promise<Cache> {
+  const cache = create(t, options);
+  await cache.ready();
+  return cache;
+}
+
+function create(t: TestContext, options: CacheOptions): Cache {
   const own = asOwnProcess();
   const cache = createCache({
     prefix: 'shop:',
@@ -123,6 +131,5 @@ async function open(t: TestContext, options: CacheOptions): Promise<Cache> {
     connection: { ...own.connection, ...options.connection },
   });
   t.after(() => cache.close());
-  await cache.ready();
   return cache;
 }
