@@ -1,32 +1,82 @@
-/** Reads facts about the running build from its output directory, because Next.js does not pass them to a handler. */
-import { readFileSync } from 'node:fs';
+/**
+ * Reads facts about the running build from its output directory, because Next.js does not pass them to a handler.
+ *
+ * Nothing that Next.js writes identifies a build: `generateBuildId` can return the same ID twice, and copying a build changes
+ * the times of its files. During `next build`, each process that uses the handler therefore adds a line to a file of our own.
+ * The line consists of the time at which the process started, and a random string.
+ */
+import { createHash, randomUUID } from 'node:crypto';
+import { appendFileSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 
 export interface BuildInfo {
+  /** It is the same for all copies of a build, and differs between builds. */
   readonly id: string;
+  /** A time of day before which no page was prerendered. It is 0 if the build has not recorded it. */
+  readonly startMs: number;
   /** The secret with which `res.revalidate()` marks its request. */
   readonly revalidationSecret: string | undefined;
+  /** The paths for which `getStaticProps` returned `notFound` during the build. */
+  readonly notFoundPaths: ReadonlySet<string>;
+  /** The prerendered paths of routes that accept no other parameters, as with `dynamicParams = false`. */
+  readonly fixedPaths: ReadonlySet<string>;
+  /** The `expire` time of each prerendered path that has one. */
+  readonly expireSeconds: ReadonlyMap<string, number>;
 }
 
-const builds = new Map<string, BuildInfo>();
-
-export function buildInfoOf(serverDistDir = ''): BuildInfo {
-  let info = builds.get(serverDistDir);
-  if (info === undefined) {
-    const read = (file: string): string => readFileSync(join(serverDistDir, '..', file), 'utf8');
-    info = {
-      id: ifPossible(() => read('BUILD_ID').trim()) ?? '',
-      revalidationSecret: ifPossible(() => JSON.parse(read('prerender-manifest.json')).preview.previewModeId),
-    };
-    builds.set(serverDistDir, info);
-  }
-  return info;
+interface PrerenderManifest {
+  readonly routes?: Record<string, { srcRoute?: string | null; initialExpireSeconds?: number }>;
+  readonly dynamicRoutes?: Record<string, { fallback?: unknown }>;
+  readonly notFoundRoutes?: string[];
+  readonly preview?: { previewModeId?: string };
 }
 
-/** The files do not exist during a build or in the development server. Neither of them shares pages. */
-function ifPossible(read: () => string): string | undefined {
+/** The output `standalone` copies these two directories as a whole. An application has at least one of them. */
+const MARK_FILES = ['app/nuthatch-build.txt', 'pages/nuthatch-build.txt'];
+/** The form of the random IDs that Next.js generates by default. */
+const RANDOM_ID = /^(?=.*[a-z])(?=.*[A-Z])[\w-]{21}$/;
+
+/** Records the identity and the time of the build that is in progress. */
+export function markBuild(serverDistDir: string): void {
+  const line = `${Math.floor(performance.timeOrigin)} ${randomUUID()}\n`;
+  for (const file of MARK_FILES) ifPossible(() => appendFileSync(join(serverDistDir, file), line));
+}
+
+export function readBuildInfo(serverDistDir: string): BuildInfo {
+  const read = (file: string): string | undefined =>
+    ifPossible(() => readFileSync(join(serverDistDir, file), 'utf8').trim());
+  const manifest: PrerenderManifest =
+    ifPossible(() => JSON.parse(read('../prerender-manifest.json') ?? '')) ?? {};
+  const routes = Object.entries(manifest.routes ?? {});
+  const mark = MARK_FILES.map(read).find(Boolean);
+  const times = mark?.split('\n').map((line) => Number.parseInt(line, 10) || 0) ?? [0];
+  return {
+    id: idOf(serverDistDir, read('../BUILD_ID') ?? '', mark),
+    startMs: Math.min(...times),
+    revalidationSecret: manifest.preview?.previewModeId,
+    notFoundPaths: new Set(manifest.notFoundRoutes),
+    fixedPaths: new Set(
+      routes
+        .filter(([, { srcRoute }]) => manifest.dynamicRoutes?.[srcRoute ?? '']?.fallback === false)
+        .map(([path]) => path),
+    ),
+    expireSeconds: new Map(
+      routes.flatMap(([path, { initialExpireSeconds: seconds }]) => (seconds ? [[path, seconds]] : [])),
+    ),
+  };
+}
+
+/** A build has no mark if it ran without the handler, or with an earlier release of it. */
+function idOf(serverDistDir: string, buildId: string, mark: string | undefined): string {
+  if (mark !== undefined) return `${buildId}.${createHash('sha256').update(mark).digest('hex').slice(0, 16)}`;
+  if (buildId === '' || RANDOM_ID.test(buildId)) return buildId;
+  return `${buildId}.${ifPossible(() => Math.floor(statSync(join(serverDistDir, '../BUILD_ID')).mtimeMs / 1_000))}`;
+}
+
+/** Some files do not exist during a build or in the development server. Neither of them shares pages. */
+function ifPossible<T>(work: () => T): T | undefined {
   try {
-    return read();
+    return work();
   } catch {
     return undefined;
   }

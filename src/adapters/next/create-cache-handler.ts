@@ -2,20 +2,30 @@
 import { durationMs } from '../../base/index.js';
 import { type Cache, type CacheOptions, ClientOptionsError, createCache } from '../../client/index.js';
 import { checkFramework } from '../check-framework.js';
-import { checkOptions, type OptionRule } from '../check-options.js';
+import { aBoolean, checkOptions, type OptionRule } from '../check-options.js';
+import { markBuild } from './build-info.js';
+import { BuiltPages } from './built-pages.js';
 import { entrySerializer } from './entry-format.js';
 import { EntryStore } from './entry-store.js';
-import { type HandlerContext, PageCacheHandler } from './page-cache-handler.js';
+import { PageCacheHandler } from './page-cache-handler.js';
+import type { HandlerContext } from './page-types.js';
 import { createUseCacheMethods, type UseCacheMethods } from './use-cache-handler.js';
 
 const STORAGE_OPTIONS = ['url', 'nodes', 'sentinel', 'redis', 'memory'] as const;
 const OPTIONS = [...STORAGE_OPTIONS, 'connection', 'prefix', 'near', 'deadline', 'logger'] as const;
 
 /**
- * The options of `createCacheHandler`. They have the same meaning as in `createCache`. The other options of `createCache`
- * do not apply, because Next.js decides on lifetimes and tags.
+ * The options of `createCacheHandler`. Except for `servePrerendered`, they have the same meaning as in `createCache`. The other
+ * options of `createCache` do not apply, because Next.js decides on lifetimes and tags.
  */
-export type CacheHandlerOptions = Pick<CacheOptions, (typeof OPTIONS)[number]>;
+export interface CacheHandlerOptions extends Pick<CacheOptions, (typeof OPTIONS)[number]> {
+  /**
+   * If true, a page that the cache lacks is served from the build as stale, while Next.js renders it again. This never applies
+   * to a page that the cache knows to have been invalidated since the build. After a restart, an eviction or an outage, the
+   * cache may no longer know that. Default: `false`.
+   */
+  readonly servePrerendered?: boolean | undefined;
+}
 
 /**
  * A class that Next.js accepts as its `cacheHandler`. Its static methods also make it a valid entry of `cacheHandlers`.
@@ -31,7 +41,7 @@ const DEFAULT_DEADLINE_MS = 200;
 const BUILD_OPTIONS: CacheHandlerOptions = { memory: { maxBytes: '64mb' } };
 /** `createCache` validates the values. */
 const anyValue: OptionRule = ['', () => true];
-const rules = Object.fromEntries(OPTIONS.map((name) => [name, anyValue]));
+const rules = { ...Object.fromEntries(OPTIONS.map((name) => [name, anyValue])), servePrerendered: aBoolean };
 
 /** The handlers of this process. They are kept in a global, because a hot reload evaluates this module again. */
 const HANDLERS = Symbol.for('nuthatch.next1.handlers');
@@ -55,8 +65,7 @@ export function createCacheHandler(
   where: string | CacheHandlerOptions | (() => string | CacheHandlerOptions),
 ): NextCacheHandler {
   checkFramework('nuthatch/next', 'next', OLDEST_NEXT);
-  const isBuilding = process.env.NEXT_PHASE === 'phase-production-build';
-  const options = isBuilding ? BUILD_OPTIONS : optionsOf(typeof where === 'function' ? where() : where);
+  const options = isBuilding() ? BUILD_OPTIONS : optionsOf(typeof where === 'function' ? where() : where);
   const place = [options.prefix ?? '', ...STORAGE_OPTIONS.map((name) => identityOf(options[name]))];
   const shared = globalThis as { [HANDLERS]?: Handlers };
   const handlers = (shared[HANDLERS] ?? []).filter(({ handler }) => !handler.cache.isClosed);
@@ -68,17 +77,28 @@ export function createCacheHandler(
 }
 
 /** Creates a handler with a cache of its own. */
-export function openHandler(options: CacheHandlerOptions): NextCacheHandler {
+export function openHandler({ servePrerendered = false, ...options }: CacheHandlerOptions): NextCacheHandler {
   const cache = createCache({ ...options, serializer: entrySerializer, jitter: 0, earlyRefresh: false });
   const store = new EntryStore(cache, durationMs(options.deadline ?? DEFAULT_DEADLINE_MS));
+  const builds = new Map<string, BuiltPages>();
   class NuthatchCacheHandler extends PageCacheHandler {
     static readonly cache = cache;
 
-    constructor(context?: HandlerContext) {
-      super(store, context);
+    constructor(context: HandlerContext = {}) {
+      const { serverDistDir = '' } = context;
+      let pages = builds.get(serverDistDir);
+      if (pages === undefined) {
+        if (serverDistDir !== '' && isBuilding()) markBuild(serverDistDir);
+        builds.set(serverDistDir, (pages = new BuiltPages(store, serverDistDir, servePrerendered)));
+      }
+      super(store, pages, context);
     }
   }
   return Object.assign(NuthatchCacheHandler, createUseCacheMethods(store));
+}
+
+function isBuilding(): boolean {
+  return process.env.NEXT_PHASE === 'phase-production-build';
 }
 
 function optionsOf(where: string | CacheHandlerOptions): CacheHandlerOptions {

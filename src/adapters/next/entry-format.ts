@@ -23,7 +23,10 @@ type Part =
   | readonly [field: string, kind: 'string' | 'bytes', size: number]
   | readonly [field: string, kind: 'map', sizes: [string, number][]];
 
-export function keyFor(kind: 'tag' | 'stale' | 'use' | 'fetch' | 'image' | 'page', name: string): string {
+export function keyFor(
+  kind: 'tag' | 'stale' | 'invalidated' | 'use' | 'fetch' | 'image' | 'page',
+  name: string,
+): string {
   if (name.length <= MAX_KEY_CHARS && name.isWellFormed()) return `${kind}:${name}`;
   return `${kind}#${createHash('sha256').update(name, 'utf16le').digest('base64url')}`;
 }

@@ -8,7 +8,8 @@ import type { Cache } from '../../client/index.js';
 import { KEY_PREFIX, MAX_LIFETIME_MS } from './entry-format.js';
 import { PendingInvalidations } from './pending-invalidations.js';
 import { olderOf, RenderStamps } from './render-stamps.js';
-import { type Stamp, TagRecords } from './tag-records.js';
+import { StaleFetches } from './stale-fetches.js';
+import { type Reading, type Stamp, TagRecords } from './tag-records.js';
 import { pauseBeforeRetry, within } from './waiting.js';
 
 /** The fields that every stored entry has, in addition to those of Next.js. */
@@ -20,7 +21,7 @@ export interface Stamped {
 export interface Found<T> {
   readonly entry: T & Stamped;
   readonly isStale: boolean;
-  /** The reading of the clock at which the entry was checked. */
+  /** A reading of the clock at which the entry was valid. */
   readonly clock: Stamp;
 }
 
@@ -39,8 +40,12 @@ export interface Render {
   readonly lifetimeMs?: number | undefined;
 }
 
+/** How long an instance waits for another one that is rendering a missing entry. */
+const MAX_WAIT_MS = 100;
+
 export class EntryStore {
   readonly stamps = new RenderStamps();
+  readonly staleFetches = new StaleFetches();
   readonly #keys: Cache;
   readonly #deadlineMs: number;
   readonly #readOptions: { readonly wait: number };
@@ -51,14 +56,23 @@ export class EntryStore {
   constructor(cache: Cache, deadlineMs: number) {
     this.#keys = cache.part(KEY_PREFIX);
     this.#deadlineMs = deadlineMs;
-    this.#readOptions = { wait: Math.min(deadlineMs / 2, 1_000) };
+    this.#readOptions = { wait: Math.min(deadlineMs / 2, MAX_WAIT_MS) };
     this.#records = new TagRecords(this.#keys);
     this.#invalidations = new PendingInvalidations(this.#keys, this.#records);
   }
 
-  /** Returns an entry that may be served. `readerTags` are the tags of the page or the call that is reading it. */
-  read<T>(key: string, readerTags: readonly string[]): Promise<Found<T> | undefined> {
-    return this.#inTime(() => this.#read<T>(key, readerTags));
+  /**
+   * Returns an entry that may be served. `readerTags` are the tags of the page or the call that is reading it. While the
+   * cache is down, all entries are missing.
+   */
+  async read<T>(key: string, readerTags: readonly string[]): Promise<Found<T> | 'missing' | 'expired'> {
+    return (await this.#inTime(() => this.#read<T>(key, readerTags))) ?? 'missing';
+  }
+
+  /** True if this process or the cache knows of an invalidation of one of the tags after a time of day. */
+  async isInvalidatedSince(sinceMs: number, tags: readonly string[]): Promise<boolean> {
+    if (this.#invalidations.limit('fresh', tags) !== 'fresh') return true;
+    return (await this.#inTime(() => this.#records.isInvalidatedSince(sinceMs, tags))) === true;
   }
 
   /** Stores the result of a render, unless one of its tags has been invalidated since the render began. */
@@ -74,20 +88,21 @@ export class EntryStore {
     await within<unknown>(done, this.#deadlineMs, () => {});
   }
 
-  async #read<T>(key: string, readerTags: readonly string[]): Promise<Found<T> | undefined> {
+  async #read<T>(key: string, readerTags: readonly string[]): Promise<Found<T> | 'missing' | 'expired'> {
     // The ticket only makes other instances wait briefly for this render. The write is protected by its stamp.
     const reading = this.#keys.getOrTicket<T & Stamped>(key, this.#readOptions);
     const clock = await this.#now();
     const entry = (await reading).value;
-    if (clock === undefined) return undefined;
+    if (clock === undefined) return 'missing';
     if (entry === undefined) {
       // This creates the records of the reader's tags, which must not be newer than the entry that is about to be stored.
-      void this.#records.check(clock, readerTags, clock);
-      return undefined;
+      if (clock !== 'full') void this.#records.check(clock, readerTags, clock);
+      return 'missing';
     }
     const tags = readerTags.length === 0 ? entry.allTags : entry.allTags.concat(readerTags);
     const validity = this.#invalidations.limit(await this.#records.check(entry.stamp, tags, clock), tags);
-    return validity === 'expired' ? undefined : { entry, isStale: validity === 'stale', clock };
+    if (validity === 'expired') return validity;
+    return { entry, isStale: validity === 'stale', clock: clock === 'full' ? entry.stamp : clock };
   }
 
   async #write(
@@ -95,10 +110,13 @@ export class EntryStore {
     fields: object,
     { tags, startMs, reused = [], lifetimeMs }: Render,
   ): Promise<void> {
-    const stamp = reused.reduce(olderOf, await this.stamps.forRender(startMs));
+    const began = reused.reduce(olderOf, await this.stamps.forRender(startMs));
     const clock = await this.#now();
     if (clock === undefined) return;
-    const validity = this.#invalidations.limit(await this.#records.check(stamp, tags, clock), tags);
+    // An entry that cannot be replaced would be served as stale forever. Deleting it may also make room for the clock.
+    if (clock === 'full') return void (await this.#keys.delete(key).catch(() => {}));
+    const { stamp, validity: recorded } = await this.#records.checkRender(began, tags, clock);
+    const validity = this.#invalidations.limit(recorded, tags);
     if (validity === 'expired' || (validity === 'stale' && !(await this.#hasOlderEntry(key, stamp)))) return;
     const ttl = `${Math.ceil(Math.min(lifetimeMs ?? MAX_LIFETIME_MS, MAX_LIFETIME_MS))}ms` as const;
     // The cache reports a failure as an event, and Next.js has no use for it.
@@ -111,10 +129,10 @@ export class EntryStore {
     return stamp?.era === era && stamp.tick < tick;
   }
 
-  async #now(): Promise<Stamp | undefined> {
+  async #now(): Promise<Reading | undefined> {
     const clock = await this.#records.now();
     if (clock === undefined) void this.#waitForClock();
-    else this.stamps.saw(clock);
+    else if (clock !== 'full') this.stamps.saw(clock);
     return clock;
   }
 

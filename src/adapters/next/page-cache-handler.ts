@@ -1,89 +1,52 @@
 /** The handler for `cacheHandler`, which stores pages, route handlers, fetches and images. */
-import { type BuildInfo, buildInfoOf } from './build-info.js';
+import { type BuiltPages, INNER_HEADER, REVALIDATE_HEADER, stalePage } from './built-pages.js';
 import { keyFor } from './entry-format.js';
-import type { Durations, EntryStore } from './entry-store.js';
+import type { Durations, EntryStore, Found } from './entry-store.js';
+import { ownTagOf, tagsOfPage } from './page-keys.js';
+import type { CachedValue, CallContext, HandlerContext, Value } from './page-types.js';
 import { timestamp } from './render-stamps.js';
 import type { Stamp } from './tag-records.js';
-
-/** What Next.js passes to the constructor of a `cacheHandler`. */
-export interface HandlerContext {
-  readonly serverDistDir?: string | undefined;
-  readonly _requestHeaders?: Readonly<Record<string, unknown>> | undefined;
-}
-
-/** The lifetime of a page, in seconds. */
-interface CacheControl {
-  readonly revalidate: number | false;
-  readonly expire?: number | undefined;
-}
-
-interface CallContext {
-  readonly kind?: string;
-  readonly tags?: readonly string[] | undefined;
-  readonly softTags?: readonly string[] | undefined;
-  readonly cacheControl?: CacheControl | undefined;
-}
-
-interface Value {
-  readonly kind: string;
-  readonly headers?: Readonly<Record<string, unknown>> | undefined;
-}
-
-interface CachedValue {
-  readonly lastModified: number;
-  readonly value: Value | null;
-  readonly cacheControl?: CacheControl | undefined;
-}
 
 /** The fields of the value, next to two of our own. A page that was not found has no value, and so no `kind`. */
 type StoredValue = Partial<Value> & Omit<CachedValue, 'value'>;
 
-const TAGS_HEADER = 'x-next-cache-tags';
-const STALE_PAGE: CacheControl = { revalidate: 1 };
-const REVALIDATE_HEADER = 'x-prerender-revalidate';
+/**
+ * The headers of the requests that have read a page, on an early version of Next.js. Such a version may read the fetches of
+ * the page through another instance of the handler, and may build the page from a stale result of `unstable_cache`.
+ */
+const pageRequests = new WeakSet<object>();
 
-/** Next.js creates one instance for each request, and a single one for all images. */
+/** Next.js creates at least one instance for each request, and a single one for all images. */
 export class PageCacheHandler {
   readonly #store: EntryStore;
-  readonly #build: BuildInfo;
+  readonly #pages: BuiltPages;
+  readonly #context: HandlerContext;
   readonly #createdMs = timestamp();
   /** When the first read of this request finished. Next.js starts to render only after that. */
   #firstReadMs: number | undefined;
-  /** True if this request comes from `res.revalidate()`, until its page has been invalidated. */
-  #isRevalidation: boolean;
+  /** True if this request comes from `res.revalidate()`, or is an inner request of `BuiltPages`. */
+  readonly #isRevalidation: boolean;
+  #hasInvalidatedPage = false;
   /** The page that was served. If its next render fails, Next.js stores it again, which must not make it fresh. */
   #served: { readonly value: Value | null; readonly stamp: Stamp } | undefined;
   /** The stale fetches that were served and have not been replaced, so that the page may contain them. */
   readonly #staleFetches = new Map<string, Stamp>();
 
-  constructor(store: EntryStore, context: HandlerContext | undefined) {
+  constructor(store: EntryStore, pages: BuiltPages, context: HandlerContext) {
     this.#store = store;
-    this.#build = buildInfoOf(context?.serverDistDir);
-    const secret = context?._requestHeaders?.[REVALIDATE_HEADER];
-    this.#isRevalidation = secret !== undefined && secret === this.#build.revalidationSecret;
+    this.#pages = pages;
+    this.#context = context;
+    const secret = context._requestHeaders?.[REVALIDATE_HEADER];
+    this.#isRevalidation = secret !== undefined && secret === pages.build.revalidationSecret;
   }
 
   /** Returns an entry, unless one of its tags has expired. */
   async get(key: string, context: CallContext = {}): Promise<CachedValue | null> {
-    const { kind, tags = [], softTags = [] } = context;
-    const readerTags = isPage(kind) ? [ownTagOf(key)] : tags.concat(softTags);
-    if (this.#isRevalidation && isPage(kind)) {
-      // Next.js would only overwrite the page. That write could be lost, or be overtaken by an older render.
-      this.#isRevalidation = false;
-      await this.#store.invalidate(readerTags, {});
-    }
-    const found = await this.#store.read<StoredValue>(this.#keyFor(kind, key), readerTags);
-    this.#firstReadMs ??= timestamp();
-    if (found === undefined) return null;
-    const { stamp, allTags: _tags, lastModified, cacheControl, ...fields } = found.entry;
-    const value = fields.kind === undefined ? null : (fields as Value);
-    if (isPage(kind)) this.#served = { value, stamp };
-    if (!found.isStale) return { lastModified, value, cacheControl };
-    // The interface has no way to call an entry stale, other than by its age.
-    if (isPage(kind))
-      return { lastModified: Math.min(lastModified, timestamp() - 2_000), value, cacheControl: STALE_PAGE };
-    this.#staleFetches.set(key, stamp);
-    return { lastModified: Number.MIN_SAFE_INTEGER, value };
+    if (!isPage(context.kind)) return this.#getData(key, context);
+    const { next } = this.#pages;
+    const page = await this.#getPage(key, context);
+    if (page?.cacheControl !== undefined) next.announceLifetime(key, page.cacheControl);
+    return page;
   }
 
   /** Stores an entry, unless one of its tags has been invalidated since the request began. */
@@ -91,10 +54,11 @@ export class PageCacheHandler {
     const { cacheControl, tags = [] } = context;
     const kind = value?.kind;
     const lastModified = timestamp();
+    if (isPage(kind) && !this.#pages.accept(key, { lastModified, value, cacheControl })) return;
     const fields: StoredValue = { ...value, lastModified, cacheControl };
     this.#staleFetches.delete(key);
     await this.#store.write(this.#keyFor(kind, key), fields, {
-      tags: isPage(kind) ? [ownTagOf(key), ...tags, ...headerTagsOf(value)] : tags,
+      tags: isPage(kind) ? [...tagsOfPage(key, value), ...tags] : tags,
       // Images have no tags, so it does not matter when their optimization began.
       startMs: kind === 'IMAGE' ? lastModified : (this.#firstReadMs ?? this.#createdMs),
       reused: isPage(kind) ? this.#stampsReusedBy(value) : [],
@@ -110,6 +74,50 @@ export class PageCacheHandler {
   /** Does nothing, because the handler keeps no entries in memory. */
   resetRequestCache(): void {}
 
+  async #getData(key: string, { kind, tags = [], softTags = [] }: CallContext): Promise<CachedValue | null> {
+    const found = await this.#store.read<StoredValue>(this.#keyFor(kind, key), tags.concat(softTags));
+    this.#firstReadMs ??= timestamp();
+    if (typeof found === 'string') return null;
+    const cached = cachedValueOf(found);
+    if (!found.isStale) return cached;
+    if (pageRequests.has(this.#context._requestHeaders as object)) return null;
+    const { stamp, allTags } = found.entry;
+    this.#staleFetches.set(key, stamp);
+    this.#store.staleFetches.served(allTags.concat(tags), stamp);
+    return { lastModified: Number.MIN_SAFE_INTEGER, value: cached.value };
+  }
+
+  async #getPage(key: string, context: CallContext): Promise<CachedValue | null> {
+    const [pages, { kind }, headers] = [this.#pages, context, this.#context._requestHeaders];
+    const found = await this.#readPage(key);
+    this.#firstReadMs ??= timestamp();
+    if (pages.next.isEarly && headers !== undefined && !isFresh(found)) pageRequests.add(headers);
+    if (typeof found !== 'string') {
+      const cached = cachedValueOf(found);
+      this.#served = { value: cached.value, stamp: found.entry.stamp };
+      return found.isStale ? stalePage(cached.value, cached.lastModified) : cached;
+    }
+    // An expired entry shows that the page has been rendered since the build, and has probably been invalidated after that.
+    const mayUseBuild = found === 'missing' && !this.#isRevalidation;
+    const prerendered = mayUseBuild ? await pages.prerendered(key, context, this.#context) : null;
+    if (prerendered !== null || !pages.needsPlaceholder(key, kind)) return prerendered;
+    return pages.next.isEarly && !this.#isRevalidation
+      ? pages.render(key)
+      : pages.placeholder(kind as string);
+  }
+
+  async #readPage(key: string): Promise<Found<StoredValue> | 'missing' | 'expired'> {
+    const tags = [ownTagOf(key)];
+    if (this.#isRevalidation && !this.#hasInvalidatedPage) {
+      // The outer request has just missed the page, and holds its ticket.
+      if (this.#context._requestHeaders?.[INNER_HEADER] !== undefined) return 'missing';
+      // Next.js would only overwrite the page. That write could be lost, or be overtaken by an older render.
+      this.#hasInvalidatedPage = true;
+      await this.#store.invalidate(tags, {});
+    }
+    return this.#store.read<StoredValue>(this.#keyFor(undefined, key), tags);
+  }
+
   #stampsReusedBy(page: Value | null): Stamp[] {
     const served = this.#served;
     return page !== null && page === served?.value ? [served.stamp] : [...this.#staleFetches.values()];
@@ -118,8 +126,8 @@ export class PageCacheHandler {
   /** A page refers to the scripts of its build, so builds do not share pages. They do share fetches and images. */
   #keyFor(kind: string | undefined, key: string): string {
     if (!isPage(kind)) return keyFor(kind === 'FETCH' ? 'fetch' : 'image', key);
-    // If `deploymentId` is configured, all builds have the same ID.
-    return keyFor('page', `${this.#build.id}${process.env.NEXT_DEPLOYMENT_ID ?? ''}:${key}`);
+    // One build can be deployed several times, and its pages contain the ID of their deployment.
+    return keyFor('page', `${this.#pages.build.id}${process.env.NEXT_DEPLOYMENT_ID ?? ''}:${key}`);
   }
 }
 
@@ -128,12 +136,14 @@ function isPage(kind: string | undefined): boolean {
   return kind !== 'FETCH' && kind !== 'IMAGE';
 }
 
-/** The tag through which `res.revalidate()` invalidates a page. */
-function ownTagOf(key: string): string {
-  return `_page_${key}`;
+/** True if Next.js will serve the page without rendering it again. */
+function isFresh(found: Found<StoredValue> | string): boolean {
+  if (typeof found === 'string' || found.isStale) return false;
+  const { lastModified, cacheControl } = found.entry;
+  return timestamp() < lastModified + (cacheControl?.revalidate || Number.POSITIVE_INFINITY) * 1_000;
 }
 
-function headerTagsOf(page: Value | null): string[] {
-  const header = page?.headers?.[TAGS_HEADER];
-  return typeof header === 'string' && header !== '' ? header.split(',') : [];
+function cachedValueOf({ entry }: Found<StoredValue>): CachedValue {
+  const { stamp: _stamp, allTags: _tags, lastModified, cacheControl, ...fields } = entry;
+  return { lastModified, value: fields.kind === undefined ? null : (fields as Value), cacheControl };
 }

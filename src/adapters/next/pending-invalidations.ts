@@ -5,10 +5,10 @@
  * retried independently of the others, so that a node that is down does not delay the tags on other nodes.
  */
 import type { Cache } from '../../client/index.js';
-import { CLOCK, type TagRecords, type Validity } from './tag-records.js';
+import { EVERYTHING, type TagRecords, type Validity } from './tag-records.js';
 import { pauseBeforeRetry } from './waiting.js';
 
-/** Beyond this number of unfinished tags, an invalidation discards all entries instead. */
+/** Beyond this number of unfinished tags, an invalidation expires all entries instead. */
 const MAX_PENDING = 10_000;
 
 interface Pending {
@@ -32,11 +32,8 @@ export class PendingInvalidations {
   /** Resolves when the invalidation has been acknowledged. It never rejects. */
   async add(tag: string, staleMs: number): Promise<void> {
     let pending = this.#pending.get(tag);
-    if (pending === undefined && this.#pending.size >= MAX_PENDING) {
-      // The cache retries this delete by itself.
-      await this.#cache.delete(CLOCK).catch(() => {});
-      return;
-    }
+    if (pending === undefined && this.#pending.size >= MAX_PENDING && tag !== EVERYTHING)
+      return this.add(EVERYTHING, 0);
     if (pending === undefined) {
       const done = Promise.resolve().then(() => this.#run(tag, pending as Pending));
       this.#pending.set(tag, (pending = { staleMs, isRepeated: true, done }));
@@ -49,6 +46,7 @@ export class PendingInvalidations {
   /** Applies the invalidations of this process that the records may not reflect yet. */
   limit(validity: Validity, tags: readonly string[]): Validity {
     if (this.#pending.size === 0 || validity === 'expired') return validity;
+    if (this.#pending.has(EVERYTHING)) return 'expired';
     const periods = tags.flatMap((tag) => this.#pending.get(tag)?.staleMs ?? []);
     if (periods.length === 0) return validity;
     return periods.includes(0) ? 'expired' : 'stale';

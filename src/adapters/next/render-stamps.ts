@@ -31,7 +31,8 @@ interface Moment {
 }
 
 /** The stamp of a call that began before this process had read the clock. It belongs to no era. */
-const UNKNOWN: Moment = { atMs: 0, stamp: { era: '', tick: 0 }, hops: 0 };
+export const UNKNOWN_STAMP: Stamp = { era: '', tick: 0 };
+const UNKNOWN: Moment = { atMs: 0, stamp: UNKNOWN_STAMP, hops: 0 };
 
 export class RenderStamps {
   readonly #readings: Moment[] = [];
@@ -48,11 +49,12 @@ export class RenderStamps {
     process.nextTick(() => this.#addIfLate(startMs, clock, 0));
   }
 
-  /** Records that a `'use cache'` call has computed its result. */
-  callComputed(startMs: number): void {
+  /** Records that a `'use cache'` call has computed its result. `reused` is the stamp of older data in that result. */
+  callComputed(startMs: number, reused: Stamp | undefined): void {
     process.nextTick(() => {
       const { stamp, hops } = this.#oldest(startMs, MAX_HOPS - 1);
       this.#addIfLate(startMs, stamp, hops + 1);
+      if (reused !== undefined) this.#addIfLate(startMs, reused, 1);
     });
   }
 
@@ -90,7 +92,7 @@ export class RenderStamps {
 
 /** Stamps of different eras cannot be compared, so they result in a stamp that is never valid. */
 export function olderOf(a: Stamp, b: Stamp): Stamp {
-  if (a.era !== b.era) return UNKNOWN.stamp;
+  if (a.era !== b.era) return UNKNOWN_STAMP;
   return b.tick < a.tick ? b : a;
 }
 

@@ -2,17 +2,23 @@
  * Decides whether one of the tags of a Next.js entry has been invalidated since the entry's render began.
  *
  * The tags of the cache cannot be used for this. Next.js has more and longer tags, and it checks an entry against the tags
- * of whichever page is reading it. Instead, three kinds of key are stored (see docs/decisions/0043):
+ * of whichever page is reading it. Instead, four kinds of key are stored (see docs/decisions/0043):
  *
  *   clock        a Stamp that advances with every invalidation. An entry holds the stamp from before its render began.
  *   tag:TAG      the stamp at which this record was created. An invalidation deletes the record.
  *   stale:TAG    exists while the entries that were invalidated with a duration may still be served as stale. It holds the
  *                stamp of the oldest such entry.
+ *   invalidated:TAG   the time of day of the tag's last invalidation. It is only used for the pages of a build.
  *
  * An entry is valid if none of its tags' records is newer than the entry. Whoever finds a record missing creates it with
  * the current stamp. A record that was evicted is therefore the same as one that was invalidated, and a tag that is seen
  * for the first time invalidates nothing unless the clock has advanced. A clock that was lost starts a new era, in which
  * no older entry is valid.
+ *
+ * A Redis that is full and does not evict can only delete. An invalidation then loses the clock, and no new one can be stored.
+ * A process that has seen this happen also accepts the entries of earlier eras, as long as their records still exist. That is
+ * safe because a record only exists until its tag is invalidated, and is never created again in an era that has ended. Records
+ * are therefore kept when the era changes, and each entry lists the earlier eras from which its records come.
  *
  * Every new URL brings a new path tag, which is checked against the entries that all pages share. To keep unrelated
  * invalidations from expiring those entries, a missing record of a path gets the stamp of the tag ANY_PATH instead of the
@@ -21,19 +27,26 @@
  * A hit usually reads only the clock, because the records stay the same for as long as the clock does.
  */
 import { randomBytes } from 'node:crypto';
-import type { Cache } from '../../client/index.js';
+import type { Cache, Ticket } from '../../client/index.js';
 import { keyFor, MAX_LIFETIME_MS } from './entry-format.js';
 
-/** A reading of the clock. Ticks can be compared only within one era. */
+/** A reading of the clock. Ticks alone can be compared only within one era. */
 export interface Stamp {
   readonly era: string;
   readonly tick: number;
+  /** In the stamp of an entry, these are the other eras of its records. All of them ended before `era` began. */
+  readonly earlierEras?: readonly string[];
 }
+
+/** The result of reading the clock. It is `'full'` if the server answers, but does not store the next reading. */
+export type Reading = Stamp | 'full';
 
 /** A stale entry may be served while Next.js renders a new one. An expired entry must not be served. */
 export type Validity = 'fresh' | 'stale' | 'expired';
 
-export const CLOCK = 'clock';
+/** Invalidating this tag expires all entries and all pages of a build. */
+export const EVERYTHING = '_everything_';
+const CLOCK = 'clock';
 /** Next.js starts the tags of paths with this prefix. */
 const PATH_PREFIX = '_N_T_';
 const ANY_PATH = '_any_path_';
@@ -45,21 +58,27 @@ const RECORD_OPTIONS = { wait: 0, ttl: MAX_LIFETIME_MS } as const;
 /** Records are read again after this time, so that the server does not evict them before the entries that need them. */
 const REMEMBER_MS = 10_000;
 const MAX_REMEMBERED = 20_000;
+/** The clock of an instance may be this far behind that of the machine that ran the build. */
+const MAX_SKEW_MS = 1_000;
+
+type Records = Map<string, Stamp>;
 
 export class TagRecords {
   readonly #cache: Cache;
-  /** The ticks of the records that have been read since the clock showed `clock`. */
-  #remembered:
-    | { readonly clock: Stamp; readonly untilMs: number; readonly ticks: Map<string, number> }
-    | undefined;
-  #nextReading: Promise<Stamp | undefined> | undefined;
+  /** The records that have been read since the clock showed `clock`. */
+  #remembered: { readonly clock: Stamp; readonly untilMs: number; readonly records: Records } | undefined;
+  #nextReading: Promise<Reading | undefined> | undefined;
+  /** True if the last reading was `'full'`. */
+  #isFull = false;
+  /** Earlier releases delete the clock to expire all entries, so a lost clock means that unless the server has been full. */
+  #hasBeenFull = false;
 
   constructor(cache: Cache) {
     this.#cache = cache;
   }
 
   /** Reads the clock. Resolves to undefined if that is impossible. Calls that are made together share one read. */
-  now(): Promise<Stamp | undefined> {
+  now(): Promise<Reading | undefined> {
     return (this.#nextReading ??= Promise.resolve().then(() => {
       this.#nextReading = undefined;
       return this.#readClock();
@@ -67,11 +86,37 @@ export class TagRecords {
   }
 
   /** Checks an entry whose render began after `stamp`. `clock` must have been read after the request began. */
-  check(stamp: Stamp, tags: readonly string[], clock: Stamp): Validity | Promise<Validity> {
-    if (stamp.era !== clock.era) return 'expired';
-    const ticks = this.#ticksAt(clock);
-    const isFresh = tags.every((tag) => (ticks.get(tag) ?? Number.POSITIVE_INFINITY) <= stamp.tick);
+  check(stamp: Stamp, tags: readonly string[], clock: Reading): Validity | Promise<Validity> {
+    if (clock === 'full' || stamp.era !== clock.era)
+      return this.#hasBeenFull ? this.#checkRecords(stamp, [...tags, EVERYTHING], clock) : 'expired';
+    const records = this.#recordsAt(clock);
+    const isFresh = tags.every((tag) => (records.get(tag)?.tick ?? Number.POSITIVE_INFINITY) <= stamp.tick);
     return isFresh ? 'fresh' : this.#checkRecords(stamp, tags, clock);
+  }
+
+  /** Checks the result of a render, and returns the stamp with which it is to be stored. */
+  async checkRender(
+    { era, tick }: Stamp,
+    tags: readonly string[],
+    clock: Stamp,
+  ): Promise<{ readonly validity: Validity; readonly stamp: Stamp }> {
+    if (era !== clock.era) return { validity: 'expired', stamp: { era, tick } };
+    const needed = [...tags, EVERYTHING];
+    const records = await this.#readRecords(needed, clock);
+    const earlierEras = [...new Set(needed.map((tag) => records.get(tag)?.era ?? era))].filter(
+      (other) => other !== era,
+    );
+    const stamp = earlierEras.length === 0 ? { era, tick } : { era, tick, earlierEras };
+    return { validity: await this.#compare(stamp, tags, records, true), stamp };
+  }
+
+  /** True if the cache knows of an invalidation of one of the tags after a time of day. */
+  async isInvalidatedSince(sinceMs: number, tags: readonly string[]): Promise<boolean> {
+    // A full server could not record the invalidation that lost the clock.
+    if (this.#isFull) return true;
+    const keys = [...tags, EVERYTHING].map((tag) => keyFor('invalidated', tag));
+    const times = await this.#cache.getMany<{ atMs: number }>(keys);
+    return times.some((time) => time !== undefined && time.atMs >= sinceMs - MAX_SKEW_MS);
   }
 
   /**
@@ -79,85 +124,115 @@ export class TagRecords {
    * a step. The whole call must then be repeated, because the order of the steps matters.
    */
   async invalidate(tag: string, staleMs: number): Promise<void> {
+    // Every process records the time, because the next build may be the first one to use `servePrerendered`.
+    const recording = this.#cache.set(
+      keyFor('invalidated', tag),
+      { atMs: Date.now() },
+      { ttl: MAX_LIFETIME_MS },
+    );
+    const results = await Promise.allSettled([this.#deleteRecord(tag, staleMs), recording]);
+    for (const result of results) if (result.status === 'rejected') throw result.reason;
+  }
+
+  async #deleteRecord(tag: string, staleMs: number): Promise<void> {
     const cache = this.#cache;
     if (staleMs > 0) await this.#allowStale(tag, staleMs);
     // `writeThrough` deletes the record, and keeps anybody from creating it until the clock has advanced. A render with
     // the new stamp can therefore not use an old entry, and the next record is newer than all old entries.
     const whileLocked = (locked: string, work: () => Promise<unknown>): Promise<void> =>
       cache.writeThrough(keyFor('tag', locked), async () => void (await work()));
-    const advance = (): Promise<unknown> => cache.expire(CLOCK);
+    const advance = (): Promise<unknown> => (tag === EVERYTHING ? cache.delete(CLOCK) : cache.expire(CLOCK));
     await whileLocked(tag, tag.startsWith(PATH_PREFIX) ? () => whileLocked(ANY_PATH, advance) : advance);
     // This comes last, because `#allowStale` in another process could otherwise restore the key from the old record.
     if (staleMs === 0) await cache.delete(keyFor('stale', tag));
   }
 
-  async #readClock(): Promise<Stamp | undefined> {
-    for (let attempt = 0; attempt < CLOCK_ATTEMPTS; attempt++) {
+  async #readClock(): Promise<Reading | undefined> {
+    for (let attempts = this.#isFull ? 1 : CLOCK_ATTEMPTS; attempts > 0; attempts--) {
       const { value, ticket } = await this.#cache.getOrTicket<Stamp>(CLOCK, CLOCK_OPTIONS);
-      if (ticket === undefined) return value;
-      const { era = randomBytes(9).toString('base64url'), tick = 0 } = ticket.stale ?? {};
-      // The time of day keeps a tick from being used twice if a failover has lost the last reading.
-      const next = { era, tick: Math.max(tick + 1, Date.now()) };
-      if (await ticket.set(next)) return next;
-      // Unlike a ticket, `peek` tells a lost race from a server that is unreachable.
-      if ((await this.#cache.peek(CLOCK).catch(() => null)) === null) break;
+      const reading = ticket === undefined ? value : await storeNextReading(ticket);
+      // Unlike a ticket, `peek` tells a lost race or a full server from a server that is unreachable.
+      if (reading !== undefined || (await this.#cache.peek(CLOCK).catch(() => null)) === null) {
+        this.#isFull = false;
+        return reading;
+      }
     }
-    return undefined;
+    this.#isFull = true;
+    this.#hasBeenFull = true;
+    return 'full';
   }
 
-  #ticksAt(clock: Stamp): Map<string, number> {
+  /** Without a clock, nothing shows when a record changes, so none is remembered. */
+  #recordsAt(clock: Reading): Records {
+    if (clock === 'full') return new Map();
     const nowMs = performance.now();
     const known = this.#remembered;
-    const isUsable = known !== undefined && nowMs < known.untilMs && known.ticks.size < MAX_REMEMBERED;
-    if (isUsable && isSameStamp(known.clock, clock)) return known.ticks;
-    this.#remembered = { clock, untilMs: nowMs + REMEMBER_MS, ticks: new Map() };
-    return this.#remembered.ticks;
+    const isUsable = known !== undefined && nowMs < known.untilMs && known.records.size < MAX_REMEMBERED;
+    if (isUsable && isSameStamp(known.clock, clock)) return known.records;
+    this.#remembered = { clock, untilMs: nowMs + REMEMBER_MS, records: new Map() };
+    return this.#remembered.records;
   }
 
-  async #checkRecords(stamp: Stamp, tags: readonly string[], clock: Stamp): Promise<Validity> {
-    const ticks = this.#ticksAt(clock);
-    const read = async (tag: string): Promise<void> => {
-      const tick = await this.#readRecord(tag, clock.era);
-      if (tick !== undefined) ticks.set(tag, tick);
-    };
-    await Promise.all(tags.filter((tag) => !ticks.has(tag)).map(read));
-    if (!tags.every((tag) => ticks.has(tag))) return 'expired';
-    const changed = tags.filter((tag) => (ticks.get(tag) as number) > stamp.tick);
+  async #checkRecords(stamp: Stamp, tags: readonly string[], clock: Reading): Promise<Validity> {
+    const isCurrent = clock !== 'full' && stamp.era === clock.era;
+    return this.#compare(stamp, tags, await this.#readRecords(tags, clock), isCurrent);
+  }
+
+  /** `isCurrent` says that the stamp is of the era in which the records were read, so that none of them is of a later one. */
+  async #compare(
+    stamp: Stamp,
+    tags: readonly string[],
+    records: Records,
+    isCurrent: boolean,
+  ): Promise<Validity> {
+    if (!tags.every((tag) => records.has(tag))) return 'expired';
+    const changed = tags.filter((tag) => !precedes(records.get(tag), stamp, isCurrent));
     if (changed.length === 0) return 'fresh';
     const oldest = await this.#cache.getMany<Stamp>(changed.map((tag) => keyFor('stale', tag)));
-    return oldest.every((since) => since?.era === stamp.era && since.tick <= stamp.tick)
-      ? 'stale'
-      : 'expired';
+    return oldest.every((since) => precedes(since, stamp, false)) ? 'stale' : 'expired';
+  }
+
+  async #readRecords(tags: readonly string[], clock: Reading): Promise<Records> {
+    const records = this.#recordsAt(clock);
+    const read = async (tag: string): Promise<void> => {
+      const record = await this.#readRecord(tag, clock);
+      if (record !== undefined) records.set(tag, record);
+    };
+    await Promise.all(tags.filter((tag) => !records.has(tag)).map(read));
+    return records;
   }
 
   /**
-   * Returns the tick of a tag's record, and creates the record if it is missing. It is undefined after a failure. This
-   * method uses `peek`, because a near cache on Redis may lag, and a wrong result would be stored permanently.
+   * Returns a tag's record, and creates the record if it is missing. It is undefined after a failure. This method uses `peek`,
+   * because a near cache on Redis may lag, and a wrong result would be stored permanently.
    */
-  async #readRecord(tag: string, era: string): Promise<number | undefined> {
+  async #readRecord(tag: string, clock: Reading): Promise<Stamp | undefined> {
     const cache = this.#cache;
     const key = keyFor('tag', tag);
     try {
       const record = (await cache.peek<Stamp>(key))?.value;
-      if (record?.era === era) return record.tick;
+      if (clock === 'full' || record?.era === clock.era) return record;
+      // If the clock is still in its era after the record was read, the record's era is an earlier one.
+      if (record !== undefined && record.tick <= clock.tick)
+        return (await this.#peekClock(clock.era)) === undefined ? undefined : record;
       if (record !== undefined) await cache.delete(key);
       const { ticket } = await cache.getOrTicket<Stamp>(key, RECORD_OPTIONS);
-      // The tick is read after the miss, because the tag may have been invalidated since the caller read the clock.
-      const tick = await (tag.startsWith(PATH_PREFIX)
-        ? this.#readRecord(ANY_PATH, era)
-        : this.#peekTick(era));
-      if (tick !== undefined) await ticket?.set({ era, tick });
-      return tick;
+      // The stamp is read after the miss, because the tag may have been invalidated since the caller read the clock.
+      const created = await (tag.startsWith(PATH_PREFIX)
+        ? this.#readRecord(ANY_PATH, clock)
+        : this.#peekClock(clock.era));
+      await ticket?.set(created);
+      return created;
     } catch {
       return undefined;
     }
   }
 
-  /** Returns the current tick. If the clock is about to advance, it returns the lowest tick that can come next. */
-  async #peekTick(era: string): Promise<number | undefined> {
+  /** Returns the current reading. If the clock is about to advance, it returns the lowest reading that can come next. */
+  async #peekClock(era: string): Promise<Stamp | undefined> {
     const clock = await this.#cache.peek<Stamp>(CLOCK);
     if (clock?.value?.era !== era) return undefined;
-    return clock.state === 'fresh' ? clock.value.tick : clock.value.tick + 1;
+    return { era, tick: clock.state === 'fresh' ? clock.value.tick : clock.value.tick + 1 };
   }
 
   /** If this fails, entries count as expired instead of stale, which is safe. */
@@ -166,12 +241,24 @@ export class TagRecords {
     // The ticket makes sure that the key is not restored after a concurrent invalidation has deleted it.
     await this.#cache.expire(key).catch(() => {});
     const { ticket } = await this.#cache.getOrTicket<Stamp>(key, RECORD_OPTIONS);
-    const era = (await this.now())?.era;
-    if (ticket === undefined || era === undefined) return;
-    const tick = ticket.stale?.era === era ? ticket.stale.tick : await this.#readRecord(tag, era);
-    if (tick !== undefined)
-      await ticket.set({ era, tick }, { ttl: `${Math.min(staleMs, MAX_LIFETIME_MS)}ms` });
+    const clock = await this.now();
+    if (ticket === undefined || clock === undefined || clock === 'full') return;
+    const oldest = ticket.stale?.era === clock.era ? ticket.stale : await this.#readRecord(tag, clock);
+    await ticket.set(oldest, { ttl: `${Math.min(staleMs, MAX_LIFETIME_MS)}ms` });
   }
+}
+
+async function storeNextReading(ticket: Ticket<Stamp>): Promise<Stamp | undefined> {
+  const { era = randomBytes(9).toString('base64url'), tick = 0 } = ticket.stale ?? {};
+  // The time of day keeps a tick from being used twice if a failover has lost the last reading.
+  const next = { era, tick: Math.max(tick + 1, Date.now()) };
+  return (await ticket.set(next)) ? next : undefined;
+}
+
+/** True if a record is not newer than an entry. Between eras, the ticks alone would depend on the clocks of the machines. */
+function precedes(record: Stamp | undefined, entry: Stamp, isEraKnownToPrecede: boolean): boolean {
+  if (record === undefined || record.tick > entry.tick) return false;
+  return isEraKnownToPrecede || record.era === entry.era || entry.earlierEras?.includes(record.era) === true;
 }
 
 export function isSameStamp(a: Stamp, b: Stamp | undefined): boolean {

@@ -61,16 +61,24 @@ export function createUseCacheMethods(store: EntryStore): UseCacheMethods {
     const { tags, stale, revalidate, expire } = entry;
     const startMs = Math.min(awaited.get(cacheKey) ?? Number.POSITIVE_INFINITY, entry.timestamp);
     const fields: StoredEntry = { body, timestamp: entry.timestamp, seconds: [stale, revalidate, expire] };
+    const staleFetch = store.staleFetches.usedBy(startMs, tags);
+    const reused = staleFetch === undefined ? [] : [staleFetch];
     if (expire > 0)
-      await store.write(keyFor('use', cacheKey), fields, { tags, startMs, lifetimeMs: expire * 1_000 });
-    store.stamps.callComputed(startMs);
+      await store.write(keyFor('use', cacheKey), fields, {
+        tags,
+        startMs,
+        reused,
+        lifetimeMs: expire * 1_000,
+      });
+    store.stamps.callComputed(startMs, staleFetch);
   };
 
   return {
     async get(cacheKey, softTags = []) {
       const calledMs = timestamp();
       if (writes.size > 0) await writes.get(cacheKey);
-      const found = await store.read<StoredEntry>(keyFor('use', cacheKey), softTags);
+      const read = await store.read<StoredEntry>(keyFor('use', cacheKey), softTags);
+      const found = typeof read === 'string' ? undefined : read;
       const nowMs = timestamp();
       const startMs = requestStarts.get(softTags) ?? nowMs;
       if (startMs === nowMs) requestStarts.set(softTags, nowMs);

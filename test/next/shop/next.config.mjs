@@ -7,7 +7,8 @@ export default {
   cacheHandler: handler,
   cacheHandlers: { default: handler, remote: handler },
   cacheMaxMemorySize: 0,
-  images: { customCacheHandler: true },
+  // Next.js has this option since version 16.2.
+  ...(process.env.WITHOUT_IMAGES ? {} : { images: { customCacheHandler: true } }),
   // The tests build a copy of this directory, whose packages are installed in its parent.
   turbopack: { root: fileURLToPath(new URL('..', import.meta.url)) },
   experimental: { cpus: 1 },

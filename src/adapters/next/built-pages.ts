@@ -1,0 +1,118 @@
+/**
+ * Decides what Next.js receives for a page that the cache lacks. Usually that is a miss, but there are two other answers.
+ *
+ * With `servePrerendered`, it is the page from the build. That page is never stored in the cache, so the times of the
+ * invalidations are checked on every request.
+ *
+ * For some pages, Next.js answers a miss with 404 instead of rendering, because it expects the files of the build to be in the
+ * cache. Those are the pages that were `notFound` during the build, and before 16.4 those with `dynamicParams = false`. The
+ * handler returns an expired placeholder for them. Early versions would send even an expired entry to the browser, except in
+ * a request of `res.revalidate()`. The handler therefore makes such a request, and returns its result:
+ *
+ *   request          get: a miss ─┐                                  ┌─ returns the page
+ *   inner request                 └─ get: the placeholder ── render ── set
+ */
+import { type BuildInfo, readBuildInfo } from './build-info.js';
+import type { EntryStore } from './entry-store.js';
+import { NextInternals } from './next-internals.js';
+import { pathOf, tagsOfPage } from './page-keys.js';
+import type { CacheControl, CachedValue, CallContext, HandlerContext, Value } from './page-types.js';
+import { timestamp } from './render-stamps.js';
+
+export const REVALIDATE_HEADER = 'x-prerender-revalidate';
+/** Marks an inner request. It counts only together with the secret of the build. */
+export const INNER_HEADER = 'x-nuthatch-render';
+/** The pages that Next.js shows for every path that is not found. */
+const NOT_FOUND_PAGES = ['/_not-found', '/404'];
+/** The pause before a prerendered page is rendered again after a failure. It is the shortest pause of Next.js itself. */
+const RETRY_SECONDS = 3;
+const STALE_PAGE: CacheControl = { revalidate: 1 };
+/** An inner request can join a render that has already delivered its page. The next request then starts a new render. */
+const INNER_ATTEMPTS = 2;
+
+export class BuiltPages {
+  readonly build: BuildInfo;
+  readonly next: NextInternals;
+  readonly #store: EntryStore;
+  readonly #servesPrerendered: boolean;
+  /** The placeholders and prerendered pages that Next.js has received. It stores them again if their render fails. */
+  readonly #substitutes = new WeakSet<Value>();
+  /** When the render of a page last failed. The number of pages in the build limits its size. */
+  readonly #failedMs = new Map<string, number>();
+  /** The results of the inner requests that are in progress. */
+  readonly #awaited = new Map<string, { page?: CachedValue }>();
+
+  constructor(store: EntryStore, serverDistDir: string, servesPrerendered: boolean) {
+    this.build = readBuildInfo(serverDistDir);
+    this.next = new NextInternals(serverDistDir);
+    this.#store = store;
+    this.#servesPrerendered = servesPrerendered;
+  }
+
+  /** Returns the page from the build, unless it is known to have been invalidated or has reached its `expire` time. */
+  async prerendered(key: string, call: CallContext, context: HandlerContext): Promise<CachedValue | null> {
+    if (!this.#servesPrerendered) return null;
+    const found = await this.next.readPrerendered(key, call, context);
+    if (!found?.value) return null;
+    const { value } = found;
+    const { startMs, expireSeconds } = this.build;
+    const path = pathOf(key);
+    // The page may have been published since, and a 404 would then remove it from search engines.
+    if (value.status === 404 && !NOT_FOUND_PAGES.includes(path)) return null;
+    const ageMs = Date.now() - (startMs || found.lastModified);
+    if (ageMs > (expireSeconds.get(path) ?? Number.POSITIVE_INFINITY) * 1_000) return null;
+    if (await this.#store.isInvalidatedSince(startMs, tagsOfPage(key, value))) return null;
+    this.#substitutes.add(value);
+    const failedMs = this.#failedMs.get(key) ?? 0;
+    if (timestamp() - failedMs > RETRY_SECONDS * 1_000) return stalePage(value, found.lastModified);
+    return { lastModified: failedMs, value, cacheControl: { revalidate: RETRY_SECONDS } };
+  }
+
+  /** True if Next.js would answer a miss of this page with 404. */
+  needsPlaceholder(key: string, kind: string | undefined): boolean {
+    const { notFoundPaths, fixedPaths } = this.build;
+    if (kind === 'PAGES') return notFoundPaths.has(pathOf(key));
+    return kind === 'APP_PAGE' && this.next.isEarly && fixedPaths.has(pathOf(key));
+  }
+
+  /** Next.js treats an entry with the time -1 as expired. */
+  placeholder(kind: string): CachedValue {
+    const value = { kind, html: '', pageData: {} };
+    this.#substitutes.add(value);
+    return { lastModified: -1, value };
+  }
+
+  /** Renders a page through an inner request. It rejects if the render fails, so that Next.js answers with 500. */
+  async render(key: string): Promise<CachedValue | null> {
+    const result = this.#awaited.get(key) ?? {};
+    this.#awaited.set(key, result);
+    try {
+      for (let attempt = 0; attempt < INNER_ATTEMPTS && result.page === undefined; attempt++) {
+        const headers = { [REVALIDATE_HEADER]: this.build.revalidationSecret, [INNER_HEADER]: '1' };
+        await this.next.revalidate(pathOf(key), headers);
+      }
+    } catch (error) {
+      // Next.js also rejects for some pages whose status is not 200.
+      if (result.page === undefined) throw error;
+    } finally {
+      this.#awaited.delete(key);
+    }
+    return result.page ?? null;
+  }
+
+  /** Receives each page that Next.js wants to store. Returns false if the page is not the result of a render. */
+  accept(key: string, page: CachedValue): boolean {
+    if (page.value !== null && this.#substitutes.has(page.value)) {
+      this.#failedMs.set(key, timestamp());
+      return false;
+    }
+    const result = this.#awaited.get(key);
+    if (result !== undefined) result.page = page;
+    return true;
+  }
+}
+
+/** The interface has no way to call a page stale, other than by its age. */
+export function stalePage(value: Value | null, lastModified: number): CachedValue {
+  return { lastModified: Math.min(lastModified, timestamp() - 2_000), value, cacheControl: STALE_PAGE };
+}

@@ -1,0 +1,25 @@
+/** Derives paths and tags from the keys and values of pages. */
+import type { Value } from './page-types.js';
+
+/** Later versions of Next.js 16 prepend the kind of a page's route, and a hash of that route, to its key. */
+const ROUTE_PREFIX = /^\/route-cache\/[A-Z_]+\/[0-9a-f]{64}\/\$(?=\/)/;
+const TAGS_HEADER = 'x-next-cache-tags';
+
+export function hasRoutePrefix(key: string): boolean {
+  return ROUTE_PREFIX.test(key);
+}
+
+/** Returns the path under which the build lists a page. The key of `/` is `/index`, and that of `/index` is `/index/index`. */
+export function pathOf(key: string): string {
+  return key.replace(ROUTE_PREFIX, '').replace(/^\/index(?=\/|$)/, '') || '/';
+}
+
+/** The tag through which `res.revalidate()` invalidates a page. */
+export function ownTagOf(key: string): string {
+  return `_page_${key}`;
+}
+
+export function tagsOfPage(key: string, page: Value | null): string[] {
+  const header = page?.headers?.[TAGS_HEADER];
+  return [ownTagOf(key), ...(typeof header === 'string' && header !== '' ? header.split(',') : [])];
+}
