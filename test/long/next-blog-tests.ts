@@ -1,13 +1,14 @@
 /** Tests the pages that a build prerenders, with the standalone server of the application in test/next/blog. */
 import assert from 'node:assert/strict';
 import { after, before, describe, type TestContext, test } from 'node:test';
-import { createCache } from '#layers/client';
+import { type Cache, createCache } from '#layers/client';
 import { eventually } from '../harness/eventually.js';
-import { ShopDatabase } from '../harness/next-shop.js';
 import { startNuthatch, type TestServer } from '../harness/servers.js';
-import type { NextSite } from './next-site.js';
+import { ShopDatabase } from './next-database.js';
+import { NextSite } from './next-site.js';
 
 const PRERENDERED = { SERVE_PRERENDERED: '1' };
+const NO_DATABASE = { DATABASE_URL: 'not a URL' };
 const POLL = { intervalMs: 20 };
 
 const urlOf = ({ port }: TestServer, path: string): string => `http://127.0.0.1:${port}/blog${path}`;
@@ -27,12 +28,12 @@ function shows(instance: TestServer, path: string, expected: string): Promise<vo
   );
 }
 
-/** Declares the tests. Call it inside a suite of its own. */
-export function testBlog(createSite: (database: ShopDatabase) => NextSite): void {
+/** Declares the tests. Call it inside a suite of its own. `packages` is the directory in which Next.js is installed. */
+export function testBlog(packages: string): void {
   const database = new ShopDatabase();
   let site: NextSite;
   let node: TestServer;
-  let cache: ReturnType<typeof createCache>;
+  let cache: Cache;
 
   const cacheUrl = (): string => `redis://127.0.0.1:${node.port}`;
 
@@ -72,7 +73,7 @@ export function testBlog(createSite: (database: ShopDatabase) => NextSite): void
   before(async () => {
     [node] = await Promise.all([startNuthatch(), database.start()]);
     cache = createCache({ url: cacheUrl(), prefix: 'blog:next1:' });
-    site = createSite(database);
+    site = new NextSite('blog', packages, { DATABASE_URL: database.url });
     await site.build('');
   });
   after(async () => {
@@ -85,10 +86,7 @@ export function testBlog(createSite: (database: ShopDatabase) => NextSite): void
   describe('with servePrerendered', () => {
     test('pages are served although their content was only available to the build', async (t) => {
       await cache.clear();
-      const gone = new ShopDatabase();
-      await gone.start();
-      gone.stop();
-      const a = await instance(t, { ...PRERENDERED, DATABASE_URL: gone.url });
+      const a = await instance(t, { ...PRERENDERED, ...NO_DATABASE });
       for (let round = 0; round < 3; round++)
         for (const path of ['', '/fixed/about', '/article/built', '/post/built', '/api/feed'])
           assert.equal(await shown(a, path), 'price 1', path);
@@ -146,10 +144,7 @@ export function testBlog(createSite: (database: ShopDatabase) => NextSite): void
 
   test('a page whose render fails is an error, and is not stored', async (t) => {
     await cache.clear();
-    const gone = new ShopDatabase();
-    await gone.start();
-    gone.stop();
-    const [a, b] = await Promise.all([instance(t, { DATABASE_URL: gone.url }), instance(t)]);
+    const [a, b] = await Promise.all([instance(t, NO_DATABASE), instance(t)]);
     assert.deepEqual([await shown(a, '/fixed/news'), await shown(a, '/post/draft')], ['500', '500']);
     assert.match(`${await shown(b, '/fixed/news')} ${await shown(b, '/post/draft')}`, /^price \d+ 404$/);
   });

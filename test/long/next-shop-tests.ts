@@ -9,17 +9,16 @@ import { join } from 'node:path';
 import { after, before, describe, test } from 'node:test';
 import { startTestCluster, type TestCluster } from '#layers/testing';
 import { eventually } from '../harness/eventually.js';
-import { type NextShop, nextPackages, ShopDatabase } from '../harness/next-shop.js';
 import { missing, startNuthatch, type TestServer } from '../harness/servers.js';
 import { TcpProxy } from '../harness/tcp-proxy.js';
+import { ShopDatabase } from './next-database.js';
+import { NextSite, nextPackages } from './next-site.js';
 
 const DEADLINE = process.env['NEXT_DEADLINE'] ?? '2s';
 const POLL = { intervalMs: 20 };
 
-type Shop = Pick<NextShop, 'build' | 'start' | 'remove'>;
-
 let database: ShopDatabase;
-let shop: Shop;
+let shop: NextSite;
 let node: TestServer;
 let a: TestServer;
 let b: TestServer;
@@ -131,12 +130,15 @@ function testInvalidation(suffix: string): void {
   });
 }
 
-/** Declares the tests. Call it inside a suite of its own. */
-export function testShop(createShop: (database: ShopDatabase) => Shop, { sharesImages = true } = {}): void {
+/** Declares the tests. Call it inside a suite of its own. `packages` is the directory in which Next.js is installed. */
+export function testShop(packages: string, { sharesImages = true } = {}): void {
   before(async () => {
     database = new ShopDatabase();
     [node] = await Promise.all([startNuthatch(), database.start()]);
-    shop = createShop(database);
+    shop = new NextSite('shop', packages, {
+      DATABASE_URL: database.url,
+      WITHOUT_IMAGES: sharesImages ? '' : '1',
+    });
   });
   after(async () => {
     await Promise.all([stopInstances(), node.stop()]);
@@ -156,6 +158,13 @@ export function testShop(createShop: (database: ShopDatabase) => Shop, { sharesI
     after(stopInstances);
 
     testInvalidation('node');
+
+    test('a cached function that has read a stale fetch does not keep the old result', async () => {
+      await isCached('/wrapped', 'wrapped', 'price 1');
+      const raised = database.raise('wrapped');
+      await revalidate({ tag: 'wrapped', profile: 'max' });
+      await isCached('/wrapped', 'wrapped', raised);
+    });
 
     test('the Pages Router shares its entries', async () => {
       assert.equal(await price(a, '/legacy/old'), 'loading');

@@ -2,17 +2,23 @@
 import { execFile } from 'node:child_process';
 import { cpSync, existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
+import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
-import { nextPackages } from '../harness/next-shop.js';
 import { start, type TestServer } from '../harness/servers.js';
 
 type Environment = Readonly<Record<string, string>>;
 
 const run = promisify(execFile);
-const checkout = join(nextPackages, '../..');
+const checkout = fileURLToPath(new URL('../../../', import.meta.url));
+const PROGRAM = 'node_modules/next/dist/bin/next';
 /** A PNG of one pixel. */
 const PIXEL =
   'iVBORw0KGgoAAAANSUhEUgAAAAEAAAABCAYAAAAfFcSJAAAADUlEQVR42mP8z8BQDwAEhQGAhKmMIQAAAABJRU5ErkJggg==';
+
+/** The directory with the applications, and with the newest version of Next.js. */
+export const nextPackages: string = join(checkout, 'test', 'next');
+export const missingNext: string | false =
+  !existsSync(join(nextPackages, PROGRAM)) && 'Next.js is missing: npm run test:install';
 
 export async function installNext(directory: string, version: string): Promise<void> {
   writeFileSync(join(directory, 'package.json'), '{ "private": true }');
@@ -33,11 +39,14 @@ export class NextSite {
   readonly #program: string;
   readonly #env: Environment;
 
-  /** @param packages The directory in which Next.js is installed. The application is copied into it. */
+  /**
+   * @param packages The directory in which Next.js is installed. The application is copied into it, because Next.js
+   * resolves packages only within its root directory.
+   */
   constructor(name: string, packages: string, env: Environment) {
     const directory = mkdtempSync(join(packages, 'run-'));
     this.#directory = directory;
-    this.#program = join(packages, 'node_modules/next/dist/bin/next');
+    this.#program = join(packages, PROGRAM);
     this.#env = { NEXT_TELEMETRY_DISABLED: '1', ...env };
     cpSync(join(nextPackages, name), directory, { recursive: true });
     for (const path of ['package.json', 'dist/commonjs', 'dist/adapters/next/edge.js'])

@@ -284,6 +284,20 @@ describe('cacheHandler', () => {
     }
   });
 
+  test('does not store a cached function that has read a stale fetch, nor a page that contains it', async (t) => {
+    const { a, b } = instances(t);
+    const context = { kind: 'FETCH', tags: ['red'] };
+    const first = new a();
+    await first.get('fetch', context);
+    await first.set('fetch', { kind: 'FETCH' }, context);
+    await revalidate(b, 'red', 3_600);
+    await nextTurn();
+    const readFetch = (): Promise<string> => new a().get('fetch', context).then(() => 'old');
+    await requestPage(a, 'k', ['red'], async () => (await cachedCall(a, 'k', ['red'], readFetch)).text);
+    for (const serve of [cachedCall, requestPage])
+      assert.equal((await serve(b, 'k', ['red'], () => 'new')).text, 'new');
+  });
+
   test('does not share pages between deployments', async (t) => {
     const { a } = instances(t);
     t.after(() => delete process.env.NEXT_DEPLOYMENT_ID);

@@ -1,0 +1,118 @@
+import assert from 'node:assert/strict';
+import { cpSync, mkdirSync, mkdtempSync, rmSync, utimesSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { dirname, join } from 'node:path';
+import { describe, type TestContext, test } from 'node:test';
+import { CacheMemory } from '../../client/index.js';
+import { markBuild, readBuildInfo } from './build-info.js';
+import { type NextCacheHandler, openHandler } from './create-cache-handler.js';
+import { revalidate } from './next-world.testkit.js';
+import type { CachedValue } from './page-types.js';
+import { timestamp } from './render-stamps.js';
+
+const HOUR_MS = 3_600_000;
+/** The default handler of Next.js, for a build in which each page has its path as a tag. */
+const FILE_SYSTEM_CACHE = `exports.default = class {
+  get = async (key) => ({
+    lastModified: Date.now(),
+    value: { kind: 'APP_PAGE', html: 'built', status: key === '/draft' ? 404 : 200, headers: { 'x-next-cache-tags': key } },
+  });
+};`;
+
+function temporaryDirectory(t: TestContext): string {
+  const directory = mkdtempSync(join(tmpdir(), 'nuthatch-build-'));
+  t.after(() => rmSync(directory, { recursive: true }));
+  return directory;
+}
+
+/** Creates the output of a build, and returns its `serverDistDir`. */
+function build(t: TestContext, files: Readonly<Record<string, string>> = {}): string {
+  const directory = temporaryDirectory(t);
+  mkdirSync(join(directory, 'server/app'), { recursive: true });
+  for (const [name, content] of Object.entries({ BUILD_ID: 'a1b2c3d', ...files })) {
+    mkdirSync(dirname(join(directory, name)), { recursive: true });
+    writeFileSync(join(directory, name), content);
+  }
+  return join(directory, 'server');
+}
+
+describe('the identity of a build', () => {
+  test('differs between builds with the same ID, and is the same for a copy', (t) => {
+    const [first, second, copy] = [build(t), build(t), temporaryDirectory(t)];
+    for (const directory of [first, second]) markBuild(directory);
+    cpSync(dirname(first), copy, { recursive: true });
+    utimesSync(join(copy, 'BUILD_ID'), 1, 1);
+    assert.notEqual(readBuildInfo(first).id, readBuildInfo(second).id);
+    assert.equal(readBuildInfo(first).id, readBuildInfo(join(copy, 'server')).id);
+  });
+
+  test('is a random ID itself if the build ran without the handler, and otherwise depends on its time', (t) => {
+    const randomId = 'V1StGXR8_Z5jdHi6B-myT';
+    assert.equal(readBuildInfo(build(t, { BUILD_ID: randomId })).id, randomId);
+    const [first, second] = [build(t), build(t)];
+    utimesSync(join(first, '../BUILD_ID'), 1, 1);
+    assert.notEqual(readBuildInfo(first).id, readBuildInfo(second).id);
+  });
+});
+
+describe('a page that the cache lacks', () => {
+  /** Two instances, of which only `b` has `servePrerendered`. By default, the build began an hour ago. */
+  function site(t: TestContext, builtMs = Date.now() - HOUR_MS) {
+    const serverDistDir = build(t, {
+      'node_modules/next/dist/server/lib/incremental-cache/file-system-cache.js': FILE_SYSTEM_CACHE,
+      'server/app/nuthatch-build.txt': `${builtMs} random`,
+      'prerender-manifest.json': JSON.stringify({
+        routes: { '/brief': { initialExpireSeconds: 60 } },
+        notFoundRoutes: ['/unpublished'],
+      }),
+    });
+    const memory = new CacheMemory({ maxBytes: '16mb' });
+    const [a, b] = [false, true].map((servePrerendered) =>
+      openHandler({ memory, deadline: '10s', servePrerendered }),
+    );
+    t.after(() => Promise.all([a.cache.close(), b.cache.close()]));
+    const get = (Handler: NextCacheHandler, path: string, kind = 'APP_PAGE'): Promise<CachedValue | null> =>
+      new Handler({ serverDistDir }).get(path, { kind });
+    return { a, b, get, serverDistDir };
+  }
+
+  const isStale = ({ lastModified, cacheControl }: CachedValue): boolean =>
+    lastModified + Number(cacheControl?.revalidate) * 1_000 < timestamp();
+
+  test('is served from the build as stale, but only with servePrerendered', async (t) => {
+    const { a, b, get } = site(t);
+    assert.equal(await get(a, '/about'), null);
+    assert.ok(isStale((await get(b, '/about')) ?? assert.fail('a miss')));
+  });
+
+  test('is not served from the build after an invalidation of any kind', async (t) => {
+    const { a, b, get } = site(t);
+    await Promise.all([revalidate(a, '/expired'), revalidate(a, '/stale', 3_600)]);
+    assert.deepEqual([await get(b, '/expired'), await get(b, '/stale')], [null, null]);
+    assert.notEqual(await get(b, '/about'), null);
+  });
+
+  test('is served from a build that is newer than the invalidation', async (t) => {
+    const { a, b, get } = site(t, Date.now() + HOUR_MS);
+    await revalidate(a, '/about');
+    assert.notEqual(await get(b, '/about'), null);
+  });
+
+  test('is not served from the build if it has expired or was not found', async (t) => {
+    const { b, get } = site(t);
+    assert.deepEqual([await get(b, '/brief'), await get(b, '/draft')], [null, null]);
+  });
+
+  test('does not get into the cache when Next.js stores it after a failed render', async (t) => {
+    const { a, b, get, serverDistDir } = site(t);
+    const handler = new b({ serverDistDir });
+    const { value } = (await handler.get('/about', { kind: 'APP_PAGE' })) ?? assert.fail('a miss');
+    await handler.set('/about', value, { cacheControl: { revalidate: 3 } });
+    assert.equal(await get(a, '/about'), null);
+  });
+
+  test('is expired instead of missing if Next.js would answer a miss with 404', async (t) => {
+    const { a, get } = site(t);
+    assert.equal((await get(a, '/unpublished', 'PAGES'))?.lastModified, -1);
+  });
+});
