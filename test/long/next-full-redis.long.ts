@@ -44,7 +44,7 @@ for (const [name, serve] of Object.entries({ 'cached functions': cachedCall, pag
       return (await served('red', 'fourth')).join() === 'third,third';
     };
     await eventually(isStored, 'entries are stored again');
-    assert.deepEqual(await served('green', 'third').then((texts) => texts.includes('first')), false);
+    assert.ok(!(await served('green', 'third')).includes('first'));
     assert.deepEqual(await served('blue', 'third'), ['first', 'first']);
     await revalidate(a, 'blue');
     assert.deepEqual(await served('blue', 'third'), ['third', 'third']);

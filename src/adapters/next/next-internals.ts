@@ -1,19 +1,19 @@
 /**
  * Everything that the handler uses of Next.js beyond the interface of a cache handler (see docs/decisions/0080).
  *
- * Only `readPrerendered` runs on current versions. The rest makes up for what Next.js 16.0 to 16.3 lack, so no future version
- * can break it.
+ * Only `readPrerendered` runs on current versions. The rest makes up for what Next.js 16.0 to 16.3 lack, so later versions
+ * cannot break it.
  */
 import { createRequire } from 'node:module';
 import { resolve } from 'node:path';
 // biome-ignore lint/plugin: The index of the client is public, and `warnOnce` is not.
 import { warnOnce } from '../../client/warnings.js';
-import { hasRoutePrefix } from './page-keys.js';
+import { hasRoutePrefix, type UrlSettings, urlPathOf } from './page-keys.js';
 import type { CacheControl, CachedValue, CallContext, HandlerContext } from './page-types.js';
 
 /** What a server of Next.js registers for `res.revalidate()`. */
 interface RouterServer {
-  readonly nextConfig?: { readonly distDir?: string; readonly basePath?: string };
+  readonly nextConfig?: UrlSettings & { readonly distDir?: string };
   readonly revalidate?: (request: object) => Promise<void>;
 }
 
@@ -76,9 +76,7 @@ export class NextInternals {
       ([project, { nextConfig }]) =>
         resolve(project, nextConfig?.distDir ?? '.next', 'server') === this.#serverDistDir,
     )?.[1];
-    // In the path of a page, only the characters that would end a segment are already escaped.
-    const escaped = encodeURI(path).replace(/%25(?=2F|23|3F|25(2F|23|3F|5C))/gi, '%');
-    const urlPath = `${server?.nextConfig?.basePath ?? ''}${escaped}`;
+    const urlPath = urlPathOf(path, server?.nextConfig ?? {});
     // The name of the field for the headers depends on the version.
     await server?.revalidate?.({ urlPath, headers, revalidateHeaders: headers, opts: {} });
   }

@@ -12,6 +12,7 @@ export default {
   generateBuildId: () => 'always-the-same',
   output: 'standalone',
   outputFileTracingRoot: root,
+  trailingSlash: true,
   turbopack: { root },
   experimental: { cpus: 1 },
 };
