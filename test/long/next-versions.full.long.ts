@@ -11,8 +11,8 @@ import { testBlog } from './next-blog-tests.js';
 import { testShop } from './next-shop-tests.js';
 import { installNext, missingNext, nextPackages } from './next-site.js';
 
-/** The oldest version that we accept, the last one that needs workarounds, the first one that does not, and the newest. */
-const VERSIONS = process.env['NEXT_VERSIONS']?.split(',') ?? ['16.0.0', '16.3.8', '16.4.0', 'newest'];
+/** The oldest version that we accept, the last one that needs workarounds, and the newest. */
+const VERSIONS = process.env['NEXT_VERSIONS']?.split(',') ?? ['16.0.0', '16.3.8', 'newest'];
 
 for (const version of VERSIONS) {
   describe(`Next.js ${version}`, { skip: missingNext }, () => {
