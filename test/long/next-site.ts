@@ -58,8 +58,9 @@ export class NextSite {
   /** Returns the output of `next build`. */
   async build(cacheUrl: string): Promise<string> {
     const env = { ...process.env, ...this.#env, CACHE_URL: cacheUrl };
-    const { stdout, stderr } = await run(process.execPath, [this.#program, 'build', this.#directory], {
+    const { stdout, stderr } = await run(process.execPath, [this.#program, 'build'], {
       env,
+      cwd: this.#directory,
     });
     return stdout + stderr;
   }
