@@ -41,8 +41,8 @@ export interface LoadOptions {
   readonly errorTtl?: Duration;
   /**
    * A function that returns true for errors that must not be cached for `errorTtl`. After such an error, the next
-   * caller runs its own loader. Errors with a `status` or `statusCode` from 400 to 499 are never cached, whatever this
-   * function returns. By default, all other errors are cached.
+   * caller runs its own loader. Errors with a `status` or `statusCode` from 400 to 499, other than 408 and 429, are
+   * never cached, whatever this function returns. By default, all other errors are cached.
    */
   readonly unsharedErrors?: (error: unknown) => boolean;
   /** If true, a read triggers a background reload when the value is about to become stale. Default: `true`. */

@@ -83,8 +83,6 @@ export class World {
    * Whether a connection was dropped, a server was full, or a write pause was very long. Only then may operations fail.
    */
   isDisturbed = false;
-  /** The keys that a `set` was called for with a value that is too large. */
-  readonly oversizedKeys = new Set<string>();
   /** Whether Redis has been refusing writes. It then deletes a value instead of rewriting its header. */
   wasFull = false;
   /** How often tags were invalidated, or removed by `clear`. */
@@ -234,11 +232,6 @@ export class World {
       (other) =>
         other !== call && other.changes.includes(key) && other.start < call.end && call.start < other.end,
     );
-  }
-
-  /** A waiting `set` that a later call replaces counts as stored, even if its value is too large. */
-  mayReplaceOversized(call: Call, key: string): boolean {
-    return this.oversizedKeys.has(key) && this.isContended(call, key);
   }
 
   /** Whether another cache may have changed the key during an operation. */

@@ -1,13 +1,12 @@
 /**
- * Everything that the handler uses of Next.js beyond the interface of a cache handler (see docs/decisions/0080).
+ * Everything that the handler uses of Next.js beyond the interface of a cache handler (see docs/decisions/0051).
  *
  * Only `readPrerendered` runs on current versions. The rest makes up for what Next.js 16.0 to 16.3 lack, so later versions
  * cannot break it.
  */
 import { createRequire } from 'node:module';
 import { resolve } from 'node:path';
-// biome-ignore lint/plugin: The index of the client is public, and `warnOnce` is not.
-import { warnOnce } from '../../client/warnings.js';
+import { warnOnce } from '../client-internals.js';
 import { hasRoutePrefix, type UrlSettings, urlPathOf } from './page-keys.js';
 import type { CacheControl, CachedValue, CallContext, HandlerContext } from './page-types.js';
 

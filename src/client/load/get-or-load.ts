@@ -480,11 +480,11 @@ export class GetOrLoad {
       const { answer, lease } = granted;
       const load = { key: name, request };
       try {
-        const loaded = await this.#loads.run(load, { mode: 'background', answer, stale: undefined });
+        const loaded = await this.#loads.run(load, { mode: 'background', answer, lease, stale: undefined });
         await this.#loads.fill(load, lease, loaded, answer).accepted;
         return loaded;
       } catch (error) {
-        this.#loads.handleFailure(load, lease, error, 'background');
+        await this.#loads.handleFailure(load, lease, error, 'background');
         throw error;
       }
     };

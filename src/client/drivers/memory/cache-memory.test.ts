@@ -68,7 +68,7 @@ test('a value that is too large is refused, and its load lease is released', asy
   await assert.rejects(driver.read('k'.repeat(65_537), 'lease', 0, returnAnswer), code('TOO_LARGE'));
 });
 
-test('when there is no memory left for load leases, a reader has to load but cannot fill', async () => {
+test('when there is no memory left for load leases, a reader gets no token, and is told when to ask again', async () => {
   const { memory, driver } = memoryAndEngine();
   let answer: Answer;
   let leases = 0;
@@ -77,7 +77,7 @@ test('when there is no memory left for load leases, a reader has to load but can
     assert.equal(answer.status, 'load');
   } while (answer.token !== undefined && leases < 1_000);
   assert.ok(leases > 50 && leases < 1_000, `${leases} leases`);
-  assert.equal(answer.leaseMs, 0);
+  assert.equal(answer.leaseMs, 50);
   assert.ok(memory.leases.records.usedBytes <= memory.maxBytes / 16);
 });
 
