@@ -169,6 +169,15 @@ const commandOfMisses: fc.Arbitrary<Command> = fc.oneof(
   { arbitrary: deleteManyTags, weight: 1 },
 );
 
+/** These commands change no value, so other sets of commands can include them. */
+export const disturbances: fc.Arbitrary<Command> = fc.oneof(
+  { arbitrary: pause, weight: 40 },
+  { arbitrary: methodCommands.close, weight: 8 },
+  { arbitrary: flushScripts, weight: 4 },
+  { arbitrary: abandonManyTickets, weight: 1 },
+  { arbitrary: dropConnections, weight: 1 },
+);
+
 export const mixes = [anyCommand, commandOfMisses];
 
 export const anyCommandOrResize: fc.Arbitrary<Command> = fc.oneof(

@@ -32,13 +32,16 @@ export interface ModelEngine {
   readonly usesExistingClient: boolean;
   /**
    * The options that connect one of the caches. Only an existing client can have a `keyPrefix`. On an engine with
-   * users, the first cache logs in as a user who may access only the keys that begin with `prefix`.
+   * users, the first cache logs in as a user who may access only the keys that begin with `prefix`, and the third one
+   * as a user who is denied the methods in `denied`.
    */
   storage(
     cache: number,
     hasKeyPrefix: boolean,
     prefix?: string,
   ): { options: CacheOptions; keyPrefix: string };
+  /** The methods that the third cache may not use. */
+  readonly denied?: readonly string[];
   /** Present only if the engine can add and remove shards. */
   readonly resizer?: Resizer;
   /** Deletes all keys. */
@@ -99,8 +102,9 @@ export function nuthatchEngine(ports: readonly number[], stop: () => Promise<voi
   return {
     isRedis: false,
     usesExistingClient: false,
+    denied: ['deleteByTag', 'expireByTag'],
     storage(cache, _hasKeyPrefix, prefix = '') {
-      const login = cache === 0 ? `for-${prefix.replace(/\W/g, '')}:pw@` : '';
+      const login = [`for-${prefix.replace(/\W/g, '')}:pw@`, '', 'without-tags:pw@'][cache];
       return {
         options: { nodes: options.nodes.map((url) => url.replace('//', `//${login}`)) },
         keyPrefix: '',

@@ -8,6 +8,7 @@ import {
   ClientError,
   createCache,
   type Outcome,
+  ReplyFailure,
   type TracedRead,
 } from '#layers/client';
 import { eventually, succeeds } from '../harness/eventually.js';
@@ -97,6 +98,7 @@ export class World {
   readonly #resizes: { readonly start: number; end: number }[] = [];
   #resizing: Promise<void> | undefined;
   readonly #problems: unknown[] = [];
+  readonly #checks: (() => void)[] = [];
   #ticks = 0;
   #ids = 0;
   #settledAt = 0;
@@ -181,6 +183,10 @@ export class World {
       view = { ...view, cache, part: PARTS[at], tags: [...view.tags, ...tags] };
     }
     return view;
+  }
+
+  isDenied(cache: number, method: string): boolean {
+    return cache === 2 && this.engine.denied?.includes(method) === true;
   }
 
   /** Whether a command that was not awaited is still running. */
@@ -335,6 +341,11 @@ export class World {
     if (this.#problems.length > 0) throw this.#problems[0];
   }
 
+  /** Adds a check that runs after the last command. */
+  checkLater(check: () => void): void {
+    this.#checks.push(check);
+  }
+
   /** Throws if the caches did something that the model does not allow. */
   check(): void {
     const [unexpected] = this.isDisturbed ? [] : this.errors.filter((event) => !isExpected(event));
@@ -342,6 +353,7 @@ export class World {
       !unexpected,
       `${unexpected?.operation} failed on a healthy server: ${unexpected?.error.message}`,
     );
+    for (const check of this.#checks) check();
     for (const [key, operations] of this.histories) {
       const report = checkHistory(operations);
       assert.ok(
@@ -362,9 +374,14 @@ export class World {
 /** These failures are caused by the call itself, and the commands check them. */
 function isExpected({ operation, error }: CacheEvents['cacheError']): boolean {
   if (!(error instanceof ClientError)) return false;
+  if (isDenial(error)) return operation !== 'read' && operation !== 'fill';
   if (error.code === 'OPTIONS') return operation === 'fill' && error.message.includes('tags');
   if (error.code === 'VALUE') return operation === 'read' && error.message.includes('the schema rejects it');
   return error.code === 'TOO_LARGE' || (operation === 'increment' && isNotAnInteger(error));
+}
+
+export function isDenial(error: unknown): boolean {
+  return error instanceof ReplyFailure && error.replyCode === 'NOPERM';
 }
 
 export function isNotAnInteger(error: unknown): boolean {

@@ -6,7 +6,7 @@ import { ClientError, type LoadContext } from '#layers/client';
 import { assertExcused, type Caller, command, errorOf, keyIn, optionsOf } from './command-base.js';
 import * as model from './key-model.js';
 import { KEYS, key, keys, rarely, SHORT_TTL_MS, type Storing, storing, TAGS, tags } from './options.js';
-import { type Call, isNotAnInteger, type View, type World } from './world.js';
+import { type Call, isDenial, isNotAnInteger, type View, type World } from './world.js';
 
 type Kind = 'delete' | 'expire';
 
@@ -244,6 +244,7 @@ async function invalidate(world: World, drawn: Caller & { key: string }, kind: K
 async function invalidateTag(world: World, drawn: Caller & { tag: string }, kind: Kind): Promise<void> {
   const { cache, depth, tag } = drawn;
   const view = world.view(cache, depth);
+  if (world.isDenied(cache, `${kind}ByTag`)) return assertDenied(world, view, kind, tag);
   world.tagChanges++;
   const { call, error } = await world.call(view, KEYS, () => view.cache[`${kind}ByTag`](tag));
   assertExcused(call, `${kind}ByTag`, error);
@@ -256,6 +257,13 @@ async function invalidateTag(world: World, drawn: Caller & { tag: string }, kind
   );
   for (const key of KEYS) recordInvalidation(world, call, key, `${kind}ByTag ${tag}`, step, tag);
   recordRepeats(world, call, KEYS, repeats, step);
+  world.invalidated.tags.add(tag);
+}
+
+/** A denied invalidation rejects, and changes nothing here. The later commands show that it disturbs nothing either. */
+async function assertDenied(world: World, view: View, kind: Kind, tag: string): Promise<void> {
+  const { call, error } = await world.call(view, KEYS, () => view.cache[`${kind}ByTag`](tag));
+  assert.ok(isDenial(error) || call.isTroubled, `a denied ${kind}ByTag ended with ${error}`);
   world.invalidated.tags.add(tag);
 }
 

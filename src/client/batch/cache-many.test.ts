@@ -87,6 +87,7 @@ test('if another process dies while loading some keys, a second loader call load
 
 test('each loader call takes one permit from its group and loads at most 1,000 keys', async () => {
   const world = new CacheWorld();
+  world.memory.leases.records.maxBytes = 4 * 2 ** 20;
   const cache = world.cache({ groups: { default: { cap: 2 } } });
   const table = new Table(world);
   const keys = many(2_500);

@@ -38,6 +38,7 @@ for (const state of ['missing', 'stale']) {
     };
     await read(world, Promise.all(caches.map((cache) => cache.getOrLoadMany(KEYS, load))), 4_000);
     assert.deepEqual(calls.flat().sort(), KEYS.toSorted());
+    assert.ok(calls.length <= 8, `the keys that wait together share a query, but there were ${calls.length}`);
     assert.deepEqual(new Set(await caches[1].getMany(KEYS)), new Set([1]));
   });
 }

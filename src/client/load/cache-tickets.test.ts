@@ -187,19 +187,6 @@ describe('getOrTicket', () => {
     assert.equal(await cache.get('k'), 'readable');
   });
 
-  test('warns when callers have waited in vain for a query that is slower than the default wait', async (t) => {
-    const warn = t.mock.method(process, 'emitWarning', () => {});
-    for (const options of [{ wait: 100 }, undefined]) {
-      assert.equal(warn.mock.callCount(), 0);
-      const world = new CacheWorld();
-      await ticketFor(world, world.cache(), options);
-      const second = await ticketFor(world, world.cache(), options);
-      await world.pass(300);
-      await second.set(1);
-    }
-    assert.match(String(warn.mock.calls[0].arguments[0]), /Several callers have queried 'k' at once/);
-  });
-
   test('uses the near cache', async () => {
     const world = new CacheWorld();
     const cache = world.cache({ near: { maxBytes: '1mb' } });

@@ -54,6 +54,7 @@ import {
 } from '../values/stored-value.js';
 import type { Writer } from '../write/writer.js';
 import { leaveOnAbort } from './abort-callers.js';
+import { CoarseTimers } from './coarse-timers.js';
 import { type IsRefreshDue, mayRefreshEarly, refreshesEarly } from './early-refresh.pure.js';
 import { markStaleAndAsk } from './force-fresh.js';
 import type { LoadLease, LoadLeases } from './lease-holder.js';
@@ -116,6 +117,7 @@ export class GetOrLoad {
   readonly #codec: ValueCodec;
   readonly #reporter: Reporter;
   readonly #time: TimeSource;
+  readonly #batchTimers: CoarseTimers;
   readonly #random: RandomSource;
   /** The loads and refreshes in progress. They may continue after their callers have received a value. */
   readonly #work = new OngoingWork();
@@ -136,6 +138,7 @@ export class GetOrLoad {
     this.#codec = options.codec;
     this.#reporter = options.reporter;
     this.#time = options.time;
+    this.#batchTimers = new CoarseTimers(options.time);
     this.#random = options.random;
   }
 
@@ -315,7 +318,8 @@ export class GetOrLoad {
       for (const caller of [...load.callers]) this.#cycles.rejectIfInCycle(caller);
       const backOffMs = waitsForRoom ? (this.#time.now() - start.startMs) * ROOM_BACK_OFF : 0;
       const sleepMs = Math.min(leftMs, answer.leaseMs + SLACK_MS + backOffMs);
-      if ((await this.#waiters.sleep(load.key, sequence, sleepMs, this.#time)) === 'woken') awaitedLoads++;
+      const timers = batchOf(load.request) === undefined ? this.#time : this.#batchTimers;
+      if ((await this.#waiters.sleep(load.key, sequence, sleepMs, timers)) === 'woken') awaitedLoads++;
       load.isLoading = false;
       if (this.#dispatcher.isBypassed(load.key)) return this.#bypassCache(load, 'unfenced');
       sequence = this.#waiters.sequence;

@@ -30,7 +30,7 @@ class Sleeper {
   constructor(
     resolve: (result: SleepResult) => void,
     ms: number,
-    time: TimeSource,
+    time: Pick<TimeSource, 'later'>,
     onTimeout: (sleeper: Sleeper) => void,
   ) {
     this.#resolve = resolve;
@@ -62,7 +62,7 @@ export class LoadWaiters {
    * Waits until `wake` is called for the key, but for at most `ms`. It resolves immediately if the key has already had
    * a wake-up with a sequence number above `since`.
    */
-  sleep(key: string, since: number, ms: number, time: TimeSource): Promise<SleepResult> {
+  sleep(key: string, since: number, ms: number, time: Pick<TimeSource, 'later'>): Promise<SleepResult> {
     if (since < this.#forgottenAt || (this.#remembered.get(key) ?? 0) > since)
       return Promise.resolve('woken');
     return new Promise((resolve) => {

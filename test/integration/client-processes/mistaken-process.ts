@@ -1,6 +1,6 @@
 /** Makes each mistake twice, without listeners, and prints the codes of the warnings that each one causes. */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { type Cache, createCache, structuredSerializer } from '#layers/client';
+import { type Cache, createCache, structuredSerializer, type TicketOptions } from '#layers/client';
 
 class User {
   greet(): string {
@@ -9,6 +9,14 @@ class User {
 }
 
 const structured = createCache({ memory: { maxBytes: '1mb' }, serializer: structuredSerializer });
+
+/** The second caller waits in vain for the first one, and then runs a query that takes longer than that wait. */
+async function querySlowly(cache: Cache, options?: TicketOptions): Promise<void> {
+  await cache.getOrTicket('slow', options);
+  const { ticket } = await cache.getOrTicket('slow', options);
+  await sleep(120);
+  await ticket?.set(1);
+}
 
 const mistakes: Record<string, (cache: Cache) => unknown> = {
   'no mistake': async (cache) => {
@@ -19,6 +27,7 @@ const mistakes: Record<string, (cache: Cache) => unknown> = {
     await cache.set('k', 1, { ttl: 60_000 });
     await cache.getOrLoadMany(['a', 'b'], () => ({ a: 1, other: 2 }));
     await structured.set('k', { at: new Date(), all: new Map([[1, new Set([Number.NaN])]]) });
+    await querySlowly(cache, { wait: 100 });
     await cache.delete(Number.NaN as never).catch(() => {});
     cache.on('cacheError', () => {});
     void cache.delete(Number.NaN as never);
@@ -37,6 +46,7 @@ const mistakes: Record<string, (cache: Cache) => unknown> = {
   'an option that invalidations ignore': (cache) => cache.delete('k', { tags: ['users'] } as never),
   'a ttl in seconds': (cache) => cache.set('k', 1, { ttl: 600 }),
   'keys that were not asked for': (cache) => cache.getOrLoadMany(['user:1'], () => ({ 1: 'Ada' })),
+  'a slow query with the default wait': (cache) => querySlowly(cache),
   'an instance of a class': () => structured.set('k', new Map([['ada', new User()]])),
   'an unknown event': (cache) => cache.on('error' as never, () => {}),
 };

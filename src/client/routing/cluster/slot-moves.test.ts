@@ -197,8 +197,8 @@ test('a new node does not inherit the hot keys of a node that has left', async (
     p.answer = r.answer = () => array('hit', '"v"', 1_000, 0);
     p.pushHotKeys(KEY);
     while (r.asked.length === 0) await read();
-    const renamed = JSON.stringify({ ...cluster.first(), version: 2 }).replaceAll('"n-0"', '"n-00"');
-    const next: Topology = JSON.parse(renamed);
+    p.id = 'n-00';
+    const next: Topology = { ...cluster.first(), version: 2 };
     learn(next, p, r);
     await untilKnown(stage, next);
     r.asked.length = 0;

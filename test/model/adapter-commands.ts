@@ -1,0 +1,190 @@
+/**
+ * The commands of the model test that go through the adapters: the real Keyv and cache-manager on a store with
+ * `readThrough`, and `createCacheManager`, whose class NestJS injects as CACHE_MANAGER. Keyv wraps its values, so the other
+ * commands cannot read them. These commands therefore have keys of their own, and a simpler model: each key caches a row
+ * whose version only grows.
+ */
+import assert from 'node:assert/strict';
+import { createRequire } from 'node:module';
+import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import fc from 'fast-check';
+import type { Cache } from '#layers/client';
+import { type CacheManager, createCacheManager, createKeyvStore } from '#src/adapters/keyv/index.js';
+import { frameworks } from '../harness/framework-project.js';
+import { assertExcused, type Caller, command } from './command-base.js';
+import { disturbances } from './commands.js';
+import { type Query, whyRefused } from './excuses.js';
+import type { Call, World } from './world.js';
+
+const KEY = 'row';
+const TAG = 'rows';
+
+interface Keyv {
+  get(key: string): Promise<Found | undefined>;
+  has(key: string): Promise<boolean>;
+  set(key: string, value: unknown): Promise<boolean>;
+}
+
+/** What a query has found. An error has these fields too. */
+interface Found {
+  readonly query: number;
+  readonly version: number;
+}
+
+interface RowQuery extends Query {
+  readonly outcome: string;
+  readonly start: number;
+}
+
+/** The row behind one key, and everything that has happened to it. */
+class Row {
+  version = 0;
+  /** No read that begins now may return a lower version. */
+  acknowledged = 0;
+  readonly queries: RowQuery[] = [];
+  readonly invalidations: Call[] = [];
+  readonly #adapters = new WeakMap<Cache, { part: Cache; manager: CacheManager; keyv?: Keyv }>();
+  readonly index: number;
+
+  constructor(index: number) {
+    this.index = index;
+  }
+
+  get usesKeyv(): boolean {
+    return this.index % 2 === 1;
+  }
+
+  get tags(): string[] {
+    return this.index < 2 ? [] : [`${TAG}${this.index}`];
+  }
+
+  adaptersOf(cache: Cache): { part: Cache; manager: CacheManager; keyv?: Keyv } {
+    const adapters =
+      this.#adapters.get(cache) ?? this.#create(cache.part(`${this.index}:`, { tags: this.tags }));
+    this.#adapters.set(cache, adapters);
+    return adapters;
+  }
+
+  #create(part: Cache): { part: Cache; manager: CacheManager; keyv?: Keyv } {
+    if (!this.usesKeyv) return { part, manager: createCacheManager(part) };
+    const require = createRequire(join(frameworks, 'package.json'));
+    const keyv = new (require('keyv').Keyv)(createKeyvStore(part, { readThrough: true }));
+    return { part, keyv, manager: require('cache-manager').createCache({ stores: [keyv] }) };
+  }
+}
+
+const rowsOfWorlds = new WeakMap<World, Row[]>();
+
+function rowOf(world: World, index: number): Row {
+  const rows = rowsOfWorlds.get(world) ?? [0, 1, 2, 3].map((each) => new Row(each));
+  rowsOfWorlds.set(world, rows);
+  return rows[index];
+}
+
+const row = fc.nat(3);
+const reading = {
+  row,
+  how: fc.constantFrom('wrap', 'wrap', 'wrap with a threshold', 'get and set', 'has and set'),
+  delayMs: fc.constantFrom(0, 3, 12),
+  outcome: fc.constantFrom('value', 'value', 'value', 'undefined', 'undefined', 'error'),
+};
+
+const read = command('read through an adapter', reading, async (world, drawn) => {
+  const { how, delayMs, outcome } = drawn;
+  const row = rowOf(world, drawn.row);
+  const view = world.view(drawn.cache, 0);
+  const { manager, keyv } = row.adaptersOf(world.caches[drawn.cache]);
+  const { acknowledged } = row;
+  const bypasses = view.cache.stats().around;
+  const { call, result, error } = await world.call(view, [nameOf(row)], async (call) => {
+    const load = async (): Promise<Found | undefined> => {
+      const found = { query: row.queries.length, version: row.version };
+      const mayBypass = view.cache.stats().around > bypasses;
+      const [start, end] = [world.tick(), Number.POSITIVE_INFINITY];
+      const query = { call, key: nameOf(row), tags: row.tags, mayBypass, outcome, start, end, endMs: end };
+      row.queries.push(query);
+      world.checkLater(() => assertNeeded(world, row, query));
+      if (delayMs > 0) await sleep(delayMs);
+      world.endsWhenSettled(query).endMs = performance.now();
+      if (outcome === 'error') throw Object.assign(new Error('The query has failed.'), found);
+      return outcome === 'value' ? found : undefined;
+    };
+    if (keyv === undefined || how.startsWith('wrap'))
+      return manager.wrap(KEY, load, undefined, how === 'wrap with a threshold' ? 1 : undefined);
+    if (how === 'has and set' && (await keyv.has(KEY))) return undefined;
+    const stored = how === 'get and set' ? await keyv.get(KEY) : undefined;
+    if (stored !== undefined) return stored;
+    const found = await load();
+    await keyv.set(KEY, found);
+    return found;
+  });
+  const found = (result ?? error) as Partial<Found> | undefined;
+  if (found?.query === undefined) return assertExcused(call, how, error);
+  const source = row.queries[found.query].call;
+  // The real cache-manager lets a call join one of its own process, whatever has been deleted in between.
+  const hasJoined = row.usesKeyv && source.cache === call.cache && source.end > call.start;
+  const mayLag = world.engine.isRedis && !['default', 'off'].includes(view.setup.near);
+  assert.ok(
+    Number(found.version) >= acknowledged || hasJoined || mayLag,
+    `${how} returned version ${found.version} of ${nameOf(row)} after the invalidation of version ${acknowledged}`,
+  );
+});
+
+const update = command(
+  'update a row through an adapter',
+  { row, how: fc.constantFrom('del', 'del', 'mdel', 'clear', 'deleteByTag') },
+  async (world, drawn: Caller & { row: number; how: string }) => {
+    const row = rowOf(world, drawn.row);
+    const { part, manager } = row.adaptersOf(world.caches[drawn.cache]);
+    const version = ++row.version;
+    const { call, error } = await world.call(
+      world.view(drawn.cache, 0),
+      [nameOf(row)],
+      (call): Promise<unknown> => {
+        row.invalidations.push(call);
+        if (drawn.how === 'clear') return manager.clear();
+        if (drawn.how === 'mdel') return manager.mdel([KEY]);
+        if (drawn.how === 'del' || row.tags.length === 0 || world.isDenied(drawn.cache, drawn.how))
+          return manager.del(KEY);
+        world.tagChanges++;
+        return part.deleteByTag(row.tags[0]);
+      },
+    );
+    assertExcused(call, drawn.how, error);
+    if (!call.isTroubled) row.acknowledged = Math.max(row.acknowledged, version);
+  },
+);
+
+function nameOf({ index }: Row): string {
+  return `row ${index}`;
+}
+
+/** Fails if an earlier query should have spared the database this one. */
+function assertNeeded(world: World, row: Row, query: RowQuery): void {
+  const earlier = row.queries.slice(0, row.queries.indexOf(query));
+  if (whyRefused(world, query) !== undefined) return;
+  for (const other of earlier) {
+    if (other.outcome !== 'value' || whyRefused(world, other) !== undefined) continue;
+    if (row.invalidations.some(({ start, end }) => start < query.start && end > other.call.start)) continue;
+    if (row.usesKeyv && whyKeyvMayLoad(world, row, other, query) !== undefined) continue;
+    assert.fail(`query ${earlier.length} of ${nameOf(row)} repeats query ${earlier.indexOf(other)}`);
+  }
+}
+
+/** A store with `readThrough` has to guess which miss a `set` belongs to, and callers wait only briefly for a ticket. */
+function whyKeyvMayLoad(world: World, row: Row, other: RowQuery, query: RowQuery): string | undefined {
+  if (other.call.end > query.call.start) return 'it may have stopped waiting for the other caller';
+  if (world.crowded.has('tickets')) return 'the ticket had to give way to newer ones';
+  const mayBeOpen = ({ call, outcome }: RowQuery): boolean =>
+    call !== other.call &&
+    call.start < other.call.end &&
+    (call.end > other.call.start || (outcome === 'error' && call.cache === other.call.cache));
+  return row.queries.some(mayBeOpen) ? 'the set may have used the ticket of another miss' : undefined;
+}
+
+export const adapterCommands = fc.oneof(
+  { arbitrary: read, weight: 24 },
+  { arbitrary: update, weight: 8 },
+  { arbitrary: disturbances, weight: 3 },
+);
