@@ -9,7 +9,7 @@ import { type Payload, UNTRACKED } from './drivers/engine.js';
 import type { PendingTags } from './invalidate/pending-tags.pure.js';
 import { isEscaped } from './key-names.js';
 import type { Dispatcher } from './key-order-dispatcher.js';
-import type { Caller } from './load/load-request.js';
+import { type Caller, haveSameGracePeriods } from './load/load-request.js';
 import { SingleFlight } from './load/single-flight.pure.js';
 import { UnstoredValues } from './load/unstored-values.pure.js';
 import type { NearValue, NearValues } from './near/near-values.js';
@@ -18,7 +18,7 @@ import { isTagName } from './tag-names.js';
 export class LocalState {
   /** The near cache, or undefined if it is turned off. */
   readonly near: NearValues | undefined;
-  readonly flights = new SingleFlight<Caller>();
+  readonly flights = new SingleFlight<Caller>(haveSameGracePeriods);
   /**
    * Values that this process loaded but could not store, because the responsible node was partitioned from its cluster.
    */

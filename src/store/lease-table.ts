@@ -8,7 +8,8 @@
  * However a record ends, its grants are removed from the wheel and their clients, its bytes are freed, and its waiters
  * are woken. O(1) per grant and waiter.
  *
- * Tickets (grants that nobody renews, and that may never be used) give way when the table is full, the oldest one first.
+ * Tickets (grants that nobody renews, and that may never be used) and shared errors give way when the table is full, the
+ * oldest one first.
  */
 import { assert, Block, byteString, TimerWheel } from '../base/index.js';
 import { Grant, type LeaseClient, LeaseRecord, type LoadFailure, type Timed } from './lease-record.js';
@@ -21,8 +22,8 @@ const MEMBER_BYTES = 150;
 const TAG_BYTES = 32;
 const CHAR_BYTES = 2;
 const MAX_WRITERS = 64;
-/** Tickets give way in groups, because finding the oldest entry of a Set means skipping the entries deleted before it. */
-const TICKETS_AT_ONCE = 32;
+/** Records give way in groups, because finding the oldest entry of a Set means skipping the entries deleted before it. */
+const ENDED_AT_ONCE = 32;
 /** Leases end at most a tick late, if `advance` is called then. */
 const WHEEL = { tickMs: 16, slots: 512 };
 const BUCKET_BITS = 12;
@@ -41,7 +42,7 @@ export class LeaseTable {
   readonly #filter = new Uint32Array(2 ** BUCKET_BITS);
   readonly #wheel: TimerWheel<Timed>;
   /** The records that give way, in the order in which they were last asked for. */
-  readonly #tickets = new Set<LeaseRecord>();
+  readonly #expendable = new Set<LeaseRecord>();
   #sequence = 0;
 
   constructor(tokenPrefix: string, maxBytes: number, nowMs: number) {
@@ -124,8 +125,8 @@ export class LeaseTable {
 
   /** Sets whether a grant gives way when the table is full. If it does, it counts as the newest ticket. */
   setIsTicket({ record }: Grant, isTicket: boolean): void {
-    this.#tickets.delete(record);
-    if (isTicket) this.#tickets.add(record);
+    this.#expendable.delete(record);
+    if (isTicket) this.#expendable.add(record);
   }
 
   /** Makes another client the one that others wait for. `holder` is the sequence number in its token. */
@@ -136,7 +137,10 @@ export class LeaseTable {
     client.grants.add(grant);
   }
 
-  /** Ends the wait for the holder of a grant. A shared grant stays valid for the other clients that have a token. */
+  /**
+   * Ends the wait for the holder of a grant. A shared grant stays valid for the other clients that have a token, and the
+   * next client that asks becomes its holder.
+   */
   giveUp(grant: Grant, nowMs: number): void {
     const { state } = grant.record;
     if (!grant.isShared || state?.kind !== 'loading') {
@@ -144,7 +148,8 @@ export class LeaseTable {
       return;
     }
     grant.client.grants.delete(grant);
-    this.shareFrom(grant, Math.min(state.sharedFromMs, nowMs));
+    this.shareFrom(grant, nowMs);
+    state.sharedFromMs = Number.NEGATIVE_INFINITY;
     this.setIsTicket(grant, true);
   }
 
@@ -189,6 +194,7 @@ export class LeaseTable {
     this.#forget(grant);
     record.state = { kind: 'failed', ...failure };
     record.endsMs = endsMs;
+    this.#expendable.add(record);
     this.#wheel.remove(record);
     this.#wheel.add(record, endsMs);
     this.#wake(record, 'failed');
@@ -219,7 +225,7 @@ export class LeaseTable {
     }
     record.state = undefined;
     this.#records.delete(record.id);
-    this.#tickets.delete(record);
+    this.#expendable.delete(record);
     this.#filter[record.bucket]--;
     this.usedBytes -= RECORD_BYTES + record.id.length;
     if (this.#records.size === 0) this.onListening(-1);
@@ -250,13 +256,13 @@ export class LeaseTable {
     else this.end(record, 'freed');
   }
 
-  /** Ends tickets until `bytes` fit. Returns false if they do not. The record that needs the bytes is spared. */
+  /** Ends tickets and shared errors until `bytes` fit. Returns false if they do not. The record that needs the bytes is spared. */
   #makeRoom(bytes: number, needed?: LeaseRecord): boolean {
     if (this.usedBytes + bytes <= this.maxBytes) return true;
     let count = 0;
-    for (const oldest of this.#tickets) {
+    for (const oldest of this.#expendable) {
       if (oldest !== needed) this.end(oldest, 'freed');
-      if (++count >= TICKETS_AT_ONCE && this.usedBytes + bytes <= this.maxBytes) break;
+      if (++count >= ENDED_AT_ONCE && this.usedBytes + bytes <= this.maxBytes) break;
     }
     // Waking a client can close it, which ends its records.
     return this.usedBytes + bytes <= this.maxBytes && (needed === undefined || needed.state !== undefined);

@@ -283,7 +283,7 @@ class World {
   giveUp(one: Given): void {
     if (one.tokens.length === 1) one.ended = true;
     one.client = undefined;
-    one.sharedFromMs = Math.min(one.sharedFromMs, this.nowMs);
+    one.sharedFromMs = Number.NEGATIVE_INFINITY;
   }
 
   check(): void {

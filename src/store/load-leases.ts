@@ -26,7 +26,7 @@
  *   their own read either. The first fill wins.
  * - Each client that shares a grant gets the token `FIRST/OWN`. The second part is a sequence number, which shows when
  *   its load began. Others wait for only one of these clients, the holder. A client that asks without `shareMs` always
- *   becomes the holder. When the holder gives up, only the wait ends. When another client gives up, nothing changes.
+ *   becomes the holder. When the holder gives up, the next client takes its place. When another client gives up, nothing changes.
  *
  * The memory for records is bounded. A client for which there is no room is told to ask again soon. Lifetimes use the
  * store's `now` (the wall clock), and leases use `nowMs` (the monotonic clock).
@@ -80,7 +80,7 @@ export interface AskOptions {
 export interface LeaseAnswer {
   status: LeaseStatus;
   ref: Ref;
-  /** Set for `refresh`, and for `load` unless there is no room for another lease. */
+  /** Set for `load` and `refresh`, unless there is no room for another lease. */
   token: string | undefined;
   /** For a hit: ms until it is stale or gone, or -1 for never. For a stale value: ms since it became stale. */
   ms: number;
@@ -353,7 +353,7 @@ export class LoadLeases {
     // An early refresh saves others from waiting, but not if it cannot be stored.
     if (grant === undefined && isFresh) return;
     answer.isFull = grant === undefined;
-    answer.status = answer.ref === 0 ? 'load' : answer.isFull ? 'stale' : 'refresh';
+    answer.status = answer.ref === 0 ? 'load' : 'refresh';
     answer.token = grant?.token;
     answer.leaseMs = answer.isFull ? RETRY_MS : leaseMs;
     if (isFresh) answer.ms = 0;

@@ -88,6 +88,16 @@ export const leases: Cases = {
     assert.equal((await c.read(key)).status, 'load', 'the wait ends when the loader gives up');
   },
 
+  async 'once the holder of a shared load lease has given up, readers wait for the next one'(stage) {
+    const [a, b] = await stage.clients(2);
+    const key = stage.key();
+    const shared = { leaseMs: 30_000, shareMs: 0 };
+    const tokens = [(await a.read(key, shared)).token, (await a.read(key, shared)).token];
+    for (const token of tokens) await a.fail(key, String(token));
+    assert.equal((await a.read(key, { ...shared, shareMs: 30_000 })).status, 'load');
+    assert.equal((await b.read(key)).status, 'wait');
+  },
+
   async 'a shared load lease outlives the shorter lease and the connection of another holder'(stage) {
     const [a, b, c] = await stage.clients(3);
     const key = stage.key();

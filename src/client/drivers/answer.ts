@@ -287,7 +287,7 @@ export function missAnswer(ticket: number, node: number, staleMs?: number): Miss
 
 /** Returns true if the server has no room for another load lease, but may have after `leaseMs`. */
 export function hasNoRoom({ status, token, leaseMs }: Answer): boolean {
-  return status === 'load' && token === undefined && leaseMs > 0;
+  return (status === 'load' || status === 'refresh') && token === undefined && leaseMs > 0;
 }
 
 /** Returns a copy of the answer with a different load lease token. */

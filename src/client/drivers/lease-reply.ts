@@ -3,7 +3,7 @@
  * an array that starts with the status, followed by these elements.
  *
  *   hit      value, ms until it becomes stale or expires (-1 for never), load duration
- *   refresh  value, ms since it became stale, load duration, token
+ *   refresh  value, ms since it became stale, load duration, token or the ms after which there may be room for one
  *   stale    value, ms since it became stale, load duration, ms left of the load lease
  *   load     token, duration of the load lease
  *   wait     ms left of the load lease
@@ -144,15 +144,11 @@ class LeaseReply<R> implements ConnectionCallOptions<unknown, R> {
           staleMs(reply, 4),
         );
       }
-      case 'refresh':
-        return refreshAnswer(
-          this.#entry(reply, 1),
-          this.#refreshToken(reply),
-          0,
-          ticket,
-          node,
-          staleMs(reply, 5),
-        );
+      case 'refresh': {
+        const token = this.#refreshToken(reply);
+        const retryMs = token === undefined && typeof reply[4] === 'number' ? reply[4] : 0;
+        return refreshAnswer(this.#entry(reply, 1), token, retryMs, ticket, node, staleMs(reply, 5));
+      }
       case 'stale':
         return staleAnswer(this.#entry(reply, 1), integer(reply, 4), ticket, node, staleMs(reply, 5));
       case 'load':
@@ -186,7 +182,7 @@ class LeaseReply<R> implements ConnectionCallOptions<unknown, R> {
    * the value's place among the bulk strings, and `decode` mistakes it for the value.
    */
   #refreshToken(reply: Reply<unknown>[]): string | undefined {
-    const isDecodedAsValue = reply[1] === null && reply[4] !== null;
+    const isDecodedAsValue = reply[1] === null && reply[4] !== null && this.#bulks > 1;
     return textOrNone(isDecodedAsValue ? this.#second : reply[4]);
   }
 }

@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { CacheWorld, Database, read } from '../cache-world.testkit.js';
+import type { ValueOrTicket } from './tickets.js';
 
 const KEYS = Array.from({ length: 300 }, (_, i) => `key:${i}`);
 
@@ -23,6 +24,27 @@ test('the oldest unused tickets give way to loads, writes and newer tickets', as
   await a.writeThrough('written', () => 2);
   assert.deepEqual([await b.getMany(['k', 'written']), database.queries], [[1, 2], 1]);
   assert.deepEqual([await tickets[0]?.set(1), await tickets.at(-1)?.set(1)], [false, true]);
+});
+
+test('shared errors give way too', async () => {
+  const world = smallWorld();
+  const cache = world.cache({ errorTtl: '1m' });
+  for (const key of KEYS) await cache.getOrLoad(key, () => Promise.reject(new Error('down'))).catch(() => {});
+  await read(
+    world,
+    cache.getOrLoad('k', () => 1),
+    0,
+  );
+  assert.equal(await cache.get('k'), 1);
+});
+
+test('a ticket waits for room', async () => {
+  const world = smallWorld();
+  const cache = world.cache();
+  void cache.getOrLoadMany(KEYS.slice(0, 100), () => world.after(30, () => ({})));
+  await world.pass(0);
+  const { ticket } = (await read(world, cache.getOrTicket('k'))) as ValueOrTicket;
+  assert.equal(await ticket?.set(1), true);
 });
 
 for (const state of ['missing', 'stale']) {
@@ -48,13 +70,14 @@ test('a read that finds no room in time, or that a loader waits for, loads anywa
   const cache = world.cache({ waitTimeout: '1s' });
   const reported = new Map<string | undefined, string>();
   cache.on('cacheError', ({ key, error }) => reported.set(key, error.message));
+  await cache.set('stale', 0).then(() => cache.expire('stale'));
   const nested: unknown[] = [];
   void cache.getOrLoadMany(KEYS, async () => {
-    nested.push(await cache.getOrLoad('nested', () => 1));
+    nested.push(await cache.getOrLoad('nested', () => 1), await cache.getOrLoad('stale', () => 1));
     return world.after(10_000, () => ({}));
   });
   await world.pass(0);
-  assert.deepEqual(nested, [1]);
+  assert.deepEqual(nested, [1, 1]);
   assert.equal(
     await read(
       world,
@@ -63,5 +86,6 @@ test('a read that finds no room in time, or that a loader waits for, loads anywa
     ),
     2,
   );
-  for (const key of ['nested', 'k']) assert.match(String(reported.get(key)), /Too many loads are in flight/);
+  for (const key of ['nested', 'stale', 'k'])
+    assert.match(String(reported.get(key)), /Too many loads are in flight/);
 });

@@ -213,3 +213,19 @@ test('an early refresh runs no loader if the key is deleted right after its load
   await world.pass(30);
   assert.equal(database.queries, 2);
 });
+
+test('each of several concurrent callers has its own grace periods', async () => {
+  for (const grace of ['staleWhileRevalidate', 'staleIfError']) {
+    for (const isStrictFirst of [true, false]) {
+      const world = new CacheWorld();
+      const cache = world.cache({ [grace]: '1h' });
+      await cache.set('k', 'old');
+      await cache.expire('k');
+      const load = () => world.after(50, () => Promise.reject(new Error('no database')));
+      const all = isStrictFirst ? [{ [grace]: 0 }, {}] : [{}, { [grace]: 0 }];
+      const reads = all.map((options) => cache.getOrLoad('k', load, options).catch(() => 'error'));
+      const expected = isStrictFirst ? ['error', 'old'] : ['old', 'error'];
+      assert.deepEqual(await read(world, Promise.all(reads)), expected);
+    }
+  }
+});

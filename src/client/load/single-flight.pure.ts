@@ -92,7 +92,13 @@ export class SingleFlight<Caller extends LoadCaller<Caller>> {
   readonly #joinable = new ShortLivedMap<Load<Caller>>();
   /** Maps each key to the load that got no reply from a node and is now running its loader. */
   readonly #unanswered = new Map<string, Load<Caller>>();
+  readonly #canShare: (first: Caller['request'], other: Caller['request']) => boolean;
   #inFlight = 0;
+
+  /** @param canShare Returns whether a load for the first request may also answer the other one. */
+  constructor(canShare: (first: Caller['request'], other: Caller['request']) => boolean = () => true) {
+    this.#canShare = canShare;
+  }
 
   get size(): number {
     return this.#inFlight;
@@ -105,6 +111,10 @@ export class SingleFlight<Caller extends LoadCaller<Caller>> {
   join(key: string, caller: Caller): boolean {
     const load = this.#joinable.get(key);
     if (load === undefined) return false;
+    if (!this.#canShare(load.request, caller.request)) {
+      this.invalidate(key);
+      return false;
+    }
     addCaller(load, caller);
     return true;
   }
@@ -241,7 +251,7 @@ export class SingleFlight<Caller extends LoadCaller<Caller>> {
 
   #readAgain(key: string, callers: readonly Caller[]): Load<Caller> | undefined {
     const newer = this.#joinable.get(key);
-    const canJoinNewer = newer?.stage === 'gathering';
+    const canJoinNewer = newer?.stage === 'gathering' && this.#canShare(newer.request, callers[0].request);
     const load = canJoinNewer ? newer : this.#newLoad(key, callers[0].request);
     if (newer === undefined) this.#joinable.set(key, load);
     for (const caller of callers) addCaller(load, caller);

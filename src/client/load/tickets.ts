@@ -22,7 +22,7 @@ import {
   type ResolvedLoadOptions,
   resolveLoadOptions,
 } from '../call-options.js';
-import type { Answer } from '../drivers/answer.js';
+import { type Answer, hasNoRoom } from '../drivers/answer.js';
 import type { SharedLease } from '../drivers/engine.js';
 import { ClientError, ClientOptionsError } from '../errors.js';
 import type { Dispatcher } from '../key-order-dispatcher.js';
@@ -152,7 +152,8 @@ export class Tickets {
       }
       const stale = stored?.forReader('exclusive');
       const isGranted = answer.status === 'load' || answer.status === 'refresh';
-      if (!isGranted && stored !== undefined && answer.ms < options.staleWhileRevalidateMs) {
+      const mustWait = answer.status === 'wait' || answer.status === 'stale' || hasNoRoom(answer);
+      if ((mustWait || !isGranted) && stored !== undefined && answer.ms < options.staleWhileRevalidateMs) {
         reporter.counts.staleHits++;
         report?.('stale', key);
         return { value: stale, ticket: undefined };
@@ -160,7 +161,7 @@ export class Tickets {
       const hasWaited = giveUpMs !== undefined;
       giveUpMs ??= time.now() + lease.shareMs;
       const leftMs = giveUpMs - time.now();
-      if ((answer.status !== 'wait' && answer.status !== 'stale') || leftMs <= 0) {
+      if (!mustWait || leftMs <= 0) {
         reporter.counts.misses++;
         report?.('miss', key);
         const granted = isGranted ? { answer, hasWaited } : undefined;

@@ -72,18 +72,19 @@ test('the memory of leases that ended is free for entries again', async () => {
   });
 });
 
-test('without room for leases, clients may load, but not fill', async () => {
+test('without room for leases, a client is told when to ask again, and the node counts that', async () => {
   await withNode({}, async (node) => {
     const a = await node.connect();
     node.inside.leases.table.records.maxBytes = 0;
-    assert.deepEqual(await a.ask('LEASE.GET', 'k'), ['load', null, 0]);
+    assert.deepEqual(await a.ask('LEASE.GET', 'k'), ['load', null, 50]);
     assert.deepEqual(await a.ask('LEASE.GET', 'k', 'WRITE'), ['load', null, 0]);
     await a.ask('SET', 'k', 'v');
     await a.ask('LEASE.EXPIRE', 'k');
     assert.deepEqual(
       ((await a.ask('LEASE.GET', 'k')) as unknown[]).filter((_, i) => i !== 2),
-      ['refresh', 'v', 0, null],
+      ['refresh', 'v', 0, 50],
     );
+    assert.match(String(await a.ask('INFO', 'stats')), /load_lease_overflows:3\r/);
     await a.ask('SET', 'k', 'v');
     assert.equal(((await a.ask('LEASE.GET', 'k', 'EARLY')) as unknown[])[0], 'hit');
   });

@@ -357,7 +357,7 @@ test('LEASE.GET ... WAIT is answered when the load has ended, on any connection'
   });
 });
 
-test('LEASE.GET ... SHARE passes its token to one waiting client, for which the others then wait', async () => {
+test('LEASE.GET ... SHARE passes its lease to one waiting client, for which the others then wait', async () => {
   await withNode({}, async (node) => {
     const [a, b, c] = [await node.connect(), await node.connect(), await node.connect()];
     const [, first] = await get(a, 'k', 'LEASE', '60000', 'SHARE', '200');
@@ -367,10 +367,11 @@ test('LEASE.GET ... SHARE passes its token to one waiting client, for which the 
       'the client has asked',
     );
     c.send('LEASE.GET', 'k', 'WAIT', '600000', 'LEASE', '60000');
-    assert.deepEqual(((await b.reply()) as Answer).slice(0, 2), ['load', first]);
+    const [status, second] = (await b.reply()) as Answer;
+    assert.deepEqual([status, String(second).split('/')[0]], ['load', first]);
     a.close();
     await eventually(() => node.inside.waits.count === 1, 'the other client is still waiting');
-    assert.equal(await b.ask('LEASE.FILL', 'k', String(first), 'v'), 1);
+    assert.equal(await b.ask('LEASE.FILL', 'k', String(second), 'v'), 1);
     assert.deepEqual(((await c.reply()) as Answer).slice(0, 2), ['hit', 'v']);
   });
 });

@@ -292,6 +292,22 @@ test('increments use INCRBY with a node that does not know LEASE.INCR', async ()
   });
 });
 
+test('a failed load releases its lease even if the node does not accept its tags', async () => {
+  await withDriver({ tracks: false }, async ({ driver, peer }) => {
+    for (const [refusal, retry] of [
+      ['ERR syntax error', 'LEASE.FAIL k t down PX 500'],
+      ['NOPERM No permissions to access a key', 'LEASE.FAIL k t'],
+    ]) {
+      const failed = driver.fail('k', 't', 'down', 500, 1_000, ['red']);
+      assert.equal((await peer.request()).join(' '), 'LEASE.FAIL k t down PX 500 TAGS 1 red');
+      peer.write(`-${refusal}\r\n`);
+      assert.equal((await peer.request()).join(' '), retry);
+      peer.write(':1\r\n');
+      assert.equal(await failed, false);
+    }
+  });
+});
+
 test('TTLs are sent as integers within the limits of the node', async () => {
   await withDriver({ tracks: false }, async ({ driver, peer }) => {
     const never = Number.POSITIVE_INFINITY;

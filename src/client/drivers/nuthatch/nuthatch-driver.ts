@@ -16,7 +16,7 @@ import { isOverloaded } from '../../batch/backpressure.js';
 import type { Argument } from '../../connection/command-encoder.js';
 import type { Connection } from '../../connection/connection.js';
 import { utf8Text } from '../../connection/string-decoders.js';
-import { ClientError, isOutOfMemory, isUnknownCommand, ReplyFailure } from '../../errors.js';
+import { ClientError, isDenied, isOutOfMemory, isUnknownCommand, ReplyFailure } from '../../errors.js';
 import type { InvalidationKind } from '../../invalidate/retry-queue.pure.js';
 import { tagOffset } from '../../tag-names.js';
 import { hostTime, leftMs, type TimeSource } from '../../time.js';
@@ -220,9 +220,9 @@ export class NuthatchDriver implements Engine {
     try {
       return await this.#ask([...args, 'TAGS', tags.length, ...tags], deadlineMs, isOne);
     } catch (problem) {
-      // An older node shares the error whatever happens to its tags.
-      if (!isSyntaxError(problem)) throw problem;
-      await this.#ask(args, leftMs(endMs, this.#time), isOne);
+      // An older node shares the error whatever happens to its tags. A user who may not use the tags shares nothing.
+      if (!isSyntaxError(problem) && !isDenied(problem)) throw problem;
+      await this.#ask(isDenied(problem) ? args.slice(0, 3) : args, leftMs(endMs, this.#time), isOne);
       return false;
     }
   }

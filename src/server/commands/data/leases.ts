@@ -302,8 +302,8 @@ function replyStatus(session: CommandSession, answer: LeaseAnswer, more: 0 | 1):
   out.bulkText(status);
   if (status === 'failed') out.bulkText(answer.error);
   if (ref !== 0) replyEntry(session, answer);
-  if (hasLease) out.integer(Math.ceil(answer.leaseMs));
-  if (status === 'refresh') replyToken(out, answer.token);
+  if (hasLease || answer.isFull) out.integer(Math.ceil(answer.leaseMs));
+  else if (status === 'refresh') replyToken(out, answer.token);
 }
 
 /** The value, ms until it is stale or since then, and how long it took to load. */

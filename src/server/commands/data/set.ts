@@ -1,13 +1,13 @@
 /** SET and its older forms, and GETEX, which has the same options. */
-import type { Block } from '../../../base/index.js';
 import type { CommandName, Request } from '../../../resp/index.js';
 import type { Ref } from '../../../store/index.js';
 import type { CommandSession, Handler } from '../../dispatch/command-node.js';
 import { expiryArgument, TimeUnit } from '../arguments.js';
 import { errors } from '../errors.js';
 import { fail } from '../reply.js';
-import { putTagged, tagsOf } from './tags.js';
+import { tagsOf } from './tags.js';
 import {
+  changed,
   changedLifetimes,
   findKey,
   notify,
@@ -134,10 +134,7 @@ function setWithOptions(session: CommandSession, request: Request): undefined {
     if (!replyOld) out.nil();
     return;
   }
-  const keepsLifetime = (flags & KEEPTTL) !== 0 && ref !== 0;
-  if (keepsLifetime) expiry = session.node.store.expiry(ref);
-  // Tags end the life of a value just as its TTL does, so KEEPTTL keeps them too.
-  if (!putUnder(session, request, mark, expiry, keepsLifetime ? tagsOf(session, ref) : undefined)) return;
+  if (!putUnder(session, request, mark, expiry, (flags & KEEPTTL) === 0 ? 0 : ref)) return;
   if (!replyOld) out.ok();
   if (options.lifetimeAt !== 0) notify(session, request, 1, 'expire');
 }
@@ -169,16 +166,20 @@ function putWithLifetime(
   session.out.ok();
 }
 
-/** The old value may already be in the reply, from `mark` on; an error replaces it. */
+/**
+ * The old value may already be in the reply, from `mark` on. An error replaces it.
+ *
+ * @param kept The entry whose lifetime the new value inherits, or 0 if it gets `expiry`.
+ */
 function putUnder(
   session: CommandSession,
   request: Request,
   mark: number,
   expiry: number,
-  tags?: readonly Block[],
+  kept: Ref = 0,
 ): boolean {
   const isStored =
-    tags === undefined ? putValue(session, request, 1, 2, expiry) : putTagged(session, request, expiry, tags);
+    kept === 0 ? putValue(session, request, 1, 2, expiry) : putInPlaceOf(session, request, kept);
   if (isStored) return true;
   session.out.truncate(mark);
   refuse(session, request, 1);
@@ -205,4 +206,18 @@ function getAndSetExpiry(session: CommandSession, request: Request, ref: Ref, ex
   }
   changedLifetimes(session, request, 1);
   notify(session, request, 1, isOver ? 'del' : expiry === 0 ? 'persist' : 'expire');
+}
+
+/** Implements KEEPTTL. It also keeps the tags and the time at which the value becomes stale, which limit its life too. */
+function putInPlaceOf(session: CommandSession, request: Request, ref: Ref): boolean {
+  const { store } = session.node;
+  const [expiry, freshUntil, tags] = [store.expiry(ref), store.freshUntil(ref), tagsOf(session, ref)];
+  if (freshUntil === 0 && tags.length === 0) return putValue(session, request, 1, 2, expiry);
+  const { block, starts, lengths } = request;
+  const value = { value: block, at: starts[2], length: lengths[2], isAbsent: false };
+  const entry = { ...value, expiry, freshUntil, loadMs: store.loadMs(ref), tags };
+  if (store.setLoaded(session.db, block, starts[1], lengths[1], entry) === 0) return false;
+  changed(session, request, 1);
+  notify(session, request, 1, 'set');
+  return true;
 }

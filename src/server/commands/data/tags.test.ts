@@ -136,20 +136,23 @@ test('every command that keeps the TTL of a value also keeps its tags, inside an
   });
 });
 
-test('SET KEEPTTL stores a fresh value after its tag was expired, and one without tags after it was deleted', async () => {
+test('SET KEEPTTL leaves a stale value stale, and stores one without tags after its tag was deleted', async () => {
   await withNode({}, async (node) => {
     const client = await node.connect();
     const status = async (): Promise<unknown> =>
       ((await client.ask('LEASE.GET', 'k', 'NOLEASE')) as unknown[])[0];
     await fill(client, 'k', '1', 'red');
-    await client.ask('LEASE.EXPIRETAG', 'red');
     await client.ask('SET', 'k', '2', 'KEEPTTL');
     assert.equal(await status(), 'hit');
     await client.ask('LEASE.EXPIRETAG', 'red');
+    await client.ask('SET', 'k', '2', 'KEEPTTL');
     assert.equal(await status(), 'stale');
     await client.ask('LEASE.DELTAG', 'red');
     await client.ask('SET', 'k', '3', 'KEEPTTL');
     await client.ask('LEASE.DELTAG', 'red');
     assert.equal(await client.ask('GET', 'k'), '3');
+    await client.ask('LEASE.EXPIRE', 'k');
+    await client.ask('SET', 'k', '4', 'KEEPTTL');
+    assert.equal(await status(), 'stale');
   });
 });

@@ -7,7 +7,7 @@ import { Access } from '../../acl/user.js';
 import type { CommandSession, Handler } from '../../dispatch/command-node.js';
 import { errors } from '../errors.js';
 import { fail } from '../reply.js';
-import { changed, locateKey, notify } from './values.js';
+import { changed, locateKey } from './values.js';
 
 export const tagHandlers = {
   'lease.deltag': (session, request) => changeTags(session, request, true),
@@ -56,9 +56,9 @@ export function tagArguments(
   return tags;
 }
 
-/** Returns the names of an entry's tags, or undefined if it has none. */
-export function tagsOf({ node: { store } }: CommandSession, ref: Ref): Block[] | undefined {
-  if (!store.isTagged(ref)) return undefined;
+/** Returns the names of an entry's tags. */
+export function tagsOf({ node: { store } }: CommandSession, ref: Ref): Block[] {
+  if (!store.isTagged(ref)) return [];
   const tags: Block[] = [];
   store.visitTags(ref, (block, at, length) => {
     const tag = Block.ofLength(length);
@@ -66,33 +66,6 @@ export function tagsOf({ node: { store } }: CommandSession, ref: Ref): Block[] |
     tags.push(tag);
   });
   return tags;
-}
-
-/**
- * Replaces the value of argument 1 with argument 2, as SET does, and gives it tags that exist. Returns false, and changes
- * nothing, if there is no room.
- */
-export function putTagged(
-  session: CommandSession,
-  request: Request,
-  expiry: number,
-  tags: readonly Block[],
-): boolean {
-  const { block, starts, lengths } = request;
-  const entry = {
-    value: block,
-    at: starts[2],
-    length: lengths[2],
-    expiry,
-    freshUntil: 0,
-    loadMs: 0,
-    isAbsent: false,
-    tags,
-  };
-  if (session.node.store.setLoaded(session.db, block, starts[1], lengths[1], entry) === 0) return false;
-  changed(session, request, 1);
-  notify(session, request, 1, 'set');
-  return true;
 }
 
 /** The entry of a tag, or 0. */

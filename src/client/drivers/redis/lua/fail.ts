@@ -5,7 +5,7 @@ import { saveKey } from './save-key.js';
 /**
  * The equivalent of LEASE.FAIL. It returns 0 if the token is no longer valid. If the server has no memory left for the
  * error, the load lease is released anyway, and a stale value is deleted. A load lease that several readers have stays
- * valid. If others are waiting for this reader, their wait ends.
+ * valid. If others are waiting for this reader, their wait ends, and the next reader takes its place.
  *
  * The arguments are the token, the error (or an empty string), and how long the error is reported to other readers.
  */
@@ -22,7 +22,7 @@ local isGood = record ~= 'c'
 if record == 'l' and ARGV[2] ~= '' and errorMs > 0 then
   record, failure, names, stops = 'f', ARGV[2], {#ARGV[2]}, {now + errorMs}
 elseif isShared then
-  await(ARGV[1], math.min(last, now))
+  await(ARGV[1], 0)
 else
   drop(i)
 end
