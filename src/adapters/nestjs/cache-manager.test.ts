@@ -237,21 +237,6 @@ test("wrap rejects with the loader's own error, unless errorTtl is set", async (
   await assert.rejects(manager.wrap('key', fail), (got) => got === error);
 });
 
-test('a wrap that a loader does not await is not part of a cycle', async () => {
-  const { manager } = setUp();
-  let prefetch: Promise<string> | undefined;
-  await manager.wrap('a', async () => {
-    await new Promise<void>((resolve) => {
-      prefetch = manager.wrap('b', () => {
-        setImmediate(resolve);
-        return manager.wrap('a', () => 'loaded again');
-      });
-    });
-    return 'a';
-  });
-  assert.equal(await prefetch, 'a');
-});
-
 test('Buffers come back as Buffers, without a warning', async () => {
   const lookalikes = [
     { type: 'Buffer', data: [256] },
@@ -290,4 +275,88 @@ test('a circular value of a custom serializer is returned unchanged', async () =
   value.push(value);
   await manager.set('key', value);
   assert.deepEqual(await manager.get('key'), value);
+});
+
+test('the methods work without their object, as those of cache-manager do', async () => {
+  const { manager } = setUp();
+  const { set, wrap } = manager;
+  await set('key', 1);
+  assert.equal(await wrap('key', () => 2, {}), 1);
+  assert.equal(await new Proxy(manager, {}).get('key'), 1);
+  const methods = Object.getOwnPropertyNames(CacheManager.prototype).filter((name) => name !== 'constructor');
+  assert.deepEqual(Object.keys({ ...manager }).sort(), [...methods, 'stores'].sort());
+});
+
+test('the last entry of a key counts in mset, even if another one is undefined', async () => {
+  const { manager } = setUp();
+  await manager.mset([
+    { key: 'a', value: undefined },
+    { key: 'a', value: 1 },
+    { key: 'b', value: 1 },
+    { key: 'b', value: undefined },
+  ]);
+  assert.deepEqual(await manager.mget(['a', 'b']), [1, undefined]);
+});
+
+test('a Buffer that is stored under two keys at once causes no warning', async () => {
+  const { cache, manager } = setUp();
+  const losses: unknown[] = [];
+  cache.on('lossyValue', (loss) => losses.push(loss));
+  const value = Buffer.from('a');
+  await manager.mset(['a', 'b'].map((key) => ({ key, value })));
+  assert.deepEqual(losses, []);
+});
+
+test('each of 100 classes is reported', async () => {
+  const { cache, manager } = setUp();
+  const kinds: string[] = [];
+  cache.on('lossyValue', ({ kind }) => kinds.push(kind));
+  const names = Array.from({ length: 100 }, (_, i) => `Entity${i}`);
+  for (const name of names)
+    await manager.set('key', new (Object.defineProperty(class {}, 'name', { value: name }))());
+  assert.deepEqual(kinds, names);
+});
+
+test('concurrent calls share a load that fails with the LOAD_FAILED of another key', async () => {
+  const { cache, manager } = setUp();
+  const readInner = () =>
+    cache.getOrLoad('inner', () => Promise.reject(new Error('no db')), { errorTtl: '1m' });
+  await assert.rejects(readInner());
+  let loads = 0;
+  const load = () => {
+    loads++;
+    return readInner();
+  };
+  await Promise.all(
+    [1, 2, 3].map(() => assert.rejects(manager.wrap('outer', load), { code: 'LOAD_FAILED' })),
+  );
+  assert.equal(loads, 1);
+});
+
+test('concurrent calls share a load while another manager remembers an error', async () => {
+  const { cache, manager } = setUp();
+  const sharing = createCacheManager(cache, { errorTtl: '1m' });
+  await assert.rejects(sharing.wrap('key', () => Promise.reject(new Error('no database'))));
+  let loads = 0;
+  const wrap = () => manager.wrap('key', () => ++loads);
+  assert.deepEqual([...(await Promise.all([wrap(), wrap(), wrap()])), await wrap()], [1, 1, 1, 2]);
+});
+
+test('a miss of wrap with refreshThreshold counts as one read', async () => {
+  const cache = createCache({ memory: { maxBytes: '1mb' } });
+  await createCacheManager(cache).wrap('key', () => 1, DAY_MS, 1);
+  assert.equal(cache.stats().misses, 1);
+});
+
+test('a wrap that a loader does not await is not part of a cycle', async () => {
+  const { manager } = setUp();
+  for (const options of [{}, { refreshThreshold: 1 }, { raw: true }]) {
+    const key = JSON.stringify(options);
+    let prefetch: Promise<unknown> | undefined;
+    await manager.wrap(key, () => {
+      prefetch = manager.wrap(key, () => assert.fail(), options);
+      return new Promise((resolve) => setImmediate(resolve, 'loaded'));
+    });
+    await assert.doesNotReject(prefetch as Promise<unknown>, key);
+  }
 });

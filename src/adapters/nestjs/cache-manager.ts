@@ -48,6 +48,28 @@ const PREFIX = 'cache-manager:';
 /** The kinds of value that JSON changes, but that the reads of this file restore. */
 const RESTORED_KINDS = ['Buffer'];
 
+/** The cache of cache-manager is a plain object of closures, so applications destructure it, spread it and proxy it. */
+const METHODS = [
+  'get',
+  'mget',
+  'ttl',
+  'set',
+  'mset',
+  'del',
+  'mdel',
+  'clear',
+  'wrap',
+  'on',
+  'off',
+  'disconnect',
+  'cacheId',
+] as const;
+
+/** The LOAD_FAILED errors that loaders have thrown, because they read another key whose error the cache remembers. */
+const nestedFailures = new WeakSet<ClientError>();
+/** The load that replaces a remembered error. The calls that shared a read get the same error, and so share this load. */
+const replacementLoads = new WeakMap<ClientError, Promise<unknown>>();
+
 /** A number of milliseconds, or a function that computes it from the value. */
 type Milliseconds<T> = number | ((value: T) => number);
 
@@ -87,6 +109,7 @@ export class CacheManager {
       this.#events.emit('refresh', { ...data, value: restoreBuffers(data.value) }),
     );
     this.#sharesErrors = durationMs(errorTtl) > 0;
+    for (const name of METHODS) Object.assign(this, { [name]: this[name].bind(this) });
   }
 
   /** Returns the value of a key, or `undefined` if there is none or the server is unreachable. */
@@ -117,8 +140,9 @@ export class CacheManager {
 
   /** Stores several values, and returns the list. */
   mset<T>(list: { key: string; value: T; ttl?: number }[]): Promise<typeof list> {
-    const absent = list.filter(({ value }) => value === undefined).map(({ key }) => key);
-    const present: Entry[] = list.filter(({ value }) => value !== undefined);
+    const lastEntries = [...new Map(list.map((entry) => [entry.key, entry])).values()];
+    const absent = lastEntries.filter(({ value }) => value === undefined).map(({ key }) => key);
+    const present: Entry[] = lastEntries.filter(({ value }) => value !== undefined);
     for (const { value } of present) inspectInFull(value, RESTORED_KINDS);
     const writes = Promise.all([setEntries(this.#sets, present), this.#sets.deleteMany(absent)]);
     return this.#write(writes, list, 'mset', () => ({ list }));
@@ -169,30 +193,40 @@ export class CacheManager {
     refreshThreshold?: Milliseconds<T>,
   ): Promise<unknown> {
     if (typeof ttl === 'object' && ttl !== null) {
-      const result = this.wrap(key, load, ttl.ttl, ttl.refreshThreshold);
-      return ttl.raw ? result.then(async (value) => ({ value, expires: await this.ttl(key) })) : result;
+      const read = (): Promise<T> => this.wrap(key, load, ttl.ttl, ttl.refreshThreshold);
+      if (!ttl.raw) return read();
+      return wrapUnwatched<unknown>(read, (start) =>
+        start().then(async (value) => ({ value, expires: await this.ttl(key) })),
+      );
     }
     // `getOrLoad` rejects anything but a function, with a message that explains the mistake.
     if (typeof load !== 'function') return this.#cache.getOrLoad(key, load);
-    let hasStarted = false;
     let loaded: T | undefined;
     const loader: Loader<T> = async (context) => {
-      hasStarted = true;
-      const value = await load();
-      context.ttl = lifetime(millisecondsFor(value, ttl))?.ttl ?? context.ttl;
-      loaded = value;
-      return inspectInFull(value, RESTORED_KINDS);
+      try {
+        const value = await load();
+        context.ttl = lifetime(millisecondsFor(value, ttl))?.ttl ?? context.ttl;
+        loaded = value;
+        return inspectInFull(value, RESTORED_KINDS);
+      } catch (error) {
+        if (isLoadFailed(error)) nestedFailures.add(error);
+        throw error;
+      }
     };
     const read = (): Promise<T | undefined> =>
       refreshThreshold === undefined
         ? this.#cache.getOrLoad(key, loader)
         : this.#refresher.read(key, loader, (value) => thresholdMsOf(value, refreshThreshold));
     const onValue = (value: T | undefined): T | undefined => loaded ?? restoreBuffers(value);
-    const onError = (error: unknown): T | Promise<T> => {
+    const onError = (error: unknown): Promise<T> => {
+      if (this.#sharesErrors || !isLoadFailed(error) || nestedFailures.has(error)) throw error;
       // The server passes on the errors of processes that do share them, such as those of an earlier release.
-      const isShared = !hasStarted && error instanceof ClientError && error.code === 'LOAD_FAILED';
-      if (isShared && !this.#sharesErrors) return load();
-      throw error;
+      if (!replacementLoads.has(error))
+        replacementLoads.set(
+          error,
+          Promise.resolve().then(() => load()),
+        );
+      return replacementLoads.get(error) as Promise<T>;
     };
     // Inside another loader, these handlers must not count as awaiting the result, or a prefetch could look like a cycle.
     return wrapUnwatched(read, (start) => start().then(onValue, onError));
@@ -244,6 +278,10 @@ export class CacheManager {
       },
     );
   }
+}
+
+function isLoadFailed(error: unknown): error is ClientError {
+  return error instanceof ClientError && error.code === 'LOAD_FAILED';
 }
 
 function thresholdMsOf<T>(stored: T, threshold: Milliseconds<T>): number {

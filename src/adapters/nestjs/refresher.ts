@@ -5,7 +5,8 @@
  * load lease, so only one process loads, and the result cannot overwrite a delete. The previous value stays fresh for all
  * readers until it is replaced or expires.
  */
-import type { Cache, Loader } from '../../client/index.js';
+import type { Cache, Loader, Outcome } from '../../client/index.js';
+import { wrapUnwatched } from '../client-internals.js';
 
 /** The hidden method of a cache that starts an early refresh (see client/load/reader.ts). */
 const REFRESH = Symbol.for('nuthatch.refresh');
@@ -28,11 +29,23 @@ export class Refresher {
     this.#onRefresh = onRefresh;
   }
 
-  async read<T>(key: string, loader: Loader<T>, thresholdMsOf: (value: T) => number): Promise<T | undefined> {
-    const value = await this.#cache.get<T>(key);
-    if (value === undefined) return this.#cache.getOrLoad(key, loader);
-    if (this.#busy.has(key)) return value;
-    const thresholdMs = thresholdMsOf(value);
+  read<T>(key: string, loader: Loader<T>, thresholdMsOf: (value: T) => number): Promise<T | undefined> {
+    let isHit = false;
+    const onOutcome = (outcome: Outcome): void => {
+      isHit = outcome === 'hit' || outcome === 'near';
+    };
+    const onValue = (value: T | undefined): T | undefined => {
+      if (isHit && value !== undefined && !this.#busy.has(key))
+        this.#refresh(key, loader, value, thresholdMsOf(value));
+      return value;
+    };
+    return wrapUnwatched<T | undefined>(
+      () => this.#cache.getOrLoad(key, loader, { earlyRefresh: false, onOutcome }),
+      (start) => start().then(onValue),
+    );
+  }
+
+  #refresh<T>(key: string, loader: Loader<T>, value: T, thresholdMs: number): void {
     this.#busy.add(key);
     this.#cache[REFRESH](key, loader, thresholdMs)
       .finally(() => this.#busy.delete(key))
@@ -42,6 +55,5 @@ export class Refresher {
       )
       // A listener has thrown.
       .catch((error) => process.emitWarning(error));
-    return value;
   }
 }

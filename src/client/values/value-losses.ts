@@ -16,7 +16,8 @@ import { formatPath } from './value-path.js';
 const FIRST_VALUES = 100;
 const SAMPLE_EVERY = 64;
 const MAX_PARTS = 1_000;
-const MAX_KINDS = 32;
+/** Each class is a kind of its own, so this limit must exceed the number of classes that an application stores. */
+const MAX_KINDS = 128;
 
 interface Loss {
   readonly kind: string;
@@ -26,7 +27,10 @@ interface Loss {
   readonly isInstance: boolean;
 }
 
-/** The values that `inspectInFull` has marked, each with the kinds of loss that must not be reported for it. */
+/**
+ * The values that `inspectInFull` has marked, each with the kinds of loss that must not be reported for it. A mark stays,
+ * because a batch may store one value under several keys.
+ */
 const marked = new WeakMap<object, readonly string[]>();
 
 /**
@@ -57,7 +61,6 @@ export class ValueLosses {
     this.#stored++;
     const restoredKinds = marked.get(value as object);
     if (restoredKinds !== undefined) {
-      marked.delete(value as object);
       while (this.#reportNext(key, value, restoredKinds, Number.POSITIVE_INFINITY));
     } else if (isSampled) this.#reportNext(key, value, [], MAX_PARTS);
   }
