@@ -6,7 +6,7 @@ import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, before, describe, test } from 'node:test';
 import { type Cache, type CacheOptions, createCache } from '#layers/client';
-import { type CacheManager, createCacheManager } from '#src/adapters/keyv/index.js';
+import { type CacheManager, createCacheManager, createKeyvStore } from '#src/adapters/keyv/index.js';
 import { missingFramework } from '../harness/framework-project.js';
 import { buildRelease, missingRelease, RELEASES } from '../harness/releases.js';
 import { installed, missingRedis } from '../harness/servers.js';
@@ -52,7 +52,7 @@ describe('the adapters', { concurrency: 2, skip: missingRedis() || missingFramew
   });
 
   const release = RELEASES.at(-1) as string;
-  test('the cache managers of the last release and of this one read the Buffers of each other', {
+  test('the adapters of the last release and of this one read the values and Buffers of each other', {
     skip: missingRelease(release),
   }, async (t) => {
     const { createCache: createReleased, load } = await buildRelease(release);
@@ -68,6 +68,22 @@ describe('the adapters', { concurrency: 2, skip: missingRedis() || missingFramew
     await Promise.all([released.set('old', value), current.set('new', value)]);
     assert.deepEqual(await current.mget(['old', 'new']), [value, value]);
     assert.deepEqual(await released.mget(['old', 'new']), JSON.parse(JSON.stringify([value, value])));
+
+    await Promise.all([released.wrap('old load', () => value), current.wrap('new load', () => value)]);
+    await Promise.all(caches.map((cache) => cache.settled()));
+    assert.deepEqual(await current.wrap('old load', () => assert.fail()), value);
+    assert.deepEqual(await released.wrap('new load', () => assert.fail()), JSON.parse(JSON.stringify(value)));
+
+    const releasedKeyv = await load<{ createKeyvStore: typeof createKeyvStore }>('adapters/keyv/index.js');
+    const envelope = '{"value":":base64:AP8="}';
+    for (const readThrough of [false, true]) {
+      const stores = [releasedKeyv.createKeyvStore, createKeyvStore].map((create, i) =>
+        create(caches[i], { readThrough }),
+      );
+      const keys = stores.map((_, i) => `${readThrough} ${i}`);
+      await Promise.all(stores.map((store, i) => store.set(keys[i], envelope, 1_000_000)));
+      for (const store of stores) assert.deepEqual(await store.getMany(keys), [envelope, envelope]);
+    }
   });
 
   test('nuthatch/keyv matches the types of Keyv 5, Keyv 6 and cache-manager', async (t) => {
