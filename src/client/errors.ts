@@ -62,6 +62,8 @@ export interface ClientErrorDetails {
   readonly retryable?: boolean;
   /** The HTTP status of the error that caused this one. */
   readonly status?: number | undefined;
+  /** The same, if that error had a `statusCode`. */
+  readonly statusCode?: number | undefined;
 }
 
 /**
@@ -88,20 +90,21 @@ export class ClientError extends Error {
   readonly mayHaveRun: boolean;
   /** For `LOAD_FAILED` and `KEYS_FAILED`, the HTTP status of the loader's error, if it had one. */
   declare readonly status?: number;
-  /** The same as `status`. Some web frameworks read this property instead. */
+  /** The same as `status`, if the loader's error had a `statusCode` or was an `HttpException` of NestJS. */
   declare readonly statusCode?: number;
 
   /**
    * @param code The kind of error.
    * @param message A description for people. Control characters in it are escaped.
-   * @param details The cause, and values for `retryable`, `mayHaveRun` and `status`.
+   * @param details The cause, and values for `retryable`, `mayHaveRun`, `status` and `statusCode`.
    */
   constructor(code: ClientErrorCode, message: string, details: ClientErrorDetails = {}) {
     super(printable(message), details.cause === undefined ? undefined : { cause: details.cause });
     this.code = code;
     this.retryable = details.retryable ?? clientErrors[code].retryable;
     this.mayHaveRun = details.mayHaveRun ?? false;
-    if (details.status !== undefined) this.status = this.statusCode = details.status;
+    if (details.status !== undefined) this.status = details.status;
+    if (details.statusCode !== undefined) this.statusCode = details.statusCode;
   }
 }
 

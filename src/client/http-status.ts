@@ -12,3 +12,14 @@ export function httpStatusOf(error: unknown): number | undefined {
     return undefined;
   }
 }
+
+/**
+ * Returns the status only if NestJS would send it, along with the message. It does that for its own exceptions and for
+ * errors with a `statusCode`. The message of an error that has only a `status`, such as one from axios, stays private.
+ */
+export function statusCodeOf(error: unknown): number | undefined {
+  const status = httpStatusOf(error);
+  return status !== undefined && ('statusCode' in Object(error) || 'getStatus' in Object(error))
+    ? status
+    : undefined;
+}

@@ -103,7 +103,7 @@ for (const name of ['nuthatch', 'redis'] as const) {
 
       test('the commands listed in docs/on-redis.md are sufficient for all that a cache does', async () => {
         const page = readFileSync(join(checkout, 'docs', 'on-redis.md'), 'utf8');
-        const rights = /^## Required commands$(.*?)^## /ms.exec(page)?.[1] ?? '';
+        const rights = /^## Required commands$(.*?\|)\n\n/ms.exec(page)?.[1] ?? '';
         const commands = [...rights.matchAll(/`([A-Z ]+)`/g)].map(
           ([, name]) => `+${name.toLowerCase().replace(' ', '|')}`,
         );

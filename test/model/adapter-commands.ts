@@ -17,6 +17,7 @@ import { disturbances } from './commands.js';
 import { type Query, whyRefused } from './excuses.js';
 import type { Call, World } from './world.js';
 
+const loadFramework = createRequire(join(frameworks, 'package.json'));
 const KEY = 'row';
 const TAG = 'rows';
 
@@ -68,9 +69,8 @@ class Row {
 
   #create(part: Cache): { part: Cache; manager: CacheManager; keyv?: Keyv } {
     if (!this.usesKeyv) return { part, manager: createCacheManager(part) };
-    const require = createRequire(join(frameworks, 'package.json'));
-    const keyv = new (require('keyv').Keyv)(createKeyvStore(part, { readThrough: true }));
-    return { part, keyv, manager: require('cache-manager').createCache({ stores: [keyv] }) };
+    const keyv = new (loadFramework('keyv').Keyv)(createKeyvStore(part, { readThrough: true }));
+    return { part, keyv, manager: loadFramework('cache-manager').createCache({ stores: [keyv] }) };
   }
 }
 

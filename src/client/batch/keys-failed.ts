@@ -1,5 +1,5 @@
 import { ClientError } from '../errors.js';
-import { httpStatusOf } from '../http-status.js';
+import { httpStatusOf, statusCodeOf } from '../http-status.js';
 
 /** The maximum number of keys that the message lists. */
 const MAX_NAMED = 3;
@@ -10,7 +10,7 @@ const MAX_NAMED = 3;
  *
  * Its `code` is `KEYS_FAILED`, and its `cause` is the first error. `retryable` is true if all of the errors are
  * retryable. `mayHaveRun` is true if at least one of the errors has `mayHaveRun` set. If all errors have the same
- * HTTP status, this error has it too, as `status` and `statusCode`.
+ * HTTP status, this error has it too, as LOAD_FAILED does.
  *
  * @example
  * try {
@@ -41,12 +41,14 @@ export class KeysFailed extends ClientError {
     const [cause] = errors.values();
     const why = cause instanceof Error ? `: ${cause.message}` : '.';
     const all = [...errors.values()];
-    const status = httpStatusOf(cause);
+    const common = (statusOf: typeof httpStatusOf): number | undefined =>
+      all.every((error) => statusOf(error) === statusOf(cause)) ? statusOf(cause) : undefined;
     super('KEYS_FAILED', `The call failed for ${keys.join(', ')}${others}${why}`, {
       cause,
       retryable: all.every((error) => error instanceof ClientError && error.retryable),
       mayHaveRun: all.some((error) => error instanceof ClientError && error.mayHaveRun),
-      status: all.every((error) => httpStatusOf(error) === status) ? status : undefined,
+      status: common(httpStatusOf),
+      statusCode: common(statusCodeOf),
     });
     this.errors = errors;
     this.values = values;

@@ -48,6 +48,16 @@ test('LOAD_FAILED and KEYS_FAILED have the status of the original error, in ever
     assert.deepEqual(statusOf(await failWith(caller, 'not run')), [503, 503]);
   assert.deepEqual(await batch(['k']), [503, 503]);
   assert.deepEqual(await batch(['k', 'another key']), [undefined, undefined]);
+  // NestJS sends the message of an error with a `statusCode` to its client.
+  for (const [fields, statusCode] of [
+    [{ status: 502 }, undefined],
+    [{ status: 502, getStatus: () => 502 }, 502],
+  ] as const) {
+    await cache.delete('k');
+    await failWith(cache, errorWith(fields));
+    assert.deepEqual(statusOf(await failWith(other, 'not run')), [502, statusCode]);
+    assert.deepEqual(await batch(['k']), [502, statusCode]);
+  }
 });
 
 test('callers that join a load get its error without another query if nothing has changed', async () => {

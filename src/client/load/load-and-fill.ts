@@ -270,7 +270,7 @@ export class LoadAndFill {
     const message = `A recent load of '${this.#reporter.keyOf(name)}' failed: ${error}`;
     return new ClientError('LOAD_FAILED', message, {
       cause: this.#sharedErrors.causeOf(name, error),
-      status: statusIn(error),
+      ...statusIn(error),
     });
   }
 

@@ -5,14 +5,14 @@
  * `cause` of LOAD_FAILED.
  */
 import type { ResolvedLoadOptions } from '../call-options.js';
-import { httpStatusOf } from '../http-status.js';
+import { httpStatusOf, statusCodeOf } from '../http-status.js';
 
 const MAX_ERRORS = 1_000;
 /** Servers truncate long messages, so only this many characters are compared. */
 const COMPARED_CHARS = 200;
 /** Request Timeout and Too Many Requests are about the state of a service, which more requests would only make worse. */
 const STATUSES_OF_OVERLOAD: readonly number[] = [408, 429];
-const STATUS_IN_MESSAGE = /^\(status (\d{3})\) /;
+const STATUS_IN_MESSAGE = /^\(status(Code)? (\d{3})\) /;
 
 export class SharedErrors {
   /** The last error of each key, with the oldest error first. */
@@ -63,11 +63,14 @@ export function messageOf(error: unknown): string {
   const text =
     typeof message === 'string' && message !== '' ? message : 'The loader failed without a message.';
   const status = httpStatusOf(error);
-  return status === undefined ? text : `(status ${status}) ${text}`;
+  const name = statusCodeOf(error) === undefined ? 'status' : 'statusCode';
+  return status === undefined ? text : `(${name} ${status}) ${text}`;
 }
 
 /** Returns the HTTP status that `messageOf` has put into a message. */
-export function statusIn(message: string): number | undefined {
-  const status = STATUS_IN_MESSAGE.exec(message)?.[1];
-  return status === undefined ? undefined : Number(status);
+export function statusIn(message: string): { status?: number; statusCode?: number } {
+  const [, isCode, digits] = STATUS_IN_MESSAGE.exec(message) ?? [];
+  if (digits === undefined) return {};
+  const status = Number(digits);
+  return isCode === undefined ? { status } : { status, statusCode: status };
 }
