@@ -28,6 +28,8 @@ export class Grant extends Timed {
   holder: number;
   /** True once a second client has received a token for this grant. */
   isShared = false;
+  /** If this grant has made a fresh entry stale, this is the `freshUntil` that the entry had. */
+  freshUntil: number | undefined = undefined;
 
   constructor(token: string, sequence: number, record: LeaseRecord, client: LeaseClient) {
     super();

@@ -94,7 +94,7 @@ export interface LeaseAnswer {
 }
 
 export type LeasedStore = Readonly<
-  Pick<Store, 'now' | 'read' | 'freshUntil' | 'expiry' | 'setLoaded' | 'addTag'>
+  Pick<Store, 'now' | 'read' | 'freshUntil' | 'expiry' | 'setLoaded' | 'setFreshUntil' | 'find' | 'addTag'>
 >;
 
 export type FillOutcome = 'accepted' | 'refused' | 'too large';
@@ -218,6 +218,39 @@ export class LoadLeases {
     if (record?.state?.kind === 'writing') return this.records.join(record, client, leaseMs, nowMs)?.token;
     if (record !== undefined) this.records.end(record, 'freed');
     return this.records.open(id, 'writing', client, leaseMs, nowMs)?.token;
+  }
+
+  /**
+   * Begins a forced load, after a fresh entry was marked as stale and `changed` was called. Returns its token, or undefined
+   * if there is no room for a lease or a writer is active.
+   *
+   * @param freshUntil What the entry had before it was marked.
+   */
+  askToForce(
+    client: LeaseClient,
+    db: number,
+    key: Block,
+    at: number,
+    length: number,
+    { leaseMs, freshUntil }: { readonly leaseMs: number; readonly freshUntil: number },
+    nowMs: number,
+  ): string | undefined {
+    const id = leaseId(db, key, at, length);
+    if (this.records.current(id, nowMs) !== undefined) return undefined;
+    const grant = this.records.open(id, 'loading', client, leaseMs, nowMs);
+    if (grant !== undefined) grant.freshUntil = freshUntil;
+    return grant?.token;
+  }
+
+  /**
+   * Undoes the mark of a forced load if its token is valid, which proves that nobody else has invalidated the key. Returns
+   * whether it did. The caller reports the change, which ends the lease.
+   */
+  restore(db: number, key: Block, at: number, length: number, token: string, nowMs: number): boolean {
+    const grant = this.#find(db, key, at, length, token);
+    if (grant?.freshUntil === undefined || !isGood(grant, nowMs)) return false;
+    const ref = this.#store.find(db, key, at, length);
+    return ref !== 0 && this.#store.setFreshUntil(ref, grant.freshUntil) !== 0;
   }
 
   /** Stores a loaded value if the token is valid, and ends its grant in any case. The caller reports the change. */

@@ -17,6 +17,8 @@ export interface Entry {
   readonly isShortLived: boolean;
   readonly hasStaleWindow: boolean;
   readonly isStale: boolean;
+  /** True if the entry is stale only because of one forced call, whose failure makes it fresh again. */
+  readonly isForced?: boolean;
 }
 
 /**
@@ -58,7 +60,7 @@ export function reads(isPossible: (state: KeyState) => boolean): Step {
 export const clockAdvances: Step = (state) => {
   const { entry } = state;
   if (entry?.isShortLived !== true) return [state];
-  return [{ ...state, entry: entry.hasStaleWindow ? { ...entry, isStale: true } : undefined }];
+  return [{ ...state, entry: entry.hasStaleWindow ? invalidated(entry, 'expire') : undefined }];
 };
 
 export const evicts: Step = (state) => [{ ...state, entry: undefined }];
@@ -76,6 +78,20 @@ export function invalidates(kind: 'delete' | 'expire', wasThere?: boolean): Step
     return [{ entry: invalidated(entry, kind), loads: [] }];
   };
 }
+
+/** The mark of a forced call. */
+export const forces: Step = (state) => {
+  const { entry } = state;
+  if (entry === undefined || entry.isStale) return invalidates('expire')(state);
+  return [{ entry: { ...entry, isStale: true, isForced: true }, loads: [] }];
+};
+
+/** A forced load has failed. */
+export const restores: Step = ({ entry }) => {
+  if (!entry?.isForced) return [];
+  const { isForced: _, ...rest } = entry;
+  return [{ entry: { ...rest, isStale: false }, loads: [] }];
+};
 
 export function invalidatesTag(kind: 'delete' | 'expire', tag: string): Step {
   return ({ entry, loads }) => [
@@ -125,5 +141,7 @@ export function abandonsLoad({ id }: Load): Step {
 }
 
 function invalidated(entry: Entry | undefined, kind: 'delete' | 'expire'): Entry | undefined {
-  return kind === 'delete' || entry === undefined ? undefined : { ...entry, isStale: true };
+  if (kind === 'delete' || entry === undefined) return undefined;
+  const { isForced: _, ...rest } = entry;
+  return { ...rest, isStale: true };
 }

@@ -303,6 +303,11 @@ class Loads {
       text: `load ${load.id} ends`,
       step: (state) => {
         const steps = [load.value !== 'error' ? model.endsLoad(load) : isShared ? model.unchanged : abandons];
+        if (load.value === 'error' && this.#isForced && state.entry?.isForced) {
+          // Two forced calls that overlap may undo nothing.
+          if (!world.isContended(call, key) && !state.entry.isShortLived) steps.pop();
+          steps.push(model.restores);
+        }
         if (whyRefused(world, query) !== undefined || this.#storing.kind === 'oversized')
           steps.push(abandons);
         if (world.wasFull && state.entry?.isStale) steps.push(deletes);
@@ -375,7 +380,7 @@ class Loads {
 /** A forced call marks the key as stale. So does a call that finds a value which its schema rejects. */
 export function recordMark(world: World, view: View, call: Call, key: string, isForced = false): void {
   const marks = model.either(
-    model.invalidates('expire'),
+    isForced ? model.forces : model.invalidates('expire'),
     ...(world.wasFull ? [model.invalidates('delete')] : []),
   );
   const mayMark = model.either(marks, model.unchanged);

@@ -227,6 +227,8 @@ export function toInternalEngine(engine: Engine): InternalEngine {
     put: (...args) => engine.put(...args),
     remove: (...args) => engine.remove(...args),
     markStale: (...args) => engine.soften(...args),
+    force: (...args) => engine.soften(...args).then(() => undefined),
+    restore: async () => false,
     beginWrite: (...args) => engine.beginWrite(...args),
     clear: (...args) => engine.clear(...args),
     invalidateTag: (...args) => engine.invalidateTag?.(...args) ?? unsupported('tags'),

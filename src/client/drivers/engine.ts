@@ -321,6 +321,13 @@ export interface Engine {
   remove(key: string, deadlineMs: number): Promise<boolean>;
   /** Marks an entry as stale. Resolves to true if there was an entry. */
   markStale(key: string, deadlineMs: number): Promise<boolean>;
+  /** Marks an entry as stale. If it was fresh, this may resolve to the token of a load lease that `restore` accepts. */
+  force(key: string, deadlineMs: number): Promise<string | undefined>;
+  /**
+   * Undoes `force` and ends its load lease, unless the key has changed since then. Resolves to false if it has done
+   * nothing.
+   */
+  restore(key: string, token: string, deadlineMs: number): Promise<boolean>;
   /**
    * Deletes a key and requests the load lease for a write-through. Resolves to the token, or to undefined if no load
    * lease was granted. In that case the caller should write to the database, but not fill the cache.

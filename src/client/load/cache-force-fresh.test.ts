@@ -1,6 +1,7 @@
 /** Tests the `forceFresh` option. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import type { Cache } from '../cache.js';
 import { CacheWorld, Database, read } from '../cache-world.testkit.js';
 import { ClientError } from '../errors.js';
 
@@ -70,7 +71,7 @@ test('readers that arrive together with a forced call keep their grace periods',
   }
 });
 
-test('only the forced call gets the error of its loader', async () => {
+test('only the forced call gets the error of its loader, and other readers keep the value', async () => {
   const world = new CacheWorld();
   const [cache, other] = [world.cache(), world.cache()];
   const broken = new Database(world);
@@ -79,7 +80,32 @@ test('only the forced call gets the error of its loader', async () => {
   const forced = cache.getOrLoad('k', broken.load, forceFresh).catch((error) => error);
   await world.pass(10);
   const readers = [cache, other].map((one) => one.getOrLoad('k', () => 1));
-  assert.deepEqual(await read(world, Promise.all([forced, ...readers])), [broken.failure, 1, 1]);
+  assert.deepEqual(await read(world, Promise.all([forced, ...readers])), [broken.failure, 0, 0]);
+  await world.pass(600_000);
+  assert.equal(await other.get('k'), undefined, 'the value has kept its lifetime');
+});
+
+test('a failed forced load does not undo an invalidation, or give its value to another forced call', async () => {
+  const invalidations = [
+    (cache: Cache) => cache.expire('k'),
+    (cache: Cache) => cache.expireByTag('red'),
+    (cache: Cache) =>
+      cache.getOrLoad('k', () => Promise.reject(new Error('failed')), forceFresh).catch(() => {}),
+  ];
+  for (const invalidate of invalidations) {
+    for (const delayMs of [undefined, 10]) {
+      const world = new CacheWorld();
+      const cache = world.cache();
+      const broken = new Database(world);
+      broken.failure = new Error('no database');
+      world.answerMs = 1;
+      void cache.set('k', 0, { tags: ['red'] });
+      const forced = cache.getOrLoad('k', broken.load, forceFresh).catch((error) => error);
+      if (delayMs !== undefined) await world.pass(delayMs);
+      await read(world, Promise.all([forced, invalidate(cache)]));
+      assert.equal(await read(world, cache.get('k')), undefined);
+    }
+  }
 });
 
 test('concurrent forced calls share their loads, while other callers get the stale value', async () => {

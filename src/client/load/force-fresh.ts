@@ -5,33 +5,76 @@
  * Marking the key revokes its load lease. Any value that the server has afterwards was therefore written, or began to
  * load, after the call. The call can therefore use that value, or wait for another call's load.
  *
+ * If the value was fresh, the server grants a new load lease in the same step. Should the loader fail, that lease can undo
+ * the mark. Any invalidation revokes it, and so does another forced call, which must never receive the previous value.
+ *
  * Unlike `expire`, the mark is neither retried nor sent to other regions. If it fails, the call bypasses the cache.
  */
-import type { Answer } from '../drivers/answer.js';
+import { type Answer, loadAnswer, refreshAnswer } from '../drivers/answer.js';
 import type { Dispatcher } from '../key-order-dispatcher.js';
 import type { LocalState } from '../local-state.js';
 
-interface ForceOptions {
-  /** Reads the key from its primary, and asks for its load lease unless it has a fresh value. */
-  readonly ask: () => Promise<Answer>;
-  readonly dispatcher: Dispatcher;
-  readonly local: LocalState;
-}
+export class ForcedReads {
+  readonly #dispatcher: Dispatcher;
+  readonly #local: LocalState;
+  /** The keys that have a mark in flight that can be undone. */
+  readonly #forcing = new Set<string>();
 
-/** Resolves to the server's first answer after the key has been marked as stale. */
-export async function markStaleAndAsk(
-  name: string,
-  { ask, dispatcher, local }: ForceOptions,
-): Promise<Answer> {
-  const send = (): Promise<boolean> => dispatcher.engine.markStale(name, dispatcher.deadlineMs);
-  const marked = dispatcher.writes.add(dispatcher.write(name, 'expire', send)).then(
-    () => void local.forget(name),
-    (error: unknown) => ({ error }),
-  );
-  // The Dispatcher sends the read after the write, and limits how long the read waits for it.
-  const answer = await ask();
-  const failure = await marked;
-  // If the server has refused the mark, only a load lease of this call's own guarantees a new value.
-  if (failure !== undefined && answer.token === undefined) throw failure.error;
-  return answer;
+  constructor(dispatcher: Dispatcher, local: LocalState) {
+    this.#dispatcher = dispatcher;
+    this.#local = local;
+  }
+
+  /**
+   * Resolves to the server's first answer after the key has been marked as stale.
+   *
+   * @param ask Reads the key from its primary, and asks for its load lease unless it has a fresh value.
+   */
+  async markStaleAndAsk(name: string, ask: () => Promise<Answer>): Promise<Answer> {
+    const marked = this.#dispatcher.writes.add(this.#mark(name)).then(
+      (token) => {
+        this.#local.forget(name);
+        return { token };
+      },
+      (error: unknown) => ({ error }),
+    );
+    // The Dispatcher sends the read after the write, and limits how long the read waits for it.
+    const answer = await ask().catch((error) => {
+      void marked.then((mark) => this.#release(name, 'token' in mark ? mark.token : undefined));
+      throw error;
+    });
+    const mark = await marked;
+    // If the server has refused the mark, only a load lease of this call's own guarantees a new value.
+    if ('error' in mark && answer.token === undefined) throw mark.error;
+    if ('error' in mark || mark.token === undefined) return answer;
+    // The load that the server wants this call to wait for is its own. Any other answer shows that the token is void.
+    const { ticket, node, staleMs } = answer;
+    if (answer.status === 'stale') return refreshAnswer(answer, mark.token, 0, ticket, node, staleMs);
+    return answer.status === 'wait' ? loadAnswer(mark.token, 0, ticket, node, staleMs) : answer;
+  }
+
+  /** Resolves to the token of a load lease, if the server has granted one. */
+  async #mark(name: string): Promise<string | undefined> {
+    const dispatcher = this.#dispatcher;
+    if (this.#forcing.has(name)) {
+      // The value is stale by then, and plain marks are merged in the queue.
+      await dispatcher.write(name, 'expire', () => dispatcher.engine.markStale(name, dispatcher.deadlineMs));
+      return undefined;
+    }
+    this.#forcing.add(name);
+    try {
+      // This mark must not be merged with an `expire`, which could then be undone.
+      return await dispatcher.write(name, 'other', () =>
+        dispatcher.engine.force(name, dispatcher.deadlineMs),
+      );
+    } finally {
+      this.#forcing.delete(name);
+    }
+  }
+
+  /** If this fails too, the load lease expires. The failure of the read has already been reported. */
+  #release(name: string, token: string | undefined): void {
+    const { engine, deadlineMs } = this.#dispatcher;
+    if (token !== undefined) engine.fail(name, token, '', 0, deadlineMs).catch(() => {});
+  }
 }

@@ -56,7 +56,7 @@ import type { Writer } from '../write/writer.js';
 import { leaveOnAbort } from './abort-callers.js';
 import { CoarseTimers } from './coarse-timers.js';
 import { type IsRefreshDue, mayRefreshEarly, refreshesEarly } from './early-refresh.pure.js';
-import { markStaleAndAsk } from './force-fresh.js';
+import { ForcedReads } from './force-fresh.js';
 import type { LoadLease, LoadLeases } from './lease-holder.js';
 import type { Fill, LoadAndFill } from './load-and-fill.js';
 import { batchOf } from './load-batch.js';
@@ -113,6 +113,7 @@ export class GetOrLoad {
   readonly #cycles: LoadCycles;
   readonly #waiters: LoadWaiters;
   readonly #unreadable: UnreadableValues;
+  readonly #forced: ForcedReads;
   readonly #writer: Writer;
   readonly #codec: ValueCodec;
   readonly #reporter: Reporter;
@@ -134,6 +135,7 @@ export class GetOrLoad {
     this.#cycles = options.cycles;
     this.#waiters = options.waiters;
     this.#unreadable = options.unreadable;
+    this.#forced = new ForcedReads(options.dispatcher, options.local);
     this.#writer = options.writer;
     this.#codec = options.codec;
     this.#reporter = options.reporter;
@@ -215,7 +217,7 @@ export class GetOrLoad {
     }
     this.#writer.sendDelayed(load.key);
     const ask = (): Promise<Answer> => this.#askForLease(load.key, 'primary');
-    this.#askAndFollow(load, false, () => markStaleAndAsk(load.key, { ask, dispatcher, local: this.#local }));
+    this.#askAndFollow(load, false, () => this.#forced.markStaleAndAsk(load.key, ask));
   }
 
   /** Begins the load at the end of the tick, so that all calls in this tick can join it before the server is asked. */

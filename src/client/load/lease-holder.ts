@@ -170,6 +170,16 @@ export class LoadLease {
     }
   }
 
+  /** Ends the load lease of a forced load that has failed. If possible, the previous value becomes fresh again. */
+  async restore(): Promise<void> {
+    this.#end();
+    const { dispatcher } = this.#options;
+    const send = (): Promise<boolean> =>
+      dispatcher.engine.restore(this.#name, this.#token, dispatcher.deadlineMs);
+    const restored = dispatcher.sendUnordered(send).catch((error) => this.#report('fail', error));
+    await dispatcher.writes.add(restored.then((isRestored) => isRestored || this.release()));
+  }
+
   /**
    * Deletes the key if the load lease is still valid. If the lease is no longer valid, the key has changed since the
    * load began, so the newer entry is kept. The check and the delete are two separate commands. If another process

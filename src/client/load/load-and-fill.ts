@@ -6,6 +6,7 @@
  *   a value, or ctx.notFound()    The result is sent as a fill. If accepted, it may also enter the near cache.
  *   undefined, or a ttl of 0      The stale entry, if there is one, is deleted, and the lease is released.
  *   an error                      The lease is released, and the error may be shared (shared-errors.ts).
+ *   an error with `forceFresh`    The previous value becomes fresh again (force-fresh.ts).
  *   a value that fails the schema This counts as an error, so `errorTtl` keeps each read from loading it again.
  *   LoadShed from the group       The lease is released, because another process may have room to load.
  *   a value that fails to encode  The lease is released.
@@ -225,6 +226,11 @@ export class LoadAndFill {
   ): 'abandoned' | 'failed' | Promise<boolean> {
     const { key: name, request } = load;
     const { counts, events } = this.#reporter;
+    if (request.isForced && lease !== undefined) {
+      // Other readers would have hit the previous value, so they must not get this error.
+      void lease.restore();
+      return this.handleFailure(load, undefined, error, mode);
+    }
     if (request.signal?.aborted === true) {
       void lease?.release();
       return 'abandoned';
@@ -253,8 +259,7 @@ export class LoadAndFill {
     const tags = lease.tagsOfFailure;
     const problems: string[] = [];
     checkTagCount(addTags('ctx.tags', [], tags, problems), problems);
-    // A forced load has made a good value stale. Other readers would have hit it, so they get to try for themselves.
-    if (request.isForced || problems.length > 0 || !isToBeShared(error, request.options))
+    if (problems.length > 0 || !isToBeShared(error, request.options))
       return (await lease.release()) && tags.length === 0;
     const ttlMs = request.options.errorTtlMs;
     this.#sharedErrors.add(name, error, this.#time.now(), ttlMs);

@@ -61,6 +61,19 @@ export abstract class DelegatingEngine implements Engine {
     return this.delegate(key, deadlineMs, (engine, ms) => engine.markStale(key, ms));
   }
 
+  force(key: string, deadlineMs: number): Promise<string | undefined> {
+    return this.delegate(key, deadlineMs, (engine, ms) => engine.force(key, ms));
+  }
+
+  restore(key: string, token: string, deadlineMs: number): Promise<boolean> {
+    return this.delegate(
+      key,
+      deadlineMs,
+      (engine, ms, lease = token) => engine.restore(key, lease, ms),
+      token,
+    );
+  }
+
   beginWrite(key: string, deadlineMs: number): Promise<string | undefined> {
     return this.delegate(key, deadlineMs, (engine, ms) => engine.beginWrite(key, ms));
   }

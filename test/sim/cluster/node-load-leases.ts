@@ -148,5 +148,7 @@ function leasedStore(store: MapStore): LeasedStore {
     expiry: () => 0,
     setLoaded: () => 1,
     addTag: () => false,
+    find: () => 0,
+    setFreshUntil: () => 0,
   };
 }

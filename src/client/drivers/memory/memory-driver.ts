@@ -127,15 +127,33 @@ export class MemoryDriver implements Engine {
   }
 
   markStale(key: string): Promise<boolean> {
-    return this.#runOn(key, (block, length) => {
-      const { store } = this.#memory;
+    return this.#runOn(key, (block) => this.#markStale(key, block));
+  }
+
+  force(key: string): Promise<string | undefined> {
+    return this.#runOn(key, (block, length, nowMs) => {
+      const { leases, store } = this.#memory;
       const ref = store.find(DB, block, 0, length);
-      const freshUntil = ref === 0 ? 0 : store.freshUntil(ref);
-      const isFresh = ref !== 0 && (freshUntil === 0 || freshUntil > store.now);
-      if (isFresh && store.setFreshUntil(ref, store.now) === 0)
-        store.remove(store.find(DB, block, 0, length));
-      this.#memory.changed(this.#client, key, block, ref !== 0);
-      return ref !== 0;
+      const freshUntil = ref === 0 || store.isStale(ref) ? undefined : store.freshUntil(ref);
+      this.#markStale(key, block);
+      if (freshUntil === undefined) return undefined;
+      return leases.askToForce(
+        this.#client,
+        DB,
+        block,
+        0,
+        length,
+        { leaseMs: this.#leaseMs, freshUntil },
+        nowMs,
+      );
+    });
+  }
+
+  restore(key: string, token: string): Promise<boolean> {
+    return this.#runOn(key, (block, length, nowMs) => {
+      const isRestored = this.#memory.leases.restore(DB, block, 0, length, token, nowMs);
+      if (isRestored) this.#memory.changed(this.#client, key, block, true);
+      return isRestored;
     });
   }
 
@@ -220,6 +238,15 @@ export class MemoryDriver implements Engine {
       const block = keyBlock(key);
       return work(block, block.bytes.length, this.#memory.time.now());
     });
+  }
+
+  #markStale(key: string, block: Block): boolean {
+    const { store } = this.#memory;
+    const ref = store.find(DB, block, 0, block.bytes.length);
+    if (ref !== 0 && !store.isStale(ref) && store.setFreshUntil(ref, store.now) === 0)
+      store.remove(store.find(DB, block, 0, block.bytes.length));
+    this.#memory.changed(this.#client, key, block, ref !== 0);
+    return ref !== 0;
   }
 
   #remove(key: string, block: Block): boolean {

@@ -6,6 +6,7 @@
  *   renew       LEASE.RENEW        clear           LEASE.VOID, SCAN and UNLINK, LEASE.VOID
  *   fail        LEASE.FAIL         invalidateTag   LEASE.DELTAG or LEASE.EXPIRETAG
  *   beginWrite  LEASE.GET WRITE    increment       LEASE.INCR
+ *   force       LEASE.FORCE        restore         LEASE.RESTORE
  *
  * `clear` voids the load leases before it deletes the keys. If it deleted the keys first, a value that was filled
  * between the two steps would stay in the cache. The node releases a connection's load leases when the connection
@@ -249,7 +250,28 @@ export class NuthatchDriver implements Engine {
   }
 
   beginWrite(key: string, deadlineMs: number): Promise<string | undefined> {
-    const args = ['LEASE.GET', key, 'WRITE', 'LEASE', this.#leaseMs];
+    return this.#askForToken(key, ['LEASE.GET', key, 'WRITE', 'LEASE', this.#leaseMs], deadlineMs);
+  }
+
+  async force(key: string, deadlineMs: number): Promise<string | undefined> {
+    const endMs = this.#time.now() + deadlineMs;
+    try {
+      return await this.#askForToken(key, ['LEASE.FORCE', key, this.#leaseMs], deadlineMs);
+    } catch (error) {
+      if (!isMissingCommand(error)) throw error;
+      await this.markStale(key, leftMs(endMs, this.#time));
+      return undefined;
+    }
+  }
+
+  restore(key: string, token: string, deadlineMs: number): Promise<boolean> {
+    return this.#ask(['LEASE.RESTORE', key, token], deadlineMs, isOne).catch((error) => {
+      if (isMissingCommand(error)) return false;
+      throw error;
+    });
+  }
+
+  #askForToken(key: string, args: Argument[], deadlineMs: number): Promise<string | undefined> {
     const late = lateToken((token) => this.#release(key, token));
     return this.#connection.call(args, { deadlineMs, decode: utf8Text, take: grantedToken, late });
   }
@@ -370,6 +392,11 @@ function incrementCommand(key: string, by: number, lifetimeMs: number, options: 
   if (decoded !== undefined) args.push('DECODED', decoded.data, decoded.value);
   if (tags.length > 0) args.push('TAGS', tags.length, ...tags);
   return args;
+}
+
+/** An older node does not know the command, and ACL rules that were written for it may not allow the command. */
+function isMissingCommand(error: unknown): boolean {
+  return isUnknownCommand(error) || isDenied(error);
 }
 
 /** This is how an older node replies to an option that it does not know. */

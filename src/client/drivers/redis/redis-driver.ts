@@ -35,6 +35,7 @@ import type { LeaseWaits } from './lease-waits.js';
 import { beginWriteScript } from './lua/begin-write.js';
 import { failScript } from './lua/fail.js';
 import { fillScript } from './lua/fill.js';
+import { forceScript, restoreScript } from './lua/force.js';
 import { forgetFailureScript } from './lua/forget-failure.js';
 import { incrementScript, UNOPENED_TAGS } from './lua/increment.js';
 import { watchScript } from './lua/lease-time-left.js';
@@ -313,6 +314,22 @@ export class RedisDriver implements Engine {
 
   async markStale(key: string, deadlineMs: number): Promise<boolean> {
     return (await this.#write(markStaleScript, key, [], deadlineMs)) === 1;
+  }
+
+  async force(key: string, deadlineMs: number): Promise<string | undefined> {
+    const token = this.#tokens.next();
+    try {
+      return (await this.#write(forceScript, key, [token, this.#leaseMs], deadlineMs)) === 1
+        ? token
+        : undefined;
+    } catch (error) {
+      this.#unused.requestFailed(key, token, error);
+      throw error;
+    }
+  }
+
+  async restore(key: string, token: string, deadlineMs: number): Promise<boolean> {
+    return (await this.#write(restoreScript, key, [token], deadlineMs)) === 1;
   }
 
   async increment(

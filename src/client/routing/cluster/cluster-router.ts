@@ -244,11 +244,13 @@ export class ClusterRouter extends DelegatingEngine {
   }
 
   override beginWrite(key: string, deadlineMs: number): Promise<string | undefined> {
-    const begin = async (node: ClusterNode, ms: number, number: number): Promise<string | undefined> => {
-      const token = await node.beginWrite(key, ms);
-      return token === undefined ? undefined : wrapToken(number, token);
-    };
+    const begin = withWrappedToken((node, ms) => node.beginWrite(key, ms));
     return this.#sendToPrimary(textSlot(key), deadlineMs, begin, { pauses: this.#writePauses });
+  }
+
+  override force(key: string, deadlineMs: number): Promise<string | undefined> {
+    const force = withWrappedToken((node, ms) => node.force(key, ms));
+    return this.#sendToPrimary(textSlot(key), deadlineMs, force);
   }
 
   override clear(prefix: string, deadlineMs: number): Promise<number> {
@@ -632,4 +634,12 @@ function redirectedTooLong(cause: unknown, deadlineMs: number): ClientError {
 /** Returns true if a call has failed for lack of a connection, and the node has certainly not executed it. */
 function isUnsent(error: unknown): boolean {
   return isUnanswered(error) && !(error as ClientError).mayHaveRun && !isOverloaded(error);
+}
+
+/** Adapts a call that may return a token, so that the token also names the node that has granted it. */
+function withWrappedToken(call: (node: ClusterNode, ms: number) => Promise<string | undefined>) {
+  return async (node: ClusterNode, ms: number, number: number): Promise<string | undefined> => {
+    const token = await call(node, ms);
+    return token === undefined ? undefined : wrapToken(number, token);
+  };
 }

@@ -117,6 +117,7 @@ function otherCommand(): fc.Arbitrary<readonly string[]> {
     { weight: 3, arbitrary: fc.tuple(word('SET'), key, value) },
     { weight: 3, arbitrary: fc.tuple(word('SET'), key, value, word('PX'), ms) },
     fc.tuple(word('LEASE.EXPIRE', 'DEL', 'UNLINK', 'TOUCH', 'EXISTS'), key, key),
+    fc.tuple(word('LEASE.FORCE'), key, ms),
     fc.tuple(word('LEASE.GET'), key, word('WRITE', 'EARLY', 'NOLEASE')),
     fc.tuple(word('LEASE.VOID', 'GETDEL', 'INCR', 'DECR', 'GET', 'LEASE.GET'), key),
     fc.tuple(word('APPEND', 'GETSET'), key, value),

@@ -86,6 +86,7 @@ describe('replies to deletes', () => {
     'FLUSHALL',
     'FLUSHDB',
     'LEASE.EXPIRE bar',
+    'LEASE.FORCE bar 1000',
     'LEASE.FILL bar * v',
     'LEASE.FILL bar * 1 IFSAME',
     'LEASE.VOID b',

@@ -116,22 +116,37 @@ export const leaseHandlers = {
     out.integer(good ? 1 : 0);
   },
 
+  /** LEASE.FORCE key milliseconds */
+  'lease.force'(session, request) {
+    const { node } = session;
+    const leaseMs = msArgument(session, request, 2, 1, MAX_LEASE_MS);
+    if (leaseMs === undefined) return;
+    const { block, starts, lengths } = request;
+    const ref = locateKey(session, request, 1);
+    const freshUntil = ref === 0 || node.store.isStale(ref) ? undefined : node.store.freshUntil(ref);
+    markStale(session, request, 1);
+    if (freshUntil === undefined) return replyLoad(session.out, undefined, 0);
+    const [client, now] = [node.leases.clientOf(session), node.clock.monotonicMs()];
+    const how = { leaseMs, freshUntil };
+    const token = node.leases.table.askToForce(client, session.db, block, starts[1], lengths[1], how, now);
+    if (token !== undefined) node.stats.leaseGrants++;
+    replyLoad(session.out, token, token === undefined ? 0 : leaseMs);
+    node.accountExternalBytes();
+  },
+
+  /** LEASE.RESTORE key token */
+  'lease.restore'(session, request) {
+    const { node } = session;
+    const { block, starts, lengths } = request;
+    const [token, now] = [tokenArgument(request, 2), node.clock.monotonicMs()];
+    const isRestored = node.leases.table.restore(session.db, block, starts[1], lengths[1], token, now);
+    if (isRestored) changedLifetimes(session, request, 1);
+    session.out.integer(isRestored ? 1 : 0);
+  },
+
   'lease.expire'(session, request) {
-    const { store } = session.node;
     let count = 0;
-    for (let i = 1; i < request.count; i++) {
-      const ref = locateKey(session, request, i);
-      if (ref === 0) {
-        deletedMissing(session, request, i);
-        continue;
-      }
-      // An entry that is too large for the attribute is removed.
-      const isKept = store.isStale(ref) || store.setFreshUntil(ref, store.now) !== 0;
-      if (!isKept) store.remove(locateKey(session, request, i));
-      changedLifetimes(session, request, i);
-      notify(session, request, i, isKept ? 'expire' : 'del');
-      count++;
-    }
+    for (let i = 1; i < request.count; i++) if (markStale(session, request, i)) count++;
     session.out.integer(count);
   },
 
@@ -254,6 +269,22 @@ function askAndWait(session: CommandSession, request: Request, waitMs: number): 
   const key = byteString(later.block, later.starts[1], later.lengths[1]);
   node.leases.clientOf(session).blocked = { command: blocked, db: session.db, key };
   node.waits.block(session, blocked);
+}
+
+/** Marks the key in argument `i` as stale, and voids its load lease. Returns whether the key had an entry. */
+function markStale(session: CommandSession, request: Request, i: number): boolean {
+  const { store } = session.node;
+  const ref = locateKey(session, request, i);
+  if (ref === 0) {
+    deletedMissing(session, request, i);
+    return false;
+  }
+  // An entry that is too large for the attribute is removed.
+  const isKept = store.isStale(ref) || store.setFreshUntil(ref, store.now) !== 0;
+  if (!isKept) store.remove(locateKey(session, request, i));
+  changedLifetimes(session, request, i);
+  notify(session, request, i, isKept ? 'expire' : 'del');
+  return true;
 }
 
 function beginWrite(session: CommandSession, request: Request): void {

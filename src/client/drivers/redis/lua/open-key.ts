@@ -10,6 +10,7 @@
  *   \0nh1 - 0 0 0 l TOKEN 1764041162000\n                          no entry, but a load is in flight
  *   \0nh1 - 0 0 0 l TOKEN+1764041132100 1764041162000\n            the same, but from that time on the lease is shared
  *   \0nh1 - 0 0 0 l TOKEN*HOLDER+1764041135000 1764041162000\n     several readers have it; until then, all wait for one
+ *   \0nh1 v 1764041130000 42 0 l TOKEN/0 1764041162000\n{"name"... a forced load; before it, the value never became stale
  *   \0nh1 - 0 0 0 f 16 1764041162000\ndatabase is down             a failed load, whose error has 16 bytes
  *   \0nh1 - 0 0 0 w TOKEN 1764041162000\n                          a write-through is in progress
  *   \0nh1 - 0 0 0 c TOKEN 1764041162000 TOKEN 1764041163000\n      writes overlap or the key changed, so none may fill
