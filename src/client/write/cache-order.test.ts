@@ -77,6 +77,19 @@ test('in a burst of sets that a full server refuses, every delete and expire is 
   assert.deepEqual(new Set(await Promise.all(results)), new Set([false]));
 });
 
+test('the delete of another process makes only one of several merged deletes false', async () => {
+  const world = slowWorld();
+  const [cache, other] = [world.cache(), world.cache()];
+  void cache.set('k', 0);
+  const deletes = [1, 2].map((value) => {
+    void cache.set('k', value);
+    return cache.delete('k');
+  });
+  await world.pass(1.5 * ANSWER_MS);
+  void other.delete('k');
+  assert.deepEqual(await read(world, Promise.all(deletes)), [true, false]);
+});
+
 test('a burst of large values and deletes is merged too', async () => {
   const world = slowWorld();
   const cache = world.cache();

@@ -14,7 +14,7 @@
  *
  * A delete or an expire reports whether the key had an entry. Behind a `set`, that depends on whether the server accepts
  * the value, so such a `set` cannot simply be dropped. Instead, two pairs of a `set` and an invalidation are merged into
- * one pair, and both invalidations report what the server replies for it:
+ * one pair. The invalidation that is not sent reports whether the server has accepted the value of that pair:
  *
  *   set, delete or expire, set, delete     ──>   the larger set, delete
  *   set, expire, set, expire, set          ──>   the larger set, expire, set
@@ -135,8 +135,7 @@ function mergePairs(queue: Write[]): void {
     if (keptSet.valueBytes > SMALL_VALUE_BYTES && queue.length <= MAX_PROTECTED_WRITES) return;
     const [kept, merged] = keepsFirst && second.kind === 'expire' ? [first, second] : [second, first];
     queue.splice(at, 4, keptSet, kept);
-    settleAfter(mergedSet, newest.outcome, true);
-    settleAfter(merged, newest.outcome, kept.outcome);
+    for (const unsent of [mergedSet, merged]) settleAfter(unsent, newest.outcome, keptSet.outcome);
   }
 }
 
