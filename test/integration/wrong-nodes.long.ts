@@ -71,6 +71,27 @@ test('a Redis Cluster', { skip: missingRedis() }, async (t) => {
   });
 });
 
+test('a Redis primary that returns as an empty node is accepted', { skip: missingRedis() }, async (t) => {
+  const cluster = await RedisCluster.start('redis-server', { replicasPerPrimary: 0, nodeTimeoutMs: 15_000 });
+  t.after(() => cluster.stop());
+  const cache = await open(t, { url: cluster.urls[0] });
+  await eventually(() => succeeds(cache.clear()), 'every primary is connected', POLL);
+  const id = String(await cluster.call(1, 'CLUSTER', 'MYID'));
+  const slots = [...(await cluster.slotsOf(1))].map(String);
+
+  await cluster.call(1, 'CLUSTER', 'RESET', 'HARD');
+  await cluster.kill(1);
+  await cluster.restart(1);
+  for (const node of [0, 2]) await cluster.call(node, 'CLUSTER', 'FORGET', id);
+  await cluster.call(1, 'CLUSTER', 'ADDSLOTS', ...slots);
+  await cluster.call(1, 'CLUSTER', 'MEET', '127.0.0.1', String(cluster.ports[0]));
+  await cluster.ready();
+
+  await eventually(() => succeeds(cache.clear()), 'the new node is accepted', POLL);
+  await cache.setMany(new Map(KEYS.map((key) => [key, 1])));
+  assert.equal((await cache.getMany(KEYS)).filter(Boolean).length, KEYS.length);
+});
+
 /** Leads the address of one primary to another primary, and later corrects it. */
 async function assertWrongNodeIsRefused(
   t: TestContext,

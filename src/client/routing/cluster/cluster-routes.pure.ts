@@ -136,12 +136,14 @@ export class ClusterRoutes {
    * Returns the node number for the target address of a redirection. If the node is not in the topology yet, it is
    * added temporarily, until the next topology arrives. Use this only for clusters whose node ids are addresses.
    *
-   * @param incarnation The node's own id, if another node has reported it.
+   * @param incarnation The node's own id, if another node has reported it. It replaces the id from an earlier report,
+   *   but not the id in the topology.
    */
   numberAt(host: string, port: number, incarnation?: string): number {
     const named = { node: serverName(host, port), host, port };
     const number = this.nodeAt(host, port)?.number ?? this.#numberOf(named);
-    if (incarnation !== undefined && !this.#listed.has(number))
+    const isInTopology = this.#topology?.nodes.some((node) => node === this.#listed.get(number)) === true;
+    if (incarnation !== undefined && !isInTopology)
       this.#listed.set(number, { ...named, incarnation, holdsData: true });
     return number;
   }

@@ -41,6 +41,8 @@ export interface Owner {
 
 export class FakeRedisNode {
   readonly node: FakeNode;
+  /** The id under which all nodes list this one. */
+  id: string;
   /** The commands that the node has received, such as 'EVALSHA read k', 'GET k', 'ASKING' or 'SCAN'. */
   readonly asked: string[] = [];
   /** How often the node has been asked for the slot map. */
@@ -56,6 +58,7 @@ export class FakeRedisNode {
 
   constructor(node: FakeNode, all: () => readonly FakeRedisNode[]) {
     this.node = node;
+    this.id = `id-${all().length}`;
     this.#all = all;
     node.replies = (words) => this.#reply(words);
   }
@@ -66,6 +69,12 @@ export class FakeRedisNode {
 
   get port(): number {
     return this.node.port;
+  }
+
+  /** Simulates a new server at the same address. */
+  replace(): void {
+    this.id = `new-${this.id}`;
+    this.node.drop();
   }
 
   #reply(words: readonly string[]): string | undefined {
@@ -110,8 +119,8 @@ export class FakeRedisNode {
     this.mapReads++;
     const all = this.#all();
     const entry = (number: number): string => {
-      const { endpoint, port } = all[number];
-      return `*4\r\n${endpoint === null ? '_\r\n' : bulk(endpoint)}:${port}\r\n${bulk(`id-${number}`)}*0\r\n`;
+      const { endpoint, port, id } = all[number];
+      return `*4\r\n${endpoint === null ? '_\r\n' : bulk(endpoint)}:${port}\r\n${bulk(id)}*0\r\n`;
     };
     const ranges = this.owners.map(({ first, last, primary, replicas = [] }) => {
       const copies = [primary, ...replicas].map(entry);
@@ -127,7 +136,7 @@ export class FakeRedisNode {
       const flags = `${node === (this.answersAs ?? this) ? 'myself,' : ''}${isPrimary ? 'master' : 'slave'}`;
       const slots = owned.map(({ first, last }) => (first === last ? first : `${first}-${last}`)).join(' ');
       const moving = node === this && this.moving !== '' ? ` ${this.moving}` : '';
-      return `id-${number} 127.0.0.1:${node.port}@1 ${flags} - 0 0 ${owned[0]?.epoch ?? 0} connected ${slots}${moving}`;
+      return `${node.id} 127.0.0.1:${node.port}@1 ${flags} - 0 0 ${owned[0]?.epoch ?? 0} connected ${slots}${moving}`;
     });
     return `${lines.join('\n')}\n`;
   }

@@ -312,3 +312,48 @@ test('clear fails if the address of a new primary, which is not in the topology 
     assert.match(String(error), /is the node id-1, but the cluster lists the node id-3 there/);
   });
 });
+
+/** The slots of the first node belong to an empty node. CLUSTER INFO is the same as for `FIRST`. */
+const takenOverBy = (primary: number): Owner[] => [{ ...FIRST[0], primary, epoch: 0 }, FIRST[1]];
+
+test('an empty node that replaces a primary at the same address is accepted', async () => {
+  await withRedisCluster(async (stage) => {
+    const { nodes, engine, agree, passes } = stage;
+    nodes[0].answer = () => ':1\r\n';
+    nodes[0].replace();
+    agree(takenOverBy(0));
+    await passes(() => engine.cluster.placeOf('k')?.epoch === 0, 'the map is accepted');
+    await passes(() => engine.cluster.stats()?.away.length === 0, 'the node is accepted');
+    assert.equal((await settled(stage, engine.remove('k', PATIENCE_MS))).value, true);
+  });
+});
+
+test('a map with a lower epoch is accepted if all nodes report it, even if CLUSTER INFO has not changed', async () => {
+  await withRedisCluster(async ({ nodes, engine, agree, passes }) => {
+    await nodes[0].node.stop();
+    agree(takenOverBy(3));
+    await passes(
+      () => engine.cluster.placeOf('k')?.primary === `127.0.0.1:${nodes[3].port}`,
+      'it is accepted',
+    );
+  });
+});
+
+test('clear reaches a new primary that has been replaced before the topology lists it', async () => {
+  await withRedisCluster(async (stage) => {
+    const { nodes, engine, passes } = stage;
+    const [source, , , target] = nodes;
+    for (const node of nodes) node.answer = holds([]);
+    source.moving = `[${SLOT}->-${target.id}]`;
+    assert.equal((await settled(stage, engine.clear('a:', PATIENCE_MS))).value, 0);
+    target.replace();
+    source.moving = `[${SLOT}->-${target.id}]`;
+    await passes(() => engine.cluster.stats()?.away.length === 1, 'the connection is lost');
+    // This call learns the new id, but may fail because the client has not reconnected yet.
+    await settled(stage, engine.clear('b:', PATIENCE_MS));
+    await passes(() => engine.cluster.stats()?.away.length === 0, 'the node is accepted');
+    target.asked.length = 0;
+    assert.equal((await settled(stage, engine.clear('a:', PATIENCE_MS))).value, 0);
+    assert.deepEqual(target.asked, ['SCAN']);
+  });
+});

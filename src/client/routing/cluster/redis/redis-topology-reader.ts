@@ -13,8 +13,11 @@ const FULL_READ_EVERY = 10;
 
 export class RedisTopologyReader implements TopologyReader {
   readonly #options: RedisTopologyOptions;
-  /** The result of `stateOf` for the node that most recently confirmed the known topology. */
-  #state = '';
+  /**
+   * The result of `stateOf` for the node that most recently confirmed the known topology. It is undefined if another
+   * topology has been ignored since then, so that only a full read can confirm the known one.
+   */
+  #state: string | undefined;
   /** The known topology as JSON, without its version. */
   #known = '';
   #checks = 0;
@@ -49,7 +52,13 @@ export class RedisTopologyReader implements TopologyReader {
       // cluster is not working. So if the seed belongs to a different cluster, the client assumes that the known
       // cluster has been replaced.
       const isReplacement = number === undefined && isOtherCluster(topology, known);
-      if (!isReplacement && isOutdated(topology, known)) return undefined;
+      if (!isReplacement && isOutdated(topology, known)) {
+        // The known topology may be the outdated one, because an operator can assign slots to a node with a lower epoch.
+        // CLUSTER INFO may then look as it did before. If that still counted as a confirmation, `acceptsAny` would never
+        // become true.
+        this.#state = undefined;
+        return undefined;
+      }
     }
     this.#state = state;
     this.#known = text;

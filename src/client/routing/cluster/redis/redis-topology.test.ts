@@ -74,6 +74,14 @@ test('a topology is outdated if a slot has an owner with a lower epoch', () => {
   assert.ok(!isOutdated(topologyOf([[0, 1, ['a', 6379, 'a', []]]], ''), topologyOf([], '')));
 });
 
+test('the epoch of an owner does not count if the owner is gone and another node has its address', () => {
+  const owned = (...copies: Reply<string>[]) => topologyOf([[0, 16_383, ...copies]]);
+  const known = owned(['x', 6379, 'a']);
+  assert.ok(!isOutdated(owned(['x', 6379, 'b']), known));
+  assert.ok(isOutdated(owned(['y', 6379, 'b']), known), 'the sender may not have met the owner yet');
+  assert.ok(isOutdated(owned(['x', 6379, 'b'], ['y', 6379, 'a']), known), 'the owner has only moved');
+});
+
 test('CLUSTER NODES tells the role of a node, its slots, and whether they are migrating', () => {
   assert.deepEqual(ownLine(NODES), { isPrimary: true, isMoving: true, slots: '0-99 101-101' });
   const replica = NODES.replace('myself,master', 'master').replace(' slave a', ' myself,slave a');

@@ -80,10 +80,18 @@ export function slotRanges(slots: Reply<string>, host: string): SlotCopies[] {
   return ranges.sort((a, b) => a.first - b.first);
 }
 
-/** Returns true if the owner of any slot has a lower epoch in `topology` than in `known`. */
+/**
+ * Returns true if the owner of any slot has a lower epoch in `topology` than in `known`. A known owner does not count if
+ * it is gone and another node has its address, because the epoch of an empty node starts at 0.
+ */
 export function isOutdated(topology: ClusterTopology, known: ClusterTopology): boolean {
   const epochs = epochsBySlot(topology);
-  return epochsBySlot(known).some((epoch, slot) => epochs[slot] < epoch);
+  const ids = new Set(topology.nodes.map(({ incarnation }) => incarnation));
+  const addresses = new Set(topology.nodes.map(({ node }) => node));
+  const shards = known.shards.filter(
+    ({ primary }) => primary === undefined || ids.has(primary.incarnation) || !addresses.has(primary.node),
+  );
+  return epochsBySlot({ ...known, shards }).some((epoch, slot) => epochs[slot] < epoch);
 }
 
 /**
