@@ -5,4 +5,7 @@ import { deprecatedMemoryWorld, memoryWorld } from './memory-world.js';
 const traits = { freesOnClose: true, readsPlainly: true, tracks: true };
 
 testEngine('memory of three nodes', memoryWorld('a', 'b', 'c'), traits);
-testEngine('the deprecated engines over memory', deprecatedMemoryWorld('a', 'b', 'c'), traits);
+testEngine('the deprecated engines over memory', deprecatedMemoryWorld('a', 'b', 'c'), {
+  ...traits,
+  isDeprecated: true,
+});

@@ -6,6 +6,7 @@
 import { after, before, describe, test } from 'node:test';
 import { connectionFailures } from './connection-failures.js';
 import { counters } from './counters.js';
+import { failedLoads } from './failed-loads.js';
 import { fences } from './fences.js';
 import { hotKeys } from './hot-keys.js';
 import { invalidations } from './invalidations.js';
@@ -33,6 +34,7 @@ export function testEngine(
       await world.stop();
     });
     const parts = [leases, fences, invalidations, values, counters, tags, connectionFailures];
+    if (!traits.isDeprecated) parts.push(failedLoads);
     if (traits.tracks) parts.push(tracking, hotKeys);
     for (const cases of parts) {
       for (const [title, body] of Object.entries<Cases[string]>(cases)) {

@@ -98,25 +98,6 @@ export const leases: Cases = {
     assert.equal((await b.read(key)).status, 'wait');
   },
 
-  async 'a forced load can undo its mark, unless the key has been invalidated since'(stage) {
-    const [a, b] = await stage.clients(2);
-    const key = stage.key();
-    const force = () => a.engine.force(key, 10_000);
-    const restore = (token: string | undefined) => a.engine.restore(key, String(token), 10_000);
-    assert.equal(await force(), undefined, 'there is no value to restore');
-    assert.equal(await a.fill(key, await a.lease(key), 'first'), true);
-    const first = await force();
-    assert.equal((await b.read(key)).status, 'stale');
-    assert.deepEqual([await restore(first), await restore(first)], [true, false]);
-    assert.equal((await b.read(key)).status, 'hit');
-    assert.equal(await a.fill(key, String(await force()), 'second'), true);
-    const third = await force();
-    await b.engine.markStale(key, 10_000);
-    assert.deepEqual([await restore(third), await force()], [false, undefined]);
-    const { status, token } = await a.read(key);
-    assert.deepEqual([status, await restore(token)], ['refresh', false]);
-  },
-
   async 'a shared load lease outlives the shorter lease and the connection of another holder'(stage) {
     const [a, b, c] = await stage.clients(3);
     const key = stage.key();

@@ -50,20 +50,6 @@ export const tags: Cases = {
     assert.equal(await b.fill(key, String(after.token), 2, { tags: [tag] }), true);
   },
 
-  'the error of a load is shared only while its tags are unchanged': async (stage) => {
-    const [a, b] = await stage.clients(2);
-    const [key, tag, other] = [stage.key(), newTag(), newTag()];
-    assert.equal(await a.fail(key, await a.lease(key), 'why', 60_000, [tag]), true);
-    await b.engine.invalidateTag(other, 'delete', DEADLINE_MS);
-    const { status, error } = await b.read(key);
-    assert.deepEqual([status, error], ['failed', 'why']);
-    await b.engine.invalidateTag(tag, 'expire', DEADLINE_MS);
-    const token = await a.lease(key);
-    await b.engine.invalidateTag(tag, 'delete', DEADLINE_MS);
-    assert.equal(await a.fail(key, token, 'why', 60_000, [tag]), false);
-    assert.equal((await b.read(key)).status, 'load');
-  },
-
   'a load that began before its tag was deleted or expired is not stored': async (stage) => {
     const [client, other] = await stage.clients(2);
     for (const kind of ['delete', 'expire'] as const) {

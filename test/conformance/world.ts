@@ -52,6 +52,8 @@ export interface EngineTraits {
   readonly readsPlainly: boolean;
   /** True if the engine supports the option `tracks`, and so can report changed keys. */
   readonly tracks: boolean;
+  /** True if the calls pass through the interface of the deprecated engines. */
+  readonly isDeprecated?: boolean;
 }
 
 interface Told {

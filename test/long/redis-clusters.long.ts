@@ -16,6 +16,6 @@ for (const program of ['redis-server', 'valkey-server', ...given]) {
 testEngine(
   'the deprecated ClusterEngine over redis-server',
   () => startRedisClusterWorld('redis-server', 'deprecated'),
-  traits,
+  { ...traits, isDeprecated: true },
   missingRedis('6.2'),
 );

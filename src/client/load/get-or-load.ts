@@ -36,7 +36,7 @@ import {
   type LoadAnswer,
   type RefreshAnswer,
 } from '../drivers/answer.js';
-import { EARLY_LEASE_MS, type ReadMode } from '../drivers/engine.js';
+import type { ReadMode } from '../drivers/engine.js';
 import { type Dispatcher, KeyRead } from '../key-order-dispatcher.js';
 import type { LoadPermit } from '../limit/load-permit.js';
 import type { LocalState } from '../local-state.js';
@@ -55,7 +55,8 @@ import {
 import type { Writer } from '../write/writer.js';
 import { leaveOnAbort } from './abort-callers.js';
 import { CoarseTimers } from './coarse-timers.js';
-import { type IsRefreshDue, mayRefreshEarly, refreshesEarly } from './early-refresh.pure.js';
+import { refreshesEarly } from './early-refresh.pure.js';
+import { EarlyRefreshes } from './early-refreshes.js';
 import { ForcedReads } from './force-fresh.js';
 import type { LoadLease, LoadLeases } from './lease-holder.js';
 import type { Fill, LoadAndFill } from './load-and-fill.js';
@@ -105,6 +106,7 @@ interface ReadStart {
 }
 
 export class GetOrLoad {
+  readonly earlyRefreshes: EarlyRefreshes;
   readonly #dispatcher: Dispatcher;
   readonly #local: LocalState;
   readonly #flights: SingleFlight<Caller>;
@@ -122,8 +124,6 @@ export class GetOrLoad {
   readonly #random: RandomSource;
   /** The loads and refreshes in progress. They may continue after their callers have received a value. */
   readonly #work = new OngoingWork();
-  /** The names of the keys that are being refreshed early. */
-  readonly #refreshing = new Set<string>();
   #leaseRequests = 0;
 
   constructor(options: GetOrLoadOptions) {
@@ -142,6 +142,9 @@ export class GetOrLoad {
     this.#time = options.time;
     this.#batchTimers = new CoarseTimers(options.time);
     this.#random = options.random;
+    this.earlyRefreshes = new EarlyRefreshes(options, this.#work, (name, mode) =>
+      this.#askForLease(name, mode),
+    );
   }
 
   /** Resolves to the value of a key. If the signal of the request aborts, only this caller stops waiting. */
@@ -420,7 +423,7 @@ export class GetOrLoad {
     // from a replica can still be refreshed, because the refresh is sent to the primary.
     const isCutOff = hit.staleMs !== undefined && hit.node === this.#dispatcher.engine.nodeOf(load.key);
     if (options.earlyRefresh && !isCutOff && refreshesEarly(hit.ms, hit.loadMs, this.#random))
-      this.#startEarlyRefresh(load);
+      this.earlyRefreshes.start(load);
   }
 
   #serveStale(load: Load<Caller>, stale: Stored): void {
@@ -441,97 +444,6 @@ export class GetOrLoad {
     }
     this.#reporter.counts.sharedErrors++;
     this.#fail(load, 'hit', this.#loads.sharedErrorOf(load.key, answer));
-  }
-
-  /**
-   * Reloads a value in the background before it becomes stale. The load lease ensures that only one process reloads it.
-   */
-  #startEarlyRefresh(load: Load<Caller>): void {
-    const { key } = load;
-    if (this.#refreshing.has(key)) return;
-    this.#refreshing.add(key);
-    this.#reporter.counts.earlyRefreshes++;
-    void this.#work.add(this.#refreshEarly(load).finally(() => this.#refreshing.delete(key)));
-  }
-
-  async #refreshEarly(load: Load<Caller>): Promise<void> {
-    const batch = batchOf(load.request);
-    batch?.refreshSent();
-    const granted = await this.#askToRefresh(load.key, mayRefreshEarly);
-    const refreshed = granted && this.#loads.loadInBackground(load, granted.answer, granted.lease);
-    batch?.refreshFinished();
-    await refreshed;
-  }
-
-  /**
-   * Reloads a value that is stale, or fresh for less than `thresholdMs`. As in an early refresh, only one process reloads
-   * it, and readers keep receiving the previous value in the meantime.
-   *
-   * @returns The result of the loader, or undefined if this call did not run the loader.
-   * @throws The error of the load.
-   */
-  refreshBelow(name: string, request: LoadRequest, thresholdMs: number): Promise<Loaded | undefined> {
-    const isDue = (remainingMs: number): boolean => remainingMs < thresholdMs;
-    const refresh = async (): Promise<Loaded | undefined> => {
-      if (this.#dispatcher.isBypassed(name)) return undefined;
-      // Most values are not due, and a look takes no load lease.
-      const seen = await this.#dispatcher
-        .ask(name, 'look')
-        .catch((error) => this.#reporter.readError(name, error));
-      if (!seen?.isThere || (seen.status === 'hit' && !isDue(seen.ms)) || this.#dispatcher.isBypassed(name))
-        return undefined;
-      const granted = await this.#askToRefresh(name, isDue);
-      if (granted === undefined) return undefined;
-      this.#reporter.counts.earlyRefreshes++;
-      const { answer, lease } = granted;
-      const load = { key: name, request };
-      try {
-        const loaded = await this.#loads.run(load, { mode: 'background', answer, lease, stale: undefined });
-        await this.#loads.fill(load, lease, loaded, answer).accepted;
-        return loaded;
-      } catch (error) {
-        await this.#loads.handleFailure(load, lease, error, 'background');
-        throw error;
-      }
-    };
-    return this.#work.add(refresh());
-  }
-
-  /** Requests the load lease for a value that may still be fresh. Resolves to undefined if no load should run. */
-  async #askToRefresh(
-    name: string,
-    isDue: IsRefreshDue,
-  ): Promise<{ answer: Answer; lease: LoadLease } | undefined> {
-    try {
-      const answer = await this.#askForLease(name, 'early');
-      // Without a token, another process is already refreshing the value.
-      const lease =
-        answer.token === undefined ? undefined : this.#leases.accept(name, answer, EARLY_LEASE_MS);
-      // A node that is partitioned from its cluster cannot store a refreshed value.
-      const isPointless = answer.staleMs !== undefined || (await this.#wasRefreshed(name, answer, isDue));
-      if (!isPointless) return lease && { answer, lease };
-      void lease?.release();
-    } catch (error) {
-      this.#reporter.readError(name, error);
-    }
-    return undefined;
-  }
-
-  /**
-   * Returns true if a newer value has replaced the one that started an early refresh. The server grants the load lease
-   * however fresh the value is, so this check prevents a second query:
-   *
-   *   this process      hit, nearly stale ─────────── early, granted
-   *   another process                     ── fill ──
-   */
-  async #wasRefreshed(name: string, { status, token }: Answer, isDue: IsRefreshDue): Promise<boolean> {
-    if (status !== 'refresh' || token === undefined) return false;
-    // Unlike other reads, an early one always goes to the primary. A replica may not have the newer value yet.
-    const current = await this.#askForLease(name, 'early').catch(() => undefined);
-    if (current?.token === undefined) return current?.status === 'hit' && !isDue(current.ms, current.loadMs);
-    // The server has granted another load lease, so a write has voided the first one.
-    void this.#leases.accept(name, current)?.release();
-    return true;
   }
 
   #reloadUnreadable(load: Load<Caller>, unreadable: HitAnswer): void {

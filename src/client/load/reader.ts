@@ -115,10 +115,10 @@ export class Reader {
     return this.#getOrTicket(this.#count, key, options);
   }
 
-  /** See `GetOrLoad.refreshBelow`. */
+  /** See `EarlyRefreshes.refreshBelow`. */
   async refresh(key: Key, loader: Loader<unknown>, thresholdMs: number): Promise<Loaded | undefined> {
     const request = this.#request(loader, undefined, undefined);
-    return this.#core.getOrLoad.refreshBelow(nameOf(this.#prefix, key), request, thresholdMs);
+    return this.#core.getOrLoad.earlyRefreshes.refreshBelow(nameOf(this.#prefix, key), request, thresholdMs);
   }
 
   #trace<A extends unknown[], T>(

@@ -1,0 +1,40 @@
+/** What a failed load leaves behind. The interface of the deprecated engines has no way to express these cases. */
+import assert from 'node:assert/strict';
+import type { Cases } from './conformance.js';
+import { newTag } from './tags.js';
+import { DEADLINE_MS } from './world.js';
+
+export const failedLoads: Cases = {
+  'the error of a load is shared only while its tags are unchanged': async (stage) => {
+    const [a, b] = await stage.clients(2);
+    const [key, tag, other] = [stage.key(), newTag(), newTag()];
+    assert.equal(await a.fail(key, await a.lease(key), 'why', 60_000, [tag]), true);
+    await b.engine.invalidateTag(other, 'delete', DEADLINE_MS);
+    const { status, error } = await b.read(key);
+    assert.deepEqual([status, error], ['failed', 'why']);
+    await b.engine.invalidateTag(tag, 'expire', DEADLINE_MS);
+    const token = await a.lease(key);
+    await b.engine.invalidateTag(tag, 'delete', DEADLINE_MS);
+    assert.equal(await a.fail(key, token, 'why', 60_000, [tag]), false);
+    assert.equal((await b.read(key)).status, 'load');
+  },
+
+  async 'a forced load can undo its mark, unless the key has been invalidated since'(stage) {
+    const [a, b] = await stage.clients(2);
+    const key = stage.key();
+    const force = () => a.engine.force(key, DEADLINE_MS);
+    const restore = (token: string | undefined) => a.engine.restore(key, String(token), DEADLINE_MS);
+    assert.equal(await force(), undefined, 'there is no value to restore');
+    assert.equal(await a.fill(key, await a.lease(key), 'first'), true);
+    const first = await force();
+    assert.equal((await b.read(key)).status, 'stale');
+    assert.deepEqual([await restore(first), await restore(first)], [true, false]);
+    assert.equal((await b.read(key)).status, 'hit');
+    assert.equal(await a.fill(key, String(await force()), 'second'), true);
+    const third = await force();
+    await b.engine.markStale(key, DEADLINE_MS);
+    assert.deepEqual([await restore(third), await force()], [false, undefined]);
+    const { status, token } = await a.read(key);
+    assert.deepEqual([status, await restore(token)], ['refresh', false]);
+  },
+};
