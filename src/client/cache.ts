@@ -288,6 +288,19 @@ export class Cache<V = unknown, K extends number = unknown extends V ? never : n
    * await ticket?.set(user, { ttl: '10m' });
    */
   getOrTicket<T extends V = V>(key: string | K, options?: TicketOptions): Promise<HitOrMiss<Cached<V, T>>>;
+  /**
+   * Reads a key like the first overload. This one lets a test double return a plain `ValueOrTicket`.
+   *
+   * @param key The key to read.
+   * @param options Options that override the defaults of the cache for this call.
+   * @returns An object with the `value` after a hit, or with a `ticket` after a miss.
+   * @example
+   * const read: ValueOrTicket<User> = await cache.getOrTicket<User>('user:7');
+   */
+  getOrTicket<T extends V = V>(
+    key: string | K,
+    options?: TicketOptions,
+  ): Promise<ValueOrTicket<Cached<V, T>>>;
   getOrTicket(key: Key, options?: TicketOptions): Promise<ValueOrTicket> {
     return this.#reader.getOrTicket(key, options);
   }
@@ -563,7 +576,8 @@ export class Cache<V = unknown, K extends number = unknown extends V ? never : n
   // biome-ignore lint/suspicious/noConfusingVoidType: a function that returns nothing only deletes the key
   async writeThrough<T extends V | undefined | void>(
     key: string | K,
-    write: (context: LoadContext<never>) => Promise<T> | T,
+    // With the first form, a wrapper whose function takes no context still has the type of this method.
+    write: (() => Promise<T> | T) | ((context: LoadContext<never>) => Promise<T> | T),
     options?: LoadOptions,
   ): Promise<T> {
     return this.#core.writer.writeThrough(

@@ -19,7 +19,7 @@ export function httpStatusOf(error: unknown): number | undefined {
  */
 export function statusCodeOf(error: unknown): number | undefined {
   const status = httpStatusOf(error);
-  return status !== undefined && ('statusCode' in Object(error) || 'getStatus' in Object(error))
-    ? status
-    : undefined;
+  if (status === undefined) return undefined;
+  const { statusCode, getStatus } = Object(error);
+  return statusCode === undefined && getStatus === undefined ? undefined : status;
 }

@@ -96,7 +96,10 @@ const abandonManyTickets = awaitedCommand('another application abandons many tic
   if (world.engine.isRedis) return;
   const other = await world.otherApplication();
   world.crowded.add('tickets');
+  const start = world.tick();
   await Promise.all(Array.from({ length: 2_500 }, (_, i) => other.getOrTicket(`${i}`, { wait: 0 })));
+  const step = model.either(model.unchanged, model.dropsErrors);
+  recordForAll(world, 'a shared error may give way', start, world.tick(), step);
 });
 
 /** A node remembers the last 4,096 changes of tags. */

@@ -67,6 +67,10 @@ export const evicts: Step = (state) => [{ ...state, entry: undefined }];
 
 export const dropsTagged: Step = (state) => (state.entry?.tags.length ? evicts(state) : [state]);
 
+export const dropsErrors: Step = ({ entry, loads }) => [
+  { entry, loads: loads.filter(({ value }) => value !== 'error') },
+];
+
 export function stores(entry: Entry | undefined): Step {
   return () => [{ entry, loads: [] }];
 }

@@ -85,6 +85,20 @@ test('only the forced call gets the error of its loader, and other readers keep 
   assert.equal(await other.get('k'), undefined, 'the value has kept its lifetime');
 });
 
+test('the previous value is also kept if the result of a forced load cannot be encoded', async () => {
+  const world = new CacheWorld();
+  const cache = world.cache();
+  await cache.set('k', 0);
+  await assert.rejects(
+    read(
+      world,
+      cache.getOrLoad('k', () => 1n, forceFresh),
+    ),
+    { code: 'VALUE' },
+  );
+  assert.equal(await cache.get('k'), 0);
+});
+
 test('a failed forced load does not undo an invalidation, or give its value to another forced call', async () => {
   const invalidations = [
     (cache: Cache) => cache.expire('k'),
@@ -120,7 +134,17 @@ test('concurrent forced calls share their loads, while other callers get the sta
   await world.pass(10);
   assert.equal(await read(world, other.getOrLoad('k', database.load), 5), 0);
   assert.deepEqual(await read(world, calls), new Array(20).fill(1));
-  assert.equal(database.queries, 2, 'the first call has asked the server before the others');
+  assert.equal(database.queries, 1);
+});
+
+test('simultaneous forced calls in several processes run one load', async () => {
+  const world = new CacheWorld();
+  const caches = [world.cache(), world.cache(), world.cache()];
+  const database = new Database(world);
+  await caches[0].set('k', 0);
+  world.answerMs = 1;
+  await read(world, Promise.all(caches.map((cache) => cache.getOrLoad('k', database.load, forceFresh))));
+  assert.equal(database.queries, 1);
 });
 
 test('a forced call returns neither a stale value nor a cached error', async () => {

@@ -229,3 +229,15 @@ test('each of several concurrent callers has its own grace periods', async () =>
     }
   }
 });
+
+test('concurrent callers with the same grace periods share a load, even among callers with others', async () => {
+  const world = new CacheWorld();
+  const cache = world.cache();
+  let queries = 0;
+  const load = () => world.after(50, () => void queries++);
+  const reads = Array.from({ length: 40 }, (_, i) =>
+    cache.getOrLoad('k', load, { staleIfError: (i % 2) * 60_000 }),
+  );
+  await read(world, Promise.all(reads));
+  assert.equal(queries, 2);
+});

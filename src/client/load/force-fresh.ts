@@ -47,10 +47,14 @@ export class ForcedReads {
     // If the server has refused the mark, only a load lease of this call's own guarantees a new value.
     if ('error' in mark && answer.token === undefined) throw mark.error;
     if ('error' in mark || mark.token === undefined) return answer;
-    // The load that the server wants this call to wait for is its own. Any other answer shows that the token is void.
+    if (answer.status !== 'stale' && answer.status !== 'wait') return answer;
+    // The load that the server wants this call to wait for is its own, unless another call has replaced it.
+    const { engine, deadlineMs } = this.#dispatcher;
+    if (!(await engine.renew(name, mark.token, deadlineMs))) return answer;
     const { ticket, node, staleMs } = answer;
-    if (answer.status === 'stale') return refreshAnswer(answer, mark.token, 0, ticket, node, staleMs);
-    return answer.status === 'wait' ? loadAnswer(mark.token, 0, ticket, node, staleMs) : answer;
+    return answer.status === 'stale'
+      ? refreshAnswer(answer, mark.token, 0, ticket, node, staleMs)
+      : loadAnswer(mark.token, 0, ticket, node, staleMs);
   }
 
   /** Resolves to the token of a load lease, if the server has granted one. */
@@ -72,7 +76,10 @@ export class ForcedReads {
     }
   }
 
-  /** If this fails too, the load lease expires. The failure of the read has already been reported. */
+  /**
+   * Ends the load lease after a failed read. The call then bypasses the cache and returns a newer value than the stored one,
+   * so the mark stays. If this fails too, the lease expires.
+   */
   #release(name: string, token: string | undefined): void {
     const { engine, deadlineMs } = this.#dispatcher;
     if (token !== undefined) engine.fail(name, token, '', 0, deadlineMs).catch(() => {});

@@ -63,7 +63,10 @@ export interface LoadAndFillOptions {
 
 type LoadTarget = Pick<Load<Caller>, 'key' | 'request'>;
 /** The key and the options with which a value is stored. */
-type FillTarget = { readonly key: string; readonly request: Pick<LoadTarget['request'], 'options'> };
+type FillTarget = {
+  readonly key: string;
+  readonly request: Pick<LoadTarget['request'], 'options'> & { readonly isForced?: boolean };
+};
 
 interface RunOptions {
   readonly mode: LoadMode;
@@ -176,7 +179,7 @@ export class LoadAndFill {
       const shared = this.#local.near?.shareFill(stored);
       return { stored, accepted: this.#store(load, lease, answer.node, shared, payload) };
     } catch (error) {
-      void lease.release();
+      void (request.isForced ? lease.restore() : lease.release());
       throw error;
     }
   }

@@ -43,6 +43,9 @@
 import { assert } from '../../base/index.js';
 import { ShortLivedMap } from './short-lived-map.pure.js';
 
+/** Limits the search for a load to join, in case every call has other options. */
+const MAX_OTHER_LOADS = 8;
+
 /** A caller that waits for a load. `SingleFlight` maintains the fields `load` and `isFirst`. */
 export interface LoadCaller<Caller extends LoadCaller<Caller>> {
   load: Load<Caller> | undefined;
@@ -67,6 +70,8 @@ export class Load<Caller extends LoadCaller<Caller>> {
   isUnanswered = false;
   /** True while the callers are waiting for a loader. The owner of the load sets this. */
   isLoading = false;
+  /** The loads of callers that cannot share this one. They can be joined only while this one can. */
+  others: Load<Caller>[] | undefined = undefined;
 
   constructor(key: string, request: Caller['request'], callers: Caller[]) {
     this.key = key;
@@ -109,24 +114,20 @@ export class SingleFlight<Caller extends LoadCaller<Caller>> {
    * false, and you must call `begin`.
    */
   join(key: string, caller: Caller): boolean {
-    const load = this.#joinable.get(key);
+    const load = this.#joinableFor(key, caller.request);
     if (load === undefined) return false;
-    if (!this.#canShare(load.request, caller.request)) {
-      this.invalidate(key);
-      return false;
-    }
     addCaller(load, caller);
     return true;
   }
 
   begin(key: string, caller: Caller): Load<Caller> {
     assert(
-      this.#joinable.get(key) === undefined,
+      this.#joinableFor(key, caller.request) === undefined,
       'The key already has a load that the caller could have joined.',
     );
     // The array is created with its first element, because `push` on an empty array would allocate 17 slots.
     const load = this.#newLoad(key, caller.request, [caller]);
-    this.#joinable.set(key, load);
+    this.#offer(load);
     caller.load = load;
     caller.isFirst = true;
     return load;
@@ -250,12 +251,27 @@ export class SingleFlight<Caller extends LoadCaller<Caller>> {
   }
 
   #readAgain(key: string, callers: readonly Caller[]): Load<Caller> | undefined {
-    const newer = this.#joinable.get(key);
-    const canJoinNewer = newer?.stage === 'gathering' && this.#canShare(newer.request, callers[0].request);
+    const newer = this.#joinableFor(key, callers[0].request);
+    const canJoinNewer = newer?.stage === 'gathering';
     const load = canJoinNewer ? newer : this.#newLoad(key, callers[0].request);
-    if (newer === undefined) this.#joinable.set(key, load);
+    if (newer === undefined) this.#offer(load);
     for (const caller of callers) addCaller(load, caller);
     return canJoinNewer ? undefined : load;
+  }
+
+  #joinableFor(key: string, request: Caller['request']): Load<Caller> | undefined {
+    const first = this.#joinable.get(key);
+    if (first === undefined || this.#canShare(first.request, request)) return first;
+    for (const other of first.others ?? [])
+      if (isOpen(other) && this.#canShare(other.request, request)) return other;
+    return undefined;
+  }
+
+  /** Lets callers join a new load. */
+  #offer(load: Load<Caller>): void {
+    const first = this.#joinable.get(load.key);
+    if (first === undefined) this.#joinable.set(load.key, load);
+    else first.others = [load, ...(first.others ?? []).filter(isOpen)].slice(0, MAX_OTHER_LOADS);
   }
 
   #newLoad(key: string, request: Caller['request'], callers: Caller[] = []): Load<Caller> {
@@ -288,4 +304,8 @@ function assertStage<Caller extends LoadCaller<Caller>>(
 
 function isFirst(caller: { readonly isFirst: boolean }): boolean {
   return caller.isFirst;
+}
+
+function isOpen({ stage, isUnanswered }: Pick<Load<never>, 'stage' | 'isUnanswered'>): boolean {
+  return (stage === 'gathering' || stage === 'asked') && !isUnanswered;
 }
