@@ -20,13 +20,18 @@ export interface BuildInfo {
   readonly notFoundPaths: ReadonlySet<string>;
   /** The prerendered paths of routes that accept no other parameters, as with `dynamicParams = false`. */
   readonly fixedPaths: ReadonlySet<string>;
+  /**
+   * The fallback shells of routes that also have prerendered paths, as in `/product/[id]`. Next.js copies the `'use cache'`
+   * results of those paths into the shell, but does not add their tags to it.
+   */
+  readonly seededShells: ReadonlySet<string>;
   /** The `expire` time of each prerendered path that has one. */
   readonly expireSeconds: ReadonlyMap<string, number>;
 }
 
 interface PrerenderManifest {
   readonly routes?: Record<string, { srcRoute?: string | null; initialExpireSeconds?: number }>;
-  readonly dynamicRoutes?: Record<string, { fallback?: unknown }>;
+  readonly dynamicRoutes?: Record<string, { fallback?: unknown; fallbackSourceRoute?: string }>;
   readonly notFoundRoutes?: string[];
   readonly preview?: { previewModeId?: string };
 }
@@ -48,6 +53,7 @@ export function readBuildInfo(serverDistDir: string): BuildInfo {
   const manifest: PrerenderManifest =
     ifPossible(() => JSON.parse(read('../prerender-manifest.json') ?? '')) ?? {};
   const routes = Object.entries(manifest.routes ?? {});
+  const sourceRoutes = new Set(routes.map(([, { srcRoute }]) => srcRoute));
   const mark = MARK_FILES.map(read).find(Boolean);
   const times = mark?.split('\n').map((line) => Number.parseInt(line, 10) || 0) ?? [0];
   return {
@@ -58,6 +64,11 @@ export function readBuildInfo(serverDistDir: string): BuildInfo {
     fixedPaths: new Set(
       routes
         .filter(([, { srcRoute }]) => manifest.dynamicRoutes?.[srcRoute ?? '']?.fallback === false)
+        .map(([path]) => path),
+    ),
+    seededShells: new Set(
+      Object.entries(manifest.dynamicRoutes ?? {})
+        .filter(([path, { fallbackSourceRoute = path }]) => sourceRoutes.has(fallbackSourceRoute))
         .map(([path]) => path),
     ),
     expireSeconds: new Map(

@@ -15,7 +15,13 @@ const HOUR_MS = 3_600_000;
 const FILE_SYSTEM_CACHE = `exports.default = class {
   get = async (key) => ({
     lastModified: Date.now(),
-    value: { kind: 'APP_PAGE', html: 'built', status: key === '/draft' ? 404 : 200, headers: { 'x-next-cache-tags': key } },
+    value: {
+      kind: 'APP_PAGE',
+      html: 'built',
+      postponed: 'state',
+      status: key === '/draft' ? 404 : 200,
+      headers: { 'x-next-cache-tags': key },
+    },
   });
 };`;
 
@@ -62,7 +68,12 @@ describe('a page that the cache lacks', () => {
       'node_modules/next/dist/server/lib/incremental-cache/file-system-cache.js': FILE_SYSTEM_CACHE,
       'server/app/nuthatch-build.txt': `${builtMs} random`,
       'prerender-manifest.json': JSON.stringify({
-        routes: { '/brief': { initialExpireSeconds: 60 } },
+        routes: { '/brief': { initialExpireSeconds: 60 }, '/shop/hats/1': { srcRoute: '/shop/[kind]/[id]' } },
+        dynamicRoutes: {
+          '/shop/[kind]/[id]': {},
+          '/shop/hats/[id]': { fallbackSourceRoute: '/shop/[kind]/[id]' },
+          '/user/[id]': {},
+        },
         notFoundRoutes: ['/unpublished'],
       }),
     });
@@ -90,6 +101,19 @@ describe('a page that the cache lacks', () => {
     await Promise.all([revalidate(a, '/expired'), revalidate(a, '/stale', 3_600)]);
     assert.deepEqual([await get(b, '/expired'), await get(b, '/stale')], [null, null]);
     assert.notEqual(await get(b, '/about'), null);
+  });
+
+  test('is not served from the build after any invalidation if it is a shell with the data of other pages', async (t) => {
+    const { a, b, get } = site(t);
+    const areServed = (): Promise<boolean[]> =>
+      Promise.all(
+        ['/shop/[kind]/[id]', '/shop/hats/[id]', '/user/[id]'].map(
+          async (path) => (await get(b, path)) !== null,
+        ),
+      );
+    assert.deepEqual(await areServed(), [true, true, true]);
+    await revalidate(a, 'price of hat 1');
+    assert.deepEqual(await areServed(), [false, false, true]);
   });
 
   test('is served from a build that is newer than the invalidation', async (t) => {

@@ -55,13 +55,15 @@ export class BuiltPages {
     const found = await this.next.readPrerendered(key, call, context);
     if (!found?.value) return null;
     const { value } = found;
-    const { startMs, expireSeconds } = this.build;
+    const { startMs, expireSeconds, seededShells } = this.build;
     const path = pathOf(key);
     // The page may have been published since, and a 404 would then remove it from search engines.
     if (value.status === 404 && !NOT_FOUND_PAGES.includes(path)) return null;
     const ageMs = Date.now() - (startMs || found.lastModified);
     if (ageMs > (expireSeconds.get(path) ?? Number.POSITIVE_INFINITY) * 1_000) return null;
-    if (await this.#store.isInvalidatedSince(startMs, tagsOfPage(key, value))) return null;
+    const hasHiddenTags = value.postponed !== undefined && seededShells.has(path);
+    if (await this.#store.isInvalidatedSince(startMs, hasHiddenTags ? 'any' : tagsOfPage(key, value)))
+      return null;
     this.#substitutes.add(value);
     const failedMs = this.#failedMs.get(key) ?? 0;
     if (timestamp() - failedMs > RETRY_SECONDS * 1_000) return stalePage(value, found.lastModified);

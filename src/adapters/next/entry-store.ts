@@ -70,8 +70,8 @@ export class EntryStore {
   }
 
   /** True if this process or the cache knows of an invalidation of one of the tags after a time of day. */
-  async isInvalidatedSince(sinceMs: number, tags: readonly string[]): Promise<boolean> {
-    if (this.#invalidations.limit('fresh', tags) !== 'fresh') return true;
+  async isInvalidatedSince(sinceMs: number, tags: readonly string[] | 'any'): Promise<boolean> {
+    if (this.#invalidations.affects(tags)) return true;
     return (await this.#inTime(() => this.#records.isInvalidatedSince(sinceMs, tags))) === true;
   }
 

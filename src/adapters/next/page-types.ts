@@ -22,6 +22,8 @@ export interface CallContext {
 export interface Value {
   readonly kind: string;
   readonly status?: number | undefined;
+  /** The state from which Next.js renders the dynamic parts of a page. It contains results of `'use cache'`. */
+  readonly postponed?: string | undefined;
   readonly headers?: Readonly<Record<string, unknown>> | undefined;
 }
 

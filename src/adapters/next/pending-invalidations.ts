@@ -52,6 +52,11 @@ export class PendingInvalidations {
     return periods.includes(0) ? 'expired' : 'stale';
   }
 
+  /** True if an invalidation of one of the tags has not been acknowledged yet. */
+  affects(tags: readonly string[] | 'any'): boolean {
+    return tags === 'any' ? this.#pending.size > 0 : this.limit('fresh', tags) !== 'fresh';
+  }
+
   async #run(tag: string, pending: Pending): Promise<void> {
     const cache = this.#cache;
     let wasDoubted = false;

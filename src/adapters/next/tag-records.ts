@@ -50,6 +50,8 @@ const CLOCK = 'clock';
 /** Next.js starts the tags of paths with this prefix. */
 const PATH_PREFIX = '_N_T_';
 const ANY_PATH = '_any_path_';
+/** The time of each invalidation is also recorded under this name. */
+const ANY_TAG = '_any_tag_';
 /** Storing the next reading fails if another process stores it first, or if another invalidation happens meanwhile. */
 const CLOCK_ATTEMPTS = 10;
 const CLOCK_OPTIONS = { wait: 20, ttl: Number.POSITIVE_INFINITY } as const;
@@ -111,10 +113,12 @@ export class TagRecords {
   }
 
   /** True if the cache knows of an invalidation of one of the tags after a time of day. */
-  async isInvalidatedSince(sinceMs: number, tags: readonly string[]): Promise<boolean> {
+  async isInvalidatedSince(sinceMs: number, tags: readonly string[] | 'any'): Promise<boolean> {
     // A full server could not record the invalidation that lost the clock.
     if (this.#isFull) return true;
-    const keys = [...tags, EVERYTHING].map((tag) => keyFor('invalidated', tag));
+    const keys = (tags === 'any' ? [ANY_TAG] : [...tags, EVERYTHING]).map((tag) =>
+      keyFor('invalidated', tag),
+    );
     const times = await this.#cache.getMany<{ atMs: number }>(keys);
     return times.some((time) => time !== undefined && time.atMs >= sinceMs - MAX_SKEW_MS);
   }
@@ -125,12 +129,10 @@ export class TagRecords {
    */
   async invalidate(tag: string, staleMs: number): Promise<void> {
     // Every process records the time, because the next build may be the first one to use `servePrerendered`.
-    const recording = this.#cache.set(
-      keyFor('invalidated', tag),
-      { atMs: Date.now() },
-      { ttl: MAX_LIFETIME_MS },
+    const recordings = [tag, ANY_TAG].map((name) =>
+      this.#cache.set(keyFor('invalidated', name), { atMs: Date.now() }, { ttl: MAX_LIFETIME_MS }),
     );
-    const results = await Promise.allSettled([this.#deleteRecord(tag, staleMs), recording]);
+    const results = await Promise.allSettled([this.#deleteRecord(tag, staleMs), ...recordings]);
     for (const result of results) if (result.status === 'rejected') throw result.reason;
   }
 
