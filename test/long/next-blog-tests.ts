@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import { after, before, describe, type TestContext, test } from 'node:test';
 import { type Cache, createCache } from '#layers/client';
 import { eventually } from '../harness/eventually.js';
+import { freePort } from '../harness/ports.js';
 import { startNuthatch, type TestServer } from '../harness/servers.js';
 import { ShopDatabase } from './next-database.js';
 import { NextSite } from './next-site.js';
@@ -103,6 +104,20 @@ export function testBlog(packages: string): void {
         const raised = database.raise(row);
         assert.equal(await shown(a, path), 'price 1');
         await shows(a, path, raised);
+      }
+    });
+
+    test('a page does not stay at the version of the build while the cache is down', async (t) => {
+      const unused = `redis://127.0.0.1:${await freePort()}`;
+      const a = await instance(t, { ...PRERENDERED, CACHE_URL: unused, CACHE_DEADLINE: '200ms' });
+      for (const [path, row] of [
+        ['/article/built', 'article-built'],
+        ['/post/built', 'post-built'],
+      ]) {
+        assert.equal(await shown(a, path), 'price 1');
+        await shows(a, path, database.raise(row));
+        const raised = database.raise(row);
+        assert.equal(await shown(a, path), raised);
       }
     });
 

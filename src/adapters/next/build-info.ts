@@ -16,6 +16,8 @@ export interface BuildInfo {
   readonly startMs: number;
   /** The secret with which `res.revalidate()` marks its request. */
   readonly revalidationSecret: string | undefined;
+  /** The paths of all prerendered pages and fallback shells. */
+  readonly paths: ReadonlySet<string>;
   /** The paths for which `getStaticProps` returned `notFound` during the build. */
   readonly notFoundPaths: ReadonlySet<string>;
   /** The prerendered paths of routes that accept no other parameters, as with `dynamicParams = false`. */
@@ -53,6 +55,7 @@ export function readBuildInfo(serverDistDir: string): BuildInfo {
   const manifest: PrerenderManifest =
     ifPossible(() => JSON.parse(read('../prerender-manifest.json') ?? '')) ?? {};
   const routes = Object.entries(manifest.routes ?? {});
+  const dynamicRoutes = Object.entries(manifest.dynamicRoutes ?? {});
   const sourceRoutes = new Set(routes.map(([, { srcRoute }]) => srcRoute));
   const mark = MARK_FILES.map(read).find(Boolean);
   const times = mark?.split('\n').map((line) => Number.parseInt(line, 10) || 0) ?? [0];
@@ -60,6 +63,7 @@ export function readBuildInfo(serverDistDir: string): BuildInfo {
     id: idOf(serverDistDir, read('../BUILD_ID') ?? '', mark),
     startMs: Math.min(...times),
     revalidationSecret: manifest.preview?.previewModeId,
+    paths: new Set([...routes, ...dynamicRoutes].map(([path]) => path)),
     notFoundPaths: new Set(manifest.notFoundRoutes),
     fixedPaths: new Set(
       routes
@@ -67,7 +71,7 @@ export function readBuildInfo(serverDistDir: string): BuildInfo {
         .map(([path]) => path),
     ),
     seededShells: new Set(
-      Object.entries(manifest.dynamicRoutes ?? {})
+      dynamicRoutes
         .filter(([path, { fallbackSourceRoute = path }]) => sourceRoutes.has(fallbackSourceRoute))
         .map(([path]) => path),
     ),

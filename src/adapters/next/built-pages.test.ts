@@ -68,7 +68,11 @@ describe('a page that the cache lacks', () => {
       'node_modules/next/dist/server/lib/incremental-cache/file-system-cache.js': FILE_SYSTEM_CACHE,
       'server/app/nuthatch-build.txt': `${builtMs} random`,
       'prerender-manifest.json': JSON.stringify({
-        routes: { '/brief': { initialExpireSeconds: 60 }, '/shop/hats/1': { srcRoute: '/shop/[kind]/[id]' } },
+        routes: {
+          '/about': {},
+          '/brief': { initialExpireSeconds: 60 },
+          '/shop/hats/1': { srcRoute: '/shop/[kind]/[id]' },
+        },
         dynamicRoutes: {
           '/shop/[kind]/[id]': {},
           '/shop/hats/[id]': { fallbackSourceRoute: '/shop/[kind]/[id]' },
@@ -134,6 +138,21 @@ describe('a page that the cache lacks', () => {
     await handler.set('/about', value, { cacheControl: { revalidate: 3 } });
     assert.equal(await get(a, '/about'), null);
   });
+
+  for (const renderer of ['a', 'b'] as const) {
+    const source = renderer === 'a' ? 'read a newer version from the cache' : 'rendered a newer version';
+    test(`is rendered by an instance that has ${source}, until such a render fails`, async (t) => {
+      const { get, serverDistDir, ...instances } = site(t);
+      const { b } = instances;
+      const handler = new instances[renderer]({ serverDistDir });
+      await handler.get('/about', { kind: 'APP_PAGE' });
+      await handler.set('/about', { kind: 'APP_PAGE' });
+      if (renderer === 'a') await get(b, '/about');
+      await b.cache.clear();
+      assert.equal(await get(b, '/about'), null);
+      assert.notEqual(await get(b, '/about'), null);
+    });
+  }
 
   test('is expired instead of missing if Next.js would answer a miss with 404', async (t) => {
     const { a, get } = site(t);

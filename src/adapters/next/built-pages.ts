@@ -2,7 +2,8 @@
  * Decides what Next.js receives for a page that the cache lacks. Usually that is a miss, but there are two other answers.
  *
  * With `servePrerendered`, it is the page from the build. That page is never stored in the cache, so the times of the
- * invalidations are checked on every request.
+ * invalidations are checked on every request. A process that has had a newer version of the page reports a miss instead.
+ * Otherwise, visitors would get nothing but the build for as long as the cache cannot store the renders.
  *
  * For some pages, Next.js answers a miss with 404 instead of rendering, because it expects the files of the build to be in the
  * cache. Those are the pages that were `notFound` during the build, and before 16.4 those with `dynamicParams = false`. The
@@ -39,6 +40,8 @@ export class BuiltPages {
   readonly #substitutes = new WeakSet<Value>();
   /** When the render of a page last failed. The number of pages in the build limits its size. */
   readonly #failedMs = new Map<string, number>();
+  /** The keys of the build's pages that this process has rendered or read from the cache since their last miss. */
+  readonly #superseded = new Set<string>();
   /** The results of the inner requests that are in progress. */
   readonly #awaited = new Map<string, { page?: CachedValue }>();
 
@@ -52,6 +55,8 @@ export class BuiltPages {
   /** Returns the page from the build, unless it is known to have been invalidated or has reached its `expire` time. */
   async prerendered(key: string, call: CallContext, context: HandlerContext): Promise<CachedValue | null> {
     if (!this.#servesPrerendered) return null;
+    // Next.js does not report the failure of a render after a miss. The key is added again only if the render succeeds.
+    if (this.#superseded.delete(key)) return null;
     const found = await this.next.readPrerendered(key, call, context);
     if (!found?.value) return null;
     const { value } = found;
@@ -68,6 +73,11 @@ export class BuiltPages {
     const failedMs = this.#failedMs.get(key) ?? 0;
     if (timestamp() - failedMs > RETRY_SECONDS * 1_000) return stalePage(value, found.lastModified);
     return { lastModified: failedMs, value, cacheControl: { revalidate: RETRY_SECONDS } };
+  }
+
+  /** Records that this process has had a version of a page that is newer than the build. */
+  supersede(key: string): void {
+    if (this.#servesPrerendered && this.build.paths.has(pathOf(key))) this.#superseded.add(key);
   }
 
   /** True if Next.js would answer a miss of this page with 404. */
@@ -108,6 +118,7 @@ export class BuiltPages {
       this.#failedMs.set(key, timestamp());
       return false;
     }
+    this.supersede(key);
     const result = this.#awaited.get(key);
     if (result !== undefined) result.page = page;
     return true;

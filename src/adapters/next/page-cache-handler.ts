@@ -94,6 +94,7 @@ export class PageCacheHandler {
     if (pages.next.isEarly && headers !== undefined && !isFresh(found)) pageRequests.add(headers);
     if (typeof found !== 'string') {
       const cached = cachedValueOf(found);
+      pages.supersede(key);
       this.#served = { value: cached.value, stamp: found.entry.stamp };
       return found.isStale ? stalePage(cached.value, cached.lastModified) : cached;
     }
