@@ -7,6 +7,7 @@ import { execFileSync } from 'node:child_process';
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import { after, before, describe, test } from 'node:test';
+import { createCache } from '#layers/client';
 import { startTestCluster, type TestCluster } from '#layers/testing';
 import { eventually } from '../harness/eventually.js';
 import { missing, startNuthatch, type TestServer } from '../harness/servers.js';
@@ -151,6 +152,19 @@ export function testShop(packages: string, { sharesImages = true } = {}): void {
     t.after(() => proxy.stop());
     assert.doesNotMatch(await shop.build(`redis://127.0.0.1:${proxy.port}`), /warn|nuthatch/i);
     assert.equal(proxy.connections, 0);
+  });
+
+  test('with servePrerendered, invalidated data does not come back through a fallback shell', async (t) => {
+    const cacheUrl = `redis://127.0.0.1:${node.port}`;
+    const cache = createCache({ url: cacheUrl, prefix: 'shop:next1:' });
+    a = await shop.start(cacheUrl, DEADLINE, { SERVE_PRERENDERED: '1' });
+    t.after(() => Promise.all([a.stop(), cache.close()]));
+    const raised = database.raise('shelf-top');
+    await revalidate({ tag: 'shelf-top' });
+    const isRecorded = async (): Promise<boolean> =>
+      (await cache.explain('invalidated:shelf-top')).atNode !== 'nothing';
+    await eventually(isRecorded, 'the invalidation is recorded', POLL);
+    assert.equal(await price(a, '/shelf/top'), raised);
   });
 
   describe('on a node', () => {

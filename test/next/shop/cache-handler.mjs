@@ -4,4 +4,5 @@ export default createCacheHandler({
   url: process.env.CACHE_URL,
   prefix: 'shop:',
   deadline: process.env.CACHE_DEADLINE,
+  servePrerendered: process.env.SERVE_PRERENDERED !== undefined,
 });
