@@ -15,7 +15,13 @@ const HOUR_MS = 3_600_000;
 const FILE_SYSTEM_CACHE = `exports.default = class {
   get = async (key) => ({
     lastModified: Date.now(),
-    value: { kind: 'APP_PAGE', html: 'built', status: key === '/draft' ? 404 : 200, headers: { 'x-next-cache-tags': key } },
+    value: {
+      kind: 'APP_PAGE',
+      html: 'built',
+      postponed: 'state',
+      status: key === '/draft' ? 404 : 200,
+      headers: { 'x-next-cache-tags': key },
+    },
   });
 };`;
 
@@ -62,7 +68,16 @@ describe('a page that the cache lacks', () => {
       'node_modules/next/dist/server/lib/incremental-cache/file-system-cache.js': FILE_SYSTEM_CACHE,
       'server/app/nuthatch-build.txt': `${builtMs} random`,
       'prerender-manifest.json': JSON.stringify({
-        routes: { '/brief': { initialExpireSeconds: 60 } },
+        routes: {
+          '/about': {},
+          '/brief': { initialExpireSeconds: 60 },
+          '/shop/hats/1': { srcRoute: '/shop/[kind]/[id]' },
+        },
+        dynamicRoutes: {
+          '/shop/[kind]/[id]': {},
+          '/shop/hats/[id]': { fallbackSourceRoute: '/shop/[kind]/[id]' },
+          '/user/[id]': {},
+        },
         notFoundRoutes: ['/unpublished'],
       }),
     });
@@ -92,6 +107,19 @@ describe('a page that the cache lacks', () => {
     assert.notEqual(await get(b, '/about'), null);
   });
 
+  test('is not served from the build after any invalidation if it is a shell with the data of other pages', async (t) => {
+    const { a, b, get } = site(t);
+    const areServed = (): Promise<boolean[]> =>
+      Promise.all(
+        ['/shop/[kind]/[id]', '/shop/hats/[id]', '/user/[id]'].map(
+          async (path) => (await get(b, path)) !== null,
+        ),
+      );
+    assert.deepEqual(await areServed(), [true, true, true]);
+    await revalidate(a, 'price of hat 1');
+    assert.deepEqual(await areServed(), [false, false, true]);
+  });
+
   test('is served from a build that is newer than the invalidation', async (t) => {
     const { a, b, get } = site(t, Date.now() + HOUR_MS);
     await revalidate(a, '/about');
@@ -110,6 +138,21 @@ describe('a page that the cache lacks', () => {
     await handler.set('/about', value, { cacheControl: { revalidate: 3 } });
     assert.equal(await get(a, '/about'), null);
   });
+
+  for (const renderer of ['a', 'b'] as const) {
+    const source = renderer === 'a' ? 'read a newer version from the cache' : 'rendered a newer version';
+    test(`is rendered by an instance that has ${source}, until such a render fails`, async (t) => {
+      const { get, serverDistDir, ...instances } = site(t);
+      const { b } = instances;
+      const handler = new instances[renderer]({ serverDistDir });
+      await handler.get('/about', { kind: 'APP_PAGE' });
+      await handler.set('/about', { kind: 'APP_PAGE' });
+      if (renderer === 'a') await get(b, '/about');
+      await b.cache.clear();
+      assert.equal(await get(b, '/about'), null);
+      assert.notEqual(await get(b, '/about'), null);
+    });
+  }
 
   test('is expired instead of missing if Next.js would answer a miss with 404', async (t) => {
     const { a, get } = site(t);
