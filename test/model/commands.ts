@@ -9,6 +9,7 @@ import { succeeds } from '../harness/eventually.js';
 import { awaitedCommand, type Command, command } from './command-base.js';
 import * as model from './key-model.js';
 import { KEYS, SHORT_TTL_MS } from './options.js';
+import { overtakeLoad } from './overtaken-command.js';
 import { readCommands, readOften } from './read-commands.js';
 import { handOver, resize } from './resize-command.js';
 import { readWithSchema } from './schema-command.js';
@@ -162,6 +163,7 @@ const commandOfMisses: fc.Arbitrary<Command> = fc.oneof(
   { arbitrary: readCommands.getOrLoadMany, weight: 10 },
   { arbitrary: getOrTicket, weight: 70 },
   { arbitrary: useKeptTicket, weight: 40 },
+  { arbitrary: overtakeLoad, weight: 20 },
   { arbitrary: pause, weight: 40 },
   { arbitrary: writeCommands.delete, weight: 30 },
   { arbitrary: writeCommands.deleteByTag, weight: 30 },

@@ -228,7 +228,7 @@ function racesWithTags(
   };
 }
 
-async function invalidate(world: World, drawn: Caller & { key: string }, kind: Kind): Promise<void> {
+export async function invalidate(world: World, drawn: Caller & { key: string }, kind: Kind): Promise<void> {
   const { cache, depth, key } = drawn;
   const view = world.view(cache, depth, [key]);
   const { call, result, error } = await world.call(view, [key], () => view.cache[kind](keyIn(view, key)));
@@ -241,7 +241,11 @@ async function invalidate(world: World, drawn: Caller & { key: string }, kind: K
   world.invalidated.keys.add(key);
 }
 
-async function invalidateTag(world: World, drawn: Caller & { tag: string }, kind: Kind): Promise<void> {
+export async function invalidateTag(
+  world: World,
+  drawn: Caller & { tag: string },
+  kind: Kind,
+): Promise<void> {
   const { cache, depth, tag } = drawn;
   const view = world.view(cache, depth);
   if (world.isDenied(cache, `${kind}ByTag`)) return assertDenied(world, view, kind, tag);
