@@ -11,6 +11,7 @@
  * Unlike `expire`, the mark is neither retried nor sent to other regions. If it fails, the call bypasses the cache.
  */
 import { type Answer, loadAnswer, refreshAnswer } from '../drivers/answer.js';
+import type { Engine } from '../drivers/engine.js';
 import type { Dispatcher } from '../key-order-dispatcher.js';
 import type { LocalState } from '../local-state.js';
 
@@ -49,12 +50,12 @@ export class ForcedReads {
     if ('error' in mark || mark.token === undefined) return answer;
     if (answer.status !== 'stale' && answer.status !== 'wait') return answer;
     // The load that the server wants this call to wait for is its own, unless another call has replaced it.
-    const { engine, deadlineMs } = this.#dispatcher;
-    if (!(await engine.renew(name, mark.token, deadlineMs))) return answer;
+    const { token } = mark;
+    if (!(await this.#send((engine, deadlineMs) => engine.renew(name, token, deadlineMs)))) return answer;
     const { ticket, node, staleMs } = answer;
     return answer.status === 'stale'
-      ? refreshAnswer(answer, mark.token, 0, ticket, node, staleMs)
-      : loadAnswer(mark.token, 0, ticket, node, staleMs);
+      ? refreshAnswer(answer, token, 0, ticket, node, staleMs)
+      : loadAnswer(token, 0, ticket, node, staleMs);
   }
 
   /** Resolves to the token of a load lease, if the server has granted one. */
@@ -81,7 +82,12 @@ export class ForcedReads {
    * so the mark stays. If this fails too, the lease expires.
    */
   #release(name: string, token: string | undefined): void {
-    const { engine, deadlineMs } = this.#dispatcher;
-    if (token !== undefined) engine.fail(name, token, '', 0, deadlineMs).catch(() => {});
+    if (token !== undefined)
+      this.#send((engine, deadlineMs) => engine.fail(name, token, '', 0, deadlineMs)).catch(() => {});
+  }
+
+  #send(call: (engine: Engine, deadlineMs: number) => Promise<boolean>): Promise<boolean> {
+    const dispatcher = this.#dispatcher;
+    return dispatcher.sendUnordered(() => call(dispatcher.engine, dispatcher.deadlineMs));
   }
 }
