@@ -105,7 +105,8 @@ test('the target gets the keys of the moving slots as they are, whatever happens
     assert.deepEqual(contentsOf(target.node.store), new Map(expected));
     assertSame(target.replica.store, target.node.store, 'the replica of the target');
   });
-  fc.assert(property, { numRuns: 40 });
+  const keepsTtl = [fill('a', 'v', 'PX', '900', 'FRESH', '50'), ['SET', 'a', 'w', 'KEEPTTL']];
+  fc.assert(property, { numRuns: 40, examples: [[[], keepsTtl, []]] });
 });
 
 test('a key whose TTL is extended survives, although the target has already removed its copy', () => {

@@ -212,7 +212,7 @@ function getAndSetExpiry(session: CommandSession, request: Request, ref: Ref, ex
 function putInPlaceOf(session: CommandSession, request: Request, ref: Ref): boolean {
   const { store } = session.node;
   const [expiry, freshUntil, tags] = [store.expiry(ref), store.freshUntil(ref), tagsOf(session, ref)];
-  if (freshUntil === 0 && tags.length === 0) return putValue(session, request, 1, 2, expiry);
+  if (freshUntil === 0 && tags === undefined) return putValue(session, request, 1, 2, expiry);
   const { block, starts, lengths } = request;
   const value = { value: block, at: starts[2], length: lengths[2], isAbsent: false };
   const entry = { ...value, expiry, freshUntil, loadMs: store.loadMs(ref), tags };

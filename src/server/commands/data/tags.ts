@@ -56,9 +56,9 @@ export function tagArguments(
   return tags;
 }
 
-/** Returns the names of an entry's tags. */
-export function tagsOf({ node: { store } }: CommandSession, ref: Ref): Block[] {
-  if (!store.isTagged(ref)) return [];
+/** Returns the names of an entry's tags, or undefined if it has none. */
+export function tagsOf({ node: { store } }: CommandSession, ref: Ref): Block[] | undefined {
+  if (!store.isTagged(ref)) return undefined;
   const tags: Block[] = [];
   store.visitTags(ref, (block, at, length) => {
     const tag = Block.ofLength(length);
