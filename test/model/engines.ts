@@ -33,7 +33,7 @@ export interface ModelEngine {
   /**
    * The options that connect one of the caches. Only an existing client can have a `keyPrefix`. On an engine with
    * users, the first cache logs in as a user who may access only the keys that begin with `prefix`, and the third one
-   * as a user who is denied the methods in `denied`.
+   * as a user without permission for the methods in `denied`.
    */
   storage(
     cache: number,

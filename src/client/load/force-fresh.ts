@@ -18,7 +18,7 @@ import type { LocalState } from '../local-state.js';
 export class ForcedReads {
   readonly #dispatcher: Dispatcher;
   readonly #local: LocalState;
-  /** The keys that have a mark in flight that can be undone. */
+  /** The keys for which `Engine.force` is queued or in flight. */
   readonly #forcing = new Set<string>();
 
   constructor(dispatcher: Dispatcher, local: LocalState) {
@@ -49,7 +49,7 @@ export class ForcedReads {
     if ('error' in mark && answer.token === undefined) throw mark.error;
     if ('error' in mark || mark.token === undefined) return answer;
     if (answer.status !== 'stale' && answer.status !== 'wait') return answer;
-    // The load that the server wants this call to wait for is its own, unless another call has replaced it.
+    // The server says to wait for a load lease. If the token is still valid, that lease belongs to this call.
     const { token } = mark;
     if (!(await this.#send((engine, deadlineMs) => engine.renew(name, token, deadlineMs)))) return answer;
     const { ticket, node, staleMs } = answer;
@@ -62,7 +62,7 @@ export class ForcedReads {
   async #mark(name: string): Promise<string | undefined> {
     const dispatcher = this.#dispatcher;
     if (this.#forcing.has(name)) {
-      // The value is stale by then, and plain marks are merged in the queue.
+      // The earlier call makes the value stale, so this one has nothing to undo. Plain marks can be merged in the queue.
       await dispatcher.write(name, 'expire', () => dispatcher.engine.markStale(name, dispatcher.deadlineMs));
       return undefined;
     }

@@ -205,7 +205,7 @@ export function ticketRequest(
 interface Grant {
   /** The answer that granted the load lease. */
   readonly answer: Answer;
-  /** True if the caller first had to wait for another caller, who has stored nothing. */
+  /** True if the call has waited for another ticket or load, and no value arrived. */
   readonly hasWaited: boolean;
 }
 
