@@ -233,6 +233,7 @@ class Loads {
   readonly #loading: Loading;
   readonly #isForced: boolean;
   readonly #bypasses: number;
+  readonly #markedKeys = new Set<string>();
   /** The operations that store a loaded value, by key, until the call has resolved. */
   readonly #fills: { key: string; load: model.Load; operation: { orderedAt?: number } }[] = [];
 
@@ -330,7 +331,9 @@ class Loads {
     const outcome = outcomeOf(call, key);
     if (outcome !== undefined)
       assert.equal(outcome === 'error', error !== undefined, `the outcome is ${outcome}`);
-    recordMark(world, this.view, call, key, this.#isForced);
+    // A batch marks a key once, even if it has the key twice.
+    if (!this.#markedKeys.has(key)) recordMark(world, this.view, call, key, this.#isForced);
+    if (this.#isForced) this.#markedKeys.add(key);
     const never = Number.POSITIVE_INFINITY;
     world.leaseRequests.push(world.endsWhenSettled({ call, key, end: never, untilMs: never }));
     if (error instanceof LoaderError || (error instanceof ClientError && error.code === 'LOAD_FAILED')) {

@@ -85,6 +85,15 @@ test('only the forced call gets the error of its loader, and other readers keep 
   assert.equal(await other.get('k'), undefined, 'the value has kept its lifetime');
 });
 
+test('a failed forced batch keeps the previous value of a key that it has twice', async () => {
+  const world = new CacheWorld();
+  const cache = world.cache();
+  await cache.set('k', 0);
+  const batch = cache.getOrLoadMany(['k', 'k'], () => Promise.reject(new Error('no database')), forceFresh);
+  await assert.rejects(read(world, batch), { code: 'KEYS_FAILED' });
+  assert.equal(await cache.get('k'), 0);
+});
+
 test('the previous value is also kept if the result of a forced load cannot be encoded', async () => {
   const world = new CacheWorld();
   const cache = world.cache();

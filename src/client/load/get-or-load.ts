@@ -95,6 +95,8 @@ export interface GetOrLoadOptions {
   readonly random: RandomSource;
 }
 
+type NamedCaller = Caller & { readonly name: string };
+
 /** The state that a read carries over from its first request to the server. */
 interface ReadStart {
   /** The value of `LoadWaiters.sequence` before the read was sent. */
@@ -151,13 +153,21 @@ export class GetOrLoad {
   read(name: string, request: LoadRequest): Promise<unknown> {
     return new Promise((resolve, reject) => {
       const caller: Caller = { load: undefined, isFirst: false, outcome: 'error', request, resolve, reject };
+      if (request.isForced) {
+        this.#readForced([Object.assign(caller, { name })]);
+        return;
+      }
       const load = this.#enter(name, caller);
       if (load !== undefined) this.#start(load);
     });
   }
 
   /** Reads several keys for one `getOrLoadMany` call. Each key has its own Caller object. */
-  readMany(callers: readonly (Caller & { readonly name: string })[]): void {
+  readMany(callers: readonly NamedCaller[]): void {
+    if (callers[0]?.request.isForced) {
+      this.#readForced(callers);
+      return;
+    }
     const loads: Load<Caller>[] = [];
     for (const caller of callers) {
       const load = this.#enter(caller.name, caller);
@@ -188,19 +198,23 @@ export class GetOrLoad {
 
   /**
    * Adds the caller to the in-flight load of the key. If the key has no such load, this method returns a new load,
-   * which still has to be started. A call with `forceFresh` gets a load of its own, which is started at once.
+   * which still has to be started.
    */
   #enter(name: string, caller: Caller): Load<Caller> | undefined {
     const flights = this.#flights;
-    const { within, signal, isForced, report } = caller.request;
-    if (isForced) this.#local.forget(name);
+    const { within, signal, report } = caller.request;
     const load = flights.join(name, caller) ? undefined : flights.begin(name, caller);
     if (within !== undefined) this.#cycles.addNestedRead(name, caller, within);
     if (signal !== undefined) leaveOnAbort(flights, caller, signal);
     if (report !== undefined) this.#reportOutcome(name, caller);
-    if (!isForced || load === undefined) return load;
-    this.#beginForced(load);
-    return undefined;
+    return load;
+  }
+
+  /** A call with `forceFresh` joins no earlier load. If it has a key twice, it must still mark that key only once. */
+  #readForced(callers: readonly NamedCaller[]): void {
+    for (const { name } of callers) this.#local.forget(name);
+    const loads = callers.map((caller) => this.#enter(caller.name, caller));
+    for (const load of loads) if (load !== undefined) this.#beginForced(load);
   }
 
   #reportOutcome(name: string, caller: Caller): void {
