@@ -26,7 +26,7 @@ export const connectionFailures: Cases = {
         engine.beginWrite(key, 50),
         engine.clear(key, 50),
       ];
-      for (const call of calls) await assert.rejects(call, failsWith(['DEADLINE'], true));
+      await Promise.all(calls.map((call) => assert.rejects(call, failsWith(['DEADLINE'], true))));
     } finally {
       network.resume();
     }
@@ -48,7 +48,7 @@ export const connectionFailures: Cases = {
         a.engine.read(stale, 'early', 50, returnAnswer),
         a.engine.beginWrite(written, 50),
       ];
-      for (const call of calls) await assert.rejects(call, failsWith(['DEADLINE'], true));
+      await Promise.all(calls.map((call) => assert.rejects(call, failsWith(['DEADLINE'], true))));
     } finally {
       network.resume();
     }
@@ -94,7 +94,7 @@ export const connectionFailures: Cases = {
       await a.hears('unreachable');
       // The deadlines differ, so that the calls time out in the order in which they were made.
       const calls = [50, 100, 150].map((ms) => a.engine.remove(key, ms));
-      for (const call of calls) await assert.rejects(call, failsWith(LOST, true));
+      await Promise.all(calls.map((call) => assert.rejects(call, failsWith(LOST, true))));
     } finally {
       network.resume();
     }

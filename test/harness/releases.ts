@@ -1,8 +1,9 @@
 /** Builds earlier versions from the git history, to test that their nodes, data and programs still work. */
-import { execFileSync, spawnSync } from 'node:child_process';
+import { execFile, execFileSync, spawnSync } from 'node:child_process';
 import { existsSync, mkdirSync, mkdtempSync, renameSync, rmSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
+import { promisify } from 'node:util';
 import type { createCache } from '#layers/client';
 
 /** The released commits, oldest first. */
@@ -35,7 +36,7 @@ export interface Release {
 export async function buildRelease(commit: string): Promise<Release> {
   const hash = execFileSync('git', ['rev-parse', `${commit}^{commit}`], { cwd: checkout, encoding: 'utf8' });
   const directory = join(builds, hash.trim());
-  if (!existsSync(directory)) build(commit, directory);
+  if (!existsSync(directory)) await build(commit, directory);
   const load = (path: string) => import(pathToFileURL(join(directory, 'dist', path)).href);
   const { createCache } = await load('client/index.js');
   // The command in bin/ starts twice as fast, but the first release does not have it.
@@ -44,18 +45,24 @@ export async function buildRelease(commit: string): Promise<Release> {
   return { program, createCache, load };
 }
 
-/** The directory appears only when the build is complete, because another test process may need the same release. */
-function build(commit: string, target: string): void {
+/**
+ * The directory appears only when the build is complete, because another test process may need the same release. The
+ * compiler must not block this process, which may be running the nodes of a test cluster.
+ */
+async function build(commit: string, target: string): Promise<void> {
   mkdirSync(builds, { recursive: true });
   const directory = mkdtempSync(join(builds, 'building-'));
   try {
-    const archive = execFileSync('git', ['archive', commit], { cwd: checkout, maxBuffer: 2 ** 28 });
-    execFileSync('tar', ['-x', '-C', directory], { input: archive });
+    const run = (program: string, ...args: string[]) =>
+      promisify(execFile)(program, args, { cwd: directory });
+    await run('git', '-C', checkout, 'archive', '-o', join(directory, 'source.tar'), commit);
+    await run('tar', '-xf', 'source.tar');
+    rmSync(join(directory, 'source.tar'));
     symlinkSync(join(checkout, 'node_modules'), join(directory, 'node_modules'));
     const has = (path: string) => existsSync(join(directory, path));
-    const run = (...args: string[]) => execFileSync(process.execPath, args, { cwd: directory });
-    run(join(checkout, 'node_modules', 'typescript', 'bin', 'tsc'), '-b', '--noCheck', ...LAYERS.filter(has));
-    for (const script of BUILD_SCRIPTS.filter(has)) run(script);
+    const compiler = join(checkout, 'node_modules', 'typescript', 'bin', 'tsc');
+    await run(process.execPath, compiler, '-b', '--noCheck', ...LAYERS.filter(has));
+    for (const script of BUILD_SCRIPTS.filter(has)) await run(process.execPath, script);
     renameSync(directory, target);
   } catch (error) {
     if (!existsSync(target)) throw error;

@@ -18,6 +18,8 @@ export interface Query {
   readonly tags: readonly string[];
   /** True if the cache has bypassed the server for some key since the call began. */
   readonly mayBypass: boolean;
+  /** For a call with `forceFresh`, the tick at which its loader began. */
+  readonly forcedAt?: number;
   /** The tick by which its result had reached the server. */
   end: number;
   endMs: number;
@@ -41,7 +43,15 @@ export function whyRefused(world: World, query: Query): string | undefined {
     return 'Redis cannot tell a change of a tag just before a load from one just after its start';
   if (query.tags.length > 0 && world.crowded.has('tag changes'))
     return 'the node has forgotten which tags have changed';
+  if (wasTagInvalidatedDuringMark(world, query))
+    return 'the load lease of a forced call begins before the near caches have seen its mark';
   return whyWithoutLease(world, query);
+}
+
+function wasTagInvalidatedDuringMark(world: World, { call, tags, forcedAt = 0 }: Query): boolean {
+  return world.tagInvalidations.some(
+    (other) => tags.includes(other.tag) && other.call.start < forcedAt && call.start < other.call.end,
+  );
 }
 
 /** Why a ticket may have stored nothing. */

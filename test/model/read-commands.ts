@@ -254,7 +254,8 @@ class Loads {
     const load = this.#describe(id, value);
     const mayBypass = this.view.cache.stats().around > this.#bypasses;
     const end = Number.POSITIVE_INFINITY;
-    const query = { call, key, tags: load.tags, mayBypass, end, endMs: end };
+    const forcedAt = this.#isForced ? world.tick() : 0;
+    const query = { call, key, tags: load.tags, mayBypass, forcedAt, end, endMs: end };
     world.record(key, {
       ...call,
       end: world.tick(),

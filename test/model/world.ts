@@ -88,6 +88,7 @@ export class World {
   wasFull = false;
   /** How often tags were invalidated, or removed by `clear`. */
   tagChanges = 0;
+  readonly tagInvalidations: { readonly call: Call; readonly tag: string }[] = [];
   readonly #regionUrl: string;
   readonly #calls: Call[] = [];
   readonly #running = new Set<Promise<void>>();

@@ -251,6 +251,7 @@ export async function invalidateTag(
   if (world.isDenied(cache, `${kind}ByTag`)) return assertDenied(world, view, kind, tag);
   world.tagChanges++;
   const { call, error } = await world.call(view, KEYS, () => view.cache[`${kind}ByTag`](tag));
+  world.tagInvalidations.push({ call, tag });
   assertExcused(call, `${kind}ByTag`, error);
   const repeats = repeatsOf(world, call);
   world.tagChanges += repeats;
