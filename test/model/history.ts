@@ -32,6 +32,11 @@ export interface Operation {
   readonly tag?: string;
   /** A read that may miss recent changes by other caches, as one from a near cache over Redis may. */
   readonly mayLag?: boolean;
+  /**
+   * A read that a near cache may have answered. It must see every acknowledged write. While a write waits for this near
+   * cache, however, other caches can already read its effect from the server.
+   */
+  readonly mayBeNear?: boolean;
   readonly step: Step;
 }
 
@@ -75,6 +80,7 @@ function precedes(earlier: Operation, later: Operation): boolean {
   if (earlier === later) return false;
   const isOwn = earlier.cache === later.cache;
   if (later.mayLag && (!isOwn || earlier.isRead)) return false;
+  if (later.mayBeNear && !isOwn && earlier.isRead) return false;
   if (earlier.end < later.start) return true;
   if (!isOwn || earlier.orderedAt === undefined) return false;
   if (earlier.isDelayed && (later.isRead || later.isFollowUp)) return false;

@@ -198,7 +198,9 @@ export function readOperation(
 ): Operation {
   const { isRedis, usesExistingClient } = world.engine;
   const mayLag = isRedis && !usesExistingClient && view.setup.near !== 'default' && view.setup.near !== 'off';
-  return { ...call, text, isRead: true, mayLag, step };
+  const outcomes = [...call.outcomes.values()].flat();
+  const mayBeNear = view.setup.near !== 'off' && (outcomes.length === 0 || outcomes.includes('near'));
+  return { ...call, text, isRead: true, mayLag, mayBeNear, step };
 }
 
 function keepsAll({ setup }: View): boolean {
@@ -259,7 +261,7 @@ class Loads {
     world.record(key, {
       ...call,
       end: world.tick(),
-      isFollowUp: true,
+      isRead: true,
       text: `a loader begins, and will find ${JSON.stringify(load.entry ?? { id, outcome, tags: load.tags })}`,
       step(state) {
         const excuse = whyWithoutLease(world, query);

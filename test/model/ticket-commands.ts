@@ -84,7 +84,7 @@ function recordTicket(world: World, view: View, call: Call, ticket: Ticket, { ke
   let mayBeVoid = (): boolean => true;
   world.record(key, {
     ...call,
-    isFollowUp: true,
+    isRead: true,
     text: `getOrTicket returned a ticket for ${value}`,
     step(state) {
       const excuse = whyWithoutLease(world, query);
