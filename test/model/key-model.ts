@@ -67,6 +67,8 @@ export const evicts: Step = (state) => [{ ...state, entry: undefined }];
 
 export const dropsTagged: Step = (state) => (state.entry?.tags.length ? evicts(state) : [state]);
 
+export const voidsLoads: Step = ({ entry }) => [{ entry, loads: [] }];
+
 export const dropsErrors: Step = ({ entry, loads }) => [
   { entry, loads: loads.filter(({ value }) => value !== 'error') },
 ];

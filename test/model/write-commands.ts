@@ -284,6 +284,12 @@ async function clear(world: World, { cache, depth, isAwaited }: Caller, prefix: 
   const deletes = model.invalidates('delete');
   for (const key of covered) {
     world.record(key, { ...call, text: `clear ${JSON.stringify(view.part + prefix)}`, step: deletes });
+    // The load leases end before the scan begins, so a key that has not been deleted yet can be loaded again.
+    world.record(key, {
+      ...call,
+      text: 'may void the loads',
+      step: model.either(model.unchanged, model.voidsLoads),
+    });
     // A scan may find a key twice. On Redis it also removes the tags, and with them values that were just stored.
     world.record(key, { ...call, text: 'may delete', step: model.either(model.unchanged, deletes) });
     world.invalidated.keys.add(key);
