@@ -59,5 +59,7 @@ export {
   followExitNotice,
   type NodeTraffic,
   type RunningNode,
+  setHostReport,
   startNode,
 } from './node.js';
+export type { HostReport } from './observe/host-report.js';

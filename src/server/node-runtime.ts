@@ -43,6 +43,7 @@ import { Keyspace } from './keyspace/keyspace.js';
 import { Leases } from './keyspace/lease-sessions.js';
 import { Tracking } from './keyspace/tracking.js';
 import { ALL_DATABASES, Watches } from './keyspace/watches.js';
+import { EMPTY_HOST_REPORT, type HostReport } from './observe/host-report.js';
 import { Latency } from './observe/latency.js';
 import { Monitors } from './observe/monitors.js';
 import { Slowlog } from './observe/slowlog.js';
@@ -70,6 +71,7 @@ export class NodeRuntime implements CommandNode {
   readonly users = new UserTable(this);
   readonly aclLog = new AclLog(this);
   readonly stats = new Stats();
+  hostReport = (): HostReport => EMPTY_HOST_REPORT;
   readonly store: Store;
   readonly watches = new Watches();
   /** None was granted before: see `Acknowledgements.begin`. */

@@ -23,6 +23,7 @@ import type { Session } from './connection/session.js';
 import type { TlsOptions } from './connection/tls-options.js';
 import type { HttpPort } from './http/http-port.js';
 import { NodeRuntime } from './node-runtime.js';
+import type { HostReport } from './observe/host-report.js';
 import { StopTime } from './shutdown-deadlines.js';
 
 /** By default, a shutdown may take this long in addition to `drainTimeoutMs`. */
@@ -247,6 +248,11 @@ export function followExitNotice(node: RunningNode, listener: (sendable: Sendabl
   if (node instanceof Running) node.followExitNotice(listener);
 }
 
+/** Lets a node ask for the state of its surroundings, which it shows in INFO and in its metrics. */
+export function setHostReport(node: RunningNode, report: () => HostReport): void {
+  if (node instanceof Running) node.setHostReport(report);
+}
+
 class Running implements RunningNode {
   readonly host: string;
   readonly port: number;
@@ -303,6 +309,10 @@ class Running implements RunningNode {
     const problems = this.#node.users.configure({ password, secondaryPassword, aclFile });
     if (problems.length > 0) throw new OptionsError(problems);
     this.#apply(options);
+  }
+
+  setHostReport(report: () => HostReport): void {
+    this.#node.hostReport = report;
   }
 
   followExitNotice(listener: (sendable: SendableExitNotice) => void): void {

@@ -18,6 +18,7 @@ import type { Keyspace } from '../keyspace/keyspace.js';
 import type { Leases } from '../keyspace/lease-sessions.js';
 import type { Tracking } from '../keyspace/tracking.js';
 import type { Watches } from '../keyspace/watches.js';
+import type { HostReport } from '../observe/host-report.js';
 import type { Latency } from '../observe/latency.js';
 import type { Monitors } from '../observe/monitors.js';
 import type { Slowlog } from '../observe/slowlog.js';
@@ -65,6 +66,7 @@ export interface CommandNode {
   readonly pauses: Pauses;
   readonly waits: Waits;
   readonly stats: Stats;
+  hostReport(): HostReport;
   readonly monitors: Monitors;
   readonly slowlog: Slowlog;
   readonly latency: Latency;

@@ -32,6 +32,8 @@ export class Stats {
   secondaryPasswordLogins = 0;
   errorReplies = 0;
   readonly errorKinds = new Map<string, number>();
+  /** How often clients have sent each command of Redis that a node lacks, by its name in lower case. */
+  readonly unsupportedCommands = new Map<string, number>();
   peakMemoryBytes = 0;
   expireCycleMs = 0;
   expireBudgetReached = 0;
