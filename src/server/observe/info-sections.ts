@@ -26,6 +26,7 @@ export const infoSections = {
   modules: (): Fields => ({}),
   commandstats: commandSection,
   errorstats: errorSection,
+  unsupported: unsupportedSection,
   latencystats: latencySection,
   hotkeys: hotKeysSection,
   eviction: evictionSection,
@@ -37,6 +38,7 @@ export type SectionName = keyof typeof infoSections;
 
 function serverSection(node: CommandNode): Fields {
   const uptime = Math.floor((node.clock.monotonicMs() - node.startedMs) / 1000);
+  const host = node.hostReport();
   return {
     redis_version: COMPATIBLE_VERSION,
     nuthatch_version: NUTHATCH_VERSION,
@@ -59,6 +61,9 @@ function serverSection(node: CommandNode): Fields {
     config_file: '',
     io_threads_active: 0,
     available_cpus: cpuCount(),
+    supervisor_restarts: host.restarts,
+    reload_refused: Number(host.isReloadRefused),
+    dropped_log_lines: host.droppedLogLines,
   };
 }
 
@@ -223,6 +228,13 @@ function errorSection(node: CommandNode): Fields {
   const fields: Fields = {};
   for (const [kind, count] of [...node.stats.errorKinds].sort())
     fields[`errorstat_${kind}`] = `count=${count}`;
+  return fields;
+}
+
+function unsupportedSection({ stats }: CommandNode): Fields {
+  const fields: Fields = {};
+  for (const [name, calls] of [...stats.unsupportedCommands].sort())
+    fields[`unsupported_${name}`] = `calls=${calls}`;
   return fields;
 }
 
