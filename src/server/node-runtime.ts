@@ -37,6 +37,7 @@ import { Waits } from './dispatch/blocked-clients.js';
 import { buildCommands } from './dispatch/command.js';
 import type { CommandNode, CommandSession } from './dispatch/command-node.js';
 import { Pauses } from './dispatch/pauses.js';
+import { UnsupportedCalls } from './dispatch/unsupported-calls.js';
 import { pushBusyKey } from './keyspace/busy-key.js';
 import { HotKeys } from './keyspace/hot-key-sampler.js';
 import { Keyspace } from './keyspace/keyspace.js';
@@ -71,6 +72,7 @@ export class NodeRuntime implements CommandNode {
   readonly users = new UserTable(this);
   readonly aclLog = new AclLog(this);
   readonly stats = new Stats();
+  readonly unsupportedCalls = new UnsupportedCalls();
   hostReport = (): HostReport => EMPTY_HOST_REPORT;
   readonly store: Store;
   readonly watches = new Watches();

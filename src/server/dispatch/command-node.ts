@@ -28,6 +28,7 @@ import type { Scripts } from '../scripts/scripts.js';
 import type { Waits } from './blocked-clients.js';
 import type { Command, CommandSet } from './command.js';
 import type { Pauses } from './pauses.js';
+import type { UnsupportedCalls } from './unsupported-calls.js';
 
 /** Executes a request and writes its reply to `session.out`. `request` is reused afterwards. */
 export type Handler = (session: CommandSession, request: Request) => void;
@@ -66,6 +67,7 @@ export interface CommandNode {
   readonly pauses: Pauses;
   readonly waits: Waits;
   readonly stats: Stats;
+  readonly unsupportedCalls: UnsupportedCalls;
   hostReport(): HostReport;
   readonly monitors: Monitors;
   readonly slowlog: Slowlog;

@@ -190,12 +190,12 @@ function resolve(session: CommandSession, request: Request): Command | undefined
   let command = session.node.commands.index.find(block, starts[0], lengths[0]);
   if (command === undefined) {
     const isBrowser = request.is(0, 'POST') || request.is(0, 'HOST:');
-    return isBrowser ? turnAway(session) : reject(session, undefined, unknownCommand(request));
+    return isBrowser ? turnAway(session) : rejectUnknown(session, request, unknownCommand(request));
   }
   if (command.subcommands !== undefined && count > 1) {
     const parent = command;
     command = parent.subcommands?.find(block, starts[1], lengths[1]);
-    if (command === undefined) return reject(session, undefined, unknownSubcommand(parent, request));
+    if (command === undefined) return rejectUnknown(session, request, unknownSubcommand(parent, request));
   }
   if (!command.takes(count))
     return reject(session, command, `ERR wrong number of arguments for '${command.name}' command`);
@@ -308,6 +308,11 @@ function reject(
   out.error(aborts ? `EXECABORT Transaction discarded because of: ${text.replace(/^ERR /, '')}` : text);
   if (isExec) discard(session);
   node.stats.countErrorReply(out.block, before);
+}
+
+function rejectUnknown(session: CommandSession, request: Request, text: string): undefined {
+  session.node.unsupportedCalls.record(session, request);
+  return reject(session, undefined, text);
 }
 
 /** Web pages may try to reach servers through their visitors' browsers, with commands in the following lines. */

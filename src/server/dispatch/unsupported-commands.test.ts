@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { withNode } from '../test-client.testkit.js';
-import { absenceOf } from './unsupported-commands.js';
+import { unsupportedNames } from './unsupported-commands.js';
 
 test('an unknown command gets the error of Redis, which also names the missing feature', async () => {
   await withNode({}, async (node) => {
@@ -31,6 +31,6 @@ test('an unknown command gets the error of Redis, which also names the missing f
 test('no existing command is listed as absent', async () => {
   await withNode({}, async (node) => {
     const commands = node.inside.commands.list.flatMap((command) => [command, ...command.children]);
-    for (const { name } of commands) assert.equal(absenceOf(name), '', name);
+    for (const { name } of commands) assert.ok(!unsupportedNames.has(name), name);
   });
 });

@@ -1,0 +1,37 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { type TestNode, withNode } from '../test-client.testkit.js';
+
+const counted = ({ inside }: TestNode) => Object.fromEntries(inside.stats.unsupportedCommands);
+const warnings = ({ logged }: TestNode) => logged.filter((line) => line.includes('unsupported command'));
+
+test('each missing command of Redis is counted, and is logged only once', async () => {
+  await withNode({}, async (node) => {
+    const client = await node.connect();
+    const requests = 'HSET h secret 1,hset h,XGROUP CREATE s,FUNCTION Load x,JSON.GET k,MULTI,SADD s 1,EXEC';
+    for (const request of requests.split(',')) await client.ask(...request.split(' '));
+    assert.deepEqual(counted(node), { hset: 2, xgroup: 1, 'function|load': 1, 'json.get': 1, sadd: 1 });
+    assert.match(
+      warnings(node)[0],
+      /^A client sent the unsupported command HSET \(Nuthatch has no hashes\)\. /,
+    );
+    assert.doesNotMatch(node.logged.join(), /secret/);
+
+    await client.ask('CONFIG', 'RESETSTAT');
+    await client.ask('HSET');
+    assert.deepEqual(counted(node), { hset: 1 });
+    assert.equal(warnings(node).length, 5);
+  });
+});
+
+test('probes, invented names and clients that have not logged in leave no trace', async () => {
+  await withNode({ password: 'pw' }, async (node) => {
+    const client = await node.connect();
+    const probes = 'CLIENT CAPA redirect,MODULE LIST,COMMANDLOG LEN slow,PFCOUNT k,SENTINEL MASTERS';
+    const invented = `NOSUCH,CONFIG secret,JSON.secret,acl|save,hset\0secret,${'h'.repeat(1000)}`;
+    for (const request of `HGET h f,AUTH pw,${probes},${invented}`.split(','))
+      await client.ask(...request.split(' '));
+    assert.deepEqual(counted(node), {});
+    assert.deepEqual(warnings(node), []);
+  });
+});
