@@ -60,6 +60,7 @@ const EXTERNAL_SLICES = 4;
 
 export class NodeRuntime implements CommandNode {
   readonly options: ResolvedNodeOptions;
+  currentOptions: ResolvedNodeOptions;
   readonly clock: Clock;
   readonly log: Log;
   readonly runId = randomBytes(20).toString('hex');
@@ -118,6 +119,7 @@ export class NodeRuntime implements CommandNode {
 
   constructor(options: ResolvedNodeOptions, maxMemoryBytes: number) {
     this.options = options;
+    this.currentOptions = options;
     this.clock = options.clock;
     this.log = options.log;
     this.startedWallMs = this.clock.wallMs();

@@ -262,8 +262,6 @@ class Running implements RunningNode {
   readonly #listener: Listener;
   readonly #member: ShardHost | undefined;
   readonly #http: HttpPort | undefined;
-  /** Unlike the options of the runtime, these include the updates. */
-  #options: ResolvedNodeOptions;
   #ended: Promise<void> | undefined;
 
   constructor(
@@ -276,7 +274,6 @@ class Running implements RunningNode {
     this.#listener = listener;
     this.#member = member;
     this.#http = http;
-    this.#options = node.options;
     this.host = node.options.host;
     this.port = node.port;
     this.httpPort = http?.port;
@@ -300,11 +297,11 @@ class Running implements RunningNode {
   }
 
   renewTls(tls: TlsOptions): void {
-    this.#apply(withSecurityUpdate(this.#options, { tls }));
+    this.#apply(withSecurityUpdate(this.#node.currentOptions, { tls }));
   }
 
   updateSecurity(update: SecurityUpdate = {}): void {
-    const options = withSecurityUpdate(this.#options, update);
+    const options = withSecurityUpdate(this.#node.currentOptions, update);
     const { password, secondaryPassword, aclFile } = options;
     const problems = this.#node.users.configure({ password, secondaryPassword, aclFile });
     if (problems.length > 0) throw new OptionsError(problems);
@@ -319,7 +316,7 @@ class Running implements RunningNode {
     const agent = this.#member?.agent;
     if (agent === undefined) return;
     agent.onExitNotice = () => {
-      const { cluster, tls } = this.#options;
+      const { cluster, tls } = this.#node.currentOptions;
       if (agent.exitNotice === undefined || cluster === undefined) return;
       listener({
         ...agent.exitNotice,
@@ -350,7 +347,7 @@ class Running implements RunningNode {
 
   #apply(options: ResolvedNodeOptions): void {
     const { tls, cluster } = options;
-    this.#options = options;
+    this.#node.currentOptions = options;
     if (tls !== undefined) this.#listener.renewTls(tls);
     if (this.#http !== undefined) this.#http.tls = tls;
     if (cluster === undefined) return;

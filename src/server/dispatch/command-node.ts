@@ -37,6 +37,8 @@ export type CommandSession = Session<CommandNode, Command>;
 
 export interface CommandNode {
   readonly options: ResolvedNodeOptions;
+  /** Unlike `options`, these include the passwords, secrets and certificates that were reloaded. */
+  readonly currentOptions: ResolvedNodeOptions;
   readonly clock: Clock;
   readonly log: Log;
   logLevel: string;
