@@ -21,6 +21,7 @@ export { type Feature, featuresOf, hasFeature, newIncarnation, nodesWithout } fr
 export { type ClusterPlan, firstTopology, topologyDefaults } from './first-topology.js';
 export { Circle, MAX_OWNERS, POSITIONS } from './hash-ring.js';
 export { isIncarnation, isLaterLife, lifeNumber } from './incarnation.js';
+export { type LayoutRisk, layoutRiskKinds, layoutRisks } from './layout-risks.js';
 export { copiesKeys, isLeaving, isResizing, nextMove, pendingMoves, type SlotMove } from './move-plan.js';
 export { murmur3, murmur3Text } from './murmur3.js';
 export { withAddresses } from './node-names.js';

@@ -5,11 +5,12 @@ import { createServer, type Server, type Socket } from 'node:net';
 import { Block } from '../../base/index.js';
 import { SPARE_DESCRIPTORS } from '../config/descriptor-limit.js';
 import type { CommandNode, CommandSession } from '../dispatch/command-node.js';
+import { certificateWarnings } from './certificate-chain.js';
 import { type Receive, serveConnections } from './fast-sockets.js';
 import type { Intake } from './intake.js';
 import { OnceLog } from './log-once.js';
 import { Handshakes } from './tls-acceptor.js';
-import { type TlsOptions, validityWarning } from './tls-options.js';
+import type { TlsOptions } from './tls-options.js';
 import { TlsWire, type Wire } from './wire.js';
 
 /** The first byte of a TLS handshake; no command begins with it. */
@@ -90,8 +91,9 @@ export class Listener {
   }
 
   #warnOfValidity(tls: TlsOptions): void {
-    const warning = validityWarning(tls, this.#node.clock.wallMs());
-    if (warning !== undefined) this.#node.log.warn(warning);
+    const { options, clock, log } = this.#node;
+    for (const warning of certificateWarnings(tls, options.cluster?.announceHost, clock.wallMs()))
+      log.warn(warning);
   }
 
   #acceptPlain(socket: Socket, wire: Wire): Receive {

@@ -3,6 +3,7 @@
  */
 import { createHash, createPrivateKey, X509Certificate } from 'node:crypto';
 import { createSecureContext } from 'node:tls';
+import { certificatesIn, chainOf } from './certificate-chain.js';
 
 export const clientCertificates = ['no', 'optional', 'required'] as const;
 /**
@@ -35,7 +36,7 @@ export interface TlsProblem {
   readonly problem: string;
 }
 
-/** Checks the options. A certificate that has expired is not a problem here, but see `validityWarning`. */
+/** Checks the options. A certificate that has expired is not a problem here, but see `certificateWarnings`. */
 export function tlsProblems(tls: TlsOptions): TlsProblem[] {
   const problems: TlsProblem[] = [];
   const check = (isWrong: boolean, field: TlsProblem['field'], problem: string): void => {
@@ -65,19 +66,9 @@ export function tlsProblems(tls: TlsOptions): TlsProblem[] {
   return problems.length > 0 ? problems : contextProblems(tls);
 }
 
-/** A warning if the certificate is not valid now. */
-export function validityWarning({ cert }: TlsOptions, wallMs: number): string | undefined {
-  const { validFrom, validTo } = new X509Certificate(cert);
-  if (Date.parse(validTo) < wallMs)
-    return `The TLS certificate expired on ${validTo}, so clients will reject it.`;
-  if (Date.parse(validFrom) > wallMs)
-    return `The TLS certificate is not valid before ${validFrom}, so clients will reject it.`;
-  return undefined;
-}
-
 /** What other nodes need to know about a certificate, to tell whether they would accept it. */
 export interface CertificateFacts {
-  /** The time at which the certificate expires, in milliseconds since 1970. */
+  /** The time at which the certificate or its chain expires, in milliseconds since 1970. */
   readonly expiresAtMs: number;
   /** The fingerprints of the keys of the root certificates in `tls.ca`. */
   readonly trustedRoots: readonly string[];
@@ -85,8 +76,8 @@ export interface CertificateFacts {
   readonly ownRoots: readonly string[];
 }
 
-export function certificateFacts({ cert, ca }: Partial<TlsOptions>): CertificateFacts {
-  const [own, authorities] = [certificatesIn(cert), certificatesIn(ca)];
+export function certificateFacts(tls: Partial<TlsOptions>): CertificateFacts {
+  const [own, authorities] = [certificatesIn(tls.cert), certificatesIn(tls.ca)];
   const reached = new Set(own.slice(0, 1));
   for (const one of reached)
     for (const issuer of [...own, ...authorities]) if (one.verify(issuer.publicKey)) reached.add(issuer);
@@ -97,7 +88,7 @@ export function certificateFacts({ cert, ca }: Partial<TlsOptions>): Certificate
       .digest('hex')
       .slice(0, 16);
   return {
-    expiresAtMs: Date.parse(own[0]?.validTo ?? ''),
+    expiresAtMs: chainOf(tls).expiresAtMs,
     trustedRoots: roots.map(fingerprint),
     ownRoots: roots.filter((root) => reached.has(root)).map(fingerprint),
   };
@@ -106,11 +97,6 @@ export function certificateFacts({ cert, ca }: Partial<TlsOptions>): Certificate
 /** Returns true if a chain of signatures leads from the certificate to a root certificate in `ca`. */
 export function isIssuedByAuthority(tls: Partial<TlsOptions>): boolean {
   return certificateFacts(tls).ownRoots.length > 0;
-}
-
-function certificatesIn(pem: string | undefined): X509Certificate[] {
-  const blocks = String(pem).split(/(?=-----BEGIN )/);
-  return blocks.flatMap((block) => attempt(() => new X509Certificate(block)) ?? []);
 }
 
 /** Finds the problems that only OpenSSL notices, such as a damaged chain or a weak key. */
