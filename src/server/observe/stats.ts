@@ -1,7 +1,28 @@
 import { type Block, byteString } from '../../base/index.js';
 
-/** As in Redis; further kinds are counted together. */
-const MAX_ERROR_KINDS = 128;
+/**
+ * The codes of the node's own errors. All others are counted together, because a script can begin its error with a key or
+ * a value, and the codes become labels of metrics, which need no password.
+ */
+const errorCodes: ReadonlySet<string> = new Set([
+  'CLUSTERDOWN',
+  'CROSSSLOT',
+  'CUTOFF',
+  'ERR',
+  'EXECABORT',
+  'MOVED',
+  'NOAUTH',
+  'NOPERM',
+  'NOPROTO',
+  'NOSCRIPT',
+  'NOTBUSY',
+  'OOM',
+  'READONLY',
+  'UNBLOCKED',
+  'UNCERTAIN',
+  'WRONGPASS',
+  'WRONGTYPE',
+]);
 const OTHER_ERRORS = 'OTHER';
 const MAX_KIND_BYTES = 32;
 const SPACE = 0x20;
@@ -57,8 +78,7 @@ export class Stats {
 
   countError(kind: string): void {
     this.errorReplies++;
-    const known = this.errorKinds.has(kind) || this.errorKinds.size < MAX_ERROR_KINDS;
-    const name = known ? kind : OTHER_ERRORS;
+    const name = errorCodes.has(kind) ? kind : OTHER_ERRORS;
     this.errorKinds.set(name, (this.errorKinds.get(name) ?? 0) + 1);
   }
 
