@@ -53,6 +53,11 @@ export interface Clock {
   wallMs(): number;
   /** Returns the time of a monotonic clock in milliseconds. The node uses it to measure durations. */
   monotonicMs(): number;
+  /**
+   * Returns the CPU time that has been used, in milliseconds. The time limits of scripts and slow commands are based on it.
+   * Without this method, they are based on `monotonicMs`.
+   */
+  cpuMs?(): number;
 }
 
 export const ackWrites = ['primary', 'replica'] as const;
@@ -205,6 +210,12 @@ const silent: Log = Object.freeze({ debug() {}, info() {}, warn() {}, error() {}
 export const systemClock: Clock = Object.freeze({
   wallMs: () => Date.now(),
   monotonicMs: () => performance.now(),
+  cpuMs() {
+    // Older versions of Node.js report only the sum of all threads.
+    const { threadCpuUsage } = process as { threadCpuUsage?: () => { user: number; system: number } };
+    const { user, system } = threadCpuUsage?.() ?? process.cpuUsage();
+    return (user + system) / 1000;
+  },
 });
 
 export const defaults: ResolvedNodeOptions = Object.freeze({

@@ -15,6 +15,7 @@ import type { User } from '../acl/user.js';
 import type { CommandTraits } from '../dispatch/command-traits.js';
 import type { Transaction } from '../dispatch/transaction-queue.js';
 import type { Confirmations } from '../keyspace/confirmations.js';
+import type { WorkMeter } from '../work-meter.js';
 import type { Wire } from './wire.js';
 
 /** For special handling in dispatch: bits of `Session.modes`. */
@@ -200,6 +201,8 @@ export class Session<Node = unknown, Command = CommandTraits> {
   postponed: Request | undefined = undefined;
   /** True during EXEC and during a script. Commands never block then. */
   inExec = false;
+  /** During EXEC and during a script, measures the work of all their commands, which share one time limit. */
+  work: WorkMeter | undefined = undefined;
   /** During a script, the position in `out` at which the script's replies begin; otherwise -1. */
   scriptFrom = -1;
 

@@ -1,7 +1,6 @@
 /** Compiles and runs scripts in one Lua instance. Its error replies are those of Redis 7.0. */
 import { assert } from '../../base/index.js';
 import type { Request } from '../../resp/index.js';
-import type { Clock } from '../config/options.js';
 import { type State, Type } from './lua/lua-api.js';
 import { LuaVm } from './lua/lua-vm.js';
 import { Sandbox } from './lua/sandbox.js';
@@ -27,8 +26,8 @@ export class Interpreter {
   /** Where the last uncaught error was raised. */
   #position = '';
 
-  constructor(clock: Clock) {
-    const vm = new LuaVm(clock);
+  constructor() {
+    const vm = new LuaVm();
     const redis = new RedisLibrary(vm, () => {
       assert(this.#run !== undefined, 'Lua code runs only as a part of a script');
       return this.#run;

@@ -41,7 +41,7 @@ export class ScriptRun {
   /** Calls `body`, which runs the script and writes its reply. What the script changes about its session is undone. */
   enclose(body: () => void): void {
     const { session } = this;
-    const { node, db, readOnly, inExec, lastCommand } = session;
+    const { node, db, readOnly, inExec, work, lastCommand } = session;
     const { measuredMs } = node;
     const defers = session.deferred === undefined;
     if (defers) node.outbox.defer(session);
@@ -51,6 +51,7 @@ export class ScriptRun {
     body();
     session.scriptFrom = -1;
     session.inExec = inExec;
+    session.work = work;
     session.db = db;
     session.readOnly = readOnly;
     session.lastCommand = lastCommand;

@@ -103,12 +103,37 @@ test('a replica runs only read-only scripts, for clients that have sent READONLY
     assert.match(await errorOf(client, 'EVAL', GET, '0', 'bar'), /READONLY/);
   }));
 
-test('the time limit is a third of the write lease', () => {
+test('the time limit is a third of the write lease, and the error names what has set it', () => {
   let nowMs = 0;
   return withShard(
     { clock: { wallMs: () => 1_700_000_000_000, monotonicMs: () => (nowMs += 10) } },
     async (client) => {
-      assert.match(await errorOf(client, 'EVAL', 'while true do end', '0'), /more than 500 ms/);
+      const stop = (): Promise<string> => errorOf(client, 'EVAL', 'while true do end', '0');
+      const error = await stop();
+      assert.match(error, /more than 500 ms, which is a third of the write lease/);
+      assert.doesNotMatch(error, /script-time-limit/);
+      await client.exchange('CONFIG SET script-time-limit 100', OK);
+      assert.match(await stop(), /more than 100 ms.*raise script-time-limit/);
     },
   );
+});
+
+test('a script that outlives the write lease in a pause runs to its end, and is not acknowledged', () => {
+  let nowMs = 10_000;
+  let onReading = (): void => {};
+  const monotonicMs = (): number => {
+    onReading();
+    return nowMs;
+  };
+  return withShard({ clock: { wallMs: () => 1_700_000_000_000, monotonicMs } }, async (client, node) => {
+    onReading = () => {
+      if (node.inside.keyCount === 0) return;
+      onReading = () => {};
+      nowMs += 2000;
+      node.member.hasLease = false;
+    };
+    const script = "redis.call('INCR', 'bar') redis.call('PEXPIRE', 'bar', 5000)";
+    assert.match(await errorOf(client, 'EVAL', script, '1', 'bar'), /UNCERTAIN/);
+    assert.equal(await client.ask('PTTL', 'bar'), 5000);
+  });
 });

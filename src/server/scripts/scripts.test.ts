@@ -229,3 +229,38 @@ test('redis.log writes a limited number of quoted messages', () =>
     const messages = logged.filter((message) => message.startsWith('A script'));
     assert.deepEqual([messages.length, messages[0]], [100, 'A script logged "two\\nlines 1".']);
   }));
+
+describe('a pause of the process does not count towards the time limit', () => {
+  const script = "for i = 1, 20 do redis.call('INCR', 'n') end return 'done'";
+
+  /** Each reading of the monotonic clock takes a millisecond of CPU time, and may be preceded by a pause. */
+  function withPauses(pauseMs: (reading: number) => number, hasCpuTime: boolean): NodeOptions {
+    let [readings, nowMs] = [0, 0];
+    const wallMs = (): number => 1_700_000_000_000;
+    const monotonicMs = (): number => (nowMs += 1 + pauseMs(readings++));
+    return {
+      scriptTimeLimitMs: 500,
+      clock: { wallMs, monotonicMs, cpuMs: () => (hasCpuTime ? readings : nowMs) },
+    };
+  }
+
+  test('however often the process is paused, in a script or earlier in its transaction', () =>
+    withClient(
+      withPauses(() => 600, true),
+      async (client) => {
+        assert.equal(await run(client, script), 'done');
+        await client.ask('MULTI');
+        for (let i = 0; i < 3; i++) await client.ask('EVAL', script, '0');
+        assert.deepEqual(await client.ask('EXEC'), ['done', 'done', 'done']);
+        assert.match(String(await run(client, 'while true do end')), /ran for more than 500 ms/);
+      },
+    ));
+
+  test('even if it is reported as CPU time, as in a virtual machine', () =>
+    withClient(
+      withPauses((reading) => (reading % 100 === 0 ? 60_000 : 0), false),
+      async (client) => {
+        for (let i = 0; i < 30; i++) assert.equal(await run(client, script), 'done');
+      },
+    ));
+});

@@ -9,8 +9,9 @@
 import { formatBytes } from '../../base/index.js';
 import type { Request } from '../../resp/index.js';
 import type { CommandNode, CommandSession } from '../dispatch/command-node.js';
+import { WorkMeter } from '../work-meter.js';
 import { Interpreter } from './interpreter.js';
-import { ScriptStopped } from './lua/lua-vm.js';
+import { OutOfTime, ScriptStopped } from './lua/lua-vm.js';
 import { parseScript, type Script } from './parse-script.js';
 import { sha1 } from './redis-library.js';
 import { ScriptCache } from './script-cache.js';
@@ -60,7 +61,7 @@ export class Scripts {
 
   /** Compiles a script and adds it to the cache. Returns the error reply if that fails. */
   load(session: CommandSession, script: Script): string | undefined {
-    return this.#withInterpreter(script, usedMsOf(session), undefined, () => {});
+    return this.#withInterpreter(session, script, undefined, () => {});
   }
 
   /** Loads a script, runs it with the keys and arguments of the request, and writes the reply. */
@@ -72,11 +73,10 @@ export class Scripts {
     isReadOnly: boolean,
   ): void {
     const run = new ScriptRun(session, isReadOnly);
-    const usedMs = usedMsOf(session);
     run.enclose(() => {
       const { out } = session;
       const from = out.length;
-      const error = this.#withInterpreter(script, usedMs, run, (one) =>
+      const error = this.#withInterpreter(session, script, run, (one) =>
         one.run(script, run, request, keyCount),
       );
       // A session that has been closed no longer owns its writer.
@@ -94,22 +94,26 @@ export class Scripts {
 
   /** Compiles the script and calls `body`, within the limits. Returns the error reply if either fails. */
   #withInterpreter(
+    session: CommandSession,
     script: Script,
-    usedMs: number,
     run: ScriptRun | undefined,
     body: (interpreter: Interpreter) => void,
   ): string | undefined {
     const node = this.#node;
     try {
-      this.#interpreter ??= new Interpreter(node.clock);
+      this.#interpreter ??= new Interpreter();
     } catch (error) {
       return `ERR This node cannot run scripts, because its Lua engine did not start: ${(error as Error).message}`;
     }
     const interpreter = this.#interpreter;
     const limitMs = this.#limitMs();
-    interpreter.vm.limit(limitMs, usedMs, node.config.scriptMaxMemoryBytes);
+    // The scripts of a transaction share the time limit, since nothing else can run between them.
+    if (session.work !== undefined && session.work.read() >= limitMs)
+      return this.#stopped(script, this.#timeReason());
+    const work = session.work ?? new WorkMeter(node.clock);
+    if (run !== undefined) session.work = work;
+    interpreter.vm.limit(work, limitMs, node.config.scriptMaxMemoryBytes);
     try {
-      if (usedMs >= limitMs) interpreter.vm.checkTime();
       const error = interpreter.compile(script);
       if (error !== undefined) return error;
       this.#remember(script);
@@ -117,10 +121,8 @@ export class Scripts {
       return undefined;
     } catch (error) {
       if (run?.isInCommand === true) throw error;
-      // A script that has not begun leaves the instance intact.
-      if (usedMs < limitMs) this.#interpreter = undefined;
-      node.stats.stoppedScripts++;
-      return `ERR The script was stopped, because ${reasonOf(error)} script: ${script.sha}.`;
+      this.#interpreter = undefined;
+      return this.#stopped(script, error instanceof OutOfTime ? this.#timeReason() : reasonOf(error));
     } finally {
       if (interpreter.isSpent) this.#interpreter = undefined;
     }
@@ -132,16 +134,27 @@ export class Scripts {
     if (this.cache.usedBytes !== usedBytes) this.#node.accountExternalBytes();
   }
 
-  #limitMs(): number {
-    const { config, gate } = this.#node;
-    const leaseMs = gate?.view?.topology.lease.leaseMs ?? Number.POSITIVE_INFINITY;
-    return Math.min(config.scriptTimeLimitMs, Math.floor(leaseMs * LEASE_SHARE));
+  /** Counts a stopped script, and returns its error reply. */
+  #stopped({ sha }: Script, reason: string): string {
+    this.#node.stats.stoppedScripts++;
+    return `ERR The script was stopped, because ${reason} script: ${sha}.`;
   }
-}
 
-/** The scripts of a transaction share the time limit, since nothing else can run between them. */
-function usedMsOf({ inExec, node }: CommandSession): number {
-  return inExec ? node.measuredMs : 0;
+  #limitMs(): number {
+    return Math.min(this.#node.config.scriptTimeLimitMs, this.#leaseLimitMs());
+  }
+
+  #leaseLimitMs(): number {
+    const leaseMs = this.#node.gate?.view?.topology.lease.leaseMs ?? Number.POSITIVE_INFINITY;
+    return Math.floor(leaseMs * LEASE_SHARE);
+  }
+
+  #timeReason(): string {
+    const limitMs = this.#limitMs();
+    return limitMs < this.#leaseLimitMs()
+      ? `it ran for more than ${limitMs} ms. Do less work in one script or transaction, or raise script-time-limit.`
+      : `it ran for more than ${limitMs} ms, which is a third of the write lease and the most that this cluster allows. Do less work in one script or transaction.`;
+  }
 }
 
 /** Rethrows an error that no script can have caused. */

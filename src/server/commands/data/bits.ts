@@ -161,7 +161,7 @@ type Operation = (typeof OPERATIONS)[number];
 /** As long as the longest source; shorter ones are padded with zeros. Returns undefined after an error reply. */
 function combine(session: CommandSession, request: Request, operation: Operation): Block | undefined {
   const { store } = session.node;
-  const limit = new TimeLimit(session.node);
+  const limit = new TimeLimit(session);
   let length = 0;
   for (let i = 3; i < request.count; i++) {
     const ref = readKey(session, request, i);

@@ -52,7 +52,7 @@ export const keyHandlers = {
   randomkey(session) {
     const { out, node } = session;
     // The search can take long if the user may see only few of the keys.
-    const limit = new TimeLimit(node);
+    const limit = new TimeLimit(session);
     const ends = (one: Ref): boolean =>
       isListed(session, one) || limit.isReachedAfter(node.store.keyLength(one));
     const ref = node.store.random(session.db, ends);

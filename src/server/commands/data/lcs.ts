@@ -27,7 +27,7 @@ export const lcsHandlers = {
     const cells = (lengthOfValue(session, request, 1) + 1) * (lengthOfValue(session, request, 2) + 1);
     if (cells * 4 > MAX_VALUE_BYTES) return out.error(errors.lcsTooLarge);
     // A single call is fast enough, but a transaction may have many.
-    const limit = new TimeLimit(session.node);
+    const limit = new TimeLimit(session);
     if (limit.isReachedAfter(cells))
       return out.error(limit.error('LCS', 'Send it outside of the transaction.'));
     const a = copyOfValue(session, request, 1);

@@ -31,7 +31,7 @@ export const scanHandlers = {
     const options = parse(session, request);
     if (options === undefined) return;
     const { out, node } = session;
-    const keys = new KeyList(session, new TimeLimit(node, MAX_PAGE_MS), options.pattern, options.type);
+    const keys = new KeyList(session, new TimeLimit(session, MAX_PAGE_MS), options.pattern, options.type);
     let next = cursor;
     let buckets = options.count * BUCKETS_PER_KEY;
     do {
@@ -46,7 +46,7 @@ export const scanHandlers = {
   keys(session, request) {
     const pattern = patternArgument(session, request, 1);
     if (pattern === undefined) return;
-    const limit = new TimeLimit(session.node);
+    const limit = new TimeLimit(session);
     const keys = new KeyList(session, limit, pattern, undefined);
     let cursor = 0;
     do cursor = session.node.store.scan(session.db, cursor, keys.visit);

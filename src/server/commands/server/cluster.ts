@@ -116,7 +116,7 @@ function replicasOf({ out, node }: CommandSession, request: Request): void {
  */
 function walkSlot(session: CommandSession, slot: number, visit: (ref: Ref) => boolean): boolean {
   const { node, out } = session;
-  const limit = new TimeLimit(node);
+  const limit = new TimeLimit(session);
   let wantsMore = true;
   const isWanted = (one: number): boolean => one === slot;
   const visitWanted = (ref: Ref): void => {

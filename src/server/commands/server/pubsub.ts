@@ -58,7 +58,7 @@ function listChannels(session: CommandSession, request: Request, kind: 'channel'
   if (request.count > 3) return fail(session, subcommandSyntax(request));
   const pattern = request.count === 3 ? patternArgument(session, request, 2) : undefined;
   if (request.count === 3 && pattern === undefined) return;
-  const limit = new TimeLimit(session.node);
+  const limit = new TimeLimit(session);
   const found: string[] = [];
   for (const channel of session.node.pubsub.channels(kind)) {
     const name = Block.of(channel);

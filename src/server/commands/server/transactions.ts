@@ -7,6 +7,7 @@ import type { CommandSession, Handler } from '../../dispatch/command-node.js';
 import { Trait } from '../../dispatch/command-traits.js';
 import { discard, executeWithCare } from '../../dispatch/dispatch.js';
 import { Transaction } from '../../dispatch/transaction-queue.js';
+import { WorkMeter } from '../../work-meter.js';
 
 export const transactionHandlers = {
   multi(session) {
@@ -54,10 +55,13 @@ const MAX_REPLY_BYTES = 1023 * 1024 * 1024;
 
 /** Makes all queued changes, even if the client must be closed because its replies are too large. */
 function executeAll(session: CommandSession, transaction: Transaction<Command>): void {
-  const { outbox, limits } = session.node;
+  const { node } = session;
+  const { outbox, limits } = node;
   const { commands } = transaction;
   session.out.array(commands.length);
   session.inExec = true;
+  const work = new WorkMeter(node.clock);
+  session.work = work;
   // In a cluster the caller has deferred pushes already.
   const defers = session.deferred === undefined;
   if (defers) outbox.defer(session);
@@ -68,6 +72,7 @@ function executeAll(session: CommandSession, transaction: Transaction<Command>):
     else limits.admitsReply(session, 0);
     // Nobody would receive the reply, which is all that such a command produces.
     if (session.closed && (commands[i].flags & Trait.READONLY) !== 0) continue;
+    const { measuredMs } = node;
     try {
       executeQueued(session, commands[i], transaction.request(i));
     } catch (error) {
@@ -75,9 +80,12 @@ function executeAll(session: CommandSession, transaction: Transaction<Command>):
       if (!(error instanceof OutputOverflow)) throw error;
       limits.overflowed(session);
     }
+    // Each slow command is a step of its own.
+    if (node.measuredMs !== measuredMs) work.read();
     if (session.closed) outbox.discarded.reset();
   }
   session.inExec = false;
+  session.work = undefined;
   if (session.closeAfterReply) outbox.unmute(session);
   if (defers) outbox.undefer(session);
 }

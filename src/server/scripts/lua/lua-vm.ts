@@ -4,12 +4,12 @@
  * The instance gets no system calls, so it can reach only the functions that are pushed into it. Its loops count their
  * iterations and regularly call `checkTime` (see scripts/lua-engine.mjs), and its heap grows only through `#grow`.
  *
- * At a limit, a ScriptStopped error is thrown through the frames of the interpreter. Lua's `pcall` cannot catch a
+ * At a limit, a ScriptStopped or OutOfTime error is thrown through the frames of the interpreter. Lua's `pcall` cannot catch a
  * JavaScript exception. The instance is then in the middle of an operation, and must not be used again.
  */
 import { readFileSync } from 'node:fs';
 import { Block, copyBytes, formatBytes, writeByteString } from '../../../base/index.js';
-import type { Clock } from '../../config/options.js';
+import type { WorkMeter } from '../../work-meter.js';
 import { type LuaApi, type LuaFunction, REGISTRY, type State, Type } from './lua-api.js';
 
 /** The clock is read after this many iterations or processed bytes, which take less than a millisecond. */
@@ -50,6 +50,9 @@ let modules: { readonly lua: object; readonly adapter: object } | undefined;
 /** Its message completes the sentence "The script was stopped, because ...", and may add a remedy. */
 export class ScriptStopped extends Error {}
 
+/** The script has exceeded its time limit. The remedy depends on what has set that limit, so the catcher explains it. */
+export class OutOfTime extends Error {}
+
 export function tooLarge(what: string, maxBytes: number): ScriptStopped {
   return new ScriptStopped(
     `${what} exceeded ${formatBytes(maxBytes)}. Process less data in one script, or raise script-max-memory.`,
@@ -64,20 +67,18 @@ export class LuaVm {
   memory: Block;
   #maxBytes = Number.POSITIVE_INFINITY;
   #limitMs = Number.POSITIVE_INFINITY;
-  #endMs = Number.POSITIVE_INFINITY;
+  #meter: WorkMeter | undefined = undefined;
   #work = 0;
   readonly #exports: Exports;
   readonly #adapter: object;
-  readonly #clock: Clock;
   readonly #initialBytes: number;
   readonly #scratch: number;
 
-  constructor(clock: Clock) {
+  constructor() {
     modules ??= {
       lua: new WebAssembly.Module(readFileSync(new URL('../../../lua/lua.wasm', import.meta.url))),
       adapter: new WebAssembly.Module(Buffer.from(ADAPTER, 'hex')),
     };
-    this.#clock = clock;
     this.#adapter = modules.adapter;
     const exports = new WebAssembly.Instance(modules.lua, this.#imports()).exports as unknown as Exports;
     this.api = this.#exports = exports;
@@ -99,19 +100,16 @@ export class LuaVm {
     return this.memory.bytes.length > this.#initialBytes;
   }
 
-  /** Sets the limits for the next script. `usedMs` of its time have been used already. */
-  limit(limitMs: number, usedMs: number, maxBytes: number): void {
+  /** Sets the limits for the next script. */
+  limit(meter: WorkMeter, limitMs: number, maxBytes: number): void {
+    this.#meter = meter;
     this.#limitMs = limitMs;
-    this.#endMs = this.#clock.monotonicMs() + limitMs - usedMs;
     this.#maxBytes = maxBytes;
   }
 
   checkTime(): void {
     this.#work = 0;
-    if (this.#clock.monotonicMs() < this.#endMs) return;
-    throw new ScriptStopped(
-      `it ran for more than ${this.#limitMs} ms. Do less work in one script or transaction, or raise script-time-limit.`,
-    );
+    if (this.#meter !== undefined && this.#meter.read() >= this.#limitMs) throw new OutOfTime();
   }
 
   /** Counts work that JavaScript does for the script, in bytes or comparable steps. */
