@@ -3,6 +3,9 @@
 
 import { existsSync } from 'node:fs';
 
+// A SIGHUP that arrives while the program is loading must not end it. The settings have not been read at that point.
+if (process.argv[2] === 'start' || process.argv[2] === 'up') process.on('SIGHUP', () => {});
+
 const program = new URL('../dist/commonjs/command.js', import.meta.url);
 if (existsSync(program)) {
   await import(program.href);

@@ -1,15 +1,14 @@
 /**
- * The log of a node. It writes either one JSON object per line, or human-readable lines.
+ * The log of a node or a supervisor. It writes either one JSON object per line, or human-readable lines. Lines that
+ * cannot be written are dropped and counted (see terminal/output.ts).
  *
  * Importing pino takes a quarter of the startup time, so it is imported only after the node has begun to listen. Until
  * then, messages are queued in `#early`.
- *
- * JSON is written without blocking, so that a log reader that hangs cannot stall the node. Up to MAX_PENDING_BYTES are
- * buffered for the reader, and further lines are dropped.
  */
-import { writeSync } from 'node:fs';
 import { setTimeout as delay } from 'node:timers/promises';
 import type { Log } from '../../server/index.js';
+import { LineWriter } from '../terminal/line-writer.js';
+import { standardOutput } from '../terminal/output.js';
 import { escaped, escapedJson } from '../terminal/safe-text.js';
 import { Screen, wantsColor } from '../terminal/screen.js';
 
@@ -22,21 +21,18 @@ export interface LogOptions {
   readonly format: 'human' | 'json';
   readonly color: boolean;
   readonly screen: Screen;
+  /** Is called for each dropped line, with the port of the supervised node that the line was about. */
+  readonly onDropped?: (nodePort: number | undefined) => void;
 }
 
 /** The import of pino is delayed by this long, so that the first clients are served before it. */
 const LOAD_DELAY_MS = 50;
 const MAX_EARLY = 1000;
-const MAX_PENDING_BYTES = 4 * 1024 * 1024;
-/** How long the process waits at exit for the log reader to accept the remaining lines. */
-const FLUSH_MS = 500;
 
-interface Sink {
-  readonly write: (level: LogLevel, message: string, facts: Facts) => void;
-  /** Writes an entry that is already complete, with its level, time and process id. */
-  readonly relay: (entry: Facts) => void;
-  readonly setLevel: (level: LogLevel) => void;
-  readonly flush: () => void;
+interface Format {
+  line(level: LogLevel, message: string, facts: Facts): string;
+  /** Formats an entry that is already complete, with its level, time and process id. */
+  relayed(entry: Facts): string;
 }
 
 /** Returns the options for a log on standard output. */
@@ -45,35 +41,47 @@ export function logOptions(settings: {
   readonly 'log-format': LogOptions['format'] | 'auto';
 }): LogOptions {
   const { 'log-level': level, 'log-format': given } = settings;
-  const screen = new Screen(process.stdout);
+  const screen = new Screen(standardOutput());
   const format = given === 'auto' ? (screen.isTerminal ? 'human' : 'json') : given;
   return { level, format, color: wantsColor(process.stdout, process.env), screen };
 }
 
 export class NodeLog implements Log {
   readonly #options: LogOptions;
-  #early: [level: LogLevel, message: string, facts: Facts][] = [];
-  #sink: Sink | undefined;
+  readonly #lines: LineWriter;
+  readonly #early: [level: LogLevel, message: string, facts: Facts][] = [];
+  #format: Format | undefined;
   #level: LogLevel;
 
   constructor(options: LogOptions) {
     this.#options = options;
     this.#level = options.level;
+    this.#lines = new LineWriter(
+      { write: (text, written) => options.screen.print(text, written) },
+      (message) => this.#line('error', message, {}),
+    );
   }
 
   get level(): LogLevel {
     return this.#level;
   }
 
-  setLevel(level: LogLevel): void {
-    this.#level = level;
-    this.#sink?.setLevel(level);
+  get droppedLines(): number {
+    return this.#lines.dropped;
   }
 
-  readonly debug = (message: string, facts: Facts = {}): void => this.#write('debug', message, facts);
-  readonly info = (message: string, facts: Facts = {}): void => this.#write('info', message, facts);
-  readonly warn = (message: string, facts: Facts = {}): void => this.#write('warn', message, facts);
-  readonly error = (message: string, facts: Facts = {}): void => this.#write('error', message, facts);
+  get lastDropMs(): number {
+    return this.#lines.lastDropMs;
+  }
+
+  setLevel(level: LogLevel): void {
+    this.#level = level;
+  }
+
+  readonly debug = (message: string, facts: Facts = {}): void => this.#log('debug', message, facts);
+  readonly info = (message: string, facts: Facts = {}): void => this.#log('info', message, facts);
+  readonly warn = (message: string, facts: Facts = {}): void => this.#log('warn', message, facts);
+  readonly error = (message: string, facts: Facts = {}): void => this.#log('error', message, facts);
 
   /**
    * Writes a line from the JSON log of a supervised node, and adds the port of that node as `nodePort`. The node has
@@ -82,39 +90,40 @@ export class NodeLog implements Log {
   relay(nodePort: number, line: string): void {
     const entry = parsedEntry(line);
     if (entry === undefined) this.warn(line, { nodePort });
-    else this.#sink?.relay({ ...entry, nodePort });
+    else if (this.#format !== undefined)
+      this.#write(this.#format.relayed({ ...entry, nodePort }), { nodePort });
   }
 
   async open(): Promise<void> {
     await delay(LOAD_DELAY_MS);
-    const sink =
-      this.#options.format === 'json' ? await jsonSink(this.#level) : await humanSink(this.#options);
-    sink.setLevel(this.#level);
-    this.#sink = sink;
-    for (const [level, message, facts] of this.#early) sink.write(level, message, facts);
-    this.#early = [];
+    const { format, color } = this.#options;
+    this.#format = format === 'json' ? await jsonFormat() : await humanFormat(color);
+    this.flush();
   }
 
-  /** Writes all pending messages before the process exits, even if pino has not been imported yet. */
+  /** Writes the queued messages, even if pino has not been imported yet. Call it before the process exits. */
   flush(): void {
-    this.#sink?.flush();
-    const early = this.#early;
-    this.#early = [];
-    for (const [level, message, facts] of early) {
-      const line = { level, time: new Date().toISOString(), pid: process.pid, ...plain(facts), message };
-      if (this.#options.format === 'json') writeNow(`${JSON.stringify(line)}\n`);
-      else
-        this.#options.screen.print(
-          `${level.toUpperCase()}: ${escaped(message)} ${escapedJson(JSON.stringify(plain(facts)))}\n`,
-        );
-    }
+    for (const [level, message, facts] of this.#early.splice(0))
+      this.#write(this.#line(level, message, facts), facts);
   }
 
-  #write(level: LogLevel, message: string, facts: Facts): void {
-    if (this.#sink !== undefined) this.#sink.write(level, message, facts);
-    else if (logLevels.indexOf(level) >= logLevels.indexOf(this.#level) && this.#early.length < MAX_EARLY) {
-      this.#early.push([level, message, facts]);
-    }
+  #log(level: LogLevel, message: string, facts: Facts): void {
+    if (logLevels.indexOf(level) < logLevels.indexOf(this.#level)) return;
+    if (this.#format !== undefined) this.#write(this.#format.line(level, message, facts), facts);
+    else if (this.#early.length < MAX_EARLY) this.#early.push([level, message, facts]);
+    else this.#lines.countDropped();
+  }
+
+  #write(line: string, { nodePort }: Facts): void {
+    this.#lines.write(line, () => this.#options.onDropped?.(nodePort as number | undefined));
+  }
+
+  #line(level: LogLevel, message: string, facts: Facts): string {
+    if (this.#format !== undefined) return this.#format.line(level, message, facts);
+    if (this.#options.format === 'human')
+      return `${level.toUpperCase()}: ${escaped(message)} ${escapedJson(JSON.stringify(plain(facts)))}\n`;
+    const entry = { level, time: new Date().toISOString(), pid: process.pid, ...plain(facts), message };
+    return `${JSON.stringify(entry)}\n`;
   }
 }
 
@@ -128,35 +137,34 @@ function parsedEntry(line: string): Facts | undefined {
   }
 }
 
-function writeNow(line: string): void {
-  try {
-    writeSync(1, line);
-  } catch {}
-}
-
-async function jsonSink(level: LogLevel): Promise<Sink> {
-  const { destination } = await import('pino');
-  let flushEndsMs = Number.POSITIVE_INFINITY;
-  const output = destination({
-    dest: 1,
-    sync: false,
-    maxLength: MAX_PENDING_BYTES,
-    retryEAGAIN: () => performance.now() < flushEndsMs,
-  });
-  const flush = (): void => {
-    flushEndsMs = performance.now() + FLUSH_MS;
-    try {
-      output.flushSync();
-    } catch {
-      // Otherwise pino would try again at exit, and throw.
-      output.destroy();
-    }
+async function jsonFormat(): Promise<Format> {
+  const { pino, stdSerializers, stdTimeFunctions } = await import('pino');
+  let last = '';
+  const logger = pino(
+    {
+      level: 'debug',
+      base: { pid: process.pid },
+      messageKey: 'message',
+      timestamp: stdTimeFunctions.isoTime,
+      formatters: { level: (label) => ({ level: label }) },
+      serializers: { error: stdSerializers.err },
+    },
+    {
+      write(line) {
+        last = line;
+      },
+    },
+  );
+  return {
+    line(level, message, facts) {
+      logger[level](facts, message);
+      return last;
+    },
+    relayed: (entry) => `${JSON.stringify(entry)}\n`,
   };
-  const relay = (entry: Facts): void => void output.write(`${JSON.stringify(entry)}\n`);
-  return { ...(await pinoWriter(level, output)), relay, flush };
 }
 
-async function humanSink({ level, color, screen }: LogOptions): Promise<Sink> {
+async function humanFormat(color: boolean): Promise<Format> {
   const { prettyFactory } = await import('pino-pretty');
   const pretty = prettyFactory({
     colorize: color,
@@ -167,38 +175,11 @@ async function humanSink({ level, color, screen }: LogOptions): Promise<Sink> {
     ignore: 'pid,nodePort',
     messageFormat: ({ nodePort, message }) => `${nodePort === undefined ? '' : `[${nodePort}] `}${message}`,
   });
-  const write = (line: string) => screen.print(pretty(line));
-  const writer = await pinoWriter(level, { write });
+  const json = await jsonFormat();
   // Messages are escaped because they may quote what a client or another node has sent.
   return {
-    ...writer,
-    write: (at, message, facts) => writer.write(at, escaped(message), facts),
-    relay: (entry) => write(JSON.stringify({ ...entry, message: escaped(String(entry['message'])) })),
-    flush: () => {},
-  };
-}
-
-async function pinoWriter(
-  level: LogLevel,
-  output: { write(line: string): void },
-): Promise<Pick<Sink, 'write' | 'setLevel'>> {
-  const { pino, stdSerializers, stdTimeFunctions } = await import('pino');
-  const logger = pino(
-    {
-      level,
-      base: { pid: process.pid },
-      messageKey: 'message',
-      timestamp: stdTimeFunctions.isoTime,
-      formatters: { level: (label) => ({ level: label }) },
-      serializers: { error: stdSerializers.err },
-    },
-    output,
-  );
-  return {
-    write: (at, message, facts) => logger[at](facts, message),
-    setLevel(next) {
-      logger.level = next;
-    },
+    line: (level, message, facts) => pretty(json.line(level, escaped(message), facts)),
+    relayed: (entry) => pretty(json.relayed({ ...entry, message: escaped(String(entry['message'])) })),
   };
 }
 

@@ -2,7 +2,6 @@
  * SIGHUP makes `nuthatch start` read its settings again, and apply those that concern security. If anything is invalid,
  * nothing changes. A supervisor checks the settings in the same way as a node, and then sends them to its nodes.
  */
-import { isatty } from 'node:tty';
 import { isDeepStrictEqual } from 'node:util';
 import {
   type Log,
@@ -15,22 +14,25 @@ import {
 import { type OptionName, optionNames, type Settings } from '../options-table.js';
 import { busSecurity, clusterOptions, isOfCluster } from '../settings/cluster-settings.js';
 import { assignedSettings, type LoadedSettings, SettingsError, secretNames } from '../settings/settings.js';
+import type { HangUps } from './signals.js';
 
 const tlsNames: readonly OptionName[] = ['tls-cert', 'tls-key', 'tls-ca', 'tls-clients'];
-/** Some terminals send SIGHUP just before they close. */
-const TERMINAL_CLOSES_MS = 1_000;
 
 export interface SettingsSource {
   /** The settings as they were read at startup, before the command completed them. */
   readonly loaded: LoadedSettings;
   /** Reads them again. It is undefined if they came from a supervisor. */
   readonly read: (() => Promise<LoadedSettings>) | undefined;
+  /** The requests to read them again. */
+  readonly hangUps: HangUps;
 }
 
 /** Throws an OptionsError if it refuses the update. `changes` has the changed settings. */
 type Apply = (update: SecurityUpdate, changes: Partial<Settings>) => void;
 
 export class Reloader {
+  /** True from a refused reload until the next successful one. */
+  isRefused = false;
   readonly #first: LoadedSettings;
   readonly #log: Log;
   readonly #apply: Apply;
@@ -44,18 +46,24 @@ export class Reloader {
     this.#settings = first.settings;
   }
 
-  /** Reloads run one after the other. Without `read`, only the files that the current settings name are read again. */
-  reload(read?: () => LoadedSettings | Promise<LoadedSettings>): void {
+  /**
+   * Resolves when the reload has been applied or refused. Reloads run one after the other. Without `read`, only the files
+   * that the current settings name are read again.
+   */
+  reload(read?: () => LoadedSettings | Promise<LoadedSettings>): Promise<void> {
     this.#queue = this.#queue.then(async () => {
       try {
         this.#take(read === undefined ? assignedSettings(this.#settings) : await read());
+        this.isRefused = false;
       } catch (error) {
         if (!(error instanceof SettingsError || error instanceof OptionsError)) throw error;
+        this.isRefused = true;
         this.#log.error(
           `The settings were not reloaded, so nothing has changed. ${error.problems.join(' ')} Correct this now, because a node that restarts may be unable to start.`,
         );
       }
     });
+    return this.#queue;
   }
 
   #take({ settings: read, tls: readTls, warnings }: LoadedSettings): void {
@@ -107,24 +115,6 @@ export function updateChecker(loaded: LoadedSettings): (update: SecurityUpdate) 
   return (update) => {
     options = withSecurityUpdate(options, update);
   };
-}
-
-/**
- * Calls `reload` on SIGHUP. The same signal is sent when the terminal is closed, which ends a process without TLS, so
- * that no forgotten node keeps its port.
- */
-export function onHangUp({ tls }: LoadedSettings, reload: () => void): void {
-  const terminals = tls === undefined ? [0, 1, 2].filter(isatty) : [];
-  const endWithoutTerminal = (): void => {
-    if (terminals.every(isatty)) return;
-    process.removeAllListeners('SIGHUP');
-    process.kill(process.pid, 'SIGHUP');
-  };
-  process.on('SIGHUP', () => {
-    endWithoutTerminal();
-    setTimeout(endWithoutTerminal, TERMINAL_CLOSES_MS).unref();
-    reload();
-  });
 }
 
 function securityOf({ settings, tls }: Omit<LoadedSettings, 'warnings'>): SecurityUpdate {

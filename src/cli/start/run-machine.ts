@@ -15,18 +15,20 @@ import type { Settings } from '../options-table.js';
 import type { LoadedSettings } from '../settings/settings.js';
 import { isFree } from '../supervisor/ports.js';
 import { FailedStart, type NodePlan, Supervisor } from '../supervisor/supervisor.js';
+import { exitAfterOutput } from '../terminal/output.js';
 import { commandName, machineBanner } from './banner.js';
 import { portInUse } from './listen-problem.js';
 import { logOptions, NodeLog } from './log.js';
 import { planMachine } from './machine-plan.js';
-import { onHangUp, Reloader, type SettingsSource, updateChecker } from './reload.js';
+import { Reloader, type SettingsSource, updateChecker } from './reload.js';
 import { stopTimeout } from './shutdown.js';
+import { onStopSignals, type StopSignal } from './signals.js';
 import { StartError } from './start-error.js';
 
 /** A node exits by itself at its stop timeout. It is killed if it is still running this much later. */
 const KILL_AFTER_MS = 1000;
 
-/** Resolves when the nodes have been stopped. Rejects with a StartError if one of them cannot start. */
+/** Exits the process when the nodes have been stopped. Rejects with a StartError if one of them cannot start. */
 export async function runMachine(
   loaded: LoadedSettings,
   source: SettingsSource,
@@ -40,18 +42,20 @@ export async function runMachine(
     { cores: availableCores(), memory: memoryLimit() },
   );
   const output = logOptions(settings);
-  const log = new NodeLog(output);
-  const supervisor = new Supervisor({
+  const log = new NodeLog({ ...output, onDropped: (port) => supervisor.countDroppedLine(port) });
+  const supervisor: Supervisor = new Supervisor({
     graceMs: stopMs + KILL_AFTER_MS,
     logged: ({ port }, line) => log.relay(port, line),
     complained: ({ port }, line) => log.warn(line, { nodePort: port }),
     reported: ({ port }, text) => log.warn(`The node ${text}.`, { nodePort: port }),
   });
-  const signalled = firstSignal((signal) => {
-    supervisor.kill();
-    log.flush();
-    process.exit(128 + constants.signals[signal]);
-  });
+  const signalled = new Promise<StopSignal>((resolve) =>
+    onStopSignals(resolve, (signal) => {
+      supervisor.kill();
+      log.flush();
+      void exitAfterOutput(128 + constants.signals[signal]);
+    }),
+  );
   await checkPorts(plan.nodes);
   await log.open();
   const check = updateChecker(loaded);
@@ -59,9 +63,13 @@ export async function runMachine(
     check(update);
     supervisor.reload(changes);
   });
-  onHangUp(loaded, () => reloader.reload(source.read));
   try {
-    const early = await Promise.race([supervisor.start(nodePlans(plan.nodes)), signalled]);
+    const started = supervisor.start(nodePlans(plan.nodes));
+    source.hangUps.onReload(async () => {
+      await reloader.reload(source.read);
+      supervisor.setReloadRefused(reloader.isRefused);
+    });
+    const early = await Promise.race([started, signalled]);
     if (early === undefined) {
       const ports = plan.nodes.map(({ port }) => port);
       const { host } = settings;
@@ -90,19 +98,7 @@ export async function runMachine(
     await supervisor.close();
     log.flush();
   }
-}
-
-/** Resolves with the first SIGTERM or SIGINT, and calls `again` for the next one. */
-function firstSignal(again: (signal: NodeJS.Signals) => void): Promise<NodeJS.Signals> {
-  return new Promise((resolve) => {
-    let isSignalled = false;
-    const received = (signal: NodeJS.Signals): void => {
-      if (isSignalled) again(signal);
-      isSignalled = true;
-      resolve(signal);
-    };
-    process.on('SIGTERM', received).on('SIGINT', received);
-  });
+  await exitAfterOutput(ExitCode.OK);
 }
 
 /** Checks all ports in advance. Otherwise, the other nodes would join the cluster only to leave it a moment later. */

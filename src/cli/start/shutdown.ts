@@ -3,7 +3,7 @@
  *
  *   SIGTERM, SIGINT, SHUTDOWN ─> a primary hands its shard over ─> clients are drained ─> the node leaves ─> code 0
  *
- * A second signal makes the process exit immediately with code 128 + n. The process also exits immediately when
+ * A second signal (see signals.ts) makes the process exit immediately with code 128 + n. The process also exits immediately when
  * `stop-timeout` has passed. An uncaught error is logged, and the process then exits with ExitCode.DEFECT.
  */
 import { constants } from 'node:os';
@@ -12,7 +12,9 @@ import { JoinError, type RunningNode } from '../../server/index.js';
 import { ExitCode } from '../exit-codes.js';
 import type { Variables } from '../settings/variables.js';
 import type { SupervisorLink } from '../supervisor/supervisor-link.js';
+import { exitAfterOutput, outputWritten } from '../terminal/output.js';
 import type { NodeLog } from './log.js';
+import { onStopSignals, type StopSignal } from './signals.js';
 
 /** `docker stop` kills the process after 10 s, and the last steps can take a second on a busy machine. */
 const STOP_MS = 8_000;
@@ -20,8 +22,6 @@ const STOP_MS = 8_000;
 const LONG_STOP_MS = 25_000;
 /** The default stop timeout is at least this much longer than `drain-timeout`. */
 const BESIDES_DRAIN_MS = 3_000;
-/** How long to wait for another thread to finish writing a log line. */
-const LAST_WRITE_MS = 100;
 
 export interface Ending {
   started(node: RunningNode): void;
@@ -42,7 +42,6 @@ export function stopTimeout(givenMs: number, drainTimeoutMs: number, variables: 
 export function stopOnSignals(log: NodeLog, stopTimeoutMs: number, supervisor?: SupervisorLink): Ending {
   let node: RunningNode | undefined;
   let isStopping = false;
-  let isSignalled = false;
   const undos: (() => void)[] = [];
 
   const cleanUp = () => {
@@ -51,7 +50,7 @@ export function stopOnSignals(log: NodeLog, stopTimeoutMs: number, supervisor?: 
   };
   const exit = (code: number) => {
     cleanUp();
-    process.exit(code);
+    return exitAfterOutput(code);
   };
   const drain = async (isOrdered: boolean) => {
     if (node === undefined) return;
@@ -71,20 +70,19 @@ export function stopOnSignals(log: NodeLog, stopTimeoutMs: number, supervisor?: 
       log.warn(
         `The shutdown was cut short by --stop-timeout (${readableSeconds(stopTimeoutMs)}) while the node was still waiting for clients or replicas.`,
       );
-      endAtOnce('SIGTERM', ExitCode.OK);
+      void endAtOnce('SIGTERM', ExitCode.OK);
     }, stopTimeoutMs).unref();
     drain(isOrdered).then(() => exit(ExitCode.OK), failed);
   };
   // A hung disk would block `process.exit`, so a cluster node kills itself with a signal instead. The kernel ignores
   // that signal for process 1, which is why `exit` is still called afterwards.
-  const endAtOnce = (signal: 'SIGTERM' | 'SIGINT', code: number) => {
-    if (node?.cluster === undefined) exit(code);
+  const endAtOnce = async (signal: StopSignal, code: number) => {
+    if (node?.cluster === undefined) return exit(code);
     cleanUp();
-    setTimeout(() => {
-      process.removeAllListeners(signal);
-      process.kill(process.pid, signal);
-      exit(code);
-    }, LAST_WRITE_MS);
+    await outputWritten();
+    process.removeAllListeners(signal);
+    process.kill(process.pid, signal);
+    process.exit(code);
   };
   const failed = (error: unknown) => {
     const isExpected = error instanceof JoinError;
@@ -94,18 +92,12 @@ export function stopOnSignals(log: NodeLog, stopTimeoutMs: number, supervisor?: 
         'The node is exiting because of a bug in Nuthatch. Please report it, and include this message.',
         { error },
       );
-    exit(isExpected ? ExitCode.UNAVAILABLE : ExitCode.DEFECT);
+    // The node must not serve another request, so it does not wait for a slow reader of its log.
+    cleanUp();
+    process.exit(isExpected ? ExitCode.UNAVAILABLE : ExitCode.DEFECT);
   };
 
-  for (const signal of ['SIGTERM', 'SIGINT'] as const) {
-    process.on(signal, () => {
-      // systemd signals a supervisor and its nodes together, so the supervisor's request may precede the signal.
-      const isSecond = supervisor === undefined ? isStopping : isSignalled;
-      isSignalled = true;
-      if (isSecond) endAtOnce(signal, 128 + constants.signals[signal]);
-      else stop(signal);
-    });
-  }
+  onStopSignals(stop, (signal) => void endAtOnce(signal, 128 + constants.signals[signal]));
   process.on('uncaughtException', failed);
   void supervisor?.stopped.then((why) => stop(why, true));
   return {

@@ -11,6 +11,7 @@ import {
   OptionsError,
   optionRanges,
   type RunningNode,
+  setHostReport,
   startNode,
   type TlsOptions,
 } from '../../server/index.js';
@@ -35,8 +36,9 @@ import { type MemoryBudget, memoryBudget } from './memory-budget.js';
 import { withFormerDirectory } from './node-directories.js';
 import { warnIfAlone } from './other-machines.js';
 import { withOwnAddress } from './own-address.js';
-import { onHangUp, Reloader, type SettingsSource } from './reload.js';
+import { Reloader, type SettingsSource } from './reload.js';
 import { stopOnSignals, stopTimeout } from './shutdown.js';
+import { HangUps } from './signals.js';
 import { StartError } from './start-error.js';
 import { showTraffic } from './traffic.js';
 
@@ -54,8 +56,10 @@ export interface StartArguments {
 }
 
 export async function start({ flags, others, isSupervised }: StartArguments, version: string): Promise<void> {
+  // A SIGHUP that arrives after the settings have been read is kept until the node is ready.
+  const hangUps = new HangUps();
   try {
-    const supervisor = isSupervised ? new SupervisorLink() : undefined;
+    const supervisor = isSupervised ? new SupervisorLink(() => hangUps.requestReload()) : undefined;
     if ((await supervisor?.open()) === false)
       throw new StartError(
         `${SUPERVISED_FLAG} is for internal use only. Did you mean --processes?`,
@@ -64,7 +68,8 @@ export async function start({ flags, others, isSupervised }: StartArguments, ver
     const assigned = supervisor?.assignment?.settings;
     const read = (): Promise<LoadedSettings> => loadSettings(flags, process.env, others);
     const loaded = assigned === undefined ? await read() : assignedSettings(assigned);
-    const source = { loaded, read: assigned === undefined ? read : undefined };
+    if (loaded.tls !== undefined) hangUps.ignoreTerminal();
+    const source = { loaded, read: assigned === undefined ? read : undefined, hangUps };
     const completed = { ...loaded, settings: await withOwnAddress(loaded.settings) };
     if (hasProcesses(loaded.settings)) {
       const { runMachine } = await import('./run-machine.js');
@@ -103,8 +108,14 @@ async function runNode(
   );
   ending.started(node);
   const reloader = new Reloader(source.loaded, log, (update) => node.updateSecurity(update));
-  onHangUp(loaded, () => reloader.reload(source.read));
-  supervisor?.ready(node, (sent) => reloader.reload(() => assignedSettings(sent)));
+  setHostReport(node, () => ({
+    droppedLogLines: log.droppedLines + (supervisor?.report?.droppedLogLines ?? 0),
+    lastLogDropMs: Math.max(log.lastDropMs, supervisor?.report?.lastLogDropMs ?? 0),
+    isReloadRefused: reloader.isRefused || supervisor?.report?.isReloadRefused === true,
+    restarts: supervisor?.report?.restarts ?? 0,
+  }));
+  source.hangUps.onReload(() => void reloader.reload(source.read));
+  supervisor?.ready(node, (sent) => void reloader.reload(() => assignedSettings(sent)));
   if (node.cluster !== undefined && assignment !== undefined) warnIfAlone(node.cluster, assignment, log);
 
   const { host, port, httpPort } = node;

@@ -36,6 +36,7 @@ export interface NodeProcessEvents {
   /** Receives a line of standard error, which explains why the node did not start or why Node.js crashed. */
   complained(line: string): void;
   ready(): void;
+  heartbeat(): void;
 }
 
 export class NodeProcess {
@@ -66,6 +67,9 @@ export class NodeProcess {
       child.on('close', (code, signal) => resolve({ code, signal }));
     });
     this.drained = Promise.race([this.#received('drained'), this.ended]);
+    child.on('message', ({ kind }: NodeMessage) => {
+      if (kind === 'heartbeat') events.heartbeat();
+    });
     void this.#received('ready').then(() => events.ready());
   }
 

@@ -1,13 +1,16 @@
 /** A node's end of the channel to its supervisor. See messages.ts for what the two exchange. */
-import type { RunningNode } from '../../server/index.js';
+import type { HostReport, RunningNode } from '../../server/index.js';
 import type { Settings } from '../options-table.js';
 import { hasOtherNodes } from '../start/other-machines.js';
+import { HEARTBEAT_MS } from './hang-watch.js';
 import type { Assignment, NodeMessage, SupervisorMessage } from './messages.js';
 import { informSupervisor } from './report-exit.js';
 
 export class SupervisorLink {
   /** Resolves with the reason when the supervisor asks the node to stop, or has exited. */
   readonly stopped: Promise<string>;
+  /** What the supervisor knows about this node. A supervisor of an earlier version sends no report. */
+  report: HostReport | undefined;
   readonly #start = nextMessage('start');
   readonly #leave = nextMessage('leave');
   #assignment: Assignment | undefined;
@@ -15,9 +18,12 @@ export class SupervisorLink {
   readonly #early: Settings[] = [];
   #reload = (settings: Settings): void => void this.#early.push(settings);
 
-  constructor() {
+  /** @param reread Is called when the node should read its own settings again. */
+  constructor(reread: () => void) {
     process.on('message', (message: SupervisorMessage) => {
       if (message.kind === 'reload') this.#reload(message.settings);
+      else if (message.kind === 'reread') reread();
+      else if (message.kind === 'report') this.report = message.report;
     });
     this.stopped = nextMessage('stop').then((message) =>
       message === undefined ? 'the supervisor has exited' : 'the supervisor has asked for it',
@@ -36,6 +42,7 @@ export class SupervisorLink {
     process.channel?.unref();
     if (message?.kind !== 'start') return false;
     this.#assignment = message.assignment;
+    sendHeartbeats();
     return true;
   }
 
@@ -69,6 +76,14 @@ function nextMessage(kind: SupervisorMessage['kind']): Promise<SupervisorMessage
     process.on('message', (message: SupervisorMessage) => {
       if (message.kind === kind) resolve(message);
     });
+  });
+}
+
+/** Only one heartbeat is in flight, so that they do not pile up while the supervisor is stopped. */
+function sendHeartbeats(): void {
+  const message: NodeMessage = { kind: 'heartbeat' };
+  process.send?.(message, (error: Error | null) => {
+    if (!error) setTimeout(sendHeartbeats, HEARTBEAT_MS).unref();
   });
 }
 

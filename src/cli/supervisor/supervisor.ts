@@ -2,11 +2,13 @@
  * Runs the nodes of `nuthatch start --processes` and `nuthatch up`, each in its own process.
  *
  * If a node exits before it has been ready once, its start has failed, and the caller decides what happens next. After
- * that, a node that exits is restarted with a delay (see restart-policy.ts).
+ * that, a node that exits is restarted with a delay (see restart-policy.ts). A node that hangs is killed (see
+ * hang-watch.ts), and is then restarted in the same way.
  */
 import { Random, readableSeconds } from '../../base/index.js';
 import { ExitCode } from '../exit-codes.js';
 import type { Settings } from '../options-table.js';
+import { HangWatch, HEARTBEAT_MS, HUNG_TICKS, STUCK_TICKS, SUSPECT_TICKS } from './hang-watch.js';
 import { type NodeCommand, type NodeEnd, NodeProcess } from './node-process.js';
 import { RestartPolicy } from './restart-policy.js';
 
@@ -22,6 +24,8 @@ export interface NodePlan extends NodeCommand {
 export interface SupervisorOptions {
   /** How long a node gets to shut down before it is killed. */
   readonly graceMs: number;
+  /** How often the supervisor checks for nodes that hang. Tests shorten it. */
+  readonly tickMs?: number;
   /** Receives a line of a node's log, which is one JSON object. */
   logged(plan: NodePlan, line: string): void;
   /** Receives a line of standard error, unless the line becomes part of a FailedStart. */
@@ -44,6 +48,11 @@ interface Supervised {
   plan: NodePlan;
   readonly policy: RestartPolicy;
   process: NodeProcess | undefined;
+  /** It is undefined while no process is running, or if the process sends no heartbeats. */
+  watch: HangWatch | undefined;
+  restarts: number;
+  droppedLogLines: number;
+  lastLogDropMs: number;
   restartTimer: NodeJS.Timeout | undefined;
   isStopping: boolean;
   /** The state of the first start. It is undefined once the node has been ready. */
@@ -59,10 +68,18 @@ interface FirstStart {
 export class Supervisor {
   readonly #options: SupervisorOptions;
   readonly #nodes = new Map<number, Supervised>();
+  readonly #ticker: NodeJS.Timeout;
   #isClosed = false;
+  #isReloadRefused = false;
 
   constructor(options: SupervisorOptions) {
     this.#options = options;
+    this.#ticker = setInterval(() => this.#tick(), options.tickMs ?? HEARTBEAT_MS).unref();
+  }
+
+  /** The names of the nodes that hang and cannot be replaced, because their processes do not exit. */
+  get stuckNodes(): readonly string[] {
+    return [...this.#nodes.values()].filter(({ watch }) => watch?.isStuck).map(({ plan }) => plan.name);
   }
 
   /** The process id of each node that is running, keyed by its port. */
@@ -85,6 +102,10 @@ export class Supervisor {
           plan,
           policy: new RestartPolicy(new Random(Math.floor(Math.random() * 2 ** 32))),
           process: undefined,
+          watch: undefined,
+          restarts: 0,
+          droppedLogLines: 0,
+          lastLogDropMs: 0,
           restartTimer: undefined,
           isStopping: false,
           firstStart: { complaints: [], resolve, reject },
@@ -113,6 +134,7 @@ export class Supervisor {
   /** Shuts down all nodes. No node can be started afterwards. */
   close(): Promise<void> {
     this.#isClosed = true;
+    clearInterval(this.#ticker);
     return this.stop([...this.#nodes.keys()]);
   }
 
@@ -132,6 +154,50 @@ export class Supervisor {
     }
   }
 
+  /** Makes nodes without an assignment read their settings again. Unlike SIGHUP, this is safe while a node starts. */
+  reread(): void {
+    for (const { process } of this.#nodes.values()) process?.send({ kind: 'reread' });
+  }
+
+  /** Tells all nodes, including those that restart later, whether this process has refused the last reload. */
+  setReloadRefused(isRefused: boolean): void {
+    this.#isReloadRefused = isRefused;
+    for (const node of this.#nodes.values()) this.#sendReport(node);
+  }
+
+  /** Counts a dropped log line for the node on this port. The first node counts the lines of the supervisor itself. */
+  countDroppedLine(port: number | undefined): void {
+    const node = port === undefined ? [...this.#nodes.values()].at(0) : this.#nodes.get(port);
+    if (node === undefined) return;
+    node.droppedLogLines++;
+    node.lastLogDropMs = Date.now();
+  }
+
+  #sendReport({ process, restarts, droppedLogLines, lastLogDropMs }: Supervised): void {
+    const report = { restarts, droppedLogLines, lastLogDropMs, isReloadRefused: this.#isReloadRefused };
+    process?.send({ kind: 'report', report });
+  }
+
+  #tick(): void {
+    const { reported } = this.#options;
+    for (const { plan, process, watch } of this.#nodes.values()) {
+      const verdict = watch?.tick();
+      if (verdict === 'suspect')
+        reported(
+          plan,
+          `has not responded for ${SUSPECT_TICKS} s, and will be replaced after ${HUNG_TICKS} s`,
+        );
+      else if (verdict === 'hung') {
+        reported(plan, `has not responded for ${HUNG_TICKS} s, so it is being killed`);
+        process?.signal('SIGKILL');
+      } else if (verdict === 'stuck')
+        reported(
+          plan,
+          `cannot be replaced, because it is still there ${STUCK_TICKS} s after SIGKILL. Check its disks`,
+        );
+    }
+  }
+
   #cancelRestarts(node: Supervised): NodeProcess | undefined {
     node.isStopping = true;
     clearTimeout(node.restartTimer);
@@ -140,7 +206,9 @@ export class Supervisor {
 
   #spawn(node: Supervised): void {
     const { plan, policy } = node;
-    const { logged, complained } = this.#options;
+    const { logged, complained, reported } = this.#options;
+    let sendsHeartbeats = false;
+    node.watch = new HangWatch();
     policy.started(performance.now());
     const process = new NodeProcess(plan, {
       logged: (line) => logged(plan, line),
@@ -149,13 +217,21 @@ export class Supervisor {
         if (firstStart === undefined) complained(plan, line);
         else firstStart.complaints = [...firstStart.complaints, line].slice(-MAX_COMPLAINTS);
       },
+      heartbeat: () => {
+        sendsHeartbeats = true;
+        if (node.watch?.heard()) reported(plan, 'responds again');
+        this.#sendReport(node);
+      },
       ready: () => {
+        // Nuthatch may have been downgraded while the supervisor ran, and earlier versions send no heartbeats.
+        if (!sendsHeartbeats) node.watch = undefined;
         for (const line of node.firstStart?.complaints ?? []) complained(plan, line);
         node.firstStart?.resolve();
         node.firstStart = undefined;
       },
     });
     node.process = process;
+    this.#sendReport(node);
     // A node that somebody else has stopped does not have to wait for the others.
     void process.drained.then(() => node.isStopping || process.send({ kind: 'leave' }));
     void process.ended.then((end) => this.#ended(node, end));
@@ -164,6 +240,7 @@ export class Supervisor {
   #ended(node: Supervised, end: NodeEnd): void {
     const { plan, policy, firstStart, isStopping } = node;
     node.process = undefined;
+    node.watch = undefined;
     if (isStopping) return;
     if (firstStart !== undefined) {
       firstStart.reject(new FailedStart(plan.name, end, firstStart.complaints));
@@ -174,7 +251,10 @@ export class Supervisor {
       plan,
       `has exited (${endText(end)}) and will be restarted in ${readableSeconds(waitMs)}`,
     );
-    node.restartTimer = setTimeout(() => this.#spawn(node), waitMs);
+    node.restartTimer = setTimeout(() => {
+      node.restarts++;
+      this.#spawn(node);
+    }, waitMs);
   }
 }
 

@@ -2,11 +2,13 @@
  * Writes to standard output, and maintains "live" lines at the bottom of a terminal, which are redrawn in place. If the
  * output is not a terminal, the live lines are not shown.
  */
+import type { Written } from './file-writer.js';
+
 export interface Terminal {
   readonly isTTY?: boolean;
   readonly columns?: number;
   readonly rows?: number;
-  write(text: string): unknown;
+  write(text: string, written?: Written): unknown;
 }
 
 const ERASE_LINE = '\r\u001b[2K';
@@ -33,8 +35,8 @@ export class Screen {
   }
 
   /** Prints whole lines above the live ones. */
-  print(text: string): void {
-    this.#terminal.write(this.#live === '' ? text : `${this.#erase()}${text}${this.#live}`);
+  print(text: string, written?: Written): void {
+    this.#terminal.write(this.#live === '' ? text : `${this.#erase()}${text}${this.#live}`, written);
   }
 
   /** Replaces the live lines. Each line must be narrower than the screen, and there must be fewer lines than rows. */

@@ -1,10 +1,12 @@
 import assert from 'node:assert/strict';
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, describe, it } from 'node:test';
+import { eventually } from '#test/harness/eventually.js';
 import { makeFolder } from '../../server/index.js';
-import { LogFile, shownLogLine } from './node-logs.js';
+import { outputWritten } from '../terminal/output.js';
+import { logFile, shownLogLine } from './node-logs.js';
 import { readShape, writeShape } from './up-shape.js';
 
 const folder = mkdtempSync(join(tmpdir(), 'nuthatch-up-test-'));
@@ -26,19 +28,25 @@ describe('logs of nodes', () => {
     assert.equal(shownLogLine('node 1', 'null'), undefined);
   });
 
-  it('keeps two files of limited size', () => {
-    const log = new LogFile(folder, 100);
-    for (let i = 0; i < 40; i++) log.write(`line ${i} ${'.'.repeat(10)}`);
-    log.close();
-    const [now, old] = ['log', 'log.old'].map((name) => readFileSync(join(folder, name), 'utf8'));
+  it('keeps two files of limited size', async () => {
+    const read = (name: string): string => readFileSync(join(folder, name), 'utf8');
+    const log = logFile(folder, 100);
+    for (let i = 0; i < 40; i++) {
+      log.write(`line ${i} ${'.'.repeat(10)}\n`);
+      await outputWritten();
+    }
+    await eventually(() => existsSync(join(folder, 'log')) && read('log').includes('line 39'));
+    const [now, old] = [read('log'), read('log.old')];
     assert.ok(now.length <= 120 && old.length <= 120);
     assert.match(old + now, /line 38 .*line 39/s);
-    const again = new LogFile(folder, 1000);
-    again.write('more');
-    again.close();
-    assert.equal(readFileSync(join(folder, 'log'), 'utf8'), `${now}more\n`);
-    // Writing to a directory that does not exist must not throw.
-    new LogFile(join(folder, 'none')).write('x');
+    logFile(folder, 1000).write('more\n');
+    await eventually(() => read('log') === `${now}more\n`);
+  });
+
+  it('counts the lines that it cannot write', async () => {
+    const log = logFile(join(folder, 'none'));
+    await new Promise<void>((resolve) => log.write('x\n', resolve));
+    assert.equal(log.dropped, 1);
   });
 });
 

@@ -1,41 +1,31 @@
 /** Handles the logs of the nodes of `nuthatch up`. They are written to disk, and warnings are also printed. */
-import { closeSync, fstatSync, openSync, renameSync, writeSync } from 'node:fs';
+import { open, rename } from 'node:fs/promises';
 import { join } from 'node:path';
+import { FileWriter } from '../terminal/file-writer.js';
+import { LineWriter } from '../terminal/line-writer.js';
+import { BoundedWriter } from '../terminal/output.js';
 
 const MAX_BYTES = 4 * 1024 * 1024;
 
-/**
- * Appends lines to the file `log`, and renames it to `log.old` when it reaches its maximum size. Lines are written
- * synchronously. Write errors, such as a full disk, are ignored.
- */
-export class LogFile {
-  readonly #path: string;
-  readonly #maxBytes: number;
-  #file: number | undefined;
-  #bytes = 0;
-
-  constructor(folder: string, maxBytes = MAX_BYTES) {
-    this.#path = join(folder, 'log');
-    this.#maxBytes = maxBytes;
-  }
-
-  write(line: string): void {
+/** Returns a writer that appends to the file `log`, and renames it to `log.old` when it reaches its maximum size. */
+export function logFile(folder: string, maxBytes = MAX_BYTES): LineWriter {
+  const path = join(folder, 'log');
+  const append = async (bytes: Buffer): Promise<number> => {
+    const file = await open(path, 'a');
+    let [count, size] = [0, 0];
     try {
-      if (this.#file === undefined) {
-        this.#file = openSync(this.#path, 'a');
-        this.#bytes = fstatSync(this.#file).size;
-      }
-      this.#bytes += writeSync(this.#file, `${line}\n`);
-      if (this.#bytes < this.#maxBytes) return;
-      this.close();
-      renameSync(this.#path, `${this.#path}.old`);
-    } catch {}
-  }
-
-  close(): void {
-    if (this.#file !== undefined) closeSync(this.#file);
-    this.#file = undefined;
-  }
+      count = (await file.write(bytes)).bytesWritten;
+      size = (await file.stat()).size;
+    } finally {
+      await file.close();
+    }
+    if (size >= maxBytes) await rename(path, `${path}.old`).catch(() => {});
+    return count;
+  };
+  return new LineWriter(
+    new BoundedWriter(new FileWriter(append)),
+    (message) => `${JSON.stringify({ level: 'error', time: new Date(), pid: process.pid, message })}\n`,
+  );
 }
 
 /** Formats a log line for the terminal. Returns undefined for JSON lines that are neither warnings nor errors. */

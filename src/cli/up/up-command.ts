@@ -74,7 +74,10 @@ export function addUp(program: Command, version: string): void {
       const options = upOptions(flags, process.env, rest);
       if ('problems' in options) command.error(options.problems.join('\n'));
       // The process exits explicitly, because requests to the nodes may still be in flight and would keep it alive.
-      else process.exit(await up(options, version));
+      else {
+        const { exitAfterOutput } = await import('../terminal/output.js');
+        await exitAfterOutput(await up(options, version));
+      }
     });
 }
 

@@ -10,8 +10,10 @@ import { reasonOf } from '../settings/file-problem.js';
 import { StartError } from '../start/start-error.js';
 import { LAST_PORT, takenPort } from '../supervisor/ports.js';
 import { type NodePlan, Supervisor } from '../supervisor/supervisor.js';
+import { LineWriter } from '../terminal/line-writer.js';
 import { shownValue } from '../terminal/safe-text.js';
-import { LogFile, shownLogLine } from './node-logs.js';
+import type { Screen } from '../terminal/screen.js';
+import { logFile, shownLogLine } from './node-logs.js';
 import { nodeNumbers, nodePlans, UP_HOST, type UpOptions } from './up-options.js';
 import type { ResizedNodes } from './up-resizer.js';
 import { type UpShape, writeShape } from './up-shape.js';
@@ -26,31 +28,36 @@ export interface UpNodesOptions
   /** The value of `--max-memory` for each node. */
   readonly maxMemory: string;
   readonly maxNodes: number;
-  readonly print: (line: string) => void;
+  readonly screen: Screen;
 }
 
 export class UpNodes implements ResizedNodes {
   readonly #options: UpNodesOptions;
   readonly #supervisor: Supervisor;
-  readonly #logs = new Map<number, LogFile>();
+  readonly #logs = new Map<number, LineWriter>();
   #shape: UpShape;
   #isClosing = false;
 
   constructor(shape: UpShape, options: UpNodesOptions) {
     this.#shape = shape;
     this.#options = options;
-    const show = (line: string | undefined): void => {
-      if (line !== undefined && !this.#isClosing) options.print(line);
+    const printed = new LineWriter(
+      { write: (text, written) => options.screen.print(text, written) },
+      (message) => `${message}\n`,
+    );
+    const show = (port: number, line: string | undefined): void => {
+      if (line !== undefined && !this.#isClosing)
+        printed.write(`${line}\n`, () => this.#supervisor.countDroppedLine(port));
     };
     const logged = ({ name, port }: NodePlan, line: string): void => {
-      this.#logs.get(port)?.write(line);
-      show(shownLogLine(name, line));
+      this.#logs.get(port)?.write(`${line}\n`, () => this.#supervisor.countDroppedLine(port));
+      show(port, shownLogLine(name, line));
     };
     this.#supervisor = new Supervisor({
       graceMs: GRACE_MS,
       logged,
       complained: logged,
-      reported: ({ name }, text) => show(`${name}  ${text}`),
+      reported: ({ name, port }, text) => show(port, `${name}  ${text}`),
     });
   }
 
@@ -89,7 +96,7 @@ export class UpNodes implements ResizedNodes {
 
   async remove(port: number, forget: () => Promise<void>): Promise<void> {
     await this.#supervisor.stop([port]);
-    this.#logs.get(port)?.close();
+    this.#logs.delete(port);
     try {
       await forget();
     } catch (error) {
@@ -103,6 +110,10 @@ export class UpNodes implements ResizedNodes {
   close(): Promise<void> {
     this.#isClosing = true;
     return this.#supervisor.close();
+  }
+
+  reload(): void {
+    this.#supervisor.reread();
   }
 
   kill(): void {
@@ -122,7 +133,7 @@ export class UpNodes implements ResizedNodes {
     ).filter(({ port }) => ports.includes(port));
     for (const { port, logFolder } of plans) {
       this.#onDisk(() => makeFolder(folderOf(this.#numberOf(port))));
-      if (logFolder !== undefined) this.#logs.set(port, new LogFile(logFolder));
+      if (logFolder !== undefined) this.#logs.set(port, logFile(logFolder));
     }
     const variables = { ...process.env, NUTHATCH_PASSWORD: password, NUTHATCH_PASSWORD_FILE: '' };
     await this.#supervisor.start(

@@ -5,7 +5,8 @@
  * cluster, it then sends CLUSTER INIT. Once all slots are served, it starts the dashboard, and shows the banner
  * and the live status.
  *
- * SIGINT, SIGTERM and SIGHUP (sent when the terminal is closed) stop the nodes. A second signal kills them.
+ * SIGINT, SIGTERM and the closing of the terminal stop the nodes, and a second signal kills them. SIGHUP makes them
+ * reload their settings.
  */
 import { X509Certificate } from 'node:crypto';
 import diagnostics from 'node:diagnostics_channel';
@@ -26,9 +27,11 @@ import { ExitCode } from '../exit-codes.js';
 import { reasonOf } from '../settings/file-problem.js';
 import { commandName } from '../start/banner.js';
 import { memoryBudget } from '../start/memory-budget.js';
+import { HangUps, onStopSignals } from '../start/signals.js';
 import { StartError } from '../start/start-error.js';
 import { freeRow, takenPort } from '../supervisor/ports.js';
 import { FailedStart } from '../supervisor/supervisor.js';
+import { exitAfterOutput, standardOutput } from '../terminal/output.js';
 import { shownValue } from '../terminal/safe-text.js';
 import { Screen, wantsColor } from '../terminal/screen.js';
 import { painter } from '../terminal/text-style.js';
@@ -63,8 +66,6 @@ const HINT = `Press ${KILL_KEY} to kill a primary, ${ADD_KEY} to add a shard, ${
 /** This signal has the same effect as KILL_KEY, and works without a terminal. It does not exist on Windows. */
 const KILL_SIGNAL = 'SIGUSR2';
 
-const END_SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const;
-
 /** Tells `npm start` how to connect, and passes it the dashboard. */
 const listening = diagnostics.channel('nuthatch:listening');
 /** Tells `npm start` when a failover begins and ends, so that the shop can measure it. */
@@ -73,24 +74,25 @@ const failovers = diagnostics.channel('nuthatch:failover');
 export async function up(options: UpOptions, version: string): Promise<ExitCode> {
   let temporary: string | undefined;
   let supervisor: UpNodes | undefined;
-  let isEnding = false;
   let end: (code: ExitCode) => void = () => {};
-  let lastSignal: (typeof END_SIGNALS)[number] | undefined;
   const ended = new Promise<ExitCode>((resolve) => {
     end = resolve;
   });
-  const screen = new Screen(process.stdout);
-  const onSignal = (signal: (typeof END_SIGNALS)[number]) => {
-    if (isEnding) {
-      supervisor?.kill();
-      if (temporary !== undefined) rmSync(temporary, { recursive: true, force: true });
-      endAs(signal, 128 + constants.signals[signal]);
-    }
-    isEnding = true;
-    lastSignal = signal;
-    end(ExitCode.OK);
-  };
-  for (const signal of END_SIGNALS) process.on(signal, onSignal);
+  const screen = new Screen(standardOutput());
+  const stop = (): void => end(ExitCode.OK);
+  onStopSignals(stop, (signal) => {
+    supervisor?.kill();
+    removeTemporary(temporary);
+    void exitAfterOutput(128 + constants.signals[signal]);
+  });
+  const hangUps = new HangUps();
+  hangUps.onClosed = stop;
+  hangUps.onReload(() => {
+    supervisor?.reload();
+    if (supervisor !== undefined) screen.print('Received SIGHUP, so the nodes reload their settings.\n');
+  });
+  // Reading from a terminal that has been closed fails, and so does restoring its mode.
+  if (screen.isTerminal) process.stdin.on('error', () => {});
   // If this process crashes, the nodes would eventually stop by themselves. Killing them here is faster.
   process.on('exit', () => supervisor?.kill());
   let endDisplay: () => void = () => {};
@@ -100,7 +102,7 @@ export async function up(options: UpOptions, version: string): Promise<ExitCode>
     const memory = memoryOf(options, holdingCount(shape));
     const print = (line: string): void => screen.print(`${line}\n`);
     const { maxNodes, text: maxMemory } = memory;
-    const nodes = new UpNodes(shape, { ...options, folder, maxMemory, maxNodes, print });
+    const nodes = new UpNodes(shape, { ...options, folder, maxMemory, maxNodes, screen });
     supervisor = nodes;
     const cluster = new UpCluster(() => nodes.ports, options);
     const started = async (): Promise<ClusterView | undefined> => {
@@ -127,21 +129,15 @@ export async function up(options: UpOptions, version: string): Promise<ExitCode>
     process.stderr.write(`${cause}${error.message}\n`);
     return error.code;
   } finally {
-    isEnding = true;
     endDisplay();
     if (supervisor !== undefined) screen.print('Now stopping the nodes. Press Ctrl-C again to kill them.\n');
     await supervisor?.close();
-    if (temporary !== undefined) rmSync(temporary, { recursive: true, force: true });
-    for (const signal of END_SIGNALS) process.off(signal, onSignal);
-    if (lastSignal === 'SIGHUP') endAs(lastSignal, ExitCode.OK);
+    removeTemporary(temporary);
   }
 }
 
-/** Exits the process. After SIGHUP it re-sends the signal, because `process.exit` aborts if the terminal is closed. */
-function endAs(signal: (typeof END_SIGNALS)[number], code: number): never {
-  process.removeAllListeners(signal);
-  if (signal === 'SIGHUP') process.kill(process.pid, signal);
-  process.exit(code);
+function removeTemporary(folder: string | undefined): void {
+  if (folder !== undefined) rmSync(folder, { recursive: true, force: true });
 }
 
 interface Running {
