@@ -51,6 +51,8 @@ export class Stats {
   readonly aclDenials = { auth: 0, command: 0, key: 0, channel: 0 };
   /** The logins with a password that is not the first one of its user. */
   secondaryPasswordLogins = 0;
+  /** The reads that clients have served from their near caches, as far as they have reported them. */
+  nearCacheHits = 0;
   errorReplies = 0;
   readonly errorKinds = new Map<string, number>();
   /** How often clients have sent each command of Redis that a node lacks, by its name in lower case. */

@@ -66,6 +66,7 @@ export class ScriptRun {
     const { out } = session;
     const at = out.length;
     const command = findCommand(session.node.commands, request);
+    if (command === undefined) session.node.unsupportedCalls.record(session, request);
     const refusal = command === undefined ? unknownCommand(request) : this.#refusal(command, request);
     if (command === undefined || refusal !== undefined) {
       out.error(refusal ?? '');
