@@ -53,7 +53,7 @@ function estimateAfter(commandFor: (key: string) => string[], read = 'GET') {
 test('INFO and the metrics show the miss curve', () => {
   const { node, twice } = estimateAfter(() => ['PING']);
   assert.ok(Math.abs(twice - 0.5) < 0.05, String(twice));
-  const metrics = new MetricsPage(node, () => ({ isReady: true, tls: undefined })).text();
+  const metrics = new MetricsPage(node, () => ({ isReady: true })).text();
   assert.match(metrics, /^nuthatch_node_estimated_miss_ratio\{policy="lru",memory="1"\} 1$/m);
   assert.equal(metrics.match(/^nuthatch_node_estimated_miss_ratio/gm)?.length, 8);
 });

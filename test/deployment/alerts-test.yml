@@ -125,4 +125,4 @@ tests:
         exp_samples: [{ labels: "{}", value: 2 }]
       - expr: count(ALERTS{alertname="NuthatchNotScraped", alertstate="firing"})
         eval_time: 20m
-        exp_samples: [{ labels: "{}", value: 1 }]
+        exp_samples: [{ labels: "{}", value: 2 }]

@@ -206,8 +206,8 @@ test('compose.yaml creates a cluster, for which Prometheus raises an alert when 
   });
   for (const query of alertQueries()) {
     await prometheus.query(query);
-    // These nodes have no certificate.
-    for (const name of query.match(/nuthatch_(?!node_certificate_expiry_timestamp_seconds)\w+/g) ?? [])
+    // These nodes have no certificate, and have received no unsupported command.
+    for (const name of query.match(/nuthatch_(?!node_certificate_|node_unsupported_)\w+/g) ?? [])
       assert.notDeepEqual(await prometheus.query(name), [], name);
   }
 
@@ -252,8 +252,10 @@ test('nuthatch.service starts a node with the configuration of the manual, and r
   assert.equal(await fetchPage(network.urlOf(name, 9379, '/healthz')), '200 ok\n');
 
   writeFileSync(network.pathOf('/etc/nuthatch/password'), 'another-password');
-  const reload = wordsOf('ExecReload').map((word) => word.replace('$MAINPID', String(service.pid)));
-  await network.run({ name, command: reload, environment }).succeeds();
+  for (const [, line] of unit.matchAll(/^ExecReload=(.*)/gm)) {
+    const command = line.replace('$MAINPID', String(service.pid)).split(' ');
+    await network.run({ name, command, environment }).succeeds();
+  }
   const ping = {
     name,
     command: ['nuthatch', 'call', 'PING'],

@@ -37,6 +37,8 @@ export interface NodeReport {
   readonly skewMs: number;
   readonly skewErrorMs: number;
   readonly info?: string;
+  /** The fields of the sections of INFO that `ViewOptions.sections` names. */
+  readonly infoFields?: ReadonlyMap<string, string> | undefined;
   /** The node's memory limit. It is present only if `ViewOptions.maxMemory` is set and the node reports it. */
   readonly maxMemoryBytes?: number;
   /** The reply to ACL LIST. It is present only if `ViewOptions.users` is set, and the node allows the command. */
@@ -47,6 +49,7 @@ export interface NodeReport {
 
 export interface ViewOptions {
   readonly info?: boolean;
+  readonly sections?: readonly string[];
   readonly maxMemory?: boolean;
   readonly users?: boolean;
   readonly eviction?: boolean;
@@ -141,6 +144,7 @@ async function askNode(
     const report = {
       ...plain,
       ...(options.eviction === true && { eviction: await evictionOf(client) }),
+      ...(options.sections && { infoFields: await sectionsOf(client, options.sections) }),
       ...(users === undefined ? {} : { users }),
       ...(info === undefined ? {} : { info }),
       ...(maxMemoryBytes === undefined ? {} : { maxMemoryBytes }),
@@ -202,8 +206,14 @@ async function usersOf(client: NodeConnection): Promise<string | undefined> {
 }
 
 async function evictionOf(client: NodeConnection): Promise<NodeEviction | undefined> {
-  const info = await askText(client, ['INFO', 'memory', 'eviction']).catch(ignoreRefusal);
-  return evictionIn(infoFields(info ?? ''));
+  return evictionIn(await sectionsOf(client, ['memory', 'eviction']));
+}
+
+async function sectionsOf(
+  client: NodeConnection,
+  sections: readonly string[],
+): Promise<ReadonlyMap<string, string>> {
+  return infoFields((await askText(client, ['INFO', ...sections]).catch(ignoreRefusal)) ?? '');
 }
 
 function ignoreRefusal(error: unknown): undefined {

@@ -2,11 +2,10 @@
 import type { BusStatus } from '../../server/index.js';
 import { counted, isReached } from './cluster-summary.js';
 import type { NodeReport } from './cluster-view.js';
+import type { DoctorFinding } from './finding.js';
 
-interface Risk {
-  readonly what: string;
-  readonly remedy: string;
-}
+type Risk = Omit<DoctorFinding, 'level'>;
+type Step = Omit<Risk, 'kind'>;
 
 type NodeBus = BusStatus & { readonly address: string };
 
@@ -38,9 +37,15 @@ export function rotationRisks(reports: readonly NodeReport[]): Risk[] {
     isCutOff || certificates.length > 0
       ? 'Do not begin the next pass until you have solved the other problems with the connections between nodes'
       : caution + remedy;
-  return [...certificates, secretRisk(nodes, next), tlsRisk(nodes, next), usersRisk(reports)].flatMap(
-    (risk) => risk ?? [],
-  );
+  const steps = [
+    ['secret-rotation', secretRisk(nodes, next)],
+    ['tls-rotation', tlsRisk(nodes, next)],
+    ['users-differ', usersRisk(reports)],
+  ] as const;
+  return [
+    ...certificates,
+    ...steps.flatMap(([kind, step]) => (step === undefined ? [] : [{ kind, ...step }])),
+  ];
 }
 
 function certificateRisks(nodes: readonly NodeBus[], nowMs: number): Risk[] {
@@ -54,19 +59,23 @@ function certificateRisks(nodes: readonly NodeBus[], nowMs: number): Risk[] {
   const risks: Risk[] = [];
   if (untrusted.length > 0)
     risks.push({
+      kind: 'certificate-untrusted',
+      nodes: { addresses: untrusted.map(({ address }) => address), label: 'Certificate not trusted' },
       what: `Not all nodes trust the certificate of ${named(untrusted)}, so new TLS connections between nodes fail`,
       remedy:
         'Put the authorities that issued the certificates of all nodes into --tls-ca on every node, and reload',
     });
   if (expired.length > 0)
     risks.push({
+      kind: 'certificate-expired',
+      nodes: { addresses: expired.map(({ address }) => address), label: 'Certificate expired' },
       what: `The certificate of ${named(expired)} has expired, so new TLS connections between nodes fail`,
       remedy: 'Replace the certificate, and reload',
     });
   return risks;
 }
 
-function usersRisk(reports: readonly NodeReport[]): Risk | undefined {
+function usersRisk(reports: readonly NodeReport[]): Step | undefined {
   const known = reports.filter(({ users }) => users !== undefined);
   const others = known.filter(({ users }) => users !== known[0].users);
   if (others.length === 0) return undefined;
@@ -77,7 +86,7 @@ function usersRisk(reports: readonly NodeReport[]): Risk | undefined {
   };
 }
 
-function secretRisk(nodes: readonly NodeBus[], next: (remedy: string) => string): Risk | undefined {
+function secretRisk(nodes: readonly NodeBus[], next: (remedy: string) => string): Step | undefined {
   const single = nodes.filter(({ hasSecondarySecret }) => !hasSecondarySecret);
   if (single.length === nodes.length) return undefined;
   if (single.length > 0)
@@ -110,7 +119,7 @@ function secretRisk(nodes: readonly NodeBus[], next: (remedy: string) => string)
   };
 }
 
-function tlsRisk(nodes: readonly NodeBus[], next: (remedy: string) => string): Risk | undefined {
+function tlsRisk(nodes: readonly NodeBus[], next: (remedy: string) => string): Step | undefined {
   const modes = [...new Set(nodes.map(({ tls }) => tls))];
   if (modes.length > 1) {
     const groups = modes.map((mode) => `${mode} on ${named(nodes.filter(({ tls }) => tls === mode))}`);

@@ -14,8 +14,10 @@ import { summarize } from './cluster-summary.js';
 import { type ClusterView, primariesOf, viewCluster } from './cluster-view.js';
 import { doctorText, examine, forecastText } from './doctor.js';
 import { handOver } from './failover.js';
+import { type DoctorFinding, findingAlerts } from './finding.js';
 import { init } from './init.js';
 import { missForecast } from './miss-forecast.js';
+import { NODE_SECTIONS } from './node-findings.js';
 import { columns, type Output, paint, printResult } from './print-result.js';
 import { ringText } from './ring-text.js';
 import { statusText } from './status-text.js';
@@ -24,7 +26,8 @@ import { mergeTimelines } from './timeline.js';
 export async function runView(what: 'status' | 'ring' | 'doctor', flags: TextFlags): Promise<ExitCode> {
   const reader = new FlagReader(flags, process.env);
   const asked = reader.askedNode();
-  const details = what === 'doctor' ? { maxMemory: true, users: true, eviction: true } : {};
+  const details =
+    what === 'doctor' ? { maxMemory: true, users: true, eviction: true, sections: NODE_SECTIONS } : {};
   return printResult(flags, reader.problems, async () => views[what](await viewCluster(asked, details)));
 }
 
@@ -78,6 +81,11 @@ export async function runFailover(shardText: string, flags: TextFlags): Promise<
   });
 }
 
+function withAlert(finding: DoctorFinding): DoctorFinding & { readonly alert?: string } {
+  const alert = findingAlerts[finding.kind];
+  return typeof alert === 'string' ? { ...finding, alert } : finding;
+}
+
 const views: Readonly<Record<'status' | 'ring' | 'doctor', (view: ClusterView) => Output>> = {
   status(view) {
     const summary = summarize(view);
@@ -97,7 +105,7 @@ const views: Readonly<Record<'status' | 'ring' | 'doctor', (view: ClusterView) =
     const misses = missForecast(primariesOf(view).map((report) => report?.eviction));
     return {
       text: doctorText(findings, view.nodes.length, columns(), paint()) + forecastText(misses, columns()),
-      data: { findings, misses },
+      data: { findings: findings.map(withAlert), misses },
       code: isWrong ? ExitCode.ERROR_REPLY : ExitCode.OK,
     };
   },

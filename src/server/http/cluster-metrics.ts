@@ -2,10 +2,17 @@
  * The metrics of a cluster node. Those named `nuthatch_cluster_*` describe the whole cluster as this node sees it. Many
  * nodes report them, so that an alert does not depend on the node that has failed.
  */
-import { pendingMoves, slotCount } from '../../topology/index.js';
+import {
+  layoutRiskKinds,
+  layoutRisks,
+  nodesWithout,
+  pendingMoves,
+  slotCount,
+  type Topology,
+} from '../../topology/index.js';
 import type { Gate } from '../cluster/serving/gate.js';
 import type { TopologyView } from '../cluster/serving/topology-view.js';
-import { counter, gauge, type Metric } from './exposition.js';
+import { counter, gauge, labelled, type Metric, type Sample } from './exposition.js';
 import { hasPrimary, inSyncReplicaCount, shardsWithSlots } from './shard-health.js';
 
 export const clusterMetrics: readonly Metric<Gate>[] = [
@@ -79,6 +86,16 @@ export const clusterMetrics: readonly Metric<Gate>[] = [
     missingReplicas,
   ),
   gauge(
+    'nuthatch_cluster_layout_risks',
+    'Weak points in the placement of copies and voters, by risk: no-replicas, even-voters, single-voter, single-host, voters-together or copies-together',
+    ({ view }) => view && riskCounts(view.topology),
+  ),
+  viewGauge(
+    'nuthatch_cluster_older_nodes',
+    'Nodes that run a release which cannot move slots',
+    ({ topology }) => nodesWithout(topology, 'slot-moves').length,
+  ),
+  gauge(
     'nuthatch_cluster_slots_to_move',
     'On a primary, the slots of all shards that still have to move',
     // Primaries derive the moves from each topology anyway. In a large cluster, that would be most of a scrape.
@@ -93,6 +110,22 @@ function onPrimary(read: Metric<Gate>['read']): Metric<Gate>['read'] {
 /** A gauge that exists once the node has joined a cluster. */
 function viewGauge(name: string, help: string, read: (view: TopologyView) => number): Metric<Gate> {
   return gauge(name, help, ({ view }) => view && read(view));
+}
+
+const countedRisks = new WeakMap<Topology, Sample[]>();
+
+/** In a large cluster, this would be most of a scrape, so it is done once for each topology. */
+function riskCounts(topology: Topology): Sample[] {
+  let samples = countedRisks.get(topology);
+  if (samples === undefined) {
+    const kinds = layoutRisks(topology).map(({ kind }) => kind);
+    samples = labelled(
+      'risk',
+      layoutRiskKinds.map((kind) => [kind, kinds.filter((one) => one === kind).length]),
+    );
+    countedRisks.set(topology, samples);
+  }
+  return samples;
 }
 
 function missingReplicas(view: TopologyView): number {

@@ -7,6 +7,7 @@ import { nodeTls, selfSigned } from '../connection/certificates.testkit.js';
 import { withNode } from '../test-client.testkit.js';
 import { clusterMetrics } from './cluster-metrics.js';
 import { labelled } from './exposition.js';
+import { memberMetrics } from './member-metrics.js';
 import { nodeMetrics, statisticsMetrics } from './node-metrics.js';
 import { metricsOf, pageOf } from './pages.testkit.js';
 
@@ -118,7 +119,7 @@ describe('/metrics', { concurrency: true }, () => {
     const page = readFileSync(new URL('../../../docs/monitoring.md', import.meta.url), 'utf8');
     assert.deepEqual(
       page.match(/^\| `(nuthatch|process|nodejs)_.*/gm),
-      [...nodeMetrics, ...statisticsMetrics, ...clusterMetrics].map(
+      [...nodeMetrics, ...statisticsMetrics, ...clusterMetrics, ...memberMetrics].map(
         ({ name, help }) => `| \`${name}\` | ${help} |`,
       ),
     );

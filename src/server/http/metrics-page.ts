@@ -2,23 +2,30 @@
  * The reply to `/metrics`. It is computed from counters that the node keeps anyway, so commands pay nothing for it. Its
  * cost does not depend on the number of keys, and its number of series does not depend on the size of the cluster.
  */
+import type { ClusterStatus } from '../cluster/serving/cluster-status.js';
 import type { CommandNode } from '../dispatch/command-node.js';
 import { clusterMetrics } from './cluster-metrics.js';
 import { type Metric, metricText, samplesOf } from './exposition.js';
-import { type NodeState, nodeMetrics, statisticsMetrics } from './node-metrics.js';
+import { memberMetrics } from './member-metrics.js';
+import { nodeMetrics, statisticsMetrics } from './node-metrics.js';
 
 /** A page is reused for this long, which limits the time that a flood of requests takes from clients. */
 export const REUSE_MS = 100;
 
+interface State {
+  readonly isReady: boolean;
+  readonly status?: ClusterStatus | undefined;
+}
+
 export class MetricsPage {
   readonly #node: CommandNode;
-  readonly #state: () => Omit<NodeState, 'node'>;
+  readonly #state: () => State;
   /** What each series had counted up to the last CONFIG RESETSTAT, so that no counter ever decreases. */
   readonly #carried = new Map<Metric<CommandNode>, ReadonlyMap<string, number>>();
   #text = '';
   #createdMs = Number.NEGATIVE_INFINITY;
 
-  constructor(node: CommandNode, state: () => Omit<NodeState, 'node'>) {
+  constructor(node: CommandNode, state: () => State) {
     this.#node = node;
     this.#state = state;
     node.stats.beforeReset = () => {
@@ -38,9 +45,11 @@ export class MetricsPage {
   #create(): string {
     const node = this.#node;
     const { gate } = node;
-    let text = textOf(nodeMetrics, { node, ...this.#state() });
+    const { isReady, status } = this.#state();
+    let text = textOf(nodeMetrics, { node, isReady });
     for (const metric of statisticsMetrics) text += metricText(metric, this.#totals(metric));
-    return gate === undefined ? text : text + textOf(clusterMetrics, gate);
+    if (gate !== undefined) text += textOf(clusterMetrics, gate);
+    return status === undefined ? text : text + textOf(memberMetrics, { node, status });
   }
 
   #totals(metric: Metric<CommandNode>): Map<string, number> {

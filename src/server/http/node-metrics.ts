@@ -1,10 +1,9 @@
 /** The metrics that every node has. A test compares them with the tables of docs/monitoring.md. */
-import { X509Certificate } from 'node:crypto';
 import { getHeapStatistics } from 'node:v8';
 import { evictionPolicies, MEMORY_FACTORS } from '../../store/index.js';
-import type { TlsOptions } from '../connection/tls-options.js';
 import type { Command } from '../dispatch/command.js';
 import type { CommandNode } from '../dispatch/command-node.js';
+import { certificateState } from '../observe/certificate-state.js';
 import { everyCommand } from '../observe/info-sections.js';
 import { residentBytes } from '../observe/process-facts.js';
 import { NUTHATCH_VERSION } from '../version.js';
@@ -16,7 +15,6 @@ const DURATION_BOUNDS_US = [1, 2.5, 5, 10, 25, 100, 250, 1_000, 2_500, 10_000, 2
 export interface NodeState {
   readonly node: CommandNode;
   readonly isReady: boolean;
-  readonly tls: TlsOptions | undefined;
 }
 
 export const nodeMetrics: readonly Metric<NodeState>[] = [
@@ -82,8 +80,38 @@ export const nodeMetrics: readonly Metric<NodeState>[] = [
   ),
   gauge(
     'nuthatch_node_certificate_expiry_timestamp_seconds',
-    'When the TLS certificate of the node expires, in Unix time',
-    ({ tls }) => tls && expirySeconds(tls),
+    'When the TLS certificate of the node expires, or another one in its chain if that is earlier, in Unix time',
+    ({ node }) => certificateState(node)?.expirySeconds,
+  ),
+  gauge(
+    'nuthatch_node_certificate_chain_expires_first',
+    "1 if an intermediate or root certificate expires more than a day before the node's own, otherwise 0",
+    ({ node }) => certificateState(node)?.isCutShort,
+  ),
+  gauge(
+    'nuthatch_node_certificate_covers_announced_host',
+    'On a cluster node, 1 if its certificate lists the address that it announces, otherwise 0',
+    ({ node }) => certificateState(node)?.coversAnnouncedHost,
+  ),
+  gauge(
+    'nuthatch_node_reload_refused',
+    '1 if the last reload of the settings was refused, otherwise 0',
+    ({ node }) => node.hostReport().isReloadRefused,
+  ),
+  counter(
+    'nuthatch_node_restarts_total',
+    'Times that the supervisor of `--processes` has restarted this node because it had exited or was hanging',
+    ({ node }) => node.hostReport().restarts,
+  ),
+  counter(
+    'nuthatch_node_dropped_log_lines_total',
+    'Lines that were dropped because the log could not be written',
+    ({ node }) => node.hostReport().droppedLogLines,
+  ),
+  gauge(
+    'nuthatch_node_time_seconds',
+    "The time on the node's clock, in Unix time",
+    ({ node }) => Math.round(node.clock.wallMs()) / 1000,
   ),
   counter(
     'nuthatch_node_busy_seconds_total',
@@ -140,6 +168,16 @@ export const statisticsMetrics: readonly Metric<CommandNode>[] = [
     'Error replies, by code, such as ERR, MOVED or CLUSTERDOWN',
     // With one series from the start, a graph shows 0 instead of no data.
     ({ stats }) => labelled('code', new Map([['ERR', 0], ...stats.errorKinds])),
+  ),
+  counter(
+    'nuthatch_node_unsupported_commands_total',
+    'Commands of Redis that clients have sent and that Nuthatch does not have, by command',
+    ({ stats }) => labelled('command', stats.unsupportedCommands),
+  ),
+  counter(
+    'nuthatch_node_stopped_scripts_total',
+    'Scripts that were stopped because they had exceeded a limit',
+    ({ stats }) => stats.stoppedScripts,
   ),
   counter(
     'nuthatch_node_access_denials_total',
@@ -219,15 +257,6 @@ function missCurve({ store }: CommandNode): Sample[] | undefined {
       ),
     )
   );
-}
-
-const expiries = new WeakMap<TlsOptions, number>();
-
-/** Parsing a certificate would take as long as all the rest of a scrape, so it is done once. */
-function expirySeconds(tls: TlsOptions): number {
-  const seconds = expiries.get(tls) ?? Date.parse(new X509Certificate(tls.cert).validTo) / 1000;
-  expiries.set(tls, seconds);
-  return seconds;
 }
 
 function usedCommands(node: CommandNode): Command[] {

@@ -8,6 +8,7 @@ import { redisPolicyNames } from '../config/policy-names.js';
 import type { Command } from '../dispatch/command.js';
 import type { CommandNode } from '../dispatch/command-node.js';
 import { COMPATIBLE_VERSION, NUTHATCH_VERSION } from '../version.js';
+import { certificateState } from './certificate-state.js';
 import { cpuCount, residentBytes } from './process-facts.js';
 import { quotedKey } from './quoting.js';
 
@@ -64,6 +65,19 @@ function serverSection(node: CommandNode): Fields {
     supervisor_restarts: host.restarts,
     reload_refused: Number(host.isReloadRefused),
     dropped_log_lines: host.droppedLogLines,
+    last_log_drop_time: Math.floor(host.lastLogDropMs / 1000),
+    ...certificateFields(node),
+  };
+}
+
+function certificateFields(node: CommandNode): Fields {
+  const state = certificateState(node);
+  if (state === undefined) return {};
+  const { expirySeconds, isCutShort, coversAnnouncedHost } = state;
+  return {
+    tls_expiry_time: expirySeconds,
+    tls_chain_expires_first: Number(isCutShort),
+    ...(coversAnnouncedHost !== undefined && { tls_covers_announced_host: Number(coversAnnouncedHost) }),
   };
 }
 
