@@ -1,11 +1,14 @@
 // Builds dist/lua/lua.wasm from the Lua 5.1 of the package wasmoon-lua5.1. Users therefore install neither that package
 // nor its dependencies.
 //
-// The only change is a counter at the top of every loop, which lets the node stop a script anywhere, even inside a C
+// The main change is a counter at the top of every loop, which lets the node stop a script anywhere, even inside a C
 // function such as the pattern matcher. Decision 0050 in docs/decisions explains why.
 //
 //   if (fuel == 0) fuel = table[0](0);    Slot 0 of the function table is C's null pointer, so it is otherwise unused.
 //   fuel--;
+//
+// The other change makes the hash of a string depend on all of its bytes, as it does in Redis. Lua 5.1 reads at most 32 of
+// them, so long values that differ only in an id would collide, and creating them would take quadratic time.
 //
 // The format is specified at https://webassembly.github.io/spec/core/binary/.
 
@@ -24,6 +27,11 @@ const BRANCH_TABLE = 0x0e;
 const REFUEL_TYPE = [0x60, 1, 0x7f, 1, 0x7f];
 /** A mutable i32 that starts at 0. */
 const FUEL_GLOBAL = [0x7f, 1, 0x41, 0, 0x0b];
+
+/** In luaS_newlstr, `length >> shift` is the number of bytes that the hash skips after each one that it reads. */
+const [SAMPLING_HASH, FULL_HASH] = [5, 31].map((shift) =>
+  Buffer.from([0x20, 2, 0x20, 2, 0x41, shift, 0x76, 0x22, 5, 0x4b]),
+);
 
 /** For each range of opcodes, the number of integers and the number of other bytes that follow the opcode. */
 const operands = [
@@ -109,9 +117,11 @@ function withCounters(body, counter) {
   // Each declaration of local variables has a count and a type.
   for (let left = 2 * reader.integer(); left > 0; left--) reader.integer();
   const bytes = [...body.subarray(0, reader.at)];
+  // The loop that hashes a string needs no counter, because the string is then compared or copied, which is counted.
+  let uncounted = body.includes(FULL_HASH) ? 1 : 0;
   while (reader.hasMore) {
     const instruction = reader.instruction();
-    bytes.push(...instruction, ...(instruction[0] === LOOP ? counter : []));
+    bytes.push(...instruction, ...(instruction[0] === LOOP && uncounted-- <= 0 ? counter : []));
   }
   return bytes;
 }
@@ -134,8 +144,36 @@ function metered(wasm) {
   return joined([header, ...[...sections].flatMap(([id, bytes]) => [[id], withLength(bytes)])]);
 }
 
+function withFullHash(wasm) {
+  const at = wasm.indexOf(SAMPLING_HASH);
+  if (at < 0 || at !== wasm.lastIndexOf(SAMPLING_HASH))
+    throw new Error("The Lua engine's hash function has changed.");
+  wasm.set(FULL_HASH, at);
+  return wasm;
+}
+
+const notices = `lua.wasm is built from the package wasmoon-lua5.1, and contains the following software.
+
+- Lua 5.1: Copyright (C) 1994-2012 Lua.org, PUC-Rio
+- The C library musl: Copyright (C) 2005-2020 Rich Felker, et al.
+- Some math functions of musl: Copyright (c) 2012-2018 Arm Limited
+- The runtime of Emscripten: Copyright (c) 2010-2014 Emscripten authors
+
+These and wasmoon-lua5.1 each have the following license.
+
+${readFileSync(join(source, 'LICENSE'), 'utf8').trim()}
+
+Other math functions of musl have this notice:
+
+Copyright (C) 1993, 2004 by Sun Microsystems, Inc. All rights reserved.
+
+Developed at SunPro, a Sun Microsystems, Inc. business.
+Permission to use, copy, modify, and distribute this
+software is freely granted, provided that this notice
+is preserved.
+`;
+
 mkdirSync(target, { recursive: true });
-const credit =
-  'lua.wasm contains Lua 5.1, Copyright (C) 1994-2012 Lua.org, PUC-Rio, as compiled by the package wasmoon-lua5.1.\nBoth have the following license.';
-writeFileSync(join(target, 'license.txt'), `${credit}\n\n${readFileSync(join(source, 'LICENSE'), 'utf8')}`);
-writeFileSync(join(target, 'lua.wasm'), metered(readFileSync(join(source, 'dist', 'liblua5.1.wasm'))));
+writeFileSync(join(target, 'license.txt'), notices);
+const original = readFileSync(join(source, 'dist', 'liblua5.1.wasm'));
+writeFileSync(join(target, 'lua.wasm'), metered(withFullHash(original)));

@@ -1,50 +1,72 @@
 /**
  * `cjson.decode`, with the default settings and the error messages of Lua CJSON 2.1. JSON.parse cannot be used, because it
  * could not be stopped, would not count towards the script's memory, and accepts other texts.
+ *
+ * The text is read where it is, in the memory of the Lua instance. Lua ends every string with a zero byte, at which all
+ * loops stop. Plain strings and numbers allocate nothing in JavaScript, and regular expressions handle the others.
  */
 import { MAX_JSON_DEPTH } from './cjson-encode.js';
 import type { State } from './lua-api.js';
 import type { LuaVm } from './lua-vm.js';
 import { StringBuilder } from './string-builder.js';
 
-const punctuation: Readonly<Record<string, string>> = {
-  '{': 'T_OBJ_BEGIN',
-  '}': 'T_OBJ_END',
-  '[': 'T_ARR_BEGIN',
-  ']': 'T_ARR_END',
-  ':': 'T_COLON',
-  ',': 'T_COMMA',
-  '\0': 'T_END',
-};
-/** These tokens push their value when they are read. */
-const scalars: ReadonlySet<string> = new Set(['T_STRING', 'T_NUMBER', 'T_BOOLEAN', 'T_NULL']);
+/** For each byte, its token if it is one by itself. */
+const punctuation: readonly (string | undefined)[] = Array.from(
+  { length: 256 },
+  (_, byte) =>
+    ({
+      '{': 'T_OBJ_BEGIN',
+      '}': 'T_OBJ_END',
+      '[': 'T_ARR_BEGIN',
+      ']': 'T_ARR_END',
+      ':': 'T_COLON',
+      ',': 'T_COMMA',
+      '\0': 'T_END',
+    })[String.fromCharCode(byte)],
+);
 
-const SPACE = /[ \t\r\n]*/y;
-const WORD = /true|false|null/y;
+const QUOTE = 0x22;
+const PLUS = 0x2b;
+const MINUS = 0x2d;
+const DOT = 0x2e;
+const ZERO = 0x30;
+const BACKSLASH = 0x5c;
+const LETTER_U = 0x75;
+/** With at most this many digits, a number without its decimal point is exact, and so one division rounds it correctly. */
+const EXACT_DIGITS = 15;
+
 /** Like C's `strtod`, CJSON accepts more numbers than JSON has. */
-const NUMBER = /([+-]?)(?:(0x[\da-f]+|(?:\d+\.?\d*|\.\d+)(?:e[+-]?\d+)?)|(inf(?:inity)?)|nan)/iy;
-const PLAIN = /[^"\\\0]*/y;
-const ESCAPE = /\\(?:["\\/bfnrt]|u[dD][89abAB]\w\w\\u[dD][c-fC-F]\w\w|u(?![dD][89a-fA-F])\w{4})/y;
+const NUMBER = /^([+-]?)(?:(0x[\da-f]+|(?:\d+\.?\d*|\.\d+)(?:e[+-]?\d+)?)|(inf(?:inity)?)|nan)/i;
+/** One code point, which may be a surrogate pair. */
+const UNICODE_ESCAPE =
+  /^\\u(?:[dD][89abAB][\da-fA-F]{2}\\u[dD][c-fC-F][\da-fA-F]{2}|(?![dD][89a-fA-F])[\da-fA-F]{4})/;
+const MAX_ESCAPE_BYTES = 12;
+/** The other escape sequences, by their second byte. */
+const unescaped: ReadonlyMap<number, string> = new Map(
+  Array.from('"\\/bfnrt', (letter) => [letter.charCodeAt(0), JSON.parse(`"\\${letter}"`)]),
+);
 
-/** Pushes the value that the JSON text describes. */
-export function decodeJson(vm: LuaVm, state: State, json: string): void {
-  if (json.length >= 2 && json.slice(0, 2).includes('\0'))
+/** Pushes the value that the JSON text in the first argument describes. */
+export function decodeJson(vm: LuaVm, state: State): void {
+  const start = vm.api.luaL_checklstring(state, 1, 0);
+  const { bytes } = vm.memory;
+  if (vm.api.lua_objlen(state, 1) >= 2 && (bytes[start] === 0 || bytes[start + 1] === 0))
     vm.fail(state, 'JSON parser does not support UTF-16 or UTF-32');
-  new Decoder(vm, state, json).document();
+  new Decoder(vm, state, start).document();
 }
 
 class Decoder {
   readonly #vm: LuaVm;
   readonly #state: State;
-  readonly #json: string;
-  #at = 0;
+  readonly #start: number;
+  #at: number;
   /** The position of the last token, or of the problem in it. */
-  #tokenAt = 0;
+  #tokenAt: number;
 
-  constructor(vm: LuaVm, state: State, json: string) {
+  constructor(vm: LuaVm, state: State, start: number) {
     this.#vm = vm;
     this.#state = state;
-    this.#json = json;
+    this.#start = this.#at = this.#tokenAt = start;
   }
 
   document(): void {
@@ -53,111 +75,182 @@ class Decoder {
   }
 
   #value(token: string, depth: number): void {
-    if (scalars.has(token)) return;
-    const [vm, state] = [this.#vm, this.#state];
+    // These tokens have pushed their value when they were read.
+    if (token === 'T_STRING' || token === 'T_NUMBER' || token === 'T_BOOLEAN' || token === 'T_NULL') return;
+    const vm = this.#vm;
+    const state = this.#state;
     if (token !== 'T_ARR_BEGIN') this.#expect(token, 'T_OBJ_BEGIN', 'value');
-    if (depth >= MAX_JSON_DEPTH)
-      vm.fail(state, `Found too many nested data structures (${depth + 1}) at character ${this.#at}`);
+    if (depth >= MAX_JSON_DEPTH) {
+      const position = this.#at - this.#start;
+      vm.fail(state, `Found too many nested data structures (${depth + 1}) at character ${position}`);
+    }
     vm.reserveStack(state);
     vm.api.lua_createtable(state, 0, 0);
-    if (token === 'T_ARR_BEGIN') {
-      this.#items('T_ARR_END', 'comma or array end', (first, n) => {
-        this.#value(first, depth + 1);
-        vm.api.lua_rawseti(state, -2, n);
-      });
-    } else {
-      this.#items('T_OBJ_END', 'comma or object end', (first) => {
-        this.#expect(first, 'T_STRING', 'object key string');
-        this.#expect(this.#next(), 'T_COLON', 'colon');
-        this.#value(this.#next(), depth + 1);
-        vm.api.lua_rawset(state, -3);
-      });
+    if (token === 'T_ARR_BEGIN') this.#array(depth + 1);
+    else this.#object(depth + 1);
+  }
+
+  #array(depth: number): void {
+    let token = this.#next();
+    if (token === 'T_ARR_END') return;
+    for (let n = 1; ; n++) {
+      this.#value(token, depth);
+      this.#vm.api.lua_rawseti(this.#state, -2, n);
+      token = this.#next();
+      if (token === 'T_ARR_END') return;
+      this.#expect(token, 'T_COMMA', 'comma or array end');
+      token = this.#next();
     }
   }
 
-  /** Calls `read` with the first token and the number of each item. */
-  #items(end: string, expected: string, read: (first: string, n: number) => void): void {
+  #object(depth: number): void {
     let token = this.#next();
-    if (token === end) return;
-    for (let n = 1; ; n++) {
-      read(token, n);
+    if (token === 'T_OBJ_END') return;
+    for (;;) {
+      this.#expect(token, 'T_STRING', 'object key string');
+      this.#expect(this.#next(), 'T_COLON', 'colon');
+      this.#value(this.#next(), depth);
+      this.#vm.api.lua_rawset(this.#state, -3);
       token = this.#next();
-      if (token === end) return;
-      this.#expect(token, 'T_COMMA', expected);
+      if (token === 'T_OBJ_END') return;
+      this.#expect(token, 'T_COMMA', 'comma or object end');
       token = this.#next();
     }
   }
 
   #expect(token: string, wanted: string, description: string): void {
     if (token === wanted) return;
-    this.#vm.fail(
-      this.#state,
-      `Expected ${description} but found ${token} at character ${this.#tokenAt + 1}`,
-    );
+    const position = this.#tokenAt - this.#start + 1;
+    this.#vm.fail(this.#state, `Expected ${description} but found ${token} at character ${position}`);
   }
 
   /** Returns the name of the next token, or the description of a problem. */
   #next(): string {
-    const [{ api }, state] = [this.#vm, this.#state];
-    this.#match(SPACE);
-    this.#tokenAt = this.#at;
-    const first = this.#json[this.#at] ?? '\0';
-    if (first === '"') return this.#string();
-    if (first in punctuation) {
+    const { bytes } = this.#vm.memory;
+    let at = this.#at;
+    while (isSpace(bytes[at])) at++;
+    // This counts the bytes of the previous token too.
+    this.#vm.spend(16 + at - this.#tokenAt);
+    this.#at = this.#tokenAt = at;
+    const first = bytes[at];
+    if (first === QUOTE) return this.#string();
+    const token = punctuation[first];
+    if (token !== undefined) {
       this.#at++;
-      return punctuation[first];
+      return token;
     }
-    const word = this.#match(WORD)?.[0];
-    if (word === undefined) return this.#number(first);
-    if (word === 'null') api.lua_pushlightuserdata(state, 0);
-    else api.lua_pushboolean(state, Number(word === 'true'));
-    return word === 'null' ? 'T_NULL' : 'T_BOOLEAN';
+    return this.#plainNumber() ?? this.#word() ?? this.#otherNumber();
   }
 
-  #number(first: string): string {
-    const found = first === '.' ? null : this.#match(NUMBER);
-    if (found === null) return first === '-' || first === '+' ? 'invalid number' : 'invalid token';
-    const [, sign, digits, infinity] = found;
+  /** Reads a number that has neither an exponent nor many digits. */
+  #plainNumber(): string | undefined {
+    const { bytes } = this.#vm.memory;
+    const isNegative = bytes[this.#at] === MINUS;
+    let at = isNegative ? this.#at + 1 : this.#at;
+    let value = 0;
+    let digits = 0;
+    let divisor = 1;
+    for (; isDigit(bytes[at]); digits++) value = 10 * value + (bytes[at++] - ZERO);
+    if (digits === 0) return undefined;
+    if (bytes[at] === DOT)
+      for (at++; isDigit(bytes[at]); digits++, divisor *= 10) value = 10 * value + (bytes[at++] - ZERO);
+    if (digits > EXACT_DIGITS || mayBeInNumber(bytes[at])) return undefined;
+    this.#at = at;
+    this.#vm.api.lua_pushnumber(this.#state, (isNegative ? -value : value) / divisor);
+    return 'T_NUMBER';
+  }
+
+  #word(): string | undefined {
+    const { api } = this.#vm;
+    if (this.#skip('null')) {
+      api.lua_pushlightuserdata(this.#state, 0);
+      return 'T_NULL';
+    }
+    const isTrue = this.#skip('true');
+    if (!isTrue && !this.#skip('false')) return undefined;
+    api.lua_pushboolean(this.#state, Number(isTrue));
+    return 'T_BOOLEAN';
+  }
+
+  /** Returns false if the text does not continue with this word. */
+  #skip(word: string): boolean {
+    const { bytes } = this.#vm.memory;
+    for (let i = 0; i < word.length; i++) if (bytes[this.#at + i] !== word.charCodeAt(i)) return false;
+    this.#at += word.length;
+    return true;
+  }
+
+  #otherNumber(): string {
+    const vm = this.#vm;
+    const { bytes } = vm.memory;
+    const first = bytes[this.#at];
+    let end = this.#at;
+    while (mayBeInNumber(bytes[end])) end++;
+    const found = first === DOT ? null : NUMBER.exec(vm.textAt(this.#at, end - this.#at));
+    if (found === null) return first === MINUS || first === PLUS ? 'invalid number' : 'invalid token';
+    const [whole, sign, digits, infinity] = found;
+    this.#at += whole.length;
     const value = infinity === undefined ? Number(digits) : Number.POSITIVE_INFINITY;
-    this.#vm.api.lua_pushnumber(this.#state, sign === '-' ? -value : value);
+    vm.api.lua_pushnumber(this.#state, sign === '-' ? -value : value);
     return 'T_NUMBER';
   }
 
   #string(): string {
-    const text = new StringBuilder(this.#vm);
-    this.#at++;
-    for (;;) {
-      text.add(this.#match(PLAIN)?.[0] ?? '');
-      const at = this.#at;
-      if (this.#json[at] === '"') break;
-      const bytes = unescaped(this.#match(ESCAPE)?.[0]);
-      if (bytes === undefined) return this.#stringProblem(at);
-      text.add(bytes);
+    const vm = this.#vm;
+    const { bytes } = vm.memory;
+    let text: StringBuilder | undefined;
+    let from = this.#at + 1;
+    let at = from;
+    while (bytes[at] !== QUOTE) {
+      if (bytes[at] === 0) return this.#problem(at, 'unexpected end of string');
+      if (bytes[at] === BACKSLASH) {
+        text ??= new StringBuilder(vm);
+        text.addMemory(from, at - from);
+        const length = this.#addEscape(text, at);
+        if (length === 0)
+          return this.#problem(at, `invalid ${bytes[at + 1] === LETTER_U ? 'unicode ' : ''}escape code`);
+        at += length;
+        from = at;
+      } else at++;
     }
-    this.#at++;
-    text.push(this.#state);
+    this.#at = at + 1;
+    if (text === undefined) vm.api.lua_pushlstring(this.#state, from, at - from);
+    else {
+      text.addMemory(from, at - from);
+      text.push(this.#state);
+    }
     return 'T_STRING';
   }
 
-  #stringProblem(at: number): string {
-    this.#tokenAt = at;
-    if (this.#json[at] !== '\\') return 'unexpected end of string';
-    return this.#json[at + 1] === 'u' ? 'invalid unicode escape code' : 'invalid escape code';
+  /** Adds the meaning of an escape sequence in UTF-8. Returns the length of the sequence, or 0 if it is invalid. */
+  #addEscape(text: StringBuilder, at: number): number {
+    const vm = this.#vm;
+    const character = unescaped.get(vm.memory.bytes[at + 1]);
+    if (character !== undefined) {
+      text.add(character);
+      return 2;
+    }
+    const sequence = UNICODE_ESCAPE.exec(vm.textAt(at, MAX_ESCAPE_BYTES))?.[0];
+    if (sequence === undefined) return 0;
+    text.add(Buffer.from(JSON.parse(`"${sequence}"`)).toString('latin1'));
+    return sequence.length;
   }
 
-  #match(pattern: RegExp): RegExpExecArray | null {
-    pattern.lastIndex = this.#at;
-    const found = pattern.exec(this.#json);
-    const length = found?.[0].length ?? 0;
-    this.#at += length;
-    this.#vm.spend(32 + length);
-    return found;
+  #problem(at: number, description: string): string {
+    this.#tokenAt = at;
+    return description;
   }
 }
 
-/** Returns the bytes of an escape sequence in UTF-8. */
-function unescaped(sequence: string | undefined): string | undefined {
-  if (sequence === undefined || (sequence[1] === 'u' && !/^(\\u[\da-f]{4})+$/i.test(sequence)))
-    return undefined;
-  return Buffer.from(JSON.parse(`"${sequence}"`)).toString('latin1');
+function isSpace(byte: number): boolean {
+  return byte === 0x20 || byte === 0x0a || byte === 0x0d || byte === 0x09;
+}
+
+function isDigit(byte: number): boolean {
+  return byte >= ZERO && byte <= ZERO + 9;
+}
+
+function mayBeInNumber(byte: number): boolean {
+  const isLetter = (byte | 0x20) >= 0x61 && (byte | 0x20) <= 0x7a;
+  return isLetter || isDigit(byte) || byte === DOT || byte === MINUS || byte === PLUS;
 }

@@ -71,6 +71,8 @@ export class Sandbox {
     api.lua_pushnumber(main, randomInt(2 ** 31));
     api.lua_call(main, 1, 0);
     this.#protectLibraries();
+    // This is Valkey's name for the same table.
+    this.#set('server', () => vm.pushField(main, 'redis'));
     this.#globals = this.#protectGlobals();
   }
 
@@ -218,7 +220,7 @@ function pushCjson(vm: LuaVm): void {
     };
   vm.pushLibrary(vm.main, {
     encode: withOneArgument((state) => encodeJson(vm, state)),
-    decode: withOneArgument((state) => decodeJson(vm, state, vm.text(state, 1))),
+    decode: withOneArgument((state) => decodeJson(vm, state)),
   });
   vm.api.lua_pushlightuserdata(vm.main, 0);
   vm.setField(vm.main, 'null');

@@ -17,6 +17,11 @@ export class StringBuilder {
     writeByteString(this.#block, at, text);
   }
 
+  addByte(byte: number): void {
+    const at = this.#extend(1);
+    this.#block.bytes[at] = byte;
+  }
+
   /** Adds bytes from the memory of the Lua instance. */
   addMemory(pointer: number, length: number): void {
     const at = this.#extend(length);
