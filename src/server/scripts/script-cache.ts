@@ -1,6 +1,9 @@
 /**
  * The scripts that clients can run with EVALSHA. Some applications generate scripts without end, so the least recently used
  * ones are evicted. A client that then gets NOSCRIPT sends the source again, as it does after a failover.
+ *
+ * A client that uses SCRIPT LOAD may not expect NOSCRIPT, so its scripts are evicted only by other loaded scripts. The
+ * scripts of EVAL get the remaining room.
  */
 import { type Block, byteString } from '../../base/index.js';
 import type { Script } from './parse-script.js';
@@ -9,6 +12,8 @@ import type { Script } from './parse-script.js';
 const SHARE = 1 / 32;
 const MIN_BYTES = 128 * 1024;
 const MAX_BYTES = 16 * 1024 * 1024;
+/** Loaded scripts leave the rest of the cache to those of EVAL, unless a single one needs more. */
+const LOADED_SHARE = 7 / 8;
 /** The objects of a script, without its source. */
 const SCRIPT_BYTES = 512;
 const SHA_LENGTH = 40;
@@ -16,13 +21,15 @@ const SHA_LENGTH = 40;
 export class ScriptCache {
   usedBytes = 0;
   #maxBytes = MIN_BYTES;
-  /** The least recently used script is first. */
-  readonly #scripts = new Map<string, Script>();
+  #loadedBytes = 0;
+  /** The scripts of SCRIPT LOAD, and those that only EVAL has sent. In both, the least recently used script is first. */
+  readonly #loaded = new Map<string, Script>();
+  readonly #evaluated = new Map<string, Script>();
   /** The scripts that `findAt` has returned, by the first two bytes of their hash. It is emptied when a script leaves. */
   readonly #found = new Map<number, Script>();
 
   get count(): number {
-    return this.#scripts.size;
+    return this.#loaded.size + this.#evaluated.size;
   }
 
   get maxSourceBytes(): number {
@@ -36,11 +43,7 @@ export class ScriptCache {
 
   /** Counts as a use of the script. */
   find(sha: string): Script | undefined {
-    const script = this.#scripts.get(sha);
-    if (script === undefined) return undefined;
-    this.#scripts.delete(sha);
-    this.#scripts.set(script.sha, script);
-    return script;
+    return use(this.#loaded, sha) ?? use(this.#evaluated, sha);
   }
 
   /** Like `find`, for a hash in a request. Creating a string for it would take a tenth of the time of a short script. */
@@ -54,27 +57,47 @@ export class ScriptCache {
     return script;
   }
 
-  add(script: Script): void {
-    if (this.#scripts.has(script.sha)) return;
-    this.#scripts.set(script.sha, script);
-    this.usedBytes += bytesOf(script);
+  /** @param isLoaded True if the script comes from SCRIPT LOAD. */
+  add(script: Script, isLoaded: boolean): void {
+    const { sha } = script;
+    if (this.#loaded.has(sha) || (!isLoaded && this.#evaluated.has(sha))) return;
+    if (!this.#evaluated.delete(sha)) this.usedBytes += bytesOf(script);
+    if (isLoaded) this.#loadedBytes += bytesOf(script);
+    (isLoaded ? this.#loaded : this.#evaluated).set(sha, script);
     this.#evict();
   }
 
   clear(): void {
-    this.#scripts.clear();
+    this.#loaded.clear();
+    this.#evaluated.clear();
     this.#found.clear();
     this.usedBytes = 0;
+    this.#loadedBytes = 0;
   }
 
   #evict(): void {
-    for (const script of this.#scripts.values()) {
-      if (this.usedBytes <= this.#maxBytes) return;
-      this.#scripts.delete(script.sha);
-      this.#found.clear();
-      this.usedBytes -= bytesOf(script);
-    }
+    while (this.#loadedBytes > this.#maxBytes * (this.#loaded.size > 1 ? LOADED_SHARE : 1))
+      this.#loadedBytes -= this.#evictOldest(this.#loaded);
+    while (this.usedBytes > this.#maxBytes) this.#evictOldest(this.#evaluated);
   }
+
+  /** Returns the number of bytes that this has released. */
+  #evictOldest(scripts: Map<string, Script>): number {
+    const [script] = scripts.values();
+    scripts.delete(script.sha);
+    this.#found.clear();
+    this.usedBytes -= bytesOf(script);
+    return bytesOf(script);
+  }
+}
+
+/** Returns the script, and makes it the most recently used one. */
+function use(scripts: Map<string, Script>, sha: string): Script | undefined {
+  const script = scripts.get(sha);
+  if (script === undefined) return undefined;
+  scripts.delete(sha);
+  scripts.set(script.sha, script);
+  return script;
 }
 
 function hasSha({ sha }: Script, { bytes }: Block, at: number): boolean {

@@ -1,10 +1,12 @@
 /** The limits and the sandbox of scripts. test/differential/scripts/lua.txt compares everything else with Redis. */
 import assert from 'node:assert/strict';
+import { readFileSync } from 'node:fs';
 import { describe, test } from 'node:test';
 import { ReplyError } from '../../resp/index.js';
 import { withAclFile } from '../acl/acl.testkit.js';
 import type { NodeOptions } from '../config/options.js';
 import { eventually, resp3, type TestClient, type TestNode, withNode } from '../test-client.testkit.js';
+import { sha1 } from './redis-library.js';
 
 const MIB = 2 ** 20;
 
@@ -48,6 +50,7 @@ describe('a script that exceeds a limit is stopped despite pcall, keeps its writ
         'xpcall(error, function() while true do end end)',
         "return (('a'):rep(60)):find(('a*'):rep(30) .. 'b')",
         "return (''):rep(2^31 - 1)",
+        "local s = ('x'):rep(1000) while true do s:sub(2) end",
         'table.insert({}, -2^31 + 1, 1)',
         "while true do redis.call('PING') end",
         'local t = {} for i = 1, 60 do t = {t, t} end return cjson.encode(t)',
@@ -104,7 +107,8 @@ test('the engine is loaded for the first script, and memory that a script has ad
   withClient({}, async (client, { inside }) => {
     assert.equal(inside.scripts.interpreterBytes, 0);
     await run(client, 'return 1');
-    assert.ok(inside.scripts.interpreterBytes > 0);
+    const usedBytes = Number(/used_memory_lua:(\d+)/.exec(String(await client.ask('INFO', 'memory')))?.[1]);
+    assert.ok(usedBytes > 0 && usedBytes < MIB, `${usedBytes} bytes`);
     assert.equal(await run(client, "local s = 'x' for i = 1, 23 do s = s .. s end return #s"), 8 * MIB);
     assert.equal(inside.scripts.interpreterBytes, 0);
   }));
@@ -158,6 +162,64 @@ test('the cache evicts the least recently used script, and counts towards the me
     await client.ask('SCRIPT', 'FLUSH');
     assert.equal(inside.store.externalBytes, 0);
   }));
+
+test('the scripts of EVAL never evict those of SCRIPT LOAD, and always find room', () =>
+  withClient({ maxMemoryBytes: 4 * MIB }, async (client, { inside }) => {
+    const source = (n: number): string => `return ${n} --${'x'.repeat(4000)}`;
+    const exists = async (n: number): Promise<unknown> =>
+      ((await client.ask('SCRIPT', 'EXISTS', sha1(Buffer.from(source(n))))) as number[])[0];
+    await client.ask('SCRIPT', 'LOAD', source(0));
+    await run(client, source(1));
+    await client.ask('SCRIPT', 'LOAD', source(1));
+    for (let n = 2; n < 50; n++) await run(client, source(n));
+    assert.deepEqual([await exists(0), await exists(1), await exists(2), await exists(49)], [1, 1, 0, 1]);
+    for (let n = 50; n < 100; n++) await client.ask('SCRIPT', 'LOAD', source(n));
+    await run(client, source(100));
+    assert.deepEqual([await exists(0), await exists(99), await exists(100)], [0, 1, 1]);
+    assert.ok(inside.scripts.cache.usedBytes <= 128 * 1024);
+  }));
+
+test('math.random accepts bounds beyond 32 bits, and uses the whole interval', () =>
+  withClient({}, async (client) => {
+    for (const [low, high] of [
+      [1e9, 1e10 - 1],
+      [-1e10, -1],
+      [0, 2 ** 31 - 1],
+      [1, 2 ** 53 - 1],
+      [1, 6],
+    ]) {
+      const bounds = low === 1 ? high : `${low}, ${high}`;
+      const script = `local t = {} for i = 1, 200 do t[i] = math.random(${bounds}) end return t`;
+      const numbers = (await run(client, script)) as number[];
+      const quarter = (high - low) / 4;
+      assert.ok(
+        numbers.every((n) => n >= low && n <= high),
+        script,
+      );
+      assert.ok(numbers.some((n) => n < low + quarter) && numbers.some((n) => n > high - quarter), script);
+    }
+  }));
+
+test("server is Valkey's name for redis, and is read-only too", () =>
+  withClient({}, async (client) => {
+    assert.deepEqual(await run(client, "return {server.call('INCR', 'n'), server == redis}"), [1, 1]);
+    assert.match(String(await run(client, 'server.call = nil')), /readonly table/);
+  }));
+
+test('long values that differ only in an id take no more work than others', () =>
+  withClient({ ...countingTime(), scriptTimeLimitMs: 200 }, async (client) => {
+    const values = Array.from(
+      { length: 2000 },
+      (_, i) => `{"id":${100_000 + i},"text":"${'x'.repeat(500)}"}`,
+    );
+    assert.equal(await client.ask('EVAL', 'return #ARGV', '0', ...values), values.length);
+  }));
+
+test('the license file names everything that is compiled into the engine', () => {
+  const notices = readFileSync(new URL('../../lua/license.txt', import.meta.url), 'utf8');
+  for (const holder of ['Lua.org', 'Rich Felker', 'Sun Microsystems', 'Emscripten', 'Gabriel Francisco'])
+    assert.ok(notices.includes(holder), holder);
+});
 
 test("each command needs the user's permission, and denials are logged", () =>
   withAclFile('user app on >pw ~app:* +@all -flushall', (aclFile) =>

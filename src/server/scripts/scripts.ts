@@ -20,20 +20,23 @@ import { ScriptRun } from './script-run.js';
 const NUMBER_SIGN = 0x23;
 /** In a cluster, a script may take this share of the write lease. */
 const LEASE_SHARE = 1 / 3;
+/** V8 collects all garbage several times before it refuses memory, so a node that tried for each script would stall. */
+const RETRY_START_MS = 60_000;
 
 export class Scripts {
   readonly cache = new ScriptCache();
   readonly #node: CommandNode;
   #interpreter: Interpreter | undefined;
+  #startFailure: { readonly reply: string; readonly untilMs: number } | undefined;
 
   constructor(node: CommandNode, maxMemoryBytes: number) {
     this.#node = node;
     this.cache.budgetChanged(maxMemoryBytes);
   }
 
-  /** The address space of the interpreter. The operating system provides only the part that has been used. */
+  /** The memory that Lua has allocated, including garbage that has not been collected yet. */
   get interpreterBytes(): number {
-    return this.#interpreter?.vm.memory.bytes.length ?? 0;
+    return this.#interpreter?.vm.usedBytes ?? 0;
   }
 
   /** Returns the cached script whose hash is in argument `i`. */
@@ -89,6 +92,7 @@ export class Scripts {
   flush(): void {
     this.cache.clear();
     this.#interpreter = undefined;
+    this.#startFailure = undefined;
     this.#node.accountExternalBytes();
   }
 
@@ -100,12 +104,8 @@ export class Scripts {
     body: (interpreter: Interpreter) => void,
   ): string | undefined {
     const node = this.#node;
-    try {
-      this.#interpreter ??= new Interpreter();
-    } catch (error) {
-      return `ERR This node cannot run scripts, because its Lua engine did not start: ${(error as Error).message}`;
-    }
-    const interpreter = this.#interpreter;
+    const interpreter = this.#interpreter ?? this.#start();
+    if (typeof interpreter === 'string') return interpreter;
     const limitMs = this.#limitMs();
     // The scripts of a transaction share the time limit, since nothing else can run between them.
     if (session.work !== undefined && session.work.read() >= limitMs)
@@ -116,7 +116,7 @@ export class Scripts {
     try {
       const error = interpreter.compile(script);
       if (error !== undefined) return error;
-      this.#remember(script);
+      this.#remember(script, run === undefined);
       body(interpreter);
       return undefined;
     } catch (error) {
@@ -128,9 +128,25 @@ export class Scripts {
     }
   }
 
-  #remember(script: Script): void {
+  /** Creates the interpreter, or returns the error reply. */
+  #start(): Interpreter | string {
+    const { clock, log } = this.#node;
+    const failure = this.#startFailure;
+    if (failure !== undefined && clock.monotonicMs() < failure.untilMs) return failure.reply;
+    try {
+      this.#interpreter = new Interpreter();
+      return this.#interpreter;
+    } catch (error) {
+      const problem = `This node cannot run scripts, because ${startProblemOf(error as Error)}`;
+      log.warn(problem);
+      this.#startFailure = { reply: `ERR ${problem}`, untilMs: clock.monotonicMs() + RETRY_START_MS };
+      return this.#startFailure.reply;
+    }
+  }
+
+  #remember(script: Script, isLoaded: boolean): void {
     const { usedBytes } = this.cache;
-    this.cache.add(script);
+    this.cache.add(script, isLoaded);
     if (this.cache.usedBytes !== usedBytes) this.#node.accountExternalBytes();
   }
 
@@ -155,6 +171,12 @@ export class Scripts {
       ? `it ran for more than ${limitMs} ms. Do less work in one script or transaction, or raise script-time-limit.`
       : `it ran for more than ${limitMs} ms, which is a third of the write lease and the most that this cluster allows. Do less work in one script or transaction.`;
   }
+}
+
+function startProblemOf(error: Error): string {
+  return error instanceof RangeError
+    ? 'its Lua engine could not reserve 10 GB of address space. Raise the limit of the process (ulimit -v, or LimitAS in systemd), or start the node with NODE_OPTIONS=--disable-wasm-trap-handler.'
+    : `its Lua engine did not start: ${error.message}`;
 }
 
 /** Rethrows an error that no script can have caused. */

@@ -38,6 +38,22 @@ export function widenIntegers(vm: LuaVm): void {
     replaceArgument(state, 1, api.luaL_checknumber(state, 1) | 0);
     return original(state);
   });
+  vm.replaceFunction('random', (state, original) => {
+    const count = api.lua_gettop(state);
+    if (count === 0 || count > 2) return original(state);
+    const low = count === 1 ? 1 : Math.trunc(api.luaL_checknumber(state, 1));
+    const high = Math.trunc(api.luaL_checknumber(state, count));
+    if (!(low <= high && Number.isFinite(high - low))) vm.failArgument(state, count, 'interval is empty');
+    const fraction = (): number => {
+      api.lua_settop(state, 0);
+      original(state);
+      return api.lua_tonumber(state, -1);
+    };
+    // One number of the generator has only 31 bits, which would leave gaps in a larger interval.
+    const share = high - low < INT32_MAX ? fraction() : fraction() + fraction() / INT32_MAX;
+    api.lua_pushnumber(state, Math.min(high, low + Math.floor(share * (high - low + 1))));
+    return 1;
+  });
   vm.pop(main);
   vm.pushField(main, 'string');
   vm.replaceFunction('format', (state, original) => {

@@ -8,6 +8,9 @@ export type LuaFunction = (state: State) => number;
 
 export const Type = { NIL: 0, BOOLEAN: 1, LIGHT_USERDATA: 2, NUMBER: 3, STRING: 4, TABLE: 5 } as const;
 
+/** The requests for `lua_gc` that return the allocated memory in KiB, and its remainder in bytes. */
+export const Gc = { COUNT: 3, COUNT_BYTES: 4 } as const;
+
 /** Pseudo-indexes of the stack. */
 export const REGISTRY = -10_000;
 export const GLOBALS = -10_002;
@@ -18,6 +21,7 @@ export interface LuaApi {
   lua_concat(state: State, count: number): void;
   lua_createtable(state: State, items: number, fields: number): void;
   lua_error(state: State): never;
+  lua_gc(state: State, what: number, data: number): number;
   lua_getinfo(state: State, what: number, record: number): number;
   lua_getmetatable(state: State, index: number): number;
   lua_getstack(state: State, level: number, record: number): number;

@@ -10,7 +10,7 @@
 import { readFileSync } from 'node:fs';
 import { Block, copyBytes, formatBytes, writeByteString } from '../../../base/index.js';
 import type { WorkMeter } from '../../work-meter.js';
-import { type LuaApi, type LuaFunction, REGISTRY, type State, Type } from './lua-api.js';
+import { Gc, type LuaApi, type LuaFunction, REGISTRY, type State, Type } from './lua-api.js';
 
 /** The clock is read after this many iterations or processed bytes, which take less than a millisecond. */
 const WORK_PER_READING = 50_000;
@@ -93,6 +93,11 @@ export class LuaVm {
     exports.__wasm_call_ctors();
     this.#scratch = exports.malloc(SCRATCH_BYTES);
     this.main = exports.luaL_newstate();
+  }
+
+  get usedBytes(): number {
+    const { api, main } = this;
+    return 1024 * api.lua_gc(main, Gc.COUNT, 0) + api.lua_gc(main, Gc.COUNT_BYTES, 0);
   }
 
   /** WebAssembly memory never shrinks, so only discarding the instance releases what it has grown by. */

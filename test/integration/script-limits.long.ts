@@ -1,0 +1,63 @@
+/** Tests scripts on a node whose process is paused, or has little address space. */
+import assert from 'node:assert/strict';
+import { type TestContext, test } from 'node:test';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { fileURLToPath } from 'node:url';
+import { RawConnection } from '../harness/connection.js';
+import { eventually } from '../harness/eventually.js';
+import { missing, start, type TestServer } from '../harness/servers.js';
+
+const PRLIMIT = 'prlimit';
+const LIMITED = [PRLIMIT, `--as=${6 * 2 ** 30}`];
+const needed = { skip: missing(PRLIMIT, 'util-linux') };
+const program = fileURLToPath(new URL('../../../bin/nuthatch.mjs', import.meta.url));
+
+async function startWith(t: TestContext, ...prefix: string[]): Promise<[TestServer, RawConnection]> {
+  const command = [...prefix, process.execPath, program, 'start', '--max-memory', '16mb'];
+  const node = await start('nuthatch', (port) => [...command, '--port', String(port)]);
+  t.after(() => node.stop());
+  await eventually(() => node.output.includes('ready on'), 'the node has started');
+  return [node, await RawConnection.open(node.port)];
+}
+
+test('a script is not stopped because its process is', async (t) => {
+  const [node, client] = await startWith(t);
+  await client.call('CONFIG', 'SET', 'script-time-limit', '400');
+  const pid = Number(/process_id:(\d+)/.exec(String(await client.call('INFO', 'server')))?.[1]);
+  const script = `
+    local function now() local time = redis.call('TIME') return time[1] + time[2] / 1e6 end
+    local pauses, last = 0, now()
+    for i = 1, 1e9 do
+      local time = now()
+      if time - last > 0.4 then pauses = pauses + 1 end
+      if pauses == 2 then return 'done' end
+      last = time
+    end`;
+  await client.call('SCRIPT', 'LOAD', script);
+  let reply: unknown;
+  void client.call('EVAL', script, '0').then((result) => (reply = result));
+  while (reply === undefined) {
+    process.kill(pid, 'SIGSTOP');
+    await sleep(450);
+    process.kill(pid, 'SIGCONT');
+    await sleep(10);
+  }
+  assert.equal(String(reply), 'done', node.output);
+});
+
+test('without enough address space, scripts get the remedy, and the node goes on', needed, async (t) => {
+  const [node, client] = await startWith(t, ...LIMITED);
+  for (let i = 0; i < 3; i++)
+    assert.match(
+      JSON.stringify(await client.call('EVAL', 'return 1', '0')),
+      /10 GB of address space.*ulimit -v/,
+    );
+  assert.equal(await client.call('SET', 'key', 'value'), 'OK');
+  await node.stop();
+  assert.equal(node.output.match(/cannot run scripts/g)?.length, 1, 'the engine is tried only once');
+});
+
+test('scripts run under that limit with the option that the error names', needed, async (t) => {
+  const [, client] = await startWith(t, ...LIMITED, 'env', 'NODE_OPTIONS=--disable-wasm-trap-handler');
+  assert.equal(await client.call('EVAL', "return 'done'", '0'), 'done');
+});
