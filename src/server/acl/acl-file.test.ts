@@ -30,6 +30,7 @@ test('rules apply from left to right, and ACL LIST writes a line that means the 
       'off resetchannels +@all -@dangerous -info +config|get -debug',
     ],
     ['+@hash -acl|setuser -xinfo|help', 'off resetchannels -@all +@hash -acl|setuser -xinfo|help'],
+    ['+select|0 +hget -@JSON +debug|sleep', 'off resetchannels -@all +select|0 +hget -@json +debug|sleep'],
     ['on >a ~* &* +@all reset +get', 'off resetchannels -@all +get'],
   ]) {
     assert.equal(lineOf(rules), `user u ${listed}`);
@@ -40,9 +41,12 @@ test('rules apply from left to right, and ACL LIST writes a line that means the 
 test('a rule that is not supported or not valid is refused with its line number', () => {
   for (const [line, problem] of [
     ['user u (~a +get)', /Word 3 is refused. Selectors in parentheses are not supported/],
-    ['user u on +select|0', /Word 4 .*"\+select\|0" restricts the first argument.* Use \+select\./],
+    ['user u on -select|1', /Word 4 .*"-select\|1" denies a first argument.* Use -select,/],
     ['user u db=1', /databases are not supported/],
-    ['user u +hget', /"\+hget" allows a command that does not exist \(Nuthatch has no hashes\)/],
+    ['user u +hgetal', /Did you mean \+hgetall\?/],
+    ['user u -@jsno', /Did you mean -@json\?/],
+    ['user u +json.nosuch', /unknown command or category/],
+    ['user u +xinfo|nosuch', /unknown command or category/],
     ['user u -flushal', /Did you mean -flushall\?/],
     ['user u -@dangerus', /Did you mean -@dangerous\?/],
     ['user u +config|nothing-like-it', /unknown command or category/],
@@ -50,7 +54,7 @@ test('a rule that is not supported or not valid is refused with its line number'
     ['user u nopas', /Did you mean nopass\?/],
     ['user u %X~a', /is not a key pattern/],
     ['user u %~a', /is not a key pattern/],
-    ['user u ~ shop:*', /The pattern is empty/],
+    ['user u ~ shop:*', /Word 4 .* without spaces/],
     ['user u > pw', /The password is empty/],
     ['user u ~* ~a', /"~a" has no effect after ~\*/],
     ['user u &* &a', /"&a" has no effect after &\*/],
@@ -76,6 +80,7 @@ test('a line that probably does not mean what its author intended gets a warning
     ['user u on >"pw" +get', /^f:1: The quotes in word 4 count/],
     ["user u on >pw %R~'shop:*'", /quotes in word 5/],
     [utf8Bytes('user u on >pw\u00a0~shop:*'), /Word 4 contains a no-break space/],
+    ['user u on >pw ~ +get', /The pattern in word 5 is empty/],
     ['user Default off', /is not the user default/],
     ['user u >pw +get', /does not say on/],
     ['user u on +get', /has no password/],
@@ -85,8 +90,35 @@ test('a line that probably does not mean what its author intended gets a warning
     assert.match(parseAcl(line, 'f').warnings.join(), warning);
 });
 
+test('all problems are named at once, also within a line', () => {
+  const { problems } = parseAcl('user a -flushal (~a +get) nopas +get -@dangerus\nuser b +gett\nuser a', 'f');
+  assert.deepEqual(
+    problems.map((problem) => /^f:\d: \w+ \w+/.exec(problem)?.[0]),
+    ['f:1: Word 3', 'f:1: Word 4', 'f:1: Word 6', 'f:1: Word 8', 'f:2: Word 3', 'f:3: The user'],
+  );
+});
+
+test('one warning names what the file allows and Nuthatch lacks', () => {
+  const { problems, warnings } = parseAcl(
+    'user a on >pw +llen +get +@hash +xinfo|stream +@read -lolwut\nuser b on >pw +llen +JSON.GET +sadd -sadd -@json',
+    'f',
+  );
+  assert.deepEqual(problems, []);
+  assert.equal(warnings.length, 1);
+  assert.match(warnings[0], /^f allows .* not have: "llen", "@hash", "xinfo\|stream", "json.get"\. /);
+});
+
+test('the hash of an empty password gets a warning, however many other warnings there are', () => {
+  const others = Array.from({ length: 100 }, (_, i) => `user u${i}\n`).join('');
+  const { warnings } = parseAcl(
+    `${others}user a on >pw #${hash('').toUpperCase()}\nuser b on #${hash('\n')}`,
+    'f',
+  );
+  assert.match(warnings[0], /^f has the hash of an empty password for "a", "b", /);
+});
+
 test('a problem never shows a password', () => {
-  for (const rules of ['hunter2', '>"my hunter2"', '<hunter2', '#hunter2']) {
+  for (const rules of ['hunter2', '>"my hunter2"', '<hunter2', '#hunter2', '> +hunter2', '# -hunter2']) {
     const { problems } = parseAcl(`user u on ${rules}`, 'f');
     assert.equal(problems.length, 1);
     assert.doesNotMatch(problems[0], /hunter2/);
@@ -121,5 +153,5 @@ test('a file that is missing, empty, too large or a directory is refused', async
   assert.match(await withAclFile('', (path) => problemOf(dirname(path))), /is not a regular file/);
   assert.match(await withAclFile('# Nobody\n', problemOf), /defines no user/);
   assert.match(await withAclFile('#'.repeat(300_000), problemOf), /has 300000 bytes, but .* at most 262144/);
-  assert.equal((await withAclFile('x\n'.repeat(1000), readAclFile)).problems.length, 20);
+  assert.equal((await withAclFile('x\n'.repeat(1000), readAclFile)).problems.length, 51);
 });

@@ -4,13 +4,21 @@
  */
 import { readFileSync, statSync } from 'node:fs';
 import { quotedKey } from '../observe/quoting.js';
-import { utf8Bytes } from './password.js';
+import { allowedButMissing } from './command-rules.js';
+import { digestOf, Password, utf8Bytes } from './password.js';
 import { applyRule } from './rules.js';
-import { DEFAULT_USER, noRules, User } from './user.js';
+import { DEFAULT_USER, noRules, User, type UserRules } from './user.js';
 
 /** The file is read while clients wait. This is room for about a thousand users. */
 const MAX_FILE_BYTES = 256 * 1024;
-const MAX_MESSAGES = 20;
+/** These limits bound the length of the report, and the time that it takes to look for similar names. */
+const MAX_PROBLEMS = 50;
+const MAX_LINE_WARNINGS = 20;
+const MAX_LISTED_NAMES = 30;
+
+const NO_BREAK_SPACE = utf8Bytes('\u00a0');
+/** `sha256sum` prints these for an unset variable, after `printf` and after `echo`. */
+const EMPTY_HASHES = ['', '\n'].map((bytes) => Password.ofBytes(bytes).hash);
 
 export interface AclFile {
   readonly users: ReadonlyMap<string, User>;
@@ -32,7 +40,7 @@ export function readAclFile(path: string): AclFile {
     if (!stats.isFile()) return refuse('is not a regular file. Use the path of an ACL file.');
     if (stats.size > MAX_FILE_BYTES)
       return refuse(`has ${stats.size} bytes, but an ACL file can have at most ${MAX_FILE_BYTES}.`);
-    const file = parseAcl(byteStringOf(readFileSync(path)), path);
+    const file = parseOnce(byteStringOf(readFileSync(path)), path);
     // An editor may have emptied the file in order to write it. Loading it would disconnect all users.
     if (file.users.size + file.problems.length > 0) return file;
     return refuse('defines no user. Add a line such as: user shop on >PASSWORD ~shop:* +@all -@dangerous');
@@ -44,44 +52,91 @@ export function readAclFile(path: string): AclFile {
   }
 }
 
+let lastParsed: { readonly key: string; readonly file: AclFile } | undefined;
+
+/** A reload first checks the file and then applies it, and a reload for a certificate finds the file unchanged. */
+function parseOnce(text: string, path: string): AclFile {
+  const key = digestOf(text).toString('hex') + path;
+  if (lastParsed?.key !== key) lastParsed = { key, file: parseAcl(text, path) };
+  return lastParsed.file;
+}
+
 export function parseAcl(text: string, path: string): AclFile {
   const users = new Map<string, User>();
   const problems: string[] = [];
   const warnings: string[] = [];
   for (const [index, line] of text.split(/\r\n?|\n/).entries()) {
-    const words = line.split(/[ \t]+/).filter((word) => word !== '');
-    if (words.length === 0 || words[0].startsWith('#')) continue;
-    const user = parseUser(words, users);
+    const words = line.match(/[^ \t]+/g);
+    if (words === null || words[0].startsWith('#')) continue;
     const place = `${path}:${index + 1}:`;
-    if (typeof user === 'string') problems.push(`${place} ${user}`);
-    else {
-      users.set(user.name, user);
-      for (const mistake of likelyMistakes(words, user)) warnings.push(`${place} ${mistake}`);
+    const rules = noRules();
+    const problemsBefore = problems.length;
+    const nameProblem = nameProblemOf(words, users);
+    for (const problem of nameProblem === undefined ? applyRules(rules, words) : [nameProblem]) {
+      if (problems.length === MAX_PROBLEMS)
+        return { users, problems: [...problems, `${place} There are more problems from here on.`], warnings };
+      problems.push(`${place} ${problem}`);
     }
+    if (nameProblem !== undefined) continue;
+    const user = new User(words[1], rules);
+    users.set(user.name, user);
+    if (problems.length > problemsBefore || warnings.length === MAX_LINE_WARNINGS) continue;
+    for (const mistake of likelyMistakes(words, user))
+      if (warnings.push(`${place} ${mistake}`) === MAX_LINE_WARNINGS) break;
   }
-  return { users, problems: problems.slice(0, MAX_MESSAGES), warnings: warnings.slice(0, MAX_MESSAGES) };
+  return { users, problems, warnings: [...fileWarnings([...users.values()], path), ...warnings] };
 }
 
-/** Returns the user, or the first problem of the line. A word is named by its position, because it may be a password. */
-function parseUser(words: readonly string[], earlier: ReadonlyMap<string, User>): User | string {
-  const [keyword, name] = words;
+function nameProblemOf(
+  [keyword, name]: readonly string[],
+  earlier: ReadonlyMap<string, User>,
+): string | undefined {
   if (keyword.toLowerCase() !== 'user' || name === undefined || /^[>#~%&+]/.test(name))
     return 'The line must begin with the word user and the name of the user.';
   if (earlier.has(name))
     return `The user ${quotedKey(name)} is defined twice. Put all of its rules on one line.`;
-  const rules = noRules();
+  return undefined;
+}
+
+/** Applies the rules of a line, and yields their problems. A word is named by its position, because it may be a password. */
+function* applyRules(rules: UserRules, words: readonly string[]): Generator<string> {
   for (let i = 2; i < words.length; i++) {
-    const problem = applyRule(rules, words[i]);
-    if (problem !== undefined) return `Word ${i + 1} is refused. ${problem}`;
+    const word = words[i];
+    const problem = applyRule(rules, word);
+    if (problem === undefined) continue;
+    yield `Word ${i + 1} is refused. ${problem}`;
+    // The words that follow may be a comment, a password after a stray space, or the rest of a selector.
+    if (word === '#') return;
+    if (/^[<>!]$/.test(word)) i++;
+    if (word.startsWith('(')) while (i < words.length && !words[i].endsWith(')')) i++;
   }
-  return new User(name, rules);
+}
+
+/** Yields one warning for each kind of finding, however many users it concerns. */
+function* fileWarnings(users: readonly User[], path: string): Generator<string> {
+  const unprotected = users.filter(({ rules }) =>
+    rules.passwords?.some(({ hash }) => EMPTY_HASHES.includes(hash)),
+  );
+  if (unprotected.length > 0)
+    yield `${path} has the hash of an empty password for ${listed(unprotected.map(({ name }) => name))}, so anyone can guess it. An unset variable produces this hash. Replace it with the hash of a real password.`;
+  const missing = new Set<string>();
+  for (const { rules } of users) for (const name of allowedButMissing(rules)) missing.add(name);
+  if (missing.size > 0)
+    yield `${path} allows commands that Nuthatch does not have: ${listed([...missing])}. These rules have no effect, and a client that sends such a command gets an error.`;
+}
+
+function listed(names: readonly string[]): string {
+  const more = names.length - MAX_LISTED_NAMES;
+  return names.slice(0, MAX_LISTED_NAMES).map(quotedKey).join(', ') + (more > 0 ? ` and ${more} more` : '');
 }
 
 function* likelyMistakes(words: readonly string[], { name, rules }: User): Generator<string> {
   for (const [i, word] of words.entries()) {
     if (/^[^"']{0,4}(["']).*\1$/.test(word))
       yield `The quotes in word ${i + 1} count as part of it. Remove them if that is not intended.`;
-    if (word.includes(utf8Bytes('\u00a0')))
+    if (/^(%[RW]+~|~|&)$/i.test(word))
+      yield `The pattern in word ${i + 1} is empty. An unset variable may be the cause.`;
+    if (word.includes(NO_BREAK_SPACE))
       yield `Word ${i + 1} contains a no-break space, which does not separate words. Use an ordinary space.`;
   }
   const has = (rule: RegExp): boolean => words.slice(2).some((word) => rule.test(word));

@@ -1,22 +1,24 @@
 /** A password of a user. Only hashes are compared, so that the duration of a login reveals nothing about it. */
-import { createHash, timingSafeEqual } from 'node:crypto';
+import * as crypto from 'node:crypto';
 
 export class Password {
   /** The SHA-256 hash in hexadecimal, as in an ACL file. */
   readonly hash: string;
-  readonly #digests: readonly Buffer[];
+  readonly #hashes: readonly string[];
+  /** They are created at the first login, because an ACL file may have thousands of passwords. */
+  #digests: readonly Buffer[] | undefined = undefined;
 
-  private constructor(digests: readonly Buffer[]) {
-    this.hash = digests[0].toString('hex');
-    this.#digests = digests;
+  private constructor(hashes: readonly string[]) {
+    this.hash = hashes[0];
+    this.#hashes = hashes;
   }
 
   static ofHash(hash: string): Password {
-    return new Password([Buffer.from(hash, 'hex')]);
+    return new Password([hash.toLowerCase()]);
   }
 
   static ofBytes(bytes: string): Password {
-    return new Password([digestOf(bytes)]);
+    return new Password([hashOf(bytes)]);
   }
 
   /**
@@ -28,12 +30,13 @@ export class Password {
    */
   static ofPlainText(text: string): Password {
     const forms = [text, text.trimEnd(), text.replace(/\r?\n$/, ''), `${text}\n`, `${text}\r\n`];
-    return new Password(forms.filter((form) => form !== '').map((form) => digestOf(utf8Bytes(form))));
+    return new Password(forms.filter((form) => form !== '').map((form) => hashOf(utf8Bytes(form))));
   }
 
   /** @param digest The result of `digestOf` for what the client has sent. */
   matches(digest: Buffer): boolean {
-    return this.#digests.some((known) => timingSafeEqual(known, digest));
+    this.#digests ??= this.#hashes.map((hash) => Buffer.from(hash, 'hex'));
+    return this.#digests.some((known) => crypto.timingSafeEqual(known, digest));
   }
 }
 
@@ -42,5 +45,10 @@ export function utf8Bytes(text: string): string {
 }
 
 export function digestOf(bytes: string): Buffer {
-  return createHash('sha256').update(bytes, 'latin1').digest();
+  return crypto.createHash('sha256').update(bytes, 'latin1').digest();
+}
+
+/** `crypto.hash` is several times faster, but exists only since Node.js 20.12. */
+function hashOf(bytes: string): string {
+  return crypto.hash?.('sha256', Buffer.from(bytes, 'latin1')) ?? digestOf(bytes).toString('hex');
 }

@@ -33,7 +33,7 @@ const monitor = { id: allCommandSpecs.findIndex(({ name }) => name === 'monitor'
 
 /** Returns undefined if the user may send the request. */
 export function denialOf(user: User, command: Command, request: Request): Denial | undefined {
-  if (!user.mayRun(command))
+  if (!user.mayRun(command) && !hasAllowedFirstArgument(user, command, request))
     return isAlwaysAllowed(command, request) ? undefined : commandDenial(command.name);
   const { keyAt, keyAccess } = command;
   // Most requests have a single key, on which the user may do all that the command can do.
@@ -41,6 +41,10 @@ export function denialOf(user: User, command: Command, request: Request): Denial
   if (keyAccess !== undefined && user.mayAccess(block, starts[keyAt], lengths[keyAt], keyAccess))
     return undefined;
   return keysDenial(user, command.spec, request) ?? checks.get(command.name)?.(user, request, command.name);
+}
+
+function hasAllowedFirstArgument({ rules }: User, { id }: Command, request: Request): boolean {
+  return request.count > 1 && rules.firstArguments?.get(id)?.has(request.text(1).toLowerCase()) === true;
 }
 
 export function mayMonitor(user: User): boolean {

@@ -1,12 +1,11 @@
 /**
  * Applies the ACL rules of Redis to a user, and writes a user's rules back as text. A rule that Nuthatch cannot honor
- * is refused. The few rules that hold without any effort are accepted, such as `-debug` for a command that Nuthatch
- * does not have, because Redis writes some of them into every ACL file.
+ * is refused. The few rules that hold without any effort are accepted, such as `sanitize-payload`, because Redis writes
+ * them into every ACL file.
  */
 import { nearestName } from '../../base/index.js';
-import { allCommandSpecs, type CommandSpec, categoriesOf, categoryNames } from '../../resp/index.js';
-import { absenceOf } from '../dispatch/unsupported-commands.js';
 import { quotedKey } from '../observe/quoting.js';
+import { changeCommands } from './command-rules.js';
 import { Password } from './password.js';
 import { Access, noRules, type UserRules } from './user.js';
 
@@ -14,6 +13,8 @@ import { Access, noRules, type UserRules } from './user.js';
 const MAX_PATTERNS = 1000;
 const MAX_PATTERN_BYTES = 1024;
 const MAX_PASSWORDS = 100;
+/** A longer word is not a misspelled keyword. */
+const MAX_KEYWORD_BYTES = 32;
 
 /** Applies a rule, or returns why it is refused. */
 type Rule = (rules: UserRules, text: string) => string | undefined;
@@ -67,7 +68,7 @@ export function applyRule(rules: UserRules, text: string): string | undefined {
   if (Object.hasOwn(byFirstCharacter, text[0])) return byFirstCharacter[text[0]](rules, text);
   if (lower.startsWith('db=') || lower === 'resetdbs')
     return 'Permissions for databases are not supported. Use key patterns instead.';
-  const nearest = nearestName(lower, Object.keys(keywords));
+  const nearest = lower.length > MAX_KEYWORD_BYTES ? undefined : nearestName(lower, Object.keys(keywords));
   if (nearest !== undefined) return `This is not a rule. Did you mean ${nearest}?`;
   return 'This is not a rule. Write a password as >PASSWORD, a key pattern as ~PATTERN and a command as +COMMAND, without spaces or quotes.';
 }
@@ -84,7 +85,7 @@ function changePasswords(rules: UserRules, text: string): string | undefined {
   if (sign === '<' || sign === '!') {
     if (at < 0) return 'The user does not have the password that this rule removes.';
     passwords.splice(at, 1);
-  } else if (at < 0 && passwords.push(password) > MAX_PASSWORDS) {
+  } else if (at < 0 && passwords.length <= MAX_PASSWORDS && passwords.push(password) > MAX_PASSWORDS) {
     return `A user can have at most ${MAX_PASSWORDS} passwords.`;
   }
   rules.passwords = passwords;
@@ -113,42 +114,11 @@ function addChannelPattern({ channels }: UserRules, text: string): string | unde
 }
 
 function patternProblem(pattern: string, count: number): string | undefined {
-  if (pattern === '') return 'The pattern is empty. Write it without a space, as in ~shop:* or &shop:*.';
   if (pattern.length > MAX_PATTERN_BYTES)
     return `A pattern can have at most ${MAX_PATTERN_BYTES} bytes, but this one has ${pattern.length}.`;
-  if (count > MAX_PATTERNS) return `A user can have at most ${MAX_PATTERNS} patterns of each kind.`;
+  // The limit is reported once, and not for each further pattern.
+  if (count === MAX_PATTERNS + 1) return `A user can have at most ${MAX_PATTERNS} patterns of each kind.`;
   return undefined;
-}
-
-function changeCommands(rules: UserRules, text: string): string | undefined {
-  const [sign, name] = [text[0], text.slice(1).toLowerCase()];
-  const covers = (spec: CommandSpec): boolean =>
-    name.startsWith('@')
-      ? name === '@all' || categoriesOf(spec).some((category) => `@${category}` === name)
-      : spec.name === name || spec.name.startsWith(`${name}|`);
-  const problem = allCommandSpecs.some(covers) ? undefined : unknownName(sign, name);
-  if (problem !== undefined) return `${quotedKey(text)} ${problem}`;
-  for (const [id, spec] of allCommandSpecs.entries())
-    if (covers(spec)) rules.commands[id] = sign === '+' ? 1 : 0;
-  const earlier = name === '@all' ? [] : rules.commandRules.filter((rule) => rule.slice(1) !== name);
-  rules.commandRules = [...earlier, sign + name];
-  return undefined;
-}
-
-/** Explains a rule that covers no command. Returns undefined if the rule holds nevertheless. */
-function unknownName(sign: string, name: string): string | undefined {
-  const categories = categoryNames.map((category) => `@${category}`);
-  if (categories.includes(name)) return undefined;
-  const [parent, argument] = name.split('|');
-  const absence = absenceOf(name) || absenceOf(parent);
-  if (absence !== '')
-    return sign === '-' ? undefined : `allows a command that does not exist ${absence}. Remove it.`;
-  const spec = allCommandSpecs.find((one) => one.name === parent);
-  if (argument !== undefined && spec !== undefined && spec.subcommands === undefined)
-    return `restricts the first argument of a command, which is not supported. Use ${sign}${parent}.`;
-  const nearest = nearestName(name, ['@all', ...categories, ...allCommandSpecs.map((one) => one.name)]);
-  const advice = nearest === undefined ? 'ACL CAT lists them.' : `Did you mean ${sign}${nearest}?`;
-  return `names an unknown command or category. ${advice}`;
 }
 
 /** The parts of ACL GETUSER and ACL LIST. */
@@ -165,7 +135,7 @@ export function ruleTexts({ isEnabled, passwords, commandRules, keys, channels }
   return {
     flags: [isEnabled ? 'on' : 'off', ...(passwords === undefined ? ['nopass'] : [])],
     passwords: (passwords ?? []).map(({ hash }) => hash),
-    commands: commandRules.join(' '),
+    commands: [...commandRules].map(([name, sign]) => sign + name).join(' '),
     keys: [...keys].map(([pattern, access]) => `${prefixes[access] ?? ''}~${pattern}`).join(' '),
     channels: [...channels].map((pattern) => `&${pattern}`).join(' '),
   };

@@ -42,6 +42,27 @@ test('a restricted user default is checked without a login, also in a pipeline',
   });
 });
 
+test('a rule for a first argument allows only that argument, until another rule covers the command', async () => {
+  await withUsers('user app on >pw ~a +select|1 +get|a +get|b', async ({ logIn, reload }) => {
+    const client = await logIn('app');
+    await client.exchange('SELECT 1', OK);
+    await client.exchange('SELECT 2', noPermission.command('select'));
+    await client.exchange('GET a', NIL);
+    await client.exchange('GET b', noPermission.key);
+    reload('user app on >pw +select|1 -@connection');
+    await client.exchange('SELECT 1', noPermission.command('select'));
+  });
+});
+
+test('warnings are logged at the start and at each reload', async () => {
+  await withUsers('user app on >pw +hget', async ({ logged, inside }) => {
+    const count = () => logged.filter((line) => line.includes('does not have: "hget"')).length;
+    assert.equal(count(), 1);
+    inside.users.configure();
+    assert.equal(count(), 2);
+  });
+});
+
 test('every user may ask for INFO server, and for no other section', async () => {
   await withUsers('user app on >pw', async ({ logIn }) => {
     const client = await logIn('app');

@@ -2,17 +2,15 @@
  * The current users of a node, and the logins of its sessions. `configure` is the one way to change the passwords and
  * to read the ACL file again.
  *
- * When the users change, each session continues as the new user of the same name. A session is closed only if its user
- * is removed or disabled, or if it would go on receiving something that the user may no longer ask for.
+ * When the users change, each session continues as the new user of the same name, unless session-review.ts closes it.
  */
-import { Block } from '../../base/index.js';
 import { isLoopback } from '../connection/addresses.js';
 import { disconnect } from '../connection/disconnect.js';
-import { Mode, type Session } from '../connection/session.js';
+import type { Session } from '../connection/session.js';
 import type { CommandNode } from '../dispatch/command-node.js';
 import { defaultUser, loadUsers, type UserSettings } from './load-users.js';
 import { digestOf, utf8Bytes } from './password.js';
-import { mayMonitor } from './permissions.js';
+import { SessionReview } from './session-review.js';
 import { DEFAULT_USER, noRules, User } from './user.js';
 
 export type UserTableNode = Pick<
@@ -111,31 +109,20 @@ export class UserTable {
   #replace(fallback: User, ofFile: ReadonlyMap<string, User>): void {
     this.default = fallback;
     this.#ofFile = ofFile;
-    const { sessions } = this.#node;
+    const { sessions, log } = this.#node;
+    const review = new SessionReview();
     for (const session of [...sessions.all()]) {
       const user = this.find(session.user.name);
-      const mayStay = user !== undefined && mayContinueAs(session, user);
+      const mayStay = user !== undefined && review.mayContinueAs(session, user);
       sessions.changeUser(session, mayStay ? user : NOBODY);
       if (!mayStay) disconnect(this.#node, session);
     }
+    if (review.unchecked > 0)
+      log.warn(
+        `Closed ${review.unchecked} subscribers whose users have lost a channel pattern, because checking all of their subscriptions would have stalled the node. They can subscribe again.`,
+      );
   }
 }
 
 /** A session that closes itself with ACL LOAD has this user for the rest of its transaction. */
 const NOBODY = new User('', noRules());
-
-/** Whether the session may keep its subscriptions and whatever else it is waiting for, if it becomes `user`. */
-function mayContinueAs(session: Session, user: User): boolean {
-  const { modes, subscriptions, blocked } = session;
-  if (!user.rules.isEnabled && (modes & Mode.UNAUTHENTICATED) === 0) return false;
-  if ((modes & Mode.MONITOR) !== 0 && !mayMonitor(user)) return false;
-  // Without broadcasts for the keys that it has lost, the client would keep stale values of them.
-  if (((modes & Mode.BROADCAST) !== 0 || blocked !== undefined) && !user.hasKeysOf(session.user))
-    return false;
-  if (subscriptions === undefined) return true;
-  const channels = [...subscriptions.channel, ...subscriptions.shard];
-  return (
-    channels.every((channel) => user.mayUseChannel(Block.of(channel), 0, channel.length)) &&
-    [...subscriptions.pattern].every((pattern) => user.mayUseChannelPattern(pattern))
-  );
-}

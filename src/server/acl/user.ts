@@ -20,8 +20,10 @@ export interface UserRules {
   channels: Set<string>;
   /** Holds 1 for each allowed command, at its position in `allCommandSpecs`. */
   commands: Uint8Array;
-  /** The rules that led to `commands`, such as `-@all` and `+get`. */
-  commandRules: string[];
+  /** The first arguments with which a denied command is allowed, as in `+select|0`, by the position of the command. */
+  firstArguments: Map<number, Set<string>> | undefined;
+  /** The rules that led to `commands`, in order. It maps a name such as `@all` or `get` to the sign of its rule. */
+  commandRules: Map<string, string>;
 }
 
 /** The rules of a new user, who cannot log in and may do nothing. */
@@ -32,7 +34,8 @@ export function noRules(): UserRules {
     keys: new Map(),
     channels: new Set(),
     commands: new Uint8Array(allCommandSpecs.length),
-    commandRules: ['-@all'],
+    firstArguments: undefined,
+    commandRules: new Map<string, string>().set('@all', '-'),
   };
 }
 
@@ -43,7 +46,8 @@ export function unrestrictedRules(passwords: Password[] | undefined): UserRules 
     keys: new Map([['*', Access.READ_WRITE]]),
     channels: new Set(['*']),
     commands: new Uint8Array(allCommandSpecs.length).fill(1),
-    commandRules: ['+@all'],
+    firstArguments: undefined,
+    commandRules: new Map<string, string>().set('@all', '+'),
   };
 }
 
@@ -79,14 +83,13 @@ export class User {
   readonly rules: Readonly<UserRules>;
   /** If false, the user may do everything, and its commands need no checks. */
   readonly isRestricted: boolean;
-  readonly #keys: readonly KeyPattern[];
-  readonly #channels: readonly GlobPattern[];
+  /** The patterns are compiled when they are first used, because compiling those of a whole file would stall the node. */
+  #keys: readonly KeyPattern[] | undefined = undefined;
+  #channels: readonly GlobPattern[] | undefined = undefined;
 
   constructor(name: string, rules: UserRules) {
     this.name = name;
     this.rules = rules;
-    this.#keys = [...rules.keys].map(([pattern, access]) => new KeyPattern(pattern, access));
-    this.#channels = [...rules.channels].map(compile);
     this.isRestricted =
       rules.commands.includes(0) || !this.mayAccessAll(Access.READ_WRITE) || !rules.channels.has('*');
   }
@@ -102,7 +105,7 @@ export class User {
 
   /** As in Redis, a single pattern must grant all of `access`. */
   mayAccess(key: Block, at: number, length: number, access: number): boolean {
-    const patterns = this.#keys;
+    const patterns = this.#keys ?? this.#compileKeys();
     for (let i = 0; i < patterns.length; i++) {
       const pattern = patterns[i];
       if ((pattern.access & access) === access && pattern.matches(key, at, length)) return true;
@@ -112,7 +115,7 @@ export class User {
 
   /** Whether the user may access every key that begins with the prefix. */
   mayAccessPrefix(prefix: Block, at: number, length: number, access: number): boolean {
-    return this.#keys.some(
+    return (this.#keys ?? this.#compileKeys()).some(
       (pattern) => (pattern.access & access) === access && pattern.covers(prefix, at, length),
     );
   }
@@ -128,6 +131,7 @@ export class User {
   }
 
   mayUseChannel(channel: Block, at: number, length: number): boolean {
+    this.#channels ??= [...this.rules.channels].map(compile);
     return this.#channels.some((glob) => glob.isAll || glob.matches(channel, at, length));
   }
 
@@ -142,6 +146,11 @@ export class User {
       ([pattern, access]) =>
         this.mayAccessAll(access) || ((this.rules.keys.get(pattern) ?? 0) & access) === access,
     );
+  }
+
+  #compileKeys(): readonly KeyPattern[] {
+    this.#keys = [...this.rules.keys].map(([pattern, access]) => new KeyPattern(pattern, access));
+    return this.#keys;
   }
 }
 
