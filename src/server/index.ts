@@ -46,6 +46,7 @@ export {
 } from './config/options.js';
 export { type SecurityUpdate, withSecurityUpdate } from './config/security-update.js';
 export { isAnyAddress, isLoopback } from './connection/addresses.js';
+export { certificateWarnings, EXPIRY_WARNING_DAYS } from './connection/certificate-chain.js';
 export {
   type ClientCertificates,
   clientCertificates,

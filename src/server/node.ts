@@ -24,6 +24,7 @@ import type { TlsOptions } from './connection/tls-options.js';
 import type { HttpPort } from './http/http-port.js';
 import { NodeRuntime } from './node-runtime.js';
 import type { HostReport } from './observe/host-report.js';
+import { limitedLog } from './observe/limited-log.js';
 import { StopTime } from './shutdown-deadlines.js';
 
 /** By default, a shutdown may take this long in addition to `drainTimeoutMs`. */
@@ -208,7 +209,8 @@ export async function startCacheNode(
   options: NodeOptions,
   prepare: (inside: NodeRuntime) => void = () => {},
 ): Promise<{ running: RunningNode; inside: NodeRuntime }> {
-  const resolved = resolve(options);
+  const checked = resolve(options);
+  const resolved = Object.freeze({ ...checked, log: limitedLog(checked.log) });
   const { min, max } = optionRanges.maxMemoryBytes;
   const maxMemoryBytes = resolved.maxMemoryBytes || Math.min(max, Math.max(min, defaultMemoryBytes()));
   const inside = new NodeRuntime(resolved, maxMemoryBytes);
@@ -349,7 +351,6 @@ class Running implements RunningNode {
     const { tls, cluster } = options;
     this.#node.currentOptions = options;
     if (tls !== undefined) this.#listener.renewTls(tls);
-    if (this.#http !== undefined) this.#http.tls = tls;
     if (cluster === undefined) return;
     this.#member?.agent.setSecurity(busSettingsOf(cluster, tls));
     this.#member?.agent.onExitNotice?.();

@@ -35,3 +35,12 @@ test('probes, invented names and clients that have not logged in leave no trace'
     assert.deepEqual(warnings(node), []);
   });
 });
+
+test('a command is also counted if a script hides its error', async () => {
+  await withNode({}, async (node) => {
+    const client = await node.connect();
+    await client.ask('EVAL', "redis.pcall('hmset', 'h', 'f', 1) redis.pcall('nosuch') return 1", '0');
+    assert.deepEqual(counted(node), { hmset: 1 });
+    assert.match(warnings(node).join(), /^A script called the unsupported command HMSET /);
+  });
+});
