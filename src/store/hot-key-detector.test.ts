@@ -133,3 +133,19 @@ describe('HotSet', () => {
     assert.equal(run.set.get(0, 'key0'), undefined);
   });
 });
+
+it('keeps the near hits of a limited number of keys that are not hot, until they stop', () => {
+  const run = new Run();
+  run.during(20_000, (nowMs) => {
+    run.set.addNearHits(3, 'product', 16);
+    for (let i = 0; i < 200; i++) run.set.addNearHits(0, `${nowMs} ${i}`, 5);
+    return [];
+  });
+  const keys = run.set.coldNearKeys();
+  assert.deepEqual([keys[0].db, keys[0].key, Math.round(keys[0].nearHits)], [3, 'product', 80]);
+  assert.deepEqual([keys.length, run.set.size], [256, 0]);
+  run.set.forgetCold(0);
+  assert.equal(run.set.coldNearKeys().length, 1);
+  run.during(12_000, () => []);
+  assert.deepEqual(run.set.coldNearKeys(), []);
+});

@@ -44,6 +44,11 @@ const SMOOTHING_MS = 1000;
 const MAX_COLD_NEAR = 256;
 const MAX_COLD_NEAR_LENGTH = 1024;
 
+/** The near hits of other keys are averaged over a longer time, because a client reports only a few keys at once. */
+const COLD_SMOOTHING_MS = 2000;
+/** A key with fewer near hits per second than this is forgotten. */
+const MIN_NEAR_HITS = 0.5;
+
 /** The demand for one key since the last call, per second. */
 interface Demand extends KeyRate {
   readonly nearHits: number;
@@ -87,6 +92,8 @@ export class HotSet {
   #candidates = new Set<string>();
   /** Since the last call. */
   #nearHits = new Map<string, number>();
+  /** The near hits per second of the keys that are not hot. */
+  #coldNearHits = new Map<string, number>();
   #updatedMs: number | undefined;
 
   get size(): number {
@@ -101,6 +108,11 @@ export class HotSet {
   /** The key with the highest load first. */
   list(): readonly HotKey[] {
     return [...this.#hot.values()].sort((a, b) => b.load - a.load);
+  }
+
+  /** Returns the keys that near caches serve, although they have too little traffic to be hot for the node. */
+  coldNearKeys(): Pick<HotKey, 'db' | 'key' | 'nearHits'>[] {
+    return Array.from(this.#coldNearHits, ([id, nearHits]) => ({ ...keyOf(id), nearHits }));
   }
 
   /** Reads that a client has answered from its near cache since it last reported them. */
@@ -128,25 +140,35 @@ export class HotSet {
     for (const [id, hot] of this.#hot) hot.update(demands.get(id), weight, copies);
     this.#demote(nowMs, limit);
     this.#promote(nowMs, limit, demands);
+    this.#averageColdNearHits(demands, 1 - Math.exp(-elapsedMs / COLD_SMOOTHING_MS));
+  }
+
+  /** Forgets the near hits of the keys that are not hot, in one database or in all. */
+  forgetCold(db?: number): void {
+    for (const id of this.#coldNearHits.keys())
+      if (db === undefined || keyOf(id).db === db) this.#coldNearHits.delete(id);
   }
 
   clear(): void {
     this.#hot.clear();
     this.#candidates.clear();
     this.#nearHits.clear();
+    this.#coldNearHits.clear();
+  }
+
+  #averageColdNearHits(demands: ReadonlyMap<string, Demand>, weight: number): void {
+    const rates = new Map(Array.from(this.#coldNearHits, ([id, rate]) => [id, rate * (1 - weight)]));
+    for (const [id, { key, nearHits }] of demands)
+      if (key.length <= MAX_COLD_NEAR_LENGTH) rates.set(id, (rates.get(id) ?? 0) + nearHits * weight);
+    const kept = [...rates].filter(([id, rate]) => rate >= MIN_NEAR_HITS && !this.#hot.has(id));
+    this.#coldNearHits = new Map(kept.sort((a, b) => b[1] - a[1]).slice(0, MAX_COLD_NEAR));
   }
 
   #demands(rates: Iterable<KeyRate>, seconds: number): ReadonlyMap<string, Demand> {
     const demands = new Map<string, Demand>();
     for (const rate of rates) demands.set(idOf(rate.db, rate.key), { ...rate, nearHits: 0 });
     for (const [id, hits] of seconds > 0 ? this.#nearHits : []) {
-      const rate = demands.get(id) ?? {
-        db: id.charCodeAt(0),
-        key: id.slice(1),
-        reads: 0,
-        writes: 0,
-        bytes: 0,
-      };
+      const rate = demands.get(id) ?? { ...keyOf(id), reads: 0, writes: 0, bytes: 0 };
       demands.set(id, { ...rate, nearHits: hits / seconds });
     }
     this.#nearHits.clear();
@@ -198,4 +220,8 @@ function loadWithNearHits(demand: Demand): number {
 
 function idOf(db: number, key: string): string {
   return String.fromCharCode(db) + key;
+}
+
+function keyOf(id: string): Pick<HotKey, 'db' | 'key'> {
+  return { db: id.charCodeAt(0), key: id.slice(1) };
 }

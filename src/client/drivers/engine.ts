@@ -171,7 +171,7 @@ export interface EngineListener {
   drawTicket(node: number): number;
   /**
    * Returns the number of near cache reads for each of the node's keys since the previous call. The list is limited to
-   * `most` keys, and the most frequently read key comes first.
+   * `most` keys, and the most frequently read key comes first. A negative number stands for reads of any keys.
    */
   takeNearReads?(node: number, most: number): readonly [key: string, reads: number][];
   /**

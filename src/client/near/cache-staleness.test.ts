@@ -91,7 +91,8 @@ class Stage {
   /** Advances the time, and then expects a heartbeat. */
   async asked(afterMs: number): Promise<void> {
     this.time.advance(afterMs);
-    assert.deepEqual(await this.peer.request(), ASKED);
+    // The heartbeat may go on with a report of hits.
+    assert.deepEqual((await this.peer.request()).slice(0, 2), ASKED);
   }
 
   async answer(sentMsAgo: number): Promise<void> {

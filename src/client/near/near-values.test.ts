@@ -94,3 +94,12 @@ test('values in the near cache are deeply immutable with any serializer', () => 
     assert.equal(near.share(bytes), undefined, 'bytes cannot be frozen, so readers cannot share them');
   }
 });
+
+test('a near cache for all keys reports each hit once, without its key', () => {
+  const options = { maxBytes: 65_536, ttlMs: 60_000, copy: false, keys: 'all' as const };
+  const near = new NearValues(options, jsonSerializer, hostTime, new Random(1));
+  near.enterRead('k', { value: 1, data: undefined }, { ...times, sentMs: hostTime.now() }, near.drawTicket());
+  for (const key of ['k', 'missing', 'k']) void near.get(key, 'get');
+  const take = () => near.takeReads(16, () => true);
+  assert.deepEqual([take(), take()], [[['', -2]], []]);
+});

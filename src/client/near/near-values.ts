@@ -124,6 +124,8 @@ export class NearValues {
    * fresh on the server for longer than `ttlMs`.
    */
   readonly #rereadLeadMs: number;
+  /** The number of hits that `takeReads` has returned without their keys. */
+  #takenHits = 0;
 
   /** @param hot If this is set, only hot keys are cached. */
   constructor(
@@ -291,9 +293,16 @@ export class NearValues {
     return this.isUsed ? (this.#hot?.keys.all() ?? []) : [];
   }
 
-  /** See `HotKeyDetector.takeNearReads`. */
+  /**
+   * Returns the hits since the previous call, as LEASE.PUSHES reports them. See `HotKeyDetector.takeNearReads`. If all
+   * keys are cached, counting by key would slow down every hit. The result is then the total of all nodes, as a
+   * negative number with an empty key. Older nodes ignore a negative number.
+   */
   takeReads(limit: number, isWanted: (key: string) => boolean): readonly [key: string, reads: number][] {
-    return this.#hot?.keys.takeNearReads(limit, isWanted) ?? [];
+    if (this.#hot !== undefined) return this.#hot.keys.takeNearReads(limit, isWanted);
+    const hits = this.#near.stats().hits - this.#takenHits;
+    this.#takenHits += hits;
+    return hits === 0 ? [] : [['', -hits]];
   }
 
   close(): void {

@@ -142,17 +142,19 @@ export class HotKeys {
     return rates.filter((rate) => Math.round(amountOf(rate, by)) > 0);
   }
 
-  /** As `top`, but reads that clients answered themselves are operations, too. */
+  /** Like `top`, but the reads that clients have served from their near caches count as operations too. */
   topWithNearHits(count: number, by: 'operations' | 'bytes'): readonly KeyDemand[] {
-    const keys: KeyDemand[] = this.top(Number.POSITIVE_INFINITY, by).map((rate) => {
-      const hot = this.#hot.get(rate.db, rate.key);
-      return { ...rate, nearHits: hot?.nearHits ?? 0, isHot: hot !== undefined };
-    });
-    const listed = new Set(keys.flatMap(({ db, key }) => this.#hot.get(db, key) ?? []));
-    for (const hot of this.#hot.list()) {
-      const { db, key, reads, writes, nearHits } = hot;
-      if (!listed.has(hot)) keys.push({ db, key, reads, writes, bytes: 0, nearHits, isHot: true });
-    }
+    const demands = new Map<string, KeyDemand>();
+    const merge = (known: Partial<KeyDemand> & Pick<KeyDemand, 'db' | 'key'>): void => {
+      const id = `${known.db} ${known.key}`;
+      const blank = { reads: 0, writes: 0, bytes: 0, nearHits: 0, isHot: false };
+      demands.set(id, { ...(demands.get(id) ?? blank), ...known });
+    };
+    for (const { db, key, reads, writes, nearHits } of this.#hot.list())
+      merge({ db, key, reads, writes, nearHits, isHot: true });
+    for (const near of this.#hot.coldNearKeys()) merge(near);
+    for (const rate of this.top(Number.POSITIVE_INFINITY, by)) merge(rate);
+    const keys = [...demands.values()];
     const amount = (key: KeyDemand): number => amountOf(key, by) + (by === 'bytes' ? 0 : key.nearHits);
     return keys.sort((a, b) => amount(b) - amount(a)).slice(0, count);
   }
@@ -187,6 +189,7 @@ export class HotKeys {
   /** Forgets the counts of a database, or all. Hot keys stay hot until they cool down. */
   forget(db?: number): void {
     this.#loads.clear(this.#node.clock.monotonicMs(), db);
+    this.#hot.forgetCold(db);
   }
 
   startSession(options: HotKeySessionOptions): void {

@@ -204,3 +204,22 @@ describe('HOTKEYS START, as in Redis', () => {
     });
   });
 });
+
+test('reported near hits are counted in total, and listed for keys that are not hot', async () => {
+  let nowMs = 0;
+  await withNode({ clock: { ...clock, monotonicMs: () => nowMs } }, async (node) => {
+    const [client, operator] = [await node.connect(), await node.connect()];
+    await client.ask('HELLO', '3');
+    await client.ask('CLIENT', 'TRACKING', 'ON');
+    for (let beat = 0; beat < 60; beat++) {
+      await client.ask('LEASE.PUSHES', '0', 'product', '20', '', '-1000');
+      nowMs += 250;
+      node.inside.hotKeys.tick(nowMs);
+    }
+    assert.equal(node.inside.stats.nearCacheHits, 60 * 1020);
+    const listed = (await rows(operator, 'TOP')).map((row) => [row['key'], row['near-hits'], row['is-hot']]);
+    assert.deepEqual(listed, [['product', 80, 0]]);
+    await operator.exchange('HOTKEYS RESET', OK);
+    assert.deepEqual(await rows(operator, 'TOP'), []);
+  });
+});

@@ -7,6 +7,8 @@ import { fail } from '../reply.js';
 
 const NOT_TRACKING =
   'ERR LEASE.PUSHES with a number needs RESP3 and CLIENT TRACKING ON, without BCAST and REDIRECT';
+/** No client has this many hits between two heartbeats. The limit keeps one wrong report from ruining the counter. */
+const MAX_REPORTED_HITS = 2 ** 30;
 
 export const nearCacheHandlers = {
   /** LEASE.PUSHES [read [key near-hits ...]] */
@@ -46,14 +48,16 @@ function pushesArgument(session: CommandSession, request: Request): number | und
   );
 }
 
-/** Returns false after an error. */
+/** A negative number stands for hits that the client has not counted by key. Returns false after an error. */
 function addNearHits(session: CommandSession, request: Request): boolean {
   for (let i = 2; i < request.count; i += 2) {
     const hits = integerArgument(session, request, i + 1);
     if (hits === undefined) return false;
+    const count = Math.min(Math.abs(hits), MAX_REPORTED_HITS);
+    session.node.stats.nearCacheHits += count;
     const key = request.text(i);
     // An error would cost the client its read lease, so a key that its user has just lost is skipped instead.
-    if (session.user.maySee(key)) session.node.hotKeys.addNearHits(session.db, key, Math.max(0, hits));
+    if (hits > 0 && session.user.maySee(key)) session.node.hotKeys.addNearHits(session.db, key, count);
   }
   return true;
 }
