@@ -21,10 +21,11 @@ interface ChartKind extends PlotShape {
 const kinds: readonly ChartKind[] = [
   {
     title: 'Hit ratio',
-    fields: ['hitRatio'],
+    fields: ['hitRatio', 'nearRatio'],
     format: (share) => readableShare(share, 1),
     top: () => 1,
-    unit: () => 'of reads',
+    unit: ({ nearRatio }) =>
+      nearRatio === null ? 'of reads' : `with ${Math.round(100 * nearRatio)}% in near caches`,
     absent: 'no reads',
   },
   {
@@ -44,10 +45,11 @@ const kinds: readonly ChartKind[] = [
   },
   {
     title: 'Memory',
-    fields: ['usedBytes'],
+    fields: ['usedBytes', 'maxBytes'],
     format: readableBytes,
-    top: (most) => 2 ** Math.ceil(Math.log2(Math.max(1.1 * most, 1024 * 1024))),
-    unit: ({ maxBytes }) => `of ${readableBytes(maxBytes ?? 0)}`,
+    // The axis ends at the limit, so that the area shows how full the cache is.
+    top: (most) => Math.max(most, 1024 * 1024),
+    unit: ({ maxBytes }) => `of the ${readableBytes(maxBytes ?? 0)} limit`,
   },
   {
     title: 'Evictions',
@@ -114,6 +116,7 @@ function Chart({ kind, data, sample, gap, onPoint }: ChartProps): JSX.Element {
   const values = data.samples.flatMap((one) => one[fields[0]] ?? []);
   const range =
     values.length === 0 ? absent : `from ${format(Math.min(...values))} to ${format(Math.max(...values))}`;
+  const most = Math.max(0, ...data.samples.flatMap((one) => fields.map((field) => one[field] ?? 0)));
   const isKnown = gap === '' && sample !== undefined && sample.operations !== null;
   return (
     <div class="chart">
@@ -126,7 +129,7 @@ function Chart({ kind, data, sample, gap, onPoint }: ChartProps): JSX.Element {
         class="plot"
         ref={box}
         role="img"
-        aria-label={`${title} over time: ${range}`}
+        aria-label={`${title} over time: ${range}, on a scale up to ${format(kind.top(most))}`}
         hidden={gap !== ''}
       />
       {gap !== '' && (

@@ -14,6 +14,7 @@ export {
   type MissForecast,
   type NodeView,
   type PageState,
+  REFUSAL_HEADER,
   type Sample,
   type ShardView,
   type Tone,

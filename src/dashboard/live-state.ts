@@ -1,20 +1,34 @@
 /** Keeps the page connected to the dashboard's server, and holds the state that arrives from it. */
 import { useEffect, useState } from 'preact/hooks';
-import { INITIAL_STATE, type Message, type PageState, type Sample, withSamples } from './page-state.js';
+import {
+  INITIAL_STATE,
+  type Message,
+  type PageState,
+  REFUSAL_HEADER,
+  type Sample,
+  withSamples,
+} from './page-state.js';
 
 /** The server sends a message at least every 2 s, so a longer silence means that the connection is dead. */
 const SILENCE_MS = 7000;
 const RETRY_MS = 1000;
 
+/** The reason why the page receives no messages. */
+export type Loss =
+  | { readonly kind: 'unreachable' | 'login' }
+  | { readonly kind: 'refused'; readonly reason: string };
+
+const UNREACHABLE: Loss = { kind: 'unreachable' };
+
 export interface LiveState extends PageState {
   readonly samples: readonly Sample[];
   /** The time of the last message, by the clock of the server. It is 0 before the first one. */
   readonly nowMs: number;
-  readonly isLost: boolean;
+  readonly loss: Loss | null;
 }
 
 export function useLiveState(): LiveState {
-  const [state, setState] = useState<LiveState>({ ...INITIAL_STATE, samples: [], nowMs: 0, isLost: false });
+  const [state, setState] = useState<LiveState>({ ...INITIAL_STATE, samples: [], nowMs: 0, loss: null });
   useEffect(
     () =>
       follow(
@@ -23,9 +37,9 @@ export function useLiveState(): LiveState {
             ...old,
             ...message,
             samples: withSamples(old.samples, message.samples),
-            isLost: false,
+            loss: null,
           })),
-        () => setState((old) => ({ ...old, isLost: true })),
+        (loss) => setState((old) => ({ ...old, loss })),
       ),
     [],
   );
@@ -33,8 +47,8 @@ export function useLiveState(): LiveState {
 }
 
 /** A hidden page disconnects, because a browser opens only six connections to a server for all of its tabs. */
-function follow(onMessage: (message: Message) => void, onLoss: () => void): () => void {
-  let source: EventSource | undefined;
+function follow(onMessage: (message: Message) => void, onLoss: (loss: Loss) => void): () => void {
+  let request: AbortController | undefined;
   let timer = 0;
   const after = (ms: number, work: () => void): void => {
     clearTimeout(timer);
@@ -42,30 +56,50 @@ function follow(onMessage: (message: Message) => void, onLoss: () => void): () =
   };
   const disconnect = (): void => {
     clearTimeout(timer);
-    source?.close();
+    request?.abort();
   };
-  const lose = (): void => {
-    disconnect();
-    onLoss();
-    after(RETRY_MS, connect);
-  };
-  const connect = (): void => {
-    disconnect();
-    if (document.hidden) return;
-    source = new EventSource(ownUrl('events'));
-    source.onerror = lose;
-    source.onmessage = ({ data }) => {
-      after(SILENCE_MS, lose);
-      onMessage(JSON.parse(data));
-    };
-    after(SILENCE_MS, lose);
-  };
-  document.addEventListener('visibilitychange', connect);
-  connect();
-  return () => {
+  const stop = (): void => {
     document.removeEventListener('visibilitychange', connect);
     disconnect();
   };
+  const lose = (loss: Loss = UNREACHABLE): void => {
+    disconnect();
+    onLoss(loss);
+    // More attempts with an outdated password would count as guesses, and lock the visitor out.
+    if (loss.kind === 'login') stop();
+    else after(RETRY_MS, connect);
+  };
+  const connect = async (): Promise<void> => {
+    disconnect();
+    if (document.hidden) return;
+    request = new AbortController();
+    const { signal } = request;
+    after(SILENCE_MS, lose);
+    const loss = await readFeed(signal, (message) => {
+      after(SILENCE_MS, lose);
+      onMessage(message);
+    }).catch(() => UNREACHABLE);
+    if (!signal.aborted) lose(loss);
+  };
+  document.addEventListener('visibilitychange', connect);
+  void connect();
+  return stop;
+}
+
+/** Reads server-sent events until they end. Unlike EventSource, `fetch` reveals why a request was refused. */
+async function readFeed(signal: AbortSignal, onMessage: (message: Message) => void): Promise<Loss> {
+  const response = await fetch(ownUrl('events'), { signal });
+  if (response.status === 401) return { kind: 'login' };
+  if (response.headers.has(REFUSAL_HEADER)) return { kind: 'refused', reason: await response.text() };
+  if (!response.ok || response.body === null) return UNREACHABLE;
+  const reader = response.body.pipeThrough(new TextDecoderStream()).getReader();
+  let rest = '';
+  for (let chunk = await reader.read(); !chunk.done && !signal.aborted; chunk = await reader.read()) {
+    const events = (rest + chunk.value).split('\n\n');
+    rest = events.pop() ?? '';
+    for (const event of events) onMessage(JSON.parse(event.slice('data: '.length)));
+  }
+  return UNREACHABLE;
 }
 
 /** Resolves a path against the page's address, without the login that this address may contain. `fetch` refuses one. */

@@ -19,14 +19,13 @@ export function Machines({ layout: { nodes, isStandalone }, chosen }: Props): JS
   const hosts = [...new Set(nodes.map(({ host }) => host))].map((host) =>
     nodes.filter((node) => node.host === host),
   );
-  const isDown = (own: readonly NodeView[]): number => Number(own.some(({ state }) => state === 'down'));
   const isDetailed = nodes.length <= MAX_DETAILED_NODES;
   return (
     <div class="machines">
       <header>
         <h3>{hosts.length === 1 ? '1 machine' : `${hosts.length} machines`}</h3>
         <ul class="legend" aria-hidden="true">
-          {['primary', 'replica', 'syncing', 'down'].map((name) => (
+          {['primary', 'replica', 'syncing', 'stopped', 'down'].map((name) => (
             <li key={name}>
               <span class={`node ${name}`} />
               {name}
@@ -36,7 +35,7 @@ export function Machines({ layout: { nodes, isStandalone }, chosen }: Props): JS
       </header>
       <Scroller label="Machines">
         <ul class="hosts">
-          {(isDetailed ? hosts : hosts.sort((a, b) => isDown(b) - isDown(a))).map((own) => (
+          {(isDetailed ? hosts : hosts.sort((a, b) => urgencyOf(b) - urgencyOf(a))).map((own) => (
             <li key={own[0].host} class={own.every(({ state }) => state === 'down') ? 'down' : ''}>
               <p>
                 <span class="address">{own[0].host}</span> <span class="muted">{own[0].zone}</span>
@@ -53,11 +52,35 @@ export function Machines({ layout: { nodes, isStandalone }, chosen }: Props): JS
                     />
                   ))}
               </ul>
+              <Notes nodes={own} />
             </li>
           ))}
         </ul>
       </Scroller>
     </div>
+  );
+}
+
+function urgencyOf(own: readonly NodeView[]): number {
+  return own.some(({ state }) => state === 'down') ? 2 : Number(own.some(({ notes }) => notes.length > 0));
+}
+
+const noteTones = { up: 'warning', syncing: 'warning', stopped: 'plain', down: 'bad' } as const;
+
+/** Lists what is wrong on a machine, each with the ports of the nodes that it concerns. */
+function Notes({ nodes }: { readonly nodes: readonly NodeView[] }): JSX.Element {
+  return (
+    <>
+      {[...new Set(nodes.flatMap(({ notes }) => notes))].map((note) => {
+        const concerned = nodes.filter(({ notes }) => notes.includes(note));
+        return (
+          <p key={note} class={`note ${noteTones[concerned[0].state]}`}>
+            <span class="tag">{note}</span>
+            <span class="port">{concerned.map(({ port }) => port).join(', ')}</span>
+          </p>
+        );
+      })}
+    </>
   );
 }
 

@@ -2,7 +2,7 @@
 import type { JSX } from 'preact';
 import { readableShare } from '../base/index.js';
 import type { MissForecast } from './page-state.js';
-import { Empty, Prose, Section } from './parts.js';
+import { Prose, Section } from './parts.js';
 
 const TITLE = 'What would more memory buy?';
 /** The points lie between these heights, in percent from the top of the drawing. */
@@ -15,10 +15,7 @@ export function MemorySection({ forecast }: { readonly forecast: MissForecast | 
   if (forecast.curves.length === 0)
     return (
       <Section name="memory" title={TITLE}>
-        <Empty
-          title="Too little data"
-          text="The estimate appears when enough keys have been read and missed."
-        />
+        <p class="muted">Too little data. The estimate appears when enough keys have been read and missed.</p>
       </Section>
     );
   return (

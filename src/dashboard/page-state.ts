@@ -11,6 +11,9 @@ export const HISTORY_MS = 15 * 60_000;
 /** The page sets this header when it starts an action. A browser does not let other sites set it. */
 export const ACTION_HEADER = 'x-nuthatch-action';
 
+/** The server sets this header when it refuses a request, which tells its refusals from the errors of a proxy. */
+export const REFUSAL_HEADER = 'x-nuthatch-refusal';
+
 export type ActionName = 'killPrimary' | 'addShard';
 
 export type Tone = 'good' | 'neutral' | 'warning' | 'bad';
@@ -86,14 +89,17 @@ export interface NodeView {
   readonly zone: string;
   readonly part: 'primary' | 'replica' | 'witness' | 'spare' | 'joining';
   readonly shard: number | null;
-  readonly state: 'up' | 'syncing' | 'down';
+  /** A node is 'stopped' if it was shut down on purpose, and 'down' if it does not answer for any other reason. */
+  readonly state: 'up' | 'syncing' | 'stopped' | 'down';
+  /** A few words on each thing that is wrong with the node, such as "Reload refused". */
+  readonly notes: readonly string[];
 }
 
 export interface MoveView {
   readonly source: number;
   readonly target: number;
   readonly ranges: readonly (readonly [first: number, last: number])[];
-  /** How much of this step has been copied, from 0 to 1. */
+  /** How far the whole move has come, from 0 to 1. The other fields describe only its current step. */
   readonly progress: number;
 }
 
@@ -139,7 +145,10 @@ export interface EventView {
 /** One point of the charts. Rates are per second. A field is null if it could not be measured. */
 export interface Sample {
   readonly atMs: number;
+  /** The hits in near caches and in nodes, as a fraction of all reads. */
   readonly hitRatio: number | null;
+  /** The hits in near caches alone, as a fraction of all reads. It is null if none were reported. */
+  readonly nearRatio: number | null;
   readonly operations: number | null;
   readonly medianUs: number | null;
   readonly p99Us: number | null;

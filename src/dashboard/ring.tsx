@@ -121,7 +121,7 @@ function centerOf(layout: Layout, chosen: number | undefined, slot: number | und
   const failed = troubled[0] ?? shards.find(({ note }) => note === 'Failed over');
   if (failed !== undefined) return [`Shard ${failed.id}`, failed.note.toLowerCase()];
   if (move !== null)
-    return [`${move.source} → ${move.target}`, `slots are moving, ${Math.floor(100 * move.progress)}%`];
+    return [`${Math.floor(100 * move.progress)}%`, `moved, now ${move.source} → ${move.target}`];
   if (shards.every(({ keys }) => keys === null)) return [numberText(SLOT_COUNT), 'slots'];
   const keys = shards.reduce((sum, one) => sum + (one.keys ?? 0), 0);
   if (keys === 0) return ['Empty', 'no keys are cached yet'];

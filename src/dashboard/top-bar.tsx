@@ -11,7 +11,8 @@ const labels: Readonly<Record<ActionName, string>> = {
 };
 
 export function TopBar({ state }: { readonly state: LiveState }): JSX.Element {
-  const { actions, shopUrl, isLost, health } = state;
+  const { actions, shopUrl, loss, health } = state;
+  const isLost = loss !== null;
   const isLive = !isLost && !health.isCutOff;
   return (
     <header class="top-bar">
@@ -19,7 +20,9 @@ export function TopBar({ state }: { readonly state: LiveState }): JSX.Element {
         <img src="icon.svg" alt="" width="28" height="28" />
         Nuthatch
       </h1>
-      <span class={`liveness ${isLive ? 'good' : 'bad'}`}>{isLive ? 'Live' : 'Reconnecting'}</span>
+      <span class={`liveness ${isLive ? 'good' : 'bad'}`}>
+        {isLive ? 'Live' : loss?.kind === 'login' ? 'Logged out' : 'Reconnecting'}
+      </span>
       <div class="controls">
         {shopUrl !== null && (
           <a class="button" href={shopUrl} target="_blank" rel="noreferrer">

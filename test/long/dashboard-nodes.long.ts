@@ -4,7 +4,9 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
-import { Viewer } from '#src/cli/dashboard/viewer.testkit.js';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { createCache } from '#layers/client';
+import { type Viewed, Viewer } from '#src/cli/dashboard/viewer.testkit.js';
 import { authority, nodeTls } from '#src/server/connection/certificates.testkit.js';
 import { eventually } from '../harness/eventually.js';
 import { freePort } from '../harness/ports.js';
@@ -90,6 +92,66 @@ test('it refuses to start without a login on another address, or on a port that 
   t.after(() => node.stop());
   const taken = await nuthatch(['dashboard', '--port', `${node.port}`, '--dashboard-port', `${node.port}`]);
   assert.deepEqual([taken.code, /in use.*--dashboard-port/s.test(taken.stderr)], [69, true]);
+});
+
+test('it shows the reads that near caches absorb, for users with the documented rules', async (t) => {
+  const directory = mkdtempSync(join(tmpdir(), 'nuthatch-dashboard-'));
+  t.after(() => rmSync(directory, { recursive: true }));
+  const shop = '~shop:* &shop:* &nuthatch:group:shop:* +@all -@dangerous +info +config|get';
+  const users = join(directory, 'users.acl');
+  writeFileSync(users, `user shop on >shop ${shop}\nuser monitor on >monitor ${MONITOR}\n`, { mode: 0o600 });
+  const node = await startNuthatch(['--acl-file', users]);
+  t.after(() => node.stop());
+  const [viewer] = await watch(t, ['--port', `${node.port}`, '--user', 'monitor', '--password', 'monitor']);
+  /** Reads one product a few hundred times a second, and misses another key once in every 20 reads. */
+  const readUntil = async (options: object, isMet: (state: Viewed) => unknown) => {
+    const url = `redis://shop:shop@127.0.0.1:${node.port}`;
+    const cache = createCache({ url, prefix: 'shop:', ttl: '1m', deadline: '10s', ...options });
+    let isRunning = true;
+    const shown = viewer.until(isMet).finally(() => (isRunning = false));
+    for (let round = 0; isRunning; round++) {
+      for (let i = 0; i < 19; i++) await cache.getOrLoad('product', () => 7);
+      await Promise.all([cache.get(`missing:${round}`), sleep(100)]);
+    }
+    await cache.close();
+    return shown;
+  };
+  const isAbsorbed = ({ samples }: Viewed) => {
+    const { hitRatio, nearRatio } = samples.at(-1) ?? {};
+    return Math.abs(Number(hitRatio) - 0.95) < 0.02 && Number(nearRatio) > 0.9;
+  };
+  const { hot } = await readUntil({}, (state) => isAbsorbed(state) && state.hot.keys[0]?.isHot);
+  assert.equal(hot.keys[0].name, 'shop:product');
+  assert.match(hot.keys[0].relief, /^Near caches serve/);
+  await viewer.until((state) => !isAbsorbed(state));
+  await readUntil({ near: { maxBytes: '1mb' } }, isAbsorbed);
+  assert.match(
+    (await nuthatch(['call', '--port', `${node.port}`, 'ACL', 'LOG'])).stdout,
+    /^(\(empty.*)?\s*$/,
+  );
+});
+
+test('it tells a planned stop from a crash', async (t) => {
+  const cluster = new ProcessCluster();
+  t.after(() => cluster.stop());
+  await cluster.create(2);
+  const [viewer] = await watch(t, ['--port', `${cluster.nodes[0].port}`]);
+  const { layout } = await viewer.until(({ health }) => health.title === 'Healthy');
+  const { port, address } = layout?.nodes.find(({ part }) => part === 'primary') ?? assert.fail();
+  const node = cluster.nodes.find((one) => one.port === port) ?? assert.fail();
+  const stateIs = (state: string) =>
+    viewer.until(({ layout }) => layout?.nodes.some((one) => one.port === port && one.state === state));
+  await node.stop('SIGTERM');
+  await stateIs('stopped');
+  const { events } = await viewer.untilEvent(new RegExp(`^${address} was shut down`));
+  assert.deepEqual(
+    events.filter(({ tone }) => tone === 'bad'),
+    [],
+  );
+  await node.start({});
+  await stateIs('up');
+  await node.stop('SIGKILL');
+  await stateIs('down');
 });
 
 const [oldest] = RELEASES;

@@ -124,11 +124,12 @@ describe('in Chromium', { skip: missingBrowser }, () => {
     await assertUsable(page, ['light', 'dark', 'narrow']);
   });
 
-  test('behind a login, key names are text, values stay hidden, and a lost connection recovers', async (t) => {
+  test('behind a login, key names are text, values stay hidden, a lost connection recovers, and a new password is asked for', async (t) => {
     const node = await startNuthatch(['--max-memory', '16mb']);
     t.after(() => node.stop());
     const nodes = [{ host: '127.0.0.1', port: node.port }];
-    const options = { nodes, access, port: await freePort(), password: () => 'secret' };
+    let password = 'secret';
+    const options = { nodes, access, port: await freePort(), password: () => password };
     let dashboard = await startDashboard(options);
     t.after(() => dashboard.close());
     const page = await open(t, dashboard.url.replace('//', '//me:secret@'));
@@ -148,6 +149,8 @@ describe('in Chromium', { skip: missingBrowser }, () => {
     assert.doesNotMatch(await page.locator('body').textContent(), /private/);
 
     await shows(page, '.memory', 'Too little data');
+    assert.match(await page.locator('main > :last-child').textContent(), /Too little data/);
+    assert.equal(await page.locator('[aria-label^="Memory"][aria-label$="up to 16.0 MB"]').count(), 1);
     for (let i = 0; i < 2000; i++) await cache.getOrLoad(`product:${i}`, () => 'a product');
     await shows(page, '.memory', 'With twice the memory you would have about as many misses.');
 
@@ -156,6 +159,11 @@ describe('in Chromium', { skip: missingBrowser }, () => {
     await assertUsable(page, ['narrow']);
     dashboard = await startDashboard(options);
     await shows(page, 'h2', 'Healthy');
+
+    password = 'another secret';
+    await dashboard.close();
+    dashboard = await startDashboard(options);
+    await shows(page, 'h2', 'Login required');
   });
 
   test('the memory of the page does not grow in an hour, and 100 shards are usable', async (t) => {
@@ -193,7 +201,7 @@ describe('in Chromium', { skip: missingBrowser }, () => {
 function sampleAt(second: number): Sample {
   const value = 100 + (second % 97) / 7;
   const rest = { operations: value, medianUs: value, p99Us: 2 * value, usedBytes: value, maxBytes: 1000 };
-  return { atMs: 1.8e12 + 1000 * second, hitRatio: value / 200, evictions: value, ...rest };
+  return { atMs: 1.8e12 + 1000 * second, hitRatio: value / 200, nearRatio: null, evictions: value, ...rest };
 }
 
 /** Every second has other hot keys and other events. The last shard is failing over. */
@@ -212,7 +220,7 @@ function stateAt(second: number, shardCount: number): Partial<PageState> {
     nodes: ids.flatMap((shard) =>
       (['primary', 'replica'] as const).map((part, i) => {
         const [host, port] = [`10.0.0.${(shard + i) % 10}`, 7000 + 2 * shard + i];
-        return { address: `${host}:${port}`, host, port, zone: '', part, shard, state: 'up' };
+        return { address: `${host}:${port}`, host, port, zone: '', part, shard, state: 'up', notes: [] };
       }),
     ),
     move: null,

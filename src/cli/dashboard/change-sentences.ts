@@ -21,9 +21,11 @@ const SLACK_MS = 100;
 export interface ChangeEvent extends EventView {
   /** The shard that has failed over, if that is what happened. */
   readonly failedOver?: number;
+  /** The number of slots that have moved. It is 0 for the event with which a resize begins. */
+  readonly movedSlots?: number;
 }
 
-type Sentence = Pick<ChangeEvent, 'tone' | 'text' | 'failedOver'>;
+type Sentence = Pick<ChangeEvent, 'tone' | 'text' | 'failedOver' | 'movedSlots'>;
 
 interface Change {
   readonly atMs: number;
@@ -47,6 +49,8 @@ const plainChanges: readonly (readonly [RegExp, Tone, string])[] = [
   [/^shard (\d+): replica (\S+) is not in sync/, 'warning', 'The replica $2 of shard $1 fell out of sync.'],
   [/^shard (\d+): replica (\S+) is gone/, 'neutral', '$2 is no longer a replica of shard $1.'],
 ];
+
+const RESIZE_BEGINS = /^shard \d+: (new,|.*will be removed)/;
 
 export function changeEvents(reports: readonly NodeReport[], silenceOf: Change['silenceOf']): ChangeEvent[] {
   let merged: readonly HistoryEntry[] | undefined;
@@ -95,14 +99,28 @@ function sentencesOf(change: Change): Sentence[] {
       sentences.push({ tone: 'neutral', text: `The voters are now ${listed(voters.split(', '))}.` });
     // It goes without saying that a restarted node has lost its role.
     if (hasRestart && line.endsWith(' is gone')) continue;
+    const [, lagging] = /^shard \d+: replica (\S+) is not in sync/.exec(line) ?? [];
+    if (lagging && isShuttingDown(lagging, change)) continue;
+    const resize = RESIZE_BEGINS.test(line) && { movedSlots: 0 };
     for (const [pattern, tone, text] of plainChanges) {
       const [matched] = pattern.exec(line) ?? [];
-      if (matched) sentences.push({ tone, text: matched.replace(pattern, text) });
+      if (matched) sentences.push({ tone, text: matched.replace(pattern, text), ...resize });
     }
   }
   for (const [shard, count] of slotsByShard)
-    sentences.push({ tone: 'neutral', text: `${slotsCounted(count)} moved to shard ${shard}.` });
+    sentences.push({
+      tone: 'neutral',
+      text: `${slotsCounted(count)} moved to shard ${shard}.`,
+      movedSlots: count,
+    });
   return sentences;
+}
+
+function isShuttingDown(node: NodeId, change: Change): boolean {
+  const announcement = new RegExp(`${node} (is shutting down|has left)`);
+  return change
+    .notes()
+    .some(({ atMs, text }) => Math.abs(atMs - change.atMs) < RELATED_MS && announcement.test(text));
 }
 
 interface Succession {

@@ -55,6 +55,20 @@ describe('the dashboard', { concurrency: true }, () => {
     await viewer.until(({ layout }) => layout?.shards.length === 4);
   });
 
+  test('shows the events from long before its start, with the addresses of nodes that are gone', async (t) => {
+    const cluster = await fakeCluster(t);
+    const lines = ['node n-00000000000f: joined at 10.0.0.9:6379', 'node n-00000000000f: gone'];
+    cluster.says = {
+      timeline: lines.map((text, i) => ({ atMs: Date.now() - 3_600_000, text, version: i + 1 })),
+    };
+    const { viewer } = await watch(t, cluster);
+    const { events } = await viewer.until(({ layout }) => layout);
+    assert.deepEqual(
+      events.map(({ text }) => text),
+      ['10.0.0.9:6379 left the cluster.', '10.0.0.9:6379 joined the cluster.'],
+    );
+  });
+
   test('says which permission a panel lacks, and does not keep sending that command', async (t) => {
     const cluster = await fakeCluster(t);
     cluster.onCommand = (_, words) => (words[0] === 'HOTKEYS' ? '-NOPERM no' : fakeCounters(words, 100));

@@ -74,3 +74,49 @@ test('the timeline keeps only the newest events', () => {
   for (let i = 0; i <= MAX_EVENTS; i++) log.add(`${i}`, 'neutral', i);
   assert.deepEqual([log.events.length, log.events[0].text], [MAX_EVENTS, `${MAX_EVENTS}`]);
 });
+
+test('a planned stop is not recorded as a failure, even if its announcement arrives late', () => {
+  const log = new EventLog();
+  const server = new Map([['run_id', '1']]);
+  const probe = {
+    address: 'a:1',
+    node: to,
+    isAnswering: true,
+    silence: undefined,
+    report: undefined,
+    server,
+  };
+  const events = () => log.events.map(({ tone, text }) => `${tone}: ${text}`);
+  log.watch([probe], new Set(), 0);
+  probe.isAnswering = false;
+  log.watch([probe], new Set(), 1000);
+  assert.deepEqual(events(), ['bad: a:1 stopped answering.']);
+  log.watch([probe], new Set([to]), 2000);
+  assert.deepEqual(events(), ['neutral: a:1 was shut down.']);
+
+  const next = {
+    ...topology,
+    shards: [{ ...first, replicas: [{ ...first.replicas[0], isInSync: false }] }, second],
+  };
+  assert.deepEqual(sentencesOf(next, [{ atMs: AT_MS, text: `${to} has left.` }]), []);
+});
+
+test('a fault of a node is recorded once while it lasts', () => {
+  const log = new EventLog();
+  const nodes = { addresses: ['a:1', 'a:2'], label: 'Reload refused' };
+  for (const nowMs of [0, 50_000, 100_000, 500_000])
+    log.watchFindings([{ level: 'wrong', what: '', remedy: '', nodes }], nowMs);
+  assert.deepEqual(
+    log.events.map(({ atMs, text }) => [atMs, text]),
+    [500_000, 0].map((atMs) => [atMs, 'Found on a:1 and a:2: Reload refused.']),
+  );
+});
+
+test('the slots of earlier resizes do not count for the latest one', () => {
+  const moved = 'slots 0-99: now of shard 2';
+  const lines = [moved, 'shard 1: epoch 2, will be removed', moved, moved];
+  const timeline = lines.map((text, version) => ({ atMs: AT_MS + version, text, version }));
+  const log = new EventLog();
+  log.readTimelines(viewOf(topology, nodes, { timelines: { 1: timeline } }), [], AT_MS);
+  assert.equal(log.slotsMovedInResize(), 200);
+});

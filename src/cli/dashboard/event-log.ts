@@ -6,6 +6,8 @@ import { randomUUID } from 'node:crypto';
 import type { EventView, HotKeyView, Tone } from '../../dashboard/index.js';
 import { type NodeId, withAddresses } from '../../topology/index.js';
 import { addressesIn, type ClusterView } from '../cluster/cluster-view.js';
+import type { Finding } from '../cluster/doctor.js';
+import { listed } from '../cluster/wording.js';
 import { type ChangeEvent, changeEvents } from './change-sentences.js';
 import type { NodeProbe } from './node-probe.js';
 
@@ -17,18 +19,26 @@ const FAILOVER_SHOWN_MS = 10_000;
 const REVISION_MS = 5000;
 /** At most one key in this time is reported as hot, so that hot keys do not crowd out the other events. */
 const HOT_KEY_PAUSE_MS = 30_000;
+/** A fault is recorded again only if it has been gone for this long. */
+const FAULT_PAUSE_MS = 60_000;
 
-type Watched = Pick<NodeProbe, 'address' | 'isAnswering' | 'silence' | 'server' | 'report'>;
+type Watched = Pick<NodeProbe, 'address' | 'isAnswering' | 'silence' | 'server' | 'report' | 'node'>;
+
+/** What was last seen of a node that has answered at least once. */
+interface Seen {
+  readonly runId: string | undefined;
+  /** The event that reported the node's silence, while that lasts. */
+  stop?: EventView;
+}
 
 export class EventLog {
   /** The newest event comes first. */
   #events: ChangeEvent[] = [];
   /** The addresses in the previous topology. They are needed to name a node that has just left. */
   #addresses = new Map<NodeId, string>();
-  readonly #seen = new WeakMap<
-    Watched,
-    { readonly isAnswering: boolean; readonly runId: string | undefined }
-  >();
+  readonly #seen = new WeakMap<Watched, Seen>();
+  /** When each fault of a node was last among the findings. */
+  readonly #faultsSeenMs = new Map<string, number>();
   #hotKeys = new Set<string>();
   #hotKeyMs = 0;
 
@@ -54,7 +64,8 @@ export class EventLog {
   ): void {
     if (view.topology === undefined) return;
     const addresses = addressesIn(view.topology, undefined);
-    const addressOf = (node: NodeId) => addresses.get(node) ?? this.#addresses.get(node);
+    const addressOf = (node: NodeId) =>
+      addresses.get(node) ?? this.#addresses.get(node) ?? formerAddress(view, node);
     const silenceOf = (node: NodeId) => probes.find((probe) => probe.node === node)?.silence;
     const known = new Set(this.#events.map(({ id }) => id));
     const fresh = changeEvents(view.nodes, silenceOf)
@@ -66,21 +77,48 @@ export class EventLog {
   }
 
   /** Records the nodes that have stopped answering, or that answer again. */
-  watch(probes: readonly Watched[], nowMs: number): void {
+  watch(probes: readonly Watched[], shutDown: ReadonlySet<NodeId | undefined>, nowMs: number): void {
     for (const probe of probes) {
-      const { address, isAnswering, silence, server, report } = probe;
+      const { address, isAnswering, silence, server, report, node } = probe;
       const before = this.#seen.get(probe);
-      if (before === undefined && !isAnswering) continue;
-      const runId = isAnswering ? server.get('run_id') : before?.runId;
-      this.#seen.set(probe, { isAnswering, runId });
-      if (before === undefined) continue;
-      if (before.isAnswering && !isAnswering)
-        this.add(`${address} stopped answering.`, 'bad', silence?.fromMs ?? nowMs);
-      else if (runId !== before.runId) {
-        // In a cluster, a change of the topology reports the restart.
-        if (report === undefined) this.add(`${address} restarted with an empty cache.`, 'warning', nowMs);
-      } else if (isAnswering && !before.isAnswering) this.add(`${address} answers again.`, 'good', nowMs);
+      if (isAnswering) {
+        const runId = server.get('run_id');
+        this.#seen.set(probe, { runId });
+        if (before === undefined) continue;
+        if (runId === before.runId) {
+          if (before.stop !== undefined) this.add(`${address} answers again.`, 'good', nowMs);
+        } else if (report === undefined) {
+          // In a cluster, a change of the topology reports the restart.
+          this.add(`${address} restarted with an empty cache.`, 'warning', nowMs);
+        }
+      } else if (before !== undefined) {
+        before.stop ??= this.add(`${address} stopped answering.`, 'bad', silence?.fromMs ?? nowMs);
+        // The announcement of a shutdown may arrive after the connection has closed.
+        if (before.stop.tone === 'bad' && shutDown.has(node)) {
+          before.stop = { ...before.stop, tone: 'neutral', text: `${address} was shut down.` };
+          this.#put([before.stop]);
+        }
+      }
     }
+  }
+
+  /** Records the findings that are about particular nodes, so that the timeline shows when each began. */
+  watchFindings(findings: readonly Finding[], nowMs: number): void {
+    for (const [id, seenMs] of this.#faultsSeenMs)
+      if (Math.abs(nowMs - seenMs) > FAULT_PAUSE_MS) this.#faultsSeenMs.delete(id);
+    for (const { nodes } of findings) {
+      if (nodes === undefined) continue;
+      const idOf = (address: string): string => `${address} ${nodes.label}`;
+      const fresh = nodes.addresses.filter((address) => !this.#faultsSeenMs.has(idOf(address)));
+      for (const address of nodes.addresses) this.#faultsSeenMs.set(idOf(address), nowMs);
+      if (fresh.length > 0) this.add(`Found on ${listed(fresh)}: ${nodes.label}.`, 'warning', nowMs);
+    }
+  }
+
+  /** Returns the number of slots that have moved since the latest resize began. */
+  slotsMovedInResize(): number {
+    const counts = this.#events.flatMap(({ movedSlots }) => movedSlots ?? []);
+    return counts.slice(0, [...counts, 0].indexOf(0)).reduce((sum, count) => sum + count, 0);
   }
 
   watchHotKeys(keys: readonly HotKeyView[], nowMs: number): void {
@@ -99,4 +137,19 @@ export class EventLog {
       .sort((a, b) => b.atMs - a.atMs)
       .slice(0, MAX_EVENTS);
   }
+}
+
+/** Finds the address of a node that left the cluster before the dashboard started. */
+function formerAddress({ nodes }: ClusterView, node: NodeId): string | undefined {
+  const joined = `node ${node}: joined at `;
+  for (const { status } of nodes) {
+    const address =
+      status?.members.find((member) => member.node === node)?.address ??
+      status?.timeline
+        .find(({ text }) => text.startsWith(joined))
+        ?.text.slice(joined.length)
+        .split(' ')[0];
+    if (address !== undefined) return address;
+  }
+  return undefined;
 }

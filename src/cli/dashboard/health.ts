@@ -1,5 +1,6 @@
 /** Words the status line of the page, and chooses which findings of the doctor it shows. */
 import type { FindingView, Health, Tone } from '../../dashboard/index.js';
+import type { NodeId } from '../../topology/index.js';
 import { type ClusterSummary, counted } from '../cluster/cluster-summary.js';
 import { type ClusterView, ForeignError } from '../cluster/cluster-view.js';
 import type { Finding } from '../cluster/doctor.js';
@@ -15,8 +16,22 @@ const MAX_REASONS = 2;
 const LOGIN_REMEDY =
   "The node is running, but rejects the dashboard's login. If you have changed a password, update the dashboard's password file. Otherwise, check that all nodes have the same users and passwords";
 
-export function clusterHealth(view: ClusterView, summary: ClusterSummary, all: readonly Finding[]): Health {
-  const { state, shards, resize, reasons, replicasPerShard, nodes } = summary;
+export function clusterHealth(
+  view: ClusterView,
+  summary: ClusterSummary,
+  all: readonly Finding[],
+  shutDown: ReadonlySet<NodeId> = new Set(),
+): Health {
+  const { state, shards, resize, replicasPerShard, nodes } = summary;
+  const stoppedAddresses = nodes.filter(({ node }) => shutDown.has(node)).map(({ address }) => address);
+  /** The doctor says of a node that was shut down only that it does not answer. */
+  const explained = (text: string): string =>
+    text.replace(/(\S+) does not answer( \([^)]*\))?/, (words, address) =>
+      stoppedAddresses.includes(address) ? `${address} was shut down` : words,
+    );
+  // The reasons about nodes are the causes of those about shards, so they come first unless a shard is down.
+  const isAboutShard = (reason: string): number => Number(state !== 'down' && reason.startsWith('shard '));
+  const reasons = summary.reasons.toSorted((a, b) => isAboutShard(a) - isAboutShard(b)).map(explained);
   // The status line already describes a move that is going well.
   const findings = all.filter(
     ({ level, what }) => level === 'wrong' || !resize || what !== resizeSentence(resize),
@@ -25,7 +40,7 @@ export function clusterHealth(view: ClusterView, summary: ClusterSummary, all: r
     tone,
     title,
     sentence: reworded(sentence),
-    findings: findings.slice(0, MAX_FINDINGS).map(findingView),
+    findings: findingViews(findings.map((finding) => ({ ...finding, what: explained(finding.what) }))),
     isCutOff: false,
   });
   if (state === 'not begun')
@@ -48,23 +63,35 @@ export function clusterHealth(view: ClusterView, summary: ClusterSummary, all: r
   const why = shown.map(capitalized).join('. ');
   if (state === 'down') return health('bad', stopped.length < serving.length ? 'Partly down' : 'Down', why);
   if (state === 'degraded') return health('warning', 'Degraded', why);
-  if (resize !== undefined) return health('neutral', 'Moving slots', resizeSentence(resize));
+  if (resize !== undefined) {
+    // The ring shows the progress of the whole move, and a second percentage for its step would only confuse.
+    const waitingFor = resize.step?.progress ? undefined : resize.waitingFor;
+    return health('neutral', 'Moving slots', resizeSentence({ ...resize, step: undefined, waitingFor }));
+  }
   const writes =
     shards.length === 1 ? 'The shard accepts writes' : `All ${shards.length} shards accept writes`;
   const sentence = replicasPerShard === 0 ? writes : `${writes}, and every replica is in sync`;
-  return findings.some(({ level }) => level === 'wrong')
+  return findings.some(needsAttention)
     ? health('warning', 'Needs attention', sentence)
     : health('good', 'Healthy', sentence);
 }
 
-export function standaloneHealth(address: string): Health {
+export function standaloneHealth(address: string, found: readonly Finding[]): Health {
   const risk = findingView({
     level: 'risky',
     what: 'This node has no replica. If it stops, the cache is unavailable, and it restarts empty',
     remedy: 'If your database could not take the extra traffic, run a cluster. Try one with `nuthatch up`',
   });
   const sentence = `The standalone node ${address} is answering.`;
-  return { tone: 'good', title: 'Healthy', sentence, findings: [risk], isCutOff: false };
+  const rest = { sentence, findings: [...findingViews(found), risk], isCutOff: false };
+  return found.some(needsAttention)
+    ? { tone: 'warning', title: 'Needs attention', ...rest }
+    : { tone: 'good', title: 'Healthy', ...rest };
+}
+
+/** Returns true for a problem, and for a risk that marks a node on the page. */
+function needsAttention({ level, nodes }: Finding): boolean {
+  return level === 'wrong' || nodes !== undefined;
 }
 
 /** The state when no node answers. `reason` is the failure of the node that the user named. */
@@ -104,6 +131,10 @@ export class LastingFindings {
     this.#sinceMs = new Map(findings.map((finding) => [finding.remedy, sinceOf(finding)]));
     return findings.filter((finding) => finding.level === 'wrong' || sinceOf(finding) <= nowMs - LASTING_MS);
   }
+}
+
+function findingViews(findings: readonly Finding[]): FindingView[] {
+  return findings.slice(0, MAX_FINDINGS).map(findingView);
 }
 
 function findingView({ level, what, remedy }: Finding): FindingView {

@@ -49,3 +49,8 @@ test('an empty list is explained only if a node has hot keys that it does not li
   assert.equal(hiddenKeysGap([listingNone(calm)]), '');
   assert.equal(hiddenKeysGap([node('a', 'k', { reads: 900 }, hot)]), '');
 });
+
+test('a key that is hot only in clients is shown as hot, with the reads that they absorb', () => {
+  const [{ isHot, reads, relief }] = hotKeyRows([node('a', 'k', { 'near-hits': 80, 'is-hot': 0 })]);
+  assert.deepEqual([isHot, reads, relief], [true, 80, 'Near caches serve 100% of its reads.']);
+});

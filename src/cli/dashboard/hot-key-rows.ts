@@ -15,7 +15,9 @@ export function hotKeyRows(nodes: readonly Pick<NodeProbe, 'address' | 'reading'
   return view.keys
     .filter(({ reads, writes, nearHits }) => reads + writes + nearHits > 0)
     .map((rates) => {
-      const { key, db, reads, writes, nearHits, isHot } = rates;
+      const { key, db, reads, writes, nearHits } = rates;
+      // A client reports near hits only for the keys that are hot in its own process.
+      const isHot = rates.isHot || nearHits > 0;
       const [tone, relief] = reliefOf(rates, view);
       const slot = keySlot(new Block(key), 0, key.length);
       return { name: nameOf(key), db, slot, reads: reads + nearHits, writes, isHot, tone, relief };

@@ -17,6 +17,7 @@ import {
   reportIn,
   topologyIn,
 } from '../cluster/cluster-view.js';
+import { NODE_SECTIONS } from '../cluster/node-findings.js';
 import type { Access } from '../connection/flag-reader.js';
 import { hintFor } from '../connection/greeting.js';
 import { reachableHost } from '../connection/node-address.js';
@@ -29,10 +30,11 @@ export const HOT_KEY_COUNT = 10;
 /** A node logs each rejected login and command, so these are not retried sooner. */
 const LOGIN_RETRY_MS = 5000;
 const COMMAND_RETRY_MS = 60_000;
-/** A report contains the timeline entries that are new, and those from this long before the previous report. */
+/** A report contains the timeline entries that have not been read, and those from this long before them. */
 const TIMELINE_OVERLAP_MS = 30_000;
 
-const INFO = ['INFO', 'memory', 'stats', 'commandstats', 'hotkeys', 'eviction', 'keyspace'];
+const CHART_SECTIONS = ['memory', 'stats', 'commandstats', 'hotkeys', 'eviction', 'keyspace'];
+const INFO = ['INFO', ...new Set([...CHART_SECTIONS, ...NODE_SECTIONS])];
 
 /** A period in which a node did not answer. The times are in milliseconds since 1970. */
 export interface Silence {
@@ -72,6 +74,8 @@ export class NodeProbe {
   #isPolling = false;
   #isClosed = false;
   #connectMs = 0;
+  /** The time by the node's clock up to which its timeline has been read. */
+  #timelineReadMs = 0;
   #clusterInfo: string | undefined;
 
   /** `onChange` is called when the node stops answering, or when `glance` finds that the cluster has changed. */
@@ -117,6 +121,11 @@ export class NodeProbe {
     });
   }
 
+  /** Call this after reading the timeline of `report`. Later reports then leave out its older entries. */
+  markTimelineRead(): void {
+    this.#timelineReadMs = this.report?.status?.wallMs ?? 0;
+  }
+
   topology(): Promise<Topology | undefined> {
     return this.#attempt(async () => topologyIn(await this.#ask(['CLUSTER', 'TOPOLOGY']), this.address));
   }
@@ -144,7 +153,7 @@ export class NodeProbe {
     if (this.#isStandalone) return;
     const sentMs = Date.now();
     const report = reportIn(textOf(await this.#ask(['CLUSTER', 'STATUS'])), this.address, sentMs);
-    const sinceMs = Math.min(this.report?.status?.wallMs ?? 0, report.status.wallMs) - TIMELINE_OVERLAP_MS;
+    const sinceMs = Math.min(this.#timelineReadMs, report.status.wallMs) - TIMELINE_OVERLAP_MS;
     const timeline = report.status.timeline.filter(({ atMs }) => atMs >= sinceMs);
     this.node = report.node;
     this.report = { ...report, status: { ...report.status, timeline } };
@@ -215,6 +224,7 @@ export class NodeProbe {
       this.#connectMs = performance.now() + LOGIN_RETRY_MS;
     this.isAnswering = false;
     this.failure = error;
+    this.#timelineReadMs = 0;
     this.#link = this.report = this.reading = this.traffic = this.#clusterInfo = undefined;
     if (wasAnswering && !this.#isClosed) this.#onChange();
   }

@@ -39,3 +39,12 @@ test('latency covers only the calls on data since the previous reading', () => {
   assert.ok(medianUs !== null && medianUs > 1 && medianUs < 2.1, `${medianUs}`);
   assert.ok(p99Us !== null && p99Us > 66 && p99Us < 133, `${p99Us}`);
 });
+
+test('the hit ratio includes the reads that near caches have served', () => {
+  const at = (seconds: number) => {
+    const info = `keyspace_hits:${10 * seconds}\r\nkeyspace_misses:${5 * seconds}\r\nnear_cache_hits:${85 * seconds}\r\n`;
+    return readingOf({ info, latency: null, hotKeys: null }, 1000 * seconds);
+  };
+  const { hitRatio, nearRatio } = sampleOf([loadOf(at(1), at(2))], 0);
+  assert.deepEqual([hitRatio, nearRatio], [0.95, 0.85]);
+});

@@ -31,6 +31,8 @@ interface Counters {
   readonly operations: number;
   readonly hits: number;
   readonly misses: number;
+  /** The reads that clients have served from their near caches. Older nodes do not count them. */
+  readonly nearHits: number;
   readonly evictions: number;
 }
 
@@ -75,6 +77,7 @@ export function readingOf(
     operations: operationsOf(text),
     hits: number('keyspace_hits'),
     misses: number('keyspace_misses'),
+    nearHits: number('near_cache_hits'),
     evictions: number('evicted_keys'),
     keys: sum(Array.from(text.matchAll(/^db\d+:keys=(\d+)/gm), ([, keys]) => Number(keys))),
     usedBytes: number('used_memory'),
@@ -100,6 +103,7 @@ export function trafficBetween(before: NodeReading, now: NodeReading): Traffic |
     operations: rate('operations'),
     hits: rate('hits'),
     misses: rate('misses'),
+    nearHits: rate('nearHits'),
     evictions: rate('evictions'),
   };
   if (!Object.values(rates).every((value) => value >= 0 && Number.isFinite(value))) return undefined;
@@ -116,12 +120,14 @@ export function sampleOf(nodes: readonly NodeLoad[], atMs: number): Sample {
     const values = of.flatMap((node) => pick(node) ?? []);
     return values.length === 0 ? null : sum(values);
   };
-  const hits = total(nodes, ({ traffic }) => traffic?.hits) ?? 0;
+  const nearHits = total(nodes, ({ traffic }) => traffic?.nearHits) ?? 0;
+  const hits = nearHits + (total(nodes, ({ traffic }) => traffic?.hits) ?? 0);
   const reads = hits + (total(nodes, ({ traffic }) => traffic?.misses) ?? 0);
   const latency = Array.from({ length: BUCKETS }, (_, i) => total(nodes, (n) => n.traffic?.latency[i]) ?? 0);
   return {
     atMs,
     hitRatio: rounded(reads === 0 ? null : hits / reads),
+    nearRatio: rounded(nearHits === 0 ? null : nearHits / reads),
     operations: rounded(total(nodes, ({ traffic }) => traffic?.operations)),
     medianUs: rounded(percentileUs(latency, 0.5)),
     p99Us: rounded(percentileUs(latency, 0.99)),

@@ -8,18 +8,22 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { addressText, SLOT_COUNT } from '../../base/index.js';
 import type { PageState, Tone } from '../../dashboard/index.js';
+import type { NodeId } from '../../topology/index.js';
 import { type ClusterSummary, summarize } from '../cluster/cluster-summary.js';
 import { examine } from '../cluster/doctor.js';
 import { missForecast } from '../cluster/miss-forecast.js';
+import { nodeFindings } from '../cluster/node-findings.js';
 import type { DashboardOptions } from './dashboard.js';
 import { EventLog } from './event-log.js';
 import type { Feed } from './feed.js';
 import { clusterHealth, cutOffHealth, LastingFindings, standaloneHealth } from './health.js';
 import { hiddenKeysGap, hotKeyRows } from './hot-key-rows.js';
 import { clusterLayout, standaloneLayout } from './layout.js';
+import { MoveProgress } from './move-progress.js';
 import { type NodeProbe, permissionAdvice } from './node-probe.js';
 import { sampleOf } from './node-reading.js';
 import { ProbeSet } from './probe-set.js';
+import { shutDownNodes, withoutAnswersOf } from './shutdowns.js';
 
 const POLL_MS = 1000;
 /** Each status lists all nodes, so the work of a poll grows with the square of their number. */
@@ -38,6 +42,8 @@ export class Poller {
   readonly #probes: ProbeSet;
   readonly #log = new EventLog();
   readonly #findings = new LastingFindings();
+  readonly #progress = new MoveProgress();
+  #shutDown: ReadonlySet<NodeId> = new Set();
   #timers: NodeJS.Timeout[] = [];
   #isStopped = false;
   #isCutOff = false;
@@ -113,7 +119,7 @@ export class Poller {
     const { standalone, nodes, topology } = this.#probes;
     const nowMs = Date.now();
     const shape = this.#shape(nowMs);
-    this.#log.watch(nodes, nowMs);
+    this.#log.watch(nodes, this.#shutDown, nowMs);
     const primaries = new Set(topology?.shards.map(({ primary }) => primary?.node));
     const loads = nodes.map((probe) => ({
       reading: probe.reading,
@@ -146,16 +152,30 @@ export class Poller {
     this.#isCutOff = reason !== undefined;
     if (reason !== undefined) return { health: cutOffHealth(reason, all.length) };
     if (standalone !== undefined) {
-      const layout = standaloneLayout(standalone);
-      return { health: standaloneHealth(standalone.address), layout, ring: [[0, SLOT_COUNT - 1, 1]] };
+      const { address, reading } = standalone;
+      const findings = nodeFindings([{ address, infoFields: reading?.info }]);
+      this.#log.watchFindings(findings, nowMs);
+      const layout = standaloneLayout(standalone, findings);
+      return { health: standaloneHealth(address, findings), layout, ring: [[0, SLOT_COUNT - 1, 1]] };
     }
-    const view = probes.view();
+    const answers = probes.view();
+    const shutDown = shutDownNodes(answers);
+    this.#shutDown = shutDown;
+    const view = withoutAnswersOf(shutDown, answers);
     const summary = summarize(view);
-    this.#log.readTimelines(view, all, nowMs);
+    this.#log.readTimelines(answers, all, nowMs);
+    if (view.topology !== undefined) for (const probe of probes.nodes) probe.markTimelineRead();
     if (this.#isSettling(summary)) return {};
-    const layout = clusterLayout(view, summary, probes.members, this.#log.recentFailovers(nowMs));
     const findings = this.#findings.of(examine(view, summary), performance.now());
-    const health = clusterHealth(view, summary, findings);
+    this.#log.watchFindings(findings, nowMs);
+    const layout = clusterLayout(view, summary, {
+      members: probes.members,
+      failedOver: this.#log.recentFailovers(nowMs),
+      shutDown,
+      findings,
+      progress: this.#progress.update(summary.resize, () => this.#log.slotsMovedInResize()),
+    });
+    const health = clusterHealth(view, summary, findings, shutDown);
     const ring = view.topology?.slots.map(({ first, last, shard }) => [first, last, shard] as const) ?? [];
     return { health, layout, ring };
   }

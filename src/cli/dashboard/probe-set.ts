@@ -85,6 +85,7 @@ export class ProbeSet {
             ...report,
             address,
             eviction: reading?.eviction,
+            infoFields: reading?.info,
             ...(maxMemoryBytes !== undefined && { maxMemoryBytes }),
           },
         ];

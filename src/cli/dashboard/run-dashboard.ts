@@ -1,15 +1,21 @@
 /** Runs `nuthatch dashboard` until it receives SIGINT or SIGTERM. */
+import { constants } from 'node:os';
 import { addressText } from '../../base/index.js';
 import type { TextFlags } from '../connection/flag-reader.js';
 import { ExitCode } from '../exit-codes.js';
 import { listenProblem } from '../start/listen-problem.js';
+import { onStopSignals } from '../start/signals.js';
+import { standardOutput } from '../terminal/output.js';
 import { type Dashboard, startDashboard } from './dashboard.js';
 import { dashboardOptions } from './dashboard-flags.js';
 
 export async function runDashboard(flags: TextFlags): Promise<ExitCode> {
+  const output = standardOutput();
   const options = dashboardOptions(flags, process.env, (message) => process.stderr.write(`${message}\n`));
   if ('problems' in options) return fail(options.problems.join('\n'), ExitCode.USAGE);
-  const stopped = new Promise((resolve) => process.once('SIGINT', resolve).once('SIGTERM', resolve));
+  const stopped = new Promise((resolve) =>
+    onStopSignals(resolve, (signal) => process.exit(128 + constants.signals[signal])),
+  );
   const [node] = options.nodes;
   const onCutOff = (reason: Error | undefined): void => {
     const text = reason ? `${reason.message}\nThe dashboard keeps trying.` : 'The dashboard is connected.';
@@ -23,7 +29,7 @@ export async function runDashboard(flags: TextFlags): Promise<ExitCode> {
     if (problem === undefined) throw error;
     return fail(problem.replace(/--(host|port)/, '--dashboard-$1'), ExitCode.UNAVAILABLE);
   }
-  process.stdout.write(
+  output.write(
     `The dashboard of ${addressText(node.host, node.port)} is at ${dashboard.url}\nPress Ctrl-C to stop it.\n`,
   );
   await stopped;

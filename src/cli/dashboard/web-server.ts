@@ -5,19 +5,24 @@
  *   GET  /events            the feed, as server-sent events
  *   POST /actions/NAME      runs an action, and replies when it has finished
  *   GET  /healthz           succeeds while the dashboard runs, whatever the state of the nodes
+ *
+ * A connection may have only one request in flight, as with all browsers. Node.js would queue the responses to
+ * pipelined requests without a limit, and does not tell a queued response that its connection has closed.
  */
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { createServer, type IncomingMessage, type ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { gzipSync } from 'node:zlib';
-import type { ActionName, Tone } from '../../dashboard/index.js';
+import { type ActionName, REFUSAL_HEADER, type Tone } from '../../dashboard/index.js';
 import { type Feed, MAX_VIEWERS } from './feed.js';
 import { isFromOwnPage, type Rejection, type Visitors } from './visitors.js';
 
 const MAX_CONNECTIONS = 500;
 /** A client has this long to send a request. */
 const REQUEST_MS = 10_000;
+/** A connection is closed after this time without traffic, for example if its client does not read a response. */
+const IDLE_MS = 30_000;
 
 const PAGE_DIRECTORY = new URL('../../dashboard-page/', import.meta.url);
 const pageFiles = [
@@ -65,15 +70,23 @@ export async function serve({ host, port, visitors, feed, actions, notify }: Web
   const timeouts = { requestTimeout: REQUEST_MS, connectionsCheckingInterval: REQUEST_MS };
   const server = createServer(timeouts, (request, response) => {
     const { method, url = '', headers, socket } = request;
+    // Only a queued response has no socket.
+    if (response.socket === null) return void socket.destroy();
     const [path] = url.split('?');
     if (path === '/healthz') return reply(response, { status: 200, text: 'ok' });
     const rejection = visitors.check(headers, socket.remoteAddress ?? '', performance.now());
+    // A login prompt would hold up the page's own request, and the page could not tell why it gets no reply.
+    if (rejection?.status === 401 && path === '/events' && headers.authorization !== undefined)
+      return reply(response, { status: 401, text: rejection.text });
     const route = routes.get(`${method === 'HEAD' && path !== '/events' ? 'GET' : method} ${path}`);
     if (rejection === undefined && route !== undefined) route(request, response);
     else reply(response, rejection ?? { status: 404, text: 'There is no such page. The dashboard is at /.' });
   });
   server.maxConnections = MAX_CONNECTIONS;
+  server.timeout = IDLE_MS;
   await once(server.listen(port, host), 'listening');
+  // From now on, an error means that one connection could not be accepted.
+  server.on('error', () => {});
   return {
     port: (server.address() as AddressInfo).port,
     close: () =>
@@ -106,11 +119,12 @@ function feedRoute(feed: Feed): Route {
 
 function actionRoute(action: () => Promise<string>, notify: WebOptions['notify']): Route {
   let isRunning = false;
-  return async ({ headers }, response) => {
+  return async ({ headers, socket }, response) => {
     if (!isFromOwnPage(headers))
       return reply(response, { status: 403, text: "Only the dashboard's own page can start an action." });
     if (isRunning) return reply(response, { status: 409, text: 'This action is already running.' });
     isRunning = true;
+    socket.setTimeout(0);
     try {
       notify(await action(), 'neutral');
     } catch (error) {
@@ -121,8 +135,10 @@ function actionRoute(action: () => Promise<string>, notify: WebOptions['notify']
   };
 }
 
+/** Closes the connection too, so that a visitor without a login cannot keep it. */
 function reply(response: ServerResponse, { status, text, headers }: Rejection): void {
-  begin(response, status, 'text/plain', headers).end(`${text}\n`);
+  const own = { ...headers, connection: 'close', ...(status >= 400 && { [REFUSAL_HEADER]: '1' }) };
+  begin(response, status, 'text/plain', own).end(`${text}\n`);
 }
 
 function begin(response: ServerResponse, status: number, type: string, headers = {}): ServerResponse {

@@ -1,0 +1,74 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { newIncarnation } from '../../topology/index.js';
+import { summarize } from '../cluster/cluster-summary.js';
+import { examine } from '../cluster/doctor.js';
+import {
+  nodesNamed,
+  topologyOf,
+  type ViewChanges,
+  viewOf,
+  wellStatus,
+} from '../cluster/fake-cluster.testkit.js';
+import { clusterHealth } from './health.js';
+import { clusterLayout } from './layout.js';
+import { shutDownNodes, withoutAnswersOf } from './shutdowns.js';
+
+const nodes = nodesNamed(6);
+const topology = topologyOf({ shards: 3, replicas: 1, nodes });
+const numberOf = (id: string | undefined): number => 1 + nodes.findIndex(({ node }) => node === id);
+const replica = numberOf(topology.shards[1].replicas[0].node);
+const address = `10.0.0.${replica}:6379`;
+const fullDisk = { diskProblem: 'ENOSPC' };
+
+function pageOf(changes: ViewChanges) {
+  const answers = viewOf(topology, nodes, changes);
+  const shutDown = shutDownNodes(answers);
+  const view = withoutAnswersOf(shutDown, answers);
+  const summary = summarize(view);
+  const findings = examine(view, summary);
+  const observed = { members: new Map(), failedOver: new Set<number>(), shutDown, findings, progress: 0 };
+  const layout = clusterLayout(view, summary, observed) ?? assert.fail();
+  const notes = layout.shards.map(({ note }) => note);
+  return { health: clusterHealth(view, summary, findings, shutDown), notes, node: layout.nodes[replica - 1] };
+}
+
+/** Another node has received the replica's announcement of its shutdown. */
+const announced = {
+  [numberOf(topology.shards[0].primary?.node)]: {
+    members: wellStatus(nodes[0], topology).members.map((member, i) =>
+      i + 1 === replica ? { ...member, state: 'left' as const } : member,
+    ),
+  },
+};
+
+test('a full disk marks its node and its shard', () => {
+  const { notes, node } = pageOf({ says: { [replica]: fullDisk } });
+  assert.match(node.notes[0], /disk/i);
+  assert.deepEqual(notes, ['', node.notes[0], '']);
+});
+
+test('if the disks of the voters are full, no shard is healthy, and no failover is promised', () => {
+  const says = Object.fromEntries(topology.voters.map((voter) => [numberOf(voter), fullDisk]));
+  assert.deepEqual(pageOf({ says }).notes, Array(3).fill('Cannot fail over'));
+  const primary = topology.shards.find(
+    (shard) => !topology.voters.includes(shard.primary?.node ?? ''),
+  )?.primary;
+  const away = [numberOf((primary ?? topology.shards[0].primary)?.node)];
+  assert.equal(pageOf({ says, away }).health.title, 'Partly down');
+});
+
+test('a planned stop is not shown as a crash, even while the node still answers', () => {
+  assert.deepEqual(pageOf({ away: [replica] }).node.state, 'down');
+  for (const away of [[replica], []]) {
+    const { health, notes, node } = pageOf({ away, says: announced });
+    assert.deepEqual([node.state, node.notes, notes[1]], ['stopped', ['Shut down'], 'Replica stopped']);
+    assert.equal(health.sentence, `${address} was shut down.`);
+    assert.doesNotMatch(JSON.stringify(health), /does not answer/);
+  }
+});
+
+test('a node that has been started again is no longer shown as stopped', () => {
+  const restarted = { incarnation: newIncarnation(2, 0xb) };
+  assert.notEqual(pageOf({ says: { ...announced, [replica]: restarted } }).node.state, 'stopped');
+});
