@@ -126,3 +126,46 @@ tests:
       - expr: count(ALERTS{alertname="NuthatchNotScraped", alertstate="firing"})
         eval_time: 20m
         exp_samples: [{ labels: "{}", value: 2 }]
+  # None of these is a fault: the new primary of a resize, exactly three promotions, one stall of a replica, and failed
+  # logins during 7 minutes. The interval is odd because samples are never taken exactly at the ends of a range.
+  - interval: 17s
+    input_series:
+      - series: up{job="nuthatch", instance="a"}
+        values: 1x250
+      - series: nuthatch_cluster_slots_to_move{job="nuthatch", instance="a"}
+        values: 0x160 4096x90
+      - series: nuthatch_cluster_slots_to_move{job="nuthatch", instance="new"}
+        values: _x161 4096x90
+      - series: nuthatch_node_promotions_total{job="nuthatch", instance="a"}
+        values: 0x160 1x4 2x4 3x80
+      - series: nuthatch_node_replication_lag_seconds{job="nuthatch", instance="a"}
+        values: 0x100 12x3 0x146
+      - series: nuthatch_node_access_denials_total{job="nuthatch", instance="a"}
+        values: 0x100 1+1x25 26x124
+    promql_expr_test:
+      - expr: max_over_time(ALERTS{alertstate="firing"}[2h])
+        eval_time: 70m
+        exp_samples: []
+  # All pods of one cluster vanish while another is healthy, and a node of that one gets a new address with each restart.
+  - interval: 1m
+    input_series:
+      - series: up{job="nuthatch-live", instance="a"}
+        values: 1x3 stale
+      - series: up{job="nuthatch-staging", instance="a"}
+        values: 1x15
+      - series: nuthatch_node_id{job="nuthatch-staging", instance="b", node_id="n-1"}
+        values: _x1 1 stale
+      - series: nuthatch_node_id{job="nuthatch-staging", instance="c", node_id="n-1"}
+        values: _x3 1 stale
+      - series: nuthatch_node_id{job="nuthatch-staging", instance="d", node_id="n-1"}
+        values: _x5 1 stale
+      - series: nuthatch_node_id{job="nuthatch-staging", instance="e", node_id="n-1"}
+        values: _x7 1 stale
+      - series: nuthatch_node_id{job="nuthatch-staging", instance="f", node_id="n-1"}
+        values: _x9 1 stale
+    promql_expr_test:
+      - expr: count by (alertname, job) (ALERTS{alertstate="firing"})
+        eval_time: 12m
+        exp_samples:
+          - { labels: '{alertname="NuthatchNotScraped", job="nuthatch-live"}', value: 1 }
+          - { labels: '{alertname="NuthatchNodeRestarting", job="nuthatch-staging"}', value: 1 }

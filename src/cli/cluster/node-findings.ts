@@ -1,4 +1,5 @@
 /** The findings that follow from the INFO of each node. They also apply to a standalone node. */
+import { EXPIRY_WARNING_DAYS } from '../../server/index.js';
 import { counted } from './cluster-summary.js';
 import type { NodeReport } from './cluster-view.js';
 import type { DoctorFinding } from './finding.js';
@@ -9,7 +10,6 @@ export const NODE_SECTIONS = ['server', 'stats', 'unsupported'];
 
 /** A restart or a dropped line of the log is reported for this long, as it is by the alerts. */
 const RECENT_SECONDS = 600;
-const EXPIRY_WARNING_DAYS = 14;
 const UNSUPPORTED = 'unsupported_';
 
 type Node = Pick<NodeReport, 'address' | 'infoFields'>;

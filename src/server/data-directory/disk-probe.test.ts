@@ -5,7 +5,7 @@ import { readFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
-import { DiskProbe } from './disk-probe.js';
+import { DiskProbe, HUNG_MS } from './disk-probe.js';
 
 const skip = !existsSync('/dev/full') && 'this system has no /dev/full';
 
@@ -27,11 +27,18 @@ test('the probe reports a full disk until it has room again, and leaves no file 
   assert.deepEqual(readdirSync(directory), []);
 });
 
-test('the probe answers although the disk hangs', { skip }, async (t) => {
+test('the probe answers although the disk hangs, and reports that after a while', { skip }, async (t) => {
   const path = join(newDirectory(t), 'probe.new');
   // Opening a named pipe blocks until it has a reader.
   execFileSync('mkfifo', [path]);
   const probe = new DiskProbe(join(path, '..'));
-  assert.equal(await probe.problem(), undefined);
-  await Promise.all([readFile(path), probe.problem()]);
+  t.mock.timers.enable({ apis: ['setTimeout'] });
+  const problemAfter = (ms: number): Promise<string | undefined> => {
+    const problem = probe.problem();
+    t.mock.timers.tick(ms);
+    return problem;
+  };
+  const problems = [await problemAfter(HUNG_MS / 2), await problemAfter(HUNG_MS / 2)];
+  const [, recovered] = await Promise.all([readFile(path), probe.problem()]);
+  assert.deepEqual([...problems, recovered], [undefined, 'a write has not completed within 30 s', undefined]);
 });

@@ -14,6 +14,8 @@ const FILE_NAME = 'probe.new';
 const FILE_BYTES = 4096;
 /** CLUSTER STATUS must be answered even if the disk hangs. */
 const MAX_WAIT_MS = 500;
+/** A disk that takes this long for one block cannot save a vote in time either. */
+export const HUNG_MS = 30_000;
 
 export class DiskProbe {
   readonly #path: string;
@@ -40,12 +42,16 @@ export class DiskProbe {
   }
 
   async #write(): Promise<void> {
+    const hung = setTimeout(() => {
+      this.#problem = `a write has not completed within ${HUNG_MS / 1000} s`;
+    }, HUNG_MS).unref();
     try {
       await writeFile(this.#path, Buffer.alloc(FILE_BYTES, '.'), { mode: 0o600 });
       this.#problem = undefined;
     } catch (error) {
       this.#problem = (error as Error).message;
     }
+    clearTimeout(hung);
     // A file that cannot be removed does no harm, since the next probe overwrites it.
     await rm(this.#path, { force: true }).catch(() => {});
     this.#running = undefined;

@@ -43,6 +43,20 @@ describe('the HTTP port', () => {
       assert.equal(await pageOf(node, '/healthz'), '200 ok\n');
     }));
 
+  it('answers only the first of many pipelined requests, and a request that arrives in pieces', () =>
+    withNode({ httpPort: 0 }, async ({ running: { httpPort } }) => {
+      const request = 'GET /healthz HTTP/1.1\r\n\r\n';
+      const last = 'GET /healthz HTTP/1.1\r\nConnection: close\r\n\r\n';
+      const replies = await exchange(httpPort, request.repeat(1000) + last);
+      assert.equal(replies.match(/HTTP\/1.1 200/g)?.length, 1);
+      const { socket } = await TestClient.connect(httpPort!);
+      const reply = once(socket, 'data');
+      for (const character of request)
+        await new Promise((resolve) => socket.write(character, () => setImmediate(resolve)));
+      socket.end();
+      assert.match(String(await reply), /^HTTP\/1.1 200 .*connection: close\r\n\r\nok\n$/s);
+    }));
+
   it('closes the oldest connection when there are too many, so that a probe still succeeds', () =>
     withNode({ httpPort: 0 }, async (node) => {
       const idle: TestClient[] = [];

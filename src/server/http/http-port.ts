@@ -22,7 +22,6 @@ export const MAX_CONNECTIONS = SPARE_DESCRIPTORS / 2;
 export class HttpPort {
   port = 0;
   isDraining = false;
-  tls: unknown;
   readonly #node: CommandNode;
   readonly #readiness: Readiness;
   readonly #machine: MachineReadiness;

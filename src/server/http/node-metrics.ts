@@ -140,6 +140,11 @@ export const statisticsMetrics: readonly Metric<CommandNode>[] = [
   counter('nuthatch_node_hits_total', 'Key lookups that found a value', ({ store }) => store.stats.hits),
   counter('nuthatch_node_misses_total', 'Key lookups that found no value', ({ store }) => store.stats.misses),
   counter(
+    'nuthatch_node_near_cache_hits_total',
+    'Reads that clients report to have served from their near caches. A client may report to any node, so add up all nodes',
+    ({ stats }) => stats.nearCacheHits,
+  ),
+  counter(
     'nuthatch_node_evicted_keys_total',
     'Keys that were evicted to make room',
     ({ store }) => store.stats.evicted,

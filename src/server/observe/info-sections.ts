@@ -184,6 +184,7 @@ function statsSection(node: CommandNode): Fields {
     evicted_clients: stats.evictedClients,
     keyspace_hits: store.stats.hits,
     keyspace_misses: store.stats.misses,
+    near_cache_hits: stats.nearCacheHits,
     pubsub_channels: pubsub.channelCount('channel'),
     pubsub_patterns: pubsub.patternCount,
     pubsubshard_channels: pubsub.channelCount('shard'),

@@ -1,0 +1,46 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { nodeFindings } from './node-findings.js';
+
+const NOW_SECONDS = 2_000_000_000;
+
+function found(...nodes: readonly Record<string, string | number>[]): string[] {
+  const reports = nodes.map((fields, i) => {
+    const entries = Object.entries({ server_time_usec: NOW_SECONDS * 1e6, ...fields });
+    return {
+      address: `node-${i + 1}`,
+      infoFields: new Map(entries.map(([name, value]) => [name, String(value)])),
+    };
+  });
+  return nodeFindings(reports).map(({ what }) => what);
+}
+
+test('a node of an older release, or one that does not answer, has no findings', () => {
+  assert.deepEqual(found({ uptime_in_seconds: 1 }), []);
+  assert.deepEqual(nodeFindings([{ address: 'silent' }]), []);
+});
+
+test('restarts and dropped log lines are reported for ten minutes', () => {
+  const after = (seconds: number) => ({
+    supervisor_restarts: 2,
+    uptime_in_seconds: seconds,
+    dropped_log_lines: 7,
+    last_log_drop_time: NOW_SECONDS - seconds,
+  });
+  assert.match(
+    found(after(599)).join('\n'),
+    /^node-1 crashed or hung .*2 restarts.*\nThe log of node-1 .* 7 lines$/,
+  );
+  assert.deepEqual(found(after(601)), []);
+});
+
+test('nodes with the same fault share a finding, and the calls of missing commands are added up', () => {
+  const [reload, commands, ...others] = found(
+    { reload_refused: 1, unsupported_hset: 'calls=2', 'unsupported_function|load': 'calls=1' },
+    { reload_refused: 0 },
+    { reload_refused: 1, unsupported_hset: 'calls=3' },
+  );
+  assert.match(reload, /refused on node-1 and node-3\./);
+  assert.match(commands, /: HSET \(5 calls\) and FUNCTION LOAD \(1 call\)\./);
+  assert.deepEqual(others, []);
+});
