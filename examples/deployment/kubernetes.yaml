@@ -50,6 +50,7 @@ spec:
             - { name: NUTHATCH_ANNOUNCE_HOST, value: $(POD).nuthatch }
             - { name: NUTHATCH_JOIN, value: "nuthatch-0.nuthatch,nuthatch-1.nuthatch,nuthatch-2.nuthatch" }
             - { name: NUTHATCH_HTTP_PORT, value: "9379" }
+            - { name: NUTHATCH_LIVENESS_PORT, value: "9378" }
             - { name: NUTHATCH_STOP_TIMEOUT, value: 55s }
             - { name: NUTHATCH_PASSWORD_FILE, value: /etc/nuthatch/password }
             - { name: NUTHATCH_CLUSTER_SECRET_FILE, value: /etc/nuthatch/cluster-secret }
@@ -60,14 +61,16 @@ spec:
           ports:
             - { name: http-0, containerPort: 9379 }
             - { name: http-1, containerPort: 9380 }
+            - { name: liveness, containerPort: 9378 }
           # The probes need neither TLS nor a password. /readyz answers for all nodes of the pod.
           readinessProbe:
             httpGet: { port: http-0, path: /readyz }
             periodSeconds: 2
             timeoutSeconds: 3
-          # A restart empties the nodes of the pod, so this probe waits for a whole minute.
+          # The supervisor replaces a node that hangs, and this probe fails only if it cannot do that.
+          # A restart empties all nodes of the pod, so the probe waits for a whole minute.
           livenessProbe:
-            httpGet: { port: http-0, path: /healthz }
+            httpGet: { port: liveness, path: /healthz }
             periodSeconds: 10
             timeoutSeconds: 5
             failureThreshold: 6

@@ -100,7 +100,7 @@ export class LoopbackNetwork {
     if (this.#mounts.includes(text)) return this.pathOf(text);
     const result = text
       .replace(/\b(0\.0\.0\.0|127\.0\.0\.1)\b/g, this.addressOf(container))
-      .replace(/\b[89]379\b/g, (port) => String(Number(port) + PORT_SHIFT));
+      .replace(/\b[89]37[89]\b/g, (port) => String(Number(port) + PORT_SHIFT));
     return result.replace(/(host )?\b(nuthatch-\d(?:\.nuthatch)?)/g, (_, flag = '', name) => {
       const isHostOnly = flag !== '' || /host$/i.test(before);
       return `${flag}${this.addressOf(name)}${isHostOnly ? '' : `:${CLIENT_PORT}`}`;

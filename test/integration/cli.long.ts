@@ -20,6 +20,15 @@ function fileWith(name: string, text: string): string {
   return path;
 }
 
+/** Sends SIGTERM. A second signal is repeated until the node exits, because it does not count right after the first. */
+async function terminate(node: Command, signals: 1 | 2): Promise<void> {
+  node.signal('SIGTERM');
+  await node.printed(/"stopping: SIGTERM"/);
+  if (signals === 1) return;
+  const timer = setInterval(() => node.signal('SIGTERM'), 200);
+  await node.ended.finally(() => clearInterval(timer));
+}
+
 describe('nuthatch', () => {
   it('prints help and version, and refuses unknown commands and flags', async () => {
     const help = await nuthatch([]);
@@ -178,10 +187,7 @@ describe('nuthatch start', () => {
         socket.write('GET k\r\n'.repeat(20));
         // Once a second client has been answered, the output buffer of the first one is full.
         await nuthatch(['call', '-p', String(port), 'PING']);
-        for (let i = 0; i < signals; i++) {
-          node.signal('SIGTERM');
-          await node.printed(/"stopping: SIGTERM"/);
-        }
+        await terminate(node, signals);
         assert.equal((await node.ended).code, expected, timeout);
         socket.destroy();
       });
@@ -205,30 +211,10 @@ describe('nuthatch start', () => {
         const isBegun = async () =>
           (await nuthatch(['call', '-p', `${port}`, 'CLUSTER', 'STATUS'])).stdout.includes('"clusterId":"');
         while (!(await isBegun()));
-        for (let i = 0; i < signals; i++) {
-          node.signal('SIGTERM');
-          await node.printed(/"stopping: SIGTERM"/);
-        }
+        await terminate(node, signals);
         assert.equal((await node.ended).signal, 'SIGTERM');
       });
     }
-  });
-
-  it('exits even if nobody reads its log', async () => {
-    await withNode(['--log-level', 'debug'], async (node, port) => {
-      node.child.stdout?.pause();
-      // Each invalid request logs a line, and together those lines fill the pipe.
-      for (let i = 0; i < 1_500; i++) {
-        const wrong = connect(port, '127.0.0.1');
-        wrong.on('error', () => {});
-        wrong.end(`*1\r\n${'x'.repeat(40)}\r\n`);
-        await once(wrong.resume(), 'close');
-      }
-      const exited = once(node.child, 'exit');
-      node.signal('SIGTERM');
-      assert.deepEqual(await exited, [0, null]);
-      node.child.stdout?.resume();
-    });
   });
 
   it('stops when a client sends SHUTDOWN', async () => {

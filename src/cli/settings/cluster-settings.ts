@@ -78,6 +78,12 @@ export function checkCluster(
     problems.push(
       `${placeOf(anyPort)} cannot be used with ${placeOf('processes')}, because the nodes need consecutive ports. Set the port of the first node.`,
     );
+  if (settings['liveness-port'] === 0)
+    problems.push(`${placeOf('liveness-port')} cannot be used, because a probe needs a fixed port.`);
+  if (settings['liveness-port'] > 0 && !hasProcesses(settings))
+    warnings.push(
+      `${placeOf('liveness-port')} has no effect without --processes. Use /healthz on --http-port instead.`,
+    );
   if (settings.voter && settings.processes > 1)
     problems.push(
       `${placeOf('processes')} cannot be used for a witness, because several witnesses on one machine would all fail together. Use --processes 1.`,

@@ -237,7 +237,7 @@ function readSecretFile(
 
 /** Returns messages about unrecognized arguments. They show only the names of flags, because values may be secrets. */
 function unknownWords(words: readonly string[]): string[] {
-  const known = optionNames.map(flagOf);
+  const known = [...optionNames.map(flagOf), '--check'];
   const flags = words.filter((word) => /^-./.test(word)).map(flagName);
   // If there are unknown flags, the other arguments may be their values, so those are not reported separately.
   if (words.length === 0 || flags.length > 0)

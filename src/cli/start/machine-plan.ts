@@ -38,6 +38,7 @@ export function planMachine(settings: Settings, resources: Resources): MachinePl
   const problems = [
     ...portProblems(port, busPort, count),
     ...httpPortProblems(httpPort, [port, busPort], count),
+    ...livenessPortProblems(settings['liveness-port'], [port, busPort, httpPort], count),
     ...memoryProblems(budget.bytes, count),
   ];
   if (problems.length > 0) throw new SettingsError(problems, []);
@@ -95,6 +96,12 @@ function* httpPortProblems(first: number, otherFirsts: readonly number[], count:
   if (first + count - 1 > MAX_PORT) yield `${need}, but the highest port is ${MAX_PORT}. Lower --http-port.`;
   if (otherFirsts.some((other) => Math.abs(first - other) < count))
     yield `${need}, but these overlap with their client ports or bus ports. Choose another --http-port.`;
+}
+
+function* livenessPortProblems(port: number, firsts: readonly number[], count: number): Generator<string> {
+  const first = firsts.find((one) => one >= 0 && port >= one && port < one + count);
+  if (first !== undefined)
+    yield `--liveness-port is ${port}, but the nodes need the ports ${first} to ${first + count - 1}. Choose another --liveness-port.`;
 }
 
 function* memoryProblems(bytes: number, count: number): Generator<string> {

@@ -12,7 +12,9 @@ import { availableCores, memoryLimit } from '../../server/index.js';
 import { counted } from '../cluster/cluster-summary.js';
 import { ExitCode } from '../exit-codes.js';
 import type { Settings } from '../options-table.js';
+import { reasonOf } from '../settings/file-problem.js';
 import type { LoadedSettings } from '../settings/settings.js';
+import { serveLiveness } from '../supervisor/liveness-port.js';
 import { isFree } from '../supervisor/ports.js';
 import { FailedStart, type NodePlan, Supervisor } from '../supervisor/supervisor.js';
 import { exitAfterOutput } from '../terminal/output.js';
@@ -57,6 +59,8 @@ export async function runMachine(
     }),
   );
   await checkPorts(plan.nodes);
+  const { host, 'liveness-port': livenessPort } = settings;
+  if (livenessPort > 0 && !(await isFree(host, livenessPort))) throw livenessError(portInUse(host, livenessPort));
   await log.open();
   const check = updateChecker(loaded);
   const reloader = new Reloader(source.loaded, log, (update, changes) => {
@@ -71,8 +75,11 @@ export async function runMachine(
     });
     const early = await Promise.race([started, signalled]);
     if (early === undefined) {
+      if (livenessPort > 0)
+        await serveLiveness(host, livenessPort, () => supervisor.stuckNodes).catch((error: unknown) => {
+          throw livenessError(`The supervisor cannot listen on port ${livenessPort} (${reasonOf(error)}).`);
+        });
       const ports = plan.nodes.map(({ port }) => port);
-      const { host } = settings;
       const { addresses, budget } = plan;
       const httpPort = settings['http-port'] < 0 ? undefined : settings['http-port'];
       if (output.format === 'human') {
@@ -99,6 +106,10 @@ export async function runMachine(
     log.flush();
   }
   await exitAfterOutput(ExitCode.OK);
+}
+
+function livenessError(problem: string): StartError {
+  return new StartError(`${problem}\nChoose another port with --liveness-port.`, ExitCode.UNAVAILABLE);
 }
 
 /** Checks all ports in advance. Otherwise, the other nodes would join the cluster only to leave it a moment later. */

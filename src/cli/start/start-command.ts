@@ -18,6 +18,7 @@ export function addStart(program: Command, version: string): void {
         'You can set each option as a flag (--max-memory), as an environment variable (NUTHATCH_MAX_MEMORY), or in the ' +
         'file that you pass with --config (max-memory = "2gb"). Flags override environment variables, which override the file.',
     )
+    .addOption(new Option('--check', 'Check the configuration, the ACL file and the certificates, and exit. This also works while the node is running').helpGroup('Startup and shutdown:'))
     .addOption(new Option(SUPERVISED_FLAG).hideHelp())
     .addHelpText('after', startExamples)
     // Unknown arguments are allowed here so that `loadSettings` can report them together with all other problems.
@@ -26,7 +27,7 @@ export function addStart(program: Command, version: string): void {
     .action(async (flags: Record<string, string | boolean>, { args }: Command) => {
       const { start } = await import('./start.js');
       await start(
-        { flags: byName(flags), others: args, isSupervised: flags['supervised'] === true },
+        { flags: byName(flags), others: args, isSupervised: flags['supervised'] === true, isCheck: flags['check'] === true },
         version,
       );
     });
@@ -71,6 +72,8 @@ Examples:
     NUTHATCH_MAX_MEMORY=75% nuthatch start
   Read the options from a file:
     nuthatch start --config /etc/nuthatch.toml
+  Check that file before a reload or a restart:
+    nuthatch start --config /etc/nuthatch.toml --check
 
 Exit codes:
 ${exitCodeMeanings

@@ -13,10 +13,8 @@ import {
   type RunningNode,
   setHostReport,
   startNode,
-  type TlsOptions,
 } from '../../server/index.js';
 import { ExitCode } from '../exit-codes.js';
-import type { Settings } from '../options-table.js';
 import { clusterOptions, hasProcesses, isOfCluster } from '../settings/cluster-settings.js';
 import {
   assignedSettings,
@@ -32,8 +30,9 @@ import { painter } from '../terminal/text-style.js';
 import { banner, commandName } from './banner.js';
 import { httpListenProblem, listenProblem } from './listen-problem.js';
 import { logOptions, NodeLog } from './log.js';
-import { type MemoryBudget, memoryBudget } from './memory-budget.js';
+import { memoryBudget } from './memory-budget.js';
 import { withFormerDirectory } from './node-directories.js';
+import { nodeOptions } from './node-options.js';
 import { warnIfAlone } from './other-machines.js';
 import { withOwnAddress } from './own-address.js';
 import { Reloader, type SettingsSource } from './reload.js';
@@ -53,9 +52,10 @@ export interface StartArguments {
   /** The command-line arguments that Commander did not recognize. */
   readonly others: readonly string[];
   readonly isSupervised: boolean;
+  readonly isCheck: boolean;
 }
 
-export async function start({ flags, others, isSupervised }: StartArguments, version: string): Promise<void> {
+export async function start({ flags, others, isSupervised, isCheck }: StartArguments, version: string): Promise<void> {
   // A SIGHUP that arrives after the settings have been read is kept until the node is ready.
   const hangUps = new HangUps();
   try {
@@ -68,6 +68,11 @@ export async function start({ flags, others, isSupervised }: StartArguments, ver
     const assigned = supervisor?.assignment?.settings;
     const read = (): Promise<LoadedSettings> => loadSettings(flags, process.env, others);
     const loaded = assigned === undefined ? await read() : assignedSettings(assigned);
+    if (isCheck) {
+      const { check } = await import('./check.js');
+      process.stdout.write(await check(loaded));
+      return;
+    }
     if (loaded.tls !== undefined) hangUps.ignoreTerminal();
     const source = { loaded, read: assigned === undefined ? read : undefined, hangUps };
     const completed = { ...loaded, settings: await withOwnAddress(loaded.settings) };
@@ -101,7 +106,9 @@ async function runNode(
   const ending = stopOnSignals(log, stopMs, supervisor);
   const node = await listen(
     {
-      ...nodeOptions(settings, tls, budget, log, ending.stop),
+      ...nodeOptions(settings, tls, budget.bytes),
+ log,
+ onShutdown: ending.stop,
       cluster: clusterOptions(settings, assignment?.ports),
     },
     settings['free-port'],
@@ -178,52 +185,6 @@ async function listen(options: ListenOptions, mayMove: boolean): Promise<Running
       throw problem === undefined ? error : new StartError(problem, ExitCode.UNAVAILABLE);
     }
   }
-}
-
-function nodeOptions(
-  settings: Settings,
-  tls: TlsOptions | undefined,
-  budget: MemoryBudget,
-  log: NodeLog,
-  onShutdown: () => void,
-) {
-  return {
-    host: settings.host,
-    port: settings.port,
-    httpPort: settings['http-port'],
-    backlog: settings.backlog,
-    maxMemoryBytes: budget.bytes,
-    password: settings.password,
-    secondaryPassword: settings['secondary-password'],
-    aclFile: settings['acl-file'],
-    maxClients: settings['max-clients'],
-    idleTimeoutMs: settings['idle-timeout'],
-    tcpKeepAliveMs: settings['tcp-keepalive'],
-    authTimeoutMs: settings['auth-timeout'],
-    maxBulkBytes: settings['max-value'],
-    maxQueryBytes: settings['max-query-buffer'],
-    outputPauseBytes: settings['output-pause'],
-    outputLimits: {
-      normal: settings['output-limit-normal'],
-      replica: settings['output-limit-replica'],
-      pubsub: settings['output-limit-pubsub'],
-    },
-    maxClientsBytes: settings['max-clients-memory'],
-    trackingTableBytes: settings['tracking-table-max-bytes'],
-    slowlogThresholdUs: settings['slowlog-threshold'],
-    slowlogMaxEntries: settings['slowlog-max-entries'],
-    scriptTimeLimitMs: settings['script-time-limit'],
-    scriptMaxMemoryBytes: settings['script-max-memory'],
-    latencyThresholdMs: settings['latency-threshold'],
-    publicSocketsOnly: settings['public-sockets-only'],
-    eviction: settings.eviction,
-    ackWrites: settings['ack-writes'],
-    maxStaleMs: settings['max-stale'],
-    drainTimeoutMs: settings['drain-timeout'],
-    tls,
-    log,
-    onShutdown,
-  } satisfies Required<Omit<NodeOptions, 'clock' | 'cluster'>>;
 }
 
 /** Returns the exit code for an expected error, or undefined if the error is a bug. */

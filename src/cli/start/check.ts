@@ -1,0 +1,66 @@
+/**
+ * `nuthatch start --check`: checks the settings like a start, but opens no port and changes no file. It can therefore run
+ * next to the node whose settings it checks.
+ */
+import {
+  availableCores,
+  certificateWarnings,
+  loadUsers,
+  memoryLimit,
+  optionRanges,
+  resolve,
+} from '../../server/index.js';
+import { counted } from '../cluster/cluster-summary.js';
+import { ExitCode } from '../exit-codes.js';
+import type { Settings } from '../options-table.js';
+import { announcedHost, clusterOptions, hasProcesses, isOfCluster } from '../settings/cluster-settings.js';
+import type { LoadedSettings } from '../settings/settings.js';
+import { escaped } from '../terminal/safe-text.js';
+import { planMachine } from './machine-plan.js';
+import { memoryBudget } from './memory-budget.js';
+import { withFormerDirectory } from './node-directories.js';
+import { nodeOptions } from './node-options.js';
+import { withOwnAddress } from './own-address.js';
+import { StartError } from './start-error.js';
+
+/** Returns the report. Rejects with the same error as a start if the settings are invalid. */
+export async function check(loaded: LoadedSettings): Promise<string> {
+  const { tls } = loaded;
+  const warnings = [...loaded.warnings];
+  let { settings } = loaded;
+  let isAddressKnown = true;
+  try {
+    settings = await withOwnAddress(settings);
+  } catch (error) {
+    // The network may not be ready, or the files may be meant for another machine. A reload does not need the address.
+    if (!(error instanceof StartError && error.code === ExitCode.UNAVAILABLE)) throw error;
+    warnings.push(error.message);
+    isAddressKnown = false;
+    settings = { ...settings, 'announce-host': settings.join[0].host };
+  }
+  for (const node of plannedNodes(settings, warnings)) {
+    const { bytes } = memoryBudget(node['max-memory'], optionRanges.maxMemoryBytes);
+    resolve({ ...nodeOptions(node, tls, bytes), cluster: clusterOptions(node) });
+  }
+  const { password, 'secondary-password': secondaryPassword, 'acl-file': aclFile } = settings;
+  warnings.push(...loadUsers({ password, secondaryPassword, aclFile }, settings.host).warnings);
+  if (tls !== undefined) {
+    const host = isOfCluster(settings) && isAddressKnown ? announcedHost(settings) : undefined;
+    warnings.push(...certificateWarnings(tls, host, Date.now()));
+  }
+  const but = warnings.length === 0 ? '.' : `, but has ${counted(warnings.length, 'warning')}:`;
+  return [`The configuration is valid${but}`, ...warnings.map((text) => `  ${escaped(text)}`), ''].join('\n');
+}
+
+/** Returns the settings of each node, and adds the warnings about their memory and directories. */
+function plannedNodes(settings: Settings, warnings: string[]): readonly Settings[] {
+  if (hasProcesses(settings)) {
+    const plan = planMachine(settings, { cores: availableCores(), memory: memoryLimit() });
+    warnings.push(...plan.warnings);
+    return plan.nodes;
+  }
+  const { warning } = memoryBudget(settings['max-memory'], optionRanges.maxMemoryBytes);
+  if (warning !== undefined) warnings.push(warning);
+  warnings.push(...withFormerDirectory({ settings, tls: undefined, warnings: [] }).warnings);
+  return [settings];
+}
