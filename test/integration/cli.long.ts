@@ -9,7 +9,7 @@ import { join } from 'node:path';
 import { after, describe, it } from 'node:test';
 import { NpmStart } from '../harness/npm-start.js';
 import { freePort } from '../harness/ports.js';
-import { nuthatch, withNode } from '../harness/run-nuthatch.js';
+import { type Command, nuthatch, withNode } from '../harness/run-nuthatch.js';
 
 const folder = mkdtempSync(join(tmpdir(), 'nuthatch-cli-'));
 after(() => rmSync(folder, { recursive: true }));

@@ -152,15 +152,6 @@ describe('nuthatch up', { timeout: 120_000 }, () => {
     while (runs(pid)) await sleep(20);
   });
 
-  it('stops its nodes when its terminal is closed', async () => {
-    const { up, ports } = await started(['--shards', '1', '--replicas', '0', '--no-dashboard']);
-    await up.printed(/^Starting .*\n\nNuthatch /);
-    const [pid] = await Promise.all(ports.map(pidOf));
-    up.signal('SIGHUP');
-    assert.equal((await up.ended).signal, 'SIGHUP');
-    assert.equal(runs(pid), false);
-  });
-
   it('manages the cluster as a user of the ACL file', async () => {
     const aclFile = join(folder, 'users.acl');
     writeFileSync(aclFile, 'user default off\nuser admin on >secret ~* &* +@all\n');

@@ -4,6 +4,8 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, describe, it } from 'node:test';
+import { eventually } from '#test/harness/eventually.js';
+import { HEARTBEAT_MS, HUNG_TICKS } from './hang-watch.js';
 import { type NodePlan, Supervisor } from './supervisor.js';
 
 const folder = mkdtempSync(join(tmpdir(), 'nuthatch-'));
@@ -18,6 +20,7 @@ writeFileSync(
   const drained = () => { fs.writeFileSync(mark + behavior, ''); process.send({ kind: 'drained' }); };
   process.on('message', ({ kind }) => {
     if (kind === 'start' && behavior === 'broken') { console.error('bad option'); process.exit(64); }
+    if (kind === 'start' && behavior === 'silent') process.send({ kind: 'heartbeat' });
     if (kind === 'start') process.send({ kind: 'ready' });
     if (kind === 'stop' && behavior !== 'hung') setTimeout(drained, behavior === 'slow' ? 100 : 0);
     if (kind === 'leave') { console.log(fs.existsSync(mark + 'slow')); process.exit(0); }
@@ -54,5 +57,21 @@ describe('Supervisor', { concurrency: true }, () => {
     await assert.rejects(started, { code: 64, message: 'broken exited (code 64).\nbad option' });
     await supervisor.close();
     assert.deepEqual(lines, []);
+  });
+});
+
+describe('a node that hangs', () => {
+  it('is logged and replaced, unlike a node of a version without heartbeats', async (t) => {
+    t.mock.timers.enable({ apis: ['setInterval'] });
+    const { supervisor, lines, started } = supervise(['silent', 'released']);
+    t.after(() => supervisor.kill());
+    await started;
+    const before = supervisor.pids;
+    for (let i = 1; i < HUNG_TICKS; i++) t.mock.timers.tick(HEARTBEAT_MS);
+    assert.deepEqual(lines, ['silent: has not responded for 5 s, and will be replaced after 30 s']);
+    t.mock.timers.tick(HEARTBEAT_MS);
+    await eventually(() => ![undefined, before.get(0)].includes(supervisor.pids.get(0)));
+    assert.match(lines.join('\n'), /silent: .* 30 s, so it is being killed\nsilent: has exited \(SIGKILL\)/);
+    assert.equal(supervisor.pids.get(1), before.get(1));
   });
 });

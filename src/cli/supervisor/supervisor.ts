@@ -24,8 +24,6 @@ export interface NodePlan extends NodeCommand {
 export interface SupervisorOptions {
   /** How long a node gets to shut down before it is killed. */
   readonly graceMs: number;
-  /** How often the supervisor checks for nodes that hang. Tests shorten it. */
-  readonly tickMs?: number;
   /** Receives a line of a node's log, which is one JSON object. */
   logged(plan: NodePlan, line: string): void;
   /** Receives a line of standard error, unless the line becomes part of a FailedStart. */
@@ -74,7 +72,7 @@ export class Supervisor {
 
   constructor(options: SupervisorOptions) {
     this.#options = options;
-    this.#ticker = setInterval(() => this.#tick(), options.tickMs ?? HEARTBEAT_MS).unref();
+    this.#ticker = setInterval(() => this.#tick(), HEARTBEAT_MS).unref();
   }
 
   /** The names of the nodes that hang and cannot be replaced, because their processes do not exit. */

@@ -2,7 +2,7 @@
  * Reads and writes up.json, the file in the directory of `nuthatch up --data` that records the size and the first port
  * of the cluster. The next run must start the same nodes, because each node remembers the cluster that it belongs to.
  */
-import { readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 
 export interface UpShape {
@@ -38,8 +38,11 @@ export function readShape(folder: string): UpShape | undefined {
   return { shards, replicas, port, ...(shape.nodes && { nodes }) };
 }
 
+/** Replaces the file in one step, so that a full disk cannot damage it. */
 export function writeShape(folder: string, shape: UpShape): void {
-  writeFileSync(join(folder, FILE), `${JSON.stringify(shape)}\n`);
+  const path = join(folder, FILE);
+  writeFileSync(`${path}.new`, `${JSON.stringify(shape)}\n`);
+  renameSync(`${path}.new`, path);
 }
 
 /** Deletes the file. This is needed if the cluster could not be created after the file was written. */

@@ -1,0 +1,81 @@
+/** Routine signals must not end a node, a supervisor or `nuthatch up`, or cut their shutdown short. */
+import assert from 'node:assert/strict';
+import { execFileSync } from 'node:child_process';
+import { mkdtempSync, rmSync } from 'node:fs';
+import { open } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { after, describe, it } from 'node:test';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { eventually } from '../harness/eventually.js';
+import { ask, infoField } from '../harness/node-info.js';
+import { freeClusterPorts, isPortFree } from '../harness/ports.js';
+import { Command } from '../harness/run-nuthatch.js';
+import { missingTerminal, TerminalCommand } from '../harness/terminal.js';
+
+const folder = mkdtempSync(join(tmpdir(), 'nuthatch-signals-'));
+after(() => rmSync(folder, { recursive: true }));
+const polling = { intervalMs: 50 };
+const variables = { TMPDIR: folder };
+const READY = /stop +Ctrl-C/;
+
+const commands = {
+  'a node': (_data: string) => ['start', '--log-format', 'human'],
+  'a supervisor': (data: string) => ['start', '--log-format', 'human', '--processes', '1', '--data', data],
+  'nuthatch up': (_data: string) => ['up', '--shards', '1', '--replicas', '0', '--no-dashboard'],
+};
+
+for (const [name, wordsOf] of Object.entries(commands)) {
+  describe(name, { skip: missingTerminal, concurrency: 2, timeout: 120_000 }, () => {
+    async function prepared() {
+      const [port, own] = [await freeClusterPorts(), mkdtempSync(join(folder, 'run-'))];
+      return { port, own, args: [...wordsOf(join(own, 'data')), '-p', `${port}`, '--max-memory', '16mb'] };
+    }
+
+    it('survives a SIGHUP while it starts, and takes one Ctrl-C that arrives twice for one', async (t) => {
+      const { args, own } = await prepared();
+      const pipe = join(own, 'password');
+      execFileSync('mkfifo', [pipe]);
+      const command = new Command([...args, '--password-file', pipe], { variables });
+      t.after(() => command.signal('SIGKILL'));
+      // Opening the pipe succeeds when the command has begun to read its settings.
+      const writer = await open(pipe, 'w');
+      command.signal('SIGHUP');
+      await writer.writeFile('secret');
+      await writer.close();
+      await command.printed(READY);
+      if (name !== 'nuthatch up') await command.printed(/The settings were reloaded/);
+      // The system would merge two pending signals of the same name.
+      command.signal('SIGINT');
+      command.signal('SIGTERM');
+      assert.equal((await command.ended).code, 0);
+    });
+
+    it('reloads on SIGHUP when it has outlived its terminal', async (t) => {
+      const { args, own, port } = await prepared();
+      const users = join(own, 'users.acl');
+      execFileSync('touch', [users]);
+      const command = new TerminalCommand(args, false, { ...variables, NUTHATCH_ACL_FILE: users });
+      t.after(() => command.kill());
+      await command.printed(READY);
+      await command.terminal('close');
+      // Each step gives the timers of the command a turn, even on a busy machine.
+      for (let step = 0; step < 6; step++) await Promise.all([ask(port, 'PING'), sleep(600)]);
+      rmSync(users);
+      process.kill(await command.pid(), 'SIGHUP');
+      await eventually(async () => (await infoField(port, 'reload_refused')) === 1, undefined, polling);
+      process.kill(await command.pid(), 'SIGTERM');
+      assert.equal(await command.status(), 0);
+    });
+
+    it('stops when its terminal is closed', async (t) => {
+      const { args, port } = await prepared();
+      const command = new TerminalCommand(args, true, variables);
+      t.after(() => command.kill());
+      await command.printed(READY);
+      await command.terminal('close');
+      assert.equal(await command.status(), name === 'nuthatch up' ? 0 : -1);
+      await eventually(() => isPortFree(port), undefined, polling);
+    });
+  });
+}
