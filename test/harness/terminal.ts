@@ -1,6 +1,7 @@
 /** Runs the `nuthatch` command in a pseudo-terminal, which a test can stop, resume and close. */
-import { missing } from './servers.js';
+
 import { Command } from './run-nuthatch.js';
+import { missing } from './servers.js';
 
 export const missingTerminal = missing('python3');
 

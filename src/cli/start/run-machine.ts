@@ -60,7 +60,8 @@ export async function runMachine(
   );
   await checkPorts(plan.nodes);
   const { host, 'liveness-port': livenessPort } = settings;
-  if (livenessPort > 0 && !(await isFree(host, livenessPort))) throw livenessError(portInUse(host, livenessPort));
+  if (livenessPort > 0 && !(await isFree(host, livenessPort)))
+    throw livenessError(portInUse(host, livenessPort));
   await log.open();
   const check = updateChecker(loaded);
   const reloader = new Reloader(source.loaded, log, (update, changes) => {

@@ -18,7 +18,12 @@ export function addStart(program: Command, version: string): void {
         'You can set each option as a flag (--max-memory), as an environment variable (NUTHATCH_MAX_MEMORY), or in the ' +
         'file that you pass with --config (max-memory = "2gb"). Flags override environment variables, which override the file.',
     )
-    .addOption(new Option('--check', 'Check the configuration, the ACL file and the certificates, and exit. This also works while the node is running').helpGroup('Startup and shutdown:'))
+    .addOption(
+      new Option(
+        '--check',
+        'Check the configuration, the ACL file and the certificates, and exit. This also works while the node is running',
+      ).helpGroup('Startup and shutdown:'),
+    )
     .addOption(new Option(SUPERVISED_FLAG).hideHelp())
     .addHelpText('after', startExamples)
     // Unknown arguments are allowed here so that `loadSettings` can report them together with all other problems.
@@ -27,7 +32,12 @@ export function addStart(program: Command, version: string): void {
     .action(async (flags: Record<string, string | boolean>, { args }: Command) => {
       const { start } = await import('./start.js');
       await start(
-        { flags: byName(flags), others: args, isSupervised: flags['supervised'] === true, isCheck: flags['check'] === true },
+        {
+          flags: byName(flags),
+          others: args,
+          isSupervised: flags['supervised'] === true,
+          isCheck: flags['check'] === true,
+        },
         version,
       );
     });

@@ -55,7 +55,10 @@ export interface StartArguments {
   readonly isCheck: boolean;
 }
 
-export async function start({ flags, others, isSupervised, isCheck }: StartArguments, version: string): Promise<void> {
+export async function start(
+  { flags, others, isSupervised, isCheck }: StartArguments,
+  version: string,
+): Promise<void> {
   // A SIGHUP that arrives after the settings have been read is kept until the node is ready.
   const hangUps = new HangUps();
   try {
@@ -107,8 +110,8 @@ async function runNode(
   const node = await listen(
     {
       ...nodeOptions(settings, tls, budget.bytes),
- log,
- onShutdown: ending.stop,
+      log,
+      onShutdown: ending.stop,
       cluster: clusterOptions(settings, assignment?.ports),
     },
     settings['free-port'],
