@@ -6,7 +6,6 @@ import { join } from 'node:path';
 import { after, describe, it } from 'node:test';
 import { example } from '../deployment/loopback-network.js';
 import { nuthatch, withNode } from '../harness/run-nuthatch.js';
-import { missing } from '../harness/servers.js';
 
 const folder = mkdtempSync(join(tmpdir(), 'nuthatch-check-'));
 after(() => rmSync(folder, { recursive: true }));
@@ -43,7 +42,7 @@ describe('nuthatch start --check', { concurrency: 2, timeout: 120_000 }, () => {
     assert.match(stderr, /--liveness-port is 21001, but the nodes need the ports 21000 to 21001/);
   });
 
-  it('shows the same warnings as a start and a reload', { skip: missing('openssl') }, async () => {
+  it('shows the same warnings as a start and a reload', async () => {
     const emptyHash = 'e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855';
     const users = write('users.acl', `user app on #${emptyHash} ~* +@all\n`);
     const [cert, key] = [join(folder, 'cert'), join(folder, 'key')];

@@ -1,7 +1,7 @@
 /** Routine signals must not end a node, a supervisor or `nuthatch up`, or cut their shutdown short. */
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
-import { mkdtempSync, rmSync } from 'node:fs';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { open } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -54,7 +54,7 @@ for (const [name, wordsOf] of Object.entries(commands)) {
     it('reloads on SIGHUP when it has outlived its terminal', async (t) => {
       const { args, own, port } = await prepared();
       const users = join(own, 'users.acl');
-      execFileSync('touch', [users]);
+      writeFileSync(users, 'user app on >secret');
       const command = new TerminalCommand(args, false, { ...variables, NUTHATCH_ACL_FILE: users });
       t.after(() => command.kill());
       await command.printed(READY);
