@@ -112,6 +112,7 @@ async function runNode(
       ...nodeOptions(settings, tls, budget.bytes),
       log,
       onShutdown: ending.stop,
+      ...(supervisor && { clock: supervisor.clock }),
       cluster: clusterOptions(settings, assignment?.ports),
     },
     settings['free-port'],

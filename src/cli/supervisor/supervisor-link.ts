@@ -1,8 +1,8 @@
 /** A node's end of the channel to its supervisor. See messages.ts for what the two exchange. */
-import type { HostReport, RunningNode } from '../../server/index.js';
+import { type Clock, type HostReport, type RunningNode, systemClock } from '../../server/index.js';
 import type { Settings } from '../options-table.js';
 import { hasOtherNodes } from '../start/other-machines.js';
-import { HEARTBEAT_MS } from './hang-watch.js';
+import { startHeartbeats } from './heartbeats.js';
 import type { Assignment, NodeMessage, SupervisorMessage } from './messages.js';
 import { informSupervisor } from './report-exit.js';
 
@@ -11,6 +11,8 @@ export class SupervisorLink {
   readonly stopped: Promise<string>;
   /** What the supervisor knows about this node. A supervisor of an earlier version sends no report. */
   report: HostReport | undefined;
+  /** The clock that the node must use after `open`. See heartbeats.ts. */
+  clock: Clock = systemClock;
   readonly #start = nextMessage('start');
   readonly #leave = nextMessage('leave');
   #assignment: Assignment | undefined;
@@ -42,7 +44,7 @@ export class SupervisorLink {
     process.channel?.unref();
     if (message?.kind !== 'start') return false;
     this.#assignment = message.assignment;
-    sendHeartbeats();
+    this.clock = startHeartbeats((sent) => send({ kind: 'heartbeat' }, sent));
     return true;
   }
 
@@ -79,15 +81,7 @@ function nextMessage(kind: SupervisorMessage['kind']): Promise<SupervisorMessage
   });
 }
 
-/** Only one heartbeat is in flight, so that they do not pile up while the supervisor is stopped. */
-function sendHeartbeats(): void {
-  const message: NodeMessage = { kind: 'heartbeat' };
-  process.send?.(message, (error: Error | null) => {
-    if (!error) setTimeout(sendHeartbeats, HEARTBEAT_MS).unref();
-  });
-}
-
-function send(message: NodeMessage): void {
-  // The empty callback swallows the error that occurs if the supervisor has exited.
-  process.send?.(message, () => {});
+function send(message: NodeMessage, sent = (): void => {}): void {
+  // The callback swallows the error that occurs if the supervisor has exited.
+  process.send?.(message, sent);
 }
