@@ -246,7 +246,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "The node {{ $labels.instance }} has stopped a script that exceeded a limit."
-          description: The script may have done only some of its writes. The node's log names it.
+          description: The script may have done only some of its writes. The error that the client received names the script and the limit.
 
       - alert: NuthatchCertificateExpiring
         expr: nuthatch_node_certificate_expiry_timestamp_seconds - time() < 14 * 24 * 3600
