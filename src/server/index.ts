@@ -20,6 +20,7 @@ export type {
   MoveStatus,
 } from './cluster/serving/cluster-status.js';
 export type { TimelineEntry } from './cluster/timeline.js';
+export { AddressSpace } from './config/address-space.js';
 export { availableCores } from './config/available-cores.js';
 export {
   DEFAULT_MEMORY_SHARE,

@@ -12,7 +12,7 @@
  */
 import { randomBytes, randomInt } from 'node:crypto';
 import type { Socket } from 'node:net';
-import { KeyHash, Random } from '../base/index.js';
+import { KeyHash, Random, readableBytes } from '../base/index.js';
 import { ReadLeases } from '../cluster/index.js';
 import { BlockPool, type RequestReader } from '../resp/index.js';
 import { DATABASE_COUNT, Store } from '../store/index.js';
@@ -24,6 +24,7 @@ import type { ShardStore } from './cluster/replication/shard-store.js';
 import { Acknowledgements } from './cluster/serving/acknowledgements.js';
 import { Gate } from './cluster/serving/gate.js';
 import { handlers } from './commands/handlers.js';
+import { AddressSpace } from './config/address-space.js';
 import { Config, trackingBudget } from './config/config.js';
 import { type Clock, type Log, OptionsError, type ResolvedNodeOptions } from './config/options.js';
 import { Intake } from './connection/intake.js';
@@ -70,6 +71,7 @@ export class NodeRuntime implements CommandNode {
   readonly startedMs: number;
 
   readonly config: Config;
+  readonly addressSpace: AddressSpace;
   readonly users = new UserTable(this);
   readonly aclLog = new AclLog(this);
   readonly stats = new Stats();
@@ -127,6 +129,8 @@ export class NodeRuntime implements CommandNode {
     this.tickMs = this.startedMs;
     const random = new Random(randomInt(2 ** 32));
     this.config = new Config(options, maxMemoryBytes);
+    this.addressSpace = new AddressSpace(options.cluster !== undefined);
+    this.#fitIntoAddressSpace(maxMemoryBytes);
     const hash = new KeyHash(randomInt(2 ** 32) | 0, randomInt(2 ** 32) | 0);
     this.store = new Store({
       maxBytes: maxMemoryBytes,
@@ -304,6 +308,18 @@ export class NodeRuntime implements CommandNode {
     this.outbox.bytesOut = 0;
     this.store.resetStats();
     for (const command of this.commands.list) command.resetStatistics();
+  }
+
+  #fitIntoAddressSpace(maxMemoryBytes: number): void {
+    const settings = { maxMemoryBytes, maxClientsBytes: this.options.maxClientsBytes };
+    const problem = this.addressSpace.startProblem(settings);
+    if (problem !== undefined) throw new OptionsError([problem]);
+    const reducedBytes = this.addressSpace.reducedClientsBytes(settings);
+    if (reducedBytes === undefined) return;
+    this.config.boundClients(reducedBytes);
+    this.log.warn(
+      `maxmemory-clients was lowered to ${readableBytes(reducedBytes)}, because the address space of this process is limited. To give clients more, raise that limit (ulimit -v, or LimitAS in systemd).`,
+    );
   }
 
   /** Tells other sessions what the event has changed. */

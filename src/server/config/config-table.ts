@@ -115,7 +115,20 @@ function budgetChange(node: CommandNode, text: string): Change {
     return {
       problem: `this node was started small and grows to ${most} bytes; restart it with a larger max-memory`,
     };
-  return ranged(bytes, MIN_MEMORY_BYTES, MAX_STORE_BYTES, () => node.setMaxMemory(bytes));
+  const change = ranged(bytes, MIN_MEMORY_BYTES, MAX_STORE_BYTES, () => node.setMaxMemory(bytes));
+  const { maxClientsPercent, maxClientsBytes } = node.config;
+  const clientsBytes = maxClientsPercent > 0 ? (bytes * maxClientsPercent) / 100 : maxClientsBytes;
+  return 'problem' in change ? change : ifItFits(node, bytes, clientsBytes, change);
+}
+
+function ifItFits(
+  node: CommandNode,
+  maxMemoryBytes: number,
+  maxClientsBytes: number,
+  change: Change,
+): Change {
+  const problem = node.addressSpace.changeProblem({ maxMemoryBytes, maxClientsBytes });
+  return problem === undefined ? change : { problem };
 }
 
 const TWO_POLICIES = 'the policy must be allkeys-lru, or allkeys-lfu for S3-FIFO';
@@ -145,17 +158,17 @@ const maxClientsMemory: Parameter = {
   set: clientsChange,
 };
 
-function clientsChange({ config, store }: CommandNode, text: string): Change {
+function clientsChange(node: CommandNode, text: string): Change {
+  const { config, store } = node;
   const percent = parsePercent(text);
   if (percent !== undefined) {
     if (percent > 100) return { problem: ABOVE_100_PERCENT };
-    return { apply: () => config.boundClientsByPercent(percent, store.maxBytes) };
+    const apply = (): void => config.boundClientsByPercent(percent, store.maxBytes);
+    return ifItFits(node, store.maxBytes, (store.maxBytes * percent) / 100, { apply });
   }
-  if (text.toLowerCase() === 'auto')
-    return { apply: () => config.boundClients(defaultClientsBytes(store.maxBytes)) };
-  const bytes = parseMemory(text);
+  const bytes = text.toLowerCase() === 'auto' ? defaultClientsBytes(store.maxBytes) : parseMemory(text);
   if (bytes === undefined) return { problem: 'argument must be a memory or percent value' };
-  return { apply: () => config.boundClients(bytes) };
+  return ifItFits(node, store.maxBytes, bytes, { apply: () => config.boundClients(bytes) });
 }
 
 const requirePass: Parameter = {

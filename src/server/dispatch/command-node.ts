@@ -7,6 +7,7 @@ import type { ClusterAdmin } from '../cluster/cluster-admin.js';
 import type { ShardStore } from '../cluster/replication/shard-store.js';
 import type { Acknowledgements } from '../cluster/serving/acknowledgements.js';
 import type { Gate } from '../cluster/serving/gate.js';
+import type { AddressSpace } from '../config/address-space.js';
 import type { Config } from '../config/config.js';
 import type { Clock, Log, ResolvedNodeOptions } from '../config/options.js';
 import type { Limits } from '../connection/limits.js';
@@ -52,6 +53,7 @@ export interface CommandNode {
   readonly commandCount: number;
   readonly keyCount: number;
   readonly config: Config;
+  readonly addressSpace: AddressSpace;
   readonly users: UserTable;
   readonly aclLog: AclLog;
   readonly store: Store;
