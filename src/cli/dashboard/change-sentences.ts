@@ -23,9 +23,11 @@ export interface ChangeEvent extends EventView {
   readonly failedOver?: number;
   /** The number of slots that have moved. It is 0 for the event with which a resize begins. */
   readonly movedSlots?: number;
+  /** True if later notes may change the sentence, such as that of a new primary about its write lease. */
+  readonly isProvisional?: boolean;
 }
 
-type Sentence = Pick<ChangeEvent, 'tone' | 'text' | 'failedOver' | 'movedSlots'>;
+type Sentence = Pick<ChangeEvent, 'tone' | 'text' | 'failedOver' | 'movedSlots' | 'isProvisional'>;
 
 interface Change {
   readonly atMs: number;
@@ -46,7 +48,6 @@ const plainChanges: readonly (readonly [RegExp, Tone, string])[] = [
   [/^shard (\d+): gone/, 'neutral', 'Shard $1 was removed.'],
   [/^shard (\d+): replica (\S+) \(/, 'neutral', '$2 became a replica of shard $1.'],
   [/^shard (\d+): .*replica (\S+) is in sync/, 'good', '$2 is in sync as a replica of shard $1.'],
-  [/^shard (\d+): replica (\S+) is not in sync/, 'warning', 'The replica $2 of shard $1 fell out of sync.'],
   [/^shard (\d+): replica (\S+) is gone/, 'neutral', '$2 is no longer a replica of shard $1.'],
 ];
 
@@ -99,8 +100,8 @@ function sentencesOf(change: Change): Sentence[] {
       sentences.push({ tone: 'neutral', text: `The voters are now ${listed(voters.split(', '))}.` });
     // It goes without saying that a restarted node has lost its role.
     if (hasRestart && line.endsWith(' is gone')) continue;
-    const [, lagging] = /^shard \d+: replica (\S+) is not in sync/.exec(line) ?? [];
-    if (lagging && isShuttingDown(lagging, change)) continue;
+    const [, ofShard, lagging] = /^shard (\d+): replica (\S+) is not in sync/.exec(line) ?? [];
+    if (lagging) sentences.push(outOfSync(lagging, ofShard, change));
     const resize = RESIZE_BEGINS.test(line) && { movedSlots: 0 };
     for (const [pattern, tone, text] of plainChanges) {
       const [matched] = pattern.exec(line) ?? [];
@@ -116,11 +117,22 @@ function sentencesOf(change: Change): Sentence[] {
   return sentences;
 }
 
-function isShuttingDown(node: NodeId, change: Change): boolean {
+function outOfSync(node: NodeId, shard: string, change: Change): Sentence {
   const announcement = new RegExp(`${node} (is shutting down|has left)`);
-  return change
+  const isPlanned = change
     .notes()
     .some(({ atMs, text }) => Math.abs(atMs - change.atMs) < RELATED_MS && announcement.test(text));
+  return isPlanned
+    ? {
+        tone: 'neutral',
+        text: `${node} stopped replicating shard ${shard} to shut down.`,
+        isProvisional: true,
+      }
+    : {
+        tone: 'warning',
+        text: `The replica ${node} of shard ${shard} fell out of sync.`,
+        isProvisional: true,
+      };
 }
 
 interface Succession {
@@ -147,7 +159,7 @@ function newPrimary(succession: Succession, change: Change): Sentence {
   const kind = proposal.exec(note?.text ?? '')?.findLast(Boolean) ?? '';
   if (kind === 'promote') {
     const text = `Shard ${shard} failed over to ${to}${durationOf(succession, change)}.`;
-    return { tone: 'warning', text, failedOver: shard };
+    return { tone: 'warning', text, failedOver: shard, isProvisional: true };
   }
   if (kind.startsWith('hand'))
     return { tone: 'neutral', text: `${from} handed shard ${shard} over to ${to}.` };

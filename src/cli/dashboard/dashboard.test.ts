@@ -3,7 +3,7 @@ import { request } from 'node:http';
 import { describe, type TestContext, test } from 'node:test';
 import { ACTION_HEADER } from '../../dashboard/index.js';
 import type { Topology } from '../../topology/index.js';
-import { FakeCluster, topologyOf } from '../cluster/fake-cluster.testkit.js';
+import { FakeCluster, topologyOf, wellStatus } from '../cluster/fake-cluster.testkit.js';
 import { type DashboardOptions, startDashboard } from './dashboard.js';
 import { NodeProbe } from './node-probe.js';
 import { fakeCounters, Viewer } from './viewer.testkit.js';
@@ -67,6 +67,47 @@ describe('the dashboard', { concurrency: true }, () => {
       events.map(({ text }) => text),
       ['10.0.0.9:6379 left the cluster.', '10.0.0.9:6379 joined the cluster.'],
     );
+  });
+
+  test('shows the faults that nodes report, on their machines, and the commands that they lack', async (t) => {
+    const cluster = await fakeCluster(t);
+    const faults = { reload_refused: 1, unsupported_xadd: 'calls=3' };
+    cluster.onCommand = (i, words) => fakeCounters(words, 100, i === 2 ? faults : {});
+    const { health, layout, events } = await (await watch(t, cluster)).viewer.until((state) => state.layout);
+    const { port } = cluster.nodes[1];
+    assert.equal(health.title, 'Needs attention');
+    assert.match(health.findings[0].what, new RegExp(`reload .*:${port}`));
+    assert.match(health.findings[1].what, /XADD \(3 calls\)/);
+    assert.deepEqual(
+      layout?.nodes.flatMap((node) => node.notes.map((note) => [node.port, note])),
+      [[port, 'Reload refused']],
+    );
+    assert.equal(events[0].text, `Reload refused: 127.0.0.1:${port}.`);
+  });
+
+  test('names a hung node first, and remembers its restarts while it does not answer', async (t) => {
+    const cluster = await fakeCluster(t);
+    const replica = cluster.nodes.find(({ node }) => node === cluster.topology.shards[0].replicas[0].node);
+    const number = 1 + cluster.nodes.indexOf(replica ?? assert.fail());
+    const restarts = { supervisor_restarts: 4, uptime_in_seconds: 1 };
+    cluster.onCommand = (i, words) => fakeCounters(words, 100, i === number ? restarts : {});
+    const { viewer } = await watch(t, cluster);
+    await viewer.until(({ layout }) => layout);
+    const shards = cluster.topology.shards.map((shard, i) =>
+      i === 0 ? { ...shard, replicas: [{ ...shard.replicas[0], isInSync: false }] } : shard,
+    );
+    cluster.topology = { ...cluster.topology, version: 2, shards };
+    cluster.says = {
+      members: wellStatus(cluster.nodes[0], cluster.topology).members.filter(
+        ({ node }) => node !== replica?.node,
+      ),
+    };
+    cluster.hung.add(number);
+    const { health, layout } = await viewer.until((state) =>
+      state.layout?.nodes.some(({ state }) => state === 'down'),
+    );
+    assert.match(health.findings[0].what, new RegExp(`:${replica?.port} hangs`));
+    assert.equal(layout?.nodes.find(({ state }) => state === 'down')?.notes.length, 2);
   });
 
   test('says which permission a panel lacks, and does not keep sending that command', async (t) => {

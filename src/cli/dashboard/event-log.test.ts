@@ -5,6 +5,7 @@ import { describeChanges, lifeOf, type Topology } from '../../topology/index.js'
 import { nodesNamed, topologyOf, viewOf } from '../cluster/fake-cluster.testkit.js';
 import { EventLog, MAX_EVENTS } from './event-log.js';
 import type { Silence } from './node-probe.js';
+import { NO_STOPS } from './shutdowns.js';
 
 const AT_MS = 100_000;
 const nodes = nodesNamed(4);
@@ -87,18 +88,20 @@ test('a planned stop is not recorded as a failure, even if its announcement arri
     server,
   };
   const events = () => log.events.map(({ tone, text }) => `${tone}: ${text}`);
-  log.watch([probe], new Set(), 0);
+  log.watch([probe], NO_STOPS, 0);
   probe.isAnswering = false;
-  log.watch([probe], new Set(), 1000);
+  log.watch([probe], NO_STOPS, 1000);
   assert.deepEqual(events(), ['bad: a:1 stopped answering.']);
-  log.watch([probe], new Set([to]), 2000);
+  log.watch([probe], { ...NO_STOPS, shutDown: new Set([to]) }, 2000);
   assert.deepEqual(events(), ['neutral: a:1 was shut down.']);
 
   const next = {
     ...topology,
     shards: [{ ...first, replicas: [{ ...first.replicas[0], isInSync: false }] }, second],
   };
-  assert.deepEqual(sentencesOf(next, [{ atMs: AT_MS, text: `${to} has left.` }]), []);
+  assert.deepEqual(sentencesOf(next, [{ atMs: AT_MS, text: `${to} has left.` }]), [
+    `${address(to)} stopped replicating shard 1 to shut down.`,
+  ]);
 });
 
 test('a fault of a node is recorded once while it lasts', () => {
@@ -108,7 +111,7 @@ test('a fault of a node is recorded once while it lasts', () => {
     log.watchFindings([{ level: 'wrong', what: '', remedy: '', nodes }], nowMs);
   assert.deepEqual(
     log.events.map(({ atMs, text }) => [atMs, text]),
-    [500_000, 0].map((atMs) => [atMs, 'Found on a:1 and a:2: Reload refused.']),
+    [500_000, 0].map((atMs) => [atMs, 'Reload refused: a:1 and a:2.']),
   );
 });
 

@@ -10,13 +10,14 @@ import type { Finding } from '../cluster/doctor.js';
 import { listed } from '../cluster/wording.js';
 import { type ChangeEvent, changeEvents } from './change-sentences.js';
 import type { NodeProbe } from './node-probe.js';
+import type { Stops } from './shutdowns.js';
 
 export const MAX_EVENTS = 200;
 const MAX_TEXT_LENGTH = 1000;
 /** A shard is marked for this long after a failover, which is often too fast to be seen. */
 const FAILOVER_SHOWN_MS = 10_000;
-/** The sentence about a failover is revised for this long, because the new primary gets its write lease later. */
-const REVISION_MS = 5000;
+/** A provisional sentence is revised for this long. */
+const REVISION_MS = 10_000;
 /** At most one key in this time is reported as hot, so that hot keys do not crowd out the other events. */
 const HOT_KEY_PAUSE_MS = 30_000;
 /** A fault is recorded again only if it has been gone for this long. */
@@ -70,14 +71,16 @@ export class EventLog {
     const known = new Set(this.#events.map(({ id }) => id));
     const fresh = changeEvents(view.nodes, silenceOf)
       .map((event) => ({ ...event, id: `${view.topology?.clusterId} ${event.id}` }))
-      .filter(({ id, atMs, failedOver }) => !known.has(id) || (failedOver && nowMs - atMs < REVISION_MS))
+      .filter(
+        ({ id, atMs, isProvisional }) => !known.has(id) || (isProvisional && nowMs - atMs < REVISION_MS),
+      )
       .map((event) => ({ ...event, text: withAddresses(event.text, addressOf) }));
     this.#put(fresh);
     this.#addresses = addresses;
   }
 
   /** Records the nodes that have stopped answering, or that answer again. */
-  watch(probes: readonly Watched[], shutDown: ReadonlySet<NodeId | undefined>, nowMs: number): void {
+  watch(probes: readonly Watched[], { shutDown, undecided }: Stops, nowMs: number): void {
     for (const probe of probes) {
       const { address, isAnswering, silence, server, report, node } = probe;
       const before = this.#seen.get(probe);
@@ -91,7 +94,7 @@ export class EventLog {
           // In a cluster, a change of the topology reports the restart.
           this.add(`${address} restarted with an empty cache.`, 'warning', nowMs);
         }
-      } else if (before !== undefined) {
+      } else if (before !== undefined && (shutDown.has(node) || !undecided.has(node))) {
         before.stop ??= this.add(`${address} stopped answering.`, 'bad', silence?.fromMs ?? nowMs);
         // The announcement of a shutdown may arrive after the connection has closed.
         if (before.stop.tone === 'bad' && shutDown.has(node)) {
@@ -106,13 +109,16 @@ export class EventLog {
   watchFindings(findings: readonly Finding[], nowMs: number): void {
     for (const [id, seenMs] of this.#faultsSeenMs)
       if (Math.abs(nowMs - seenMs) > FAULT_PAUSE_MS) this.#faultsSeenMs.delete(id);
+    const freshByLabel = new Map<string, string[]>();
     for (const { nodes } of findings) {
       if (nodes === undefined) continue;
       const idOf = (address: string): string => `${address} ${nodes.label}`;
       const fresh = nodes.addresses.filter((address) => !this.#faultsSeenMs.has(idOf(address)));
       for (const address of nodes.addresses) this.#faultsSeenMs.set(idOf(address), nowMs);
-      if (fresh.length > 0) this.add(`Found on ${listed(fresh)}: ${nodes.label}.`, 'warning', nowMs);
+      freshByLabel.set(nodes.label, [...(freshByLabel.get(nodes.label) ?? []), ...fresh]);
     }
+    for (const [label, fresh] of freshByLabel)
+      if (fresh.length > 0) this.add(`${label}: ${listed(fresh)}.`, 'warning', nowMs);
   }
 
   /** Returns the number of slots that have moved since the latest resize began. */
@@ -132,8 +138,9 @@ export class EventLog {
 
   /** Adds events, or replaces those with the same id. Of two events with the same time, the later one is on top. */
   #put(events: readonly ChangeEvent[]): void {
-    const ids = new Set(events.map(({ id }) => id));
-    this.#events = [...events.toReversed(), ...this.#events.filter(({ id }) => !ids.has(id))]
+    const byId = new Map([...this.#events.toReversed(), ...events].map((event) => [event.id, event]));
+    this.#events = [...byId.values()]
+      .reverse()
       .sort((a, b) => b.atMs - a.atMs)
       .slice(0, MAX_EVENTS);
   }

@@ -1,6 +1,5 @@
 /** Words the status line of the page, and chooses which findings of the doctor it shows. */
 import type { FindingView, Health, Tone } from '../../dashboard/index.js';
-import type { NodeId } from '../../topology/index.js';
 import { type ClusterSummary, counted } from '../cluster/cluster-summary.js';
 import { type ClusterView, ForeignError } from '../cluster/cluster-view.js';
 import type { Finding } from '../cluster/doctor.js';
@@ -8,6 +7,7 @@ import { resizeSentence } from '../cluster/status-text.js';
 import { shardsAre } from '../cluster/wording.js';
 import { ConnectionError } from '../connection/node-connection.js';
 import { isFailingOver } from './layout.js';
+import { NO_STOPS, type Stops } from './shutdowns.js';
 
 /** Many risks pass by themselves, such as a node that is one version behind. A risk shows once it has lasted this long. */
 const LASTING_MS = 2000;
@@ -20,15 +20,13 @@ export function clusterHealth(
   view: ClusterView,
   summary: ClusterSummary,
   all: readonly Finding[],
-  shutDown: ReadonlySet<NodeId> = new Set(),
+  { shutDown }: Stops = NO_STOPS,
 ): Health {
   const { state, shards, resize, replicasPerShard, nodes } = summary;
-  const stoppedAddresses = nodes.filter(({ node }) => shutDown.has(node)).map(({ address }) => address);
-  /** The doctor says of a node that was shut down only that it does not answer. */
-  const explained = (text: string): string =>
-    text.replace(/(\S+) does not answer( \([^)]*\))?/, (words, address) =>
-      stoppedAddresses.includes(address) ? `${address} was shut down` : words,
-    );
+  const explained = (reason: string): string => {
+    const silent = nodes.find(({ address }) => reason === `${address} does not answer`);
+    return silent && shutDown.has(silent.node) ? `${silent.address} was shut down` : reason;
+  };
   // The reasons about nodes are the causes of those about shards, so they come first unless a shard is down.
   const isAboutShard = (reason: string): number => Number(state !== 'down' && reason.startsWith('shard '));
   const reasons = summary.reasons.toSorted((a, b) => isAboutShard(a) - isAboutShard(b)).map(explained);
@@ -40,7 +38,7 @@ export function clusterHealth(
     tone,
     title,
     sentence: reworded(sentence),
-    findings: findingViews(findings.map((finding) => ({ ...finding, what: explained(finding.what) }))),
+    findings: findingViews(findings),
     isCutOff: false,
   });
   if (state === 'not begun')

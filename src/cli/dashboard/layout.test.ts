@@ -10,9 +10,10 @@ import {
   viewOf,
   wellStatus,
 } from '../cluster/fake-cluster.testkit.js';
+import { withCausesFirst } from './causes.js';
 import { clusterHealth } from './health.js';
 import { clusterLayout } from './layout.js';
-import { shutDownNodes, withoutAnswersOf } from './shutdowns.js';
+import { StopWatcher, withoutAnswersOf } from './shutdowns.js';
 
 const nodes = nodesNamed(6);
 const topology = topologyOf({ shards: 3, replicas: 1, nodes });
@@ -23,14 +24,14 @@ const fullDisk = { diskProblem: 'ENOSPC' };
 
 function pageOf(changes: ViewChanges) {
   const answers = viewOf(topology, nodes, changes);
-  const shutDown = shutDownNodes(answers);
-  const view = withoutAnswersOf(shutDown, answers);
+  const stops = new StopWatcher().update(answers, [], 0);
+  const view = withoutAnswersOf(stops, answers);
   const summary = summarize(view);
-  const findings = examine(view, summary);
-  const observed = { members: new Map(), failedOver: new Set<number>(), shutDown, findings, progress: 0 };
+  const findings = withCausesFirst(examine(view, summary), summary, stops);
+  const observed = { members: new Map(), failedOver: new Set<number>(), stops, findings, progress: 0 };
   const layout = clusterLayout(view, summary, observed) ?? assert.fail();
   const notes = layout.shards.map(({ note }) => note);
-  return { health: clusterHealth(view, summary, findings, shutDown), notes, node: layout.nodes[replica - 1] };
+  return { health: clusterHealth(view, summary, findings, stops), notes, node: layout.nodes[replica - 1] };
 }
 
 /** Another node has received the replica's announcement of its shutdown. */
@@ -71,4 +72,24 @@ test('a planned stop is not shown as a crash, even while the node still answers'
 test('a node that has been started again is no longer shown as stopped', () => {
   const restarted = { incarnation: newIncarnation(2, 0xb) };
   assert.notEqual(pageOf({ says: { ...announced, [replica]: restarted } }).node.state, 'stopped');
+});
+
+test('only a node that has given up its role gets time to announce its shutdown', () => {
+  const retired = {
+    ...topology,
+    shards: topology.shards.map((shard) => ({
+      ...shard,
+      replicas: shard.replicas.map((one) => ({ ...one, isInSync: false })),
+    })),
+  };
+  const undecidedIn = (...steps: readonly (readonly [typeof topology, number])[]) => {
+    const [watcher, silence] = [new StopWatcher(), { fromMs: 0, isExact: true }];
+    const probes = [{ node: nodes[replica - 1].node, silence }];
+    return steps.map(
+      ([known, nowMs]) =>
+        watcher.update(viewOf(known, nodes, { away: [replica] }), probes, nowMs).undecided.size,
+    );
+  };
+  assert.deepEqual(undecidedIn([retired, 100], [retired, 6000]), [1, 0]);
+  assert.deepEqual(undecidedIn([topology, 100], [retired, 200]), [0, 0]);
 });

@@ -15,13 +15,14 @@ import { listed } from '../cluster/wording.js';
 import { NOTHING_LISTENS } from '../connection/node-connection.js';
 import type { NodeProbe } from './node-probe.js';
 import type { Member } from './probe-set.js';
+import type { Stops } from './shutdowns.js';
 
 /** What the dashboard knows about a cluster in addition to its summary. */
 export interface Observations {
   readonly members: ReadonlyMap<NodeId, Member>;
   /** The shards that have failed over a moment ago. */
   readonly failedOver: ReadonlySet<number>;
-  readonly shutDown: ReadonlySet<NodeId>;
+  readonly stops: Stops;
   readonly findings: readonly Finding[];
   /** How far the whole resize has come, from 0 to 1. */
   readonly progress: number;
@@ -96,7 +97,7 @@ function noteOf(
   shard: ShardSummary,
   view: ClusterView,
   { resize, replicasPerShard }: ClusterSummary,
-  { failedOver, shutDown, findings }: Observations,
+  { failedOver, stops: { shutDown }, findings }: Observations,
 ): readonly [Tone, string] {
   const { id, primary, replicas, writes, slotCount } = shard;
   const present = replicas.filter(({ isHere }) => isHere);
@@ -149,8 +150,13 @@ function numbersOf(
 
 function nodeView(summary: NodeSummary, shards: readonly ShardSummary[], observed: Observations): NodeView {
   const { node, address, zone, part, shard, isHere, problem } = summary;
-  const isStopped = observed.shutDown.has(node);
-  const absence = isStopped ? 'Shut down' : problem === NOTHING_LISTENS ? 'Not running' : 'No answer';
+  const { shutDown, undecided } = observed.stops;
+  const isStopped = shutDown.has(node) || undecided.has(node);
+  const absence = shutDown.has(node)
+    ? 'Shut down'
+    : problem === NOTHING_LISTENS
+      ? 'Not running'
+      : 'No answer';
   const { primary, replicas = [] } = shards.find(({ id }) => id === shard) ?? {};
   const copy = [primary, ...replicas].find((one) => one?.node === node);
   const hasData = copy === undefined || (copy.isHere && copy.isInSync);

@@ -64,6 +64,8 @@ export class NodeProbe {
   server: ReadonlyMap<string, string> = new Map();
   reading: NodeReading | undefined;
   traffic: Traffic | undefined;
+  /** Unlike `reading`, this is kept while the node does not answer. */
+  lastReading: NodeReading | undefined;
   /** The keys are commands such as 'INFO' and 'HOTKEYS TOP'. */
   readonly denials = new Map<string, Denial>();
   readonly #access: () => Access;
@@ -169,7 +171,7 @@ export class NodeProbe {
     const atMs = (sentMs + performance.now()) / 2;
     const reading = readingOf({ info: textOf(info), latency, hotKeys }, atMs);
     this.traffic = this.reading && trafficBetween(this.reading, reading);
-    this.reading = reading;
+    this.reading = this.lastReading = reading;
   }
 
   /** Rejects with a RefusedError if the node replies with an error. */

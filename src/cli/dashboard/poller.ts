@@ -8,11 +8,11 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { addressText, SLOT_COUNT } from '../../base/index.js';
 import type { PageState, Tone } from '../../dashboard/index.js';
-import type { NodeId } from '../../topology/index.js';
 import { type ClusterSummary, summarize } from '../cluster/cluster-summary.js';
 import { examine } from '../cluster/doctor.js';
 import { missForecast } from '../cluster/miss-forecast.js';
 import { nodeFindings } from '../cluster/node-findings.js';
+import { withCausesFirst } from './causes.js';
 import type { DashboardOptions } from './dashboard.js';
 import { EventLog } from './event-log.js';
 import type { Feed } from './feed.js';
@@ -23,7 +23,7 @@ import { MoveProgress } from './move-progress.js';
 import { type NodeProbe, permissionAdvice } from './node-probe.js';
 import { sampleOf } from './node-reading.js';
 import { ProbeSet } from './probe-set.js';
-import { shutDownNodes, withoutAnswersOf } from './shutdowns.js';
+import { NO_STOPS, StopWatcher, withoutAnswersOf } from './shutdowns.js';
 
 const POLL_MS = 1000;
 /** Each status lists all nodes, so the work of a poll grows with the square of their number. */
@@ -43,7 +43,8 @@ export class Poller {
   readonly #log = new EventLog();
   readonly #findings = new LastingFindings();
   readonly #progress = new MoveProgress();
-  #shutDown: ReadonlySet<NodeId> = new Set();
+  readonly #stopWatcher = new StopWatcher();
+  #stops = NO_STOPS;
   #timers: NodeJS.Timeout[] = [];
   #isStopped = false;
   #isCutOff = false;
@@ -119,7 +120,7 @@ export class Poller {
     const { standalone, nodes, topology } = this.#probes;
     const nowMs = Date.now();
     const shape = this.#shape(nowMs);
-    this.#log.watch(nodes, this.#shutDown, nowMs);
+    this.#log.watch(nodes, this.#stops, nowMs);
     const primaries = new Set(topology?.shards.map(({ primary }) => primary?.node));
     const loads = nodes.map((probe) => ({
       reading: probe.reading,
@@ -159,23 +160,26 @@ export class Poller {
       return { health: standaloneHealth(address, findings), layout, ring: [[0, SLOT_COUNT - 1, 1]] };
     }
     const answers = probes.view();
-    const shutDown = shutDownNodes(answers);
-    this.#shutDown = shutDown;
-    const view = withoutAnswersOf(shutDown, answers);
+    const stops = this.#stopWatcher.update(answers, probes.nodes, nowMs);
+    this.#stops = stops;
+    const view = withoutAnswersOf(stops, answers);
     const summary = summarize(view);
     this.#log.readTimelines(answers, all, nowMs);
     if (view.topology !== undefined) for (const probe of probes.nodes) probe.markTimelineRead();
     if (this.#isSettling(summary)) return {};
-    const findings = this.#findings.of(examine(view, summary), performance.now());
+    const findings = this.#findings.of(
+      withCausesFirst(examine(view, summary), summary, stops),
+      performance.now(),
+    );
     this.#log.watchFindings(findings, nowMs);
     const layout = clusterLayout(view, summary, {
       members: probes.members,
       failedOver: this.#log.recentFailovers(nowMs),
-      shutDown,
+      stops,
       findings,
       progress: this.#progress.update(summary.resize, () => this.#log.slotsMovedInResize()),
     });
-    const health = clusterHealth(view, summary, findings, shutDown);
+    const health = clusterHealth(view, summary, findings, stops);
     const ring = view.topology?.slots.map(({ first, last, shard }) => [first, last, shard] as const) ?? [];
     return { health, layout, ring };
   }

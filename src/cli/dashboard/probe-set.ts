@@ -14,6 +14,7 @@ import {
 import { compareAddresses } from '../cluster/wording.js';
 import type { Access } from '../connection/flag-reader.js';
 import { NodeProbe } from './node-probe.js';
+import type { NodeReading } from './node-reading.js';
 
 /** A poll waits this long for replies. Later ones are used by the next poll, so a hung node holds nothing up. */
 const PATIENCE_MS = 200;
@@ -91,9 +92,12 @@ export class ProbeSet {
         ];
       }
       if (probe.isNew) return [];
-      return [
-        silentReport(node, address, failure ? briefOf(failure) : 'a different node now has this address'),
-      ];
+      const silent = silentReport(
+        node,
+        address,
+        failure ? briefOf(failure) : 'a different node now has this address',
+      );
+      return [{ ...silent, infoFields: restartFields(probe.lastReading) }];
     });
     return { topology: this.topology, nodes: nodes.sort((a, b) => compareAddresses(a.address, b.address)) };
   }
@@ -144,6 +148,16 @@ export class ProbeSet {
     this.#probes.set(address, probe);
     return probe;
   }
+}
+
+/** A node in a crash loop is down most of the time, so what it last said about its restarts is carried forward. */
+function restartFields(last: NodeReading | undefined): ReadonlyMap<string, string> | undefined {
+  if (last === undefined) return undefined;
+  const seconds = Number(last.info.get('uptime_in_seconds')) + (performance.now() - last.atMs) / 1000;
+  return new Map([
+    ['supervisor_restarts', last.info.get('supervisor_restarts') ?? '0'],
+    ['uptime_in_seconds', String(seconds)],
+  ]);
 }
 
 /** Waits for `work`, but no longer than PATIENCE_MS. */

@@ -54,7 +54,7 @@ export class Viewer {
 }
 
 /** Answers the dashboard's commands for a node of a FakeCluster. The node gets `rate` reads per second. */
-export function fakeCounters(words: readonly string[], rate: number): string {
+export function fakeCounters(words: readonly string[], rate: number, moreFields: object = {}): string {
   const reads = Math.round(rate * process.uptime());
   if (words[0] === 'HOTKEYS') return '*0';
   if (words[0] === 'LATENCY')
@@ -67,6 +67,7 @@ export function fakeCounters(words: readonly string[], rate: number): string {
     used_memory: rate * 2 ** 17,
     maxmemory: 2 ** 32,
     db0: `keys=${100 * rate}`,
+    ...moreFields,
   };
   const info = Object.entries(fields)
     .map(([name, value]) => `${name}:${value}\r\n`)

@@ -1,0 +1,45 @@
+/**
+ * Adapts the findings of the doctor to the page, which shows only the first of them at a glance. A node that is missing
+ * comes before the replica that its shard lacks as a result, and the finding says what has happened to the node.
+ */
+import type { ClusterSummary, NodeSummary } from '../cluster/cluster-summary.js';
+import { type DoctorFinding, findingAlerts } from '../cluster/finding.js';
+import type { Stops } from './shutdowns.js';
+
+export function withCausesFirst(
+  findings: readonly DoctorFinding[],
+  { nodes }: ClusterSummary,
+  { shutDown }: Stops,
+): DoctorFinding[] {
+  const restarts = findings.find(({ kind }) => kind === 'restarted');
+  const explained = (
+    finding: DoctorFinding,
+    { node, address, problem, isVoter }: NodeSummary,
+  ): DoctorFinding => {
+    if (shutDown.has(node)) {
+      const warning = isVoter ? '. Until then, do not stop another machine' : '';
+      const remedy = `Start it again with the same --data directory, or remove it with \`nuthatch cluster forget ${address}\`${warning}`;
+      return { ...finding, what: `${address} was shut down`, remedy };
+    }
+    if (problem?.startsWith('no answer')) {
+      const remedy = `A supervisor replaces a node that has hung for 30 seconds. If the node does not come back, check its machine and the network. ${finding.remedy}`;
+      return { ...finding, what: `${address} hangs, or is cut off (${problem})`, remedy };
+    }
+    if (!restarts?.nodes?.addresses.includes(address)) return finding;
+    const what = `${address} is down again, shortly after its supervisor had restarted it`;
+    return { ...finding, what, remedy: restarts.remedy };
+  };
+  return findings
+    .map((finding) => {
+      const words = finding.kind === 'node-down' ? finding.what.split(' ') : [];
+      const node = nodes.find(({ address }) => words.includes(address));
+      return node === undefined ? finding : explained(finding, node);
+    })
+    .sort((a, b) => rankOf(a) - rankOf(b));
+}
+
+/** Lasting advice on the layout comes last, so that it does not hide what is new. */
+function rankOf({ level, kind }: DoctorFinding): number {
+  if (level === 'wrong') return kind === 'replica-missing' ? 1 : 0;
+  return findingAlerts[kind] === 'NuthatchLayoutAtRisk' ? 3 : 2;
+}
