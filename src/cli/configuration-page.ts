@@ -70,6 +70,7 @@ Values are written as follows:
   The node logs a warning if the secret ends in whitespace.
 
 SIGHUP makes a running node [apply changed security settings](security.md#change-settings-without-a-restart).
+\`nuthatch start --check\` [checks a configuration](deployment.md#check-a-configuration) without starting a node.
 
 The node checks the configuration before it starts:
 
