@@ -2,16 +2,16 @@
 import { type Clock, type HostReport, type RunningNode, systemClock } from '../../server/index.js';
 import type { Settings } from '../options-table.js';
 import { hasOtherNodes } from '../start/other-machines.js';
-import { startHeartbeats } from './heartbeats.js';
 import type { Assignment, NodeMessage, SupervisorMessage } from './messages.js';
 import { informSupervisor } from './report-exit.js';
+import { startHeartbeats } from './send-heartbeats.js';
 
 export class SupervisorLink {
   /** Resolves with the reason when the supervisor asks the node to stop, or has exited. */
   readonly stopped: Promise<string>;
   /** What the supervisor knows about this node. A supervisor of an earlier version sends no report. */
   report: HostReport | undefined;
-  /** The clock that the node must use after `open`. See heartbeats.ts. */
+  /** The clock that the node must use after `open`. See send-heartbeats.ts. */
   clock: Clock = systemClock;
   readonly #start = nextMessage('start');
   readonly #leave = nextMessage('leave');

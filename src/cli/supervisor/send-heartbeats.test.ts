@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { startHeartbeats } from './heartbeats.js';
+import { startHeartbeats } from './send-heartbeats.js';
 
 test('a busy node sends heartbeats although its timers do not run, but only one at a time', (t) => {
   t.mock.timers.enable({ apis: ['setInterval'] });
