@@ -12,7 +12,7 @@ export const exitCodeMeanings: readonly (readonly [code: string, meaning: string
   [String(ExitCode.USAGE), 'The command line, an environment variable or the configuration file is invalid.'],
   [
     String(ExitCode.UNAVAILABLE),
-    'The command could not listen on a port or connect to a node, or it lost its connection.',
+    'The command could not listen on a port or connect to a node, it lost its connection, or the operating system refused it more memory.',
   ],
   [String(ExitCode.DEFECT), 'Nuthatch has a bug. The log has the details.'],
   [

@@ -245,6 +245,20 @@ describe('nuthatch start', () => {
     }
   });
 
+  it('does not report a bug if the system refuses it memory', () => {
+    const trap = "data:text/javascript,process.on('SIGUSR2',()=>new ArrayBuffer(2**52))";
+    return withNode(
+      [],
+      async (node) => {
+        node.signal('SIGUSR2');
+        const { code, stdout } = await node.ended;
+        assert.equal(code, 69);
+        assert.match(stdout, /has refused it more memory/);
+      },
+      { nodeArgs: ['--import', trap] },
+    );
+  });
+
   it('has a log level that CONFIG reads and sets with the level names of Redis', async () => {
     await withNode(['--log-level', 'WARNING', '--log-format', 'human'], async (node, port) => {
       const config = async (...words: string[]) =>

@@ -3,10 +3,12 @@
  * next to the node whose settings it checks.
  */
 import {
+  AddressSpace,
   availableCores,
   certificateWarnings,
   loadUsers,
   memoryLimit,
+  OptionsError,
   optionRanges,
   resolve,
 } from '../../server/index.js';
@@ -41,6 +43,9 @@ export async function check(loaded: LoadedSettings): Promise<string> {
   for (const node of plannedNodes(settings, warnings)) {
     const { bytes } = memoryBudget(node['max-memory'], optionRanges.maxMemoryBytes);
     resolve({ ...nodeOptions(node, tls, bytes), cluster: clusterOptions(node) });
+    const memory = { maxMemoryBytes: bytes, maxClientsBytes: node['max-clients-memory'] };
+    const problem = new AddressSpace(isOfCluster(node)).startProblem(memory);
+    if (problem !== undefined) throw new OptionsError([problem]);
   }
   const { password, 'secondary-password': secondaryPassword, 'acl-file': aclFile } = settings;
   warnings.push(...loadUsers({ password, secondaryPassword, aclFile }, settings.host).warnings);

@@ -85,8 +85,8 @@ export function stopOnSignals(log: NodeLog, stopTimeoutMs: number, supervisor?: 
     process.exit(code);
   };
   const failed = (error: unknown) => {
-    const isExpected = error instanceof JoinError;
-    if (isExpected) log.error(error.message);
+    const reason = expectedReason(error);
+    if (reason !== undefined) log.error(reason);
     else
       log.error(
         'The node is exiting because of a bug in Nuthatch. Please report it, and include this message.',
@@ -94,7 +94,7 @@ export function stopOnSignals(log: NodeLog, stopTimeoutMs: number, supervisor?: 
       );
     // The node must not serve another request, so it does not wait for a slow reader of its log.
     cleanUp();
-    process.exit(isExpected ? ExitCode.UNAVAILABLE : ExitCode.DEFECT);
+    process.exit(reason === undefined ? ExitCode.DEFECT : ExitCode.UNAVAILABLE);
   };
 
   onStopSignals(stop, (signal) => void endAtOnce(signal, 128 + constants.signals[signal]));
@@ -109,4 +109,12 @@ export function stopOnSignals(log: NodeLog, stopTimeoutMs: number, supervisor?: 
     },
     stop: () => stop('a client sent SHUTDOWN'),
   };
+}
+
+/** Explains an uncaught error that is not a bug. */
+function expectedReason(error: unknown): string | undefined {
+  if (error instanceof JoinError) return error.message;
+  if (error instanceof RangeError && error.message === 'Array buffer allocation failed')
+    return 'The node is exiting because the operating system has refused it more memory. Lower max-memory or max-clients-memory, or raise the limits of the process.';
+  return undefined;
 }
