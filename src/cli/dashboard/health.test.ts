@@ -55,3 +55,10 @@ test('a node that rejects the login, and a server that is not a node, are not re
   assert.match(JSON.stringify(healthOf({ refusing: [primary] })), /update the dashboard's password file/);
   assert.equal(cutOffHealth(new ForeignError('It is Redis.'), 1).title, 'Not a Nuthatch node');
 });
+
+test('a node that no other node reaches is reported only if that lasts', () => {
+  const cutOff = [{ level: 'wrong', kind: 'node-cut-off', what: '', remedy: '' } as const];
+  const findings = new LastingFindings();
+  findings.of([], 0);
+  assert.deepEqual([findings.of(cutOff, 1000), findings.of(cutOff, 3000)], [[], cutOff]);
+});

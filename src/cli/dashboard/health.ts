@@ -127,7 +127,10 @@ export class LastingFindings {
     const sinceOf = ({ remedy }: Finding): number =>
       before ? (before.get(remedy) ?? nowMs) : nowMs - LASTING_MS;
     this.#sinceMs = new Map(findings.map((finding) => [finding.remedy, sinceOf(finding)]));
-    return findings.filter((finding) => finding.level === 'wrong' || sinceOf(finding) <= nowMs - LASTING_MS);
+    // A node that has just started is cut off until it has connected to the others.
+    const isUrgent = (finding: Finding): boolean =>
+      finding.level === 'wrong' && !('kind' in finding && finding.kind === 'node-cut-off');
+    return findings.filter((finding) => isUrgent(finding) || sinceOf(finding) <= nowMs - LASTING_MS);
   }
 }
 
