@@ -25,7 +25,7 @@ const kinds: readonly ChartKind[] = [
     format: (share) => readableShare(share, 1),
     top: () => 1,
     unit: ({ nearRatio }) =>
-      nearRatio === null ? 'of reads' : `with ${Math.round(100 * nearRatio)}% in near caches`,
+      nearRatio === null ? 'of reads' : `(${Math.round(100 * nearRatio)}% near caches)`,
     absent: 'no reads',
   },
   {

@@ -2,12 +2,24 @@
  * Adapts the findings of the doctor to the page, which shows only the first of them at a glance. A node that is missing
  * comes before the replica that its shard lacks as a result, and the finding says what has happened to the node.
  */
+
 import type { ClusterSummary, NodeSummary } from '../cluster/cluster-summary.js';
-import { type DoctorFinding, findingAlerts } from '../cluster/finding.js';
+import type { ClusterView } from '../cluster/cluster-view.js';
+import { type DoctorFinding, type Finding, findingAlerts } from '../cluster/finding.js';
 import type { Stops } from './shutdowns.js';
+
+/** With fewer restarts than this, a node is not in a crash loop. */
+const LOOP_RESTARTS = 3;
+const RESTARTED = 'Restarted';
+
+/** Returns false for an occasional restart, which is over. It marks only its machine, and not its shard or the cluster. */
+export function isOngoingFault({ nodes }: Finding): boolean {
+  return nodes !== undefined && nodes.label !== RESTARTED;
+}
 
 export function withCausesFirst(
   findings: readonly DoctorFinding[],
+  view: ClusterView,
   { nodes }: ClusterSummary,
   { shutDown }: Stops,
 ): DoctorFinding[] {
@@ -31,11 +43,21 @@ export function withCausesFirst(
   };
   return findings
     .map((finding) => {
+      if (finding === restarts) return labeledRestarts(finding, view);
       const words = finding.kind === 'node-down' ? finding.what.split(' ') : [];
       const node = nodes.find(({ address }) => words.includes(address));
       return node === undefined ? finding : explained(finding, node);
     })
     .sort((a, b) => rankOf(a) - rankOf(b));
+}
+
+function labeledRestarts(finding: DoctorFinding, { nodes }: ClusterView): DoctorFinding {
+  const restarted = nodes.filter(({ address }) => finding.nodes?.addresses.includes(address));
+  const looping = restarted.filter(
+    ({ infoFields }) => Number(infoFields?.get('supervisor_restarts')) >= LOOP_RESTARTS,
+  );
+  const [marked, label] = looping.length > 0 ? [looping, 'Restarted repeatedly'] : [restarted, RESTARTED];
+  return { ...finding, nodes: { addresses: marked.map(({ address }) => address), label } };
 }
 
 /** Lasting advice on the layout comes last, so that it does not hide what is new. */

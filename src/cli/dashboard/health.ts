@@ -6,6 +6,7 @@ import type { Finding } from '../cluster/doctor.js';
 import { resizeSentence } from '../cluster/status-text.js';
 import { shardsAre } from '../cluster/wording.js';
 import { ConnectionError } from '../connection/node-connection.js';
+import { isOngoingFault } from './causes.js';
 import { isFailingOver } from './layout.js';
 import { NO_STOPS, type Stops } from './shutdowns.js';
 
@@ -87,9 +88,8 @@ export function standaloneHealth(address: string, found: readonly Finding[]): He
     : { tone: 'good', title: 'Healthy', ...rest };
 }
 
-/** Returns true for a problem, and for a risk that marks a node on the page. */
-function needsAttention({ level, nodes }: Finding): boolean {
-  return level === 'wrong' || nodes !== undefined;
+function needsAttention(finding: Finding): boolean {
+  return finding.level === 'wrong' || isOngoingFault(finding);
 }
 
 /** The state when no node answers. `reason` is the failure of the node that the user named. */

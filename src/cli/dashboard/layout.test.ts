@@ -22,12 +22,17 @@ const replica = numberOf(topology.shards[1].replicas[0].node);
 const address = `10.0.0.${replica}:6379`;
 const fullDisk = { diskProblem: 'ENOSPC' };
 
-function pageOf(changes: ViewChanges) {
-  const answers = viewOf(topology, nodes, changes);
+function pageOf(changes: ViewChanges, info: Record<string, string> = {}) {
+  const plain = viewOf(topology, nodes, changes);
+  const infoFields = new Map(Object.entries(info));
+  const answers = {
+    ...plain,
+    nodes: plain.nodes.map((one) => (one.address === address ? { ...one, infoFields } : one)),
+  };
   const stops = new StopWatcher().update(answers, [], 0);
   const view = withoutAnswersOf(stops, answers);
   const summary = summarize(view);
-  const findings = withCausesFirst(examine(view, summary), summary, stops);
+  const findings = withCausesFirst(examine(view, summary), view, summary, stops);
   const observed = { members: new Map(), failedOver: new Set<number>(), stops, findings, progress: 0 };
   const layout = clusterLayout(view, summary, observed) ?? assert.fail();
   const notes = layout.shards.map(({ note }) => note);
@@ -92,4 +97,16 @@ test('only a node that has given up its role gets time to announce its shutdown'
   };
   assert.deepEqual(undecidedIn([retired, 100], [retired, 6000]), [1, 0]);
   assert.deepEqual(undecidedIn([topology, 100], [retired, 200]), [0, 0]);
+});
+
+test('one restart marks only its machine, and a crash loop needs attention', () => {
+  const shownAfter = (restarts: number) => {
+    const { health, notes, node } = pageOf(
+      {},
+      { supervisor_restarts: `${restarts}`, uptime_in_seconds: '5' },
+    );
+    return [health.title, notes[1], ...node.notes];
+  };
+  assert.deepEqual(shownAfter(1), ['Healthy', '', 'Restarted']);
+  assert.deepEqual(shownAfter(3), ['Needs attention', 'Restarted repeatedly', 'Restarted repeatedly']);
 });

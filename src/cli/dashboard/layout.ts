@@ -13,6 +13,7 @@ import type { ClusterView } from '../cluster/cluster-view.js';
 import type { Finding } from '../cluster/doctor.js';
 import { listed } from '../cluster/wording.js';
 import { NOTHING_LISTENS } from '../connection/node-connection.js';
+import { isOngoingFault } from './causes.js';
 import type { NodeProbe } from './node-probe.js';
 import type { Member } from './probe-set.js';
 import type { Stops } from './shutdowns.js';
@@ -118,7 +119,8 @@ function noteOf(
     ];
   if (present.filter(({ isInSync }) => isInSync).length < replicasPerShard)
     return ['warning', 'Replica syncing'];
-  const [fault] = [primary, ...replicas].flatMap(({ address }) => faultsOf(address, findings));
+  const ongoing = findings.filter(isOngoingFault);
+  const [fault] = [primary, ...replicas].flatMap(({ address }) => faultsOf(address, ongoing));
   return fault === undefined ? ['good', ''] : ['warning', fault];
 }
 

@@ -168,7 +168,7 @@ export class Poller {
     if (view.topology !== undefined) for (const probe of probes.nodes) probe.markTimelineRead();
     if (this.#isSettling(summary)) return {};
     const findings = this.#findings.of(
-      withCausesFirst(examine(view, summary), summary, stops),
+      withCausesFirst(examine(view, summary), view, summary, stops),
       performance.now(),
     );
     this.#log.watchFindings(findings, nowMs);
