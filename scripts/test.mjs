@@ -37,7 +37,8 @@ const LARGE_PARTS = ['src/client/drivers', 'src/client/routing', 'src/server/clu
 const unitLimitMs = 120_000;
 const processLimitMs = 180_000;
 const longLimitMs = 10 * 60_000;
-const backgroundLimitMs = 40 * 60_000;
+/** The limit for tests at a low priority, and for those that wait for real alerts. */
+const slowLimitMs = 40 * 60_000;
 
 const options = process.argv.slice(2).filter((word) => word.startsWith('--'));
 const filters = process.argv.slice(2).filter((word) => !word.startsWith('--'));
@@ -100,12 +101,15 @@ async function runLong() {
   const small = rest.filter((file) => !large.includes(file));
 
   const jobsOf = (some, limitMs) => some.map((file) => jobOf([file], limitMs));
-  const backgroundJobs = jobsOf([...background, ...units], backgroundLimitMs);
+  const backgroundJobs = jobsOf([...background, ...units], slowLimitMs);
   const inBackground = runEach(
     backgroundJobs.map((job) => ({ ...job, hasLowPriority: true })),
     BACKGROUND_PROCESSES,
   );
-  await runEach(jobsOf(alone, longLimitMs), 1);
+  await runEach(
+    alone.map((file) => jobOf([file], has('full')(file) ? slowLimitMs : longLimitMs)),
+    1,
+  );
   const jobs = [...sharedJobs(small, longLimitMs), ...jobsOf(large, longLimitMs)];
   if (properties.length > 0)
     jobs.push({ title: 'property tests', files: properties, testLimitMs: unitLimitMs, isBrief: true });

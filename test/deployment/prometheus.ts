@@ -18,17 +18,23 @@ export interface Prometheus {
   stop(): Promise<void>;
 }
 
-/** Scrapes and evaluates four times a second, and lets each alert fire once its condition has held for a second. */
-export async function startPrometheus(directory: string, targets: readonly string[]): Promise<Prometheus> {
+/**
+ * In fast motion, Prometheus scrapes and evaluates four times a second, and each alert fires once its condition has held
+ * for a second. In real time, the files stay as they are.
+ */
+export async function startPrometheus(
+  directory: string,
+  targets: readonly string[],
+  pace: 'fast motion' | 'real time' = 'fast motion',
+): Promise<Prometheus> {
+  const isFast = pace === 'fast motion';
   const config = parse(example('monitoring/prometheus.yml'));
-  config.global = { scrape_interval: '250ms', evaluation_interval: '250ms' };
+  if (isFast) config.global = { scrape_interval: '250ms', evaluation_interval: '250ms' };
   config.scrape_configs[0].static_configs = [{ targets }];
   const file = join(directory, 'prometheus.yml');
   writeFileSync(file, stringify(config));
-  writeFileSync(
-    join(directory, 'alerts.yml'),
-    example('monitoring/alerts.yml').replace(/ for: \w+/g, ' for: 1s'),
-  );
+  const rules = example('monitoring/alerts.yml');
+  writeFileSync(join(directory, 'alerts.yml'), isFast ? rules.replace(/ for: \w+/g, ' for: 1s') : rules);
   const server = await start('prometheus', (port) => [
     'prometheus',
     `--config.file=${file}`,
