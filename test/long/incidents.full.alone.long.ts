@@ -74,7 +74,7 @@ const incidents: Readonly<Record<string, Incident>> = {
     },
   },
   'a crash loop': {
-    alerts: ['NuthatchNodeRestarting'],
+    alerts: ['NuthatchNodeRestarted', 'NuthatchNodeRestarting'],
     finding: /restart/,
     cause(machine) {
       const [survivor] = machine.nodePids;
