@@ -2,14 +2,13 @@
  * Takes three supervised machines through a rollout and five incidents, while an application reads and deletes keys. No
  * read may fail or be stale, Prometheus must fire the right alerts and no others, and the dashboard must name the problem.
  *
- * The alert rules run with their real durations, so this takes many minutes. Each incident has a Prometheus of its own,
+ * The alert rules run with their real durations, so this takes many minutes. Each incident has a cluster of its own,
  * because an alert may outlast its cause. If INCIDENT_PICTURES names a directory, the test saves screenshots there.
  */
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
-import { mkdtempSync } from 'node:fs';
 import { join } from 'node:path';
-import { after, before, describe, type TestContext, test } from 'node:test';
+import { after, afterEach, before, beforeEach, describe, type TestContext, test } from 'node:test';
 import { type Browser, launchBrowser, looks, missingBrowser } from '../browser/chromium.js';
 import { networkProblem } from '../chaos/network.js';
 import { JudgedTraffic } from '../deployment/judged-traffic.js';
@@ -95,21 +94,21 @@ describe('three machines under load', {
   let browser: Browser;
 
   before(async () => {
+    browser = await launchBrowser();
+  });
+  after(() => browser?.close());
+  beforeEach(() => {
     machines = new Machines();
-    [browser] = await Promise.all([launchBrowser(), machines.createCluster()]);
+    return machines.createCluster();
   });
-  after(async () => {
-    await browser?.close();
-    machines?.close();
-  });
+  afterEach(() => machines.close());
 
   /** Runs a scenario under load, and returns the alerts that have fired. */
   async function watch(
     t: TestContext,
     scenario: (prometheus: Prometheus) => Promise<void>,
   ): Promise<string[]> {
-    const directory = mkdtempSync(join(machines.directory, 'prometheus-'));
-    const prometheus = await startPrometheus(directory, machines.targets, 'real time');
+    const prometheus = await startPrometheus(machines.directory, machines.targets, 'real time');
     t.after(() => prometheus.stop());
     const allReady = async () => (await prometheus.query('sum(nuthatch_node_ready) == 6')).length > 0;
     await eventually(allReady, 'Prometheus sees six ready nodes', polling);
