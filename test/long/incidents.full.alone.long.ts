@@ -27,6 +27,7 @@ interface Incident {
   cause(machine: Machine): () => void;
 }
 
+const FIRED = 'max_over_time(ALERTS{alertstate="firing"}[1h])';
 const SCRAPE_SECONDS = 15;
 const polling = { intervalMs: 500, timeoutMs: 480_000 };
 
@@ -121,7 +122,7 @@ describe('three machines under load', {
       await traffic.stop();
     }
     assert.deepEqual([traffic.stale, traffic.failed], [[], []]);
-    const fired = await alertsIn(prometheus, 'max_over_time(ALERTS{alertstate="firing"}[1h])');
+    const fired = await alertsIn(prometheus, FIRED);
     t.diagnostic(`${traffic.reads} reads; alerts: ${fired.join(', ') || 'none'}`);
     return fired;
   }
@@ -159,15 +160,15 @@ describe('three machines under load', {
     test(`${name} fires ${alerts.join(' and ')}`, async (t) => {
       const machine = machines.all[at % machines.all.length];
       const fired = await watch(t, async (prometheus) => {
+        const page = await openDashboard(t);
         const end = cause(machine);
         try {
           const hasFired = async (): Promise<boolean> => {
-            const firing = await alertsIn(prometheus, 'ALERTS{alertstate="firing"}');
-            return alerts.every((alert) => firing.includes(alert));
+            const soFar = await alertsIn(prometheus, FIRED);
+            return alerts.every((alert) => soFar.includes(alert));
           };
           await eventually(hasFired, `${alerts.join(' and ')} fires`, polling);
           await untilNonePending(prometheus);
-          const page = await openDashboard(t);
           const text = () => page.locator('.health').textContent();
           const isShown = async () => finding.test(await text()) && (await text()).includes(machine.host);
           const wasShown = await becomesTrue(isShown, { intervalMs: 200 });
