@@ -49,7 +49,7 @@ const kinds: readonly ChartKind[] = [
     format: readableBytes,
     // The axis ends at the limit, so that the area shows how full the cache is.
     top: (most) => Math.max(most, 1024 * 1024),
-    unit: ({ maxBytes }) => `of the ${readableBytes(maxBytes ?? 0)} limit`,
+    unit: ({ maxBytes }) => `of ${readableBytes(maxBytes ?? 0)}`,
   },
   {
     title: 'Evictions',

@@ -92,13 +92,13 @@ async function readFeed(signal: AbortSignal, onMessage: (message: Message) => vo
   if (response.status === 401) return { kind: 'login' };
   if (response.headers.has(REFUSAL_HEADER)) return { kind: 'refused', reason: await response.text() };
   if (!response.ok || response.body === null) return UNREACHABLE;
-  const reader = response.body.pipeThrough(new TextDecoderStream()).getReader();
   let rest = '';
-  for (let chunk = await reader.read(); !chunk.done && !signal.aborted; chunk = await reader.read()) {
-    const events = (rest + chunk.value).split('\n\n');
+  const write = (text: string): void => {
+    const events = (rest + text).split('\n\n');
     rest = events.pop() ?? '';
     for (const event of events) onMessage(JSON.parse(event.slice('data: '.length)));
-  }
+  };
+  await response.body.pipeThrough(new TextDecoderStream()).pipeTo(new WritableStream({ write }), { signal });
   return UNREACHABLE;
 }
 

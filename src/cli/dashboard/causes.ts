@@ -6,7 +6,7 @@
 import type { ClusterSummary, NodeSummary } from '../cluster/cluster-summary.js';
 import type { ClusterView } from '../cluster/cluster-view.js';
 import { type DoctorFinding, type Finding, findingAlerts } from '../cluster/finding.js';
-import type { Stops } from './shutdowns.js';
+import type { Stops } from './stop-watcher.js';
 
 /** With fewer restarts than this, a node is not in a crash loop. */
 const LOOP_RESTARTS = 3;

@@ -56,7 +56,10 @@ describe('the dashboard', { concurrency: true }, () => {
   });
 
   test('shows the events from long before its start, with the addresses of nodes that are gone', async (t) => {
-    const cluster = await fakeCluster(t);
+    const cluster = await FakeCluster.start(1);
+    t.after(() => cluster.close());
+    cluster.onCommand = (_, words) => fakeCounters(words, 100);
+    cluster.topology = topologyOf({ shards: 1, replicas: 0, nodes: cluster.nodes });
     const lines = ['node n-00000000000f: joined at 10.0.0.9:6379', 'node n-00000000000f: gone'];
     cluster.says = {
       timeline: lines.map((text, i) => ({ atMs: Date.now() - 3_600_000, text, version: i + 1 })),

@@ -5,7 +5,7 @@ import { describeChanges, lifeOf, type Topology } from '../../topology/index.js'
 import { nodesNamed, topologyOf, viewOf } from '../cluster/fake-cluster.testkit.js';
 import { EventLog, MAX_EVENTS } from './event-log.js';
 import type { Silence } from './node-probe.js';
-import { NO_STOPS } from './shutdowns.js';
+import { NO_STOPS } from './stop-watcher.js';
 
 const AT_MS = 100_000;
 const nodes = nodesNamed(4);

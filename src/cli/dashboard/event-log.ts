@@ -10,7 +10,7 @@ import type { Finding } from '../cluster/doctor.js';
 import { listed } from '../cluster/wording.js';
 import { type ChangeEvent, changeEvents } from './change-sentences.js';
 import type { NodeProbe } from './node-probe.js';
-import type { Stops } from './shutdowns.js';
+import type { Stops } from './stop-watcher.js';
 
 export const MAX_EVENTS = 200;
 const MAX_TEXT_LENGTH = 1000;

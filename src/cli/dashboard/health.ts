@@ -8,7 +8,7 @@ import { shardsAre } from '../cluster/wording.js';
 import { ConnectionError } from '../connection/node-connection.js';
 import { isOngoingFault } from './causes.js';
 import { isFailingOver } from './layout.js';
-import { NO_STOPS, type Stops } from './shutdowns.js';
+import { NO_STOPS, type Stops } from './stop-watcher.js';
 
 /** Many risks pass by themselves, such as a node that is one version behind. A risk shows once it has lasted this long. */
 const LASTING_MS = 2000;

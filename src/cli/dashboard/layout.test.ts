@@ -13,7 +13,7 @@ import {
 import { withCausesFirst } from './causes.js';
 import { clusterHealth } from './health.js';
 import { clusterLayout } from './layout.js';
-import { StopWatcher, withoutAnswersOf } from './shutdowns.js';
+import { StopWatcher, withoutAnswersOf } from './stop-watcher.js';
 
 const nodes = nodesNamed(6);
 const topology = topologyOf({ shards: 3, replicas: 1, nodes });

@@ -16,7 +16,7 @@ import { NOTHING_LISTENS } from '../connection/node-connection.js';
 import { isOngoingFault } from './causes.js';
 import type { NodeProbe } from './node-probe.js';
 import type { Member } from './probe-set.js';
-import type { Stops } from './shutdowns.js';
+import type { Stops } from './stop-watcher.js';
 
 /** What the dashboard knows about a cluster in addition to its summary. */
 export interface Observations {

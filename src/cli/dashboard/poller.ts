@@ -23,7 +23,7 @@ import { MoveProgress } from './move-progress.js';
 import { type NodeProbe, permissionAdvice } from './node-probe.js';
 import { sampleOf } from './node-reading.js';
 import { ProbeSet } from './probe-set.js';
-import { NO_STOPS, StopWatcher, withoutAnswersOf } from './shutdowns.js';
+import { NO_STOPS, StopWatcher, withoutAnswersOf } from './stop-watcher.js';
 
 const POLL_MS = 1000;
 /** Each status lists all nodes, so the work of a poll grows with the square of their number. */
