@@ -62,3 +62,10 @@ test('a cluster node counts its worker thread', { skip }, async (t) => {
   t.after(() => node.stop());
   assert.equal(await ask(node.port, 'PING'), '+PONG\r\n');
 });
+
+test('the Lua engine does not take the room of the keys', { skip }, async (t) => {
+  const node = await start('nuthatch', (port) => command(12 * 1024, port, '4gb'));
+  t.after(() => node.stop());
+  assert.match(String(await ask(node.port, 'EVAL', 'return 1', '0')), /^-ERR .* address space/);
+  assert.equal(await ask(node.port, 'SET', 'key', 'value'), '+OK\r\n');
+});

@@ -134,7 +134,9 @@ export class Scripts {
     const failure = this.#startFailure;
     if (failure !== undefined && clock.monotonicMs() < failure.untilMs) return failure.reply;
     try {
-      this.#interpreter = new Interpreter();
+      const { addressSpace, store, config } = this.#node;
+      const settings = { maxMemoryBytes: store.maxBytes, maxClientsBytes: config.maxClientsBytes };
+      this.#interpreter = addressSpace.createEngine(settings, () => new Interpreter());
       return this.#interpreter;
     } catch (error) {
       const problem = `This node cannot run scripts, because ${startProblemOf(error as Error)}`;
