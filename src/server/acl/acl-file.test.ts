@@ -29,6 +29,7 @@ test('rules apply from left to right, and ACL LIST writes a line that means the 
       '+get +@all -@dangerous +INFO -info +config|get -debug',
       'off resetchannels +@all -@dangerous -info +config|get -debug',
     ],
+    ['-xinfo|nosuch', 'off resetchannels -@all -xinfo|nosuch'],
     ['+@hash -acl|setuser -xinfo|help', 'off resetchannels -@all +@hash -acl|setuser -xinfo|help'],
     ['+select|0 +hget -@JSON +debug|sleep', 'off resetchannels -@all +select|0 +hget -@json +debug|sleep'],
     ['on >a ~* &* +@all reset +get', 'off resetchannels -@all +get'],

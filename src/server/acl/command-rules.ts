@@ -66,10 +66,10 @@ function allowFirstArgument(rules: UserRules, name: string): void {
 /** Checks a name that is not a known command, subcommand or category. */
 function otherNameProblem(sign: string, name: string): string | undefined {
   const parent = parentOf(name);
-  // It is safe to deny any command of a module, including one that is not in the list.
-  if (sign === '-' && absenceOf(name) !== '') return undefined;
+  // It is safe to deny any command of a module, and any subcommand of a command that the node lacks.
+  if (sign === '-' && (absenceOf(name) !== '' || unsupportedNames.has(parent))) return undefined;
   if (/^[^@|]+\|[^|]+$/.test(name) && covered.has(parent) && !commandsWithSubcommands.has(parent)) {
-    if (sign === '+' || unsupportedNames.has(parent)) return undefined;
+    if (sign === '+') return undefined;
     return `denies a first argument, which is not possible. Use -${parent}, and then allow the others as in +select|0.`;
   }
   // Comparing two names takes the product of their lengths, and those of other lengths cannot be near.
