@@ -84,11 +84,8 @@ groups:
           summary: "The node {{ $labels.instance }} cannot write to its data directory."
           description: It cannot vote in a failover. Free some space, or check the disk. The node retries by itself.
 
-      # Unlike increase(), this comparison also notices the lines that were dropped before the first scrape.
       - alert: NuthatchLogNotWritten
-        expr: >-
-          nuthatch_node_dropped_log_lines_total > 0
-          unless nuthatch_node_dropped_log_lines_total == nuthatch_node_dropped_log_lines_total offset 10m
+        expr: nuthatch_node_time_seconds - nuthatch_node_last_log_drop_timestamp_seconds < 600
         labels: { severity: warning }
         annotations:
           summary: "The node {{ $labels.instance }} has dropped lines of its log."

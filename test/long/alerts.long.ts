@@ -284,7 +284,16 @@ test('the alerts about counted events end within 11 minutes of the last event', 
       true,
     );
   await runRuleTests(t, '1m', [
-    ending('a full log disk', [{ has: { 1: { host: { droppedLogLines: 5 } } } }], 'NuthatchLogNotWritten'),
+    ending(
+      'a full log disk',
+      [{ has: { 1: { host: { droppedLogLines: 5, lastLogDropMs: NOW_MS } } } }],
+      'NuthatchLogNotWritten',
+    ),
+    ruleTest(
+      'lines that were dropped long before the first scrape',
+      [[5, { has: { 1: { host: { droppedLogLines: 5, lastLogDropMs: NOW_MS - DAY_MS } } } }]],
+      [],
+    ),
     ending('a hung node', [restarted(1)], 'NuthatchNodeRestarted'),
     ending(
       'a crash loop',

@@ -109,6 +109,11 @@ export const nodeMetrics: readonly Metric<NodeState>[] = [
     ({ node }) => node.hostReport().droppedLogLines,
   ),
   gauge(
+    'nuthatch_node_last_log_drop_timestamp_seconds',
+    'When a line of the log was last dropped, in Unix time, or 0 if none has been',
+    ({ node }) => Math.floor(node.hostReport().lastLogDropMs / 1000),
+  ),
+  gauge(
     'nuthatch_node_time_seconds',
     "The time on the node's clock, in Unix time",
     ({ node }) => Math.round(node.clock.wallMs()) / 1000,
