@@ -25,6 +25,9 @@ export async function publicSurface(root) {
       'metrics/cache-metrics.js',
     ].map(load),
   );
+  const nodeMetrics = await Promise.all(
+    ['node', 'cluster', 'member'].map((part) => load(`server/http/${part}-metrics.js`)),
+  );
   const node = await startNode({ port: 0, maxMemoryBytes: 8 * 2 ** 20 });
   const ask = async (...words) => {
     const args = [join(root, 'bin/nuthatch.mjs'), 'call', '--port', `${node.port}`, ...words];
@@ -38,7 +41,10 @@ export async function publicSurface(root) {
       ),
       'codes of errors': Object.keys(clientErrors),
       'options of nuthatch start': optionNames.flatMap((name) => [`--${name}`, `NUTHATCH_${envName(name)}`]),
-      'commands of nuthatch': commandLines(readFileSync(join(root, 'test/golden/help.txt'), 'utf8')),
+      'commands of nuthatch': commandLines(
+        readFileSync(join(root, 'test/golden/help.txt'), 'utf8'),
+        optionNames,
+      ),
       'commands of a node': commandTable.flatMap(({ name, subcommands = [] }) => [
         name,
         ...subcommands.map((sub) => sub.name),
@@ -48,6 +54,9 @@ export async function publicSurface(root) {
         metric.name,
         metrics.prometheusName(metric),
       ]),
+      'metrics of a node': nodeMetrics
+        .flatMap((lists) => Object.values(lists).flat())
+        .map(({ name }) => name),
       'fields of INFO': [...info.matchAll(/^(\w+):/gm)].map(([, name]) => name).filter(isFixed),
     });
   } finally {
@@ -61,14 +70,15 @@ const envName = (name) => name.toUpperCase().replaceAll('-', '_');
 const isFixed = (name) => !/^(cmdstat|latency_percentiles|db\d+|errorstat)/.test(name);
 
 /** Extracts the commands and their flags from the help text. */
-function commandLines(help) {
+function commandLines(help, optionNames) {
+  const isListedAsOption = (usage, flag) => usage === 'nuthatch start' && optionNames.includes(flag.slice(2));
   const lines = [];
   let usage = '';
   for (const line of help.split('\n')) {
     usage = /^Usage: (nuthatch(?: [a-z][a-z-]*)*)/.exec(line)?.[1] ?? usage;
     if (line.startsWith('Usage: ')) lines.push(usage);
     const flag = /^ +(?:-\w, )?(--[\w-]+)/.exec(line)?.[1];
-    if (flag !== undefined && usage !== 'nuthatch start') lines.push(`${usage} ${flag}`);
+    if (flag !== undefined && !isListedAsOption(usage, flag)) lines.push(`${usage} ${flag}`);
   }
   return lines;
 }
