@@ -141,6 +141,17 @@ export function isAliveToOthers({ node, problem }: Asked, nodes: readonly NodeRe
   );
 }
 
+/** Returns the nodes that have announced their shutdown, and have not been started since. */
+export function shutDownNodes({ topology, nodes }: ClusterView): Set<NodeId> {
+  const incarnations = new Map(topology?.nodes.map(({ node, incarnation }) => [node, incarnation]));
+  for (const { node, status } of nodes) if (status !== undefined) incarnations.set(node, status.incarnation);
+  const shutDown = new Set<NodeId>();
+  for (const { status } of nodes)
+    for (const { node, state, incarnation } of status?.members ?? [])
+      if (state === 'left' && incarnation === incarnations.get(node)) shutDown.add(node);
+  return shutDown;
+}
+
 export function isNeeded(node: NodeId, { voters, shards }: Topology): boolean {
   return (
     voters.includes(node) ||

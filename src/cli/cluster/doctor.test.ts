@@ -4,7 +4,14 @@ import type { Topology, TopologyNode } from '../../topology/index.js';
 import { painter } from '../terminal/text-style.js';
 import { summarize } from './cluster-summary.js';
 import { doctorText, examine } from './doctor.js';
-import { nodeNamed, nodesNamed, topologyOf, type ViewChanges, viewOf } from './fake-cluster.testkit.js';
+import {
+  nodeNamed,
+  nodesNamed,
+  topologyOf,
+  type ViewChanges,
+  viewOf,
+  wellStatus,
+} from './fake-cluster.testkit.js';
 
 const nodes = nodesNamed(6);
 const topology = topologyOf({ shards: 3, replicas: 1, nodes });
@@ -23,6 +30,16 @@ describe('the doctor', () => {
   it('finds nothing in a healthy cluster', () => {
     assert.deepEqual(found(topology, nodes), []);
     assert.equal(doctorText([], 6, 80, painter(false)), 'ok  No problems or risks were found on 6 nodes.\n');
+  });
+
+  it('says that a node was shut down, unless something answers at its address again', () => {
+    const members = wellStatus(nodes[0], topology).members.map((member, i) =>
+      i === 5 ? { ...member, state: 'left' as const } : member,
+    );
+    const says = { 1: { members } };
+    for (const absence of [{ away: [6] }, { outOfReach: [6] }])
+      assert.deepEqual(found(topology, nodes, { ...absence, says }), ['wrong 10.0.0.6:6379 was shut down']);
+    assert.match(found(topology, nodes, { refusing: [6], says })[0], /WRONGPASS/);
   });
 
   it('reports missing primaries, replicas, voters and leaders as wrong', () => {

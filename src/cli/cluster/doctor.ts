@@ -7,6 +7,7 @@
 import { formatBytes, readableBytes, readableSeconds } from '../../base/index.js';
 import type { MissForecast } from '../../dashboard/index.js';
 import { layoutRisks, type NodeId, type Topology } from '../../topology/index.js';
+import { NOTHING_LISTENS, OUT_OF_REACH } from '../connection/node-connection.js';
 import { type Paint, wrapped } from '../terminal/text-style.js';
 import {
   type ClusterSummary,
@@ -15,6 +16,7 @@ import {
   isNeeded,
   isReached,
   type ShardSummary,
+  shutDownNodes,
 } from './cluster-summary.js';
 import { type ClusterView, HARMFUL_SKEW_MS, type NodeReport } from './cluster-view.js';
 import type { DoctorFinding, Finding, FindingKind } from './finding.js';
@@ -45,7 +47,11 @@ class Findings {
   }
 }
 
-export function examine(view: ClusterView, summary: ClusterSummary): DoctorFinding[] {
+export function examine(
+  view: ClusterView,
+  summary: ClusterSummary,
+  shutDown: ReadonlySet<NodeId | undefined> = shutDownNodes(view),
+): DoctorFinding[] {
   const { topology, nodes } = view;
   const findings = new Findings();
   const ofNodes = nodeFindings(nodes);
@@ -68,7 +74,7 @@ export function examine(view: ClusterView, summary: ClusterSummary): DoctorFindi
     for (const shard of summary.shards) examineMemory(findings, shard, nodes);
     examineEviction(findings, nodes);
     examineDisks(findings, topology, nodes);
-    for (const report of nodes) examineNode(findings, report, topology, nodes);
+    for (const report of nodes) examineNode(findings, report, topology, nodes, shutDown.has(report.node));
     examineLeader(findings, summary, nodes);
     for (const risk of layoutRisks(topology))
       findings.risky(risk.kind, ...layoutSentences(risk, topology, nodes));
@@ -198,6 +204,7 @@ function examineNode(
   report: NodeReport,
   topology: Topology,
   nodes: readonly NodeReport[],
+  hasAnnouncedShutdown: boolean,
 ): void {
   const { node, address, status, problem } = report;
   const isMember = topology.nodes.some((one) => one.node === node);
@@ -205,7 +212,14 @@ function examineNode(
   if (status === undefined) {
     const vote =
       '. Do not stop another voter until this one is back or has been replaced. The cluster replaces a voter 30 seconds after a clean shutdown, or 5 minutes after a crash';
-    if (isAliveToOthers(report, nodes))
+    // Any other problem means that something runs at this address again.
+    const isShutDown =
+      hasAnnouncedShutdown && (problem === NOTHING_LISTENS || problem?.startsWith(OUT_OF_REACH));
+    const absence = `${address} ${isShutDown ? 'was shut down' : `does not answer (${problem})`}`;
+    const remedy = isShutDown
+      ? `Start it again with the same --data directory, or remove it with \`nuthatch cluster forget ${address}\``
+      : `Restart the node with the same --data directory. If that directory is lost, start a new node with --join, and run \`nuthatch cluster forget ${address}\`. If the node is running, check the network between it and this machine`;
+    if (!isShutDown && isAliveToOthers(report, nodes))
       findings.wrong(
         'node-refuses-command',
         `${address} is reachable from the other nodes, but this command cannot query it (${problem})`,
@@ -214,13 +228,13 @@ function examineNode(
     else if (isNeeded(node, topology))
       findings.wrong(
         'node-down',
-        `${isVoter ? 'The voter ' : ''}${address} does not answer (${problem})`,
-        `Restart the node with the same --data directory. If that directory is lost, start a new node with --join, and run \`nuthatch cluster forget ${address}\`. If the node is running, check the network between it and this machine${isVoter ? vote : ''}`,
+        `${isVoter ? 'The voter ' : ''}${absence}`,
+        `${remedy}${isVoter ? vote : ''}`,
       );
     else
       findings.risky(
         'node-down',
-        `${address} does not answer (${problem}), but the cluster does not currently need it`,
+        `${absence}, but the cluster does not currently need it`,
         'Restart it if you want to keep it as a spare. Otherwise, remove it with `nuthatch cluster forget`, or the cluster will forget it within a day',
       );
     return;

@@ -24,15 +24,8 @@ export function withCausesFirst(
   { shutDown }: Stops,
 ): DoctorFinding[] {
   const restarts = findings.find(({ kind }) => kind === 'restarted');
-  const explained = (
-    finding: DoctorFinding,
-    { node, address, problem, isVoter }: NodeSummary,
-  ): DoctorFinding => {
-    if (shutDown.has(node)) {
-      const warning = isVoter ? '. Until then, do not stop another machine' : '';
-      const remedy = `Start it again with the same --data directory, or remove it with \`nuthatch cluster forget ${address}\`${warning}`;
-      return { ...finding, what: `${address} was shut down`, remedy };
-    }
+  const explained = (finding: DoctorFinding, { node, address, problem }: NodeSummary): DoctorFinding => {
+    if (shutDown.has(node)) return finding;
     if (problem?.startsWith('no answer')) {
       const remedy = `A supervisor replaces a node that has hung for 30 seconds. If the node does not come back, check its machine and the network. ${finding.remedy}`;
       return { ...finding, what: `${address} hangs, or is cut off (${problem})`, remedy };

@@ -85,7 +85,10 @@ describe('the dashboard', { concurrency: true }, () => {
       layout?.nodes.flatMap((node) => node.notes.map((note) => [node.port, note])),
       [[port, 'Reload refused']],
     );
-    assert.equal(events[0].text, `Reload refused: 127.0.0.1:${port}.`);
+    assert.equal(
+      events[0].text,
+      `Reload refused: 127.0.0.1:${port}. This began before the dashboard connected.`,
+    );
   });
 
   test('names a hung node first, and remembers its restarts while it does not answer', async (t) => {

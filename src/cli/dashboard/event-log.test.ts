@@ -3,6 +3,7 @@ import { test } from 'node:test';
 import type { TimelineEntry } from '../../server/index.js';
 import { describeChanges, lifeOf, type Topology } from '../../topology/index.js';
 import { nodesNamed, topologyOf, viewOf } from '../cluster/fake-cluster.testkit.js';
+import { nodeFindings } from '../cluster/node-findings.js';
 import { EventLog, MAX_EVENTS } from './event-log.js';
 import type { Silence } from './node-probe.js';
 import { NO_STOPS } from './stop-watcher.js';
@@ -108,10 +109,27 @@ test('a fault of a node is recorded once while it lasts', () => {
   const log = new EventLog();
   const nodes = { addresses: ['a:1', 'a:2'], label: 'Reload refused' };
   for (const nowMs of [0, 50_000, 100_000, 500_000])
-    log.watchFindings([{ level: 'wrong', what: '', remedy: '', nodes }], nowMs);
+    log.watchFindings([{ level: 'wrong', what: '', remedy: '', nodes }], [], nowMs);
   assert.deepEqual(
     log.events.map(({ atMs, text }) => [atMs, text]),
-    [500_000, 0].map((atMs) => [atMs, 'Reload refused: a:1 and a:2.']),
+    [
+      [500_000, 'Reload refused: a:1 and a:2.'],
+      [0, 'Reload refused: a:1 and a:2. This began before the dashboard connected.'],
+    ],
+  );
+});
+
+test('a restart is recorded at the time at which it happened', () => {
+  const log = new EventLog();
+  const infoFields = new Map([
+    ['supervisor_restarts', '1'],
+    ['uptime_in_seconds', '19'],
+  ]);
+  const reports = [{ address: 'a:1', infoFields }];
+  log.watchFindings(nodeFindings(reports), reports, AT_MS);
+  assert.deepEqual(
+    log.events.map(({ atMs, text }) => [atMs, text]),
+    [[AT_MS - 19_000, 'Restarted: a:1.']],
   );
 });
 

@@ -5,7 +5,7 @@
 import { randomUUID } from 'node:crypto';
 import type { EventView, HotKeyView, Tone } from '../../dashboard/index.js';
 import { type NodeId, withAddresses } from '../../topology/index.js';
-import { addressesIn, type ClusterView } from '../cluster/cluster-view.js';
+import { addressesIn, type ClusterView, type NodeReport } from '../cluster/cluster-view.js';
 import type { Finding } from '../cluster/doctor.js';
 import { listed } from '../cluster/wording.js';
 import { type ChangeEvent, changeEvents } from './change-sentences.js';
@@ -40,6 +40,7 @@ export class EventLog {
   readonly #seen = new WeakMap<Watched, Seen>();
   /** When each fault of a node was last among the findings. */
   readonly #faultsSeenMs = new Map<string, number>();
+  #hasSeenFindings = false;
   #hotKeys = new Set<string>();
   #hotKeyMs = 0;
 
@@ -106,19 +107,32 @@ export class EventLog {
   }
 
   /** Records the findings that are about particular nodes, so that the timeline shows when each began. */
-  watchFindings(findings: readonly Finding[], nowMs: number): void {
+  watchFindings(
+    findings: readonly Finding[],
+    reports: readonly Pick<NodeReport, 'address' | 'infoFields'>[],
+    nowMs: number,
+  ): void {
+    const remark = this.#hasSeenFindings ? '' : ' This began before the dashboard connected.';
+    this.#hasSeenFindings = true;
     for (const [id, seenMs] of this.#faultsSeenMs)
       if (Math.abs(nowMs - seenMs) > FAULT_PAUSE_MS) this.#faultsSeenMs.delete(id);
     const freshByLabel = new Map<string, string[]>();
-    for (const { nodes } of findings) {
-      if (nodes === undefined) continue;
-      const idOf = (address: string): string => `${address} ${nodes.label}`;
-      const fresh = nodes.addresses.filter((address) => !this.#faultsSeenMs.has(idOf(address)));
-      for (const address of nodes.addresses) this.#faultsSeenMs.set(idOf(address), nowMs);
-      freshByLabel.set(nodes.label, [...(freshByLabel.get(nodes.label) ?? []), ...fresh]);
+    for (const finding of findings) {
+      if (finding.nodes === undefined) continue;
+      const { addresses, label } = finding.nodes;
+      const fresh = addresses.filter((address) => !this.#faultsSeenMs.has(`${address} ${label}`));
+      for (const address of addresses) this.#faultsSeenMs.set(`${address} ${label}`, nowMs);
+      if ('kind' in finding && finding.kind === 'restarted')
+        for (const { address, infoFields } of reports.filter(({ address }) => fresh.includes(address)))
+          this.add(
+            `${label}: ${address}.`,
+            'warning',
+            nowMs - 1000 * Number(infoFields?.get('uptime_in_seconds')),
+          );
+      else freshByLabel.set(label, [...(freshByLabel.get(label) ?? []), ...fresh]);
     }
     for (const [label, fresh] of freshByLabel)
-      if (fresh.length > 0) this.add(`${label}: ${listed(fresh)}.`, 'warning', nowMs);
+      if (fresh.length > 0) this.add(`${label}: ${listed(fresh)}.${remark}`, 'warning', nowMs);
   }
 
   /** Returns the number of slots that have moved since the latest resize began. */

@@ -154,8 +154,9 @@ export class Poller {
     if (reason !== undefined) return { health: cutOffHealth(reason, all.length) };
     if (standalone !== undefined) {
       const { address, reading } = standalone;
-      const findings = nodeFindings([{ address, infoFields: reading?.info }]);
-      this.#log.watchFindings(findings, nowMs);
+      const reports = [{ address, infoFields: reading?.info }];
+      const findings = nodeFindings(reports);
+      this.#log.watchFindings(findings, reports, nowMs);
       const layout = standaloneLayout(standalone, findings);
       return { health: standaloneHealth(address, findings), layout, ring: [[0, SLOT_COUNT - 1, 1]] };
     }
@@ -168,10 +169,10 @@ export class Poller {
     if (view.topology !== undefined) for (const probe of probes.nodes) probe.markTimelineRead();
     if (this.#isSettling(summary)) return {};
     const findings = this.#findings.of(
-      withCausesFirst(examine(view, summary), view, summary, stops),
+      withCausesFirst(examine(view, summary, stops.shutDown), view, summary, stops),
       performance.now(),
     );
-    this.#log.watchFindings(findings, nowMs);
+    this.#log.watchFindings(findings, view.nodes, nowMs);
     const layout = clusterLayout(view, summary, {
       members: probes.members,
       failedOver: this.#log.recentFailovers(nowMs),
