@@ -157,14 +157,26 @@ function newPrimary(succession: Succession, change: Change): Sentence {
         atMs > change.atMs - RELATED_MS && atMs <= change.atMs + SLACK_MS && proposal.test(text),
     );
   const kind = proposal.exec(note?.text ?? '')?.findLast(Boolean) ?? '';
+  if (kind.startsWith('hand') || (['promote', ''].includes(kind) && wasGivenUp(succession, change)))
+    return { tone: 'neutral', text: `${from} handed shard ${shard} over to ${to}.` };
   if (kind === 'promote') {
     const text = `Shard ${shard} failed over to ${to}${durationOf(succession, change)}.`;
     return { tone: 'warning', text, failedOver: shard, isProvisional: true };
   }
-  if (kind.startsWith('hand'))
-    return { tone: 'neutral', text: `${from} handed shard ${shard} over to ${to}.` };
   if (kind === '') return { tone: 'neutral', text: `${to} became the primary of shard ${shard}.` };
   return { tone: 'bad', text: `Shard ${shard} lost its keys, and restarted empty on ${to}.` };
+}
+
+/**
+ * A primary releases its write lease before it proposes a hand-over, so the leader may be quicker and promote the replica
+ * itself. The note of the old primary is lost when it restarts, but the others remember that it shut down only afterwards.
+ */
+function wasGivenUp({ shard, from }: Succession, change: Change): boolean {
+  return change.notes().some(({ atMs, text, nodes }) => {
+    if (Math.abs(atMs - change.atMs) >= RELATED_MS) return false;
+    if (text.startsWith(`${from} has left`)) return atMs > change.atMs;
+    return nodes.includes(from) && text.startsWith(`Proposing to hand shard ${shard} over`);
+  });
 }
 
 /**

@@ -59,6 +59,29 @@ test('a hand-over and a shard that restarts empty are not called failovers', () 
   assert.equal(sentence('Something else.'), `${address(to)} became the primary of shard 1.`);
 });
 
+test('a hand-over is not called a failover if the leader was quicker than the old primary', () => {
+  const promotion = { atMs: AT_MS - 10, text: `Proposing to promote ${to}: it has all writes.` };
+  const left = (afterMs: number) => ({ atMs: AT_MS + afterMs, text: `${from} has left.` });
+  const handedOver = [`${address(from)} handed shard 1 over to ${address(to)}.`];
+  assert.deepEqual(sentencesOf(promoted, [promotion, left(100)]), handedOver);
+  assert.deepEqual(sentencesOf(promoted, [left(100)]), handedOver);
+  for (const afterMs of [-100, 60_000])
+    assert.match(sentencesOf(promoted, [promotion, left(afterMs)])[0], /failed over/);
+
+  const lines = describeChanges(topology, promoted).map((text) => ({ atMs: AT_MS, text, version: 2 }));
+  const proposal = { atMs: AT_MS - 20, text: `Proposing to hand shard 1 over to ${to}: asked.` };
+  const log = new EventLog();
+  log.readTimelines(
+    viewOf(promoted, nodes, { timelines: { 1: [proposal], 2: [promotion, ...lines] } }),
+    [],
+    AT_MS,
+  );
+  assert.deepEqual(
+    log.events.map(({ text }) => text),
+    handedOver,
+  );
+});
+
 test('moved slots and lagging replicas are each described once', () => {
   const next = {
     ...topology,
