@@ -94,6 +94,21 @@ describe('a script that exceeds a limit is stopped despite pcall, keeps its writ
     }));
 });
 
+test('the text that cjson.decode reads before an error counts as work', () =>
+  withClient(countingTime(), async (client) => {
+    for (const start of ['"', '.']) {
+      const script = "for i = 1, 100 do pcall(cjson.decode, ARGV[1]) end return 'done'";
+      const reply = await client.ask('EVAL', script, '0', start + 'x'.repeat(60_000));
+      assert.match(JSON.stringify(reply), /ran for more than 50 ms/, start);
+    }
+  }));
+
+test('cjson.encode writes a table with keys above 32 bits as an object', () =>
+  withClient({}, async (client) => {
+    assert.equal(await run(client, 'return cjson.encode({[1798363744000] = 1})'), '{"1798363744000":1}');
+    assert.match(String(await run(client, 'return cjson.encode({[2^31 - 1] = 1})')), /sparse array/);
+  }));
+
 test('the scripts of a transaction share the time limit', () =>
   withClient(countingTime(), async (client) => {
     await client.ask('MULTI');

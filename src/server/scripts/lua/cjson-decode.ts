@@ -49,8 +49,11 @@ const unescaped: ReadonlyMap<number, string> = new Map(
 /** Pushes the value that the JSON text in the first argument describes. */
 export function decodeJson(vm: LuaVm, state: State): void {
   const start = vm.api.luaL_checklstring(state, 1, 0);
+  const length = vm.api.lua_objlen(state, 1);
+  // The whole text is counted in advance, because an error can end the work after a token of any length.
+  vm.spend(length);
   const { bytes } = vm.memory;
-  if (vm.api.lua_objlen(state, 1) >= 2 && (bytes[start] === 0 || bytes[start + 1] === 0))
+  if (length >= 2 && (bytes[start] === 0 || bytes[start + 1] === 0))
     vm.fail(state, 'JSON parser does not support UTF-16 or UTF-32');
   new Decoder(vm, state, start).document();
 }
@@ -129,8 +132,7 @@ class Decoder {
     const { bytes } = this.#vm.memory;
     let at = this.#at;
     while (isSpace(bytes[at])) at++;
-    // This counts the bytes of the previous token too.
-    this.#vm.spend(16 + at - this.#tokenAt);
+    this.#vm.spend(16);
     this.#at = this.#tokenAt = at;
     const first = bytes[at];
     if (first === QUOTE) return this.#string();

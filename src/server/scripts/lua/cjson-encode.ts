@@ -6,6 +6,8 @@ import { StringBuilder } from './string-builder.js';
 export const MAX_JSON_DEPTH = 1000;
 /** An array may have gaps if it is at most this long, or if at least half of its items exist. */
 const SHORT_ARRAY = 10;
+/** In Redis, a larger key, such as a time in milliseconds, makes the table an object. */
+const MAX_INDEX = 2 ** 31 - 1;
 
 /** Lua writes numbers with `%.14g`. In this range, JavaScript writes the same if its text has no more digits than that. */
 const PlainNumber = { MIN: 1e-4, MAX: 1e14, DIGITS: 14 } as const;
@@ -121,7 +123,7 @@ class Encoder {
     this.json.add('}');
   }
 
-  /** Returns 0 if the table is empty, or has a key that is not a positive integer. */
+  /** Returns 0 if the table is empty, or has a key that cannot be an index. */
   #arrayLength(): number {
     const [vm, state] = [this.#vm, this.#state];
     const { api } = vm;
@@ -130,7 +132,7 @@ class Encoder {
     for (; api.lua_next(state, -2) !== 0; items++) {
       vm.pop(state);
       const key = api.lua_type(state, -1) === Type.NUMBER ? api.lua_tonumber(state, -1) : 0;
-      if (key < 1 || !Number.isInteger(key)) {
+      if (key < 1 || key > MAX_INDEX || !Number.isInteger(key)) {
         vm.pop(state);
         return 0;
       }
