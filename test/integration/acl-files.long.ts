@@ -4,7 +4,7 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
-import { allCommandSpecs } from '#layers/resp';
+import { allCommandSpecs, categoriesOf } from '#layers/resp';
 import { parseAcl } from '#src/server/acl/acl-file.js';
 import { unsupportedNames } from '#src/server/dispatch/unsupported-commands.js';
 import { RawConnection } from '../harness/connection.js';
@@ -71,6 +71,18 @@ for (const program of ['redis-server', 'newest-redis-server', 'valkey-server']) 
     );
     const rules = [...all, ...categories.map((name) => `@${name}`)].map((name) => `+${name} -${name}`);
     assert.deepEqual(parseAcl(`user u ${rules.join(' ')}`, 'f').problems, []);
+  });
+
+  test(`commands are in the same categories as in ${program}`, { skip }, async () => {
+    // WAIT keeps its categories of Redis 7.0. Newer servers have added it to @blocking.
+    const specs = allCommandSpecs.filter(({ name }) => name !== 'wait');
+    const requests = specs.map(({ name }) => `COMMAND INFO ${name}`);
+    const replies = (await ask(program, ['--save', ''], requests)) as (string[][] | null)[][];
+    for (const [i, [info]] of replies.entries()) {
+      if (info === null) continue;
+      const categories = categoriesOf(specs[i]).map((name) => `@${name}`);
+      assert.deepEqual(categories.sort(), info[6].sort(), specs[i].name);
+    }
   });
 
   test(`a file that ${program} has saved allows the same as the file that was typed`, { skip }, async () => {

@@ -89,7 +89,7 @@ export const stringCommands = [
   {
     name: 'delifeq',
     arity: 3,
-    flags: ['write'],
+    flags: ['write', 'fast'],
     change: 'takes away',
     keys: [{ index: 1, last: 0, step: 1, flags: ['RM', 'access', 'delete'] }],
     categories: ['string'],

@@ -33,9 +33,14 @@ function parentOf(name: string): string {
   return name.split('|', 1)[0];
 }
 
+/** `toLowerCase` alone would also change the bytes of other characters, so that a rule would match further arguments. */
+export function asciiLowerCase(bytes: string): string {
+  return bytes.replace(/[A-Z]+/g, (letters) => letters.toLowerCase());
+}
+
 /** Applies a rule that begins with + or -. Returns why it is refused. */
 export function changeCommands(rules: UserRules, text: string): string | undefined {
-  const [sign, name] = [text[0], text.slice(1).toLowerCase()];
+  const [sign, name] = [text[0], asciiLowerCase(text.slice(1))];
   const ids = covered.get(name);
   const problem = ids === undefined ? otherNameProblem(sign, name) : undefined;
   if (problem !== undefined) return `${quotedKey(text)} ${problem}`;

@@ -16,6 +16,7 @@ import {
 } from '../../resp/index.js';
 import type { Command } from '../dispatch/command.js';
 import { onlyKeyOf } from '../dispatch/command-traits.js';
+import { asciiLowerCase } from './command-rules.js';
 import { Access, type User } from './user.js';
 
 export interface Denial {
@@ -44,7 +45,7 @@ export function denialOf(user: User, command: Command, request: Request): Denial
 }
 
 function hasAllowedFirstArgument({ rules }: User, { id }: Command, request: Request): boolean {
-  return request.count > 1 && rules.firstArguments?.get(id)?.has(request.text(1).toLowerCase()) === true;
+  return request.count > 1 && rules.firstArguments?.get(id)?.has(asciiLowerCase(request.text(1))) === true;
 }
 
 export function mayMonitor(user: User): boolean {

@@ -54,6 +54,16 @@ test('a rule for a first argument allows only that argument, until another rule 
   });
 });
 
+test('a first argument ignores the case of ASCII letters only', async () => {
+  await withUsers('user app on >pw ~* +get|KEY +get|é', async ({ logIn }) => {
+    const client = await logIn('app');
+    await client.exchange('GET Key', NIL);
+    await client.exchange('GET \xc3\xa9', NIL);
+    // In Latin-1, 0xe3 is the lower case of 0xc3.
+    await client.exchange('GET \xe3\xa9', noPermission.command('get'));
+  });
+});
+
 test('warnings are logged at the start and at each reload', async () => {
   await withUsers('user app on >pw +hget', async ({ logged, inside }) => {
     const count = () => logged.filter((line) => line.includes('does not have: "hget"')).length;
