@@ -12,6 +12,8 @@
 import type { Clock } from './config/options.js';
 
 const MIN_STEP_MS = 1;
+/** Less work than this is not to blame for the time that has elapsed. */
+const SHORT_WORK_MS = 50;
 
 export class WorkMeter {
   /** The monotonic time at which the work began. */
@@ -25,6 +27,13 @@ export class WorkMeter {
   constructor(clock: Clock) {
     this.#clock = clock;
     this.startMs = this.#stepStartMs = clock.monotonicMs();
+  }
+
+  /** Whether the work has reached its limit, or is not short and has lasted for `maxElapsedMs`, as on a starved CPU. */
+  exceeds(limitMs: number, maxElapsedMs: number): boolean {
+    const nowMs = this.#clock.monotonicMs();
+    const workMs = this.read(nowMs);
+    return workMs >= limitMs || (workMs >= SHORT_WORK_MS && nowMs - this.startMs >= maxElapsedMs);
   }
 
   /** Returns the work so far in milliseconds. Must be called regularly during the work. */

@@ -12,7 +12,7 @@ import { WorkMeter } from '../work-meter.js';
 
 /** The commands of a transaction share this time. The rest of the event is left for those that cannot be stopped. */
 const MAX_COMMAND_MS = MAX_EVENT_MS / 3;
-const MAX_ELAPSED_MS = (2 * MAX_EVENT_MS) / 3;
+export const MAX_ELAPSED_MS = (2 * MAX_EVENT_MS) / 3;
 /** The clock is read after this much work, which usually takes well under a millisecond. */
 const BYTES_PER_READING = 32 * 1024;
 /** A step counts as this many bytes in addition to those that it processes. */

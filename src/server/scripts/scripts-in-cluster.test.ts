@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { type MemberNode, OK, r, withMember } from '../cluster/cluster-member.testkit.js';
+import { MAX_EVENT_MS } from '../cluster/thread/hang-detector.js';
 import { eventually, resp3, type TestClient } from '../test-client.testkit.js';
 
 const GET = "return(redis.call('GET',ARGV[1]))";
@@ -135,5 +136,21 @@ test('a script that outlives the write lease in a pause runs to its end, and is 
     const script = "redis.call('INCR', 'bar') redis.call('PEXPIRE', 'bar', 5000)";
     assert.match(await errorOf(client, 'EVAL', script, '1', 'bar'), /UNCERTAIN/);
     assert.equal(await client.ask('PTTL', 'bar'), 5000);
+  });
+});
+
+test('on a starved CPU, an endless script is stopped before the node counts as hung, but a short one is not', () => {
+  let [nowMs, cpuMs, stepMs] = [0, 0, 100];
+  const monotonicMs = (): number => {
+    cpuMs++;
+    return (nowMs += stepMs);
+  };
+  const clock = { wallMs: () => 1_700_000_000_000, monotonicMs, cpuMs: () => cpuMs };
+  return withShard({ clock }, async (client) => {
+    const startMs = nowMs;
+    assert.match(await errorOf(client, 'EVAL', 'while true do end', '0'), /blocked the node.*more CPU/);
+    assert.ok(nowMs - startMs < MAX_EVENT_MS);
+    stepMs = MAX_EVENT_MS;
+    assert.equal(await client.ask('EVAL_RO', "redis.call('PING') return redis.call('PING')", '0'), 'PONG');
   });
 });

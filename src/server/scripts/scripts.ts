@@ -8,6 +8,7 @@
  */
 import { formatBytes } from '../../base/index.js';
 import type { Request } from '../../resp/index.js';
+import { MAX_ELAPSED_MS } from '../commands/time-limit.js';
 import type { CommandNode, CommandSession } from '../dispatch/command-node.js';
 import { WorkMeter } from '../work-meter.js';
 import { Interpreter } from './interpreter.js';
@@ -107,12 +108,14 @@ export class Scripts {
     const interpreter = this.#interpreter ?? this.#start();
     if (typeof interpreter === 'string') return interpreter;
     const limitMs = this.#limitMs();
+    // In a cluster, a node that is blocked for much longer counts as hung, and the script would cause a failover.
+    const maxElapsedMs = node.gate === undefined ? Number.POSITIVE_INFINITY : MAX_ELAPSED_MS;
     // The scripts of a transaction share the time limit, since nothing else can run between them.
-    if (session.work !== undefined && session.work.read() >= limitMs)
-      return this.#stopped(script, this.#timeReason());
+    if (session.work?.exceeds(limitMs, maxElapsedMs) === true)
+      return this.#stopped(script, this.#timeReason(session.work));
     const work = session.work ?? new WorkMeter(node.clock);
     if (run !== undefined) session.work = work;
-    interpreter.vm.limit(work, limitMs, node.config.scriptMaxMemoryBytes);
+    interpreter.vm.limit(work, limitMs, maxElapsedMs, node.config.scriptMaxMemoryBytes);
     try {
       const error = interpreter.compile(script);
       if (error !== undefined) return error;
@@ -122,7 +125,7 @@ export class Scripts {
     } catch (error) {
       if (run?.isInCommand === true) throw error;
       this.#interpreter = undefined;
-      return this.#stopped(script, error instanceof OutOfTime ? this.#timeReason() : reasonOf(error));
+      return this.#stopped(script, error instanceof OutOfTime ? this.#timeReason(work) : reasonOf(error));
     } finally {
       if (interpreter.isSpent) this.#interpreter = undefined;
     }
@@ -167,8 +170,10 @@ export class Scripts {
     return Math.floor(leaseMs * LEASE_SHARE);
   }
 
-  #timeReason(): string {
+  #timeReason(work: WorkMeter): string {
     const limitMs = this.#limitMs();
+    if (work.read() < limitMs)
+      return `it blocked the node for ${MAX_ELAPSED_MS} ms, which is the most that a cluster allows. Give the node more CPU time, or do less work in one script or transaction.`;
     return limitMs < this.#leaseLimitMs()
       ? `it ran for more than ${limitMs} ms. Do less work in one script or transaction, or raise script-time-limit.`
       : `it ran for more than ${limitMs} ms, which is a third of the write lease and the most that this cluster allows. Do less work in one script or transaction.`;

@@ -67,6 +67,7 @@ export class LuaVm {
   memory: Block;
   #maxBytes = Number.POSITIVE_INFINITY;
   #limitMs = Number.POSITIVE_INFINITY;
+  #maxElapsedMs = Number.POSITIVE_INFINITY;
   #meter: WorkMeter | undefined = undefined;
   #work = 0;
   readonly #exports: Exports;
@@ -106,15 +107,16 @@ export class LuaVm {
   }
 
   /** Sets the limits for the next script. */
-  limit(meter: WorkMeter, limitMs: number, maxBytes: number): void {
+  limit(meter: WorkMeter, limitMs: number, maxElapsedMs: number, maxBytes: number): void {
     this.#meter = meter;
     this.#limitMs = limitMs;
+    this.#maxElapsedMs = maxElapsedMs;
     this.#maxBytes = maxBytes;
   }
 
   checkTime(): void {
     this.#work = 0;
-    if (this.#meter !== undefined && this.#meter.read() >= this.#limitMs) throw new OutOfTime();
+    if (this.#meter?.exceeds(this.#limitMs, this.#maxElapsedMs) === true) throw new OutOfTime();
   }
 
   /** Counts work that JavaScript does for the script, in bytes or comparable steps. */
