@@ -125,7 +125,9 @@ function runtimeOf(changes: NodeChanges, wallMs: number): NodeRuntime {
   node.hostReport = () => ({ ...EMPTY_HOST_REPORT, ...changes.host });
   node.stats.stoppedScripts = changes.stoppedScripts ?? 0;
   if (changes.unsupported !== undefined) node.stats.unsupportedCommands.set(changes.unsupported, 1);
-  const { cluster } = resolve({ cluster: { dataFolder: 'unused', ...(announceHost && { announceHost }) } });
+  const { cluster } = resolve({
+    cluster: { dataFolder: 'unused', secret: 's'.repeat(32), ...(announceHost && { announceHost }) },
+  });
   node.currentOptions = { ...options, cluster, tls: cert === undefined ? undefined : { cert, key: '' } };
   return node;
 }

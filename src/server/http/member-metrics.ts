@@ -59,7 +59,7 @@ export const memberMetrics: readonly Metric<MemberState>[] = [
   ),
   gauge(
     'nuthatch_node_users_fingerprint',
-    'A number that is the same on nodes with the same users, passwords and cluster secret',
+    'With a cluster secret, a number that is the same on nodes with the same users, passwords and secret',
     ({ node, status }) => (status.clusterId ? usersFingerprint(node, status.clusterId) : undefined),
   ),
   gauge(
@@ -74,11 +74,14 @@ const fingerprints = new WeakMap<CommandNode, { users: readonly User[]; key: str
 
 /**
  * Anybody can read the metrics, so the fingerprint must not let them test guesses of a password. It is therefore keyed
- * with the cluster secret and with the random id of the cluster, neither of which the metrics show.
+ * with the cluster secret and with the random id of the cluster, neither of which the metrics show. INFO does show
+ * the id, so there is no fingerprint without a secret.
  */
-function usersFingerprint(node: CommandNode, clusterId: string): number {
+function usersFingerprint(node: CommandNode, clusterId: string): number | undefined {
+  const secret = node.currentOptions.cluster?.secret;
+  if (!secret) return undefined;
   const users = node.users.all();
-  const key = `${clusterId} ${node.currentOptions.cluster?.secret}`;
+  const key = `${clusterId} ${secret}`;
   const known = fingerprints.get(node);
   if (known?.key === key && known.users.length === users.length)
     if (known.users.every((user, i) => user === users[i])) return known.value;
