@@ -140,11 +140,14 @@ async function askNode(
     const info =
       options.info === true ? await askText(client, ['INFO', 'default', 'commandstats']) : undefined;
     const maxMemoryBytes = options.maxMemory === true ? await maxMemoryOf(client) : undefined;
-    const users = options.users === true ? await usersOf(client) : undefined;
+    const fields = options.sections && (await sectionsOf(client, options.sections));
+    // A refusal would count as denied access, so a doctor that runs regularly would cause an alert.
+    const mayListUsers = fields?.get('acl_list_allowed') !== '0';
+    const users = options.users === true && mayListUsers ? await usersOf(client) : undefined;
     const report = {
       ...plain,
       ...(options.eviction === true && { eviction: await evictionOf(client) }),
-      ...(options.sections && { infoFields: await sectionsOf(client, options.sections) }),
+      ...(fields && { infoFields: fields }),
       ...(users === undefined ? {} : { users }),
       ...(info === undefined ? {} : { info }),
       ...(maxMemoryBytes === undefined ? {} : { maxMemoryBytes }),

@@ -37,7 +37,7 @@ export const infoSections = {
 
 export type SectionName = keyof typeof infoSections;
 
-function serverSection(node: CommandNode): Fields {
+function serverSection(node: CommandNode, user: User): Fields {
   const uptime = Math.floor((node.clock.monotonicMs() - node.startedMs) / 1000);
   const host = node.hostReport();
   return {
@@ -66,6 +66,9 @@ function serverSection(node: CommandNode): Fields {
     reload_refused: Number(host.isReloadRefused),
     dropped_log_lines: host.droppedLogLines,
     last_log_drop_time: Math.floor(host.lastLogDropMs / 1000),
+    acl_list_allowed: Number(
+      everyCommand(node).some((command) => command.name === 'acl|list' && user.mayRun(command)),
+    ),
     ...certificateFields(node),
   };
 }
