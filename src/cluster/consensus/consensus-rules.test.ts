@@ -253,6 +253,29 @@ testRule(
   },
 );
 
+test('a leader whose disk fails finishes its publication, and hands over to a voter whose disk works', () => {
+  const table = new RegisterTable('abcde');
+  const a = table.begin('abcde');
+  a.isDiskBroken = true;
+  table.seat('b').isDiskBroken = true;
+  a.propose(set(0, 0, 1));
+  // No time passes, so no election timeout can help.
+  table.deliver();
+  assert.deepEqual(a.outcomes(), [{ kind: 'done', version: 2 }]);
+  assert.match(table.leaders(), /^[cde]$/);
+});
+
+test('a leader whose disk fails steps down even if the others cannot commit its publication', () => {
+  const table = new RegisterTable('abc');
+  const a = table.begin('abc');
+  table.cutOff('c');
+  a.isDiskBroken = true;
+  a.propose(set(0, 0, 1));
+  table.pass(500);
+  assert.equal(a.register.role, 'follower');
+  for (const { register } of table.seats) assert.equal(register.committed?.version, 1);
+});
+
 testRule('learner-stands', 'a node without a vote never leads', () => {
   const table = new RegisterTable('abcd');
   table.begin('abc');

@@ -181,7 +181,7 @@ export class EmbeddedRegister<V, C, D, R> {
 
   /**
    * Handles a failed disk write. Until a later write succeeds, this node neither votes nor accepts values, but it still
-   * learns which values are committed.
+   * learns which values are committed. A leader hands its leadership over.
    */
   persistFailed(number: number, step: Step<V, C, D, R>): void {
     if (!this.#context.voterState.isBroken)
@@ -190,7 +190,9 @@ export class EmbeddedRegister<V, C, D, R> {
       );
     this.#context.voterState.failed(number);
     this.#retryAtMs = step.nowMs + RETRY_MS;
-    if (this.#role.kind !== 'follower') this.#stepDown('its disk failed', step);
+    if (this.#role.kind === 'leader') this.#role.retire(step.nowMs);
+    else if (this.#role.kind !== 'follower') this.#becomeFollower(step);
+    this.#updateRole(step);
   }
 
   /** Proposes changes of the value. Returns the id under which `takeOutcomes` reports the outcome. */
@@ -305,7 +307,7 @@ export class EmbeddedRegister<V, C, D, R> {
   }
 
   /**
-   * Changes the role after a step, if there is a newer term, an election was won, or the leader is no longer a voter.
+   * Changes the role after a step, if there is a newer term, an election was won, or the leader cannot go on.
    */
   #updateRole(step: Step<V, C, D, R>): void {
     this.#dropOldRole(step);
@@ -313,6 +315,8 @@ export class EmbeddedRegister<V, C, D, R> {
     if (role.kind === 'candidate' && role.isElected) this.#becomeLeader(role.term, step);
     if (this.#role.kind === 'leader' && this.#role.mustStepDown)
       this.#resign('it is no longer a voter', step);
+    if (this.#role.kind === 'leader' && this.#role.hasRetired(step.nowMs))
+      this.#resign('its disk failed', step);
   }
 
   #dispatch(from: NodeId, message: RegisterMessage<V, C, D, R>, step: Step<V, C, D, R>): void {

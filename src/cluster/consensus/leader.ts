@@ -54,6 +54,8 @@ export class Leader<V, C, D, R> {
   #checkAtMs: number;
   #checks = 0;
   #mustStepDown = false;
+  /** After `retire`, the time until which the open publication may still be committed. */
+  #retiresAtMs: number | undefined;
 
   constructor(parts: LeaderParts<V, C, D, R>, term: number, step: Step<V, C, D, R>) {
     this.#parts = parts;
@@ -91,6 +93,18 @@ export class Leader<V, C, D, R> {
   /** Whether a committed value takes this node's vote away. */
   get mustStepDown(): boolean {
     return this.#mustStepDown;
+  }
+
+  /**
+   * Publishes nothing new, but lets the other voters commit the open publication. A shard may be waiting for it, and
+   * the acceptances show which voters can take over.
+   */
+  retire(nowMs: number): void {
+    this.#retiresAtMs ??= nowMs + registerTiming.checkMs;
+  }
+
+  hasRetired(nowMs: number): boolean {
+    return this.#retiresAtMs !== undefined && (this.#open === undefined || nowMs >= this.#retiresAtMs);
   }
 
   /** False if no quorum was heard for too long. */
@@ -207,6 +221,7 @@ export class Leader<V, C, D, R> {
   /** Publishes the waiting proposals that may be published now, unless a publication is open. */
   publishNext(step: Step<V, C, D, R>): void {
     if (this.#open !== undefined || this.#queue.isEmpty || this.#mustStepDown) return;
+    if (this.#retiresAtMs !== undefined) return;
     const { kind } = this.context;
     const base = this.context.committed!;
     const { value, taken } = this.#queue.take(base.value, step);
