@@ -175,6 +175,19 @@ test('the death of a worker is reported with its error, and pending calls are re
   await thread.close();
 });
 
+test('a worker that makes no progress is reported as dead', async (t) => {
+  const thread = await started(t, hostOptions(t));
+  const deaths: string[] = [];
+  thread.onDeath = ({ message }) => void deaths.push(message);
+  // With this clock, half a minute passes between two ticks of the worker.
+  let monotonicMs = 0;
+  t.mock.method(thread.lease, 'readClocks', () => ({ monotonicMs: (monotonicMs += 500) }));
+  for (let i = 0; i < 10_000 && deaths.length === 0; i++) thread.alive();
+  await assert.rejects(thread.status(), /the cluster thread has ended/);
+  await thread.close();
+  assert.deepEqual(deaths, ['the cluster thread has ended: it has not responded for 30 s']);
+});
+
 test('if two threads use copies of one folder, both end with an error that says what to do', async (t) => {
   const place = hostOptions(t);
   await (await AgentClient.start(place, recordingLog())).close();

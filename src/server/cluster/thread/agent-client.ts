@@ -38,6 +38,7 @@ import type {
   WorkerData,
 } from './thread-messages.js';
 import { TimeSlicedQueue, TURN_MS } from './time-sliced-queue.js';
+import { WORKER_HUNG_MS, WorkerWatch } from './worker-watch.js';
 
 /** A worker that does not end in time is terminated: its disk may hang. */
 const CLOSE_MS = 10_000;
@@ -72,12 +73,13 @@ export class AgentClient {
   onPublications: (from: NodeId, batch: Uint8Array<ArrayBuffer>) => Delivery = () => () => true;
   /** Called with the number of further publications that were dropped, counted per receiving node. */
   onPublicationsDropped: (count: number) => void = () => {};
-  /** The worker has died. This node can get no lease any more, and must end with this error. */
+  /** The worker has died or hangs. This node can get no lease any more, and must end with this error. */
   onDeath: (error: Error) => void = (error) => {
     throw error;
   };
   readonly #worker: Worker;
   readonly #shared: SharedState;
+  readonly #watch: WorkerWatch;
   readonly #messages: SharedMessages;
   readonly #replicationWindow: SendWindow;
   readonly #publicationWindow: SendWindow;
@@ -153,6 +155,7 @@ export class AgentClient {
   ) {
     this.#worker = worker;
     this.#shared = shared;
+    this.#watch = new WorkerWatch(shared);
     this.#messages = messages;
     const { REPLICATION_BY_WORKER, PUBLICATIONS_BY_WORKER } = Received;
     this.#replicationWindow = new SendWindow(REPLICATION.windowBytes, shared, REPLICATION_BY_WORKER);
@@ -185,8 +188,12 @@ export class AgentClient {
   /** To be called every 100 ms or so. Without these calls, the lease is not renewed: see hang-detector.ts. */
   alive(): void {
     // Keeps the clocks compared even when nobody writes.
-    this.lease.readClocks();
+    const { monotonicMs } = this.lease.readClocks();
     this.#shared.heartbeat();
+    if (this.#isClosing || this.#hasEnded || !this.#watch.isHung(monotonicMs)) return;
+    // A thread that is blocked in a system call cannot be terminated, so its exit is not awaited.
+    void this.#worker.terminate();
+    this.#end(new Error(`it has not responded for ${WORKER_HUNG_MS / 1000} s`), 1);
   }
 
   /** While the node handles an event, such as a slow command, `alive` may be late: see hang-detector.ts. */
@@ -279,8 +286,9 @@ export class AgentClient {
     });
   }
 
-  /** The worker has ended. */
+  /** The worker has ended, or has been given up. */
   #end(cause: Error | undefined, code: number): void {
+    if (this.#hasEnded) return;
     this.#hasEnded = true;
     this.lease.suspend(true);
     this.#replication.clear();

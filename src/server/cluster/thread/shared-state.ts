@@ -2,6 +2,7 @@
  * Memory that the main thread and the agent's worker share, so that neither waits for a message.
  *
  *   worker writes   the write lease: number | slot 0: shard, epoch, deadline, jumps known | slot 1: the same
+ *                   its ticks
  *   main writes     clock jumps, heartbeats, events
  *   both write      bytes received, of replication and of publications
  *
@@ -38,7 +39,8 @@ export const Received = {
 export type Received = (typeof Received)[keyof typeof Received];
 
 const EVENTS = HEARTBEATS + 5;
-const WORDS = EVENTS + 1;
+const WORKER_TICKS = EVENTS + 1;
+const WORDS = WORKER_TICKS + 1;
 
 /** The worker writes a few leases a second. A reader that finds a new one at each attempt gives up. */
 const MAX_READS = 8;
@@ -138,6 +140,16 @@ export class SharedState {
   setInEvent(isInEvent: boolean): void {
     this.#events = ((this.#events + 2) & ~1) | (isInEvent ? 1 : 0);
     this.#words.store(EVENTS, this.#events);
+  }
+
+  /** May wrap around: compare for equality. */
+  get workerTicks(): number {
+    return this.#words.load(WORKER_TICKS);
+  }
+
+  /** Called by the worker only. */
+  countWorkerTick(): void {
+    this.#words.store(WORKER_TICKS, (this.workerTicks + 1) | 0);
   }
 
   received(counter: Received): number {

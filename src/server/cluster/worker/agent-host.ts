@@ -44,6 +44,7 @@ export class AgentHost {
   readonly #publications: MessageStreams;
   readonly #fan: PublicationFan;
   readonly #events: AgentHostEvents;
+  readonly #shared: SharedState;
   readonly #hangs: HangDetector;
 
   /** Rejects with a reason that says what to do, and leaves nothing open. */
@@ -99,6 +100,7 @@ export class AgentHost {
     this.self = self;
     this.bus = bus;
     this.#folder = folder;
+    this.#shared = shared;
     this.#hangs = new HangDetector(shared);
     this.loop = new AgentLoop({
       self,
@@ -143,6 +145,7 @@ export class AgentHost {
   }
 
   tick(): void {
+    this.#shared.countWorkerTick();
     const { monotonicMs } = hostClocks();
     this.bus.tick(monotonicMs);
     this.replication.tick(monotonicMs);
