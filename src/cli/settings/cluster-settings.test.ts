@@ -32,6 +32,13 @@ describe('settings of a cluster node', () => {
     ]);
   });
 
+  it('include a liveness port, whose warning asks for --processes', async () => {
+    for (const cluster of [false, true]) {
+      const { warnings } = await loadSettings({ 'liveness-port': '9378', ...(cluster && { cluster }) }, {});
+      assert.match(warnings.join(), /^--liveness-port 9378 has no effect without --processes/);
+    }
+  });
+
   it('are not reported as having no effect if --join is set but invalid', async () => {
     await assert.rejects(loadSettings({ join: 'a_b', zone: 'a' }, {}), ({ message }: Error) => {
       assert.match(message, /"a_b", which is not a valid node address/);

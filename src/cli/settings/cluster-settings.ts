@@ -27,13 +27,17 @@ export function checkCluster(
 ): { readonly problems: readonly string[]; readonly warnings: readonly string[] } {
   const problems: string[] = [];
   const warnings: string[] = [];
+  const noEffect = (name: OptionName): string =>
+    name === 'liveness-port'
+      ? `${placeOf(name)} has no effect without --processes. Use /healthz on --http-port instead.`
+      : `${placeOf(name)} has no effect without --cluster or --join.`;
   if (!isOfCluster(settings)) {
     // If one of these is set at this point, it is either off, or invalid and has already been reported.
     if (placeOf('join') !== undefined || placeOf('processes') !== undefined) return { problems, warnings };
     // These are only warnings, because a standalone node may share its environment or its file with cluster nodes.
     for (const name of optionNames)
       if (optionSpec(name).group === 'Cluster' && name !== 'cluster' && placeOf(name) !== undefined)
-        warnings.push(`${placeOf(name)} has no effect without --cluster or --join.`);
+        warnings.push(noEffect(name));
     return { problems, warnings };
   }
   const { host, port } = settings;
@@ -80,10 +84,7 @@ export function checkCluster(
     );
   if (settings['liveness-port'] === 0)
     problems.push(`${placeOf('liveness-port')} cannot be used, because a probe needs a fixed port.`);
-  if (settings['liveness-port'] > 0 && !hasProcesses(settings))
-    warnings.push(
-      `${placeOf('liveness-port')} has no effect without --processes. Use /healthz on --http-port instead.`,
-    );
+  if (settings['liveness-port'] > 0 && !hasProcesses(settings)) warnings.push(noEffect('liveness-port'));
   if (settings.voter && settings.processes > 1)
     problems.push(
       `${placeOf('processes')} cannot be used for a witness, because several witnesses on one machine would all fail together. Use --processes 1.`,
