@@ -44,12 +44,13 @@ describe('Supervisor', { concurrency: true }, () => {
     assert.deepEqual([lines.sort(), supervisor.pids.size], [['quick: true', 'slow: true'], 0]);
   });
 
-  it('kills a node that does not stop', async () => {
-    const { supervisor, started } = supervise(['hung'], 10);
+  it('kills a node that does not stop, and reports that', async () => {
+    const { supervisor, lines, started } = supervise(['hung'], 10);
     await started;
     const pid = supervisor.pids.get(0) ?? assert.fail();
     await supervisor.close();
     assert.throws(() => process.kill(pid, 0), { code: 'ESRCH' });
+    assert.match(lines.join(), /^hung: has not shut down within .*, so it is being killed$/);
   });
 
   it('reports a failed start once, with the exit code and the message of the node', async () => {

@@ -118,9 +118,14 @@ export class Supervisor {
   async stop(ports: readonly number[]): Promise<void> {
     const nodes = ports.flatMap((port) => this.#nodes.get(port) ?? []);
     const processes = nodes.flatMap((node) => this.#cancelRestarts(node) ?? []);
+    const { graceMs, reported } = this.#options;
     const timer = setTimeout(() => {
-      for (const process of processes) process.signal('SIGKILL');
-    }, this.#options.graceMs);
+      for (const { plan, process } of nodes) {
+        if (process === undefined) continue;
+        reported(plan, `has not shut down within ${readableSeconds(graceMs)}, so it is being killed`);
+        process.signal('SIGKILL');
+      }
+    }, graceMs);
     for (const process of processes) process.send({ kind: 'stop' });
     await Promise.all(processes.map(({ drained }) => drained));
     for (const process of processes) process.send({ kind: 'leave' });
