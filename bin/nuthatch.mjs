@@ -3,8 +3,12 @@
 
 import { existsSync } from 'node:fs';
 
-// A SIGHUP that arrives while the program is loading must not end it. The settings have not been read at that point.
-if (process.argv[2] === 'start' || process.argv[2] === 'up') process.on('SIGHUP', () => {});
+if (process.argv[2] === 'start' || process.argv[2] === 'up') {
+  // A SIGHUP that arrives while the program is loading must not end it. The settings have not been read at that point.
+  process.on('SIGHUP', () => {});
+  // Log rotation often sends SIGUSR1, on which Node.js would open a debugger that needs no password.
+  process.on('SIGUSR1', () => {});
+}
 
 const program = new URL('../dist/commonjs/command.js', import.meta.url);
 if (existsSync(program)) {

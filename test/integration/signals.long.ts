@@ -51,6 +51,19 @@ for (const [name, wordsOf] of Object.entries(commands)) {
       assert.equal((await command.ended).code, 0);
     });
 
+    it('opens no debugger on SIGUSR1', async (t) => {
+      const { args } = await prepared();
+      const command = new Command(args, { variables: { ...variables, NODE_OPTIONS: '--inspect-port=0' } });
+      t.after(() => command.signal('SIGKILL'));
+      await command.printed(READY);
+      command.signal('SIGUSR1');
+      command.signal('SIGHUP');
+      await command.printed(/reload/);
+      command.signal('SIGTERM');
+      assert.equal((await command.ended).code, 0);
+      assert.doesNotMatch(command.stderr, /Debugger/);
+    });
+
     it('reloads on SIGHUP when it has outlived its terminal', async (t) => {
       const { args, own, port } = await prepared();
       const users = join(own, 'users.acl');
