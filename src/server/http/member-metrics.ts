@@ -70,12 +70,14 @@ export const memberMetrics: readonly Metric<MemberState>[] = [
   ),
 ];
 
+const FINGERPRINT_BITS = 12;
 const fingerprints = new WeakMap<CommandNode, { users: readonly User[]; key: string; value: number }>();
 
 /**
  * Anybody can read the metrics, so the fingerprint must not let them test guesses of a password. It is therefore keyed
  * with the cluster secret and with the random id of the cluster, neither of which the metrics show. INFO does show
- * the id, so there is no fingerprint without a secret.
+ * the id, so there is no fingerprint without a secret. Somebody who also knows all passwords could test guesses of the
+ * secret, so the fingerprint is too short to confirm one. In exchange, it misses one difference in 4,096.
  */
 function usersFingerprint(node: CommandNode, clusterId: string): number | undefined {
   const secret = node.currentOptions.cluster?.secret;
@@ -87,7 +89,7 @@ function usersFingerprint(node: CommandNode, clusterId: string): number | undefi
     if (known.users.every((user, i) => user === users[i])) return known.value;
   const hmac = createHmac('sha256', key);
   for (const { name, rules } of users) hmac.update(`${userLine(name, rules)}\n`);
-  const value = hmac.digest().readUInt32BE();
+  const value = hmac.digest().readUInt16BE() % 2 ** FINGERPRINT_BITS;
   fingerprints.set(node, { users, key, value });
   return value;
 }
