@@ -70,7 +70,7 @@ const incidents: Readonly<Record<string, Incident>> = {
     finding: /restart/,
     cause(machine) {
       process.kill(machine.nodePids[1], 'SIGSTOP');
-      return () => assert.match(machine.log, /hang|hung/);
+      return () => assert.match(machine.log, /has not responded for 30 s/);
     },
   },
   'a crash loop': {
