@@ -31,6 +31,7 @@ const FIRED = 'max_over_time(ALERTS{alertstate="firing"}[1h])';
 const SCRAPE_SECONDS = 15;
 const polling = { intervalMs: 500, timeoutMs: 480_000 };
 
+/** In a new cluster, the first node of each machine is a primary. */
 const incidents: Readonly<Record<string, Incident>> = {
   'a wrong reload': {
     alerts: ['NuthatchReloadRefused'],
@@ -69,7 +70,7 @@ const incidents: Readonly<Record<string, Incident>> = {
     alerts: ['NuthatchNodeRestarted'],
     finding: /restart/,
     cause(machine) {
-      process.kill(machine.nodePids[1], 'SIGSTOP');
+      process.kill(machine.nodePids[0], 'SIGSTOP');
       return () => assert.match(machine.log, /has not responded for 30 s/);
     },
   },
@@ -77,7 +78,7 @@ const incidents: Readonly<Record<string, Incident>> = {
     alerts: ['NuthatchNodeRestarted', 'NuthatchNodeRestarting'],
     finding: /restart/,
     cause(machine) {
-      const [survivor] = machine.nodePids;
+      const [, survivor] = machine.nodePids;
       const crash = (): void => {
         for (const pid of machine.nodePids) if (pid !== survivor) process.kill(pid, 'SIGKILL');
       };
