@@ -1,11 +1,11 @@
-/** Tests scripts on a node whose process is paused, or has little address space. */
+/** Tests scripts on a node whose process is paused, or has little address space, and compares their cost with Redis. */
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { RawConnection } from '../harness/connection.js';
 import { eventually } from '../harness/eventually.js';
-import { missing, start, type TestServer } from '../harness/servers.js';
+import { missing, start, startRedis, type TestServer } from '../harness/servers.js';
 
 const PRLIMIT = 'prlimit';
 const LIMITED = [PRLIMIT, `--as=${6 * 2 ** 30}`];
@@ -61,3 +61,39 @@ test('scripts run under that limit with the option that the error names', needed
   const [, client] = await startWith(t, ...LIMITED, 'env', 'NODE_OPTIONS=--disable-wasm-trap-handler');
   assert.equal(await client.call('EVAL', "return 'done'", '0'), 'done');
 });
+
+test('cjson takes only a few times the CPU time of Redis, whatever the text contains', {
+  skip: missing('redis-server'),
+}, async (t) => {
+  const redis = await startRedis();
+  assert.ok(redis);
+  t.after(() => redis.stop());
+  const [, ours] = await startWith(t);
+  const theirs = await RawConnection.open(redis.port);
+  const items = {
+    records: '{"id":17,"name":"name 17","tags":["a","b"],"price":25.5}',
+    'escaped letters': `"${'\\u043f\\u0440\\u0438 '.repeat(10)}\\ud83d\\ude00"`,
+    'escaped slashes': '"https:\\/\\/example.com\\/products\\/shoes\\/images\\/large\\/photo-17.jpg"',
+  };
+  for (const [name, item] of Object.entries(items)) {
+    const json = `[${Array(1000).fill(item).join()}]`;
+    const ratio = (await jsonCost(ours, json)) / (await jsonCost(theirs, json));
+    assert.ok(ratio < 8, `${name}: ${ratio.toFixed(1)} times the CPU time`);
+  }
+});
+
+/** Returns the lowest CPU time of several runs, which leaves out the compiler's work. */
+async function jsonCost(client: RawConnection, json: string): Promise<number> {
+  const script = "for i = 1, 20 do cjson.encode(cjson.decode(ARGV[1])) end return 'done'";
+  const cpuSeconds = async (): Promise<number> => {
+    const fields = String(await client.call('INFO', 'cpu')).matchAll(/^used_cpu_(?:sys|user):([\d.]+)/gm);
+    return [...fields].reduce((sum, [, seconds]) => sum + Number(seconds), 0);
+  };
+  let lowest = Number.POSITIVE_INFINITY;
+  for (let run = 0; run < 8; run++) {
+    const before = await cpuSeconds();
+    assert.equal(await client.call('EVAL', script, '0', json), 'done');
+    lowest = Math.min(lowest, (await cpuSeconds()) - before);
+  }
+  return lowest;
+}

@@ -3,12 +3,11 @@
  * could not be stopped, would not count towards the script's memory, and accepts other texts.
  *
  * The text is read where it is, in the memory of the Lua instance. Lua ends every string with a zero byte, at which all
- * loops stop. Plain strings and numbers allocate nothing in JavaScript, and regular expressions handle the others.
+ * loops stop. Strings and plain numbers allocate nothing in JavaScript, and a regular expression handles other numbers.
  */
 import { MAX_JSON_DEPTH } from './cjson-encode.js';
 import type { State } from './lua-api.js';
 import type { LuaVm } from './lua-vm.js';
-import { StringBuilder } from './string-builder.js';
 
 /** For each byte, its token if it is one by itself. */
 const punctuation: readonly (string | undefined)[] = Array.from(
@@ -37,13 +36,15 @@ const EXACT_DIGITS = 15;
 
 /** Like C's `strtod`, CJSON accepts more numbers than JSON has. */
 const NUMBER = /^([+-]?)(?:(0x[\da-f]+|(?:\d+\.?\d*|\.\d+)(?:e[+-]?\d+)?)|(inf(?:inity)?)|nan)/i;
-/** One code point, which may be a surrogate pair. */
-const UNICODE_ESCAPE =
-  /^\\u(?:[dD][89abAB][\da-fA-F]{2}\\u[dD][c-fC-F][\da-fA-F]{2}|(?![dD][89a-fA-F])[\da-fA-F]{4})/;
-const MAX_ESCAPE_BYTES = 12;
-/** The other escape sequences, by their second byte. */
-const unescaped: ReadonlyMap<number, string> = new Map(
-  Array.from('"\\/bfnrt', (letter) => [letter.charCodeAt(0), JSON.parse(`"\\${letter}"`)]),
+/** The length of an escape sequence such as `\u00e9`. PHP and Python write every character outside of ASCII like that. */
+const UNIT_ESCAPE_BYTES = 6;
+const Surrogate = { HIGH: 0xd800, LOW: 0xdc00, MASK: 0xfc00 } as const;
+/** The bytes that the other escape sequences stand for, by their second byte. An invalid sequence has 0. */
+const unescaped = new Uint8Array(256);
+for (const letter of '"\\/bfnrt') unescaped[letter.charCodeAt(0)] = JSON.parse(`"\\${letter}"`).charCodeAt(0);
+/** For each byte, its value as a hexadecimal digit, or -1. */
+const hexDigits = Int8Array.from({ length: 256 }, (_, byte) =>
+  '0123456789abcdef'.indexOf(String.fromCharCode(byte).toLowerCase()),
 );
 
 /** Pushes the value that the JSON text in the first argument describes. */
@@ -200,48 +201,84 @@ class Decoder {
   #string(): string {
     const vm = this.#vm;
     const { bytes } = vm.memory;
-    let text: StringBuilder | undefined;
-    let from = this.#at + 1;
-    let at = from;
-    while (bytes[at] !== QUOTE) {
-      if (bytes[at] === 0) return this.#problem(at, 'unexpected end of string');
-      if (bytes[at] === BACKSLASH) {
-        text ??= new StringBuilder(vm);
-        text.addMemory(from, at - from);
-        const length = this.#addEscape(text, at);
-        if (length === 0)
-          return this.#problem(at, `invalid ${bytes[at + 1] === LETTER_U ? 'unicode ' : ''}escape code`);
-        at += length;
-        from = at;
-      } else at++;
+    const from = this.#at + 1;
+    let end = from;
+    let hasEscapes = false;
+    for (let byte = bytes[end]; byte !== QUOTE && byte !== 0; byte = bytes[++end]) {
+      if (byte !== BACKSLASH) continue;
+      hasEscapes = true;
+      if (bytes[end + 1] !== 0) end++;
     }
-    this.#at = at + 1;
-    if (text === undefined) vm.api.lua_pushlstring(this.#state, from, at - from);
-    else {
-      text.addMemory(from, at - from);
-      text.push(this.#state);
-    }
-    return 'T_STRING';
+    const isClosed = bytes[end] === QUOTE;
+    this.#at = end + 1;
+    if (hasEscapes) {
+      // No escape sequence is shorter than the bytes that it stands for.
+      const buffer = vm.allocate(end - from);
+      const problem = this.#pushUnescaped(from, end, buffer);
+      vm.release(buffer);
+      if (problem !== undefined) return problem;
+    } else vm.api.lua_pushlstring(this.#state, from, end - from);
+    return isClosed ? 'T_STRING' : this.#problem(end, 'unexpected end of string');
   }
 
-  /** Adds the meaning of an escape sequence in UTF-8. Returns the length of the sequence, or 0 if it is invalid. */
-  #addEscape(text: StringBuilder, at: number): number {
-    const vm = this.#vm;
-    const character = unescaped.get(vm.memory.bytes[at + 1]);
-    if (character !== undefined) {
-      text.add(character);
-      return 2;
+  /** Returns the description of the problem if an escape sequence is invalid. */
+  #pushUnescaped(from: number, end: number, buffer: number): string | undefined {
+    const { bytes } = this.#vm.memory;
+    let to = buffer;
+    for (let at = from; at < end; ) {
+      if (bytes[at] !== BACKSLASH) bytes[to++] = bytes[at++];
+      else if (bytes[at + 1] === LETTER_U) {
+        const codePoint = escapedCodePoint(bytes, at);
+        if (codePoint < 0) return this.#problem(at, 'invalid unicode escape code');
+        to = writeUtf8(bytes, to, codePoint);
+        at += codePoint > 0xffff ? 2 * UNIT_ESCAPE_BYTES : UNIT_ESCAPE_BYTES;
+      } else {
+        const byte = unescaped[bytes[at + 1]];
+        if (byte === 0) return this.#problem(at, 'invalid escape code');
+        bytes[to++] = byte;
+        at += 2;
+      }
     }
-    const sequence = UNICODE_ESCAPE.exec(vm.textAt(at, MAX_ESCAPE_BYTES))?.[0];
-    if (sequence === undefined) return 0;
-    text.add(Buffer.from(JSON.parse(`"${sequence}"`)).toString('latin1'));
-    return sequence.length;
+    this.#vm.api.lua_pushlstring(this.#state, buffer, to - buffer);
+    return undefined;
   }
 
   #problem(at: number, description: string): string {
     this.#tokenAt = at;
     return description;
   }
+}
+
+/** Reads one escape sequence, or the two of a surrogate pair. Returns -1 if they are invalid. */
+function escapedCodePoint(bytes: Uint8Array, at: number): number {
+  const first = escapedUnit(bytes, at);
+  if ((first & Surrogate.MASK) === Surrogate.LOW) return -1;
+  if ((first & Surrogate.MASK) !== Surrogate.HIGH) return first;
+  const second = escapedUnit(bytes, at + UNIT_ESCAPE_BYTES);
+  if ((second & Surrogate.MASK) !== Surrogate.LOW) return -1;
+  return 0x10000 + ((first - Surrogate.HIGH) << 10) + (second - Surrogate.LOW);
+}
+
+/** Returns the UTF-16 code unit of an escape sequence, or -1 if it is invalid. */
+function escapedUnit(bytes: Uint8Array, at: number): number {
+  if (bytes[at] !== BACKSLASH || bytes[at + 1] !== LETTER_U) return -1;
+  let unit = 0;
+  for (let i = 2; i < UNIT_ESCAPE_BYTES; i++) {
+    const digit = hexDigits[bytes[at + i]];
+    if (digit < 0) return -1;
+    unit = 16 * unit + digit;
+  }
+  return unit;
+}
+
+/** Returns the position after the last byte that it has written. */
+function writeUtf8(bytes: Uint8Array, at: number, codePoint: number): number {
+  const length = codePoint < 0x80 ? 1 : codePoint < 0x800 ? 2 : codePoint < 0x10000 ? 3 : 4;
+  let rest = codePoint;
+  for (let i = length - 1; i > 0; i--, rest >>= 6) bytes[at + i] = 0x80 | (rest & 0x3f);
+  // The first of several bytes begins with as many one bits as there are bytes.
+  bytes[at] = length === 1 ? rest : (0xff00 >> length) | rest;
+  return at + length;
 }
 
 function isSpace(byte: number): boolean {

@@ -140,18 +140,18 @@ export class LuaVm {
   }
 
   pushBytes(state: State, block: Block, at: number, length: number): void {
-    const pointer = this.#allocate(length);
+    const pointer = this.allocate(length);
     copyBytes(this.memory, pointer, block, at, length);
     this.api.lua_pushlstring(state, pointer, length);
-    this.#release(pointer);
+    this.release(pointer);
   }
 
   /** Like all strings in this directory, `text` has one character for each byte. */
   pushText(state: State, text: string): void {
-    const pointer = this.#allocate(text.length);
+    const pointer = this.allocate(text.length);
     writeByteString(this.memory, pointer, text);
     this.api.lua_pushlstring(state, pointer, text.length);
-    this.#release(pointer);
+    this.release(pointer);
   }
 
   pushFunction(state: State, body: LuaFunction, upvalues = 0): void {
@@ -245,14 +245,15 @@ export class LuaVm {
     return this.api.luaL_argerror(state, index, this.cString(message));
   }
 
-  #allocate(bytes: number): number {
+  /** Returns temporary memory, which must be released before the next string is pushed through this class. */
+  allocate(bytes: number): number {
     if (bytes <= SCRATCH_BYTES) return this.#scratch;
     this.checkSize('its memory', bytes);
     this.spend(bytes);
     return this.api.malloc(bytes);
   }
 
-  #release(pointer: number): void {
+  release(pointer: number): void {
     if (pointer !== this.#scratch) this.api.free(pointer);
   }
 
