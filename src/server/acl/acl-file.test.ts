@@ -39,6 +39,10 @@ test('rules apply from left to right, and ACL LIST writes a line that means the 
   }
 });
 
+test('the commands that only Redis 6 writes into its files are accepted', () => {
+  assert.equal(lineOf('+post +host: -stralgo'), 'user u off resetchannels -@all +post +host: -stralgo');
+});
+
 test('a rule that is not supported or not valid is refused with its line number', () => {
   for (const [line, problem] of [
     ['user u (~a +get)', /Word 3 is refused. Selectors in parentheses are not supported/],

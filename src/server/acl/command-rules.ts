@@ -11,6 +11,8 @@ import type { UserRules } from './user.js';
 
 /** The categories that Redis and its modules have added since version 7.0. */
 const newerCategories = 'array json search timeseries bloom cuckoo cms topk tdigest'.split(' ');
+/** Redis 6 recognizes HTTP requests by these pseudo-commands, and its ACL SAVE writes rules for them. */
+const httpWords = ['post', 'host:'];
 
 /** Maps each known name to the commands that it covers, as positions in `allCommandSpecs`. */
 const covered = new Map<string, number[]>();
@@ -23,7 +25,7 @@ for (const [id, spec] of allCommandSpecs.entries()) {
     covered.set(name, ids);
   }
 }
-for (const name of unsupportedNames) covered.set(name, []);
+for (const name of [...unsupportedNames, ...httpWords]) covered.set(name, []);
 
 const commandsWithSubcommands = new Set(
   [...covered.keys()].filter((name) => name.includes('|')).map(parentOf),

@@ -92,7 +92,7 @@ const absent: Readonly<Record<string, string>> = {
 };
 
 /** No missing feature explains these. */
-const others = `msetex delex digest increx bitrangeintarray clusterscan cluster|slot-stats client|capa lolwut ${withSubcommands('bless', 'clear get scan set')}`;
+const others = `msetex delex digest increx bitrangeintarray clusterscan cluster|slot-stats client|capa lolwut stralgo ${withSubcommands('bless', 'clear get scan set')}`;
 
 const MODULE_COMMAND = /^(json|ft|ts|bf|cf|cms|topk|tdigest|graph)\./;
 
