@@ -42,7 +42,7 @@ export class Interpreter {
 
   /** True if the instance must be replaced before the next script. */
   get isSpent(): boolean {
-    return this.vm.hasGrown || this.#sandbox.isChanged;
+    return this.vm.hasGrown || this.vm.isCrowded || this.#sandbox.isChanged;
   }
 
   /** Returns the error reply if the script is not valid Lua. */

@@ -194,6 +194,12 @@ test('the scripts of EVAL never evict those of SCRIPT LOAD, and always find room
     assert.ok(inside.scripts.cache.usedBytes <= 128 * 1024);
   }));
 
+test('what earlier scripts have left in the engine does not stop a small script', () =>
+  withClient({ scriptMaxMemoryBytes: 16 * MIB }, async (client) => {
+    for (let n = 0; n < 200; n++)
+      assert.equal(await run(client, `local s = '${'x'.repeat(100_000)}${n}' return 1`), 1);
+  }));
+
 test('math.random accepts bounds beyond 32 bits, and uses the whole interval', () =>
   withClient({}, async (client) => {
     for (const [low, high] of [

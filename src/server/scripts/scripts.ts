@@ -3,7 +3,7 @@
  *
  *   EVAL ──> script-cache ──> interpreter ──> lua/ ──redis.call──> redis-library ──> script-run ──> dispatch
  *
- * The interpreter is created for the first script. It is discarded when a script has been stopped or has made it grow, and
+ * The interpreter is created for the first script. It is discarded when a script has been stopped or has filled it, and
  * the next script then creates a new one. So a node without scripts pays nothing, and no script leaves anything behind.
  */
 import { formatBytes } from '../../base/index.js';

@@ -14,6 +14,8 @@ import { Gc, type LuaApi, type LuaFunction, REGISTRY, type State, Type } from '.
 
 /** The clock is read after this many iterations or processed bytes, which take less than a millisecond. */
 const WORK_PER_READING = 50_000;
+/** The share of the memory limit that the garbage and the compiled code of earlier scripts may take. */
+const LEFTOVER_SHARE = 1 / 4;
 const SCRATCH_BYTES = 16 * 1024;
 const PAGE_BYTES = 64 * 1024;
 /** The instance throws this value to implement `longjmp`, with which Lua raises its errors. */
@@ -104,6 +106,11 @@ export class LuaVm {
   /** WebAssembly memory never shrinks, so only discarding the instance releases what it has grown by. */
   get hasGrown(): boolean {
     return this.memory.bytes.length > this.#initialBytes;
+  }
+
+  /** True if so much is left of earlier scripts that the next one could reach the memory limit through no fault of its own. */
+  get isCrowded(): boolean {
+    return this.usedBytes > this.#maxBytes * LEFTOVER_SHARE;
   }
 
   /** Sets the limits for the next script. */
