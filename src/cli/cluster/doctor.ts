@@ -7,7 +7,7 @@
 import { formatBytes, readableBytes, readableSeconds } from '../../base/index.js';
 import type { MissForecast } from '../../dashboard/index.js';
 import { layoutRisks, type NodeId, type Topology } from '../../topology/index.js';
-import { NOTHING_LISTENS, OUT_OF_REACH } from '../connection/node-connection.js';
+import { NO_ANSWER, NOTHING_LISTENS, OUT_OF_REACH } from '../connection/node-connection.js';
 import { type Paint, wrapped } from '../terminal/text-style.js';
 import {
   type ClusterSummary,
@@ -219,6 +219,9 @@ function examineNode(
     const remedy = isShutDown
       ? `Start it again with the same --data directory, or remove it with \`nuthatch cluster forget ${address}\``
       : `Restart the node with the same --data directory. If that directory is lost, start a new node with --join, and run \`nuthatch cluster forget ${address}\`. If the node is running, check the network between it and this machine`;
+    const hangAdvice = problem?.startsWith(NO_ANSWER)
+      ? 'A supervisor replaces a node that has hung for 30 seconds. If the node does not come back, check its machine and the network. '
+      : '';
     if (!isShutDown && isAliveToOthers(report, nodes))
       findings.wrong(
         'node-refuses-command',
@@ -229,13 +232,13 @@ function examineNode(
       findings.wrong(
         'node-down',
         `${isVoter ? 'The voter ' : ''}${absence}`,
-        `${remedy}${isVoter ? vote : ''}`,
+        `${hangAdvice}${remedy}${isVoter ? vote : ''}`,
       );
     else
       findings.risky(
         'node-down',
         `${absence}, but the cluster does not currently need it`,
-        'Restart it if you want to keep it as a spare. Otherwise, remove it with `nuthatch cluster forget`, or the cluster will forget it within a day',
+        `${hangAdvice}Restart it if you want to keep it as a spare. Otherwise, remove it with \`nuthatch cluster forget\`, or the cluster will forget it within a day`,
       );
     return;
   }

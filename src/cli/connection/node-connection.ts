@@ -34,6 +34,8 @@ export interface NodeTarget {
 export const NOTHING_LISTENS = 'nothing listens there';
 /** The beginning of the `brief` of a ConnectionError if the attempt to connect timed out. */
 export const OUT_OF_REACH = 'cannot be reached';
+/** The beginning of the `brief` of a ConnectionError if the node's machine accepted the connection, but the node is silent. */
+export const NO_ANSWER = 'no answer';
 
 /** The connection could not be opened, or it was lost. The message says why, and what to do. */
 export class ConnectionError extends Error {
@@ -148,7 +150,12 @@ export class NodeConnection {
     const within = `within ${readableSeconds(timeoutMs)}`;
     const address = this.address;
     if (this.#isOpen)
-      return new ConnectionError(`${address} did not reply ${within}.`, `no answer ${within}`);
+      return new ConnectionError(`${address} did not reply ${within}.`, `${NO_ANSWER} ${within}`);
+    if (!this.#socket.connecting)
+      return new ConnectionError(
+        `${address} did not complete the TLS handshake ${within}. The server may hang, or may not use TLS.`,
+        `${NO_ANSWER} ${within}`,
+      );
     const message = `Could not connect to ${address} ${within}. Check that the address is correct and that no firewall blocks it.`;
     return new ConnectionError(message, `${OUT_OF_REACH} ${within}`);
   }

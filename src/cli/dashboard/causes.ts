@@ -6,6 +6,7 @@
 import type { ClusterSummary, NodeSummary } from '../cluster/cluster-summary.js';
 import type { ClusterView } from '../cluster/cluster-view.js';
 import { type DoctorFinding, type Finding, findingAlerts } from '../cluster/finding.js';
+import { NO_ANSWER } from '../connection/node-connection.js';
 import type { Stops } from './stop-watcher.js';
 
 /** With fewer restarts than this, a node is not in a crash loop. */
@@ -26,10 +27,8 @@ export function withCausesFirst(
   const restarts = findings.find(({ kind }) => kind === 'restarted');
   const explained = (finding: DoctorFinding, { node, address, problem }: NodeSummary): DoctorFinding => {
     if (shutDown.has(node)) return finding;
-    if (problem?.startsWith('no answer')) {
-      const remedy = `A supervisor replaces a node that has hung for 30 seconds. If the node does not come back, check its machine and the network. ${finding.remedy}`;
-      return { ...finding, what: `${address} hangs, or is cut off (${problem})`, remedy };
-    }
+    if (problem?.startsWith(NO_ANSWER))
+      return { ...finding, what: `${address} hangs, or is cut off (${problem})` };
     if (!restarts?.nodes?.addresses.includes(address)) return finding;
     const what = `${address} is down again, shortly after its supervisor had restarted it`;
     return { ...finding, what, remedy: restarts.remedy };

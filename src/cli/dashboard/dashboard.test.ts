@@ -113,6 +113,7 @@ describe('the dashboard', { concurrency: true }, () => {
       state.layout?.nodes.some(({ state }) => state === 'down'),
     );
     assert.match(health.findings[0].what, new RegExp(`:${replica?.port} hangs`));
+    assert.match(health.findings[0].remedy, /^A supervisor replaces/);
     assert.equal(layout?.nodes.find(({ state }) => state === 'down')?.notes.length, 2);
   });
 

@@ -1,7 +1,7 @@
 /** A lasting connection to a node. Commands are pipelined, and the loss of the connection is noticed even when idle. */
 import { readableSeconds } from '../../base/index.js';
 import type { Reply } from '../../resp/index.js';
-import { ConnectionError, type NodeConnection } from '../connection/node-connection.js';
+import { ConnectionError, NO_ANSWER, type NodeConnection } from '../connection/node-connection.js';
 
 /** A node counts as not answering if a reply takes longer than this. */
 const REPLY_MS = 2000;
@@ -72,6 +72,9 @@ export class NodeLink {
 
   #timeout(): ConnectionError {
     const within = `within ${readableSeconds(REPLY_MS)}`;
-    return new ConnectionError(`${this.#connection.address} did not reply ${within}.`, `no answer ${within}`);
+    return new ConnectionError(
+      `${this.#connection.address} did not reply ${within}.`,
+      `${NO_ANSWER} ${within}`,
+    );
   }
 }
