@@ -31,7 +31,7 @@ async function supervised(t: TestContext) {
   const shows = (field: string, value: number) =>
     eventually(async () => (await infoField(port, field)) === value, `${field}:${value}`, { intervalMs: 50 });
   const liveness = () => fetchPage(`http://127.0.0.1:${livenessPort}/healthz`);
-  return { supervisor, config, shows, liveness, pid: await infoField(port, 'process_id') };
+  return { supervisor, port, config, shows, liveness, pid: await infoField(port, 'process_id') };
 }
 
 describe('a supervisor', { skip, concurrency: true, timeout: 120_000 }, () => {
@@ -55,6 +55,15 @@ describe('a supervisor', { skip, concurrency: true, timeout: 120_000 }, () => {
     supervisor.signal('SIGHUP');
     await supervisor.printed(/The settings were reloaded/);
     assert.doesNotMatch(supervisor.stdout, /has not responded/);
+  });
+
+  it('does not report a planned restart of a node as a crash, even after an earlier crash', async (t) => {
+    const { supervisor, pid, port, shows } = await supervised(t);
+    process.kill(pid, 'SIGKILL');
+    await shows('supervisor_restarts', 1);
+    process.kill(await infoField(port, 'process_id'), 'SIGTERM');
+    await supervisor.printed(/has exited \(code 0\).*ready on/s);
+    assert.equal(await infoField(port, 'supervisor_restarts'), 0);
   });
 
   it('lets its nodes report their restarts and a reload that it has refused', async (t) => {

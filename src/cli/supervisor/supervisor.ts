@@ -255,7 +255,8 @@ export class Supervisor {
       `has exited (${endText(end)}) and will be restarted in ${readableSeconds(waitMs)}`,
     );
     node.restartTimer = setTimeout(() => {
-      node.restarts++;
+      // Monitoring takes a young process with restarts for one that has crashed, so a planned restart clears the count.
+      node.restarts = end.code === ExitCode.OK ? 0 : node.restarts + 1;
       this.#spawn(node);
     }, waitMs);
   }

@@ -100,7 +100,7 @@ export const nodeMetrics: readonly Metric<NodeState>[] = [
   ),
   counter(
     'nuthatch_node_restarts_total',
-    'Times that the supervisor of `--processes` has restarted this node because it had exited or was hanging',
+    'Times that the supervisor of `--processes` has restarted this node after a crash or a hang, since the last clean shutdown of the node',
     ({ node }) => node.hostReport().restarts,
   ),
   counter(
