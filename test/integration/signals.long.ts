@@ -1,6 +1,7 @@
-/** Routine signals must not end a node, a supervisor or `nuthatch up`, or cut their shutdown short. */
+/** Routine signals must not end a node, a supervisor, `nuthatch up` or the dashboard, or cut their shutdown short. */
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
+import { once } from 'node:events';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { open } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -9,7 +10,7 @@ import { after, describe, it } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { eventually } from '../harness/eventually.js';
 import { ask, infoField } from '../harness/node-info.js';
-import { freeClusterPorts, isPortFree } from '../harness/ports.js';
+import { freeClusterPorts, freePort, isPortFree } from '../harness/ports.js';
 import { Command } from '../harness/run-nuthatch.js';
 import { missingTerminal, TerminalCommand } from '../harness/terminal.js';
 
@@ -92,3 +93,40 @@ for (const [name, wordsOf] of Object.entries(commands)) {
     });
   });
 }
+
+describe('nuthatch dashboard', { skip: missingTerminal, concurrency: 2, timeout: 120_000 }, () => {
+  const args = async () => ['dashboard', '--dashboard-port', '0', '--port', `${await freePort()}`];
+
+  it('ignores SIGHUP and SIGUSR1', async (t) => {
+    const command = new Command(await args(), { variables: { NODE_OPTIONS: '--inspect-port=0' } });
+    t.after(() => command.signal('SIGKILL'));
+    const [url] = await command.printed(/http:\S+/);
+    command.signal('SIGUSR1');
+    command.signal('SIGHUP');
+    assert.equal((await fetch(`${url}healthz`)).status, 200);
+    command.signal('SIGTERM');
+    assert.equal((await command.ended).code, 0);
+    assert.doesNotMatch(command.stderr, /Debugger/);
+  });
+
+  it('stops on SIGTERM although the reader of its output hangs', { timeout: 60_000 }, async (t) => {
+    const fillPipe = "process.on('SIGTERM',()=>process.stdout.write('.'.repeat(8e6)))";
+    const command = new Command(await args(), { nodeArgs: ['--import', `data:text/javascript,${fillPipe}`] });
+    t.after(() => {
+      command.signal('SIGKILL');
+      command.child.stdout?.resume();
+    });
+    await command.printed(/Ctrl-C/);
+    command.child.stdout?.pause();
+    command.signal('SIGTERM');
+    assert.deepEqual(await once(command.child, 'exit'), [0, null]);
+  });
+
+  it('stops when its terminal is closed', async (t) => {
+    const command = new TerminalCommand(await args(), true, variables);
+    t.after(() => command.kill());
+    await command.printed(/Ctrl-C/);
+    await command.terminal('close');
+    assert.equal(await command.status(), -1);
+  });
+});

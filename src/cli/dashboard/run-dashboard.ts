@@ -4,12 +4,16 @@ import { addressText } from '../../base/index.js';
 import type { TextFlags } from '../connection/flag-reader.js';
 import { ExitCode } from '../exit-codes.js';
 import { listenProblem } from '../start/listen-problem.js';
-import { onStopSignals } from '../start/signals.js';
-import { standardOutput } from '../terminal/output.js';
+import { HangUps, onStopSignals } from '../start/signals.js';
+import { exitAfterOutput, standardOutput } from '../terminal/output.js';
 import { type Dashboard, startDashboard } from './dashboard.js';
 import { dashboardOptions } from './dashboard-flags.js';
 
 export async function runDashboard(flags: TextFlags): Promise<ExitCode> {
+  // The dashboard reads its files whenever it needs them, so it has nothing to reload.
+  new HangUps().onReload(() => {});
+  // Node.js would open a debugger, through which any local user could read the passwords.
+  process.on('SIGUSR1', () => {});
   const output = standardOutput();
   const options = dashboardOptions(flags, process.env, (message) => process.stderr.write(`${message}\n`));
   if ('problems' in options) return fail(options.problems.join('\n'), ExitCode.USAGE);
@@ -34,7 +38,7 @@ export async function runDashboard(flags: TextFlags): Promise<ExitCode> {
   );
   await stopped;
   await dashboard.close();
-  return ExitCode.OK;
+  return exitAfterOutput(ExitCode.OK);
 }
 
 function fail(message: string, code: ExitCode): ExitCode {

@@ -1,4 +1,4 @@
-/** Tells what a signal means, for a node, a supervisor and `nuthatch up`. */
+/** Tells what a signal means, for a node, a supervisor, `nuthatch up` and the dashboard. */
 import { fstatSync } from 'node:fs';
 import { isatty } from 'node:tty';
 
