@@ -66,9 +66,8 @@ describe('nuthatch.service', () => {
   const unit = example('deployment/nuthatch.service');
 
   it('checks the command line of the node before it sends SIGHUP', () => {
-    const start = /^ExecStart=(.*)/m.exec(unit)?.[1];
-    const reload = Array.from(unit.matchAll(/^ExecReload=(.*)/gm), ([, line]) => line);
-    assert.deepEqual(reload, [`${start} --check`, '/bin/kill -HUP $MAINPID']);
+    const [, start] = /^ExecStart=\S+ (.*)/m.exec(unit) ?? assert.fail();
+    assert.match(unit, new RegExp(`^ExecReload=.*'${start} --check;.* kill -HUP`, 'm'));
   });
 
   it('keeps restarting a node that lacks its address, with a pause', () => {

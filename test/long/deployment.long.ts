@@ -229,7 +229,7 @@ test('promtool accepts the configuration and the rules, and each rule fires when
   await runProgram('promtool', ['test', 'rules', checkoutPath('test/deployment/alerts-test.yml')]);
 });
 
-test('nuthatch.service starts a node with the configuration of the manual, and reloads its password', {
+test('nuthatch.service starts a node with the configuration of the manual, reports a wrong reload, and reloads its password', {
   skip,
 }, async (t) => {
   const unit = example('deployment/nuthatch.service');
@@ -251,11 +251,17 @@ test('nuthatch.service starts a node with the configuration of the manual, and r
   await eventually(() => service.output.includes('supervising'), 'the service has started', polling);
   assert.equal(await fetchPage(network.urlOf(name, 9379, '/healthz')), '200 ok\n');
 
-  writeFileSync(network.pathOf('/etc/nuthatch/password'), 'another-password');
-  for (const [, line] of unit.matchAll(/^ExecReload=(.*)/gm)) {
-    const command = line.replace('$MAINPID', String(service.pid)).split(' ');
-    await network.run({ name, command, environment }).succeeds();
-  }
+  const reloadWith = (password: string) => {
+    writeFileSync(network.pathOf('/etc/nuthatch/password'), password);
+    // systemd runs these lines until one of them fails, and turns $$ into $.
+    const lines = Array.from(unit.matchAll(/^ExecReload=(.*)/gm), ([, line]) => line);
+    const script = lines.join(' && ').replaceAll('$$', '$').replaceAll('/etc/', network.pathOf('/etc/'));
+    const variables = { ...environment, MAINPID: String(service.pid) };
+    return network.run({ name, command: ['sh', '-c', script], environment: variables });
+  };
+  assert.equal(await reloadWith('').ended, 64);
+  await pageBecomes(network.urlOf(name, 9379, '/metrics'), /^nuthatch_node_reload_refused 1$/m);
+  await reloadWith('another-password').succeeds();
   const ping = {
     name,
     command: ['nuthatch', 'call', 'PING'],
