@@ -191,6 +191,7 @@ test('a node that finds no other warns once, with the addresses that it tried', 
   for (let ticks = 0; ticks < 300; ticks++) await world.tick();
   assert.equal(warnings(alone).length, 1);
   assert.match(warnings(alone)[0] ?? '', /No other node has answered at 127\.0\.0\.1:1 within 10 s\./);
+  assert.match(warnings(alone)[0], /--join takes client ports/);
   const second = world.start('n2');
   for (let ticks = 0; ticks < 300; ticks++) await world.tick();
   assert.deepEqual(warnings(second), []);

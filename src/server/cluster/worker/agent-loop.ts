@@ -285,7 +285,7 @@ export class AgentLoop {
     if (isFound) return;
     log.warn(
       `No other node has answered at ${seeds.join(', ')} within ${ALONE_WARNING_MS / 1000} s. This node keeps trying. ` +
-        'Check that these bus addresses are right, that nodes are running there, and that their bus ports are open.',
+        'Check that nodes are running there, and that these bus ports are open. If the ports are wrong, note that --join takes client ports, and adds 10000 unless you append @BUSPORT.',
     );
   }
 
