@@ -256,6 +256,32 @@ test('wrap remembers errors only if the module has an errorTtl', async (t) => {
   }
 });
 
+test('the module accepts the ttl and refreshThreshold of CacheModule, also as strings of digits', async (t) => {
+  for (const convert of [Number, String]) {
+    const [ttl, refreshThreshold] = [1_000_000, 2_000_000].map((ms) => convert(ms) as number);
+    const useFactory = () => ({ memory, ttl, refreshThreshold });
+    const app = await start(t, { imports: [NuthatchModule.forRootAsync({ useFactory })] });
+    const manager = app.get<CacheManager>(CACHE_MANAGER);
+    const refreshed = new Promise((resolve) => manager.on('refresh', resolve));
+    await manager.set('key', 'old');
+    assert.ok(Number(await manager.ttl('key')) > Date.now() + 500_000);
+    assert.equal(await manager.wrap('key', () => 'new'), 'old');
+    assert.deepEqual(await refreshed, { key: 'key', value: 'new' });
+  }
+});
+
+test('a ttl of 0 causes a warning, because it means no expiry in CacheModule', async (t) => {
+  const codes: unknown[] = [];
+  const listener = (warning: Error & { code?: string }) => codes.push(warning.code);
+  process.on('warning', listener);
+  t.after(() => process.off('warning', listener));
+  for (const ttl of [Number.POSITIVE_INFINITY, '0s', 0] as const) {
+    await start(t, { imports: [NuthatchModule.forRoot({ memory, ttl })] });
+    await new Promise(setImmediate);
+    assert.equal(codes.includes('NUTHATCH_ZERO_TTL'), ttl === 0);
+  }
+});
+
 test('an end-to-end test can replace the cache', async () => {
   const cacheModule = NuthatchModule.forRootAsync({
     useFactory: () => assert.fail('The real options were read.'),

@@ -177,6 +177,22 @@ test('createCacheManager checks its arguments', () => {
   assert.throws(() => createCacheManager(cache, { errorTtl: '1h' }), /errorTtl must be a duration/);
 });
 
+test("the manager's refreshThreshold applies unless a call passes its own", async () => {
+  const { cache } = setUp();
+  const manager = createCacheManager(cache, { refreshThreshold: 3 * DAY_MS });
+  for (const [own, expected] of [
+    [0, 'old'],
+    [undefined, 'new'],
+  ] as const) {
+    await manager.set('key', 'old', DAY_MS);
+    assert.equal(await manager.wrap('key', () => 'new', DAY_MS, own), 'old');
+    await new Promise(setImmediate);
+    await cache.settled();
+    assert.equal(await manager.get('key'), expected);
+  }
+  assert.throws(() => createCacheManager(cache, { refreshThreshold: Number.NaN }), /number of milliseconds/);
+});
+
 test('a ttl and a refreshThreshold can be strings of digits', async () => {
   const { manager, daysLeft } = setUp();
   const days = (count: number) => String(count * DAY_MS) as unknown as number;

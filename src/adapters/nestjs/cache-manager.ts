@@ -6,7 +6,7 @@ import { randomUUID } from 'node:crypto';
 import { EventEmitter } from 'node:events';
 import { durationMs } from '../../base/index.js';
 import { type Cache, ClientError, type Duration, type Loader } from '../../client/index.js';
-import { checkCache, checkOptions } from '../check-options.js';
+import { checkCache, checkOptions, type OptionRule } from '../check-options.js';
 import { inspectInFull, wrapUnwatched } from '../client-internals.js';
 import { type Entry, lifetime, milliseconds, setEntries } from '../lifetimes.js';
 import { restoreBuffers } from '../restore-buffers.js';
@@ -22,6 +22,8 @@ export interface CacheManagerOptions {
    * instead of loading the key again. The `errorTtl` of the cache does not apply. Default: `0`.
    */
   readonly errorTtl?: Duration | undefined;
+  /** The `refreshThreshold` of each `wrap` that does not pass its own, in milliseconds. Default: none. */
+  readonly refreshThreshold?: number | undefined;
 }
 
 /**
@@ -40,9 +42,18 @@ export function createCacheManager(cache: Cache, options: CacheManagerOptions = 
   // The cache checks the form and the range of the duration.
   checkOptions('createCacheManager', options, {
     errorTtl: ['a duration', (value) => typeof value === 'number' || typeof value === 'string'],
+    refreshThreshold: aThreshold,
   });
   return new CacheManager(cache, options);
 }
+
+const aThreshold: OptionRule = [
+  'a number of milliseconds',
+  (value) => {
+    const ms = milliseconds(value as number);
+    return typeof ms === 'number' && ms >= 0;
+  },
+];
 
 const PREFIX = 'cache-manager:';
 /** The kinds of value that JSON changes, but that the reads of this file restore. */
@@ -98,16 +109,18 @@ export class CacheManager {
   readonly #events = new EventEmitter();
   readonly #id = randomUUID();
   readonly #refresher: Refresher;
+  readonly #refreshThreshold: number | undefined;
   readonly #sharesErrors: boolean;
 
   /** @internal */
-  constructor(cache: Cache, { errorTtl = 0 }: CacheManagerOptions = {}) {
+  constructor(cache: Cache, { errorTtl = 0, refreshThreshold }: CacheManagerOptions = {}) {
     // In cache-manager, a `ttl` is exact, and a `set` does not fail while the server is unreachable.
     this.#cache = cache.part(PREFIX, { jitter: 0, errorTtl });
     this.#sets = cache.part(PREFIX, { jitter: 0, allowPending: true });
     this.#refresher = new Refresher(this.#cache, (data) =>
       this.#events.emit('refresh', { ...data, value: restoreBuffers(data.value) }),
     );
+    this.#refreshThreshold = refreshThreshold;
     this.#sharesErrors = durationMs(errorTtl) > 0;
     for (const name of METHODS) Object.assign(this, { [name]: this[name].bind(this) });
   }
@@ -213,10 +226,11 @@ export class CacheManager {
         throw error;
       }
     };
+    const threshold = refreshThreshold ?? this.#refreshThreshold;
     const read = (): Promise<T | undefined> =>
-      refreshThreshold === undefined
+      threshold === undefined
         ? this.#cache.getOrLoad(key, loader)
-        : this.#refresher.read(key, loader, (value) => thresholdMsOf(value, refreshThreshold));
+        : this.#refresher.read(key, loader, (value) => thresholdMsOf(value, threshold));
     const onValue = (value: T | undefined): T | undefined => loaded ?? restoreBuffers(value);
     const onError = (error: unknown): Promise<T> => {
       if (this.#sharesErrors || !isLoadFailed(error) || nestedFailures.has(error)) throw error;

@@ -2,28 +2,28 @@
  * The NestJS module. It describes its providers as plain objects and imports nothing from NestJS, so the same code works
  * with NestJS 11, which is CommonJS, and with NestJS 12, which consists of ES modules.
  */
-import {
-  Cache,
-  type CacheOptions,
-  ClientOptionsError,
-  createCache,
-  type Duration,
-} from '../../client/index.js';
+import { Cache, type CacheOptions, ClientOptionsError, createCache } from '../../client/index.js';
 import { checkFramework } from '../check-framework.js';
 import { aBoolean, checkOptions, type OptionRule } from '../check-options.js';
-import { CACHE_MANAGER, createCacheManager } from './cache-manager.js';
+import { warnOnce } from '../client-internals.js';
+import { milliseconds } from '../lifetimes.js';
+import { CACHE_MANAGER, type CacheManagerOptions, createCacheManager } from './cache-manager.js';
 
-/** The options of `NuthatchModule.forRoot()`: all options of `createCache`, and `isGlobal`. */
+/** The options of `NuthatchModule.forRoot()`: all options of `createCache`, `refreshThreshold` and `isGlobal`. */
 export interface NuthatchModuleOptions extends CacheOptions {
+  /** The `refreshThreshold` of each `wrap` of `CACHE_MANAGER` that does not pass its own, in milliseconds. Default: none. */
+  readonly refreshThreshold?: number | undefined;
   /** If true, every module can use the cache without importing this module. Default: `true`. */
   readonly isGlobal?: boolean;
 }
 
+type FactoryResult = string | Omit<NuthatchModuleOptions, 'isGlobal'>;
+
 /** The options of `NuthatchModule.forRootAsync()`. */
 export interface NuthatchModuleAsyncOptions {
-  /** Returns the URL or the options for `createCache`. It receives the providers that `inject` lists. */
+  /** Returns a URL, or the options of `forRoot` without `isGlobal`. It receives the providers that `inject` lists. */
   // biome-ignore lint/suspicious/noExplicitAny: As in NestJS, the parameters need no annotations.
-  readonly useFactory: (...providers: any[]) => string | CacheOptions | Promise<string | CacheOptions>;
+  readonly useFactory: (...providers: any[]) => FactoryResult | Promise<FactoryResult>;
   /** The tokens of the providers that `useFactory` needs. Default: none. */
   readonly inject?: readonly unknown[];
   /** The modules that export those providers. Default: none. */
@@ -56,7 +56,7 @@ export class NuthatchModule {
   /**
    * Configures the module with fixed options.
    *
-   * @param options The URL of a server, or the options of `createCache` together with `isGlobal`.
+   * @param options The URL of a server, or the options of `createCache` together with those of the module.
    * @returns A dynamic module for the `imports` of your root module.
    * @throws {ClientError} `OPTIONS` if NestJS is too old. Invalid cache options are reported when the application starts.
    */
@@ -89,11 +89,13 @@ export class NuthatchModule {
         'useFactory is missing. Pass a function that returns the options of the cache.',
       ]);
     // The cache manager does not inject the options, so that a test that overrides `Cache` never runs `useFactory`.
-    const errorTtls = new WeakMap<Cache, Duration | undefined>();
+    const managerOptions = new WeakMap<Cache, CacheManagerOptions>();
     const openCache = async (...providers: unknown[]): Promise<Cache> => {
       const where = await useFactory(...providers);
-      const cache = createCache(where);
-      if (typeof where !== 'string') errorTtls.set(cache, where.errorTtl);
+      if (typeof where !== 'object' || where === null) return createCache(where);
+      const { refreshThreshold, ...cacheOptions } = where;
+      const cache = createCache(withMigratedTtl(cacheOptions));
+      managerOptions.set(cache, { errorTtl: where.errorTtl, refreshThreshold });
       return cache;
     };
     const dynamicModule = {
@@ -105,7 +107,7 @@ export class NuthatchModule {
         {
           provide: CACHE_MANAGER,
           inject: [Cache],
-          useFactory: (cache: Cache) => createCacheManager(cache, { errorTtl: errorTtls.get(cache) }),
+          useFactory: (cache: Cache) => createCacheManager(cache, managerOptions.get(cache)),
         },
         { provide: 'NUTHATCH_SHUTDOWN', inject: [Cache], useFactory: createShutdownHook },
       ],
@@ -113,6 +115,22 @@ export class NuthatchModule {
     };
     return dynamicModule;
   }
+}
+
+/**
+ * Accepts a `ttl` that was written for `CacheModule`, such as the string of digits that `ConfigService` returns. A `ttl` of 0
+ * keeps the meaning that it has in `createCache`, because an application may rely on it to turn caching off.
+ */
+function withMigratedTtl(options: CacheOptions): CacheOptions {
+  const ttl = milliseconds(options.ttl as number | undefined);
+  if (ttl === 0) {
+    warnOnce({
+      code: 'ZERO_TTL',
+      message:
+        "NuthatchModule has a ttl of 0, so it stores only values that have a ttl of their own. In CacheModule, 0 means no expiry. Set ttl to Infinity for that, or to '0s' if you want to store nothing.",
+    });
+  }
+  return ttl === undefined ? options : { ...options, ttl };
 }
 
 /** The part of NestJS's record of a provider that leads to its module. NestJS calls a factory as a method of that record. */
