@@ -19,7 +19,7 @@ const FILE_SYSTEM_CACHE = `exports.default = class {
       kind: 'APP_PAGE',
       html: 'built',
       postponed: 'state',
-      status: key === '/draft' ? 404 : 200,
+      status: { '/draft': 404, '/moved': 307 }[key] ?? 200,
       headers: { 'x-next-cache-tags': key },
     },
   });
@@ -157,5 +157,51 @@ describe('a page that the cache lacks', () => {
   test('is expired instead of missing if Next.js would answer a miss with 404', async (t) => {
     const { a, get } = site(t);
     assert.equal((await get(a, '/unpublished', 'PAGES'))?.lastModified, -1);
+  });
+});
+
+describe('a redirect on Next.js 16.0', () => {
+  const call = { kind: 'APP_PAGE' };
+  const redirectTo = (location: string) => ({ ...call, status: 307, headers: { location } });
+
+  /** An instance whose inner requests render a redirect to `/new`. */
+  function site(t: TestContext, servePrerendered: boolean) {
+    const serverDistDir = build(t, {
+      'node_modules/next/package.json': '{ "version": "16.0.0" }',
+      'node_modules/next/dist/server/lib/incremental-cache/file-system-cache.js': FILE_SYSTEM_CACHE,
+      'prerender-manifest.json': JSON.stringify({
+        routes: { '/moved': {}, '/about': {} },
+        preview: { previewModeId: 'secret' },
+      }),
+    });
+    const Handler = openHandler({ memory: { maxBytes: '1mb' }, deadline: '10s', servePrerendered });
+    const renders: Promise<void>[] = [];
+    const server = {
+      nextConfig: { distDir: '.' },
+      revalidate({ urlPath, headers }: { urlPath: string; headers: Record<string, unknown> }) {
+        const inner = new Handler({ serverDistDir, _requestHeaders: headers });
+        renders.push(inner.get(urlPath, call).then(() => inner.set(urlPath, redirectTo('/new'))));
+        return renders.at(-1);
+      },
+    };
+    const servers = Symbol.for('@next/router-server-methods');
+    Reflect.set(globalThis, servers, { [dirname(serverDistDir)]: server });
+    t.after(() => Handler.cache.close().then(() => Reflect.deleteProperty(globalThis, servers)));
+    return { request: () => new Handler({ serverDistDir }), renders };
+  }
+
+  test('is rendered by an inner request after a miss, unlike other pages of the build', async (t) => {
+    const { request } = site(t, false);
+    assert.deepEqual((await request().get('/moved', call))?.value, redirectTo('/new'));
+    assert.equal(await request().get('/about', call), null);
+  });
+
+  test('is not stored with the location of the stale page that the visitor has received', async (t) => {
+    const { request, renders } = site(t, true);
+    const visit = request();
+    await visit.get('/moved', call);
+    await visit.set('/moved', redirectTo('/old'));
+    await Promise.all(renders);
+    assert.deepEqual((await request().get('/moved', call))?.value, redirectTo('/new'));
   });
 });

@@ -12,6 +12,10 @@
  *
  *   request          get: a miss ─┐                                  ┌─ returns the page
  *   inner request                 └─ get: the placeholder ── render ── set
+ *
+ * Early versions also need an inner request for a page that calls `redirect()`, because they write its location to the
+ * visitor's response and read it back from there. After a miss, the visitor would get that header twice. After a stale page,
+ * the response has already been sent, so the new page would get the location of the stale one, or none.
  */
 import { type BuildInfo, readBuildInfo } from './build-info.js';
 import type { EntryStore } from './entry-store.js';
@@ -87,6 +91,19 @@ export class BuiltPages {
     return kind === 'APP_PAGE' && this.next.isEarly && fixedPaths.has(pathOf(key));
   }
 
+  /** True if Next.js would answer a miss of this page wrongly, unless an inner request renders it. */
+  async needsInnerRequest(key: string, call: CallContext, context: HandlerContext): Promise<boolean> {
+    if (!this.next.isEarly) return false;
+    if (this.needsPlaceholder(key, call.kind)) return true;
+    if (call.kind !== 'APP_PAGE' || !this.build.paths.has(pathOf(key))) return false;
+    return isRedirect((await this.next.readPrerendered(key, call, context))?.value);
+  }
+
+  /** True if a page that Next.js has rendered in the background may have the wrong location. */
+  isDoubtfulRedirect(page: Value | null): boolean {
+    return this.next.isEarly && isRedirect(page);
+  }
+
   /** Next.js treats an entry with the time -1 as expired. */
   placeholder(kind: string): CachedValue {
     const value = { kind, html: '', pageData: {} };
@@ -123,6 +140,10 @@ export class BuiltPages {
     if (result !== undefined) result.page = page;
     return true;
   }
+}
+
+function isRedirect(page: Value | null | undefined): boolean {
+  return page?.kind === 'APP_PAGE' && (page.status === 307 || page.status === 308);
 }
 
 /** The interface has no way to call a page stale, other than by its age. */

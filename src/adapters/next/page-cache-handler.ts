@@ -29,6 +29,8 @@ export class PageCacheHandler {
   #hasInvalidatedPage = false;
   /** The page that was served. If its next render fails, Next.js stores it again, which must not make it fresh. */
   #served: { readonly value: Value | null; readonly stamp: Stamp } | undefined;
+  /** The page that a visitor has received, from the cache or the build. Any render after that runs in the background. */
+  #sent: CachedValue | null = null;
   /** The stale fetches that were served and have not been replaced, so that the page may contain them. */
   readonly #staleFetches = new Map<string, Stamp>();
 
@@ -45,6 +47,7 @@ export class PageCacheHandler {
     if (!isPage(context.kind)) return this.#getData(key, context);
     const { next } = this.#pages;
     const page = await this.#getPage(key, context);
+    if (!this.#isRevalidation) this.#sent = page;
     if (page?.cacheControl !== undefined) next.announceLifetime(key, page.cacheControl);
     return page;
   }
@@ -54,6 +57,11 @@ export class PageCacheHandler {
     const { cacheControl, tags = [] } = context;
     const kind = value?.kind;
     const lastModified = timestamp();
+    if (this.#sent !== null && value !== this.#sent.value && this.#pages.isDoubtfulRedirect(value)) {
+      // The inner request may join the render that is waiting for this call. If it fails, the page remains stale.
+      this.#pages.render(key).catch(() => {});
+      return;
+    }
     if (isPage(kind) && !this.#pages.accept(key, { lastModified, value, cacheControl })) return;
     const fields: StoredValue = { ...value, lastModified, cacheControl };
     this.#staleFetches.delete(key);
@@ -101,10 +109,10 @@ export class PageCacheHandler {
     // An expired entry shows that the page has been rendered since the build, and has probably been invalidated after that.
     const mayUseBuild = found === 'missing' && !this.#isRevalidation;
     const prerendered = mayUseBuild ? await pages.prerendered(key, context, this.#context) : null;
-    if (prerendered !== null || !pages.needsPlaceholder(key, kind)) return prerendered;
-    return pages.next.isEarly && !this.#isRevalidation
-      ? pages.render(key)
-      : pages.placeholder(kind as string);
+    if (prerendered !== null) return prerendered;
+    if (!this.#isRevalidation && (await pages.needsInnerRequest(key, context, this.#context)))
+      return pages.render(key);
+    return pages.needsPlaceholder(key, kind) ? pages.placeholder(kind as string) : null;
   }
 
   async #readPage(key: string): Promise<Found<StoredValue> | 'missing' | 'expired'> {
