@@ -94,7 +94,8 @@ export class NuthatchModule {
       const where = await useFactory(...providers);
       if (typeof where !== 'object' || where === null) return createCache(where);
       const { refreshThreshold, ...cacheOptions } = where;
-      const cache = createCache(withMigratedTtl(cacheOptions));
+      // A copy would lose the getters of a configuration class.
+      const cache = createCache(withMigratedTtl('refreshThreshold' in where ? cacheOptions : where));
       managerOptions.set(cache, { errorTtl: where.errorTtl, refreshThreshold });
       return cache;
     };
@@ -130,7 +131,7 @@ function withMigratedTtl(options: CacheOptions): CacheOptions {
         "NuthatchModule has a ttl of 0, so it stores only values that have a ttl of their own. In CacheModule, 0 means no expiry. Set ttl to Infinity for that, or to '0s' if you want to store nothing.",
     });
   }
-  return ttl === undefined ? options : { ...options, ttl };
+  return ttl === undefined || ttl === options.ttl ? options : { ...options, ttl };
 }
 
 /** The part of NestJS's record of a provider that leads to its module. NestJS calls a factory as a method of that record. */
