@@ -16,8 +16,7 @@ const MIN_STEP_MS = 1;
 const SHORT_WORK_MS = 50;
 
 export class WorkMeter {
-  /** The monotonic time at which the work began. */
-  readonly startMs: number;
+  readonly #startMs: number;
   readonly #clock: Clock;
   #stepStartMs: number;
   #stepStartCpuMs: number | undefined = undefined;
@@ -26,14 +25,14 @@ export class WorkMeter {
 
   constructor(clock: Clock) {
     this.#clock = clock;
-    this.startMs = this.#stepStartMs = clock.monotonicMs();
+    this.#startMs = this.#stepStartMs = clock.monotonicMs();
   }
 
   /** Whether the work has reached its limit, or is not short and has lasted for `maxElapsedMs`, as on a starved CPU. */
   exceeds(limitMs: number, maxElapsedMs: number): boolean {
     const nowMs = this.#clock.monotonicMs();
     const workMs = this.read(nowMs);
-    return workMs >= limitMs || (workMs >= SHORT_WORK_MS && nowMs - this.startMs >= maxElapsedMs);
+    return workMs >= limitMs || (workMs >= SHORT_WORK_MS && nowMs - this.#startMs >= maxElapsedMs);
   }
 
   /** Returns the work so far in milliseconds. Must be called regularly during the work. */
@@ -48,6 +47,6 @@ export class WorkMeter {
       this.#longestMs = Math.max(this.#longestMs, stepMs);
     }
     // The CPU time may include that of other threads.
-    return Math.min(this.#totalMs - this.#longestMs, nowMs - this.startMs);
+    return Math.min(this.#totalMs - this.#longestMs, nowMs - this.#startMs);
   }
 }

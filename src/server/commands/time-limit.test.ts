@@ -73,11 +73,14 @@ test('a standalone node finishes KEYS, and ends a slow page of SCAN early', asyn
 });
 
 test('pauses do not count as work, but a command is stopped before the node would count as hung', async () => {
-  const clock = Object.assign(slowClock(), { cpuMs: () => 0 });
+  let [cpuMs, cpuStepMs] = [0, 0];
+  const clock = Object.assign(slowClock(), { cpuMs: () => (cpuMs += cpuStepMs) });
   await withMember({ clock }, async ({ inside }) => {
     const send = fill(inside);
     // KEYS reads the clock about 22 times.
-    clock.stepMs = 350;
+    clock.stepMs = 1000;
+    assert.ok(send(['KEYS', '*']).startsWith(`*${KEYS}\r\n`));
+    [clock.stepMs, cpuStepMs] = [350, 20];
     assert.ok(send(['KEYS', '*']).startsWith(`*${KEYS}\r\n`));
     clock.stepMs = 1000;
     assert.match(send(['KEYS', '*']), /^-ERR KEYS was stopped/);

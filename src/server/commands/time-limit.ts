@@ -29,10 +29,7 @@ export class TimeLimit {
   constructor({ node, work }: CommandSession, pageMs?: number) {
     this.#clock = node.clock;
     if (pageMs !== undefined) this.#endMs = node.clock.monotonicMs() + pageMs;
-    else if (node.gate !== undefined) {
-      this.#work = work ?? new WorkMeter(node.clock);
-      this.#endMs = this.#work.startMs + MAX_ELAPSED_MS;
-    }
+    else if (node.gate !== undefined) this.#work = work ?? new WorkMeter(node.clock);
   }
 
   /** Counts a step that has processed this many bytes, and returns whether the time is over. */
@@ -40,8 +37,8 @@ export class TimeLimit {
     this.#bytes += STEP_BYTES + bytes;
     if (this.#bytes >= BYTES_PER_READING) {
       this.#bytes = 0;
-      const nowMs = this.#clock.monotonicMs();
-      this.#isReached = nowMs >= this.#endMs || (this.#work?.read(nowMs) ?? 0) >= MAX_COMMAND_MS;
+      this.#isReached =
+        this.#work?.exceeds(MAX_COMMAND_MS, MAX_ELAPSED_MS) ?? this.#clock.monotonicMs() >= this.#endMs;
     }
     return this.#isReached;
   }
