@@ -252,6 +252,14 @@ groups:
           summary: "The TLS certificate of {{ $labels.instance }}, or another one in its chain, expires within 14 days or has expired."
           description: Replace the certificate with its chain and its key, and send SIGHUP to the node.
 
+      - alert: NuthatchCertificateUnusable
+        expr: nuthatch_node_certificate_unusable == 1
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: "The TLS certificate of {{ $labels.instance }} is not valid yet, or was not issued for a server."
+          description: Clients cannot open new connections. Check the clock, or issue a certificate with the extended key usage serverAuth and send SIGHUP to the node.
+
       - alert: NuthatchCertificateLacksAddress
         expr: nuthatch_node_certificate_covers_announced_host == 0
         for: 1m

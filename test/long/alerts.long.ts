@@ -17,7 +17,7 @@ import {
 } from '#layers/topology';
 import { nodesNamed, topologyOf, wellStatus } from '#src/cli/cluster/fake-cluster.testkit.js';
 import { type FindingKind, findingAlerts } from '#src/cli/cluster/finding.js';
-import { intermediate, leaf, renewedIntermediate } from '#src/server/connection/chain.testkit.js';
+import { clientOnly, intermediate, leaf, renewedIntermediate } from '#src/server/connection/chain.testkit.js';
 import { checkoutPath, example } from '../deployment/loopback-network.js';
 import { NOW_MS, nodes, observe, type State, topology } from '../deployment/modelled-cluster.js';
 import { eventually } from '../harness/eventually.js';
@@ -113,6 +113,7 @@ const scenes: Partial<Record<FindingKind, readonly [State, ...string[]]>> = {
   'certificate-expired': [{ has: { 1: { cert } }, nowMs: leafEndMs + DAY_MS }],
   'certificate-expiring': [{ has: { 1: { cert } }, nowMs: leafEndMs - 13 * DAY_MS }],
   'certificate-cut-short': [{ has: { 1: { cert: leaf + intermediate } } }],
+  'certificate-unusable': [{ has: { 1: { cert: clientOnly } } }],
   'certificate-lacks-address': [{ has: { 1: { cert, announceHost: 'localhost' } } }],
   'certificate-untrusted': [{ says: { ...onAll(trusting('old')), 1: trusting('new', 'old') } }],
   'users-differ': [{ has: { 1: { password: 'another' } } }],

@@ -36,6 +36,7 @@ export const findingAlerts = {
   'certificate-expired': 'NuthatchCertificateExpiring',
   'certificate-expiring': 'NuthatchCertificateExpiring',
   'certificate-cut-short': 'NuthatchCertificateChainExpiresFirst',
+  'certificate-unusable': 'NuthatchCertificateUnusable',
   'certificate-lacks-address': 'NuthatchCertificateLacksAddress',
   'certificate-untrusted': 'NuthatchCertificateUntrusted',
   'users-differ': 'NuthatchUsersDiffer',

@@ -89,6 +89,15 @@ const checks: readonly Check[] = [
     remedy: 'Put the renewed certificate of that authority into --tls-cert or --tls-ca, and reload',
   },
   {
+    kind: 'certificate-unusable',
+    level: 'wrong',
+    label: 'Certificate unusable',
+    applies: (field) => field('tls_certificate_unusable') === 1,
+    what: (nodes) =>
+      `The certificate of ${nodes} is not valid yet, or was not issued for a server, so new TLS connections fail`,
+    remedy: 'Check the clock, or issue a certificate with the extended key usage serverAuth and reload',
+  },
+  {
     kind: 'certificate-lacks-address',
     level: 'risky',
     label: 'Wrong certificate',

@@ -180,6 +180,20 @@ test('ACL LOAD keeps the users if the file is invalid, and answers a user that i
   });
 });
 
+test('INFO shows a refused ACL LOAD until another one succeeds', async () => {
+  await withUsers(APP, async ({ logIn, path }) => {
+    const client = await logIn('app');
+    for (const [text, flag] of [
+      ['user app +gett', 1],
+      [APP, 0],
+    ] as const) {
+      writeFileSync(path, text);
+      await client.ask('ACL', 'LOAD');
+      assert.match(String(await client.ask('INFO', 'server')), new RegExp(`reload_refused:${flag}`));
+    }
+  });
+});
+
 test('the password options belong to the user default, unless the file defines it', async () => {
   const body: Parameters<typeof withUsers>[1] = async ({ connect, reload, logged, inside }) => {
     const client = await connect();

@@ -26,6 +26,8 @@ export class UserTable {
   #settings: UserSettings = { password: '', secondaryPassword: '', aclFile: '' };
   /** The user of sessions that have not logged in. */
   default = defaultUser(this.#settings);
+  /** True from a call of `configure` that found problems until the next one that succeeds. */
+  isReloadRefused = false;
   #ofFile: ReadonlyMap<string, User> = new Map();
   /** The byte string from CONFIG SET requirepass. It replaces the option `password` until that option changes. */
   #setPassword: string | undefined;
@@ -64,7 +66,12 @@ export class UserTable {
    * problems that were found, in which case nothing has changed.
    */
   configure(changes: Partial<UserSettings> = {}): readonly string[] {
-    const settings = { ...this.#settings, ...changes };
+    const problems = this.#apply({ ...this.#settings, ...changes });
+    this.isReloadRefused = problems.length > 0;
+    return problems;
+  }
+
+  #apply(settings: UserSettings): readonly string[] {
     const { options, log } = this.#node;
     const setPassword = settings.password === this.#settings.password ? this.#setPassword : undefined;
     const loaded = loadUsers(settings, options.host, setPassword);

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { X509Certificate } from 'node:crypto';
 import { test } from 'node:test';
 import { certificateWarnings, chainOf, coversHost } from './certificate-chain.js';
-import { intermediate, leaf, renewedIntermediate, root } from './chain.testkit.js';
+import { clientOnly, intermediate, leaf, renewedIntermediate, root } from './chain.testkit.js';
 import { certificateFacts } from './tls-options.js';
 
 const DAY_MS = 86_400_000;
@@ -32,4 +32,9 @@ test('a certificate must list the announced address or name', () => {
     assert.ok(coversHost(renewed, host), host);
   for (const host of ['127.0.0.2', 'cache.test', 'a.b.cache.test', 'node'])
     assert.match(certificateWarnings(renewed, host, Date.UTC(2100)).join(), /does not list/, host);
+});
+
+test('a certificate must already be valid, and must have been issued for a server', () => {
+  assert.match(certificateWarnings(renewed, undefined, Date.UTC(2000)).join(), /not valid before/);
+  assert.match(certificateWarnings({ cert: clientOnly }, undefined, Date.UTC(2100)).join(), /serverAuth/);
 });

@@ -5,6 +5,8 @@ import { isIP } from 'node:net';
 /** The alert NuthatchCertificateExpiring uses the same number. */
 export const EXPIRY_WARNING_DAYS = 14;
 const DAY_MS = 86_400_000;
+/** The object identifier of the extended key usage serverAuth. */
+const SERVER_AUTH = '1.3.6.1.5.5.7.3.1';
 
 interface Pems {
   readonly cert?: string;
@@ -41,6 +43,14 @@ export function coversHost(tls: Pems, host: string): boolean {
   return (isIP(name) === 0 ? own?.checkHost(name) : own?.checkIP(name)) !== undefined;
 }
 
+/** Returns why a server cannot use the certificate, apart from its expiry and its names. */
+export function flawOf(tls: Pems, wallMs: number): string | undefined {
+  const { own } = chainOf(tls);
+  // A certificate that lists no usages may be used for anything.
+  if (own?.keyUsage?.includes(SERVER_AUTH) === false) return 'lacks the extended key usage serverAuth';
+  return own && Date.parse(own.validFrom) > wallMs ? `is not valid before ${own.validFrom}` : undefined;
+}
+
 /**
  * Returns a sentence for each reason why clients reject the certificate, or soon will.
  *
@@ -57,8 +67,8 @@ export function certificateWarnings(tls: Pems, announcedHost: string | undefined
     warnings.push(`${subject} expires on ${date}, before the node's own. Renew the chain by then.`);
   else if (expiresAtMs < wallMs + EXPIRY_WARNING_DAYS * DAY_MS)
     warnings.push(`${subject} expires on ${date}. Renew it by then.`);
-  if (Date.parse(own.validFrom) > wallMs)
-    warnings.push(`The TLS certificate is not valid before ${own.validFrom}, so clients will reject it.`);
+  const flaw = flawOf(tls, wallMs);
+  if (flaw !== undefined) warnings.push(`The TLS certificate ${flaw}, so clients will reject it.`);
   if (announcedHost !== undefined && !coversHost(tls, announcedHost))
     warnings.push(
       `The TLS certificate does not list ${announcedHost}, which this node announces, so clients that check this address will reject it. Use a certificate that lists it, or change --announce-host.`,

@@ -89,6 +89,11 @@ export const nodeMetrics: readonly Metric<NodeState>[] = [
     ({ node }) => certificateState(node)?.isCutShort,
   ),
   gauge(
+    'nuthatch_node_certificate_unusable',
+    '1 if the certificate of the node is not valid yet, or was not issued for a server, otherwise 0',
+    ({ node }) => certificateState(node)?.isUnusable,
+  ),
+  gauge(
     'nuthatch_node_certificate_covers_announced_host',
     'On a cluster node, 1 if its certificate lists the address that it announces, otherwise 0',
     ({ node }) => certificateState(node)?.coversAnnouncedHost,
@@ -96,7 +101,7 @@ export const nodeMetrics: readonly Metric<NodeState>[] = [
   gauge(
     'nuthatch_node_reload_refused',
     '1 if the last reload of the settings was refused, otherwise 0',
-    ({ node }) => node.hostReport().isReloadRefused,
+    ({ node }) => node.hostReport().isReloadRefused || node.users.isReloadRefused,
   ),
   counter(
     'nuthatch_node_restarts_total',

@@ -6,7 +6,7 @@ export interface HostReport {
   readonly lastLogDropMs: number;
   /** True from a refused reload of the settings until the next successful one. */
   readonly isReloadRefused: boolean;
-  /** How often a supervisor has started this node again, because it had exited or was hanging. */
+  /** How often a supervisor has restarted this node after a crash or a hang, since its last clean shutdown. */
   readonly restarts: number;
 }
 

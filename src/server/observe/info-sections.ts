@@ -63,7 +63,7 @@ function serverSection(node: CommandNode, user: User): Fields {
     io_threads_active: 0,
     available_cpus: cpuCount(),
     supervisor_restarts: host.restarts,
-    reload_refused: Number(host.isReloadRefused),
+    reload_refused: Number(host.isReloadRefused || node.users.isReloadRefused),
     dropped_log_lines: host.droppedLogLines,
     last_log_drop_time: Math.floor(host.lastLogDropMs / 1000),
     acl_list_allowed: Number(
@@ -76,10 +76,11 @@ function serverSection(node: CommandNode, user: User): Fields {
 function certificateFields(node: CommandNode): Fields {
   const state = certificateState(node);
   if (state === undefined) return {};
-  const { expirySeconds, isCutShort, coversAnnouncedHost } = state;
+  const { expirySeconds, isCutShort, isUnusable, coversAnnouncedHost } = state;
   return {
     tls_expiry_time: expirySeconds,
     tls_chain_expires_first: Number(isCutShort),
+    tls_certificate_unusable: Number(isUnusable),
     ...(coversAnnouncedHost !== undefined && { tls_covers_announced_host: Number(coversAnnouncedHost) }),
   };
 }

@@ -50,11 +50,13 @@ export const aclHandlers = {
       return out.error(
         'ERR This Redis instance is not configured to use an ACL file. Start the node with --acl-file.',
       );
-    const problems = utf8Bytes(node.users.configure().join(' '));
-    if (problems !== '')
+    const problems = node.users.configure().join(' ');
+    if (problems !== '') {
+      node.log.error(`ACL LOAD was refused, so the previous users still apply. ${problems}`);
       return out.error(
-        `ERR ${problems} WARNING: ACL errors detected, no change to the previously active ACL rules was performed`,
+        `ERR ${utf8Bytes(problems)} WARNING: ACL errors detected, no change to the previously active ACL rules was performed`,
       );
+    }
     node.log.info('The ACL file was reloaded by ACL LOAD.');
     out.ok();
   },
