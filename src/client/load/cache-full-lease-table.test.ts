@@ -89,3 +89,17 @@ test('a read that finds no room in time, or that a loader waits for, loads anywa
   for (const key of ['nested', 'stale', 'k'])
     assert.match(String(reported.get(key)), /Too many loads are in flight/);
 });
+
+test('a batch inside a loader waits for the room that its own keys take', async () => {
+  const world = smallWorld();
+  const cache = world.cache();
+  const loaded: string[] = [];
+  const load = (keys: readonly string[]) => {
+    loaded.push(...keys);
+    return world.after(100, () => new Map(keys.map((key) => [key, 1])));
+  };
+  const page = cache.getOrLoad('page', () => cache.getOrLoadMany(KEYS, load));
+  await read(world, page, 4_000);
+  assert.deepEqual(loaded.sort(), KEYS.toSorted());
+  assert.deepEqual(new Set(await cache.getMany(KEYS)), new Set([1]));
+});

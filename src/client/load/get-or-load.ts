@@ -316,10 +316,13 @@ export class GetOrLoad {
       if (answer.status === 'failed') return this.#serveSharedError(load, answer, stale);
       const mayServeNow = stale !== undefined && answer.ms < staleWhileRevalidateMs;
       const leftMs = start.startMs + maxWaitOf(load, answer, stale) - this.#time.now();
-      // A nested read does not wait for room, because the loads that wait for it may be the ones that take the room.
-      const waitsForRoom = hasNoRoom(answer) && leftMs > 0 && load.request.within === undefined;
+      const waitsForRoom = hasNoRoom(answer) && leftMs > 0 && mayWaitForRoom(load.request);
       if ((answer.status === 'load' || answer.status === 'refresh') && !waitsForRoom) {
-        if (!mayServeNow) return this.#load(load, answer, stale);
+        if (!mayServeNow) {
+          const loading = this.#load(load, answer, stale);
+          if (answer.token !== undefined) batchOf(load.request)?.holdsLeaseDuring(loading);
+          return loading;
+        }
         this.#serveStale(load, stale);
         return this.#loads.loadInBackground(load, answer, this.#leases.accept(load.key, answer));
       }
@@ -634,6 +637,14 @@ function gracePeriodsOf({ request }: Load<Caller>): typeof NO_GRACE {
 /** Returns true if the stale value may be used when a load fails or takes too long. */
 function mayFallBack(load: Load<Caller>, answer: Answer, stale: Stored | undefined): stale is Stored {
   return stale !== undefined && answer.ms < gracePeriodsOf(load).staleIfErrorMs;
+}
+
+/**
+ * The room for load leases may be taken by the very loads that wait for a nested read. Such a read therefore waits only
+ * for room that other keys of its own batch will free.
+ */
+function mayWaitForRoom(request: LoadRequest): boolean {
+  return request.within === undefined || batchOf(request)?.holdsLeases === true;
 }
 
 /** Returns for how long a read waits for other loads. */

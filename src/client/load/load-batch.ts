@@ -89,6 +89,7 @@ export class LoadBatch {
   #reads = 0;
   /** The number of early-refresh requests that are still waiting for the server's reply. */
   #refreshes = 0;
+  #leases = 0;
   #foreground: LoaderCall[] = [];
   #background: LoaderCall[] = [];
 
@@ -97,6 +98,19 @@ export class LoadBatch {
     const numbers = new Set(keys.filter((key) => typeof key === 'number').map(String));
     const asPassed = (key: string): Key => (numbers.has(key) ? Number(key) : key);
     this.#loader = numbers.size === 0 ? loader : (missing, context) => loader(missing.map(asPassed), context);
+  }
+
+  /** True while some keys are being loaded under a load lease. */
+  get holdsLeases(): boolean {
+    return this.#leases > 0;
+  }
+
+  holdsLeaseDuring(load: Promise<void>): void {
+    const onEnd = (): void => {
+      this.#leases--;
+    };
+    this.#leases++;
+    load.then(onEnd, onEnd);
   }
 
   readSent(): void {
