@@ -19,6 +19,16 @@ export const failedLoads: Cases = {
     assert.equal((await b.read(key)).status, 'load');
   },
 
+  async 'a release without an error checks the tags of the load, and shares nothing'(stage) {
+    const [a, b] = await stage.clients(2);
+    const [key, tag] = [stage.key(), newTag()];
+    assert.equal(await a.fail(key, await a.lease(key), '', 0, [tag]), true);
+    const token = await a.lease(key);
+    await b.engine.invalidateTag(tag, 'delete', DEADLINE_MS);
+    assert.equal(await a.fail(key, token, '', 0, [tag]), false);
+    assert.equal((await b.read(key)).status, 'load');
+  },
+
   async 'a forced load can undo its mark, unless the key has been invalidated since'(stage) {
     const [a, b] = await stage.clients(2);
     const key = stage.key();

@@ -301,8 +301,8 @@ export interface Engine {
   fill(key: string, token: string, payload: Payload, deadlineMs: number): Promise<boolean>;
   /**
    * Releases a load lease without storing a value. If `error` is not empty, clients that request the load lease within
-   * the next `errorMs` receive that error, unless one of the `tags` has changed since the load began. Pass tags only with
-   * an error. Resolves to true if the load lease was still valid, and the tags are known to be unchanged.
+   * the next `errorMs` receive that error, unless one of the `tags` has changed since the load began.
+   * Resolves to true if the load lease was still valid, and the tags are known to be unchanged.
    */
   fail(
     key: string,

@@ -64,3 +64,19 @@ test('deleting a tag ends the sharing of an error', async () => {
   await other.deleteByTag('rows');
   assert.equal(await other.getOrLoad('k', () => 'new'), 'new');
 });
+
+for (const result of ['undefined', 'a value with a ttl of 0', 'a 404 error']) {
+  test(`a read that joins a load gets ${result} without another query if its tags are unchanged`, async () => {
+    const world = new CacheWorld();
+    const cache = world.cache({ tags: ['rows'] });
+    let queries = 0;
+    const load = (context: LoadContext): Promise<unknown> => {
+      queries++;
+      return world.after(50, () => results[result](context));
+    };
+    const first = cache.getOrLoad('k', load).catch((error) => error);
+    await world.pass(10);
+    const later = cache.getOrLoad('k', load).catch((error) => error);
+    assert.deepEqual([await read(world, later), queries], [await first, 1]);
+  });
+}

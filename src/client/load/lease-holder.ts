@@ -91,6 +91,7 @@ export class LoadLeases {
 
 /** The error of a loader. For the next `ttlMs`, the server passes this error on to all readers of the key. */
 interface SharedFailure {
+  /** If the message is empty, nothing is shared, and the server only checks the tags. */
   readonly message: string;
   readonly ttlMs: number;
   /** The tags of the load, in the form that `tagName` returns. Invalidating one of them ends the sharing. */

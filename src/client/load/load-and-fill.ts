@@ -61,10 +61,11 @@ export interface LoadAndFillOptions {
   readonly random: RandomSource;
 }
 
-type LoadTarget = Pick<Load<Caller>, 'key' | 'request'>;
+type LoadTarget = Pick<Load<Caller>, 'key' | 'request'> & { readonly callers?: readonly Caller[] };
 /** The key and the options with which a value is stored. */
 type FillTarget = {
   readonly key: string;
+  readonly callers?: readonly Caller[];
   readonly request: Pick<LoadTarget['request'], 'options'> & { readonly isForced?: boolean };
 };
 
@@ -165,12 +166,9 @@ export class LoadAndFill {
     try {
       if (!isToBeStored(loaded)) {
         const stored = this.encodeUnstored(load, loaded);
-        // A release does not check any tags. If there is a problem, `tags` lacks those that the loader has set.
-        const hasTags = loaded.tags.length > 0 || loaded.problem !== undefined;
-        return {
-          stored,
-          accepted: this.#storeNothing(name, lease, answer).then((isValid) => isValid && !hasTags),
-        };
+        // If there is a problem, `tags` lacks those that the loader has set.
+        const tags = loaded.problem === undefined ? loaded.tags : undefined;
+        return { stored, accepted: this.#storeNothing(load, lease, answer, tags) };
       }
       const freshMs = jitteredTtl(loaded.ttlMs, request.options.jitter, this.#random);
       const key = this.#reporter.keyOf(name);
@@ -207,11 +205,33 @@ export class LoadAndFill {
     return true;
   }
 
-  async #storeNothing(name: string, lease: LoadLease, answer: Answer): Promise<boolean> {
-    if (!answer.isThere) return lease.release();
-    await lease.removeEntry();
-    this.#local.near?.invalidate(name);
-    return lease.release();
+  async #storeNothing(
+    load: FillTarget,
+    lease: LoadLease,
+    answer: Answer,
+    tags: readonly string[] | undefined,
+  ): Promise<boolean> {
+    if (answer.isThere) {
+      await lease.removeEntry();
+      this.#local.near?.invalidate(load.key);
+    }
+    return this.#release(load, lease, tags);
+  }
+
+  /**
+   * Releases a load lease, and resolves to true if the server has confirmed the outcome of the load. Checking its tags
+   * takes extra commands on Redis, so they are checked only if a later caller needs the confirmation.
+   *
+   * @param tags The tags of the load, or undefined if they are invalid.
+   */
+  async #release(
+    { callers = [] }: FillTarget,
+    lease: LoadLease,
+    tags: readonly string[] | undefined,
+  ): Promise<boolean> {
+    if (tags === undefined || callers.every((caller) => caller.isFirst))
+      return (await lease.release()) && tags?.length === 0;
+    return lease.release({ message: '', ttlMs: 0, tags: tagNames(this.#codec.prefix, tags) ?? [] });
   }
 
   /**
@@ -254,16 +274,13 @@ export class LoadAndFill {
   }
 
   /** Releases the load lease of a failed load, and resolves to true if the server has confirmed the error. */
-  async #releaseAfterError(
-    { key: name, request }: LoadTarget,
-    lease: LoadLease,
-    error: unknown,
-  ): Promise<boolean> {
+  async #releaseAfterError(load: LoadTarget, lease: LoadLease, error: unknown): Promise<boolean> {
+    const { key: name, request } = load;
     const tags = lease.tagsOfFailure;
     const problems: string[] = [];
     checkTagCount(addTags('ctx.tags', [], tags, problems), problems);
-    if (problems.length > 0 || !isToBeShared(error, request.options))
-      return (await lease.release()) && tags.length === 0;
+    if (problems.length > 0) return this.#release(load, lease, undefined);
+    if (!isToBeShared(error, request.options)) return this.#release(load, lease, tags);
     const ttlMs = request.options.errorTtlMs;
     this.#sharedErrors.add(name, error, this.#time.now(), ttlMs);
     return lease.release({

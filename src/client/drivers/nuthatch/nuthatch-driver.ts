@@ -216,6 +216,7 @@ export class NuthatchDriver implements Engine {
     const args: Argument[] = ['LEASE.FAIL', key, token];
     if (error !== '' && errorMs > 0)
       args.push(error.slice(0, MAX_ERROR_CHARS), 'PX', wholeMs(errorMs, MAX_LEASE_MS));
+    else if (tags.length > 0) args.push('', 'PX', 0);
     if (tags.length === 0) return this.#ask(args, deadlineMs, isOne);
     const endMs = this.#time.now() + deadlineMs;
     try {

@@ -268,9 +268,10 @@ export class RedisDriver implements Engine {
     const endMs = time.now() + deadlineMs;
     const message = error.replaceAll(TAGS_MARK, ' ').slice(0, MAX_ERROR_CHARS);
     if (tags.length === 0) return this.#release(key, token, message, errorMs, deadlineMs);
-    const opened = await this.tags.open(tags, wholeMs(errorMs), endMs).catch(() => undefined);
+    // With a lifetime of 0, the keys of the tags would never expire.
+    const opened = await this.tags.open(tags, Math.max(1, wholeMs(errorMs)), endMs).catch(() => undefined);
     const isCurrent = opened !== undefined && opened.unchangedSinceMs <= createdAtMs(token);
-    const isShared = isCurrent && Buffer.byteLength(opened.header) <= MAX_ERROR_TAGS_BYTES;
+    const isShared = isCurrent && message !== '' && Buffer.byteLength(opened.header) <= MAX_ERROR_TAGS_BYTES;
     const text = isShared ? message.slice(0, MAX_TAGGED_ERROR_CHARS) + TAGS_MARK + opened.header : '';
     return (await this.#release(key, token, text, errorMs, leftMs(endMs, time))) && isCurrent;
   }
