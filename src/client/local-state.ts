@@ -11,6 +11,7 @@ import { isEscaped } from './key-names.js';
 import type { Dispatcher } from './key-order-dispatcher.js';
 import { type Caller, haveSameGracePeriods } from './load/load-request.js';
 import { SingleFlight } from './load/single-flight.pure.js';
+import { SupersededKeys } from './load/superseded-keys.pure.js';
 import { UnstoredValues } from './load/unstored-values.pure.js';
 import type { NearValue, NearValues } from './near/near-values.js';
 import { isTagName } from './tag-names.js';
@@ -23,6 +24,7 @@ export class LocalState {
    * Values that this process loaded but could not store, because the responsible node was partitioned from its cluster.
    */
   readonly unstored = new UnstoredValues<Payload>();
+  readonly superseded = new SupersededKeys();
   readonly #dispatcher: Dispatcher;
   readonly #pendingTags: PendingTags;
 
@@ -72,11 +74,18 @@ export class LocalState {
   ): void {
     const { near } = this;
     // If `staleMs` is set, the node has no write lease. Such a node might fail to report later changes to the key.
-    if (near === undefined || hit.staleMs !== undefined || !near.wants(name, hit.valueBytes)) return;
+    if (hit.staleMs !== undefined) return;
+    this.superseded.delete(name);
+    if (near === undefined || !near.wants(name, hit.valueBytes)) return;
     const { ms: freshMs, loadMs, node, ticket } = hit;
     if (ticket === UNTRACKED || !this.#mayEnterNear(name)) return;
     const { earlyRefresh: refreshes, schema } = options;
     near.enterRead(name, value, { node, sentMs, freshMs, loadMs, refreshes, schema }, ticket);
+  }
+
+  /** Returns whether a read may return a value that has been stale for `staleForMs`, instead of waiting for a load. */
+  mayServeStale(name: string, staleForMs: number, staleWhileRevalidateMs: number): boolean {
+    return staleForMs < staleWhileRevalidateMs && !this.superseded.has(name);
   }
 
   /** Returns whether a loaded value may be added to the near cache after the server has stored it. */

@@ -111,7 +111,7 @@ export async function has(world: World, view: View, key: string): Promise<void> 
   const { call, result, error } = await world.call(view, [], () => view.cache.has(keyIn(view, key)));
   assert.ifError(error);
   if (!result && call.isTroubled) return;
-  const step = model.reads(({ entry }) => result === (visible(gotten(view, entry)) !== undefined));
+  const step = readsWithoutLoader(world, view, call, key, (used) => result === (visible(used) !== undefined));
   world.record(key, readOperation(world, view, call, `has returned ${result}`, step));
 }
 
@@ -163,14 +163,32 @@ export function gotten(view: View, entry: model.Entry | undefined): model.Entry 
   return served(accepted(view, entry), view.setup.staleWhileRevalidate);
 }
 
+/** After a forced load of its own, a cache may ignore a stale entry, which could be older than the result of that load. */
+function readsWithoutLoader(
+  world: World,
+  view: View,
+  call: Call,
+  key: string,
+  isResultOf: (used: model.Entry | undefined) => boolean,
+): model.Step {
+  const wasForced = world.forcedLoads.some((load) => load.key === key && load.call.cache === call.cache);
+  return model.reads(
+    ({ entry }) =>
+      isResultOf(gotten(view, entry)) || (wasForced && entry?.isStale === true && isResultOf(undefined)),
+  );
+}
+
 function recordGet(world: World, view: View, call: Call, key: string, result: unknown): void {
   const value = world.received(result);
   if (value === undefined && call.isTroubled) return;
   const outcome = outcomeOf(call, key);
-  const step = model.reads(({ entry }) => {
-    const used = gotten(view, entry);
-    return value === visible(used) && describes(outcome, used);
-  });
+  const step = readsWithoutLoader(
+    world,
+    view,
+    call,
+    key,
+    (used) => value === visible(used) && describes(outcome, used),
+  );
   const read = readOperation(world, view, call, `get returned ${value} (${outcome})`, step);
   // A near cache that keeps all values does not look at the clock on every hit, so it may miss that one has expired.
   const mayBeExpired = outcome === 'near' && keepsAll(view) && world.shortLivedValues.has(value);
@@ -297,6 +315,7 @@ class Loads {
     const isShared =
       (outcome === 'error' || outcome === '429') && this.view.setup.sharesErrors && !this.#isForced;
     if (isShared) world.failedKeys.add(key);
+    if (this.#isForced && load.value !== 'error') world.forcedLoads.push(query);
     const abandons = model.abandonsLoad(load);
     const deletes = model.either(abandons, model.invalidates('delete'));
     const operation: Operation = {

@@ -72,6 +72,8 @@ export class World {
   readonly errors: CacheEvents['cacheError'][] = [];
   /** The keys whose loader has thrown an error that other callers may get. */
   readonly failedKeys = new Set<string>();
+  /** The loaders of forced calls that have returned a result. */
+  readonly forcedLoads: { readonly call: Call; readonly key: string }[] = [];
   readonly shortLivedValues = new Set<Value | undefined>();
   readonly leaseRequests: LeaseRequest[] = [];
   /** Each function uses or releases a ticket that an earlier command has kept. */

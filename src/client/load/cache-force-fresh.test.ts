@@ -240,3 +240,22 @@ test('forceFresh must be a boolean, and cannot be a default', async () => {
   );
   assert.throws(() => cache.part('p:', forceFresh as never), { message: /forceFresh is not an option/ });
 });
+
+test('a read after a forced call does not get the previous value, even if another forced call has overtaken it', async () => {
+  const world = new CacheWorld();
+  const [cache, other] = [world.cache(graceful), world.cache(graceful)];
+  await cache.set('k', 1);
+  const forced = cache.getOrLoad('k', () => world.after(20, () => 2), forceFresh);
+  await world.pass(10);
+  void other.getOrLoad('k', () => world.after(60, () => 3), forceFresh);
+  assert.equal(await read(world, forced, 20), 2);
+  const reads = [
+    cache.getOrLoad('k', () => 4),
+    cache.getOrTicket('k').then(({ value }) => value),
+    cache.get('k'),
+    other.get('k'),
+  ];
+  assert.deepEqual(await read(world, Promise.all(reads)), [3, 3, undefined, 1]);
+  await other.expire('k');
+  assert.equal(await cache.get('k'), 3, 'the new value has its grace period');
+});

@@ -314,7 +314,8 @@ export class GetOrLoad {
         noteUnreadable(this.#codec, load.key, answer, schema);
       }
       if (answer.status === 'failed') return this.#serveSharedError(load, answer, stale);
-      const mayServeNow = stale !== undefined && answer.ms < staleWhileRevalidateMs;
+      const mayServeNow =
+        stale !== undefined && this.#local.mayServeStale(load.key, answer.ms, staleWhileRevalidateMs);
       const leftMs = start.startMs + maxWaitOf(load, answer, stale) - this.#time.now();
       const waitsForRoom = hasNoRoom(answer) && leftMs > 0 && mayWaitForRoom(load.request);
       if ((answer.status === 'load' || answer.status === 'refresh') && !waitsForRoom) {

@@ -106,7 +106,8 @@ class StoredRead extends KeyRead<unknown> {
     const { counts } = reporter;
     const { schema, staleWhileRevalidateMs } = this.options;
     const isHit = answer.status === 'hit';
-    const mayServe = isHit || (answer.isThere && answer.ms < staleWhileRevalidateMs);
+    const mayServe =
+      isHit || (answer.isThere && local.mayServeStale(this.name, answer.ms, staleWhileRevalidateMs));
     const stored = mayServe ? readAnswer(codec, answer, schema) : undefined;
     if (stored === undefined) {
       counts.misses++;

@@ -150,6 +150,7 @@ export class LoadAndFill {
     } finally {
       this.#cycles.loaderFinished(name, permit);
     }
+    if (request.isForced && stale !== undefined) this.#local.superseded.add(name);
     if (loaded.problem !== undefined) reporter.cacheError('fill', key, loaded.problem);
     if (reporter.events.isListened('load')) reporter.events.emit('load', { key, loadMs: loaded.loadMs });
     return since === undefined ? loaded : { ...loaded, since };
@@ -197,6 +198,7 @@ export class LoadAndFill {
       this.#reporter.events.emit('refused', { key: this.#reporter.keyOf(name) });
       return false;
     }
+    this.#local.superseded.delete(name);
     const { freshMs, loadMs } = payload;
     const { earlyRefresh: refreshes, schema } = request.options;
     // If the key has moved since `node` granted the load lease, it is unclear which node will report its changes.
