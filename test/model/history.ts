@@ -14,7 +14,7 @@ import { clockAdvances, EMPTY, type KeyState, type Step } from './key-model.js';
 export interface Operation {
   /** For the report of a failure. */
   readonly text: string;
-  /** The number of the cache, or undefined for the clock and the servers. */
+  /** The number of the cache, or undefined for the clock, the servers, and calls that may not reach a server. */
   readonly cache: number | undefined;
   /** It takes effect between these two ticks of a counter. */
   readonly start: number;

@@ -84,6 +84,8 @@ function recordTicket(world: World, view: View, call: Call, ticket: Ticket, { ke
   let mayBeVoid = (): boolean => true;
   world.record(key, {
     ...call,
+    // A read that bypasses the cache does not wait for earlier writes.
+    cache: outcomeOf(call, key) === 'bypass' ? undefined : call.cache,
     isRead: true,
     text: `getOrTicket returned a ticket for ${value}`,
     step(state) {
@@ -108,6 +110,8 @@ function recordTicket(world: World, view: View, call: Call, ticket: Ticket, { ke
     const isRefused = model.reads(({ loads }) => loads.every((other) => other.id !== id));
     // If the reply was lost, the value may have been stored although the call returned false.
     const step = result ? fills : isTroubled ? model.either(fills, model.abandonsLoad(load)) : isRefused;
-    world.record(key, { ...stored.call, text: `ticket.set(${value}) returned ${result}`, step });
+    // A void ticket sends nothing, so it does not wait for earlier writes.
+    const cache = result ? call.cache : undefined;
+    world.record(key, { ...stored.call, cache, text: `ticket.set(${value}) returned ${result}`, step });
   };
 }
