@@ -253,6 +253,12 @@ export class LoadLeases {
     return ref !== 0 && this.#store.setFreshUntil(ref, grant.freshUntil) !== 0;
   }
 
+  /** Returns true if the lease of this token has neither ended nor been voided by a change of the key. */
+  isValid(db: number, key: Block, at: number, length: number, token: string, nowMs: number): boolean {
+    const grant = this.#find(db, key, at, length, token);
+    return grant !== undefined && isGood(grant, nowMs);
+  }
+
   /** Stores a loaded value if the token is valid, and ends its grant in any case. The caller reports the change. */
   fill(
     db: number,

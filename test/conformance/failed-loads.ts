@@ -29,6 +29,20 @@ export const failedLoads: Cases = {
     assert.equal((await b.read(key)).status, 'load');
   },
 
+  async 'a load that has found nothing deletes the stale value, but not a newer one'(stage) {
+    const [a, b] = await stage.clients(2);
+    const key = stage.key();
+    const force = async ({ engine }: typeof a) => String(await engine.force(key, DEADLINE_MS));
+    await a.fill(key, await a.lease(key), 'first');
+    const overtaken = await force(a);
+    await b.engine.remove(key, DEADLINE_MS);
+    await b.fill(key, await b.lease(key), 'second');
+    assert.equal(await a.engine.removeIfLeased(key, overtaken, DEADLINE_MS), false);
+    assert.equal((await b.read(key)).status, 'hit');
+    assert.equal(await a.engine.removeIfLeased(key, await force(a), DEADLINE_MS), true);
+    assert.equal((await b.read(key)).status, 'load');
+  },
+
   async 'a forced load can undo its mark, unless the key has been invalidated since'(stage) {
     const [a, b] = await stage.clients(2);
     const key = stage.key();

@@ -89,6 +89,17 @@ for (const [commit, server, startServer, missing] of pairings) {
       assert.equal(current.stats().cacheErrors, 0);
     });
 
+    test('a loader that finds nothing deletes the stale value', async (t) => {
+      const cache = createCache({ url: `redis://127.0.0.1:${running.port}`, deadline: '10s' });
+      t.after(() => cache.close());
+      await cache.set('removed', 1, { staleIfError: '1h' });
+      await cache.expire('removed');
+      assert.equal((await cache.peek('removed'))?.value, 1);
+      await cache.getOrLoad('removed', () => undefined);
+      await cache.settled();
+      assert.deepEqual([await cache.peek('removed'), cache.stats().cacheErrors], [undefined, 0]);
+    });
+
     test('the Next.js handler supports 128 tags of 1,024 characters', async (t) => {
       const handler = openHandler({ url: `redis://127.0.0.1:${running.port}`, deadline: '10s' });
       t.after(() => handler.cache.close());

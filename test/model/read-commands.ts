@@ -335,9 +335,8 @@ class Loads {
           steps.push(abandons);
         if (world.wasFull && state.entry?.isStale) steps.push(deletes);
         if (load.value !== 'error' && load.entry === undefined) {
-          // The stale entry is deleted only if there was one, and in two steps between which another cache may write.
+          // The stale entry is deleted only if there was one.
           if (state.entry === undefined) steps.push(abandons);
-          if (world.isChangedByOther(operation, key)) steps.push(deletes);
           // A change of a tag does not end the load lease, so it does not spare the stale entry.
           if (state.entry?.isStale && query.tags.length > 0 && world.tagChanges > 0) steps.push(deletes);
         }

@@ -243,14 +243,6 @@ export class World {
     );
   }
 
-  /** Whether another cache may have changed the key during an operation. */
-  isChangedByOther({ cache, start, end }: Operation, key: string): boolean {
-    return this.#calls.some(
-      (other) =>
-        other.cache !== cache && other.changes.includes(key) && other.start < end && start < other.end,
-    );
-  }
-
   record(key: string, operation: Operation): void {
     this.histories.get(key)?.push(operation);
     if (operation.end === Number.POSITIVE_INFINITY) this.endsWhenSettled(operation);

@@ -228,6 +228,7 @@ export function toInternalEngine(engine: Engine): InternalEngine {
     remove: (...args) => engine.remove(...args),
     markStale: (...args) => engine.soften(...args),
     force: (...args) => engine.soften(...args).then(() => undefined),
+    removeIfLeased: async (key, token, ms) => (await engine.renew(key, token, ms)) && engine.remove(key, ms),
     restore: async () => false,
     beginWrite: (...args) => engine.beginWrite(...args),
     clear: (...args) => engine.clear(...args),

@@ -319,6 +319,8 @@ export interface Engine {
   put(key: string, payload: Payload, deadlineMs: number): Promise<void>;
   /** Deletes a key, and voids any load lease on it. Resolves to true if there was an entry. */
   remove(key: string, deadlineMs: number): Promise<boolean>;
+  /** Deletes an entry only if the load lease is still valid. Resolves to true if it has deleted one. */
+  removeIfLeased(key: string, token: string, deadlineMs: number): Promise<boolean>;
   /** Marks an entry as stale. Resolves to true if there was an entry. */
   markStale(key: string, deadlineMs: number): Promise<boolean>;
   /** Marks an entry as stale. If it was fresh, this may resolve to the token of a load lease that `restore` accepts. */

@@ -183,16 +183,13 @@ export class LoadLease {
 
   /**
    * Deletes the key if the load lease is still valid. If the lease is no longer valid, the key has changed since the
-   * load began, so the newer entry is kept. The check and the delete are two separate commands. If another process
-   * stores a value between them, that value is lost, but the only cost is one more load.
+   * load began, so the newer entry is kept.
    */
   async removeEntry(): Promise<void> {
     const { dispatcher } = this.#options;
     const { deadlineMs, writes } = dispatcher;
-    const send = async (): Promise<void> => {
-      if (await dispatcher.engine.renew(this.#name, this.#token, deadlineMs))
-        await dispatcher.engine.remove(this.#name, deadlineMs);
-    };
+    const send = (): Promise<boolean> =>
+      dispatcher.engine.removeIfLeased(this.#name, this.#token, deadlineMs);
     try {
       await writes.add(dispatcher.write(this.#name, 'other', send));
     } catch (error) {

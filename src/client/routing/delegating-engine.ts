@@ -57,6 +57,11 @@ export abstract class DelegatingEngine implements Engine {
     return this.delegate(key, deadlineMs, (engine, ms) => engine.remove(key, ms));
   }
 
+  removeIfLeased(key: string, token: string, deadlineMs: number): Promise<boolean> {
+    const call: EngineCall<boolean> = (engine, ms, lease = token) => engine.removeIfLeased(key, lease, ms);
+    return this.delegate(key, deadlineMs, call, token);
+  }
+
   markStale(key: string, deadlineMs: number): Promise<boolean> {
     return this.delegate(key, deadlineMs, (engine, ms) => engine.markStale(key, ms));
   }

@@ -60,6 +60,17 @@ export const leaseCommands = [
     syntax: 'key increment [PX milliseconds] [ENCODED] [DECODED value integer] [TAGS count tag [tag ...]]',
   },
   {
+    name: 'lease.del',
+    arity: 3,
+    flags: ['write', 'fast'],
+    change: 'takes away',
+    keys: [{ index: 1, last: 0, step: 1, flags: ['RM', 'delete'] }],
+    categories: ['keyspace', 'string'],
+    since: '0.1.0',
+    summary: 'Deletes a key if the lease is still valid.',
+    syntax: 'key token',
+  },
+  {
     name: 'lease.expire',
     arity: -2,
     flags: ['write', 'fast'],

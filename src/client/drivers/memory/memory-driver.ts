@@ -126,6 +126,14 @@ export class MemoryDriver implements Engine {
     return this.#runOn(key, (block) => this.#remove(key, block));
   }
 
+  removeIfLeased(key: string, token: string): Promise<boolean> {
+    return this.#runOn(
+      key,
+      (block, length, nowMs) =>
+        this.#memory.leases.isValid(DB, block, 0, length, token, nowMs) && this.#remove(key, block),
+    );
+  }
+
   markStale(key: string): Promise<boolean> {
     return this.#runOn(key, (block) => this.#markStale(key, block));
   }

@@ -7,6 +7,7 @@
  *   fail        LEASE.FAIL         invalidateTag   LEASE.DELTAG or LEASE.EXPIRETAG
  *   beginWrite  LEASE.GET WRITE    increment       LEASE.INCR
  *   force       LEASE.FORCE        restore         LEASE.RESTORE
+ *                                  removeIfLeased  LEASE.DEL
  *
  * `clear` voids the load leases before it deletes the keys. If it deleted the keys first, a value that was filled
  * between the two steps would stay in the cache. The node releases a connection's load leases when the connection
@@ -244,6 +245,18 @@ export class NuthatchDriver implements Engine {
 
   remove(key: string, deadlineMs: number): Promise<boolean> {
     return this.#ask(['UNLINK', key], deadlineMs, isOne);
+  }
+
+  async removeIfLeased(key: string, token: string, deadlineMs: number): Promise<boolean> {
+    const endMs = this.#time.now() + deadlineMs;
+    try {
+      return await this.#ask(['LEASE.DEL', key, token], deadlineMs, isOne);
+    } catch (error) {
+      if (!isMissingCommand(error)) throw error;
+      // A value that another process stores between these two commands is deleted too, which costs one more load.
+      const isValid = await this.renew(key, token, leftMs(endMs, this.#time));
+      return isValid && this.remove(key, leftMs(endMs, this.#time));
+    }
   }
 
   markStale(key: string, deadlineMs: number): Promise<boolean> {

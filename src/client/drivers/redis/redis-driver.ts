@@ -43,7 +43,7 @@ import type { LuaScript } from './lua/lua-script.js';
 import { markStaleScript } from './lua/mark-stale.js';
 import { putScript } from './lua/put.js';
 import { readScript } from './lua/read.js';
-import { removeScript } from './lua/remove.js';
+import { removeIfLeasedScript, removeScript } from './lua/remove.js';
 import { renewScript } from './lua/renew.js';
 import type { RedisDriverParts } from './redis-driver-parts.js';
 import { ScriptCalls } from './script-calls.js';
@@ -311,6 +311,10 @@ export class RedisDriver implements Engine {
 
   async remove(key: string, deadlineMs: number): Promise<boolean> {
     return (await this.#write(removeScript, key, [], deadlineMs)) === 1;
+  }
+
+  async removeIfLeased(key: string, token: string, deadlineMs: number): Promise<boolean> {
+    return (await this.#write(removeIfLeasedScript, key, [token], deadlineMs)) === 1;
   }
 
   async markStale(key: string, deadlineMs: number): Promise<boolean> {

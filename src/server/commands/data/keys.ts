@@ -143,20 +143,22 @@ export const keyHandlers = {
 } satisfies Partial<Record<CommandName, Handler>>;
 
 function deleteKeys(session: CommandSession, request: Request): void {
-  const { store } = session.node;
   let count = 0;
-  for (let i = 1; i < request.count; i++) {
-    const ref = locateKey(session, request, i);
-    if (ref === 0) {
-      deletedMissing(session, request, i);
-      continue;
-    }
-    store.remove(ref);
-    changed(session, request, i);
-    notify(session, request, i, 'del');
-    count++;
-  }
+  for (let i = 1; i < request.count; i++) if (deleteKey(session, request, i)) count++;
   session.out.integer(count);
+}
+
+/** Deletes the key in argument `i`, and returns whether it had an entry. */
+export function deleteKey(session: CommandSession, request: Request, i: number): boolean {
+  const ref = locateKey(session, request, i);
+  if (ref === 0) {
+    deletedMissing(session, request, i);
+    return false;
+  }
+  session.node.store.remove(ref);
+  changed(session, request, i);
+  notify(session, request, i, 'del');
+  return true;
 }
 
 export function typeName(type: number): string {

@@ -13,6 +13,7 @@ import type { CommandSession, Handler } from '../../dispatch/command-node.js';
 import { integerArgument } from '../arguments.js';
 import { errors } from '../errors.js';
 import { fail } from '../reply.js';
+import { deleteKey } from './keys.js';
 import { storesWithoutLease, tokenArgument } from './lease-tokens.js';
 import { tagArguments } from './tags.js';
 import {
@@ -142,6 +143,15 @@ export const leaseHandlers = {
     const isRestored = node.leases.table.restore(session.db, block, starts[1], lengths[1], token, now);
     if (isRestored) changedLifetimes(session, request, 1);
     session.out.integer(isRestored ? 1 : 0);
+  },
+
+  /** LEASE.DEL key token */
+  'lease.del'(session, request) {
+    const { node } = session;
+    const { block, starts, lengths } = request;
+    const [token, now] = [tokenArgument(request, 2), node.clock.monotonicMs()];
+    const isValid = node.leases.table.isValid(session.db, block, starts[1], lengths[1], token, now);
+    session.out.integer(isValid && deleteKey(session, request, 1) ? 1 : 0);
   },
 
   'lease.expire'(session, request) {

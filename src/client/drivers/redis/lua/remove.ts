@@ -2,20 +2,28 @@ import { luaScript } from './lua-script.js';
 import { openKey } from './open-key.js';
 import { saveKey } from './save-key.js';
 
-/**
- * Deletes one key, and returns 1 if there was an entry. Write-throughs that are in progress stay in the lease record,
- * but their fills will be refused. The script calls UNLINK even for a missing key, so that the script always fails on a
- * replica. This matters because a replica may not have received the key yet.
- */
-export const removeScript = luaScript(
-  openKey,
-  saveKey,
-  `
+const remove = `
 if not exists then return redis.call('UNLINK', key) end
 local wasThere = kind ~= '-'
 unsetEntry()
 void()
 if not save(true) then redis.call('UNLINK', key) end
 return wasThere and 1 or 0
+`;
+
+/**
+ * Deletes one key, and returns 1 if there was an entry. Write-throughs that are in progress stay in the lease record,
+ * but their fills will be refused. The script calls UNLINK even for a missing key, so that the script always fails on a
+ * replica. This matters because a replica may not have received the key yet.
+ */
+export const removeScript = luaScript(openKey, saveKey, remove);
+
+/** The equivalent of LEASE.DEL, whose argument is the token. */
+export const removeIfLeasedScript = luaScript(
+  openKey,
+  saveKey,
+  `
+if record == 'c' or holderOf(ARGV[1]) == 0 then return 0 end
 `,
+  remove,
 );
