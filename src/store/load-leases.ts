@@ -259,7 +259,7 @@ export class LoadLeases {
     return grant !== undefined && isGood(grant, nowMs);
   }
 
-  /** Stores a loaded value if the token is valid, and ends its grant in any case. The caller reports the change. */
+  /** Stores a loaded value if the token is valid. The caller reports the change. A fill that fails counts as giving up. */
   fill(
     db: number,
     key: Block,
@@ -272,12 +272,11 @@ export class LoadLeases {
     const grant = this.#find(db, key, at, length, token);
     if (grant === undefined) return 'refused';
     const sequence = sequenceIn(token, grant);
-    if (!isGood(grant, nowMs) || this.#haveTagsChanged({ tags: tagIds(db, loaded.tags), sequence })) {
-      if (sequence === grant.holder) this.records.giveUp(grant, nowMs);
-      return 'refused';
-    }
-    const outcome = this.put(db, key, at, length, loaded);
-    this.records.end(grant.record, outcome === 'accepted' ? 'filled' : 'freed');
+    const mayFill =
+      isGood(grant, nowMs) && !this.#haveTagsChanged({ tags: tagIds(db, loaded.tags), sequence });
+    const outcome = mayFill ? this.put(db, key, at, length, loaded) : 'refused';
+    if (outcome === 'accepted') this.records.end(grant.record, 'filled');
+    else if (sequence === grant.holder) this.records.giveUp(grant, nowMs);
     return outcome;
   }
 

@@ -103,3 +103,12 @@ test('a batch inside a loader waits for the room that its own keys take', async 
   assert.deepEqual(loaded.sort(), KEYS.toSorted());
   assert.deepEqual(new Set(await cache.getMany(KEYS)), new Set([1]));
 });
+
+test('a value that is too large does not void the other tickets of its key', async () => {
+  const world = new CacheWorld();
+  const caches = [world.cache(), world.cache()];
+  const [first, second] = await Promise.all(caches.map((cache) => cache.getOrTicket('k', { wait: 0 })));
+  caches[0].on('cacheError', () => {});
+  assert.equal(await first.ticket?.set('x'.repeat(world.memory.store.maxBytes)), false);
+  assert.equal(await second.ticket?.set('small'), true);
+});
