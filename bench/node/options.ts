@@ -21,7 +21,7 @@ export interface NodeBenchOptions {
   readonly quick: boolean;
   readonly only: readonly ScenarioName[];
   readonly servers: readonly ContenderName[];
-  /** Paths of further servers, or of main.js of other builds of Nuthatch. */
+  /** Paths of further servers, or of bin/nuthatch.mjs of other builds of Nuthatch. */
   readonly also: readonly string[];
   readonly nodeArguments: readonly string[];
   /** undefined: the default of the scenario. */
@@ -74,7 +74,7 @@ Options
   --quick              Run only the cpu scenario, for GET and SET of 64 bytes, without memcached.
   --only A,B           The scenarios to run (default: all). You can repeat this option.
   --servers A,B        The servers to measure (default: ${contenderNames.join(', ')}).
-  --also PATH          Also measure this redis-server or valkey-server, or the main.js of another Nuthatch build.
+  --also PATH          Also measure this redis-server or valkey-server, or bin/nuthatch.mjs of another checkout.
   --node-args "ARGS"   Arguments for the Node.js that runs Nuthatch, such as "--max-semi-space-size=16".
   --rounds N           The number of rounds for cpu, counting, overhead, eviction and start (default: 3, 6, 16, 8 and 9).
   --ops A,B            The commands for cpu and overhead (default: get,set,mix).

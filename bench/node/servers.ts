@@ -84,7 +84,7 @@ export function findContender(
   }
 }
 
-/** A further redis-server or valkey-server, or main.js of another build of Nuthatch, which gets this name. */
+/** A further redis-server or valkey-server, or bin/nuthatch.mjs of another build of Nuthatch, which gets this name. */
 export function findProgram(
   path: string,
   buildName: string,
