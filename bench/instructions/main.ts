@@ -87,7 +87,8 @@ async function run(checkout: string, { place, read }: Workload): Promise<void> {
       } as const)
     : ({ memory: { maxBytes: '16mb' } } as const);
   const near = place === 'near' && ({ maxBytes: '16mb', ttl: '1h' } as const);
-  const cache = library.createCache({ ...storage, near, ...options });
+  // Under Valgrind, the first load can outlast the default load lease.
+  const cache = library.createCache({ ...storage, near, lease: '1m', ...options });
   await cache.ready();
   const keys = Array.from({ length: KEYS }, (_, id) => `user:${id}`);
   for (const key of keys) await cache.getOrLoad(key, load);
