@@ -79,8 +79,9 @@ export function upLine({ summary, rates }: UpFacts): string {
   const total = (field: keyof NodeRate) => sum(rates.values(), field);
   const { state, reasons, shards, resize } = summary;
   const why = reasons.length === 0 ? '' : ` (${reasons.join('; ')})`;
+  const keys = primaryKeys(summary, rates);
   return (
-    `${state}${why}: ${counted(shards.length, 'shard')}, ${readableCount(primaryKeys(summary, rates))} keys, ` +
+    `${state}${why}: ${counted(shards.length, 'shard')}, ${readableCount(keys)} ${keys === 1 ? 'key' : 'keys'}, ` +
     `${readableCount(total('opsPerSecond'))} ops/s, ${readableBytes(total('usedBytes'))} of ${readableBytes(total('maxBytes'))}` +
     (resize === undefined ? '' : `. ${resizeSentence(resize)}.`)
   );
