@@ -1,9 +1,7 @@
 /** Runs `nuthatch up` as a process, and checks its startup, a failover, a handover, and that it cleans up on exit. */
 
 import assert from 'node:assert/strict';
-import { once } from 'node:events';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { connect } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, describe, it } from 'node:test';
@@ -142,13 +140,13 @@ describe('nuthatch up', { timeout: 120_000 }, () => {
   it('stops its nodes even if it is killed', async () => {
     const { up, ports } = await started(['--shards', '1', '--replicas', '0']);
     const [pid] = await Promise.all(ports.map(pidOf));
-    const client = connect(ports[0], '127.0.0.1');
-    await once(client, 'connect');
+    const client = await RawConnection.open(ports[0]);
+    // The reply shows that the node has accepted the connection. Until then, closing the port would reset it.
+    assert.equal(await client.call('PING'), 'PONG');
     up.signal('SIGKILL');
     await up.ended;
-    // The node closes the connection when it stops.
-    client.resume();
-    await once(client, 'close');
+    await client.untilClosed();
+    assert.equal(client.socket.errored, null, 'the node closes its connections in an orderly way');
     while (runs(pid)) await sleep(20);
   });
 
