@@ -123,7 +123,7 @@ export class Dispatcher {
     const queue = this.#queues.get(name);
     const outcome = queue === undefined ? write.outcome : enqueue(queue, write);
     if (queue === undefined) void this.#drain(name, [write]);
-    for (const tag of tags ?? []) this.#trackTagged(tag, outcome);
+    for (const tag of tags ?? []) this.trackTagged(tag, outcome);
     return outcome as Promise<T>;
   }
 
@@ -151,6 +151,16 @@ export class Dispatcher {
     return [...this.#queues].flatMap(([name, queue]) =>
       name.startsWith(prefix) ? queue[queue.length - 1].outcome : [],
     );
+  }
+
+  /** Adds a write to `writesWithTag` until it has finished. */
+  trackTagged(tag: string, outcome: Promise<unknown>): void {
+    const writes = this.#tagged.get(tag) ?? new Set();
+    this.#tagged.set(tag, writes.add(outcome));
+    const onSettled = (): void => {
+      if (writes.delete(outcome) && writes.size === 0) this.#tagged.delete(tag);
+    };
+    outcome.then(onSettled, onSettled);
   }
 
   /** Returns the unfinished writes that store a value with a tag. */
@@ -211,15 +221,6 @@ export class Dispatcher {
     if (companions === undefined) return sent;
     const others = companions.map((other) => this.#sendWrite(other).then(other.resolve, other.reject));
     return Promise.allSettled([sent, ...others]).then(() => sent);
-  }
-
-  #trackTagged(tag: string, outcome: Promise<unknown>): void {
-    const writes = this.#tagged.get(tag) ?? new Set();
-    this.#tagged.set(tag, writes.add(outcome));
-    const onSettled = (): void => {
-      if (writes.delete(outcome) && writes.size === 0) this.#tagged.delete(tag);
-    };
-    outcome.then(onSettled, onSettled);
   }
 }
 

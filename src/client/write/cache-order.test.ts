@@ -283,3 +283,15 @@ test('deleteByTag and deleteByPrefix also apply to earlier writes that are still
     assert.deepEqual(await read(world, cache.getMany(['k1', 'k2'])), [undefined, undefined], method);
   }
 });
+
+test('deleteByTag does not overtake an increment with that tag that was combined with one without it', async () => {
+  for (const combineWithin of [0, 500]) {
+    const world = slowWorld();
+    const cache = world.cache();
+    await read(world, cache.increment('k', 5, { tags: ['t'] }));
+    const calls = [[], [], ['t']].map((tags) => cache.increment('k', 1, { tags, combineWithin }));
+    await read(world, cache.deleteByTag('t'));
+    assert.deepEqual(await read(world, Promise.all(calls)), [6, 7, 8]);
+    assert.equal(await read(world, cache.get('k')), undefined);
+  }
+});

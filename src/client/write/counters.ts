@@ -19,7 +19,7 @@ import type { Invalidator } from '../invalidate/invalidator.js';
 import type { Dispatcher } from '../key-order-dispatcher.js';
 import type { LocalState } from '../local-state.js';
 import type { Reporter } from '../reporter.js';
-import { tagNames } from '../tag-names.js';
+import { tagName, tagNames } from '../tag-names.js';
 import type { Timer, TimeSource } from '../time.js';
 import { decodeInteger, isBuiltIn, type ValueCodec } from '../values/stored-value.js';
 
@@ -49,6 +49,8 @@ interface Batch {
   sum: number;
   /** The options of the first call. */
   readonly options: ResolvedIncrement;
+  /** The tags that only later calls have. The counter does not get them, but their invalidation must wait for the batch. */
+  otherTags: Set<string> | undefined;
   /** The timer for `combineWithin`. It is undefined once the batch has been added to the write queue of its key. */
   timer: Timer | undefined;
 }
@@ -68,10 +70,13 @@ export class Counters {
     if (open !== undefined && !(mayJoin(open, by, options) && dispatcher.mayExtendLastWrite(name)))
       this.sendPending(name);
     const joined = this.#batches.get(name);
-    const batch = joined ?? { calls: [], sum: 0, options, timer: undefined };
+    const batch = joined ?? { calls: [], sum: 0, options, otherTags: undefined, timer: undefined };
     batch.sum += by;
     const sum = new Promise<number>((resolve, reject) => batch.calls.push({ by, resolve, reject }));
-    if (joined !== undefined) return sum;
+    if (joined !== undefined) {
+      this.#noteOtherTags(joined, options.tags, sum);
+      return sum;
+    }
     this.#batches.set(name, batch);
     if (options.combineMs === 0) this.#enqueue(name, batch);
     else batch.timer = time.later(() => this.#enqueue(name, batch), options.combineMs, true);
@@ -95,7 +100,16 @@ export class Counters {
 
   /** Calls `sendPending` for each counter that has waiting increments with the given tag. */
   sendPendingWithTag(tag: string): void {
-    for (const [name, { options }] of this.#batches) if (options.tags.includes(tag)) this.sendPending(name);
+    for (const [name, batch] of this.#batches) if (hasTag(batch, tag)) this.sendPending(name);
+  }
+
+  #noteOtherTags(batch: Batch, tags: readonly string[], counted: Promise<number>): void {
+    const { codec, dispatcher } = this.#options;
+    for (const tag of tags) {
+      if (hasTag(batch, tag)) continue;
+      (batch.otherTags ??= new Set()).add(tag);
+      dispatcher.trackTagged(tagName(codec.prefix, tag), counted);
+    }
   }
 
   #enqueue(name: string, batch: Batch): void {
@@ -151,6 +165,10 @@ export class Counters {
       }
     }
   }
+}
+
+function hasTag({ options, otherTags }: Batch, tag: string): boolean {
+  return options.tags.includes(tag) || otherTags?.has(tag) === true;
 }
 
 function mayJoin(
