@@ -5,7 +5,16 @@
 import assert from 'node:assert/strict';
 import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { closeSync, mkdirSync, mkdtempSync, openSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import {
+  appendFileSync,
+  closeSync,
+  mkdirSync,
+  mkdtempSync,
+  openSync,
+  readFileSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Network, type Place } from '../chaos/network.js';
@@ -137,7 +146,7 @@ export class Machine {
   }
 
   fill(disk: Disk): void {
-    assert.throws(() => writeFileSync(this.#pathOf(`${disk}/junk`), Buffer.alloc(2 * DISK_BYTES)), /ENOSPC/);
+    assert.throws(() => appendFileSync(this.#pathOf(`${disk}/junk`), Buffer.alloc(2 * DISK_BYTES)), /ENOSPC/);
   }
 
   makeRoom(disk: Disk): void {

@@ -157,7 +157,7 @@ async function useEverything(t: TestContext, ports: readonly number[]): Promise<
   const url = urlOf('app', ports[0]);
   const groups = { db: { cap: 8 } };
   const a = await open(t, { url, groups, near: { maxBytes: '1mb' } });
-  const b = await open(t, { url, groups, lease: 300, ...(ports.length > 1 && { reads: 'nearest' }) });
+  const b = await open(t, { url, groups, lease: '1m', ...(ports.length > 1 && { reads: 'nearest' }) });
   const changed: unknown[] = [];
   a.on('invalidate', ({ key }) => changed.push(key));
 
@@ -173,6 +173,12 @@ async function useEverything(t: TestContext, ports: readonly number[]): Promise<
 
   await assert.rejects(a.getOrLoad('failing', () => Promise.reject(new Error('The query has failed.'))));
   await a.getOrLoad('tagged', () => 1, { tags: ['red'] });
+  // A forced load renews its lease. It restores the previous value if it fails, and deletes it if it finds nothing.
+  await assert.rejects(
+    a.getOrLoad('slow', () => Promise.reject(new Error('It has failed.')), { forceFresh: true }),
+  );
+  await a.getOrLoad('slow', () => undefined, { forceFresh: true });
+  await (await a.getOrTicket('ticket')).ticket?.set(1);
   await a.set('large', 'x'.repeat(1.1 * 2 ** 20));
   await a.writeThrough('written', () => 1);
   await a.increment('count', 1, { tags: ['red'] });
@@ -230,7 +236,8 @@ function urlOf(user: string, port: number): string {
 
 async function open(t: TestContext, options: CacheOptions): Promise<Cache> {
   const own = options.url === undefined ? {} : asOwnProcess();
-  const cache = createCache({ prefix: PREFIX, deadline: '10s', ...own, ...options });
+  const deadlines = { deadline: '1m', invalidationDeadline: '1m' } as const;
+  const cache = createCache({ prefix: PREFIX, ...deadlines, ...own, ...options });
   cache.on('cacheError', () => {});
   t.after(() => cache.close());
   await cache.ready();

@@ -14,6 +14,7 @@ import { missingTerminal, TerminalCommand } from '../harness/terminal.js';
 const folder = mkdtempSync(join(tmpdir(), 'nuthatch-log-'));
 after(() => rmSync(folder, { recursive: true }));
 const polling = { intervalMs: 50 };
+const startSeconds = Math.floor(Date.now() / 1000);
 
 /** Makes the node log one line. */
 const logLine = (port: number) => ask(port, 'AUTH', `nobody-${Math.random()}`, 'wrong');
@@ -40,6 +41,7 @@ describe('a log that cannot be written', { skip: missingTerminal, concurrency: 2
       fill();
       await logLine(port);
       await hasDropped(port);
+      assert.ok((await infoField(port, 'last_log_drop_time')) >= startSeconds);
       truncateSync(path);
       await logged(/\d+ (line was|lines were) dropped/);
       fill();

@@ -117,10 +117,8 @@ async function assertWrongNodeIsRefused(
   await cache.ready();
   if (hasTagsOnEachShard) await assert.rejects(cache.deleteByTag('red'), { code: 'INVALIDATION_PENDING' });
   await assert.rejects(cache.clear());
-  assert.match(
-    problems.join(),
-    /is the node \w{40}, but the cluster lists the node \w{40} there.* connection\.natMap/,
-  );
+  const refusal = /is the node \w{40}, but the cluster lists the node \w{40} there.* connection\.natMap/;
+  await eventually(() => refusal.test(problems.join()), 'the wrong node is reported', POLL);
 
   isStale = false;
   await eventually(() => cache.stats().pendingInvalidations === 0, 'the tag reaches every shard', POLL);

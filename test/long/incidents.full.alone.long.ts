@@ -50,7 +50,12 @@ const incidents: Readonly<Record<string, Incident>> = {
     finding: /data directory/,
     cause(machine) {
       machine.fill('data');
-      return () => machine.makeRoom('data');
+      // If a node was probing its disk at that moment, it frees a block, which is enough for all later probes.
+      const refills = setInterval(() => machine.fill('data'), 1_000);
+      return () => {
+        clearInterval(refills);
+        machine.makeRoom('data');
+      };
     },
   },
   'a full log disk': {

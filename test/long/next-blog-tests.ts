@@ -73,7 +73,7 @@ export function testBlog(packages: string): void {
 
   before(async () => {
     [node] = await Promise.all([startNuthatch(), database.start()]);
-    cache = createCache({ url: cacheUrl(), prefix: 'blog:next1:' });
+    cache = createCache({ url: cacheUrl(), prefix: 'blog:next1:', deadline: '10s' });
     site = new NextSite('blog', packages, { DATABASE_URL: database.url });
     await site.build('');
   });

@@ -156,7 +156,7 @@ export function testShop(packages: string, { sharesImages = true } = {}): void {
 
   test('with servePrerendered, invalidated data does not come back through a fallback shell', async (t) => {
     const cacheUrl = `redis://127.0.0.1:${node.port}`;
-    const cache = createCache({ url: cacheUrl, prefix: 'shop:next1:' });
+    const cache = createCache({ url: cacheUrl, prefix: 'shop:next1:', deadline: '10s' });
     a = await shop.start(cacheUrl, DEADLINE, { SERVE_PRERENDERED: '1' });
     t.after(() => Promise.all([a.stop(), cache.close()]));
     const raised = database.raise('shelf-top');
