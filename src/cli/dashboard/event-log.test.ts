@@ -128,6 +128,28 @@ test('a planned stop is not recorded as a failure, even if its announcement arri
   ]);
 });
 
+test('a second silence is not dated before the end of the first', () => {
+  const log = new EventLog();
+  const server = new Map([['run_id', '1']]);
+  const silence = { fromMs: 0, isExact: false };
+  const probe = { address: 'a:1', node: to, isAnswering: true, silence, report: undefined, server };
+  for (const [nowMs, isAnswering, fromMs] of [
+    [0, true, 0],
+    [3000, false, 1000],
+    [4000, true, 1000],
+    [4500, true, 1000],
+    [6000, false, 3990],
+  ] as const) {
+    probe.isAnswering = isAnswering;
+    silence.fromMs = fromMs;
+    log.watch([probe], NO_STOPS, nowMs);
+  }
+  assert.deepEqual(
+    log.events.map(({ text }) => text),
+    ['a:1 stopped answering.', 'a:1 answers again.', 'a:1 stopped answering.'],
+  );
+});
+
 test('a fault of a node is recorded once while it lasts', () => {
   const log = new EventLog();
   const nodes = { addresses: ['a:1', 'a:2'], label: 'Reload refused' };

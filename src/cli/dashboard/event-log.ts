@@ -28,6 +28,8 @@ type Watched = Pick<NodeProbe, 'address' | 'isAnswering' | 'silence' | 'server' 
 /** What was last seen of a node that has answered at least once. */
 interface Seen {
   readonly runId: string | undefined;
+  /** When the end of the node's previous silence was recorded, or 0. */
+  readonly backMs: number;
   /** The event that reported the node's silence, while that lasts. */
   stop?: EventView;
 }
@@ -87,7 +89,7 @@ export class EventLog {
       const before = this.#seen.get(probe);
       if (isAnswering) {
         const runId = server.get('run_id');
-        this.#seen.set(probe, { runId });
+        this.#seen.set(probe, { runId, backMs: before?.stop === undefined ? (before?.backMs ?? 0) : nowMs });
         if (before === undefined) continue;
         if (runId === before.runId) {
           if (before.stop !== undefined) this.add(`${address} answers again.`, 'good', nowMs);
@@ -96,7 +98,9 @@ export class EventLog {
           this.add(`${address} restarted with an empty cache.`, 'warning', nowMs);
         }
       } else if (before !== undefined && (shutDown.has(node) || !undecided.has(node))) {
-        before.stop ??= this.add(`${address} stopped answering.`, 'bad', silence?.fromMs ?? nowMs);
+        // The unanswered request may have been sent just before the end of the previous silence was recorded.
+        const fromMs = Math.max(silence?.fromMs ?? nowMs, before.backMs);
+        before.stop ??= this.add(`${address} stopped answering.`, 'bad', fromMs);
         // The announcement of a shutdown may arrive after the connection has closed.
         if (before.stop.tone === 'bad' && shutDown.has(node)) {
           before.stop = { ...before.stop, tone: 'neutral', text: `${address} was shut down.` };
