@@ -128,7 +128,7 @@ export function busTlsProblem(busTls: BusTls, tls: TlsOptions | undefined): stri
   if (tls === undefined)
     return 'requires a certificate. Start the node with the tls option (--tls-cert and --tls-key)';
   if (isIssuedByAuthority(tls)) return undefined;
-  return "requires the root certificate of the authority that issued the node's certificate. Add it to tls.ca (--tls-ca). If the node's certificate is self-signed, add that certificate itself";
+  return "requires the root certificate of the authority that issued the node's certificate. Add it to tls.ca (--tls-ca). If the node's certificate is self-signed, add that certificate itself. If the root is there already, append the intermediate certificates to tls.cert (--tls-cert)";
 }
 
 function* addressProblems(

@@ -57,6 +57,7 @@ test('an update is checked together with the options that it leaves alone', () =
     [{ cluster: {} }, { cluster: { busTls: 'accept' } }, /busTls requires a certificate/],
     [secured, { tls: nodeTls }, /busTls requires the root certificate/],
     [secured, { tls: { ...selfSigned, ca: authority } }, /busTls requires the root certificate/],
+    [secured, { tls: { ...selfSigned, ca: authority } }, /append the intermediate certificates/],
     [secured, { tls: { ...nodeTls, ca: nodeTls.cert } }, /busTls requires the root certificate/],
     [secured, { tls: { ...nodeTls, ca: authority + selfSigned.cert } }, /^$/],
     [
