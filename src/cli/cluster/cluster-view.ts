@@ -79,6 +79,21 @@ export async function viewCluster(asked: AskedNode, options: ViewOptions = {}): 
   return { topology, nodes: [...nodes.values()].sort((a, b) => compareAddresses(a.address, b.address)) };
 }
 
+/** Asks a node that is in no cluster for these sections of INFO. It rejects like `viewCluster`. */
+export async function viewStandalone(
+  asked: AskedNode,
+  sections: readonly string[],
+): Promise<Pick<NodeReport, 'address' | 'infoFields' | 'eviction'>> {
+  const client = await connectToNode(asked);
+  try {
+    // INFO is the only source here, so a refusal must not pass for a node without problems.
+    const fields = infoFields((await askText(client, ['INFO', ...sections])) ?? '');
+    return { address: client.address, infoFields: fields, eviction: await evictionOf(client) };
+  } finally {
+    client.close();
+  }
+}
+
 /** Returns the address of each node that is in the topology, or that is alive according to a status. */
 export function addressesIn(
   topology: Topology | undefined,

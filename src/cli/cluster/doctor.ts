@@ -89,9 +89,11 @@ export function examine(
       nodes.filter((report) => isReached(report, nodes)),
     );
   }
-  return [...findings.all, ...ofNodes].sort(
-    (a, b) => Number(a.level === 'risky') - Number(b.level === 'risky'),
-  );
+  return problemsFirst([...findings.all, ...ofNodes]);
+}
+
+export function problemsFirst(findings: readonly DoctorFinding[]): DoctorFinding[] {
+  return findings.toSorted((a, b) => Number(a.level === 'risky') - Number(b.level === 'risky'));
 }
 
 function examineShard(

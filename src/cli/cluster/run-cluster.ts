@@ -7,17 +7,18 @@ import {
   parseNodeAddress,
   reachableHost,
 } from '../connection/node-address.js';
+import { RefusedError } from '../connection/node-client.js';
 import { ExitCode } from '../exit-codes.js';
 import { duration, integer, type Kind } from '../option-kinds.js';
 import { shownValue } from '../terminal/safe-text.js';
 import { summarize } from './cluster-summary.js';
-import { type ClusterView, primariesOf, viewCluster } from './cluster-view.js';
-import { doctorText, examine, forecastText } from './doctor.js';
+import { type ClusterView, primariesOf, viewCluster, viewStandalone } from './cluster-view.js';
+import { doctorText, examine, forecastText, problemsFirst } from './doctor.js';
 import { handOver } from './failover.js';
 import { type DoctorFinding, findingAlerts } from './finding.js';
 import { init } from './init.js';
-import { missForecast } from './miss-forecast.js';
-import { NODE_SECTIONS } from './node-findings.js';
+import { missForecast, type NodeEviction } from './miss-forecast.js';
+import { NODE_SECTIONS, nodeFindings } from './node-findings.js';
 import { columns, type Output, paint, printResult } from './print-result.js';
 import { ringText } from './ring-text.js';
 import { statusText } from './status-text.js';
@@ -28,7 +29,16 @@ export async function runView(what: 'status' | 'ring' | 'doctor', flags: TextFla
   const asked = reader.askedNode();
   const details =
     what === 'doctor' ? { maxMemory: true, users: true, eviction: true, sections: NODE_SECTIONS } : {};
-  return printResult(flags, reader.problems, async () => views[what](await viewCluster(asked, details)));
+  return printResult(flags, reader.problems, async () => {
+    try {
+      return views[what](await viewCluster(asked, details));
+    } catch (error) {
+      const isStandalone = error instanceof RefusedError && error.message.includes('is in no cluster');
+      if (what !== 'doctor' || !isStandalone) throw error;
+      const report = await viewStandalone(asked, NODE_SECTIONS);
+      return doctorOutput(problemsFirst(nodeFindings([report])), 1, [report.eviction]);
+    }
+  });
 }
 
 /** The usual examples of a duration are too long for a write lease. */
@@ -100,13 +110,21 @@ const views: Readonly<Record<'status' | 'ring' | 'doctor', (view: ClusterView) =
     };
   },
   doctor(view) {
-    const findings = examine(view, summarize(view));
-    const isWrong = findings.some(({ level }) => level === 'wrong');
-    const misses = missForecast(primariesOf(view).map((report) => report?.eviction));
-    return {
-      text: doctorText(findings, view.nodes.length, columns(), paint()) + forecastText(misses, columns()),
-      data: { findings: findings.map(withAlert), misses },
-      code: isWrong ? ExitCode.ERROR_REPLY : ExitCode.OK,
-    };
+    const evictions = primariesOf(view).map((report) => report?.eviction);
+    return doctorOutput(examine(view, summarize(view)), view.nodes.length, evictions);
   },
 };
+
+function doctorOutput(
+  findings: readonly DoctorFinding[],
+  nodeCount: number,
+  evictions: readonly (NodeEviction | undefined)[],
+): Output {
+  const isWrong = findings.some(({ level }) => level === 'wrong');
+  const misses = missForecast(evictions);
+  return {
+    text: doctorText(findings, nodeCount, columns(), paint()) + forecastText(misses, columns()),
+    data: { findings: findings.map(withAlert), misses },
+    code: isWrong ? ExitCode.ERROR_REPLY : ExitCode.OK,
+  };
+}
