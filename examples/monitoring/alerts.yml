@@ -82,7 +82,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "The node {{ $labels.instance }} cannot write to its data directory."
-          description: It cannot vote in a failover. Free some space, or check the disk. The node retries by itself.
+          description: It cannot vote in a failover. Free some space, or check the disk. The node retries by itself. Do not restart it, because it cannot start until it can write.
 
       - alert: NuthatchLogNotWritten
         expr: nuthatch_node_time_seconds - nuthatch_node_last_log_drop_timestamp_seconds < 600
@@ -97,7 +97,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "The node {{ $labels.instance }} has refused to reload its settings."
-          description: The previous users, passwords and certificates still apply, and the node may be unable to restart. Run `nuthatch start --check`, correct the settings, and reload.
+          description: The previous users, passwords and certificates still apply, and the node may be unable to restart. Run `nuthatch start --check`, correct the settings, and send SIGHUP to `nuthatch start`.
 
       # Three restarts by an operator are allowed, because a rotation takes three passes. The last part finds a node whose
       # instance label changes with each restart.

@@ -248,7 +248,7 @@ function examineNode(
     findings.wrong(
       'disk-not-writable',
       `${address} cannot write to its data directory (${status.diskProblem}). After the next change in the cluster, it will be unable to vote or to grant write leases`,
-      'Free some space, or check the disk. The node retries automatically',
+      'Free some space, or check the disk. The node retries automatically. Do not restart it, because it cannot start until it can write',
       { addresses: [address], label: 'Disk not writable' },
     );
   if (!isMember && status.clusterId !== topology.clusterId)

@@ -30,7 +30,8 @@ const checks: readonly Check[] = [
     applies: (field) => field('reload_refused') === 1,
     what: (nodes) =>
       `The last reload of the settings was refused on ${nodes}. The previous users, passwords and certificates still apply, and a node that restarts may be unable to start`,
-    remedy: 'Run `nuthatch start --check` with the same settings, correct what it reports, and reload again',
+    remedy:
+      'Run `nuthatch start --check` with the same settings, correct what it reports, and send SIGHUP to `nuthatch start`',
   },
   {
     kind: 'restarted',
