@@ -13,7 +13,8 @@ interface Props {
   readonly onLocate: (key: HotKeyView) => void;
 }
 
-export function HotKeysSection({ state: { hot, health, layout }, onLocate }: Props): JSX.Element {
+export function HotKeysSection({ state, onLocate }: Props): JSX.Element {
+  const { hot, health, layout, samples } = state;
   const { keys, gap } = hot;
   const count = keys.filter(({ isHot }) => isHot).length;
   const verdict =
@@ -27,11 +28,14 @@ export function HotKeysSection({ state: { hot, health, layout }, onLocate }: Pro
   };
   if (keys.length === 0) {
     const isUnknown = health.isCutOff || layout === null;
-    const text =
-      gap || "When there is traffic, the busiest keys that the dashboard's user may see appear here.";
+    const hasNearHits = (samples.at(-1)?.nearRatio ?? 0) > 0;
+    const title = hasNearHits ? 'No key is hot at the nodes' : 'No key is hot';
+    const text = hasNearHits
+      ? 'Near caches are serving reads. A client that keeps all keys in its near cache does not count its reads by key.'
+      : "When there is traffic, the busiest keys that the dashboard's user may see appear here.";
     return (
       <Section name="hot" title="What is hot?">
-        <Empty title={gap || isUnknown ? 'The hot keys are not known' : 'No key is hot'} text={text} />
+        <Empty title={gap || isUnknown ? 'The hot keys are not known' : title} text={gap || text} />
       </Section>
     );
   }

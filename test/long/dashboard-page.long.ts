@@ -166,6 +166,16 @@ describe('in Chromium', { skip: missingBrowser }, () => {
     await shows(page, 'h2', 'Login required');
   });
 
+  test('an empty list of hot keys says so if near caches serve the reads', async (t) => {
+    const { url, feed, close } = await serveFeed();
+    t.after(close);
+    const page = await open(t, url);
+    feed.publish({ ...stateAt(0, 3), hot: { keys: [], gap: '' } }, [sampleAt(0)]);
+    await shows(page, 'section', 'When there is traffic');
+    feed.publish({}, [{ ...sampleAt(1), nearRatio: 0.9 }]);
+    await shows(page, 'section', 'Near caches are serving reads');
+  });
+
   test('the memory of the page does not grow in an hour, and 100 shards are usable', async (t) => {
     const { url, feed, close } = await serveFeed();
     t.after(close);
