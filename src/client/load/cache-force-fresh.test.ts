@@ -259,3 +259,28 @@ test('a read after a forced call does not get the previous value, even if anothe
   await other.expire('k');
   assert.equal(await cache.get('k'), 3, 'the new value has its grace period');
 });
+
+test('a read after a forced call does not get the previous value if that call gave up waiting for another load', async () => {
+  const world = new CacheWorld();
+  const cache = world.cache({ staleWhileRevalidate: '1h' });
+  await cache.set('k', 1);
+  const forced = cache.getOrLoad('k', () => 2, { ...forceFresh, waitTimeout: 10 });
+  const slow = cache.getOrLoad('k', () => world.after(80, () => 3), forceFresh);
+  assert.equal(await read(world, forced, 40), 2);
+  const next = cache.getOrLoad('k', () => 4);
+  assert.deepEqual(await read(world, Promise.all([next, slow])), [3, 3]);
+});
+
+test('a read after a forced call does not get the previous value because another load has failed', async () => {
+  const world = new CacheWorld();
+  const options = { staleWhileRevalidate: '1h' } as const;
+  const [cache, other] = [world.cache(options), world.cache(options)];
+  await cache.set('k', 1);
+  const forced = cache.getOrLoad('k', () => world.after(20, () => 2), forceFresh);
+  await world.pass(10);
+  const fail = (): Promise<never> => Promise.reject(new Error('no database'));
+  await assert.rejects(read(world, other.getOrLoad('k', fail, forceFresh), 0));
+  assert.equal(await read(world, forced, 20), 2);
+  assert.equal(await read(world, other.getOrLoad('k', fail), 5), 1);
+  await assert.rejects(read(world, cache.getOrLoad('k', fail), 0), { code: 'LOAD_FAILED' });
+});

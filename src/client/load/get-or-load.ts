@@ -456,7 +456,9 @@ export class GetOrLoad {
 
   #serveSharedError(load: Load<Caller>, answer: FailedAnswer, stale: Stored | undefined): void {
     const { staleIfErrorMs, staleWhileRevalidateMs } = gracePeriodsOf(load);
-    if (stale !== undefined && answer.ms < Math.max(staleIfErrorMs, staleWhileRevalidateMs)) {
+    const isWithinGrace =
+      answer.ms < staleIfErrorMs || this.#local.mayServeStale(load.key, answer.ms, staleWhileRevalidateMs);
+    if (stale !== undefined && isWithinGrace) {
       this.#serveStale(load, stale);
       return;
     }

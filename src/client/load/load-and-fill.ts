@@ -150,7 +150,8 @@ export class LoadAndFill {
     } finally {
       this.#cycles.loaderFinished(name, permit);
     }
-    if (request.isForced && stale !== undefined) this.#local.superseded.add(name);
+    // A call that bypasses the cache does not know whether the server has a previous value.
+    if (request.isForced && (answer === undefined || answer.isThere)) this.#local.superseded.add(name);
     if (loaded.problem !== undefined) reporter.cacheError('fill', key, loaded.problem);
     if (reporter.events.isListened('load')) reporter.events.emit('load', { key, loadMs: loaded.loadMs });
     return since === undefined ? loaded : { ...loaded, since };
