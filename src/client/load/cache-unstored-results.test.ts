@@ -80,3 +80,33 @@ for (const result of ['undefined', 'a value with a ttl of 0', 'a 404 error']) {
     assert.deepEqual([await read(world, later), queries], [await first, 1]);
   });
 }
+
+test('a read that joins the load of a stale key gets an empty result without another query', async () => {
+  const world = new CacheWorld();
+  const cache = world.cache({ staleIfError: '1h' });
+  await cache.set('k', 'old');
+  await cache.expire('k');
+  let queries = 0;
+  const load = (): Promise<undefined> => {
+    queries++;
+    return world.after(50, () => undefined);
+  };
+  void cache.getOrLoad('k', load);
+  await world.pass(10);
+  assert.deepEqual([await read(world, cache.getOrLoad('k', load), 200), queries], [undefined, 1]);
+});
+
+for (const [method, invalidate] of Object.entries(invalidations)) {
+  test(`a read that begins after ${method} does not get the empty result of an earlier load of a stale key`, async () => {
+    const world = new CacheWorld();
+    const [cache, other] = [world.cache({ staleIfError: '1h' }), world.cache()];
+    await cache.set('k', 'old');
+    await cache.expire('k');
+    const tags = method === 'delete' ? [] : ['rows'];
+    void cache.getOrLoad('k', () => world.after(50, () => undefined), { tags });
+    await world.pass(10);
+    await invalidate(other);
+    const later = cache.getOrLoad('k', () => 'new');
+    assert.equal(await read(world, later), 'new');
+  });
+}

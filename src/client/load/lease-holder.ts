@@ -183,17 +183,18 @@ export class LoadLease {
 
   /**
    * Deletes the key if the load lease is still valid. If the lease is no longer valid, the key has changed since the
-   * load began, so the newer entry is kept.
+   * load began, so the newer entry is kept. Resolves to true if the key was deleted.
    */
-  async removeEntry(): Promise<void> {
+  async removeEntry(): Promise<boolean> {
     const { dispatcher } = this.#options;
     const { deadlineMs, writes } = dispatcher;
     const send = (): Promise<boolean> =>
       dispatcher.engine.removeIfLeased(this.#name, this.#token, deadlineMs);
     try {
-      await writes.add(dispatcher.write(this.#name, 'other', send));
+      return await writes.add(dispatcher.write(this.#name, 'other', send));
     } catch (error) {
       this.#report('remove', error);
+      return false;
     }
   }
 

@@ -214,11 +214,11 @@ export class LoadAndFill {
     answer: Answer,
     tags: readonly string[] | undefined,
   ): Promise<boolean> {
-    if (answer.isThere) {
-      await lease.removeEntry();
-      this.#local.near?.invalidate(load.key);
-    }
-    return this.#release(load, lease, tags);
+    if (!answer.isThere) return this.#release(load, lease, tags);
+    const isRemoved = await lease.removeEntry();
+    this.#local.near?.invalidate(load.key);
+    // The removal ends the load lease. It confirms that the key was unchanged, but the tags can no longer be checked.
+    return (await this.#release(load, lease, tags)) || (isRemoved && tags?.length === 0);
   }
 
   /**
