@@ -92,8 +92,8 @@ export interface CacheEvents {
     readonly problem: Error | undefined;
   };
   /**
-   * Emitted when this cache is closed before a cache in `alsoInvalidate` has acknowledged all invalidations. The other
-   * cache may return stale values for these keys until they expire.
+   * Emitted when this cache is closed before a cache in `alsoInvalidate` has acknowledged all invalidations, or when
+   * the ACL of that cache's server denies one. The other cache may return stale values for these keys until they expire.
    */
   invalidationsLost: {
     /** The URL of the other cache, without its password. */
