@@ -1,6 +1,7 @@
 /** Tests the store by itself. test/long/adapters.long.ts runs it under Keyv, on every engine. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { freePort } from '#test/harness/ports.js';
 import { type Cache, type CacheBehavior, createCache } from '../../client/index.js';
 import { warningsOf } from '../warnings.testkit.js';
 import { createKeyvStore } from './index.js';
@@ -184,4 +185,23 @@ test('a ttl can be a string of digits', async () => {
 test('an invalid ttl causes a warning, because Keyv drops the error', async () => {
   const set = () => assert.rejects(createKeyvStore(newCache()).set('key', 'x', 'soon' as never));
   assert.match(String(await warningsOf('KEYV_SET_FAILED', set)), /ttl must be a duration, but is "soon"/);
+});
+
+test('a failed delete causes a warning unless the cache retries it, because Keyv drops the error', async () => {
+  const cache = createCache({ url: `127.0.0.1:${await freePort()}`, invalidationDeadline: '50ms' });
+  cache.on('cacheError', () => {});
+  const store = createKeyvStore(cache);
+  const deleteAll = async (): Promise<void> => {
+    await assert.rejects(store.delete('key'));
+    await assert.rejects(store.deleteMany(['key']));
+    await assert.rejects(store.clear());
+  };
+  const whileDown = await warningsOf('KEYV_DELETE_FAILED', deleteAll);
+  await cache.close();
+  assert.deepEqual(whileDown, []);
+  const warnings = await warningsOf('KEYV_DELETE_FAILED', deleteAll);
+  assert.deepEqual(
+    warnings.map((message) => /^A call of (\w+) .* closed/.exec(message)?.[1]),
+    ['delete', 'deleteMany', 'clear'],
+  );
 });

@@ -137,15 +137,15 @@ class Store implements KeyvStore {
   }
 
   delete(key: string): Promise<boolean> {
-    return this.#part.delete(key);
+    return this.#part.delete(key).catch((error) => warnOfLostDelete('delete', error));
   }
 
   async deleteMany(keys: string[]): Promise<boolean> {
-    return (await this.#part.deleteMany(keys)) > 0;
+    return (await this.#part.deleteMany(keys).catch((error) => warnOfLostDelete('deleteMany', error))) > 0;
   }
 
   async clear(): Promise<void> {
-    await this.#part.clear();
+    await this.#part.clear().catch((error) => warnOfLostDelete('clear', error));
   }
 
   disconnect(): Promise<void> {
@@ -164,6 +164,18 @@ function warnOfMistake(error: unknown): never {
   if (error instanceof ClientError && ['ARGUMENT', 'OPTIONS', 'VALUE'].includes(error.code)) {
     const message = `A Keyv store could not store a value. ${error.message}`;
     warnOnce({ code: 'KEYV_SET_FAILED', kind: error.code, message });
+  }
+  throw error;
+}
+
+/**
+ * Keyv 5 drops the error of a delete too, and returns false as it does for a missing key. The cache leaves it to its caller to
+ * report a delete that it will not retry, so the stale value would go unnoticed.
+ */
+function warnOfLostDelete(method: string, error: unknown): never {
+  if (error instanceof ClientError && !error.retryable) {
+    const message = `A call of ${method} on a Keyv store has failed, so reads may return stale values. ${error.message}`;
+    warnOnce({ code: 'KEYV_DELETE_FAILED', kind: method, message });
   }
   throw error;
 }
