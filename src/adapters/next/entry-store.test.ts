@@ -15,3 +15,16 @@ test('waits at most 100 ms for another instance, and at most half of the deadlin
     mock.calls.find((call) => call.arguments[0] === key)?.arguments[1];
   assert.deepEqual([optionsOf('k5000'), optionsOf('k80')], [{ wait: 100 }, { wait: 40 }]);
 });
+
+test('knows of an invalidation since the build although another call has missed its deadline', async (t) => {
+  const cache = createCache({ memory: { maxBytes: '1mb' }, serializer: entrySerializer });
+  t.after(() => cache.close());
+  await new EntryStore(cache, 5_000).invalidate(['price'], undefined);
+  const keys = cache.part('next1:');
+  t.mock.method(cache, 'part', () => keys);
+  t.mock.method(keys, 'getOrTicket', () => new Promise(() => {}));
+  const store = new EntryStore(cache, 1);
+  assert.equal(await store.read('page', []), 'missing');
+  assert.equal(await store.isInvalidatedSince(0, ['price']), true);
+  assert.equal(await store.isInvalidatedSince(0, ['other']), false);
+});

@@ -1,8 +1,9 @@
 /**
  * Reads, writes and invalidates the entries of both Next.js handlers.
  *
- * No method waits for the cache longer than the deadline. Once the clock has failed to answer, reads and writes do not
- * wait at all until a check in the background succeeds. A request with many cached calls therefore waits only once.
+ * No method but `isInvalidatedSince` waits for the cache longer than the deadline. Once the clock has failed to answer, reads
+ * and writes do not wait at all until a check in the background succeeds. A request with many cached calls therefore waits
+ * only once.
  */
 import type { Cache } from '../../client/index.js';
 import { KEY_PREFIX, MAX_LIFETIME_MS } from './entry-format.js';
@@ -69,10 +70,14 @@ export class EntryStore {
     return (await this.#inTime(() => this.#read<T>(key, readerTags))) ?? 'missing';
   }
 
-  /** True if this process or the cache knows of an invalidation of one of the tags after a time of day. */
+  /**
+   * True if this process or the cache knows of an invalidation of one of the tags after a time of day.
+   *
+   * This asks the cache even while it counts as down. A slow first connection or one slow write is enough for that, and would
+   * bring back the invalidated pages of the build. The client limits the wait, and stops waiting in a real outage.
+   */
   async isInvalidatedSince(sinceMs: number, tags: readonly string[] | 'any'): Promise<boolean> {
-    if (this.#invalidations.affects(tags)) return true;
-    return (await this.#inTime(() => this.#records.isInvalidatedSince(sinceMs, tags))) === true;
+    return this.#invalidations.affects(tags) || this.#records.isInvalidatedSince(sinceMs, tags);
   }
 
   /** Stores the result of a render, unless one of its tags has been invalidated since the render began. */
