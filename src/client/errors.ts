@@ -92,6 +92,11 @@ export class ClientError extends Error {
   declare readonly status?: number;
   /** The same as `status`, if the loader's error had a `statusCode` or was an `HttpException` of NestJS. */
   declare readonly statusCode?: number;
+  /**
+   * It is `false` if the error has a `statusCode`. As in the package http-errors, this tells a web framework to respond with
+   * the status, but not with the message, which names the key.
+   */
+  declare readonly expose?: false;
 
   /**
    * @param code The kind of error.
@@ -104,7 +109,9 @@ export class ClientError extends Error {
     this.retryable = details.retryable ?? clientErrors[code].retryable;
     this.mayHaveRun = details.mayHaveRun ?? false;
     if (details.status !== undefined) this.status = details.status;
-    if (details.statusCode !== undefined) this.statusCode = details.statusCode;
+    if (details.statusCode === undefined) return;
+    this.statusCode = details.statusCode;
+    this.expose = false;
   }
 }
 

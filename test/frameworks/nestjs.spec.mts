@@ -256,6 +256,24 @@ test('wrap remembers errors only if the module has an errorTtl', async (t) => {
   }
 });
 
+test('a response has the status of an error that @Cached has remembered', async (t) => {
+  let loads = 0;
+  @Controller()
+  class Rates {
+    @Get('rates')
+    @Cached({ errorTtl: '1m' })
+    async rates() {
+      loads++;
+      throw new ServiceUnavailableException();
+    }
+  }
+  const app = await start(t, { controllers: [Rates] });
+  await app.listen(0, '127.0.0.1');
+  for (const _ of ['loaded', 'remembered'])
+    assert.equal((await fetch(`${await app.getUrl()}/rates`)).status, 503);
+  assert.equal(loads, 1);
+});
+
 test('the module accepts the ttl and refreshThreshold of CacheModule, also as strings of digits', async (t) => {
   for (const convert of [Number, String]) {
     const [ttl, refreshThreshold] = [1_000_000, 2_000_000].map((ms) => convert(ms) as number);

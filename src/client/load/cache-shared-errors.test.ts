@@ -46,6 +46,7 @@ test('LOAD_FAILED and KEYS_FAILED have the status of the original error, in ever
   await failWith(cache, errorWith({ statusCode: 503 }));
   for (const caller of [cache, other])
     assert.deepEqual(statusOf(await failWith(caller, 'not run')), [503, 503]);
+  assert.equal(((await failWith(other, 'not run')) as ClientError).expose, false);
   assert.deepEqual(await batch(['k']), [503, 503]);
   assert.deepEqual(await batch(['k', 'another key']), [undefined, undefined]);
   // NestJS sends the message of an error with a `statusCode` to its client.
