@@ -60,7 +60,8 @@ export function testModel(
   }, async () => {
     const [engine, region] = await Promise.all([start(), startNuthatch()]);
     let failedMs = Number.POSITIVE_INFINITY;
-    const property = fc.asyncProperty(setups, fc.oneof(...lists), async (setup, drawn) => {
+    // Arguments are shrunk from left to right, and the time may not suffice for both.
+    const property = fc.asyncProperty(fc.oneof(...lists), setups, async (drawn, setup) => {
       if (performance.now() > failedMs + SHRINK_MS) return;
       const sequence = drawn.filter((command) => command !== undefined);
       await runSequence(engine, urlOf(region.port), setup, sequence).catch((error) => {
