@@ -12,9 +12,10 @@ import fc from 'fast-check';
 import type { Cache } from '#layers/client';
 import { type CacheManager, createCacheManager, createKeyvStore } from '#src/adapters/keyv/index.js';
 import { frameworks } from '../harness/framework-project.js';
-import { assertExcused, type Caller, command } from './command-base.js';
+import { assertExcused, type Caller, command, duringLoad, type Hold } from './command-base.js';
 import { disturbances } from './commands.js';
 import { type Query, whyRefused } from './excuses.js';
+import { CACHES } from './options.js';
 import type { Call, World } from './world.js';
 
 const loadFramework = createRequire(join(frameworks, 'package.json'));
@@ -89,9 +90,47 @@ const reading = {
   delayMs: fc.constantFrom(0, 3, 12),
   outcome: fc.constantFrom('value', 'value', 'value', 'undefined', 'undefined', 'error'),
 };
+const updating = { row, how: fc.constantFrom('del', 'del', 'mdel', 'clear', 'deleteByTag') };
 
-const read = command('read through an adapter', reading, async (world, drawn) => {
-  const { how, delayMs, outcome } = drawn;
+interface Updating extends Caller {
+  readonly row: number;
+  readonly how: string;
+}
+
+interface Reading extends Updating {
+  readonly delayMs: number;
+  readonly outcome: string;
+  readonly hold?: Hold;
+}
+
+const read = command('read through an adapter', reading, (world, drawn) => readRow(world, drawn));
+
+const update = command('update a row through an adapter', updating, (world, drawn) =>
+  updateRow(world, drawn),
+);
+
+/** Random commands rarely put an update into the middle of a load, and then read the row before the next update. */
+const overtake = command(
+  'overtake a load through an adapter',
+  {
+    ...reading,
+    /** The outcome of a read that comes first, and may leave something behind in the adapter or on the server. */
+    earlier: fc.option(reading.outcome),
+    invalidation: updating.how,
+    other: fc.constantFrom(...CACHES),
+  },
+  async (world, drawn) => {
+    const updateByOther = (): Promise<void> =>
+      updateRow(world, { ...drawn, cache: drawn.other, how: drawn.invalidation });
+    await updateByOther();
+    if (drawn.earlier !== null) await readRow(world, { ...drawn, outcome: drawn.earlier });
+    await duringLoad((hold) => readRow(world, { ...drawn, hold }), updateByOther);
+    await readRow(world, { ...drawn, cache: drawn.other });
+  },
+);
+
+async function readRow(world: World, drawn: Reading): Promise<void> {
+  const { how, delayMs, outcome, hold } = drawn;
   const row = rowOf(world, drawn.row);
   const view = world.view(drawn.cache, 0);
   const { manager, keyv } = row.adaptersOf(world.caches[drawn.cache]);
@@ -105,7 +144,8 @@ const read = command('read through an adapter', reading, async (world, drawn) =>
       const query = { call, key: nameOf(row), tags: row.tags, mayBypass, outcome, start, end, endMs: end };
       row.queries.push(query);
       world.checkLater(() => assertNeeded(world, row, query));
-      if (delayMs > 0) await sleep(delayMs);
+      if (hold !== undefined) await hold();
+      else if (delayMs > 0) await sleep(delayMs);
       world.endsWhenSettled(query).endMs = performance.now();
       if (outcome === 'error') throw Object.assign(new Error('The query has failed.'), found);
       return outcome === 'value' ? found : undefined;
@@ -129,32 +169,28 @@ const read = command('read through an adapter', reading, async (world, drawn) =>
     Number(found.version) >= acknowledged || hasJoined || mayLag,
     `${how} returned version ${found.version} of ${nameOf(row)} after the invalidation of version ${acknowledged}`,
   );
-});
+}
 
-const update = command(
-  'update a row through an adapter',
-  { row, how: fc.constantFrom('del', 'del', 'mdel', 'clear', 'deleteByTag') },
-  async (world, drawn: Caller & { row: number; how: string }) => {
-    const row = rowOf(world, drawn.row);
-    const { part, manager } = row.adaptersOf(world.caches[drawn.cache]);
-    const version = ++row.version;
-    const { call, error } = await world.call(
-      world.view(drawn.cache, 0),
-      [nameOf(row)],
-      (call): Promise<unknown> => {
-        row.invalidations.push(call);
-        if (drawn.how === 'clear') return manager.clear();
-        if (drawn.how === 'mdel') return manager.mdel([KEY]);
-        if (drawn.how === 'del' || row.tags.length === 0 || world.isDenied(drawn.cache, drawn.how))
-          return manager.del(KEY);
-        world.tagChanges++;
-        return part.deleteByTag(row.tags[0]);
-      },
-    );
-    assertExcused(call, drawn.how, error);
-    if (!call.isTroubled) row.acknowledged = Math.max(row.acknowledged, version);
-  },
-);
+async function updateRow(world: World, drawn: Updating): Promise<void> {
+  const row = rowOf(world, drawn.row);
+  const { part, manager } = row.adaptersOf(world.caches[drawn.cache]);
+  const version = ++row.version;
+  const { call, error } = await world.call(
+    world.view(drawn.cache, 0),
+    [nameOf(row)],
+    (call): Promise<unknown> => {
+      row.invalidations.push(call);
+      if (drawn.how === 'clear') return manager.clear();
+      if (drawn.how === 'mdel') return manager.mdel([KEY]);
+      if (drawn.how === 'del' || row.tags.length === 0 || world.isDenied(drawn.cache, drawn.how))
+        return manager.del(KEY);
+      world.tagChanges++;
+      return part.deleteByTag(row.tags[0]);
+    },
+  );
+  assertExcused(call, drawn.how, error);
+  if (!call.isTroubled) row.acknowledged = Math.max(row.acknowledged, version);
+}
 
 function nameOf({ index }: Row): string {
   return `row ${index}`;
@@ -186,5 +222,6 @@ function whyKeyvMayLoad(world: World, row: Row, other: RowQuery, query: RowQuery
 export const adapterCommands = fc.oneof(
   { arbitrary: read, weight: 24 },
   { arbitrary: update, weight: 8 },
+  { arbitrary: overtake, weight: 4 },
   { arbitrary: disturbances, weight: 3 },
 );

@@ -50,6 +50,29 @@ export function awaitedCommand(
   }));
 }
 
+/** A loader calls this function after its query, and returns once the promise has resolved. */
+export type Hold = () => Promise<void>;
+
+/**
+ * Starts a read, and keeps its loader from returning until `meanwhile` has finished. The order is therefore the same
+ * however busy the machine is. If the read needs no loader, `meanwhile` runs after it.
+ */
+export async function duringLoad(
+  read: (hold: Hold) => Promise<void>,
+  meanwhile: () => Promise<void>,
+): Promise<void> {
+  let onBegun!: () => void;
+  const begun = new Promise<void>((resolve) => {
+    onBegun = resolve;
+  });
+  const finished = begun.then(meanwhile);
+  const hold = (): Promise<void> => {
+    onBegun();
+    return finished.catch(() => {});
+  };
+  await Promise.all([read(hold).finally(onBegun), finished]);
+}
+
 /** The key as it is passed to a view. A key that consists of digits is passed as a number. */
 export function keyIn({ part }: View, key: string): string | number {
   const rest = key.slice(part.length);

@@ -163,7 +163,7 @@ const commandOfMisses: fc.Arbitrary<Command> = fc.oneof(
   { arbitrary: readCommands.getOrLoadMany, weight: 10 },
   { arbitrary: getOrTicket, weight: 70 },
   { arbitrary: useKeptTicket, weight: 40 },
-  { arbitrary: overtakeLoad, weight: 20 },
+  { arbitrary: overtakeLoad, weight: 40 },
   { arbitrary: pause, weight: 40 },
   { arbitrary: writeCommands.delete, weight: 30 },
   { arbitrary: writeCommands.deleteByTag, weight: 30 },

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { ClientError, KeysFailed, type LoadContext, type Outcome, type Peeked } from '#layers/client';
-import { command, errorOf, keyIn, optionsOf } from './command-base.js';
+import { command, errorOf, type Hold, keyIn, optionsOf } from './command-base.js';
 import { type Query, whyRefused, whyWithoutLease } from './excuses.js';
 import type { Operation } from './history.js';
 import * as model from './key-model.js';
@@ -237,6 +237,8 @@ interface Drawn {
   readonly storing: Storing;
   readonly loading: Loading;
   readonly forceFresh?: boolean;
+  /** The loader awaits this function after its query, instead of sleeping. */
+  readonly hold?: Hold;
 }
 
 /** The message of an error contains the id of its load. */
@@ -252,17 +254,19 @@ class Loads {
   readonly #storing: Storing;
   readonly #loading: Loading;
   readonly #isForced: boolean;
+  readonly #hold: Hold | undefined;
   readonly #bypasses: number;
   readonly #markedKeys = new Set<string>();
   /** The operations that store a loaded value, by key, until the call has resolved. */
   readonly #fills: { key: string; load: model.Load; operation: { orderedAt?: number } }[] = [];
 
-  constructor(world: World, view: View, { storing, loading, forceFresh = false }: Drawn) {
+  constructor(world: World, view: View, { storing, loading, forceFresh = false, hold }: Drawn) {
     this.#world = world;
     this.view = view;
     this.#storing = storing;
     this.#loading = loading;
     this.#isForced = forceFresh;
+    this.#hold = hold;
     this.#bypasses = view.cache.stats().around;
   }
 
@@ -286,7 +290,8 @@ class Loads {
         return model.beginsLoad({ ...load, isExclusive: excuse === undefined }, excuse)(state);
       },
     });
-    if (delayMs > 0) await sleep(delayMs);
+    if (this.#hold !== undefined) await this.#hold();
+    else if (delayMs > 0) await sleep(delayMs);
     world.endsWhenSettled(query).endMs = performance.now();
     this.#recordEnd(query, load);
 
