@@ -46,6 +46,8 @@ class Row {
   acknowledged = 0;
   readonly queries: RowQuery[] = [];
   readonly invalidations: Call[] = [];
+  /** The finished calls of the real cache-manager's `wrap`, with their results. */
+  readonly wraps: { readonly call: Call; readonly found: object }[] = [];
   readonly #adapters = new WeakMap<Cache, { part: Cache; manager: CacheManager; keyv?: Keyv }>();
   readonly index: number;
 
@@ -161,13 +163,23 @@ async function readRow(world: World, drawn: Reading): Promise<void> {
   });
   const found = (result ?? error) as Partial<Found> | undefined;
   if (found?.query === undefined) return assertExcused(call, how, error);
-  const source = row.queries[found.query].call;
-  // The real cache-manager lets a call join one of its own process, whatever has been deleted in between.
-  const hasJoined = row.usesKeyv && source.cache === call.cache && source.end > call.start;
+  if (keyv !== undefined && how.startsWith('wrap')) row.wraps.push({ call, found });
   const mayLag = world.engine.isRedis && !['default', 'off'].includes(view.setup.near);
-  assert.ok(
-    Number(found.version) >= acknowledged || hasJoined || mayLag,
-    `${how} returned version ${found.version} of ${nameOf(row)} after the invalidation of version ${acknowledged}`,
+  world.checkLater(() =>
+    assert.ok(
+      Number(found.version) >= acknowledged || hasJoined(row, call, found) || mayLag,
+      `${how} returned version ${found.version} of ${nameOf(row)} after the invalidation of version ${acknowledged}`,
+    ),
+  );
+}
+
+/**
+ * The real cache-manager lets a `wrap` join an earlier one of its process, whatever has been deleted in between, and the
+ * store never sees that call. Keyv parses a new object for each read, so only such calls return the very same object.
+ */
+function hasJoined(row: Row, call: Call, found: object): boolean {
+  return row.wraps.some(
+    (other) => other.found === found && other.call.start < call.start && call.start < other.call.end,
   );
 }
 
