@@ -20,7 +20,7 @@ function fileWith(name: string, text: string): string {
   return path;
 }
 
-/** Sends SIGTERM. A second signal is repeated until the node exits, because it does not count right after the first. */
+/** Sends SIGTERM. A second signal is sent again and again until the node exits, because it does not count right after the first. */
 async function terminate(node: Command, signals: 1 | 2): Promise<void> {
   node.signal('SIGTERM');
   await node.printed(/"stopping: SIGTERM"/);

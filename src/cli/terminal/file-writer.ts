@@ -1,6 +1,6 @@
 /** Appends text to a file without blocking, in the order in which it was written. */
 
-/** Is called when a text has been written completely, or with an error when it has been dropped. */
+/** Is called when a string has been written completely, or with an error when it has been dropped. */
 export type Written = (error?: Error | null) => void;
 
 export const DROPPED = new Error('The text could not be written.');
