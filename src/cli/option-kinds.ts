@@ -100,8 +100,8 @@ export function port(words: Words = {}): Kind<number> {
 }
 
 /** A port that others must know in advance, so 0 (any free port) is not allowed. */
-export function knownPort(): Kind<number> {
-  return whole('<port>', 'a port from 1 to 65535', { min: 1, max: 65_535 });
+export function knownPort(words: Words = {}): Kind<number> {
+  return whole('<port>', `a port from 1 to 65535${orWords(words)}`, { min: 1, max: 65_535 }, words);
 }
 
 export function nodeAddresses(): Kind<readonly NodeAddress[]> {

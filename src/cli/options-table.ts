@@ -25,6 +25,7 @@ import {
   file,
   host,
   integer,
+  knownPort,
   memory,
   nodeAddresses,
   outputLimit,
@@ -99,7 +100,7 @@ export const optionsTable = {
     help: 'Run this many cluster nodes, each in its own process, and restart those that exit or hang. "auto" runs one node per CPU core that the machine or container may use. The nodes listen on consecutive ports that begin at `port`, share `max-memory` equally, and each get a subdirectory of `data`',
   }),
   'liveness-port': option({
-    kind: port({ off: -1 }),
+    kind: knownPort({ off: -1 }),
     default: -1,
     group: 'Cluster',
     help: 'Port on which the supervisor of `processes` answers the HTTP liveness probe of a container. The probe fails only if the supervisor cannot replace a node that hangs. The port needs no password, and listens on `host`',

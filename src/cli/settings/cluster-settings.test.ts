@@ -37,6 +37,7 @@ describe('settings of a cluster node', () => {
       const { warnings } = await loadSettings({ 'liveness-port': '9378', ...(cluster && { cluster }) }, {});
       assert.match(warnings.join(), /^--liveness-port 9378 has no effect without --processes/);
     }
+    await assert.rejects(loadSettings({ 'liveness-port': '0' }, {}), /a port from 1 to 65535, or off/);
   });
 
   it('are not reported as having no effect if --join is set but invalid', async () => {

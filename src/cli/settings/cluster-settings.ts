@@ -82,8 +82,6 @@ export function checkCluster(
     problems.push(
       `${placeOf(anyPort)} cannot be used with ${placeOf('processes')}, because the nodes need consecutive ports. Set the port of the first node.`,
     );
-  if (settings['liveness-port'] === 0)
-    problems.push(`${placeOf('liveness-port')} cannot be used, because a probe needs a fixed port.`);
   if (settings['liveness-port'] > 0 && !hasProcesses(settings)) warnings.push(noEffect('liveness-port'));
   if (settings.voter && settings.processes > 1)
     problems.push(
