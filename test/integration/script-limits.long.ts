@@ -68,7 +68,8 @@ test('cjson takes only a few times the CPU time of Redis, whatever the text cont
   const redis = await startRedis();
   assert.ok(redis);
   t.after(() => redis.stop());
-  const [, ours] = await startWith(t);
+  // The counters of a coverage run would slow down only our side.
+  const [, ours] = await startWith(t, 'env', '-u', 'NODE_V8_COVERAGE');
   const theirs = await RawConnection.open(redis.port);
   const items = {
     records: '{"id":17,"name":"name 17","tags":["a","b"],"price":25.5}',
