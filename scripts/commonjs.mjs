@@ -21,7 +21,7 @@ const target = join(dist, 'commonjs');
 const library = Object.fromEntries(entryPoints.map(({ bundle, path }) => [bundle, path]));
 const programs = {
   command: 'cli/main',
-  worker: 'server/cluster/worker/agent-worker',
+  worker: 'server/cluster/agent/worker/agent-worker',
 };
 
 /** Preserves each module's `import.meta.url`, which it uses to find neighboring files such as a worker's script. */

@@ -13,7 +13,7 @@ async function load(path: string, name: string): Promise<MayWrite> {
   return module[name];
 }
 
-const LeaseReader = await load('../../server/cluster/thread/lease-reader.js', 'LeaseReader');
+const LeaseReader = await load('../../server/cluster/agent/main/lease-reader.js', 'LeaseReader');
 const ShardCopy = await load('../../cluster/shard/shard-copy.js', 'ShardCopy');
 LeaseReader.prototype.mayWrite = () => true;
 ShardCopy.prototype.mayWrite = () => true;

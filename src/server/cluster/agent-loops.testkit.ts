@@ -4,10 +4,10 @@ import { Random } from '../../base/index.js';
 import type { AgentState, Outcome } from '../../cluster/index.js';
 import type { NodeId, Refusal, Topology, TopologyNode } from '../../topology/index.js';
 import { recordingLog } from '../data-directory/states.testkit.js';
+import { LeaseReader } from './agent/main/lease-reader.js';
+import { newSharedMemory, SharedState } from './agent/main/shared-state.js';
+import { AgentLoop } from './agent/worker/agent-loop.js';
 import { firstOf } from './clusters.testkit.js';
-import { LeaseReader } from './thread/lease-reader.js';
-import { newSharedMemory, SharedState } from './thread/shared-state.js';
-import { AgentLoop } from './worker/agent-loop.js';
 
 const TICK_MS = 50;
 /** About 100 s: detects a hang. */

@@ -4,12 +4,12 @@ import { type AddressInfo, createServer } from 'node:net';
 import { join } from 'node:path';
 import type { ResolvedNodeOptions } from '../config/options.js';
 import { DiskProbe } from '../data-directory/disk-probe.js';
+import { AgentClient } from './agent/main/agent-client.js';
 import { ClusterAdmin } from './cluster-admin.js';
 import type { ClusterMember } from './cluster-member.js';
 import { busSettingsOf, type ResolvedClusterOptions } from './cluster-options.js';
 import { JoinError } from './join-error.js';
 import { ShardHost, type ShardHostNode } from './shard-host.js';
-import { AgentClient } from './thread/agent-client.js';
 
 /** A restarted node knows the state of its cluster within this time, even if a leader must be elected first. */
 const KNOWN_WITHIN_MS = 2_000;

@@ -2,8 +2,8 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { GracefulStop, type HandedOver, HandOver } from '../../cluster/index.js';
 import { isRefusal, type NodeId } from '../../topology/index.js';
+import type { AgentClient } from './agent/main/agent-client.js';
 import type { ClusterMember } from './cluster-member.js';
-import type { AgentClient } from './thread/agent-client.js';
 
 const CHECK_MS = 2;
 const REPLICA_CHECK_MS = 50;

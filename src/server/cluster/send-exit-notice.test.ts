@@ -2,8 +2,8 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { SECRET, type TestBus, TestNet } from '../bus/buses.testkit.js';
 import { authority, nodeTls } from '../connection/certificates.testkit.js';
+import { readEnvelope } from './agent/worker/agent-message.js';
 import { type SendableExitNotice, sendExitNotice } from './send-exit-notice.js';
-import { readEnvelope } from './worker/agent-message.js';
 
 const notice = {
   kind: 'lease/exit',

@@ -4,7 +4,7 @@ import type { ClusterAgent } from '../../cluster/index.js';
 import { newIncarnation } from '../../topology/index.js';
 import { BusSecurity } from '../bus/bus-security.js';
 import { sendOnce } from '../bus/send-once.js';
-import type { Envelope } from './worker/agent-message.js';
+import type { Envelope } from './agent/worker/agent-message.js';
 
 export type PreparedExitNotice = NonNullable<ClusterAgent['exitNotice']>;
 

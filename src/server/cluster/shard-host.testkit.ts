@@ -4,13 +4,13 @@ import type { ReplicationMessage } from '../../cluster/index.js';
 import type { NodeLife, Topology, TopologyChange, TopologyNode } from '../../topology/index.js';
 import type { Log, NodeOptions } from '../config/options.js';
 import type { NodeRuntime } from '../node-runtime.js';
+import { LeaseReader } from './agent/main/lease-reader.js';
+import { newSharedMemory, SharedState } from './agent/main/shared-state.js';
 import { hostClocks } from './host-clocks.js';
 import type { EffectGroup } from './replication/effects.js';
 import { encodeReplication, ReplicationDecoder } from './replication/replication-codec.js';
 import { nodeOf } from './replication/stores.testkit.js';
 import { type ShardAgent, ShardHost } from './shard-host.js';
-import { LeaseReader } from './thread/lease-reader.js';
-import { newSharedMemory, SharedState } from './thread/shared-state.js';
 
 const MEMORY_BYTES = 32 * 2 ** 20;
 /** Longer than a test takes. */

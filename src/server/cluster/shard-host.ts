@@ -27,6 +27,7 @@ import { BusError } from '../bus/bus-error.js';
 import { freeBuffers } from '../bus/free-buffers.js';
 import type { Publication } from '../pubsub/publication-codec.js';
 import { Publications, type PublicationsNode } from '../pubsub/publications.js';
+import type { AgentClient } from './agent/main/agent-client.js';
 import type { ClusterMember, Follower, MemberListener } from './cluster-member.js';
 import { decodeMove, isMoveMessage } from './move/move-codec.js';
 import { MoveHost, type MoveHostNode } from './move/move-host.js';
@@ -36,7 +37,6 @@ import { RefusalLog } from './replication/refusal-log.js';
 import { encodeToSend, ReplicationDecoder } from './replication/replication-codec.js';
 import { backlogBudget, ShardStore, type ShardStoreNode } from './replication/shard-store.js';
 import { handOver } from './run-hand-over.js';
-import type { AgentClient } from './thread/agent-client.js';
 
 const TICK_MS = 50;
 /** A hand-over succeeds or fails within this time. */

@@ -19,7 +19,7 @@ import {
   type TopologyChange,
   whySlotsCannotMove,
 } from '../../topology/index.js';
-import type { AgentClient } from './thread/agent-client.js';
+import type { AgentClient } from './agent/main/agent-client.js';
 
 /** How long a request waits for a leader, or for nodes that are joining. This is enough for a few elections. */
 const WAIT_MS = 5_000;

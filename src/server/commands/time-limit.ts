@@ -5,7 +5,7 @@
  * A pause of the process does not count as work. But the hang detector counts it, so there is also a later deadline in
  * elapsed time, without which a command on a throttled CPU would cause a failover.
  */
-import { MAX_EVENT_MS } from '../cluster/thread/hang-detector.js';
+import { MAX_EVENT_MS } from '../cluster/agent/main/hang-detector.js';
 import type { Clock } from '../config/options.js';
 import type { CommandSession } from '../dispatch/command-node.js';
 import { WorkMeter } from '../work-meter.js';

@@ -1,5 +1,5 @@
 /** The current settings. They start as the options, and CONFIG SET changes some (config-table.ts). */
-import { type ClientCapacity, clientCapacity } from './descriptor-limit.js';
+import { type ClientCapacity, clientCapacity } from '../connection/descriptor-limit.js';
 import type { AckWrites, Log, OutputLimits, ResolvedNodeOptions } from './options.js';
 
 const MIB = 1024 * 1024;

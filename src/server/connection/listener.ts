@@ -3,11 +3,11 @@
  */
 import { createServer, type Server, type Socket } from 'node:net';
 import { Block } from '../../base/index.js';
-import { SPARE_DESCRIPTORS } from '../config/descriptor-limit.js';
 import type { CommandNode, CommandSession } from '../dispatch/command-node.js';
+import type { Intake } from '../dispatch/intake.js';
 import { certificateWarnings } from './certificate-chain.js';
+import { SPARE_DESCRIPTORS } from './descriptor-limit.js';
 import { type Receive, serveConnections } from './fast-sockets.js';
-import type { Intake } from './intake.js';
 import { OnceLog } from './log-once.js';
 import { Handshakes } from './tls-acceptor.js';
 import type { TlsOptions } from './tls-options.js';

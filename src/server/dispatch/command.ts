@@ -9,7 +9,7 @@ import {
   type SubcommandName,
 } from '../../resp/index.js';
 import { onlyKeyAccess } from '../acl/permissions.js';
-import { CallTimes } from '../observe/call-times.js';
+import { CallTimes } from './call-times.js';
 import type { Handler } from './command-node.js';
 import { type CommandTraits, onlyKeyOf, traitsOf } from './command-traits.js';
 

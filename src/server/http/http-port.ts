@@ -7,7 +7,7 @@
  */
 import { once } from 'node:events';
 import { type AddressInfo, createServer, type Server, type Socket } from 'node:net';
-import { SPARE_DESCRIPTORS } from '../config/descriptor-limit.js';
+import { SPARE_DESCRIPTORS } from '../connection/descriptor-limit.js';
 import type { CommandNode } from '../dispatch/command-node.js';
 import { EXPOSITION_TYPE } from './exposition.js';
 import { MachineReadiness, NODE_READINESS_PATH } from './machine-readiness.js';

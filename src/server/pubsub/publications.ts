@@ -7,9 +7,9 @@
 import type { NodeId } from '../../topology/index.js';
 import { BusError } from '../bus/bus-error.js';
 import { MAX_PUBLICATION_BYTES } from '../bus/stream-kinds.js';
-import { TURN_MS } from '../cluster/thread/time-sliced-queue.js';
 import type { Log } from '../config/options.js';
 import type { Stats } from '../observe/stats.js';
+import { TURN_MS } from '../time-sliced-queue.js';
 import { decodePublications, type Publication, PublicationBatch } from './publication-codec.js';
 import type { PubSub } from './pubsub.js';
 

@@ -16,9 +16,9 @@ import {
 } from '../../../cluster/index.js';
 import type { Store } from '../../../store/index.js';
 import type { NodeLife, Topology } from '../../../topology/index.js';
+import type { AgentClient } from '../agent/main/agent-client.js';
 import { type EffectGroup, groupBytes } from '../replication/effects.js';
 import type { ShardStore } from '../replication/shard-store.js';
-import type { AgentClient } from '../thread/agent-client.js';
 import { encodeMove } from './move-codec.js';
 import { MoveStore } from './move-store.js';
 

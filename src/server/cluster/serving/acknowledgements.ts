@@ -11,10 +11,10 @@
  */
 import { type ReadLeases, replyWaitRule, type WriteKind } from '../../../cluster/index.js';
 import { CommandKeys, type Request } from '../../../resp/index.js';
-import { storesWithoutLease } from '../../commands/data/lease-tokens.js';
 import type { Config } from '../../config/config.js';
 import { NodeMode, type Session } from '../../connection/session.js';
 import { type CommandTraits, Trait } from '../../dispatch/command-traits.js';
+import { storesWithoutLease } from '../../dispatch/lease-tokens.js';
 import type { ClusterMember } from '../cluster-member.js';
 import { changesData, removesByOption } from './data-changes.js';
 import { HeldReplies, type HeldRepliesNode, NO_HOLDER, NO_REPLICA } from './held-replies.js';

@@ -10,11 +10,11 @@ import {
 } from '../../../store/index.js';
 import type { BlockedCommand } from '../../connection/session.js';
 import type { CommandSession, Handler } from '../../dispatch/command-node.js';
+import { storesWithoutLease, tokenArgument } from '../../dispatch/lease-tokens.js';
 import { integerArgument } from '../arguments.js';
 import { errors } from '../errors.js';
 import { fail } from '../reply.js';
 import { deleteKey } from './keys.js';
-import { storesWithoutLease, tokenArgument } from './lease-tokens.js';
 import { tagArguments } from './tags.js';
 import {
   changed,

@@ -6,7 +6,7 @@
  * A well-formed message may still be impossible, such as a second leader of one term. That would break an invariant,
  * which ends the node, so such messages are dropped too. Losing a message is always safe.
  */
-import type { AgentMessage, Claim, MemberState } from '../../../cluster/index.js';
+import type { AgentMessage, Claim, MemberState } from '../../../../cluster/index.js';
 import {
   aBoolean,
   aNumber,
@@ -32,7 +32,7 @@ import {
   type Schema,
   type Topology,
   textOfAtMost,
-} from '../../../topology/index.js';
+} from '../../../../topology/index.js';
 
 export interface Envelope {
   readonly life: Incarnation;

@@ -5,8 +5,8 @@
  * Replication messages may be lost, but are not changed or reordered within one incarnation of their sender.
  */
 import { Worker } from 'node:worker_threads';
-import { assert } from '../../../base/index.js';
-import type { Outcome } from '../../../cluster/index.js';
+import { assert } from '../../../../base/index.js';
+import type { Outcome } from '../../../../cluster/index.js';
 import type {
   NodeId,
   NodeLife,
@@ -14,15 +14,16 @@ import type {
   Topology,
   TopologyChange,
   TopologyNode,
-} from '../../../topology/index.js';
-import type { BusSettings } from '../../bus/bus-security.js';
-import { PUBLICATIONS, REPLICATION } from '../../bus/stream-kinds.js';
-import type { Log } from '../../config/options.js';
-import type { Delivery } from '../../pubsub/publications.js';
-import { addressedLog } from '../addressed-log.js';
-import { hostClocks } from '../host-clocks.js';
-import { JoinError } from '../join-error.js';
-import type { PreparedExitNotice } from '../send-exit-notice.js';
+} from '../../../../topology/index.js';
+import type { BusSettings } from '../../../bus/bus-security.js';
+import { PUBLICATIONS, REPLICATION } from '../../../bus/stream-kinds.js';
+import type { Log } from '../../../config/options.js';
+import type { Delivery } from '../../../pubsub/publications.js';
+import { TimeSlicedQueue, TURN_MS } from '../../../time-sliced-queue.js';
+import { addressedLog } from '../../addressed-log.js';
+import { hostClocks } from '../../host-clocks.js';
+import { JoinError } from '../../join-error.js';
+import type { PreparedExitNotice } from '../../send-exit-notice.js';
 import { LeaseReader } from './lease-reader.js';
 import { SendWindow } from './send-window.js';
 import { SharedMessages } from './shared-messages.js';
@@ -37,7 +38,6 @@ import type {
   ToWorker,
   WorkerData,
 } from './thread-messages.js';
-import { TimeSlicedQueue, TURN_MS } from './time-sliced-queue.js';
 import { WORKER_HUNG_MS, WorkerWatch } from './worker-watch.js';
 
 /** A worker that does not end in time is terminated: its disk may hang. */
@@ -137,7 +137,7 @@ export class AgentClient {
     const messages = new SharedMessages();
     const workerData: WorkerData = { options, memory, messages: messages.memory };
     // Options of the host program such as --import are not for the worker.
-    const worker = new Worker(new URL('../../../commonjs/worker.js', import.meta.url), {
+    const worker = new Worker(new URL('../../../../commonjs/worker.js', import.meta.url), {
       workerData,
       execArgv: [],
     });

@@ -1,4 +1,4 @@
-import type { Request } from '../../../resp/index.js';
+import type { Request } from '../../resp/index.js';
 
 const MAX_TOKEN_BYTES = 64;
 /** Instead of a token. */

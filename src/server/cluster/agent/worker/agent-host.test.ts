@@ -1,14 +1,14 @@
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
-import { Block, byteString } from '../../../base/index.js';
-import type { NodeLife, Topology } from '../../../topology/index.js';
-import { recordingLog } from '../../data-directory/states.testkit.js';
-import { decodePublications, PublicationBatch } from '../../pubsub/publication-codec.js';
-import { addressOf, closeAtEnd, eventually, firstOf, hostOptions } from '../clusters.testkit.js';
-import { hostClocks } from '../host-clocks.js';
-import { LeaseReader } from '../thread/lease-reader.js';
-import { newSharedMemory, SharedState } from '../thread/shared-state.js';
-import type { AgentHostOptions } from '../thread/thread-messages.js';
+import { Block, byteString } from '../../../../base/index.js';
+import type { NodeLife, Topology } from '../../../../topology/index.js';
+import { recordingLog } from '../../../data-directory/states.testkit.js';
+import { decodePublications, PublicationBatch } from '../../../pubsub/publication-codec.js';
+import { addressOf, closeAtEnd, eventually, firstOf, hostOptions } from '../../clusters.testkit.js';
+import { hostClocks } from '../../host-clocks.js';
+import { LeaseReader } from '../main/lease-reader.js';
+import { newSharedMemory, SharedState } from '../main/shared-state.js';
+import type { AgentHostOptions } from '../main/thread-messages.js';
 import { AgentHost, TICK_MS } from './agent-host.js';
 
 /** A host with a timer, and heartbeats of a main thread that the test can stop. */

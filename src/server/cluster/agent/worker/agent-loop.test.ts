@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { diffTopologies } from '../../../topology/index.js';
-import { type LoopNode, LoopWorld } from '../agent-loops.testkit.js';
+import { diffTopologies } from '../../../../topology/index.js';
+import { type LoopNode, LoopWorld } from '../../agent-loops.testkit.js';
 
 async function withWriter(): Promise<{ world: LoopWorld; writer: LoopNode }> {
   const world = await LoopWorld.begun();

@@ -3,20 +3,20 @@
  * of its own, so that tests can drive it.
  */
 import { randomInt } from 'node:crypto';
-import { Random } from '../../../base/index.js';
-import type { NodeId, NodeLife, TopologyNode } from '../../../topology/index.js';
-import { Bus } from '../../bus/bus.js';
-import { BusSecurity } from '../../bus/bus-security.js';
-import { MessageStreams } from '../../bus/message-streams.js';
-import { PUBLICATIONS, REPLICATION } from '../../bus/stream-kinds.js';
-import type { Log } from '../../config/options.js';
-import { DataDirectory } from '../../data-directory/data-directory.js';
-import { publicationCount } from '../../pubsub/publication-codec.js';
-import { PublicationFan } from '../../pubsub/publication-fan.js';
-import { hostClocks } from '../host-clocks.js';
-import { HangDetector } from '../thread/hang-detector.js';
-import type { SharedState } from '../thread/shared-state.js';
-import type { AgentHostOptions, AgentStatus } from '../thread/thread-messages.js';
+import { Random } from '../../../../base/index.js';
+import type { NodeId, NodeLife, TopologyNode } from '../../../../topology/index.js';
+import { Bus } from '../../../bus/bus.js';
+import { BusSecurity } from '../../../bus/bus-security.js';
+import { MessageStreams } from '../../../bus/message-streams.js';
+import { PUBLICATIONS, REPLICATION } from '../../../bus/stream-kinds.js';
+import type { Log } from '../../../config/options.js';
+import { DataDirectory } from '../../../data-directory/data-directory.js';
+import { publicationCount } from '../../../pubsub/publication-codec.js';
+import { PublicationFan } from '../../../pubsub/publication-fan.js';
+import { hostClocks } from '../../host-clocks.js';
+import { HangDetector } from '../main/hang-detector.js';
+import type { SharedState } from '../main/shared-state.js';
+import type { AgentHostOptions, AgentStatus } from '../main/thread-messages.js';
 import { AgentLoop, type AgentLoopEvents } from './agent-loop.js';
 
 export const TICK_MS = 50;

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
-import { HolderClock } from '../../../cluster/index.js';
+import { HolderClock } from '../../../../cluster/index.js';
 import { LeaseReader } from './lease-reader.js';
 import { newSharedMemory, SharedState } from './shared-state.js';
 

@@ -7,11 +7,11 @@
  */
 import type { Block } from '../../base/index.js';
 import { FAILED, READY } from '../../resp/index.js';
-import { Batch } from '../dispatch/batch.js';
-import type { CommandNode, CommandSession } from '../dispatch/command-node.js';
-import { dispatch } from '../dispatch/dispatch.js';
-import { FLUSH_BYTES, OutputOverflow, unsentBytes } from './outbox.js';
-import { Hold } from './session.js';
+import { FLUSH_BYTES, OutputOverflow, unsentBytes } from '../connection/outbox.js';
+import { Hold } from '../connection/session.js';
+import { Batch } from './batch.js';
+import type { CommandNode, CommandSession } from './command-node.js';
+import { dispatch } from './dispatch.js';
 
 /** After this time other clients get their turn. */
 const TURN_MS = 10;

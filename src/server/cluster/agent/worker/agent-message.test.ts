@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { before, test } from 'node:test';
 import fc from 'fast-check';
-import { isRefusal } from '../../../topology/index.js';
-import { LoopWorld } from '../agent-loops.testkit.js';
+import { isRefusal } from '../../../../topology/index.js';
+import { LoopWorld } from '../../agent-loops.testkit.js';
 import { readEnvelope } from './agent-message.js';
 
 interface Said {

@@ -5,7 +5,7 @@
  * writes, and would only make the client send the same command to the next primary. So the node's own events get much
  * more time than anything else that blocks the thread, such as the application that has embedded the node.
  */
-import { topologyDefaults } from '../../../topology/index.js';
+import { topologyDefaults } from '../../../../topology/index.js';
 import type { SharedState } from './shared-state.js';
 
 /** Outside of an event, the main thread may be silent for this share of the write lease, which is 1 s by default. */

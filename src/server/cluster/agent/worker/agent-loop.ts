@@ -8,14 +8,14 @@
  *
  * Each step is one call of the agent. A changed lease is shared before anything else of the step is reported.
  */
-import { addressText, type RandomSource } from '../../../base/index.js';
+import { addressText, type RandomSource } from '../../../../base/index.js';
 import {
   type AgentMessage,
   type AgentOutbox,
   type AgentState,
   ClusterAgent,
   type ProposalOutcome,
-} from '../../../cluster/index.js';
+} from '../../../../cluster/index.js';
 import {
   describeChanges,
   describeProposal,
@@ -27,16 +27,16 @@ import {
   type TopologyChange,
   type TopologyNode,
   topologyProblems,
-} from '../../../topology/index.js';
-import { RepeatFilter } from '../../bus/repeat-filter.js';
-import type { Log } from '../../config/options.js';
-import { ConsensusStateWriter, type StateDisk } from '../../data-directory/consensus-state-writer.js';
-import type { HostClocks } from '../host-clocks.js';
-import { JoinError } from '../join-error.js';
-import type { PreparedExitNotice } from '../send-exit-notice.js';
-import type { SharedState } from '../thread/shared-state.js';
-import type { AgentStatus } from '../thread/thread-messages.js';
-import { Timeline } from '../timeline.js';
+} from '../../../../topology/index.js';
+import { RepeatFilter } from '../../../bus/repeat-filter.js';
+import type { Log } from '../../../config/options.js';
+import { ConsensusStateWriter, type StateDisk } from '../../../data-directory/consensus-state-writer.js';
+import type { HostClocks } from '../../host-clocks.js';
+import { JoinError } from '../../join-error.js';
+import type { PreparedExitNotice } from '../../send-exit-notice.js';
+import { Timeline } from '../../timeline.js';
+import type { SharedState } from '../main/shared-state.js';
+import type { AgentStatus } from '../main/thread-messages.js';
 import { contradictionWith, type Envelope, readEnvelope } from './agent-message.js';
 
 /** Changes of one version that are described in the timeline. */

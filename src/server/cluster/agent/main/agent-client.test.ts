@@ -2,9 +2,9 @@ import assert from 'node:assert/strict';
 import { cpSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { type TestContext, test } from 'node:test';
-import { recordingLog } from '../../data-directory/states.testkit.js';
-import { addressOf, closeAtEnd, eventually, firstOf, hostOptions } from '../clusters.testkit.js';
-import { JoinError } from '../join-error.js';
+import { recordingLog } from '../../../data-directory/states.testkit.js';
+import { addressOf, closeAtEnd, eventually, firstOf, hostOptions } from '../../clusters.testkit.js';
+import { JoinError } from '../../join-error.js';
 import { AgentClient } from './agent-client.js';
 import type { AgentHostOptions } from './thread-messages.js';
 

@@ -1,13 +1,13 @@
 /** Entry point of the agent's worker thread. Any unexpected error ends it: in an unknown state it must grant nothing. */
 import { parentPort, workerData } from 'node:worker_threads';
-import { assert } from '../../../base/index.js';
-import type { Outcome } from '../../../cluster/index.js';
-import { BusSecurity } from '../../bus/bus-security.js';
-import { PUBLICATIONS, REPLICATION } from '../../bus/stream-kinds.js';
-import type { Log } from '../../config/options.js';
-import { SendWindow } from '../thread/send-window.js';
-import { SharedMessages } from '../thread/shared-messages.js';
-import { Received, SharedState } from '../thread/shared-state.js';
+import { assert } from '../../../../base/index.js';
+import type { Outcome } from '../../../../cluster/index.js';
+import { BusSecurity } from '../../../bus/bus-security.js';
+import { PUBLICATIONS, REPLICATION } from '../../../bus/stream-kinds.js';
+import type { Log } from '../../../config/options.js';
+import { SendWindow } from '../main/send-window.js';
+import { SharedMessages } from '../main/shared-messages.js';
+import { Received, SharedState } from '../main/shared-state.js';
 import type {
   FromWorker,
   MessageHandlers,
@@ -15,7 +15,7 @@ import type {
   Questions,
   ToWorker,
   WorkerData,
-} from '../thread/thread-messages.js';
+} from '../main/thread-messages.js';
 import { AgentHost, TICK_MS } from './agent-host.js';
 
 assert(parentPort !== null, 'this runs in a worker thread');

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { nodeTls } from '../connection/certificates.testkit.js';
 import { eventually, withNode } from '../test-client.testkit.js';
+import { nodeTls } from './certificates.testkit.js';
 import { clientCapacity, SPARE_DESCRIPTORS } from './descriptor-limit.js';
 
 test('descriptors are kept for files, and in a cluster for the bus', () => {

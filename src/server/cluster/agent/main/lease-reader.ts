@@ -10,8 +10,8 @@
  *
  * Cost: two clocks and one load, about 120 ns.
  */
-import { type Clocks, HolderClock } from '../../../cluster/index.js';
-import type { HostClocks } from '../host-clocks.js';
+import { type Clocks, HolderClock } from '../../../../cluster/index.js';
+import type { HostClocks } from '../../host-clocks.js';
 import type { SharedState } from './shared-state.js';
 
 const NEVER = Number.NEGATIVE_INFINITY;
