@@ -15,12 +15,12 @@ import { median, ratioSpread } from './statistics.js';
 const repository = new URL('../../', import.meta.url);
 /** The tables of these benchmarks go to other pages than performance.md. */
 const otherPages: Readonly<Record<string, string>> = {
-  lru: 'lru.md',
-  misses: 'eviction.md',
-  scale: 'scale.md',
-  client: 'client-performance.md',
-  hotkey: 'client-performance.md',
-  deletes: 'client-performance.md',
+  lru: 'reference/lru.md',
+  misses: 'server/running.md',
+  scale: 'benchmarks/scale.md',
+  client: 'benchmarks/client.md',
+  hotkey: 'benchmarks/client.md',
+  deletes: 'benchmarks/client.md',
 };
 const resultsDirectory = fileURLToPath(new URL('bench/results/', repository));
 
@@ -160,7 +160,7 @@ function format(value: unknown, indent: string): string {
 /** Replaces a table in its page, or adds a section for it. */
 export function writeTable(name: string, title: string, table: string): void {
   const [bench = name] = name.split(':');
-  const page = new URL(`docs/${otherPages[bench] ?? 'performance.md'}`, repository);
+  const page = new URL(`docs/${otherPages[bench] ?? 'benchmarks/server.md'}`, repository);
   writeFileSync(page, replaceTable(readFileSync(page, 'utf8'), name, title, table));
 }
 

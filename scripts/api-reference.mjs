@@ -1,4 +1,4 @@
-// `npm run docs:api` generates the API reference in docs/api from the types and their JSDoc.
+// `npm run docs:api` generates the API reference in docs/reference/api from the types and their JSDoc.
 //
 //   npm run docs:api               writes the pages
 //   npm run docs:api -- --check    writes nothing, and exits with 1 if the pages are out of date
@@ -10,7 +10,7 @@ import { join } from 'node:path';
 import { globFiles } from './files.mjs';
 import { install, root } from './setup.mjs';
 
-const directory = join(root, 'docs', 'api');
+const directory = join(root, 'docs', 'reference', 'api');
 
 try {
   install(root, 'the dependencies');
@@ -31,7 +31,7 @@ function check(pages) {
   const names = new Set([...pages.keys(), ...existing.keys()]);
   const stale = [...names].filter((name) => pages.get(name) !== existing.get(name));
   if (stale.length > 0)
-    throw new Error(`docs/api is out of date (${stale.join(', ')}). Run npm run docs:api.`);
+    throw new Error(`docs/reference/api is out of date (${stale.join(', ')}). Run npm run docs:api.`);
 }
 
 function write(pages) {

@@ -8,7 +8,7 @@
 //   dist/**/*.d.ts ─────── copied ───────────── dist/commonjs/**/*.d.ts      those that the public types use
 //
 // esbuild can split shared code only out of ES modules, so the bundles are built as ES modules and then converted.
-// Decision 0023 in docs/decisions explains why the package has both forms.
+// Decision 0023 in docs/internals/decisions explains why the package has both forms.
 
 import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join, posix, relative } from 'node:path';

@@ -2,7 +2,7 @@
 // nor its dependencies.
 //
 // The main change is a counter at the top of every loop, which lets the node stop a script anywhere, even inside a C
-// function such as the pattern matcher. Decision 0050 in docs/decisions explains why.
+// function such as the pattern matcher. Decision 0050 in docs/internals/decisions explains why.
 //
 //   if (fuel == 0) fuel = table[0](0);    Slot 0 of the function table is C's null pointer, so it is otherwise unused.
 //   fuel--;

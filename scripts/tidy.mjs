@@ -150,7 +150,7 @@ function anchorsOf(text) {
 
 /** Decisions are numbered from 0001 without gaps, and their README links to each of them. */
 function* checkDecisions(pages) {
-  const directory = 'docs/decisions/';
+  const directory = 'docs/internals/decisions/';
   const readme = `${directory}README.md`;
   const decisions = [...pages.keys()].filter((path) => path.startsWith(directory) && path !== readme);
   for (const [index, path] of decisions.entries()) {

@@ -154,5 +154,5 @@ function save(
     const table = scenarioTable(measured);
     writeTable(`client:${scenario}`, scenarios[scenario].title, table);
   }
-  console.log(`Saved ${file}, and updated docs/client-performance.md.`);
+  console.log(`Saved ${file}, and updated docs/benchmarks/client.md.`);
 }

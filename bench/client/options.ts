@@ -48,7 +48,7 @@ ${contenderNames.map((name) => `${' '.repeat(27)}${name}`).join('\n')}
   --seconds S            The length of one measurement (default: 2).
   --cores SERVER,CLIENT  The cores to use (default: 0,1).
   --node ARGUMENT        An argument for Node.js in every client process, such as --node=--cpu-prof.
-  --save NAME            Save the results in bench/results, and update the tables in docs/client-performance.md.`;
+  --save NAME            Save the results in bench/results, and update the tables in docs/benchmarks/client.md.`;
 
 /** Returns the options, all problems together, or 'help'. */
 export function parseOptions(given: string[]): Parsed<ClientBenchOptions> {

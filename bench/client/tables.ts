@@ -1,4 +1,4 @@
-/** Tables of docs/client-performance.md from `npm run bench -- client`, and its output on the terminal. */
+/** Tables of docs/benchmarks/client.md from `npm run bench -- client`, and its output on the terminal. */
 import { markdownTable } from '../results.js';
 import { ratioSpread, type Spread, spread } from '../statistics.js';
 import type { Answer, ContenderName, Order, ScenarioName } from './scenarios.js';

@@ -42,7 +42,7 @@ The benchmark takes about 2 minutes. On a standalone node, and on a cluster of 2
 Options
   --processes N   The number of processes with a near cache (default: 8).
   --deletes N     How often each key is deleted in part 1 (default: 2000).
-  --save NAME     Save the results in bench/results, and update the table in docs/client-performance.md.`;
+  --save NAME     Save the results in bench/results, and update the table in docs/benchmarks/client.md.`;
 
 /** Returns the options, all problems together, or 'help'. */
 export function parseOptions(given: string[]): Parsed<DeletesBenchOptions> {
@@ -90,7 +90,7 @@ export async function run(options: DeletesBenchOptions): Promise<number> {
   if (options.save === undefined) return 0;
   const file = writeResults(options.save, { machine, options, node, cluster });
   writeTable('deletes', 'Deletes of near keys', table);
-  console.log(`Written: ${file} and docs/client-performance.md`);
+  console.log(`Written: ${file} and docs/benchmarks/client.md`);
   return 0;
 }
 

@@ -145,5 +145,5 @@ function report(
   if (save === undefined) return;
   const file = writeResults(save, results);
   writeTable(name, title, table);
-  console.log(`Written: ${file} and docs/performance.md`);
+  console.log(`Written: ${file} and docs/benchmarks/server.md`);
 }

@@ -33,7 +33,7 @@ Options
   --soak MINUTES   Cause no fault. Send traffic to a cluster with a write lease of ${SHORTEST_LEASE_MS} ms, and count its failovers.
                    The exit code is 1 if there is one.
   --rate N         Calls per second during the soak (default: 2000).
-  --save NAME      Save the results in bench/results, and update the table in docs/performance.md.`;
+  --save NAME      Save the results in bench/results, and update the table in docs/benchmarks/server.md.`;
 
 /** Returns the options, all problems together, or 'help'. */
 export function parseOptions(given: string[]): Parsed<FailoverBenchOptions> {

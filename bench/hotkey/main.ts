@@ -34,7 +34,7 @@ const NODE_NAMES = [
 /** All processes have the schedule by then. */
 const LEAD_MS = 200;
 
-const plotFile = fileURLToPath(new URL('../../../docs/hot-key.svg', import.meta.url));
+const plotFile = fileURLToPath(new URL('../../../docs/images/hot-key.svg', import.meta.url));
 
 interface Measured extends Figures {
   readonly plot: Plot;
@@ -140,5 +140,5 @@ function save(
   const plots = measured.map(({ plot }) => plot);
   writeFileSync(plotFile, svgPlot(plots, most, legend));
   writeTable('hotkey', 'A hot key', heatTable(measured));
-  console.log(`Written: ${file}, docs/client-performance.md and docs/hot-key.svg`);
+  console.log(`Written: ${file}, docs/benchmarks/client.md and docs/images/hot-key.svg`);
 }

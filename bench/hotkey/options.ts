@@ -34,7 +34,7 @@ Options
   --rate N         The reads per second of all processes together (default: 10000).
   --calm S         The seconds before the key becomes hot (default: 3).
   --heat S         The seconds for which the key is hot (default: 12).
-  --save NAME      Save the results in bench/results, and update the table and plot in docs/client-performance.md.`;
+  --save NAME      Save the results in bench/results, and update the table and plot in docs/benchmarks/client.md.`;
 
 /** Returns the options, all problems together, or 'help'. */
 export function parseOptions(given: string[]): Parsed<HotKeyBenchOptions> {

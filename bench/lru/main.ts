@@ -55,7 +55,7 @@ export async function run(options: LruBenchOptions): Promise<number> {
     const measured = { ...machine, stolen: stolenShare() };
     const file = writeResults(options.save, { machine: measured, rival, options, noiseMs, figures: all });
     writeTable('lru', 'nuthatch/lru beside lru-cache', table);
-    console.log(`Written: ${file} and docs/lru.md`);
+    console.log(`Written: ${file} and docs/reference/lru.md`);
   }
   return 0;
 }

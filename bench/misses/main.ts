@@ -47,7 +47,7 @@ Options
   --traces A,B   The names of the traces to replay.
   --rate N       The requests per second for each server (default: 5000).
   --plot FILE    Where to write the plot of the servers (default: misses.svg).
-  --save NAME    Save the results in bench/results, and update the tables and the plot of docs/eviction.md.`;
+  --save NAME    Save the results in bench/results, and update the tables and the plot of docs/server/running.md.`;
 
 export function parseOptions(given: string[]): Parsed<MissesBenchOptions> {
   return resolved(() => parse(given), resolve);
@@ -132,7 +132,7 @@ async function replay(options: MissesBenchOptions): Promise<number> {
   if (options.save === undefined) return 0;
   const file = writeResults(options.save, { machine, options, store, servers });
   for (const [name, table] of tables) writeTable(`misses:${name}`, name, table);
-  console.log(`Saved ${file}, and updated docs/eviction.md.`);
+  console.log(`Saved ${file}, and updated docs/server/running.md.`);
   return 0;
 }
 

@@ -50,7 +50,7 @@ export async function run(options: MoveBenchOptions): Promise<number> {
   const moves = [measurement('nuthatch', ours), measurement(valkey.name, theirs)];
   const file = writeResults(options.save, { machine, options, moves });
   writeTable('move', 'Moving slots', table);
-  console.log(`Written: ${file} and docs/performance.md`);
+  console.log(`Written: ${file} and docs/benchmarks/server.md`);
   return 0;
 }
 

@@ -28,7 +28,7 @@ Options
   --replicas N    The number of replicas per shard (default: 1).
   --rounds N      The number of rounds (default: 3).
   --valkey PATH   A valkey-server of version 9 or newer (default: the newest one on conda-forge).
-  --save NAME     Save the results in bench/results, and update the table in docs/performance.md.`;
+  --save NAME     Save the results in bench/results, and update the table in docs/benchmarks/server.md.`;
 
 /** Returns the options, all problems together, or 'help'. */
 export function parseOptions(given: string[]): Parsed<MoveBenchOptions> {

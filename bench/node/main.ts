@@ -48,7 +48,7 @@ export async function run(options: NodeBenchOptions): Promise<number> {
     for (const { name, text } of tables) {
       writeTable(`node:${name}`, titles[name], text);
     }
-    console.log(`Saved ${file}, and updated docs/performance.md.`);
+    console.log(`Saved ${file}, and updated docs/benchmarks/server.md.`);
   }
   return 0;
 }

@@ -1,5 +1,5 @@
 /**
- * The tables of docs/performance.md that `npm run bench -- node` writes, one for each scenario. They show medians.
+ * The tables of docs/benchmarks/server.md that `npm run bench -- node` writes, one for each scenario. They show medians.
  *
  * Each ends with the ratio of Nuthatch to the better of the newest Redis and the newest Valkey that were measured.
  */

@@ -24,7 +24,7 @@ interface Measured extends Traffic, PlanningTimes {
 /** The benchmark adds two nodes when it plans a new shard. */
 const MAX_NODES = MAX_TOPOLOGY_NODES - 2;
 const WARM_UP_NODES = 30;
-const plotFile = new URL('../../../docs/scale.svg', import.meta.url);
+const plotFile = new URL('../../../docs/images/scale.svg', import.meta.url);
 
 export const help = `npm run bench -- scale: how a cluster's own work grows with the number of nodes
 
@@ -35,7 +35,7 @@ Options
   --nodes N,N    The sizes of the clusters, from 3 to ${MAX_NODES} (default: 3,10,30,100,300,1000).
   --seconds N    The simulated time in which messages are counted (default: 30).
   --rounds N     The number of rounds for each planning time (default: 9).
-  --save NAME    Writes the results to bench/results, and updates docs/scale.md and its plot.`;
+  --save NAME    Writes the results to bench/results, and updates docs/benchmarks/scale.md and its plot.`;
 
 /** Returns the options, all problems together, or 'help'. */
 export function parseOptions(given: string[]): Parsed<ScaleBenchOptions> {
@@ -92,7 +92,7 @@ export async function run(options: ScaleBenchOptions): Promise<number> {
   const file = writeResults(options.save, { options, machine, measured });
   writeFileSync(plotFile, svgPlot(options.nodes, panels));
   writeTable('scale', 'Results', table);
-  console.log(`Written: ${file}, docs/scale.md and docs/scale.svg`);
+  console.log(`Written: ${file}, docs/benchmarks/scale.md and docs/images/scale.svg`);
   return 0;
 }
 

@@ -1,4 +1,4 @@
-# A cluster of three containers with two nodes each, and its dashboard. See docs/deployment.md#docker-compose.
+# A cluster of three containers with two nodes each, and its dashboard. See docs/server/deployment.md#docker-compose.
 name: nuthatch
 
 x-node: &node

@@ -1,4 +1,4 @@
-# A cluster of three pods with two nodes each. See docs/deployment.md#kubernetes.
+# A cluster of three pods with two nodes each. See docs/server/deployment.md#kubernetes.
 apiVersion: v1
 kind: Service
 metadata: { name: nuthatch }

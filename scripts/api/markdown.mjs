@@ -24,7 +24,7 @@ export function renderIndex(modules) {
     '# API reference',
     'The package has the following entry points. Each of them works with both `import` and `require`.',
     ['| Entry point | Contents |', '| --- | --- |', ...rows].join('\n'),
-    'If you are new to Nuthatch, read [Getting started](../getting-started.md) first.',
+    'If you are new to Nuthatch, read [Getting started](../../start.md) first.',
   )}\n`;
 }
 

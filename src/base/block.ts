@@ -3,7 +3,7 @@
  * since each `subarray` is an object for the garbage collector.
  */
 export class Block {
-  // With `declare` the fields are never undefined, so V8 knows their types: docs/decisions/0028.
+  // With `declare` the fields are never undefined, so V8 knows their types: docs/internals/decisions/0028.
   declare readonly bytes: Uint8Array;
   declare readonly view: DataView;
 

@@ -5,7 +5,7 @@
  *
  * Two threads have two such clocks. A deadline goes from one to the other on the monotonic clock, as `untilMs -
  * skippedMs`, and counts there from what was skipped at the reading *before* it arrived, since a pause may lie between
- * the two. A virtual machine that its hypervisor stops and resumes sees nothing of that: see docs/consistency.md.
+ * the two. A virtual machine that its hypervisor stops and resumes sees nothing of that: see docs/reference/guarantees.md.
  */
 import { assert } from './assert.js';
 

@@ -1,6 +1,6 @@
 /**
  * The read lease of a near cache, for the values that came over one connection. While it lasts, the node acknowledges no
- * delete of such a value before this process has dropped it. docs/internals.md describes the protocol.
+ * delete of such a value before this process has dropped it. docs/internals/cluster.md describes the protocol.
  *
  *   here    ── LEASE.PUSHES n ──┤ sentMs ──────────── READ_LEASE_MS ───────────┤ over
  *   node          └── answers with its count, behind all earlier pushes ──> extended

@@ -1,4 +1,4 @@
-/** Generates the text of docs/configuration.md. `scripts/configuration-page.mjs` writes it to the file. */
+/** Generates the text of docs/reference/configuration.md. `scripts/configuration-page.mjs` writes it to the file. */
 import { configParameters, type Parameter } from '../server/index.js';
 import { exitCodeMeanings } from './exit-codes.js';
 import { defaultText, optionGroups } from './option-spec.js';
@@ -36,7 +36,7 @@ const introduction = `<!-- This page is generated from src/cli/options-table.ts 
 # Configuration
 
 This page lists the options of \`nuthatch start\`, which starts one node, or all
-[cluster nodes of a machine](cluster.md#the-nodes-of-a-machine). You can set each option in three ways. A flag overrides an
+[cluster nodes of a machine](../server/cluster.md#the-nodes-of-a-machine). You can set each option in three ways. A flag overrides an
 environment variable, and an environment variable overrides the configuration file.
 
 | source | example |
@@ -69,8 +69,8 @@ Values are written as follows:
 - **The cluster secret** is used exactly as it is written, except that one line break at the end of its file is ignored.
   The node logs a warning if the secret ends in whitespace.
 
-SIGHUP makes a running node [apply changed security settings](security.md#change-settings-without-a-restart).
-\`nuthatch start --check\` [checks a configuration](deployment.md#check-a-configuration) without starting a node.
+SIGHUP makes a running node [apply changed security settings](../server/security.md#change-settings-without-a-restart).
+\`nuthatch start --check\` [checks a configuration](../server/deployment.md#check-a-configuration) without starting a node.
 
 The node checks the configuration before it starts:
 

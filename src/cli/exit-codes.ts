@@ -2,7 +2,7 @@
 export const ExitCode = { OK: 0, ERROR_REPLY: 1, USAGE: 64, UNAVAILABLE: 69, DEFECT: 70 } as const;
 export type ExitCode = (typeof ExitCode)[keyof typeof ExitCode];
 
-/** The meaning of each exit code, as the help and docs/configuration.md show it. */
+/** The meaning of each exit code, as the help and docs/reference/configuration.md show it. */
 export const exitCodeMeanings: readonly (readonly [code: string, meaning: string])[] = [
   [String(ExitCode.OK), 'The command succeeded, or the node was stopped by SIGTERM, SIGINT or SHUTDOWN.'],
   [

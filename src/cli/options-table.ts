@@ -1,6 +1,6 @@
 /**
  * All options of `nuthatch start`. The flags, the environment variables, the keys of the configuration file, `--help`
- * and docs/configuration.md are all derived from this table:
+ * and docs/reference/configuration.md are all derived from this table:
  *
  *   max-memory  ──>  --max-memory   NUTHATCH_MAX_MEMORY   max-memory = "2gb"
  *

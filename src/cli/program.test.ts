@@ -33,9 +33,9 @@ describe('the command line', () => {
   });
 });
 
-describe('docs/configuration.md', () => {
+describe('docs/reference/configuration.md', () => {
   it('is up to date (regenerate it with `node scripts/configuration-page.mjs`)', () => {
-    assert.equal(read('docs/configuration.md'), configurationPage());
+    assert.equal(read('docs/reference/configuration.md'), configurationPage());
   });
 
   it('names every option and variable', () => {

@@ -70,7 +70,7 @@ export interface CacheOptions extends CacheBehavior {
   readonly reads?: ReadsFrom;
   /**
    * A logger for outages, failed operations and other problems, such as `console` or a pino logger. The messages are
-   * rate-limited. See docs/logging.md. By default, nothing is logged.
+   * rate-limited. See docs/guide/observing.md. By default, nothing is logged.
    */
   readonly logger?: CacheLogger | false | undefined;
 }

@@ -78,7 +78,7 @@ export interface CacheBehavior extends LoadOptions {
   readonly invalidationDeadline?: Duration;
   /**
    * The URLs of other caches that hold the same keys, such as the caches of other regions. When this cache deletes,
-   * expires or writes a key, it also invalidates the key in those caches, in the background. See docs/regions.md.
+   * expires or writes a key, it also invalidates the key in those caches, in the background. See docs/guide/regions.md.
    * Default: none.
    */
   readonly alsoInvalidate?: readonly (string | CacheRegion)[];

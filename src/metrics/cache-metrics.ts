@@ -1,5 +1,5 @@
 /**
- * The metrics of a cache, read from `cache.stats()`. docs/metrics.md has the same table, and a test compares them.
+ * The metrics of a cache, read from `cache.stats()`. docs/reference/metrics.md has the same table, and a test compares them.
  *
  * Names are those of OpenTelemetry. The name in Prometheus follows by the rules of the OpenTelemetry Collector, so that
  * a metric has one name there, however it arrives:

@@ -1,6 +1,6 @@
 /**
  * The static description of a command. Arity checks, key extraction, COMMAND replies, access categories and
- * docs/commands.md are derived from it. Arity, flags, keys and tips are those of Redis 7.0.
+ * docs/reference/commands.md are derived from it. Arity, flags, keys and tips are those of Redis 7.0.
  */
 export interface CommandSpec {
   /** Lower case; of a subcommand `client|kill`. */

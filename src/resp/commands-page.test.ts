@@ -4,9 +4,9 @@ import { test } from 'node:test';
 import { commandsPage } from './commands-page.js';
 import { type CommandSpec, commandTable } from './index.js';
 
-const page = new URL('../../docs/commands.md', import.meta.url);
+const page = new URL('../../docs/reference/commands.md', import.meta.url);
 
-test('docs/commands.md is up to date', () => {
+test('docs/reference/commands.md is up to date', () => {
   assert.equal(
     readFileSync(page, 'utf8'),
     commandsPage(),
@@ -23,8 +23,8 @@ test('the page names each command except HELP, and those that have another page'
   }
 });
 
-test('docs/protocol.md has a row for each LEASE command', () => {
-  const text = readFileSync(new URL('../../docs/protocol.md', import.meta.url), 'utf8');
+test('docs/reference/protocol.md has a row for each LEASE command', () => {
+  const text = readFileSync(new URL('../../docs/reference/protocol.md', import.meta.url), 'utf8');
   for (const { name } of commandTable)
     if (name.startsWith('lease.')) assert.match(text, new RegExp(`^\\| \`${name.toUpperCase()}[ \`]`, 'm'));
 });

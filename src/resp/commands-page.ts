@@ -1,4 +1,4 @@
-/** The text of docs/commands.md. `scripts/commands-page.mjs` writes the file. */
+/** The text of docs/reference/commands.md. `scripts/commands-page.mjs` writes the file. */
 import type { CommandGroup, CommandSpec } from './command-spec.js';
 import { commandTable } from './command-table.js';
 
@@ -47,11 +47,11 @@ const differences = `
 - \`FAILOVER\`, \`CLUSTER FAILOVER\`, \`REPLICAOF\`, \`SLAVEOF\` and \`CONFIG REWRITE\` are rejected, because a cluster assigns
   replicas automatically, and a node never writes its configuration file.
 - Users are defined only in the ACL file, so there is no \`ACL SETUSER\`. Their key patterns
-  [cover more commands](users.md#what-key-patterns-cover) than in Redis.
+  [cover more commands](../server/security.md#what-key-patterns-cover) than in Redis.
 - \`CONFIG SET\` refuses [values that a node cannot honor](configuration.md#config-get-and-config-set).
 - A standalone node replies to \`CLUSTER\` commands as if it were a one-node cluster that owns all slots, so cluster clients
   can use it. As a result, RedisInsight mistakes the node for a cluster unless you
-  [force a standalone connection](migrating.md#redisinsight).
+  [force a standalone connection](../guide/migrating.md#redisinsight).
 - If the value of \`CONFIG SET maxclients\` is too high for the limit on open files, the node uses a lower value and logs a
   warning.
 - \`CLIENT LIST ID\` lists a client once, even if its id is repeated.
@@ -66,7 +66,7 @@ const differences = `
 ## Additional commands
 
 For the \`LEASE\` commands, see [Load leases](protocol.md#load-leases). For \`HOTKEYS\`, see
-[Hot keys](hot-keys.md#tools-for-redis-and-valkey). \`SET\` supports Valkey's \`IFEQ value\` option. The following commands
+[Hot keys](../guide/near-cache.md#tools-for-redis-and-valkey). \`SET\` supports Valkey's \`IFEQ value\` option. The following commands
 come from newer versions of Redis and Valkey, or exist only in Nuthatch:
 
 `;

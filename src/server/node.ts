@@ -170,7 +170,7 @@ export interface RunningNode {
   /**
    * Changes the passwords, the certificate, the cluster secrets or the use of TLS between nodes, and reads the ACL file
    * again. It does what SIGHUP does for `nuthatch start`. Clients that have logged in stay connected, and connections
-   * between nodes are replaced without losing a message. See docs/security.md for the steps of a rotation.
+   * between nodes are replaced without losing a message. See docs/server/security.md for the steps of a rotation.
    *
    * @param update The options to change. All others keep their values.
    * @throws {OptionsError} If an option or the ACL file is invalid, or the update skips a pass of a rotation. Nothing

@@ -26,7 +26,7 @@ export class Arena {
   readonly freeCells: Int32Array;
   readonly #words: readonly Int32Array[];
   readonly #blocks: readonly Block[];
-  // With `= 0` V8 knows that these are small integers: docs/decisions/0028.
+  // With `= 0` V8 knows that these are small integers: docs/internals/decisions/0028.
   readonly #chunkShift: number = 0;
   readonly #chunkMask: number = 0;
   readonly #pageShift: number = 0;

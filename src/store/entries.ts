@@ -53,7 +53,7 @@ export interface Evictor {
 }
 
 export class Entries {
-  // With `declare` V8 knows their types: docs/decisions/0028.
+  // With `declare` V8 knows their types: docs/internals/decisions/0028.
   declare readonly arena: Arena;
   declare readonly bodies: Bodies;
   declare readonly index: KeyIndex;

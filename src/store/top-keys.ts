@@ -12,7 +12,7 @@
  * - Memory: 40 KB, 16 KB for each sum, and at most 128 KB for names.
  *
  * Source: R. Ben Basat et al., Randomized Admission Policy for Efficient Top-k and Frequency Estimation (2017), the
- * variant with groups. docs/decisions/0027 compares it with Space-Saving and HeavyKeeper.
+ * variant with groups. docs/internals/decisions/0027 compares it with Space-Saving and HeavyKeeper.
  */
 import { assert, type Block, byteString, type RandomSource } from '../base/index.js';
 import { MAX_KEY_BYTES } from './store.js';

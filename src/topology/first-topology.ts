@@ -9,7 +9,7 @@ import type { LeaseTerms, Replica, Shard, Topology, TopologyNode } from './topol
 import { MAX_REPLICAS, MAX_SHARDS, topologyProblems } from './topology-validation.js';
 import { chooseVoters } from './voter-choice.js';
 
-/** docs/internals.md explains the lease terms. */
+/** docs/internals/cluster.md explains the lease terms. */
 export const topologyDefaults = Object.freeze({
   lease: Object.freeze({ leaseMs: 1_500, driftPermille: 50, slackMs: 20 }),
   maxUnreplicatedMs: 1_000,

@@ -73,7 +73,7 @@ const STOP_MS = 5000;
 const LINK_MS = 10_000;
 const TERM_MS = 3000;
 const SETTLE_MS = 500;
-/** After their start voters accept no deposal for a while: see docs/internals.md. */
+/** After their start voters accept no deposal for a while: see docs/internals/cluster.md. */
 const BEGIN_MS = 3000;
 
 export async function runChaos(options: ChaosOptions): Promise<ChaosVerdict> {

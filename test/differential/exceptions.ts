@@ -64,7 +64,7 @@ export const exceptions: readonly Exception[] = [
   {
     what: 'CONFIG SET of what this node does not do',
     reason:
-      'OK would promise a disk, another policy or memory without end; docs/configuration.md lists what is refused',
+      'OK would promise a disk, another policy or memory without end; docs/reference/configuration.md lists what is refused',
     matches: (command, redis, node) =>
       /^CONFIG SET (MAXMEMORY 0|SAVE 900 1|PROTECTED-MODE NO|MAXMEMORY-POLICY NOEVICTION)$/.test(command) &&
       redis === '+OK\r\n' &&

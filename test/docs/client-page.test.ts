@@ -1,4 +1,4 @@
-/** docs/client-reference.md lists every error of the client. */
+/** docs/reference/events-and-errors.md lists every error of the client. */
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -6,7 +6,7 @@ import { test } from 'node:test';
 import { clientErrors } from '#layers/client';
 import { checkout } from './page.js';
 
-const page = readFileSync(join(checkout, 'docs', 'client-reference.md'), 'utf8');
+const page = readFileSync(join(checkout, 'docs/reference/events-and-errors.md'), 'utf8');
 
 test('the table of errors in the documentation lists all errors of the code', () => {
   const rows = [...page.matchAll(/^\| `([A-Z_]+)` +\| (yes|no) +\| (.*?) *\|$/gm)];

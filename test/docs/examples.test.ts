@@ -1,4 +1,4 @@
-/** Checks examples/README.md and docs/recipes.md against the examples that they describe. */
+/** Checks examples/README.md and docs/integrations/recipes.md against the examples that they describe. */
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
 import { readdirSync, readFileSync } from 'node:fs';
@@ -31,8 +31,11 @@ test('examples/README.md links to every example', () => {
   assert.deepEqual(unlisted, []);
 });
 
-test('docs/recipes.md shows every recipe exactly as it is in its file', () => {
-  const blocks = blocksOf('docs/recipes.md', readFileSync(join(checkout, 'docs', 'recipes.md'), 'utf8'));
+test('docs/integrations/recipes.md shows every recipe exactly as it is in its file', () => {
+  const blocks = blocksOf(
+    'docs/integrations/recipes.md',
+    readFileSync(join(checkout, 'docs/integrations/recipes.md'), 'utf8'),
+  );
   for (const path of examplesIn('recipes/')) {
     const title = `// ${basename(path)}\n`;
     const shown = blocks.find(({ text }) => text.startsWith(title));

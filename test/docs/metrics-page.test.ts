@@ -1,4 +1,4 @@
-/** docs/metrics.md lists every metric of a cache, with both names and its meaning. */
+/** docs/reference/metrics.md lists every metric of a cache, with both names and its meaning. */
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -8,7 +8,7 @@ import { createCache } from '#layers/client';
 import { openTelemetryMetrics, prometheusMetrics } from '#layers/metrics';
 import { checkout } from './page.js';
 
-const page = readFileSync(join(checkout, 'docs', 'metrics.md'), 'utf8');
+const page = readFileSync(join(checkout, 'docs/reference/metrics.md'), 'utf8');
 const rows = [...page.matchAll(/^\| `(\w+)` +\| `([\w.]+)` +\| (.*?) *\|$/gm)].map(([, ...cells]) => cells);
 const cache = createCache({ memory: { maxBytes: '1mb' } });
 

@@ -134,7 +134,7 @@ class PageSession {
         );
       default:
         throw new Error(
-          `nothing runs '${block.language}' blocks: see docs/testing.md for those that run, or add no-run.`,
+          `nothing runs '${block.language}' blocks: see docs/internals/testing.md for those that run, or add no-run.`,
         );
     }
   }

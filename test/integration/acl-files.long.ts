@@ -51,7 +51,7 @@ const typedFile = [
 ].join('\n');
 
 for (const program of ['redis-server', 'newest-redis-server', 'valkey-server']) {
-  const skip = !installed(program) && `${program} is missing: see docs/testing.md`;
+  const skip = !installed(program) && `${program} is missing: see docs/internals/testing.md`;
 
   test(`every command and category of ${program} is known`, { skip }, async () => {
     const sentinelFile = join(directory, `${program}.conf`);

@@ -23,8 +23,8 @@ const READER = `user reader on >pw %R~${PREFIX}* &* +@all`;
 /** The commands that this test sends itself, and those that every user of a node may run. */
 const NEED_NO_RULE = /^(acl\||config\|resetstat$|info$|cluster\|myid$)/;
 
-test('the rules in docs/users.md allow exactly what the library sends to a cluster', async (t) => {
-  const rules = codeInTable('users.md', 'What the library needs', 1)
+test('the rules in docs/server/security.md allow exactly what the library sends to a cluster', async (t) => {
+  const rules = codeInTable('server/security.md', 'What the library needs', 1)
     .filter((code) => /^[+&]/.test(code))
     .flatMap((code) => code.replace('PREFIX', PREFIX).split(' '));
   const ports = await startNodes(t, `user app on >pw ~${PREFIX}* ${rules.join(' ')} -@dangerous +config|get`);
@@ -81,8 +81,8 @@ for (const isCluster of [false, true]) {
     const setUser = (name: string, ...rules: string[]): Promise<Plain[]> =>
       callAll(ports, 'ACL', 'SETUSER', name, 'reset', 'on', '>pw', ...rules);
 
-    await t.test('the commands in docs/on-redis.md are all that the library sends', async (t) => {
-      const commands = codeInTable('on-redis.md', 'Required commands', 1).filter((code) =>
+    await t.test('the commands in docs/integrations/redis.md are all that the library sends', async (t) => {
+      const commands = codeInTable('integrations/redis.md', 'Required commands', 1).filter((code) =>
         /^[A-Z]/.test(code),
       );
       await setUser(

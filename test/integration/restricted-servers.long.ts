@@ -1,6 +1,6 @@
 /**
  * Caches over servers that refuse some of what they would like to use: users with few rights, and managed services as
- * their documentation describes them. docs/managed-services.md has the table.
+ * their documentation describes them. docs/integrations/redis.md has the table.
  */
 import assert from 'node:assert/strict';
 import { mkdtempSync, rmSync } from 'node:fs';

@@ -29,7 +29,7 @@ const skip = missing('prometheus') || missing('promtool', 'prometheus');
 const rulesText = example('monitoring/alerts.yml');
 const rules: { alert: string; for?: string; labels: { severity: string } }[] =
   parse(rulesText).groups[0].rules;
-const manual = readFileSync(checkoutPath('docs/monitoring.md'), 'utf8');
+const manual = readFileSync(checkoutPath('docs/server/monitoring.md'), 'utf8');
 
 const DAY_MS = 86_400_000;
 const leafEndMs = Date.parse(new X509Certificate(leaf).validTo);
@@ -310,7 +310,7 @@ test('the alerts about counted events end within 11 minutes of the last event', 
   ]);
 });
 
-test('docs/monitoring.md lists each alert under its severity', () => {
+test('docs/server/monitoring.md lists each alert under its severity', () => {
   const tables = manual.match(/(^\| `Nuthatch.*\n)+/gm) ?? [];
   const documented = tables.flatMap((table, i) =>
     Array.from(

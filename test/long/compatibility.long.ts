@@ -28,8 +28,8 @@ describe('packages that were written for Redis', { skip: missingSoftware() }, ()
     assert.deepEqual(Object.fromEntries(exceptions), EXCEPTIONS);
   });
 
-  test('docs/compatibility.md shows these results, with any versions', () => {
-    const page = readFileSync(new URL('../../../docs/compatibility.md', import.meta.url), 'utf8');
+  test('docs/server/compatibility.md shows these results, with any versions', () => {
+    const page = readFileSync(new URL('../../../docs/server/compatibility.md', import.meta.url), 'utf8');
     const table = /^\| Package \| Version \|.*(\n\|.*)+/m.exec(page)?.[0] ?? '';
     const withoutVersions = (text: string) => text.replace(/\| \d[^ ]* \|/g, '|');
     assert.equal(withoutVersions(table), withoutVersions(markdownTable(rows)));

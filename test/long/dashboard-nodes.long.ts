@@ -15,7 +15,7 @@ import { buildRelease, missingRelease, RELEASES } from '../harness/releases.js';
 import { Command, nuthatch } from '../harness/run-nuthatch.js';
 import { startNuthatch } from '../harness/servers.js';
 
-/** The permissions that docs/dashboard.md lists. */
+/** The permissions that docs/server/monitoring.md lists. */
 const MONITOR = '%R~* +info +cluster|info +cluster|status +cluster|topology +hotkeys|top +latency|histogram';
 
 async function watch(t: TestContext, flags: readonly string[]): Promise<[Viewer, Command]> {

@@ -22,7 +22,7 @@ const skipPrometheus = skip || missing('prometheus') || missing('promtool', 'pro
 const PASSWORD = 'password-of-this-test';
 const SECRET = 'a secret that only these nodes know';
 const polling = { intervalMs: 20, timeoutMs: 120_000 };
-const manual = readFileSync(checkoutPath('docs/deployment.md'), 'utf8');
+const manual = readFileSync(checkoutPath('docs/server/deployment.md'), 'utf8');
 
 function networkOf(t: TestContext, names: readonly string[]): LoopbackNetwork {
   const network = new LoopbackNetwork(names);

@@ -1,4 +1,4 @@
-/** Runs the code blocks of README.md and docs/. docs/testing.md describes how to write them. */
+/** Runs the code blocks of README.md and docs/. docs/internals/testing.md describes how to write them. */
 import assert from 'node:assert/strict';
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';

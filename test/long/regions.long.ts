@@ -26,7 +26,7 @@ const CUT_MS = 1_000 * Number(process.env['NUTHATCH_CUT_SECONDS'] ?? 15);
 const NORMAL_MS = 4_000;
 const REPLICA_LAG_MS = 1_000;
 const DATABASE_LAG_MS = 2_000;
-/** As docs/regions.md states it for keys that change again and again. */
+/** As docs/guide/regions.md states it for keys that change again and again. */
 const WINDOW_MS = 2 * DATABASE_LAG_MS;
 /** A connection that got no answer is given up after 2 s, and the next one begins within 2 s. */
 const RECONNECTED_MS = 4_000;

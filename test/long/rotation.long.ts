@@ -1,5 +1,5 @@
 /**
- * Follows the steps of docs/security.md on clusters of real processes, while an application uses them through the
+ * Follows the steps of docs/server/security.md on clusters of real processes, while an application uses them through the
  * library. To see the counts, run `npm run test:long -- --verbose long/rotation`.
  */
 import assert from 'node:assert/strict';

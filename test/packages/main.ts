@@ -1,4 +1,4 @@
-/** `npm run compatibility` prints the table of docs/compatibility.md. */
+/** `npm run compatibility` prints the table of docs/server/compatibility.md. */
 import { parseArgs } from 'node:util';
 import { optionsOf } from '../harness/command-line.js';
 import { buildRelease, missingRelease } from '../harness/releases.js';

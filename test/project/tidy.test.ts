@@ -24,8 +24,8 @@ const validTree: Record<string, string> = {
     '# Title here!\n\n[self](#title-here) [doc](docs/a.md#one-1) `[not](a-link.md)`\n\n```text\n[nor](this.md)\n```\n',
   'docs/a.md':
     '# One\n\n## One\n\n[back](../README.md) [out](https://example.org/none) <a id="x"></a> [x](#x)\n',
-  'docs/decisions/README.md': '- [one](0001-one.md)\n',
-  'docs/decisions/0001-one.md': '# One\n',
+  'docs/internals/decisions/README.md': '- [one](0001-one.md)\n',
+  'docs/internals/decisions/0001-one.md': '# One\n',
 };
 
 function problemsIn(directory: string): string {
@@ -62,8 +62,8 @@ const violations: [name: string, path: string, text: string, message: RegExp][] 
   ['the number of an issue', 'src/base/a.ts', '// See issue #12.\n', /:1: 'issue #12' refers to a tracker/],
   ['a link to a missing file', 'docs/b.md', '\n[x](none.md)\n', /:2: .* docs\/none\.md does not exist/],
   ['a link to a missing heading', 'docs/b.md', '[x](a.md#none)\n', /:1: .* docs\/a\.md has no such heading/],
-  ['a gap in the decisions', 'docs/decisions/0003-x.md', '', /:1: .* must have the number 0002/],
-  ['an unlisted decision', 'docs/decisions/0002-x.md', '', /:1: .* does not link to this decision/],
+  ['a gap in the decisions', 'docs/internals/decisions/0003-x.md', '', /:1: .* must have the number 0002/],
+  ['an unlisted decision', 'docs/internals/decisions/0002-x.md', '', /:1: .* does not link to this decision/],
   ['a registry host', 'package-lock.json', '{\n"resolved": "https://host/x.tgz" }\n', /:2: .* registry host/],
   ['a registry host in a demo', 'demo/a/package-lock.json', '"resolved": "https://a"\n', /registry host/],
 ];

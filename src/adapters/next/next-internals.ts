@@ -1,5 +1,5 @@
 /**
- * Everything that the handler uses of Next.js beyond the interface of a cache handler (see docs/decisions/0051).
+ * Everything that the handler uses of Next.js beyond the interface of a cache handler (see docs/internals/decisions/0051).
  *
  * Only `readPrerendered` runs on current versions. The rest makes up for what Next.js 16.0 to 16.3 lack, so later versions
  * cannot break it.

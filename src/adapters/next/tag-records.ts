@@ -2,7 +2,7 @@
  * Decides whether one of the tags of a Next.js entry has been invalidated since the entry's render began.
  *
  * The tags of the cache cannot be used for this. Next.js has more and longer tags, and it checks an entry against the tags
- * of whichever page is reading it. Instead, four kinds of key are stored (see docs/decisions/0043):
+ * of whichever page is reading it. Instead, four kinds of key are stored (see docs/internals/decisions/0043):
  *
  *   clock        a Stamp that advances with every invalidation. An entry holds the stamp from before its render began.
  *   tag:TAG      the stamp at which this record was created. An invalidation deletes the record.

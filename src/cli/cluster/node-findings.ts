@@ -140,7 +140,7 @@ function unsupportedCommands(nodes: readonly Node[]): DoctorFinding[] {
       level: 'risky',
       what: `Clients have sent commands of Redis that Nuthatch does not have: ${listed(names)}. Some packages ignore the error, and then fail silently`,
       remedy:
-        'Find the package that sends them, as docs/compatibility.md describes, and keep it on Redis. CONFIG RESETSTAT on each node clears this finding',
+        'Find the package that sends them, as docs/server/compatibility.md describes, and keep it on Redis. CONFIG RESETSTAT on each node clears this finding',
     },
   ];
 }

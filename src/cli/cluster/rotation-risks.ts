@@ -10,7 +10,8 @@ type Step = Omit<Risk, 'kind'>;
 type NodeBus = BusStatus & { readonly address: string };
 
 const MAX_NAMED_NODES = 6;
-const UNFINISHED = 'Finish the current pass on all nodes before you begin the next. See docs/security.md';
+const UNFINISHED =
+  'Finish the current pass on all nodes before you begin the next. See docs/server/security.md';
 
 /** Older releases have neither a secondary secret nor TLS between nodes. */
 const ofOlderRelease: BusStatus = {

@@ -1,7 +1,7 @@
 /**
  * Tracks calls that have received their reply but still await an acknowledgement. A Nuthatch server sends the
  * acknowledgement later, as a push message. A delete can therefore wait until replicas and near caches have applied it,
- * without delaying the replies to later commands. See `LEASE.ACKS` in docs/protocol.md.
+ * without delaying the replies to later commands. See `LEASE.ACKS` in docs/reference/protocol.md.
  *
  *   reply    |1 ack 7  :1              The result is held back, and the deadline is raised to at least ACK_MS.
  *   push     >2 ack 7                  The call resolves with that result.

@@ -32,7 +32,7 @@ export interface CacheConnection extends ServerConnection {
   sentinel?: Pick<ConnectionOptions, (typeof sentinelOptionNames)[number]>;
   /**
    * Translates the addresses that a cluster or a Sentinel announces, if this process cannot reach the servers at those
-   * addresses. It works like the `natMap` option of ioredis. See docs/nat.md. Default: none.
+   * addresses. It works like the `natMap` option of ioredis. See docs/integrations/redis.md. Default: none.
    */
   natMap?: NatMap;
 }

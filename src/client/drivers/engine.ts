@@ -8,7 +8,7 @@
  * Every engine gives the following guarantees, which test/conformance checks:
  * - When several clients read a missing or stale key, exactly one is granted the load lease. That client's fill is
  *   accepted only if the key has not been deleted or written since the load lease was granted. Expiry and eviction do
- *   not count as changes. See docs/protocol.md. A `SharedLease` is the only one that several clients can hold.
+ *   not count as changes. See docs/reference/protocol.md. A `SharedLease` is the only one that several clients can hold.
  * - A reader that received `wait` or `stale` is notified when the other load finishes or its load lease expires.
  * - Only durations are sent to the server. Points in time always come from the server's own clock.
  * - Every call settles within its deadline, and rejects with a ClientError if it fails. If the server may already have

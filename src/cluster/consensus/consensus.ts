@@ -1,7 +1,7 @@
 /**
  * The consensus protocol by which the nodes agree on the topology. It implements a replicated register, which is a
  * single value instead of a log. The value itself names the voters that must agree on it. Terms, votes and quorums work
- * as in Raft, and docs/internals.md draws the roles and lists the rules.
+ * as in Raft, and docs/internals/cluster.md draws the roles and lists the rules.
  *
  * This class contains all control flow, and its parts never call back into it. A node that is not a voter is a follower
  * that never asks for votes.

@@ -1,5 +1,5 @@
 /**
- * What the leader changes in the topology, given the health of the nodes; docs/internals.md lists the cases. It asks
+ * What the leader changes in the topology, given the health of the nodes; docs/internals/cluster.md lists the cases. It asks
  * for the same change until it has happened; a repeated one is refused. Membership only helps to choose between nodes,
  * so a wrong guess costs time but no acknowledged write. A replica that is not in sync is never promoted with its data:
  * an empty shard is better than a stale one.

@@ -1,6 +1,6 @@
 /**
  * The grants of a voter: "I accept no topology that deposes this primary for the grace time G from now". A write lease
- * is a majority of them. The rules and their reasons are in docs/internals.md.
+ * is a majority of them. The rules and their reasons are in docs/internals/cluster.md.
  *
  *   none ── heartbeat of the accepted primary ──> granted ── none for G ──> expired
  *                                                    └── release or exit notice ──> released, for good

@@ -1,6 +1,6 @@
 /**
  * The node's side of the read leases of near caches. It tracks which clients may still serve a value that has changed
- * on this node, so that the reply to the write can wait for them. docs/internals.md describes the protocol.
+ * on this node, so that the reply to the write can wait for them. docs/internals/cluster.md describes the protocol.
  *
  * - Each invalidation push is remembered until the client confirms it, or until the client's read lease has ended. The
  *   read lease ends READ_LEASE_GRACE_MS after the last heartbeat that was answered before the push.

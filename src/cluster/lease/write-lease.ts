@@ -1,6 +1,6 @@
 /**
  * The write lease of this node: whether it may write now, as the primary of its shard. L is the time of a lease. The
- * rules and their reasons are in docs/internals.md.
+ * rules and their reasons are in docs/internals/cluster.md.
  *
  *            topology names it primary, at a new epoch      a majority of every voter set granted it within L
  *     none ──────────────────────────────────────────> asking <──────────────────────────> holding

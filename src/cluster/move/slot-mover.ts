@@ -1,6 +1,6 @@
 /**
  * Carries out a node's part of a resize (see topology/move-plan.ts). Only primaries take part, and everything starts
- * afresh with each epoch. docs/internals.md explains the rules.
+ * afresh with each epoch. docs/internals/cluster.md explains the rules.
  *
  *   source (move-source.ts)                           target (move-target.ts)
  *   offers the slots ───────────────────────────────> sweeps keys that it does not own

@@ -74,7 +74,7 @@ export class ReplicaStream<W> {
     return holderMs - this.#currentMs;
   }
 
-  /** Whether it may answer reads as its primary would: docs/internals.md. */
+  /** Whether it may answer reads as its primary would: docs/internals/cluster.md. */
   hasReadLease({ holderMs }: Clocks): boolean {
     return this.#held !== undefined && holderMs < this.#readsMs + READ_LEASE_MS;
   }

@@ -1,7 +1,7 @@
 /**
  * Which replicas a primary counts as in sync. A write is acknowledged as replicated when all of them have it, and only
  * they can be promoted. The register decides on the set; the primary asks it to add or remove a replica.
- * docs/internals.md says when.
+ * docs/internals/cluster.md says when.
  *
  * A replica counts as in sync here before the register has added it, so that writes need not pause meanwhile.
  * `syncVersion` shows when that request is decided or void. A primary that is cut off from the voters removes no

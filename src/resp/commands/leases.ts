@@ -1,6 +1,6 @@
 import type { CommandEntry } from '../command-spec.js';
 
-/** Commands that only Nuthatch has: docs/protocol.md. */
+/** Commands that only Nuthatch has: docs/reference/protocol.md. */
 export const leaseCommands = [
   {
     name: 'lease.get',

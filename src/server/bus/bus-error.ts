@@ -4,7 +4,7 @@ export const reasons = {
   version:
     'the other node uses a different version of the bus protocol; run the same or adjacent versions of Nuthatch on all nodes',
   secret:
-    'the other node has a different cluster secret, or none; set the same secret on all nodes. If you are changing the secret, restart no more nodes, because they could not get their keys back. Restore the old secret, and then follow the three passes in docs/security.md',
+    'the other node has a different cluster secret, or none; set the same secret on all nodes. If you are changing the secret, restart no more nodes, because they could not get their keys back. Restore the old secret, and then follow the three passes in docs/server/security.md',
   'tls-off':
     'one node dials with TLS, but the other does not accept it; set --bus-tls to accept on all nodes before you set it to dial on any',
   'tls-required':

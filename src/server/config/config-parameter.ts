@@ -5,7 +5,7 @@
 import { parseBytes, parseDurationUs } from '../../base/index.js';
 import type { CommandNode } from '../dispatch/command-node.js';
 
-/** docs/configuration.md lists the parameters by this. */
+/** docs/reference/configuration.md lists the parameters by this. */
 export type ParameterSort =
   /** Takes effect at once. */
   | 'effective'

@@ -203,7 +203,8 @@ const trackingTableBytes: Parameter = {
 const notifyKeyspaceEvents: Parameter = {
   name: 'notify-keyspace-events',
   sort: 'effective',
-  reason: 'the letters are listed under [keyspace notifications](deployment.md#keyspace-notifications)',
+  reason:
+    'the letters are listed under [keyspace notifications](../server/deployment.md#keyspace-notifications)',
   get: (node) => node.keyspace.events.text,
   set: (node, text) => {
     const apply = node.keyspace.events.parse(text);

@@ -1,4 +1,4 @@
-/** The metrics that every node has. A test compares them with the tables of docs/monitoring.md. */
+/** The metrics that every node has. A test compares them with the tables of docs/reference/metrics.md. */
 import { getHeapStatistics } from 'node:v8';
 import { evictionPolicies, MEMORY_FACTORS } from '../../store/index.js';
 import type { Command } from '../dispatch/command.js';

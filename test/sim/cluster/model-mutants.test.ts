@@ -11,9 +11,9 @@ test('the list of mutants that no seed detects names only existing mutants', () 
   for (const name of Object.keys(UNNOTICED)) assert.ok(Object.hasOwn(clusterMutants, name), name);
 });
 
-test('docs/testing.md counts the mutants correctly, and names those of moves and those that are exempt', () => {
+test('docs/internals/testing.md counts the mutants correctly, and names those of moves and those that are exempt', () => {
   // This test runs in dist/test/sim/cluster.
-  const page = readFileSync(new URL('../../../../docs/testing.md', import.meta.url), 'utf8');
+  const page = readFileSync(new URL('../../../../docs/internals/testing.md', import.meta.url), 'utf8');
   const productClasses: object[] = [LoadLeases.prototype, KnownHotKeys.prototype];
   const all = Object.entries(clusterMutants);
   const ofProduct = all.filter(

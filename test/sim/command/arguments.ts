@@ -25,7 +25,7 @@ export const help = `npm run sim -- [options]
 
 Simulates whole clusters in one process, with faults of the network, the disks, the nodes and the
 clocks. A seed determines everything, so it always gives the same run. Checkers watch all events.
-Exit code: 0 no violation, 1 a checker found a violation, 2 wrong options. See docs/testing.md.
+Exit code: 0 no violation, 1 a checker found a violation, 2 wrong options. See docs/internals/testing.md.
 
 Many seeds
   --seeds N         number of seeds (default 200; with --mutants 2000 for each at most)

@@ -1,4 +1,4 @@
-/** The rules of the write lease. docs/internals.md says what happens without each. */
+/** The rules of the write lease. docs/internals/cluster.md says what happens without each. */
 import { HolderClock } from '#layers/base';
 import type { LeaseTerms, Topology } from '#layers/topology';
 import { LeaseGrants } from '#src/cluster/lease/lease-grants.js';

@@ -1,4 +1,4 @@
-/** The rules of read leases. docs/internals.md says what happens without each. */
+/** The rules of read leases. docs/internals/cluster.md says what happens without each. */
 import { READ_LEASE_MS } from '#layers/base';
 import type { NodeLife } from '#layers/topology';
 import { READ_LEASE_GRACE_MS, ReadLeases } from '#src/cluster/lease/near-cache-read-leases.js';

@@ -1,5 +1,5 @@
 /**
- * The driver for a Nuthatch node. It sends these commands over a single connection (see docs/protocol.md):
+ * The driver for a Nuthatch node. It sends these commands over a single connection (see docs/reference/protocol.md):
  *
  *   read        LEASE.GET          remove          UNLINK
  *   fill, put   LEASE.FILL         markStale       LEASE.EXPIRE

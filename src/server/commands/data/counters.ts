@@ -1,4 +1,4 @@
-/** LEASE.INCR, the counter of the client library (docs/protocol.md). Its rules are in store/counters.ts. */
+/** LEASE.INCR, the counter of the client library (docs/reference/protocol.md). Its rules are in store/counters.ts. */
 import { Block, copyBytes } from '../../../base/index.js';
 import type { CommandName, Request } from '../../../resp/index.js';
 import { type Increment, incrementCounter, MAX_KEY_BYTES } from '../../../store/index.js';

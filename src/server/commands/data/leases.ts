@@ -1,4 +1,4 @@
-/** The commands of load leases (docs/protocol.md). The leases themselves are in store/load-leases.ts. */
+/** The commands of load leases (docs/reference/protocol.md). The leases themselves are in store/load-leases.ts. */
 import { byteString } from '../../../base/index.js';
 import type { CommandName, ReplyWriter, Request } from '../../../resp/index.js';
 import {

@@ -1,4 +1,4 @@
-/** The commands of tags (docs/protocol.md). What a tag is: store/entry-tags.ts. */
+/** The commands of tags (docs/reference/protocol.md). What a tag is: store/entry-tags.ts. */
 import { Block, copyBytes } from '../../../base/index.js';
 import type { CommandName, Request } from '../../../resp/index.js';
 import { MAX_TAG_BYTES, MAX_TAGS, type Ref, TAG } from '../../../store/index.js';

@@ -1,4 +1,4 @@
-/** Commands for clients with a near cache: docs/protocol.md. */
+/** Commands for clients with a near cache: docs/reference/protocol.md. */
 import type { CommandName, Request } from '../../../resp/index.js';
 import type { CommandSession, Handler } from '../../dispatch/command-node.js';
 import { integerArgument } from '../arguments.js';

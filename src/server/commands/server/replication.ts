@@ -8,7 +8,7 @@ import { reply } from '../reply.js';
 
 const ON_REPLICA =
   'ERR WAIT cannot be used with replica instances. Please also note that since Redis 4.0 if a replica is configured to be writable (which is not the default) writes to replicas are just local and are not propagated.';
-const OFF_CLUSTER = 'ERR this node is in no cluster, so it has no replicas: see docs/cluster.md';
+const OFF_CLUSTER = 'ERR this node is in no cluster, so it has no replicas: see docs/server/cluster.md';
 
 export const replicationHandlers = {
   role(session) {

@@ -8,7 +8,7 @@
  *   It is new, and was never seen before.            It is assumed never to have changed.
  *
  * The assumption in the last row is wrong if the tag's key was lost right after a change. For details of this
- * limitation, see docs/consistency.md.
+ * limitation, see docs/reference/guarantees.md.
  *
  * While the server is tracking a tag's key, the remembered state stays valid until the server reports a change. During
  * that time, values are validated without asking the server.
