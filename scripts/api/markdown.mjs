@@ -2,7 +2,8 @@
 // signature, the description, and a list of parameters. typedoc-plugin-markdown is not used because it adds a heading
 // and a table for every part of every signature, which makes the pages several times as long.
 //
-// All code blocks are marked `no-run`, so that the tests of the docs do not run them.
+// All code blocks are marked `no-run`, so that the tests of the docs compile the examples but do not run them.
+// Declarations are also marked `signature`, because they would not compile on their own.
 
 import { ReflectionKind as Kind } from 'typedoc';
 
@@ -172,7 +173,7 @@ class Page {
       if (kind !== 'text') return text;
       return text
         .replaceAll('<', '\\<')
-        .replace(/(?<![\w/[(])docs\/([\w/-]+\.md(?:#[\w-]+)?)/g, '[$&](../$1)');
+        .replace(/(?<![\w/[(])docs\/([\w/-]+\.md(?:#[\w-]+)?)/g, '[$&](../../$1)');
     });
     return texts.join('').trim();
   }
@@ -252,7 +253,7 @@ function code(text) {
 }
 
 function codeBlock(text) {
-  return `\`\`\`ts no-run\n${text}\n\`\`\``;
+  return `\`\`\`ts no-run signature\n${text}\n\`\`\``;
 }
 
 function listItem(text) {
