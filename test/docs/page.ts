@@ -3,16 +3,18 @@
  *
  *   sh              is run, and must succeed         console   input lines are run, and their output is compared
  *   sh serve        starts the node of the page      js, ts    are run as a module, whose output is in `// => x` lines
- *   json, toml      must be valid                    text      is not run, like every block marked no-run
+ *   json, toml      must be valid                    text      is not run
  *   sh machines     starts a machine for each line (see machines.ts), in place of the node of the page
  *   js NAME.mjs     is saved under that name in the folder of the page, for later blocks to run or import
+ *
+ * A block that is marked `no-run` is left to no-run-blocks.ts.
  *
  * The node has a free port. It replaces $PORT and 6379 (or the port on which the page starts the node) in all blocks,
  * and is the default of `nuthatch`, `npx nuthatch`, `redis-cli` and `redis-benchmark`. Another free port replaces 8080,
  * for web servers of the page.
  */
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
-import { chmodSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { chmodSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { parse as parseToml } from 'smol-toml';
@@ -47,6 +49,14 @@ const optionalPrograms: Record<string, string> = {
   // The program `script` of util-linux, which runs a command in a terminal.
   script: 'apt-get install bsdutils',
 };
+
+/** Returns the path and the text of README.md and of every page in docs/. */
+export function readPages(): [page: string, markdown: string][] {
+  const pages = readdirSync(join(checkout, 'docs'), { recursive: true, encoding: 'utf8' })
+    .filter((path) => path.endsWith('.md'))
+    .map((path) => `docs/${path}`);
+  return ['README.md', ...pages.sort()].map((page) => [page, readFileSync(join(checkout, page), 'utf8')]);
+}
 
 /** Runs all blocks of a page. */
 export async function runPage(page: string, markdown: string): Promise<PageResult> {
@@ -88,7 +98,6 @@ function missingProgram(block: Block): string | undefined {
 }
 
 class PageSession {
-  /** Inside the package, so that modules in it can import `nuthatch/...` and the packages of the checkout. */
   readonly #folder = newFolder();
   #port = 0;
   #webPort = 0;
@@ -346,7 +355,8 @@ function withoutErasedLines(output: string): string {
   return output.replace(/^[^\n]*\u001b\[2K/gm, '');
 }
 
-function newFolder(): string {
+/** Creates a directory inside the package, so that modules in it can import `nuthatch` and the checkout's packages. */
+export function newFolder(): string {
   const parent = join(checkout, 'dist', '.docs');
   mkdirSync(parent, { recursive: true });
   return mkdtempSync(join(parent, 'page-'));

@@ -1,25 +1,16 @@
 /** Runs the code blocks of README.md and docs/. docs/internals/testing.md describes how to write them. */
 import assert from 'node:assert/strict';
-import { readdirSync, readFileSync } from 'node:fs';
-import { join } from 'node:path';
 import { test } from 'node:test';
 import { blocksOf, matches, stepsOf } from '../docs/blocks.js';
-import { checkout, type PageResult, runPage } from '../docs/page.js';
+import { type PageResult, readPages, runPage } from '../docs/page.js';
 import { showReply, splitArguments } from '../docs/transcript.js';
 
-for (const page of ['README.md', ...pagesIn('docs')]) {
+for (const [page, markdown] of readPages()) {
   test(`the code blocks of ${page} run`, async (t) => {
-    const { problems, skips } = await runPage(page, readFileSync(join(checkout, page), 'utf8'));
+    const { problems, skips } = await runPage(page, markdown);
     assert.deepEqual(problems, []);
     if (skips.length > 0) t.skip(skips.join('; '));
   });
-}
-
-function pagesIn(folder: string): string[] {
-  return readdirSync(join(checkout, folder), { recursive: true, encoding: 'utf8' })
-    .filter((path) => path.endsWith('.md'))
-    .map((path) => `${folder}/${path}`)
-    .sort();
 }
 
 test('a page with correct blocks has no problems', async () => {
